@@ -1,21 +1,32 @@
 package store
 
 import (
+	"runtime"
 	"sync"
+	"weak"
 
 	"golang.org/x/sync/semaphore"
 )
 
-// Turns limits what each of many may have at once, such as each principal. The zero value is ready to use.
+// Turns limits what each of many may have at once, such as each principal. It forgets the semaphores that nobody
+// uses, so clients may choose the keys. The zero value is ready to use.
 type Turns[K comparable] struct {
-	of sync.Map // K → *semaphore.Weighted
+	of sync.Map // K → weak.Pointer[semaphore.Weighted]
 }
 
-// Of returns the semaphore of a key. most is its size, always the same for one key.
+// Of returns the semaphore of a key; keep it to release it. most is its size, always the same for one key.
 func (t *Turns[K]) Of(key K, most int64) *semaphore.Weighted {
-	found, ok := t.of.Load(key) // first, because LoadOrStore allocates
-	if !ok {
-		found, _ = t.of.LoadOrStore(key, semaphore.NewWeighted(most))
+	for {
+		if found, ok := t.of.Load(key); ok {
+			if s := found.(weak.Pointer[semaphore.Weighted]).Value(); s != nil { //nolint:errcheck,forcetypeassert // nothing else is put there
+				return s
+			}
+			t.of.CompareAndDelete(key, found)
+		}
+		s := semaphore.NewWeighted(most)
+		if entry, taken := t.of.LoadOrStore(key, weak.Make(s)); !taken {
+			runtime.AddCleanup(s, func(key K) { t.of.CompareAndDelete(key, entry) }, key)
+			return s
+		}
 	}
-	return found.(*semaphore.Weighted) //nolint:errcheck,forcetypeassert // nothing else is put there
 }

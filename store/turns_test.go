@@ -1,0 +1,28 @@
+package store
+
+import (
+	"runtime"
+	"testing"
+	"time"
+)
+
+func TestTurnsForgetUnusedKeys(t *testing.T) {
+	var turns Turns[int]
+	held := turns.Of(0, 1)
+	for key := range 1000 {
+		turns.Of(key, 1)
+	}
+	for left, deadline := 0, time.Now().Add(time.Minute); left != 1; {
+		if time.Now().After(deadline) {
+			t.Fatalf("%d keys are remembered, and one is in use", left)
+		}
+		runtime.GC()
+		left = 0
+		for range turns.of.Range {
+			left++
+		}
+	}
+	if turns.Of(0, 1) != held {
+		t.Error("a key that is in use has got a second semaphore")
+	}
+}
