@@ -51,7 +51,7 @@
 // A fenced batch may have been stored before its epoch was replaced. The verdict says so if
 // the batch is remembered: those of the epoch before the current one are, while they are
 // among the last five. Else the outcome is unknown for a batch below what its epoch had
-// stored. How far a still older epoch had come is not remembered.
+// stored. How far a still older epoch had come is not remembered, nor which batches it wrote.
 //
 // It is Kafka's rule (KIP-98, KIP-360; ProducerAppendInfo), with deliberate
 // differences that are marked D1 to D10. Kafka lets the first batch of a producer

@@ -167,12 +167,14 @@ func (s *State) fenced(a Attempt) Verdict {
 	if !s.exists {
 		return v
 	}
-	to, next := int(s.old), s.priorNext
+	// The batches of a successor do not count, even if they look the same.
+	var to int
+	var next int64
 	switch {
-	case a.Named: // its window goes on over epochs
-		to, next = int(s.n), s.next
-	case a.Epoch != s.prior: // whose batches are others, even if they look the same
-		to = 0
+	case !a.Named && a.Epoch == s.prior:
+		to, next = int(s.old), s.priorNext
+	case a.Named && (a.Epoch >= s.epoch || a.Epoch >= s.prior && a.LastSeq() < s.priorNext):
+		to, next = int(s.n), s.next // its window goes on over epochs
 	}
 	if b, found, _ := s.find(0, to, next, a); found && b.Digest == a.Digest {
 		v.Outcome, v.Original = Applied, b

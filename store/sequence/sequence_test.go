@@ -227,6 +227,8 @@ func TestFencedOutcome(t *testing.T) {
 		"a name's, of an epoch before":         {heirs(), named(4, 2, 4, 2, payloadA), sequence.Applied, 124},
 		"a name's, no longer remembered":       {heirs(), named(4, 2, 2, 2, payloadA), sequence.Unknown, 0},
 		"a name's, with another payload":       {heirs(), named(4, 3, 12, 2, payloadB), sequence.Unknown, 0},
+		"a name's, like its successor's":       {heirs(), named(4, 2, 8, 2, payloadA), sequence.NotApplied, 0},
+		"a name's, perhaps its successor's":    {heirs(), named(4, 1, 4, 2, payloadA), sequence.Unknown, 0},
 		"a name's next":                        {heirs(), named(4, 3, 14, 2, payloadA), sequence.NotApplied, 0},
 		"a name's next of an epoch before":     {heirs(), named(4, 2, 8, 2, payloadB), sequence.NotApplied, 0},
 		"a name's that stored nothing":         {heirs(), named(5, 4, 4, 2, payloadB), sequence.NotApplied, 0},

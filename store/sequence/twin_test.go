@@ -124,13 +124,15 @@ func (w *twin) wrote(epoch, seq int64) bool {
 // known of the last two; that of a name came no further than the one after it.
 func (w *twin) fenced(a sequence.Attempt) sequence.Verdict {
 	v := sequence.Verdict{Kind: sequence.Fenced}
+	ends := w.epochs()
+	recent := len(ends) < 2 || a.Epoch >= ends[1].epoch
 	for _, b := range w.window(a.Named) {
-		if b.is(a) && b.digest == a.Digest && (a.Named || b.epoch == a.Epoch) {
+		if recent && b.is(a) && b.digest == a.Digest && (b.epoch == a.Epoch || a.Named && b.epoch < a.Epoch) {
 			v.Outcome, v.Original = sequence.Applied, b.original()
 			return v
 		}
 	}
-	for i, end := range w.epochs() {
+	for i, end := range ends {
 		older := i == 1 && a.Epoch < end.epoch
 		if older && !a.Named || (older || a.Epoch == end.epoch) && a.LastSeq() <= end.last {
 			v.Outcome = sequence.Unknown

@@ -99,6 +99,8 @@ func namesFenced(e *env) {
 		e.stored(seq(p, id, 1, 3+i, 1), 3+i)
 	}
 	e.outcome(seq(p, id, 0, 0, 2), 1, sequence.Unknown, -1)
+	e.stored(seqOf(p, id, 1, 8, Batch("tick", 1)), 8)
+	e.outcome(seqOf(p, id, 0, 8, Batch("tick", 1)), 1, sequence.NotApplied, -1) // the successor's only looks the same
 }
 
 // namesAnotherSource: what an earlier epoch stored is a duplicate only if it is the same batch.
