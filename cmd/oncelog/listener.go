@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"net"
 	"net/netip"
@@ -68,7 +69,7 @@ func (l *listener) writeFile() error {
 	if l.file == "" {
 		return nil
 	}
-	part := l.file + ".part"
+	part := l.file + "." + rand.Text() // so that nobody can have put a link there
 	err := os.WriteFile(part, []byte(l.url()+"\n"), 0o600)
 	if err == nil {
 		err = os.Rename(part, l.file)

@@ -2,14 +2,13 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
-
-	"github.com/oncelog/oncelog/store/journal"
 )
 
 // TestRootFollowsNoLinks: the server's user owns the data directory and may have put links
@@ -108,41 +107,57 @@ func TestRootStaysInside(t *testing.T) {
 	}
 	must(t, errors.Join(os.Mkdir(fresh, 0o700), os.Symlink(store, link)))
 	must(t, errors.Join(os.Chown(home, user, user), os.Chown(fresh, user, user), os.Chown(store, other, other), os.Chown(file, other, other)))
+	own, shared := filepath.Join(t.TempDir(), "link"), t.TempDir() // root's own link; a directory that the user may write to
+	must(t, errors.Join(os.Symlink(link, own), os.Chown(shared, 0, user), os.Chmod(shared, 0o770)))
 	for _, args := range [][]string{
+		{"token", "create", "--scope", "admin", "--data", own},
+		{"token", "create", "--scope", "admin", "--data", shared},
 		{"restore", filepath.Join(link, "oncelog.db"), fresh},
 		{"token", "create", "--scope", "admin", "--data", link},
 		{"compact", link},
 	} {
 		if out, err := exec.Command("oncelog", args...).CombinedOutput(); err == nil {
-			t.Errorf("%s followed the link:\n%s", args[0], out)
+			t.Errorf("%s followed the link:\n%s", args, out)
 		}
 	}
 }
 
-// TestServerOfRootFollowsNoLinks: root may start the server in the directory of the server's user, perhaps to see why it
-// fails. A link there must not make it write records into a file of root's.
-func TestServerOfRootFollowsNoLinks(t *testing.T) {
+// TestServerDropsRoot: root may start the server in the directory of the server's user, perhaps to see why it fails. With
+// links there, that user could make it read and write any file of root's.
+func TestServerDropsRoot(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("takes root")
 	}
-	g := newGateway(t)
-	secret := filepath.Join(t.TempDir(), "secret")
-	gaps, log := filepath.Join(g.data, "gaps.json.new"), filepath.Join(g.data, journal.Files[1])
-	must(t, os.Symlink(secret, gaps))
-	g.stop()
-	for _, name := range journal.Files { // after a clean stop, the next start makes new ones
-		must(t, os.Remove(filepath.Join(g.data, name)))
-	}
-	must(t, os.Symlink(secret, log))
-	g.launch()
-	if code := g.exitCode(); code != exitFailure {
-		t.Errorf("exit code %d", code)
-	}
-	if text, err := os.ReadFile(secret); err == nil {
-		t.Errorf("the server wrote %d bytes into a file of root's", len(text))
-	}
-	must(t, errors.Join(os.Remove(gaps), os.Remove(log)))
+	g := unstarted(t)
+	must(t, errors.Join(os.Mkdir(g.data, 0o700), os.Chown(g.data, 54321, 0)))
 	g.start()
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", g.cmd.Process.Pid))
+	must(t, err)
+	if !strings.Contains(string(status), "Uid:\t54321\t54321\t54321\t54321\nGid:\t65534\t65534\t65534\t65534\n") {
+		t.Errorf("the server has kept rights of root:\n%s", status)
+	}
+	g.oncelog("backup", filepath.Join(t.TempDir(), "backup.db"))
+}
+
+// TestServerOfRootKeepsItsDirectory: whoever owns the directory above root's data can put another in its place, and links
+// beside it.
+func TestServerOfRootKeepsItsDirectory(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("takes root")
+	}
+	g := unstarted(t, "--listen-file", "url")
+	g.dir = filepath.Dir(g.data)
+	elsewhere := t.TempDir()
+	must(t, errors.Join(os.Mkdir(g.data, 0o700), os.Chown(g.dir, 54321, 54321)))
+	must(t, os.Symlink(filepath.Join(elsewhere, "secret"), filepath.Join(g.dir, "url.part")))
+	g.start()
+	_, err := os.Stat(filepath.Join(g.dir, "url"))
+	must(t, errors.Join(err, os.Rename(g.data, g.data+"-moved"), os.Symlink(elsewhere, g.data)))
+	g.data += "-moved"
+	g.stop()
+	if written, err := os.ReadDir(elsewhere); err != nil || len(written) > 0 {
+		t.Errorf("written through links: %v, %v", written, err)
+	}
 }
 
 // TestGroupOfTheTokens: a file that root has copied may still belong to root's group. The server might depend on that

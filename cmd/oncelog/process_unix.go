@@ -3,12 +3,14 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 )
 
@@ -17,13 +19,14 @@ import (
 // could make root change files that the owner cannot. It also makes new files belong to the right user.
 //
 // It first makes the directory the working directory: systemd keeps the directory of a dynamic
-// user in a place that only root can enter.
+// user in a place that only root can enter, and whoever owns a directory above it could replace it.
 func asOwner(dir string) (string, error) {
 	if os.Geteuid() != 0 {
 		return dir, nil
 	}
 	d, err := openInside(dir)
 	if errors.Is(err, fs.ErrNotExist) {
+		dir = filepath.Clean(dir) // a slash at the end would make it its own parent
 		parent, err := asOwner(filepath.Dir(dir))
 		return filepath.Join(parent, filepath.Base(dir)), err
 	}
@@ -35,50 +38,64 @@ func asOwner(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	owner, ok := info.Sys().(*syscall.Stat_t)
-	if !ok || owner.Uid == 0 {
+	owner := ownership(info)
+	if owner.Uid == 0 && owner.Gid != 0 && info.Mode()&(fs.ModeSticky|0o020) == 0o020 {
+		return "", fmt.Errorf("group %d can write to %s, and could mislead root with links; run this as the server's user, or make that user the owner", owner.Gid, dir)
+	}
+	if foreign, _ := firstForeign(dir); owner.Uid == 0 && foreign == "" {
 		return dir, nil
 	}
-	err = d.Chdir()
-	if err == nil {
-		err = syscall.Setgroups(nil)
+	if err := d.Chdir(); err != nil || owner.Uid == 0 {
+		return ".", err
 	}
-	if err == nil {
-		err = syscall.Setgid(int(owner.Gid))
-	}
-	if err == nil {
-		err = syscall.Setuid(int(owner.Uid))
-	}
-	if err != nil {
+	const nogroup = 65534 // instead of root's, which chown USER leaves in place
+	if err := cmp.Or(syscall.Setgroups(nil), syscall.Setgid(int(cmp.Or(owner.Gid, nogroup))), syscall.Setuid(int(owner.Uid))); err != nil {
 		return "", fmt.Errorf("switch to the owner of %s, user %d: %w", dir, owner.Uid, err)
 	}
 	return ".", nil
+}
+
+func ownership(info fs.FileInfo) *syscall.Stat_t {
+	return info.Sys().(*syscall.Stat_t) //nolint:errcheck,forcetypeassert // these systems have no other
 }
 
 // openInside opens a file or directory for reading. If the way there leads through a directory of somebody else, root
 // follows no links out of that: the server's user could put one there, and would get a copy of root's file, or a
 // token for another user's server.
 func openInside(path string) (*os.File, error) {
-	if os.Geteuid() != 0 {
-		return os.Open(path)
-	}
-	whole, err := filepath.Abs(path)
-	if err != nil {
-		return nil, err
-	}
-	for at, c := range whole {
-		if c != filepath.Separator {
-			continue
-		}
-		info, err := os.Stat(whole[:at+1])
-		if err != nil {
-			return nil, err
-		}
-		if owner, ok := info.Sys().(*syscall.Stat_t); ok && owner.Uid != 0 {
-			return os.OpenInRoot(whole[:at+1], whole[at+1:])
-		}
+	if dir, rest := firstForeign(path); dir != "" && os.Geteuid() == 0 {
+		return os.OpenInRoot(dir, rest)
 	}
 	return os.Open(path)
+}
+
+// firstForeign splits a path after the first directory that does not belong to root. It follows the links before that.
+// dir is "" if there is none.
+func firstForeign(path string) (dir, rest string) {
+	const mostLinks = 255        // more than any system follows
+	rest, _ = filepath.Abs(path) // without a working directory, there is nothing to open
+	dir = "/"
+	for links := 0; rest != "" && links < mostLinks; {
+		info, err := os.Stat(dir)
+		if err != nil {
+			break
+		}
+		if ownership(info).Uid != 0 {
+			return dir, rest
+		}
+		var name string
+		name, rest, _ = strings.Cut(rest, "/")
+		target, err := os.Readlink(filepath.Join(dir, name))
+		if err != nil {
+			dir = filepath.Join(dir, name)
+			continue
+		}
+		if filepath.IsAbs(target) {
+			dir = "/"
+		}
+		rest, links = filepath.Join(target, rest), links+1
+	}
+	return "", ""
 }
 
 // openFiles is how many files the process may have open.

@@ -97,17 +97,20 @@ func (c *serveCmd) Run(ctx context.Context, std *stdio, command *kong.Context) e
 	log, flushLog := newLogger(std, c.LogLevel, c.LogFormat)
 	defer flushLog()
 	log.LogAttrs(ctx, slog.LevelDebug, "configuration", configuration(command))
-	secure, err := c.loadTLS()
-	if err != nil {
-		return err
-	}
 	traces, flush := openTraces(ctx, log)
 	defer flush(context.WithoutCancel(ctx)) // at the very end: it may take long, and the next server may have written its --listen-file
-	l, err := listen(ctx, c.Listen, c.ListenFile, secure != nil)
+	l, err := listen(ctx, c.Listen, c.ListenFile, c.TLSCert != "")
 	if err != nil {
 		return err
 	}
 	defer l.close()
+	if err := c.dropRoot(ctx, l, log); err != nil {
+		return err
+	}
+	secure, err := c.loadTLS()
+	if err != nil {
+		return err
+	}
 	control, err := c.control(ctx, c.Data, secure, l, log)
 	if err != nil {
 		return err
@@ -149,6 +152,26 @@ func (c *serveCmd) Run(ctx context.Context, std *stdio, command *kong.Context) e
 		log.InfoContext(ctx, "stopping", slog.Duration("drain.timeout", c.DrainTimeout))
 	}
 	return errors.Join(err, c.stop(context.WithoutCancel(ctx), log, handler, web, st))
+}
+
+// dropRoot continues as the owner of the data directory; see [asOwner]. The port is open by then, so it may be one
+// that needs root.
+func (c *serveCmd) dropRoot(ctx context.Context, l *listener, log *slog.Logger) (err error) {
+	if os.Geteuid() != 0 || len(c.Kafka) > 0 {
+		return nil
+	}
+	for _, path := range []*string{&l.file, &c.AccessFile, &c.TLSCert, &c.TLSKey, &c.TLSClientCA} { // the working directory may change
+		if *path != "" {
+			if *path, err = filepath.Abs(*path); err != nil {
+				return err
+			}
+		}
+	}
+	given := c.Data
+	if c.Data, err = asOwner(given); os.Geteuid() != 0 {
+		log.InfoContext(ctx, "continuing as the owner of the data directory, not as root", slog.String("data", given), slog.Int("user", os.Geteuid()))
+	}
+	return err
 }
 
 // stop first makes /readyz say draining, then refuses new connections and appends, answers what is

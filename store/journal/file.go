@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"runtime"
 	"sync/atomic"
 	"syscall"
@@ -25,7 +24,7 @@ type file struct {
 }
 
 func openFile(path string, flag int) (*file, error) {
-	f, err := openInside(path, flag)
+	f, err := os.OpenFile(path, flag, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -36,20 +35,6 @@ func openFile(path string, flag int) (*file, error) {
 	out := &file{File: f}
 	out.size.Store(info.Size() / pageSize * pageSize)
 	return out, nil
-}
-
-// openInside opens a file. Root follows no links out of its directory: the user whom that belongs to may have put one there,
-// and clients decide what is written.
-func openInside(path string, flag int) (*os.File, error) {
-	if os.Geteuid() != 0 {
-		return os.OpenFile(path, flag, 0o600)
-	}
-	dir, err := os.OpenRoot(filepath.Dir(path))
-	if err != nil {
-		return nil, err
-	}
-	defer dir.Close() //nolint:errcheck // nothing was written
-	return dir.OpenFile(filepath.Base(path), flag, 0o600)
 }
 
 // idAt reads the ID at an offset. In a page that was never written, it is all zeros.

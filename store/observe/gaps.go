@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"log/slog"
 	"os"
-	"path/filepath"
 
 	"github.com/oncelog/oncelog/store"
 )
@@ -30,28 +29,16 @@ func (e *Engine) save(ctx context.Context) {
 			open = append(open, t)
 		}
 	}
-	if err := writeFile(e.file, open); err != nil {
+	data, err := json.Marshal(open)
+	if err == nil {
+		err = os.WriteFile(e.file+".new", data, 0o600)
+	}
+	if err == nil {
+		err = os.Rename(e.file+".new", e.file)
+	}
+	if err != nil {
 		e.log.WarnContext(ctx, "the open gaps could not be saved; after a restart, the status page will not show them", slog.Any("error", err))
 	}
-}
-
-// writeFile replaces a file. It follows no links out of its directory: if the server runs as root, the user whom that belongs
-// to may have put one there.
-func writeFile(path string, v any) error {
-	data, err := json.Marshal(v)
-	if err != nil {
-		return err
-	}
-	dir, err := os.OpenRoot(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	defer dir.Close() //nolint:errcheck // the file is complete by then
-	name := filepath.Base(path)
-	if err := dir.WriteFile(name+".new", data, 0o600); err != nil {
-		return err
-	}
-	return dir.Rename(name+".new", name)
 }
 
 // load reads the gaps that were open, without those that have been closed since the file was written.
