@@ -19,6 +19,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -41,7 +42,8 @@ type Consumer struct {
 	// leases end. Default: random names.
 	Member string
 	// From is where a new consumer begins: earliest, latest, -N for the last N records of each
-	// partition, or a time in RFC 3339. Default: earliest.
+	// partition, or a time in RFC 3339. Default: earliest. If the consumer is deleted or lost while
+	// workers run, latest and -N stand for the time when they started.
 	From string
 	// MaxRecords is how many records a handler gets at most. Default: 100.
 	MaxRecords int
@@ -197,6 +199,12 @@ func (w *worker) loop(ctx context.Context, do func(context.Context, *worker, *pr
 		Member: w.Member, From: w.From,
 		WaitMs: new(longPoll.Milliseconds()), TTLMs: new(w.Lease.Milliseconds()), MaxBytes: new(maxBytes),
 	}
+	// If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end has
+	// moved, so only the first claim may count from there.
+	from := w.From
+	if from == producer.Latest || strings.HasPrefix(from, "-") {
+		from, *q.WaitMs = time.Now().UTC().Format(time.RFC3339Nano), 0
+	}
 	if w.MaxRecords != 0 {
 		q.Limit = &w.MaxRecords
 	}
@@ -205,9 +213,13 @@ func (w *worker) loop(ctx context.Context, do func(context.Context, *worker, *pr
 		if err := w.Retry(ctx, func() (err error) {
 			claims, err = w.claim(ctx, q)
 			return err
-		}); err != nil && ctx.Err() == nil {
+		}); err != nil {
+			if ctx.Err() != nil {
+				break
+			}
 			return err
 		}
+		w.From, q.From, *q.WaitMs = from, from, longPoll.Milliseconds()
 		for i := range claims {
 			if n := claims[i].Trimmed; n > 0 {
 				w.Trimmed(claims[i].Partition, n)

@@ -95,6 +95,35 @@ func TestRun(t *testing.T) {
 	}
 }
 
+// TestLatestCountsOnce: the consumer may be lost while a worker runs. What has arrived since its start must not be skipped.
+func TestLatestCountsOnce(t *testing.T) {
+	p := serve(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	const apart = 50 * time.Millisecond // times of arrival are not exact
+	time.Sleep(apart)
+	calls := 0
+	c := consumer.Consumer{Topic: "in", Name: "c", From: producer.Latest, Retry: func(ctx context.Context, try func() error) error {
+		if calls++; calls == 2 {
+			time.Sleep(apart)
+			p.Send(ctx, producer.Record{Topic: "in", Value: []byte("new")})
+			if err := errors.Join(p.Flush(ctx), p.Client().DeleteConsumer(ctx, "in", "c")); err != nil {
+				return err
+			}
+		}
+		return try()
+	}}
+	var got string
+	err := c.Run(ctx, p.Client(), func(_ context.Context, records []producer.Stored) error {
+		got = string(records[0].Value)
+		cancel()
+		return nil
+	})
+	if got != "new" {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
 // TestClaimsAreSmall: records arrive before the lease ends, even if many workers share a slow line.
 func TestClaimsAreSmall(t *testing.T) {
 	p := serve(t)
