@@ -52,4 +52,6 @@ type RecordList struct {
 	HighWatermark int64 `json:"highWatermark" validate:"required" example:"3"`
 	// The offset of the oldest record that is still stored.
 	EarliestOffset int64 `json:"earliestOffset" validate:"required" example:"0"`
+	// The cursor at which to continue. It is sent in the header Next-Cursor.
+	Cursor string `json:"-"`
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"iter"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -286,6 +287,29 @@ func TestFollowFromTheEnd(t *testing.T) {
 			t.Errorf("%+v, %v", r, err)
 		}
 		break
+	}
+}
+
+// At the reader's offset, a topic that was created again has other records, and those before it would be skipped.
+func TestReadNoticesANewTopic(t *testing.T) {
+	c, ctx := newClient(t, listen(t)), t.Context()
+	create := func(records ...openapi.AppendRecord) {
+		ok[openapi.Topic](t)(c.CreateTopic(ctx, openapi.CreateTopicRequest{Name: "t"}))
+		ok[openapi.AppendResponse](t)(c.Append(ctx, "t", 0, openapi.AppendRequest{Records: records}))
+	}
+	record := openapi.AppendRecord{ValueText: new("x")}
+	create(record)
+	next, stop := iter.Pull2(c.Read(ctx, "t", 0, producer.Read{Wait: time.Second}))
+	defer stop()
+	if _, err, _ := next(); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.DeleteTopic(ctx, "t"); err != nil {
+		t.Fatal(err)
+	}
+	create(record, record)
+	if r, err, _ := next(); !errors.Is(err, producer.CodePositionLost) {
+		t.Errorf("offset %d, %v", r.Offset, err)
 	}
 }
 

@@ -28,7 +28,10 @@ const (
 type Read struct {
 	// Offset is a number, Earliest, Latest, -N for the last N, or a time as in RFC 3339 for the first
 	// record that arrived then or later; "" is Earliest.
-	Offset   string
+	Offset string
+	// Cursor is that of the previous answer, and takes the place of Offset. Unlike an offset, it is refused with
+	// [CodePositionLost] if the topic was created again, or a restore has undone the records before it.
+	Cursor   string
 	Limit    int           // records; 0: the server's default, 100; at most 10 000
 	MaxBytes int           // 0: the server's default, 1 MiB
 	Wait     time.Duration // how long to wait for records at the end; at most a minute
@@ -36,12 +39,16 @@ type Read struct {
 	Base64 bool
 }
 
-func (r Read) query() url.Values {
+// query returns the parameters of the read. offset names the one for r.Offset, unless that is a time.
+func (r Read) query(offset string) url.Values {
 	q := url.Values{}
-	if strings.Contains(r.Offset, ":") {
+	switch {
+	case r.Cursor != "":
+		q.Set("cursor", r.Cursor)
+	case strings.Contains(r.Offset, ":"):
 		q.Set("from", r.Offset)
-	} else if r.Offset != "" {
-		q.Set("offset", r.Offset)
+	case r.Offset != "":
+		q.Set(offset, r.Offset)
 	}
 	if r.Limit != 0 {
 		q.Set("limit", strconv.Itoa(r.Limit))
@@ -61,28 +68,21 @@ func (r Read) query() url.Values {
 // Records reads records of a partition. At the end it returns none, after r.Wait.
 func (c *Client) Records(ctx context.Context, topic string, partition int, r Read) (openapi.RecordList, error) {
 	var out openapi.RecordList
-	_, err := c.do(ctx, call{
+	a, err := c.do(ctx, call{
 		method: http.MethodGet, path: partitionPath(topic, partition, "records"),
-		query: r.query(), extra: r.Wait,
+		query: r.query("offset"), extra: r.Wait,
 		fits: func() error { return r.fits(&out) },
 	}, &out)
+	if err == nil {
+		out.Cursor = a.header.Get("Next-Cursor")
+	}
 	return out, err
 }
 
-// TopicRecords reads records of all partitions, from the cursor of an earlier answer on. With an empty one, it starts at
-// r.Offset, which must not be a number. A cursor is refused with [CodePositionLost] if the topic was created again, or the
-// server was restored from a backup that lacks records before it.
-func (c *Client) TopicRecords(ctx context.Context, topic, cursor string, r Read) (out openapi.TopicRecordList, err error) {
-	from := r.Offset
-	r.Offset = ""
-	q := r.query()
-	if cursor != "" {
-		q.Set("cursor", cursor)
-	} else if from != "" {
-		q.Set("from", from)
-	}
+// TopicRecords reads records of all partitions. r.Offset can be anything but an offset, which belongs to one partition.
+func (c *Client) TopicRecords(ctx context.Context, topic string, r Read) (out openapi.TopicRecordList, err error) {
 	_, err = c.do(ctx, call{
-		method: http.MethodGet, path: path("topics", topic, "records"), query: q, extra: r.Wait,
+		method: http.MethodGet, path: path("topics", topic, "records"), query: r.query("from"), extra: r.Wait,
 		fits: func() error {
 			if out.Records == nil || out.Cursor == "" {
 				return errors.New("no list of records with a cursor")
@@ -158,7 +158,7 @@ const emptyPause = 200 * time.Millisecond
 
 // Read yields the records from r.Offset up to the end of a partition. With r.Wait it never ends: at the
 // end of the partition it waits for new records. What may pass by itself is tried again until ctx ends;
-// any other error is yielded once and ends the sequence, as does the end of ctx.
+// any other error, such as [CodePositionLost], is yielded once and ends the sequence, as does the end of ctx.
 func (c *Client) Read(ctx context.Context, topic string, partition int, r Read) iter.Seq2[Stored, error] {
 	return func(yield func(Stored, error) bool) {
 		q := r
@@ -182,7 +182,7 @@ func (c *Client) Read(ctx context.Context, topic string, partition int, r Read) 
 			if r.Wait == 0 && list.NextOffset >= list.HighWatermark {
 				return
 			}
-			q.Offset = strconv.FormatInt(list.NextOffset, 10)
+			q.Offset, q.Cursor = strconv.FormatInt(list.NextOffset, 10), list.Cursor
 			// An empty answer that came at once has not waited for records: the server is draining, or
 			// no long poll gets through.
 			if len(list.Records) == 0 && (r.Wait == 0 || time.Since(asked) < q.Wait/2) && !sleep(ctx, emptyPause) {
@@ -214,7 +214,7 @@ func (c *Client) StoredBatches(ctx context.Context, topic string, partition int,
 	a, err := c.do(ctx, call{
 		method: http.MethodGet, path: partitionPath(topic, partition, "records"),
 		header: http.Header{"Accept": {batch.ContentType + ", application/problem+json"}},
-		query:  r.query(), extra: r.Wait,
+		query:  r.query("offset"), extra: r.Wait,
 		fits: func() (err error) {
 			batches, err = splitStored(body)
 			return err

@@ -359,13 +359,5 @@ func resumeFrom(r *http.Request, q *readRequest) error {
 		q.from = position{offset: n + 1}
 		return nil
 	}
-	c, err := parseCursor("Last-Event-ID", id)
-	if err != nil {
-		return err
-	}
-	if len(c.offsets) != 1 || c.partition != q.partition.Number {
-		return malformed("Last-Event-ID", "is a position in another partition")
-	}
-	q.from = position{offset: c.offsets[0], of: c}
-	return nil
+	return q.continueAt("Last-Event-ID", id)
 }

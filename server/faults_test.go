@@ -101,6 +101,7 @@ func (s *waitSpy) Wait(ctx context.Context, p store.Partition, offsets ...int64)
 // lateStore does not know the last partitions of its topics yet, like one of several servers of a cluster.
 type lateStore struct {
 	*memory.Store
+	store.Clustered
 	unknown int
 }
 

@@ -167,8 +167,7 @@ func (s *Server) offsetAt(ctx context.Context, x *exchange, st store.Engine, p s
 }
 
 // cursor is a position that names its topic, which may be deleted and created again, and its history,
-// which may end when the store is restored. Clients get it as the cursor of a topic, and as the id of
-// an event of a single partition.
+// which may end when the store is restored. Clients get one with each read, and as the id of each event.
 type cursor struct {
 	topic     uint64  // hash of the topic's id
 	history   uint32  // the same for all of its partitions
@@ -228,6 +227,19 @@ func parseCursor(at, text string) (*cursor, error) {
 		c.offsets = append(c.offsets, int64(offset))
 	}
 	return c, nil
+}
+
+// continueAt makes a read of one partition start at a cursor. at is as for [parseCursor].
+func (q *readRequest) continueAt(at, text string) error {
+	c, err := parseCursor(at, text)
+	if err != nil {
+		return err
+	}
+	if len(c.offsets) != 1 || c.partition != q.partition.Number {
+		return malformed(at, "is a position in another partition")
+	}
+	q.from = position{offset: c.offsets[0], of: c}
+	return nil
 }
 
 // lost fails if a partition no longer holds what there was below an offset of the cursor.

@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"math"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -71,6 +73,41 @@ func TestPositionAfterRestore(t *testing.T) {
 	e.get(p+"/records", stream, "Last-Event-ID: "+ids[4]).problem("position-lost")
 	e.get(p+"/records", stream, "Last-Event-ID: "+ids[3]).problem("position-lost")
 	e.ids(p, 4, "Last-Event-ID: "+ids[2])
+	e.get(p + "/records?cursor=" + ids[3]).problem("position-lost")
+	e.get(p + "/records?cursor=" + ids[2]).is(200)
+}
+
+// TestCursorOfAPartition: readers that poll one partition are as safe as event streams.
+func TestCursorOfAPartition(t *testing.T) {
+	e := newBoltEnv(t)
+	p := e.topic("t")
+	fill(e, p, 5, 5)
+	next := "/records?cursor=" + e.get(p+"/records?limit=2").is(200).header.Get("Next-Cursor")
+	if got := as[openapi.RecordList](e.get(p + next).is(200)); len(got.Records) != 3 || got.Records[0].Offset != 2 {
+		t.Errorf("%+v", got)
+	}
+	for _, bad := range []string{p + next + "&offset=2", p + next + "&from=latest", p + next + "A", "/topics/t/partitions/1" + next} {
+		e.get(bad).problem(malformed)
+	}
+	e.do("DELETE", "/topics/t", "").is(204)
+	fill(e, e.topic("t"), 5, 5)
+	e.get(p + next).problem("position-lost")
+}
+
+// TestCursorBeyondTheEnd: a file that is copied back, instead of restored, does not know that it is old.
+func TestCursorBeyondTheEnd(t *testing.T) {
+	for partition := range 2 { // one that the copy has, and one that it lacks
+		e := newBoltEnv(t)
+		e.json("PUT", "/topics/t", `{"partitions":1}`).is(201)
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, "oncelog.db"), e.unchecked().get("/backup").is(200).body, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		e.json("PATCH", "/topics/t", `{"partitions":2}`).is(200)
+		fillTopic(e, "t", 3, 1, partition)
+		cursor := as[openapi.TopicRecordList](e.get("/topics/t/records").is(200)).Cursor
+		newEnvOver(t, openBolt(t, dir)).get("/topics/t/records?cursor=" + cursor).problem("position-lost")
+	}
 }
 
 // TestForgedPositions: a checksum is no secret.

@@ -40,20 +40,22 @@ type readRequest struct {
 // @Description	Reads records from an offset on, as a JSON list, as NDJSON (one record per line), or as an event stream. Each value is returned in the form in which it was stored. The value of a raw body is returned as valueText if it is UTF-8 and its media type is text/*, application/json, another +json type or application/x-www-form-urlencoded, and as valueBase64 otherwise.
 // @Description	An event stream follows the partition for ever; limit, maxBytes and waitMs do not apply. The id of an event is the position after its record, so a client that reconnects with Last-Event-ID continues with the next record.
 // @Description	The media type application/vnd.oncelog.batch is the fastest: it returns the stored batches without decoding them (openapi/BATCH.md, section Reading). This answer contains only whole batches, so it may begin before offset and may exceed limit.
-// @Description	All answers except event streams have the headers Next-Offset, High-Watermark and Earliest-Offset, with the same meaning as the members of the JSON list.
+// @Description	All answers except event streams have the headers Next-Offset, High-Watermark and Earliest-Offset, with the same meaning as the members of the JSON list. To continue, send the header Next-Cursor back as cursor: unlike an offset, it is refused if the topic was created again or a restore has undone the records before it.
 // @Produce		json,application/x-ndjson,text/event-stream,application/vnd.oncelog.batch
 // @Param			offset			query		int					false	"An offset; -N for N records before the end; or earliest or latest. Default: earliest"	minimum(-9007199254740991)	maximum(9007199254740991)	format(int64)
 // @Param			from			query		string				false	"Instead of offset: earliest, latest, -N, or a time, which means the first record that arrived at that time or later"	example(2026-01-02T03:04:05Z)
+// @Param			cursor			query		string				false	"Instead of offset: the header Next-Cursor of the previous answer"
 // @Param			key				query		string				false	"Only records with this key. One request searches only a part of the partition, so the list may be empty: continue at nextOffset until it reaches highWatermark"
 // @Param			limit			query		int					false	"Maximum number of records"	minimum(1)	maximum(10000)	default(100)
 // @Param			maxBytes		query		int					false	"Maximum size of keys, values and headers together, in bytes; at least one record is returned"	minimum(1)	maximum(67108864)	default(1048576)
 // @Param			waitMs			query		int					false	"How long to wait for a new record if there is none yet, in milliseconds"	minimum(0)	maximum(60000)	default(0)
 // @Param			values			query		string				false	"base64: return every value as valueBase64"	Enums(base64)
-// @Param			Last-Event-ID	header		string				false	"Event streams only: the id of the last event received, or just the offset of its record; overrides offset"
+// @Param			Last-Event-ID	header		string				false	"Event streams only: the id of the last event received, or just the offset of its record; overrides offset and cursor"
 // @Param			If-None-Match	header		string				false	"The ETag of your copy"
 // @Success		200				{object}	openapi.RecordList	"Records"
 // @Header			200				{string}	ETag				"Only if the read ended before the high watermark"
 // @Header			200				{integer}	Next-Offset			"Offset at which to continue"
+// @Header			200				{string}	Next-Cursor			"Cursor at which to continue"
 // @Header			200				{integer}	High-Watermark		"Offset of the next record that will be appended"
 // @Header			200				{integer}	Earliest-Offset		"Offset of the oldest record that is still stored"
 // @Success		304				"Your copy is still current"
@@ -78,8 +80,9 @@ func (s *Server) readRecords(x *exchange, r *http.Request, st store.Engine) erro
 			return err
 		}
 	}
-	end := c.end
+	end, next := c.end, newCursor(&recs.Bounds, q.partition.Number, c.end)
 	h := x.Header()
+	h["Next-Cursor"] = []string{string(next.append(nil))}
 	h["Next-Offset"] = []string{decimal(end)}
 	h["High-Watermark"] = []string{decimal(recs.Bounds.HighWatermark)}
 	h["Earliest-Offset"] = []string{decimal(recs.Bounds.Earliest)}
@@ -123,15 +126,23 @@ func (s *Server) readRecords(x *exchange, r *http.Request, st store.Engine) erro
 func parseRead(x *exchange, r *http.Request) (readRequest, error) {
 	q := parseQuery(r.URL.RawQuery)
 	req := q.read(x)
+	start := "offset"
 	if _, given := q.find("from"); given {
-		req.from = q.start()
+		start, req.from = "from", q.start()
 		if _, both := q.text("offset"); both {
 			q.fault("offset", "and from cannot be given together")
 		}
 	} else {
 		req.from = q.position()
 	}
+	text, given := q.text("cursor")
+	if _, both := q.find(start); both && given {
+		q.fault("cursor", "and "+start+" cannot be given together")
+	}
 	err := q.done()
+	if err == nil && given {
+		err = req.continueAt("cursor", text)
+	}
 	if err != nil {
 		return req, err
 	}

@@ -108,7 +108,7 @@ func (s *Server) startOfTopic(ctx context.Context, x *exchange, st store.Engine,
 		return nil, err
 	}
 	at := newCursor(&b, 0)
-	if !q.from.earliest { // partitions that a cursor does not contain start with their earliest record
+	if !q.from.earliest { // a cursor without offsets starts with the earliest records
 		at.offsets, err = s.startOffsets(ctx, x, st, q)
 	}
 	return &at, err
@@ -231,18 +231,25 @@ func (s *Server) pending(ctx context.Context, st store.Engine, topic string, at 
 	}
 	next = cursor{topic: topicHash(t.ID), partition: at.partition % t.Partitions, offsets: make([]int64, t.Partitions)}
 	trimmed, offsets := false, slices.Concat(at.offsets, at.beyond)
+	_, clustered := store.As[store.Clustered](st) // then the cursor may come from a server that knows more
 	for i := range t.Partitions {
 		number := (next.partition + i) % t.Partitions
 		b, err := st.Bounds(ctx, store.Partition{Topic: topic, Number: number})
 		if err != nil {
 			return nil, next, err
 		}
-		offset := b.Earliest // for partitions that the cursor does not contain
-		if number < len(offsets) {
+		var offset int64 // in a partition that was added later
+		switch {
+		case len(offsets) == 0:
+			offset = b.Earliest
+		case number < len(offsets):
 			offset = offsets[number]
 			if lost := at.lost(&b, offset); lost != nil {
 				return nil, next, lost
 			}
+		}
+		if offset > b.HighWatermark && !clustered {
+			return nil, next, beyondTheEnd()
 		}
 		trimmed = trimmed || offset < b.Earliest
 		next.history, next.offsets[number] = b.History, max(offset, b.Earliest)
@@ -250,8 +257,11 @@ func (s *Server) pending(ctx context.Context, st store.Engine, topic string, at 
 			with = append(with, number)
 		}
 	}
-	if next.history == at.history && len(offsets) > t.Partitions { // otherwise they were lost in a restore
-		next.beyond = offsets[t.Partitions:]
+	switch beyond := offsets[min(len(offsets), t.Partitions):]; {
+	case clustered:
+		next.beyond = beyond
+	case len(beyond) > 0 && slices.Max(beyond) > 0:
+		return nil, next, beyondTheEnd()
 	}
 	if trimmed {
 		return nil, next, &problem{
@@ -260,6 +270,10 @@ func (s *Server) pending(ctx context.Context, st store.Engine, topic string, at 
 		}
 	}
 	return with, next, nil
+}
+
+func beyondTheEnd() error {
+	return store.Errorf(store.CodePositionLost, "the position is beyond the end of the topic: the store was replaced with an older copy")
 }
 
 // answer writes an openapi.TopicRecordList, or only its records as NDJSON.

@@ -151,6 +151,20 @@ func TestTopicCursors(t *testing.T) {
 	}
 }
 
+// TestCursorAndTrimmedNewPartition: a reader learns what it has missed, also in a partition that it has never seen.
+func TestCursorAndTrimmedNewPartition(t *testing.T) {
+	e := newBoltEnv(t)
+	e.json("PUT", "/topics/t", `{"partitions":1}`).is(201)
+	cursor := as[openapi.TopicRecordList](e.get("/topics/t/records").is(200)).Cursor
+	e.json("PATCH", "/topics/t", `{"partitions":2}`).is(200)
+	fillTopic(e, "t", 10, 1, 1)
+	e.do("DELETE", "/topics/t/partitions/1/records?before=8", "").is(200)
+	trimmed := e.get("/topics/t/records?cursor=" + cursor).problem("records-trimmed")
+	if got, _, _ := readAll(e, "", "&cursor="+*trimmed.Cursor); !slices.Equal(got[1], []int64{8, 9}) {
+		t.Error(got)
+	}
+}
+
 // TestTrimmedDuringRead: a read that trimming overtakes begins later, or says where to go on.
 func TestTrimmedDuringRead(t *testing.T) {
 	st := &trimmingStore{Store: memory.Open(memory.Options{})}

@@ -77,22 +77,21 @@ func (c *consumeCmd) share(ctx context.Context, client *producer.Client, p *prin
 	})
 }
 
-// follow prints the records of all partitions, and then new ones. It continues from a cursor: if the topic is created
-// again or the server is restored while nobody reads, the same offsets belong to other records.
+// follow prints the records of all partitions, and then new ones.
 func (c *consumeCmd) follow(ctx context.Context, client *producer.Client, p *printer) error {
 	const longPoll = 5 * time.Second // a longer one would notice new partitions late
 	read := producer.Read{Offset: c.From, Limit: 10_000, Base64: c.Output != outputJSON}
 	if c.Limit > 0 {
 		read.Limit = min(read.Limit, c.Limit)
 	}
-	for cursor := ""; ; {
+	for {
 		asked := time.Now()
 		var list openapi.TopicRecordList
 		err := c.retry(ctx, func() (err error) {
-			list, err = client.TopicRecords(ctx, c.Topic, cursor, read)
+			list, err = client.TopicRecords(ctx, c.Topic, read)
 			return err
 		})
-		if cursor == "" && errors.Is(err, producer.CodeMalformedRequest) { // --from is an offset in the only partition, or wrong
+		if read.Cursor == "" && errors.Is(err, producer.CodeMalformedRequest) { // --from is an offset in the only partition, or wrong
 			return c.partitions(ctx, client, p)
 		}
 		if errors.Is(err, producer.CodeRecordsTrimmed) {
@@ -112,7 +111,7 @@ func (c *consumeCmd) follow(ctx context.Context, client *producer.Client, p *pri
 		if len(records) == 0 && time.Since(asked) < read.Wait/2 {
 			pause(ctx, 200*time.Millisecond) // a stopping server or a proxy has ended the long poll early
 		}
-		cursor, read.Wait = list.Cursor, longPoll // not before there is a cursor, or "latest" would move if the answer is lost
+		read.Cursor, read.Wait = list.Cursor, longPoll // not before there is a cursor, or "latest" would move if the answer is lost
 	}
 }
 
@@ -149,7 +148,7 @@ func (c *consumeCmd) partition(ctx context.Context, client *producer.Client, at 
 	read := producer.Read{Limit: 10_000, Base64: c.Output != outputJSON}
 	end := at.NextOffset
 	if c.Follow {
-		end, read.Wait = math.MaxInt64, longPoll
+		end = math.MaxInt64
 	}
 	for offset < end {
 		if c.Limit > 0 {
@@ -177,7 +176,10 @@ func (c *consumeCmd) partition(ctx context.Context, client *producer.Client, at 
 		if list.NextOffset == offset && time.Since(asked) < read.Wait/2 {
 			pause(ctx, 200*time.Millisecond) // a stopping server or a proxy has ended the long poll early
 		}
-		offset = list.NextOffset
+		offset, read.Cursor = list.NextOffset, list.Cursor
+		if c.Follow {
+			read.Wait = longPoll // not before there is a cursor: the server may be restored during the wait
+		}
 	}
 	return nil
 }

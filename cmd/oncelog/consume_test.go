@@ -106,7 +106,11 @@ func TestConsumeFollowsAddedPartitions(t *testing.T) {
 // created again while nobody read it. At the old offset there is another record by then, and those before it would be missing.
 func TestConsumeNoticesLostRecords(t *testing.T) {
 	g := newGateway(t)
-	for topic, want := range map[string]string{"trimmed": "some records were deleted", "created-again": "position-lost"} {
+	for topic, c := range map[string]struct{ flag, want string }{
+		"trimmed":       {"--from=earliest", "some records were deleted"},
+		"created-again": {"--from=earliest", "position-lost"},
+		"one-partition": {"--partition=0", "position-lost"},
+	} {
 		g.createTopic(topic, 1, openapi.TopicConfig{})
 		produce := func(lines string) {
 			p := g.run("produce", topic)
@@ -127,10 +131,10 @@ func TestConsumeNoticesLostRecords(t *testing.T) {
 			}
 			return false
 		})
-		follow := g.run("consume", topic, "--follow", "--url", f.URL)
+		follow := g.run("consume", topic, "--follow", c.flag, "--url", f.URL)
 		follow.expectLine("old")
 		stop := time.AfterFunc(startTimeout, func() { follow.cmd.Process.Kill() }) //nolint:errcheck // it has ended
-		if stderr := follow.wait(exitFailure); !strings.Contains(stderr, want) {
+		if stderr := follow.wait(exitFailure); !strings.Contains(stderr, c.want) {
 			t.Error(stderr)
 		}
 		stop.Stop()

@@ -70,13 +70,13 @@ def before_call(context, case, kwargs):
     if case.meta is None or case.meta.generation.mode is not GenerationMode.POSITIVE:
         return
     case.body = whole(case.body)
-    query.pop("pageToken", None)  # only one that was given out is right
+    for name in ("pageToken", "cursor"):
+        query.pop(name, None)  # only one that was given out is right
     if operation in ("events", "listSnapshots"):
         together(query, "topic", "partition")
     if operation == "events" and "topic" in query:
         query.pop("pid", None)  # one thing to look at
     if operation == "readTopic":
-        query.pop("cursor", None)  # only one that was given out is right
         case.headers.pop("Last-Event-ID", None)
     if operation == "readRecords" and "offset" in query:
         query.pop("from", None)  # one place to start

@@ -4420,7 +4420,7 @@ paths:
         Reads records from an offset on, as a JSON list, as NDJSON (one record per line), or as an event stream. Each value is returned in the form in which it was stored. The value of a raw body is returned as valueText if it is UTF-8 and its media type is text/*, application/json, another +json type or application/x-www-form-urlencoded, and as valueBase64 otherwise.
         An event stream follows the partition for ever; limit, maxBytes and waitMs do not apply. The id of an event is the position after its record, so a client that reconnects with Last-Event-ID continues with the next record.
         The media type application/vnd.oncelog.batch is the fastest: it returns the stored batches without decoding them (openapi/BATCH.md, section Reading). This answer contains only whole batches, so it may begin before offset and may exceed limit.
-        All answers except event streams have the headers Next-Offset, High-Watermark and Earliest-Offset, with the same meaning as the members of the JSON list.
+        All answers except event streams have the headers Next-Offset, High-Watermark and Earliest-Offset, with the same meaning as the members of the JSON list. To continue, send the header Next-Cursor back as cursor: unlike an offset, it is refused if the topic was created again or a restore has undone the records before it.
 
         Scope: `consume`.
       operationId: readRecords
@@ -4461,6 +4461,12 @@ paths:
           schema:
             examples:
               - "2026-01-02T03:04:05Z"
+            type: string
+        - description: 'Instead of offset: the header Next-Cursor of the previous
+            answer'
+          in: query
+          name: cursor
+          schema:
             type: string
         - description: 'Only records with this key. One request searches only a part
             of the partition, so the list may be empty: continue at nextOffset until
@@ -4506,7 +4512,7 @@ paths:
               - base64
             type: string
         - description: 'Event streams only: the id of the last event received, or
-            just the offset of its record; overrides offset'
+            just the offset of its record; overrides offset and cursor'
           in: header
           name: Last-Event-ID
           schema:
@@ -4583,6 +4589,10 @@ paths:
                 maximum: 9007199254740991
                 minimum: 0
                 type: integer
+            Next-Cursor:
+              description: Cursor at which to continue
+              schema:
+                type: string
             Next-Offset:
               description: Offset at which to continue
               schema:

@@ -165,13 +165,27 @@ class ClientTest(unittest.TestCase):
                 lost = True
                 log.send(topic, "first").result()
                 raise httpx.ReadError("reset")
-            self.assertFalse(lost and request.url.params["offset"] == "latest", "the reader skips a record")
+            self.assertFalse(lost and request.url.params.get("offset") == "latest", "the reader skips a record")
             return httpx.request(request.method, request.url)
 
         with Client(self.server.url) as log, Client(self.server.url, transport=httpx.MockTransport(answer)) as reader:
             log.send(topic, "old").result()
             following = reader.read(topic, offset="latest", follow=True)
             self.assertEqual(next(following).value, "first")
+
+    def test_following_notices_a_new_topic(self) -> None:
+        topic = self.topic()
+        url = f"{self.server.url}/topics/{topic}"
+        with Client(self.server.url) as log:
+            log.send(topic, "old").result()
+            following = log.read(topic, follow=True)
+            self.assertEqual(next(following).value, "old")
+            httpx.delete(url).raise_for_status()
+            self.topic()
+            for value in ("skipped", "new"):
+                httpx.post(f"{url}/records", json=value).raise_for_status()
+            with self.assertRaisesRegex(oncelog.Error, "position-lost"):
+                next(following)
 
     def test_long_outage(self) -> None:
         """Following goes on, however often the server could not be reached."""

@@ -118,23 +118,26 @@ export class Client {
     });
   }
 
-  /** Reads a partition. `T` is the type of its values; it is not checked. */
+  /**
+   * Reads a partition. `T` is the type of its values; it is not checked. Throws "position-lost" if the topic is created
+   * again in the meantime, or a restore undoes records that were read.
+   */
   async *read<T = unknown>(topic: string, options: ReadOptions = {}): AsyncGenerator<StoredRecord<T>, void, undefined> {
     const { follow = false, signal } = options;
     const count = options.partition === undefined ? (await this.#topic(topic)).partitions : 1;
     if (count > 1) throw new RangeError(`${topic} has ${count} partitions; say which one to read, 0 to ${count - 1}`);
     const partition = options.partition ?? 0;
-    let offset = options.offset ?? "earliest";
+    let from = `offset=${options.offset ?? "earliest"}`;
     let wait = 0; // at first, or "latest" would mean another place if the answer is lost after a long wait
     for (;;) {
-      const page = await this.#server.call<Schemas["RecordList"]>(
+      const page = await this.#server.call<Schemas["RecordList"] & { cursor?: string }>(
         "GET",
-        `${path(topic, partition)}/records?offset=${offset}&limit=1000&waitMs=${wait}`,
+        `${path(topic, partition)}/records?${from}&limit=1000&waitMs=${wait}`,
         { member: "records", deadline: follow ? Infinity : this.#server.deadline(), signal },
       );
       for (const record of page.records) yield decode<T>(partition, record);
-      offset = page.nextOffset;
-      if (!follow && offset >= page.highWatermark) return;
+      from = page.cursor ? `cursor=${page.cursor}` : `offset=${page.nextOffset}`;
+      if (!follow && page.nextOffset >= page.highWatermark) return;
       wait = follow ? 20_000 : 0;
       // A server that is shutting down answers at once.
       if (page.records.length === 0) await new Promise((wake) => setTimeout(wake, 100));

@@ -129,13 +129,14 @@ export class Server {
 const warn = (error: OncelogError) => console.warn(`${error.message}; trying again`);
 
 /** Returns the JSON of an answer. Throws an error if it is a problem, or not from an oncelog server. */
-function read<T>({ ok, status, url }: Response, text: string, member: string): T {
+function read<T>({ ok, status, url, headers }: Response, text: string, member: string): T {
   let body: unknown;
   try {
     body = JSON.parse(text);
   } catch {} // not JSON
   if (typeof body === "object" && body !== null) {
-    if (ok && member in body) return body as T;
+    const cursor = headers.get("Next-Cursor");
+    if (ok && member in body) return (cursor ? { ...body, cursor } : body) as T;
     if (!ok && "outcome" in body) throw new OncelogError(body as Problem, status, body as Problem);
   }
   const detail = `${url} answered ${status}, not as an oncelog server does`;

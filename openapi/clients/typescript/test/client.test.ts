@@ -72,6 +72,17 @@ test("following goes on until it is told to stop", async () => {
   assert.deepEqual(seen, upTo(4));
 });
 
+test("following notices that the topic was created again", async () => {
+  const name = await topic("again");
+  await new Client(server.url).send(name, "old");
+  const following = new Client(server.url).read(name, { follow: true });
+  assert.equal((await following.next()).value?.value, "old");
+  await fetch(`${server.url}/topics/${name}`, { method: "DELETE" });
+  await topic(name);
+  for (const value of ["skipped", "new"]) await new Client(server.url).send(name, value);
+  await assert.rejects(following.next(), { code: "position-lost" });
+});
+
 test("an answer may take longer than the timeout, as long as it keeps arriving", async (t) => {
   const name = await topic("slow");
   await new Client(server.url).send(name, "x".repeat(100));

@@ -204,22 +204,24 @@ class Client:
         """Reads a partition up to its end, or for ever if `follow` is set.
 
         `partition` is optional if the topic has only one. `offset` is where to start: a number, "earliest",
-        "latest", or -N for the last N records.
+        "latest", or -N for the last N records. Raises `Error` with the code "position-lost" if the topic is created
+        again in the meantime, or a restore undoes records that were read.
         """
         self._check_process()
         if partition is None:
             partition = self._topic(topic)["partitions"] - 1
             if partition > 0:
                 raise ValueError(f"{topic} has {partition + 1} partitions; say which one to read, 0 to {partition}")
+        start = {"offset": offset}
         wait = 0  # at first, or "latest" would mean another place if the answer is lost after a long wait
         while True:
             self._check_process()
-            query = {"offset": offset, "limit": 1000, "waitMs": wait}
+            query = {**start, "limit": 1000, "waitMs": wait}
             deadline = float("inf") if follow else self._deadline()
             page = self._server.call("GET", _path(topic, partition, "records"), "records", deadline, params=query)
             for record in page["records"]:
                 yield decode(partition, record)
-            offset = page["nextOffset"]
+            start = {"cursor": page["cursor"]} if "cursor" in page else {"offset": page["nextOffset"]}
             if not follow and page["nextOffset"] >= page["highWatermark"]:
                 return
             wait = 20_000 if follow else 0

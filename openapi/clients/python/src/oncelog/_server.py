@@ -77,6 +77,8 @@ class Server:
         after = answer.headers.get("Retry-After", "")
         known = {"status": answer.status_code, "retryAfter": int(after) if after.isdigit() else 0}
         if isinstance(body, dict) and answer.is_success and member in body:
+            if "Next-Cursor" in answer.headers:
+                body["cursor"] = answer.headers["Next-Cursor"]
             return body
         if isinstance(body, dict) and not answer.is_success and "outcome" in body:
             raise Error(**{**body, **known})
