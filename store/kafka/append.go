@@ -101,7 +101,7 @@ func (s *Store) append(ctx context.Context, u *store.Unit) (ack store.Ack, err e
 	if at.Producer != nil {
 		ack, err = s.appendInOrder(ctx, u, &at)
 	} else {
-		ack, err = s.deliver(ctx, &at)
+		ack, err = s.deliver(ctx, u, &at)
 	}
 	if u.Key != nil {
 		if errors.Is(err, kerr.OutOfOrderSequenceNumber) { // the original has another number of records
@@ -174,9 +174,6 @@ func (s *Store) appendInOrder(ctx context.Context, u *store.Unit, at *attempt) (
 			err = unconfirmed(err)
 		}
 	}()
-	if err := u.StillMay(); err != nil { // it may have waited long
-		return ack, err
-	}
 	tooHigh := attempt.LastSeq() > math.MaxInt32 // Kafka would start again at 0
 	send, again := !tooHigh, false
 	for {
@@ -189,7 +186,7 @@ func (s *Store) appendInOrder(ctx context.Context, u *store.Unit, at *attempt) (
 			return ack, err
 		}
 		if send {
-			ack, err = s.deliver(ctx, at)
+			ack, err = s.deliver(ctx, u, at)
 			if !errors.Is(err, kerr.OutOfOrderSequenceNumber) && !errors.Is(err, kerr.InvalidProducerEpoch) {
 				return ack, err
 			}
@@ -223,9 +220,13 @@ func (s *Store) appendInOrder(ctx context.Context, u *store.Unit, at *attempt) (
 
 // deliver sends a batch to the leader of its partition, and again until a broker has accepted or
 // rejected it. A batch without a producer is not sent again if a broker may have stored it.
-func (s *Store) deliver(ctx context.Context, at *attempt) (ack store.Ack, err error) {
+func (s *Store) deliver(ctx context.Context, u *store.Unit, at *attempt) (ack store.Ack, err error) {
+	var denied error
 	uncertain := false
 	err = s.atLeader(ctx, at.Partition, func(ctx context.Context, l leader) error {
+		if denied = u.StillMay(); denied != nil { // it may have waited long
+			return nil
+		}
 		if l.topic.id != at.topic.id {
 			return errReplaced
 		}
@@ -248,10 +249,16 @@ func (s *Store) deliver(ctx context.Context, at *attempt) (ack store.Ack, err er
 		}
 		return nil
 	})
-	if uncertain && store.CodeOf(err) == store.CodeNotReady {
-		err = unconfirmed(err)
+	return ack, outcome(err, denied, uncertain)
+}
+
+// outcome returns the error of attempts that ended with err, or because the caller was denied another one. If it is
+// uncertain whether one of them has stored something, the error does not claim that none has.
+func outcome(err, denied error, uncertain bool) error {
+	if uncertain && (denied != nil || store.CodeOf(err) == store.CodeNotReady) {
+		return unconfirmed(err)
 	}
-	return ack, err
+	return cmp.Or(denied, err)
 }
 
 // replicaWaitMillis is how long a broker waits for the replicas. It is longer than the cluster waits
@@ -296,13 +303,13 @@ func unconfirmed(err error) error {
 // compare fails if the batch at an offset has another payload, because Kafka does not compare the
 // payload of duplicates. A batch that was deleted in the meantime counts as the same.
 func (s *Store) compare(ctx context.Context, at *attempt, offset int64) error {
-	got, err := s.fetch(ctx, at.Partition, offset, len(at.bytes))
+	got, err := s.fetch(ctx, at.Partition, offset, len(at.bytes), replicated) // it may come after an open transaction
 	code := store.CodeOf(err)
 	switch {
 	case code == store.CodeRecordsTrimmed || code == store.CodeOffsetOutOfRange:
 		return nil
 	case err != nil || sameRecords(&at.Batch, got.records, offset):
-		return err
+		return outcome(err, nil, true)
 	case at.Producer == nil:
 		return keyReused(at.Partition, offset)
 	}

@@ -70,9 +70,9 @@ func (s *Store) awaitFree(ctx context.Context, c *store.Claim, ends []int64) err
 		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
 			return err
 		}
-		now, err := s.consumers(ctx, c.Topic, c.Consumer)
-		if err != nil || len(now) == 0 ||
-			slices.ContainsFunc(now[0].Partitions, func(p store.ConsumerPosition) bool { return p.Lag > 0 && p.Holder == "" }) {
+		now, err := s.consumer(ctx, c.Topic, c.Consumer, "", true)
+		if err != nil || !now.exists ||
+			slices.ContainsFunc(now.describe().Partitions, func(p store.ConsumerPosition) bool { return p.Lag > 0 && p.Holder == "" }) {
 			return err
 		}
 	}

@@ -79,12 +79,15 @@ func newConsumer(t *topic, name string, bounds []store.Bounds, offsets kadm.Offs
 }
 
 // consumer returns a consumer if the principal may use it, or is an admin.
-func (t *transaction) consumer(ctx context.Context, topic, name, principal string, admin bool) (*consumer, error) {
-	of, bounds, err := t.bounds(ctx, topic)
+func (s *Store) consumer(ctx context.Context, topic, name, principal string, admin bool) (*consumer, error) {
+	of, bounds, err := s.bounds(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
-	offsets, err := t.offsets(ctx, name, topic)
+	if !store.ValidTopicName(name) {
+		return nil, store.UnknownConsumer(topic, name)
+	}
+	offsets, err := s.offsets(ctx, name, topic)
 	c := newConsumer(of, name, bounds, offsets)
 	if err == nil && !admin {
 		err = c.use(principal)
@@ -225,46 +228,44 @@ func (c *consumer) describe() store.Consumer {
 
 // Consumers returns the names of the consumers of a topic, with the groups of Kafka programs.
 func (s *Store) Consumers(ctx context.Context, topic string) (names []string, err error) {
-	groups, err := s.admin.ListGroups(ctx)
+	groups, err := ask(ctx, s.lists, func(ctx context.Context, admin *kadm.Client) (kadm.ListedGroups, error) {
+		return admin.ListGroups(ctx)
+	})
 	if err != nil {
 		return nil, refused(err, "")
 	}
-	all := slices.DeleteFunc(slices.Sorted(maps.Keys(groups)), reserved)
-	found, err := s.consumers(ctx, topic, all...)
-	for i := range found {
-		names = append(names, found[i].Name)
-	}
-	return names, err
-}
-
-// consumers returns those consumers of a topic that exist.
-func (s *Store) consumers(ctx context.Context, topic string, names ...string) (out []store.Consumer, err error) {
-	t, bounds, err := s.bounds(ctx, topic)
+	t, err := s.topic(ctx, topic, time.Second)
 	if err != nil {
 		return nil, err
 	}
-	offsets := s.admin.FetchManyOffsets(ctx, names...)
-	for _, name := range names {
-		if err := offsets[name].Err; err != nil {
+	const atOnce = 16 // each comes with its offsets in all topics
+	for some := range slices.Chunk(slices.DeleteFunc(slices.Sorted(maps.Keys(groups)), reserved), atOnce) {
+		offsets, err := ask(ctx, s.lists, func(ctx context.Context, admin *kadm.Client) (kadm.FetchOffsetsResponses, error) {
+			found := admin.FetchManyOffsets(ctx, some...)
+			return found, found.Error()
+		})
+		if err != nil {
 			return nil, refused(err, "")
 		}
-		if c := newConsumer(t, name, bounds, offsets[name].Fetched); c.exists {
-			out = append(out, c.describe())
+		for _, name := range some {
+			if newConsumer(t, name, make([]store.Bounds, t.Partitions), offsets[name].Fetched).exists {
+				names = append(names, name)
+			}
 		}
 	}
-	return out, nil
+	return names, nil
 }
 
 // Consumer describes a consumer.
 func (s *Store) Consumer(ctx context.Context, topic, name string) (store.Consumer, error) {
-	found, err := s.consumers(ctx, topic, name)
+	c, err := s.consumer(ctx, topic, name, "", true)
+	if err == nil && !c.exists {
+		err = store.UnknownConsumer(topic, name)
+	}
 	if err != nil {
 		return store.Consumer{}, err
 	}
-	if len(found) == 0 {
-		return store.Consumer{}, store.UnknownConsumer(topic, name)
-	}
-	return found[0], nil
+	return c.describe(), nil
 }
 
 // DeleteConsumer deletes the offsets of a consumer.
@@ -284,7 +285,9 @@ func (s *Store) DeleteConsumer(ctx context.Context, topic, name string) error {
 		for i := range c.positions {
 			all.Add(topic, int32(i))
 		}
-		deleted, err := s.admin.DeleteOffsets(ctx, name, all)
+		deleted, err := ask(ctx, s.coordinators(), func(ctx context.Context, admin *kadm.Client) (kadm.DeleteOffsetsResponses, error) {
+			return admin.DeleteOffsets(ctx, name, all)
+		})
 		return cmp.Or(err, deleted.Error())
 	})
 }

@@ -73,10 +73,17 @@ func (s *Store) atLeader(ctx context.Context, p store.Partition, do func(context
 // Request sends a request to the leader, with the client that has the fewest requests. With little load
 // that is always the first one, so the others need no connections.
 //
-// It stops waiting when ctx ends, or when another broker has become the leader, because one that has
+// It stops waiting at the deadline of ctx, or when another broker has become the leader, because one that has
 // lost its power does not close connections. But it never cancels the request: that would close the
-// connection, and other requests on it would fail.
+// connection, and other requests on it would fail. It also waits for a caller who has hung up, so that the
+// request counts against the server's limits for as long as it takes up memory.
 func (l leader) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	deadline, _ := ctx.Deadline()
+	ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), cmp.Or(deadline, time.Now().Add(leaderTimeout)))
+	defer cancel()
 	var resp kmsg.Response
 	var err error
 	answered := make(chan struct{})

@@ -200,7 +200,7 @@ func (s *Store) producersOf(ctx context.Context, topic string, include func(id i
 	for _, t := range topics {
 		partitions = append(partitions, t.all...)
 	}
-	return s.producers(ctx, s.client, partitions, include)
+	return s.producers(ctx, s.lists, partitions, include)
 }
 
 // PartitionProducers returns the producers of a partition, sorted by id.
@@ -208,7 +208,7 @@ func (s *Store) PartitionProducers(ctx context.Context, p store.Partition, after
 	if _, err := s.find(ctx, p, time.Minute); err != nil {
 		return nil, err
 	}
-	states, err := s.producers(ctx, s.client, []store.Partition{p}, func(id int64) bool { return id > after })
+	states, err := s.producers(ctx, s.lists, []store.Partition{p}, func(id int64) bool { return id > after })
 	return states[:min(limit, len(states))], err
 }
 

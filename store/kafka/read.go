@@ -26,11 +26,11 @@ type fetched struct {
 // still returned.
 const maxFetchBytes = 1 << 20
 
-// fetch reads at least one committed record from an offset on, if there is one.
-func (s *Store) fetch(ctx context.Context, p store.Partition, offset int64, maxBytes int) (out fetched, err error) {
+// fetch reads at least one record from an offset on, if there is one before the end, which is stable or replicated.
+func (s *Store) fetch(ctx context.Context, p store.Partition, offset int64, maxBytes int, upTo end) (out fetched, err error) {
 	err = s.atLeader(ctx, p, func(ctx context.Context, l leader) error {
 		for from := offset; ; from = out.next {
-			out, err = l.fetchFrom(ctx, from, maxBytes)
+			out, err = l.fetchFrom(ctx, from, maxBytes, upTo)
 			if err != nil || len(out.records) > 0 || out.next == from {
 				return err
 			}
@@ -39,14 +39,14 @@ func (s *Store) fetch(ctx context.Context, p store.Partition, offset int64, maxB
 	return out, err
 }
 
-func (l leader) fetchFrom(ctx context.Context, offset int64, maxBytes int) (out fetched, err error) {
+func (l leader) fetchFrom(ctx context.Context, offset int64, maxBytes int, upTo end) (out fetched, err error) {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.CurrentLeaderEpoch, p.FetchOffset = int32(l.partition.Number), l.epoch, offset
 	p.PartitionMaxBytes = int32(min(maxBytes, maxFetchBytes))
 	t := kmsg.NewFetchRequestTopic()
 	t.Topic, t.TopicID, t.Partitions = l.topic.Name, l.topic.id, append(t.Partitions, p)
 	req := kmsg.NewPtrFetchRequest()
-	req.SessionEpoch, req.IsolationLevel, req.MaxBytes, req.Topics = -1, stable.isolation, p.PartitionMaxBytes, append(req.Topics, t)
+	req.SessionEpoch, req.IsolationLevel, req.MaxBytes, req.Topics = -1, upTo.isolation, p.PartitionMaxBytes, append(req.Topics, t)
 	resp, err := req.RequestWith(ctx, l)
 	if err == nil && (len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1) {
 		err = kerr.LeaderNotAvailable
@@ -55,7 +55,7 @@ func (l leader) fetchFrom(ctx context.Context, offset int64, maxBytes int) (out 
 		return out, refused(err, "")
 	}
 	got := &resp.Topics[0].Partitions[0]
-	if got.ErrorCode == kerr.OffsetOutOfRange.Code || got.ErrorCode == 0 && offset > got.LastStableOffset {
+	if got.ErrorCode == kerr.OffsetOutOfRange.Code || got.ErrorCode == 0 && upTo == stable && offset > got.LastStableOffset {
 		// A new leader may not know yet how far the partition was readable. It does not answer this
 		// request until it does.
 		b, err := l.topic.bounds(ctx, l, l.partition)
@@ -81,7 +81,7 @@ func (l leader) fetchFrom(ctx context.Context, offset int64, maxBytes int) (out 
 // Read returns the batches in which the records were stored. A batch with gaps, from compaction, is
 // returned as several batches.
 func (s *Store) Read(ctx context.Context, r store.Read) (store.Records, error) {
-	got, err := s.fetch(ctx, r.Partition, r.Offset, r.MaxBytes)
+	got, err := s.fetch(ctx, r.Partition, r.Offset, r.MaxBytes, stable)
 	if err != nil {
 		return store.Records{}, err
 	}
@@ -151,7 +151,9 @@ func (s *Store) Headers(ctx context.Context, p store.Partition, offset int64, li
 func (s *Store) Partition(ctx context.Context, p store.Partition) (store.PartitionInfo, error) {
 	info := store.PartitionInfo{Partition: p}
 	err := s.atLeader(ctx, p, func(ctx context.Context, l leader) error {
-		sizes, err := s.admin.DescribeBrokerLogDirs(ctx, l.broker, kadm.TopicsSet{p.Topic: {int32(p.Number): {}}})
+		sizes, err := ask(ctx, s.client, func(ctx context.Context, admin *kadm.Client) (kadm.DescribedLogDirs, error) {
+			return admin.DescribeBrokerLogDirs(ctx, l.broker, kadm.TopicsSet{p.Topic: {int32(p.Number): {}}})
+		})
 		size, _ := sizes.LookupPartition(p.Topic, int32(p.Number))
 		info.Bytes = size.Size
 		return err

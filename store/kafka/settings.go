@@ -45,12 +45,14 @@ const (
 func (s *Store) DefaultConfig() store.Config { return s.defaults }
 
 // loadSettings sets the settings of topics. In a list, those that cannot be read are the defaults.
-func (s *Store) loadSettings(ctx context.Context, topics []*topic, list bool) error {
+func (s *Store) loadSettings(ctx context.Context, client shared, topics []*topic, list bool) error {
 	byName := map[string]*topic{}
 	for _, t := range topics {
 		byName[t.Name] = t
 	}
-	found, err := s.admin.DescribeTopicConfigs(ctx, slices.Collect(maps.Keys(byName))...)
+	found, err := ask(ctx, client, func(ctx context.Context, admin *kadm.Client) (kadm.ResourceConfigs, error) {
+		return admin.DescribeTopicConfigs(ctx, slices.Collect(maps.Keys(byName))...)
+	})
 	if err != nil {
 		return refused(err, "")
 	}

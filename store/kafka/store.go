@@ -50,8 +50,9 @@ type Options struct {
 type Store struct {
 	log       *slog.Logger
 	clients   []*kgo.Client // each has one connection for batches to each broker, and one for reads
-	client    *kgo.Client   // the first one, for requests that any broker can answer
-	admin     *kadm.Client
+	client    shared        // the first one, for short requests
+	lists     shared        // the last one, for requests about many topics or groups, which would hold up the short ones
+	admin     *kadm.Client  // of the first one, for requests that are never cancelled
 	order     order
 	topics    topics
 	waiters   waiters
@@ -60,6 +61,9 @@ type Store struct {
 	turns     store.Turns[turn] // see takeTurn
 	claims    sync.Map          // the waiting claims of this server: how to end them, by member
 	lastPing  atomic.Int64      // the time of the last answer of a broker, in milliseconds since 1970
+
+	groups        atomic.Pointer[kgo.Client] // see coordinators
+	groupRequests atomic.Int64
 
 	sending  sync.Mutex                // guards requests
 	requests [connectionsPerBroker]int // to leaders, without an answer yet, by client
@@ -87,12 +91,18 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 			options = append(options, kgo.SASL(plain.Auth{User: o.User, Pass: o.Password}.AsMechanism()))
 		}
 	}
+	groups, err := kgo.NewClient(options...)
+	if err != nil {
+		return nil, err
+	}
 	s := &Store{log: o.Logger, closed: make(chan struct{})}
+	s.groups.Store(groups)
 	s.topics.byName, s.order.all = map[string]*topic{}, map[producerKey]*progress{}
 	s.waiters.byPartition = map[store.Partition]map[chan error]int64{}
 	s.close = sync.OnceFunc(func() {
 		s.changes.Lock()
 		close(s.closed)
+		s.groups.Load().Close()
 		for _, c := range s.clients {
 			c.Close()
 		}
@@ -104,7 +114,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		}
 		s.clients = append(s.clients, c)
 	}
-	s.client, s.admin = s.clients[0], kadm.NewClient(s.clients[0])
+	s.client, s.lists, s.admin = shared{s.clients[0]}, shared{s.clients[connectionsPerBroker-1]}, kadm.NewClient(s.clients[0])
 	for err := s.readClusterSettings(ctx); err != nil; err = s.readClusterSettings(ctx) {
 		if store.CodeOf(err) != store.CodeNotReady || ctx.Err() != nil {
 			return nil, errors.Join(err, s.Close())
@@ -112,12 +122,13 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		s.log.WarnContext(ctx, "no broker of the cluster answers", slog.Any("error", err))
 		time.Sleep(time.Second)
 	}
-	for _, c := range s.clients {
+	for _, c := range append([]*kgo.Client{groups}, s.clients...) {
 		go func() { _ = c.Ping(context.WithoutCancel(ctx)) }() // it must know the brokers before one of them fails
 	}
 	s.lastPing.Store(time.Now().UnixMilli())
 	go s.every(time.Second, s.ping)      //nolint:contextcheck,gosec // it ends with Close, not with ctx
 	go s.every(pollInterval, s.pollEnds) //nolint:contextcheck,gosec // like ping
+	go s.every(time.Second, s.renew)     //nolint:contextcheck,gosec // like ping
 	return s, nil
 }
 
@@ -139,7 +150,7 @@ func (s *Store) every(d time.Duration, do func(context.Context)) {
 const pingTimeout = 5 * time.Second
 
 func (s *Store) ping(ctx context.Context) {
-	if s.client.Ping(ctx) == nil {
+	if s.client.unguarded.Ping(ctx) == nil {
 		s.lastPing.Store(time.Now().UnixMilli())
 	}
 }

@@ -61,7 +61,7 @@ func (s *Store) topic(ctx context.Context, name string, maxAge time.Duration) (*
 }
 
 func (s *Store) reload(ctx context.Context, name string) (*topic, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // the next try asks another broker
+	ctx, cancel := context.WithTimeout(ctx, answerTime) // the next try asks another broker
 	defer cancel()
 	found, err := s.load(ctx, name)
 	s.topics.mu.Lock()
@@ -101,7 +101,11 @@ func (s *Store) load(ctx context.Context, names ...string) ([]*topic, error) {
 		}
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	resp, err := req.RequestWith(ctx, s.client)
+	client := s.client
+	if len(names) == 0 {
+		client = s.lists
+	}
+	resp, err := req.RequestWith(ctx, client)
 	if err != nil {
 		return nil, refused(err, "")
 	}
@@ -120,7 +124,7 @@ func (s *Store) load(ctx context.Context, names ...string) ([]*topic, error) {
 		return nil, store.UnknownTopic(names[0])
 	}
 	slices.SortFunc(out, func(a, b *topic) int { return cmp.Compare(a.Name, b.Name) })
-	return out, s.loadSettings(ctx, out, len(names) == 0)
+	return out, s.loadSettings(ctx, client, out, len(names) == 0)
 }
 
 func (s *Store) newTopic(m *kmsg.MetadataResponseTopic, now time.Time) *topic {
@@ -204,7 +208,7 @@ func (s *Store) UpdateTopic(ctx context.Context, name string, change func(store.
 		}
 	}
 	if len(changes) > 0 {
-		done, err := s.admin.AlterTopicConfigs(ctx, changes, name)
+		done, err := s.admin.AlterTopicConfigs(context.WithoutCancel(ctx), changes, name)
 		altered, missing := done.On(name, nil)
 		if err = cmp.Or(err, missing, altered.Err); err != nil {
 			return store.Topic{}, refused(err, altered.ErrMessage)
@@ -238,6 +242,7 @@ func (s *Store) DeleteTopic(ctx context.Context, name string) error {
 // awaitTopic waits until all brokers know the partitions of a topic, because clients can use another
 // server next. It returns the topic.
 func (s *Store) awaitTopic(ctx context.Context, name string, partitions int) (store.Topic, error) {
+	ctx = context.WithoutCancel(ctx) // see shared
 	brokers, err := s.admin.ListBrokers(ctx)
 	if err != nil {
 		return store.Topic{}, refused(err, "")
@@ -248,7 +253,7 @@ func (s *Store) awaitTopic(ctx context.Context, name string, partitions int) (st
 	defer cancel()
 	for _, b := range brokers {
 		_ = s.repeat(soon, func(ctx context.Context) error {
-			resp, err := req.RequestWith(ctx, s.client.Broker(int(b.NodeID)))
+			resp, err := req.RequestWith(ctx, s.client.unguarded.Broker(int(b.NodeID)))
 			if err != nil {
 				return err
 			}

@@ -8,8 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -76,36 +78,61 @@ func (s *Store) transaction(ctx context.Context, u *store.Unit, id string, do fu
 		return err
 	}
 	defer endTurn()
-	if err := u.StillMay(); err != nil {
-		return err
-	}
-	return s.repeat(ctx, func(ctx context.Context) error {
-		t := transaction{Store: s, id: id}
+	var denied error   // why the caller may no longer do this
+	uncertain := false // an attempt may have been committed
+	err = s.repeat(ctx, func(ctx context.Context) error {
+		s.awaitOthers(ctx, id, pingTimeout)
+		if denied = u.StillMay(); denied != nil {
+			return nil
+		}
+		t, start := transaction{Store: s, id: id}, time.Now()
 		err := t.begin(ctx)
 		if err == nil {
 			err = do(kadm.RequireStable(ctx), &t)
 		}
-		if t.open && err != nil {
-			_ = t.end(ctx, false) // otherwise it times out
-		}
 		if t.open && err == nil {
-			if err = t.end(ctx, true); err == nil {
-				_ = t.end(ctx, true) // it succeeds again when readers can see the changes
-			} else if store.CodeOf(err) == store.CodeNotReady || errors.Is(err, context.DeadlineExceeded) {
-				err = unconfirmed(err)
-			}
+			denied = u.StillMay() // one attempt can take seconds
+		}
+		switch {
+		case !t.open:
+		case err != nil || denied != nil:
+			_ = t.end(ctx, false) // otherwise it times out
+		default:
+			uncertain, err = true, t.commit(ctx)
 		}
 		if reason, _ := errors.AsType[*kerr.Error](err); slices.Contains(aborted, reason) {
-			return kerr.ConcurrentTransactions // try again
+			time.Sleep(min(time.Since(start)+rand.N(maxPause/2), answerTime)) // or it would abort the other one in turn
+			return kerr.ConcurrentTransactions                                // try again
 		}
 		return err
 	})
+	return outcome(err, denied, uncertain)
+}
+
+// awaitOthers waits while another server has an open transaction of the consumer with this id, because beginning one would
+// abort it. That server may have crashed, so it waits only for a while.
+func (s *Store) awaitOthers(ctx context.Context, id string, most time.Duration) {
+	if topic, consumer, ok := strings.Cut(strings.TrimPrefix(id, consumerPrefix), "/"); ok {
+		soon, cancel := context.WithTimeout(ctx, most)
+		defer cancel()
+		_, _ = s.offsets(kadm.RequireStable(soon), consumer, topic)
+	}
+}
+
+func (t *transaction) commit(ctx context.Context) error {
+	err := t.end(ctx, true)
+	if err == nil {
+		_ = t.end(ctx, true) // it succeeds again when readers can see the changes
+	} else if store.CodeOf(err) == store.CodeNotReady || errors.Is(err, context.DeadlineExceeded) {
+		err = unconfirmed(err)
+	}
+	return err
 }
 
 func (t *transaction) begin(ctx context.Context) error {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &t.id, int32(leaderTimeout.Milliseconds())
-	resp, err := req.RequestWith(ctx, t.client)
+	resp, err := req.RequestWith(ctx, t.coordinators())
 	if err != nil {
 		return err
 	}
@@ -120,7 +147,7 @@ func (t *transaction) end(ctx context.Context, commit bool) error {
 	req := kmsg.NewPtrEndTxnRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = t.id, t.pid, t.epoch, commit
 	return t.repeat(ctx, func(ctx context.Context) error {
-		resp, err := req.RequestWith(ctx, t.client)
+		resp, err := req.RequestWith(ctx, t.coordinators())
 		if err != nil {
 			return err
 		}
@@ -159,7 +186,9 @@ func (t *transaction) append(ctx context.Context, u *store.Unit, topics []*topic
 // waits for all transactions that could change them.
 func (s *Store) offsets(ctx context.Context, group, topic string) (out kadm.OffsetResponses, err error) {
 	err = s.repeat(ctx, func(ctx context.Context) error {
-		if out, err = s.admin.FetchOffsets(ctx, group); err != nil {
+		if out, err = ask(ctx, s.coordinators(), func(ctx context.Context, admin *kadm.Client) (kadm.OffsetResponses, error) {
+			return admin.FetchOffsets(ctx, group)
+		}); err != nil {
 			return err
 		}
 		out.KeepFunc(func(o kadm.OffsetResponse) bool { return topic == "" || o.Topic == topic })
@@ -190,7 +219,7 @@ func (t *transaction) save(ctx context.Context, group string, offsets ...groupOf
 		p.Partition, p.Offset, p.Metadata = int32(o.of.Number), o.next, new(string(text))
 		req.Topics = append(req.Topics, kmsg.TxnOffsetCommitRequestTopic{Topic: o.of.Topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}})
 	}
-	resp, err := req.RequestWith(ctx, t.client)
+	resp, err := req.RequestWith(ctx, t.coordinators())
 	if err != nil {
 		return err
 	}

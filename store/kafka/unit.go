@@ -65,13 +65,7 @@ func (s *Store) transact(ctx context.Context, u *store.Unit) (acks []store.Ack, 
 		}
 	}
 	if len(u.Appends) == 0 {
-		// A worker may be renewing its lease while another server stores its results. This would abort their transaction.
-		soon, cancel := context.WithTimeout(ctx, leaderTimeout/2) // that server may have crashed
-		_, _ = s.offsets(kadm.RequireStable(soon), u.Positions[0].Consumer, u.Positions[0].Partition.Topic)
-		cancel()
-		if ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
+		s.awaitOthers(ctx, id, leaderTimeout/2) // longer than usual: a worker may be renewing its lease while its results are stored
 	}
 	err = s.transaction(ctx, u, id, func(ctx context.Context, t *transaction) error {
 		if u.Key != nil {
@@ -84,6 +78,9 @@ func (s *Store) transact(ctx context.Context, u *store.Unit) (acks []store.Ack, 
 				acks = earlier.acks(u, s.expiry())
 				return nil
 			default:
+				if err := s.stillCurrent(ctx, topics); err != nil { // their ids are part of the payload
+					return err
+				}
 				return keyReused(store.Partition{Topic: u.Appends[0].Partition.Topic, Number: earlier.Partitions[0]}, earlier.Offsets[0])
 			}
 		}
@@ -105,6 +102,21 @@ func (s *Store) transact(ctx context.Context, u *store.Unit) (acks []store.Ack, 
 		return t.save(ctx, group, slices.Collect(maps.Values(results))...)
 	})
 	return acks, err
+}
+
+// stillCurrent fails with errReplaced if one of the topics has been created again.
+func (s *Store) stillCurrent(ctx context.Context, topics []*topic) error {
+	start := time.Now()
+	for _, t := range topics {
+		now, err := s.topic(ctx, t.Name, time.Since(start))
+		if err != nil {
+			return err
+		}
+		if now.id != t.id {
+			return errReplaced
+		}
+	}
+	return nil
 }
 
 const (

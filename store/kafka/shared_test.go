@@ -1,0 +1,173 @@
+package kafka_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/storetest"
+)
+
+// A request is never cancelled once it is on its way: that would close a connection that others use. Its caller
+// waits for it, so that nobody can pile up requests by hanging up.
+func TestHangingUpCancelsNothing(t *testing.T) {
+	s := open(t)
+	p := store.Partition{Topic: create(t, s, 1)}
+	large := store.Append{Partition: p, Batch: storetest.Texts(strings.Repeat("x", 50_000))}
+	if _, err := storetest.Append(t.Context(), s, "", large); err != nil {
+		t.Fatal(err)
+	}
+	acknowledged := int64(1)
+	for range 50 {
+		ctx, hangUp := context.WithCancel(t.Context())
+		time.AfterFunc(rand.N(time.Millisecond), hangUp)
+		if _, err := storetest.Append(ctx, s, "", large); err == nil {
+			acknowledged++
+		}
+	}
+	if last, err := storetest.Append(t.Context(), s, "", large); err != nil || last.BaseOffset != acknowledged {
+		t.Errorf("%d appends were sent, and %d were waited for: %v", last.BaseOffset, acknowledged, err)
+	}
+	ctx, hangUp := context.WithCancel(t.Context())
+	defer hangUp()
+	if _, err := s.InitProducer(hangsUp{ctx, hangUp}, ""); err != nil {
+		t.Error(err)
+	}
+}
+
+// hangsUp is a context that ends as soon as somebody waits for that.
+type hangsUp struct {
+	context.Context //nolint:containedctx // it is one
+	cancel          func()
+}
+
+func (c hangsUp) Done() <-chan struct{} {
+	c.cancel()
+	return c.Context.Done()
+}
+
+// The list of consumers is read in parts.
+func TestManyConsumers(t *testing.T) {
+	s := open(t)
+	topic := create(t, s, 1)
+	for i := range 20 {
+		if _, err := s.Claim(t.Context(), store.Claim{Topic: topic, Consumer: fmt.Sprint(topic, i), Member: "m"}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if names, err := s.Consumers(t.Context(), topic); err != nil || len(names) != 20 {
+		t.Errorf("%q, %v", names, err)
+	}
+}
+
+// beforeCommit returns a caller that does something while its first attempt is open and complete.
+func beforeCommit(do func() error) caller {
+	asked := 0
+	return func() error {
+		if asked++; asked == 2 {
+			return do()
+		}
+		return nil
+	}
+}
+
+func TestRevokedDuringATransaction(t *testing.T) {
+	s := open(t)
+	u, revoked := transaction("key", create(t, s, 2), 0, 1), errors.New("revoked")
+	u.Caller = beforeCommit(func() error { return revoked })
+	if _, err := s.Commit(t.Context(), u); !errors.Is(err, revoked) {
+		t.Error(err)
+	}
+	if got := recordsAt(t, s, u.Appends[0].Partition); len(got) > 0 {
+		t.Errorf("stored: %v", got)
+	}
+}
+
+// The client that remembers all groups is replaced now and then, even in the middle of a transaction.
+func TestRenewal(t *testing.T) {
+	s := open(t)
+	topic := create(t, s, 2)
+	for _, key := range []string{"first", "second"} {
+		u, renewed := transaction(key, topic, 0, 1), false
+		u.Caller = beforeCommit(func() error {
+			renewed = !s.Renew(t.Context(), 0) && s.Renew(t.Context(), 100_000)
+			return nil
+		})
+		for _, repeat := range []bool{false, true} {
+			if acks, err := s.Commit(t.Context(), u); err != nil || acks[0].Duplicate != repeat || !renewed {
+				t.Errorf("%+v, %v, renewed: %t", acks, err, renewed)
+			}
+		}
+	}
+}
+
+// Readers cannot see what comes after an open transaction, but a repeat is compared with it.
+func TestKeyReusedBehindATransaction(t *testing.T) {
+	s := open(t)
+	u := transaction("key", create(t, s, 2), 0, 1)
+	var codes []store.Code
+	u.Caller = beforeCommit(func() error {
+		for _, value := range []string{"one", "one", "another"} {
+			_, err := withKey(t, s, u.Appends[0].Partition, "single", value)
+			codes = append(codes, store.CodeOf(err))
+		}
+		return nil
+	})
+	if _, err := s.Commit(t.Context(), u); err != nil || fmt.Sprintf("%q", codes) != `["" "" "key-reused"]` {
+		t.Errorf("%q, %v", codes, err)
+	}
+}
+
+// A claim on one server does not abort the transaction of another worker on another server.
+func TestClaimWaitsForOtherServers(t *testing.T) {
+	s, other := open(t), open(t)
+	topic := create(t, s, 1)
+	claimed := make(chan error, 1)
+	u := store.Unit{Positions: []store.PositionCommit{{Partition: store.Partition{Topic: topic}, Consumer: topic}}}
+	if _, err := s.Commit(t.Context(), u); err != nil { // Kafka lists only offsets that exist
+		t.Fatal(err)
+	}
+	u.Caller = beforeCommit(func() error {
+		go func() {
+			_, err := other.Claim(t.Context(), store.Claim{Topic: topic, Consumer: topic, Member: "m"})
+			claimed <- err
+		}()
+		if time.Sleep(time.Second); len(claimed) > 0 {
+			return errors.New("the claim has not waited")
+		}
+		return nil
+	})
+	if _, err := s.Commit(t.Context(), u); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case err := <-claimed:
+		if err != nil {
+			t.Error(err)
+		}
+	case <-time.After(time.Minute):
+		t.Error("the claim was never made, or still waits")
+	}
+}
+
+// A server that still knows the old topic recognises what another one has stored in the new topic.
+func TestRepeatInAReplacedTopic(t *testing.T) {
+	s, unaware := open(t), open(t)
+	topic := create(t, unaware, 2)
+	if err := s.DeleteTopic(t.Context(), topic); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.CreateTopic(t.Context(), topic, 2, s.DefaultConfig()); err != nil {
+		t.Fatal(err)
+	}
+	for i, on := range []store.Engine{s, unaware} {
+		if acks, err := on.Commit(t.Context(), transaction(topic, topic, 0, 1)); err != nil || acks[0].Duplicate != (i > 0) {
+			t.Errorf("%+v, %v", acks, err)
+		}
+	}
+}
