@@ -310,6 +310,7 @@ func (s *Server) follow(x *exchange, r *http.Request, st store.Engine, q readReq
 
 // push writes the buffer to the client and flushes the connection.
 func (w *recordWriter) push() error {
+	w.x.answer.waitForClient(w.x) // however little it is: the connection may be full of earlier answers
 	if err := w.flush(); err != nil {
 		return err
 	}
@@ -317,6 +318,9 @@ func (w *recordWriter) push() error {
 		return gone(err)
 	}
 	w.x.answer.resume(w.x)
+	if cap(w.buf) > largeBuffer { // nothing counts it while the stream waits
+		w.buf = nil
+	}
 	return nil
 }
 

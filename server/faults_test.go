@@ -105,6 +105,8 @@ type lateStore struct {
 	unknown int
 }
 
+func (*lateStore) ClusterID() string { return "late" }
+
 func (s *lateStore) Topic(ctx context.Context, name string) (store.Topic, error) {
 	t, err := s.Store.Topic(ctx, name)
 	t.Partitions -= s.unknown

@@ -638,6 +638,35 @@ func TestSlowBodiesOfOneCaller(t *testing.T) {
 	l.do("POST", p+"/batches", "fast", token, "Content-Type: a/b").is(200)
 }
 
+// TestGreedyCallerCutsOffNobodyElse: somebody who has used up their share does not get that of another's slow upload.
+func TestGreedyCallerCutsOffNobodyElse(t *testing.T) {
+	l := newLockedEnv(t, func(o *server.Options) { o.MaxBodies, o.SlowAfter = 8, time.Nanosecond })
+	p, greedy := l.topic("t"), l.token(t, "greedy", "produce")
+	const begin = "POST %s/batches HTTP/1.1\r\nHost: localhost\r\n%s\r\nContent-Type: a/b\r\nContent-Length: 10\r\n\r\nhalf "
+	modest := dial(t, l.env)
+	fmt.Fprintf(modest, begin, p, l.token(t, "modest", "produce"))
+	for range 6 {
+		fmt.Fprintf(dial(t, l.env), begin, p, greedy)
+	}
+	l.until("they have begun", func() bool {
+		used, limit, _, _ := l.server.MemoryHeld()
+		return used >= limit/8*7
+	})
+	l.do("POST", p+"/batches", "fast", greedy, "Content-Type: a/b").is(200)
+	fmt.Fprint(modest, "whole")
+	answerOn(t, modest, bufio.NewReader(modest)).is(200)
+}
+
+// TestForbiddenNameIsCutOff: a small compressed body must not get an answer of many megabytes.
+func TestForbiddenNameIsCutOff(t *testing.T) {
+	l := newLockedEnv(t)
+	body := `{"appends":[{"topic":"` + strings.Repeat("x", 100_000) + `","partition":0,"records":[{"value":1}]}]}`
+	got := l.unchecked().json("POST", "/transactions", body, l.token(t, "narrow", "produce", "t"), "Idempotency-Key: k").problem("forbidden")
+	if len(got.Detail) > 1000 {
+		t.Errorf("a detail of %d bytes", len(got.Detail))
+	}
+}
+
 // pausedStore also pauses reads of the first partition of the topic "two".
 type pausedStore struct {
 	busyStore

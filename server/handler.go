@@ -225,6 +225,7 @@ func (s *Server) observe(next http.Handler) http.Handler {
 			x.release()
 			s.metrics.inFlight.Dec()
 			s.report(x, r)
+			giveWay() // or each connection with pipelined requests runs for a whole time slice
 		}()
 		if r.ContentLength != 0 {
 			x.body.expect(x, s.options.BodyTimeout)
@@ -233,6 +234,7 @@ func (s *Server) observe(next http.Handler) http.Handler {
 			}
 		}
 		s.attempt(next, x, r)
+		x.forget() // what follows may wait for the client
 		x.finishBody()
 	})
 }
@@ -272,7 +274,7 @@ func (s *Server) notFound(x *exchange, r *http.Request) error {
 		s.pages.ServeHTTP(x, r) // for somebody who mistyped an address
 		return nil
 	}
-	return &problem{code: codeNotFound, detail: "there is nothing at " + r.URL.EscapedPath() + "; /docs lists the paths"}
+	return &problem{code: codeNotFound, detail: "there is nothing at " + shortened(r.URL.EscapedPath()) + "; /docs lists the paths"}
 }
 
 // methodNotAllowed answers methods that the path does not support, and lists those that it

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/store"
 )
 
@@ -26,8 +27,14 @@ type memory struct {
 
 	mu      sync.Mutex
 	waiting map[*exchange]time.Time // requests that wait for their client, and since when
-	checked time.Time               // when makeRoom last looked for slow clients
-	found   bool                    // whether it found any
+	// The last searches for slow clients: among all, and among those of one caller.
+	ofAll, ofOne search
+}
+
+// search is when slow clients were looked for, and whether there were any.
+type search struct {
+	at    time.Time
+	found bool
 }
 
 // checkInterval limits how often makeRoom looks for slow clients. There may be very many
@@ -48,33 +55,36 @@ func newMemory(size, share int64, slowAfter time.Duration, full string) *memory 
 func (m *memory) scarce() bool { return m.held.Load() > m.size/2 }
 
 // makeRoom disconnects the slow clients, and reports whether there were any.
-func (m *memory) makeRoom() bool {
+func (m *memory) makeRoom() bool { return m.cutOffSlow(&m.ofAll, nil) }
+
+// cutOffSlow is makeRoom for the bodies of one caller, or of all for nil.
+func (m *memory) cutOffSlow(last *search, caller *access.Caller) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
-	if now.Sub(m.checked) < checkInterval {
-		return m.found
+	if now.Sub(last.at) < checkInterval {
+		return last.found
 	}
-	m.checked, m.found = now, false
+	*last = search{at: now}
 	limit := now.Add(-time.Duration(m.slowAfter.Load()))
 	for x, since := range m.waiting {
-		if since.Before(limit) {
+		if since.Before(limit) && (caller == nil || caller == x.body.held.by.Load()) {
 			x.cutOff()
 			m.waiting[x] = now // if it sets a new deadline just now, cut it off again later
 			m.cutOff.Add(1)
-			m.found = true
+			last.found = true
 		}
 	}
-	return m.found
+	return last.found
 }
 
 // holding is the part of a memory that one request holds. The zero value counts nothing. Only
 // the request's goroutine may call its methods.
 type holding struct {
 	of      *memory
-	size    int64         // bytes
-	all     *atomic.Int64 // bytes of all requests of the caller; nil: it is not limited
-	waiting bool          // the request waits for its client
+	size    int64                         // bytes
+	by      atomic.Pointer[access.Caller] // whose share it counts for; nil: it is not limited
+	waiting bool                          // the request waits for its client
 }
 
 // waitForClient records that the request starts to wait for its client.
@@ -115,7 +125,8 @@ func (h *holding) try(n int64) bool {
 // greedy reports whether the caller must leave the last eighth of the memory to others, because its other requests
 // hold a quarter already. Otherwise one caller could fill it with requests that wait for their turn or for the disk.
 func (h *holding) greedy(n int64) bool {
-	return h.all != nil && h.all.Load()-h.size > h.of.size/4 && h.of.held.Load()+n-h.size > h.of.size/8*7
+	by := h.by.Load()
+	return by != nil && by.Bodies.Load()-h.size > h.of.size/4 && h.of.held.Load()+n-h.size > h.of.size/8*7
 }
 
 // keepMakingRoom disconnects slow clients again and again until ctx ends, because more of them become slow.
@@ -136,7 +147,12 @@ func (h *holding) grow(ctx context.Context, n int64, wait bool) error {
 		return nil
 	}
 	n = max(n, h.of.share)
-	found := h.of.makeRoom()
+	var found bool
+	if h.greedy(n) { // it must not push out the uploads of others
+		found = h.of.cutOffSlow(&h.of.ofOne, h.by.Load())
+	} else {
+		found = h.of.makeRoom()
+	}
 	for end := time.Now().Add(roomWait); found && h.greedy(n) && ctx.Err() == nil && time.Now().Before(end); {
 		time.Sleep(checkInterval) // until the slow ones have released theirs; Acquire would take what is left for others
 	}
@@ -158,6 +174,16 @@ func (h *holding) grow(ctx context.Context, n int64, wait bool) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+	return h.refuse()
+}
+
+// cover counts an answer of n bytes that exists already. It does not wait, because the answer would stay in memory
+// uncounted. The largest ones count as half of the memory, so that they can be sent at all.
+func (h *holding) cover(n int) error {
+	if h.of == nil || h.try(min(int64(n), h.of.size/2)) {
+		return nil
+	}
+	h.of.makeRoom()
 	return h.refuse()
 }
 
@@ -184,8 +210,8 @@ func (h *holding) release(n int64) {
 
 func (h *holding) set(n int64) {
 	h.of.held.Add(n - h.size)
-	if h.all != nil {
-		h.all.Add(n - h.size)
+	if by := h.by.Load(); by != nil {
+		by.Bodies.Add(n - h.size)
 	}
 	h.size = n
 }

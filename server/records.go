@@ -22,6 +22,9 @@ import (
 // flushAt is the number of buffered bytes from which recordWriter writes to the client.
 const flushAt = 64 << 10
 
+// largeBuffer is the size in bytes above which the buffer of an answer is not used again.
+const largeBuffer = 4 * flushAt
+
 // answers are the buffers of recordWriters.
 var answers = sync.Pool{New: func() any { return new([]byte) }}
 
@@ -54,7 +57,7 @@ func (s *Server) newRecordWriter(x *exchange, q readRequest) *recordWriter {
 
 // close returns the buffer to the pool, unless a large record has made it too large.
 func (w *recordWriter) close() {
-	if cap(w.buf) <= 4*flushAt {
+	if cap(w.buf) <= largeBuffer {
 		*w.kept = w.buf[:0]
 		answers.Put(w.kept)
 	}
@@ -108,6 +111,11 @@ func (w *recordWriter) records(recs *store.Records, from, end int64) error {
 
 // flush writes the buffer to the client. If the answer has not begun, this is all of it.
 func (w *recordWriter) flush() error {
+	if n := len(w.buf); n > largeBuffer && int64(n) > 2*w.x.answer.size { // escapes can make a text six times as long
+		if err := w.x.answer.cover(n); err != nil {
+			return gone(err)
+		}
+	}
 	if w.x.status == 0 {
 		w.x.Header()["Content-Length"] = []string{decimal(int64(len(w.buf)))}
 		w.x.WriteHeader(http.StatusOK)

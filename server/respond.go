@@ -61,9 +61,10 @@ func writeJSON(x *exchange, status int, v any) error {
 		return err
 	}
 	b = append(b, '\n')
-	if len(b) > largeJSON && !x.answer.try(int64(len(b))) {
-		x.answer.of.makeRoom()
-		err := x.answer.refuse()
+	if len(b) > largeJSON {
+		err = x.answer.cover(len(b))
+	}
+	if err != nil {
 		if x.request.Method != http.MethodGet { // it has been carried out, so no problem would be true; the client has to ask again
 			err = gone(err)
 		}

@@ -180,7 +180,7 @@ func (s *Server) admit(x *exchange, r *http.Request, u rule) error {
 		return err
 	}
 	if caller.Name != "" {
-		x.body.held.all = &caller.Bodies
+		x.body.held.by.Store(caller)
 		x.Header()["Vary"] = append(x.Header()["Vary"], "Authorization") // one browser may use several tokens
 	}
 	if err := caller.Meter.Request(); err != nil {

@@ -101,8 +101,29 @@ func (s *Server) ready(st store.Engine) error {
 // @Success		200	{string}	string	"The metrics"
 // @Router			/metrics [get]
 func (s *Server) exposeMetrics(x *exchange, r *http.Request) error {
-	s.metrics.handler.ServeHTTP(x, r)
-	return nil
+	const large = 256 << 10 // smaller ones are sent even when memory is short, which is when they matter most
+	text := collected{ResponseWriter: x}
+	s.metrics.handler.ServeHTTP(&text, r)
+	if len(text.body) > large {
+		if err := x.answer.cover(len(text.body)); err != nil {
+			x.Header().Del("Content-Encoding")
+			return err
+		}
+	}
+	_, err := x.Write(text.body)
+	return gone(err)
+}
+
+// collected keeps the body of an answer, so that what it is made from need not wait for the client.
+type collected struct {
+	http.ResponseWriter
+	body []byte
+}
+
+// Write implements [http.ResponseWriter].
+func (c *collected) Write(b []byte) (int, error) {
+	c.body = append(c.body, b...)
+	return len(b), nil
 }
 
 // page serves the web pages and the OpenAPI documents. These are not operations of the API.

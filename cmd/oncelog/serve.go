@@ -257,6 +257,8 @@ func newHTTPServer(h http.Handler, log *slog.Logger) *http.Server {
 		// This much memory a client can use before it is authenticated; see maxConnections.
 		MaxHeaderBytes: 16 << 10,
 		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+		// That of net/http would wait for a body without a deadline.
+		DisableGeneralOptionsHandler: true,
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 
@@ -77,7 +76,7 @@ func (c *Caller) MayTopic(need Scope, topic string) error {
 		return err
 	}
 	if !c.Covers(topic) {
-		return forbidden(need, "the caller's topic prefixes do not cover topic "+strconv.QuoteToASCII(topic))
+		return forbidden(need, fmt.Sprintf("the caller's topic prefixes do not cover topic %+.249q", topic))
 	}
 	return nil
 }

@@ -3,14 +3,19 @@ package access
 import (
 	"bytes"
 	"context"
+	"crypto"
+	"crypto/rsa"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/hex"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -122,6 +127,9 @@ func (t *TLS) load(old *generation) (*generation, error) {
 	if err != nil {
 		return nil, err
 	}
+	if key, ok := cert.PrivateKey.(*rsa.PrivateKey); ok {
+		cert.PrivateKey = newCostlyKey(key)
+	}
 	next.config = &tls.Config{
 		MinVersion:   t.options.MinVersion,
 		NextProtos:   []string{"http/1.1"},
@@ -147,6 +155,32 @@ func (t *TLS) load(old *generation) (*generation, error) {
 		next.config.ClientAuth = tls.RequireAnyClientCert
 	}
 	return next, nil
+}
+
+// costlyKey is a key that takes milliseconds for each handshake. It signs on at most half of the processors, so that a
+// flood of handshakes does not stop the connections that are open.
+type costlyKey struct {
+	crypto.Signer
+	signing chan struct{}
+	waiting atomic.Int32
+}
+
+// mostHandshakes is how many may wait for a costly key. They hold memory even after their connections were closed.
+const mostHandshakes = 512
+
+func newCostlyKey(key crypto.Signer) *costlyKey {
+	return &costlyKey{Signer: key, signing: make(chan struct{}, max(runtime.GOMAXPROCS(0)/2, 1))}
+}
+
+// Sign implements [crypto.Signer].
+func (k *costlyKey) Sign(random io.Reader, digest []byte, o crypto.SignerOpts) ([]byte, error) {
+	defer k.waiting.Add(-1)
+	if k.waiting.Add(1) > mostHandshakes {
+		return nil, errors.New("too many handshakes at once")
+	}
+	k.signing <- struct{}{}
+	defer func() { <-k.signing }()
+	return k.Signer.Sign(random, digest, o)
 }
 
 // asksClients reports whether the server asks for client certificates.
