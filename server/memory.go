@@ -178,9 +178,9 @@ func (h *holding) grow(ctx context.Context, n int64, wait bool) error {
 }
 
 // cover counts an answer of n bytes that exists already. It does not wait, because the answer would stay in memory
-// uncounted. The largest ones count as half of the memory, so that they can be sent at all.
+// uncounted. The largest ones count as three quarters of the memory, so that one at a time can be sent.
 func (h *holding) cover(n int) error {
-	if h.of == nil || h.try(min(int64(n), h.of.size/2)) {
+	if h.of == nil || h.try(min(int64(n), h.of.size/4*3)) {
 		return nil
 	}
 	h.of.makeRoom()
