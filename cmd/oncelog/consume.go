@@ -118,8 +118,11 @@ func (c *consumeCmd) follow(ctx context.Context, client *producer.Client, p *pri
 // partitions prints one partition, or all of them.
 func (c *consumeCmd) partitions(ctx context.Context, client *producer.Client, p *printer) error {
 	var partitions []openapi.Partition
+	var topic openapi.Topic
 	if err := c.retry(ctx, func() (err error) {
-		partitions, err = c.pick(ctx, client)
+		if topic, err = client.Topic(ctx, c.Topic); err == nil {
+			partitions, err = c.pick(ctx, client)
+		}
 		return err
 	}); err != nil {
 		return err
@@ -139,7 +142,13 @@ func (c *consumeCmd) partitions(ctx context.Context, client *producer.Client, p 
 			return err
 		}
 	}
-	return nil
+	return c.retry(ctx, func() error {
+		now, err := client.Topic(ctx, c.Topic)
+		if err == nil && now.ID != topic.ID {
+			err = errors.New("the topic was deleted and created again while it was read")
+		}
+		return err
+	})
 }
 
 // partition prints one partition: up to its end at the start, or for ever.
@@ -169,6 +178,9 @@ func (c *consumeCmd) partition(ctx context.Context, client *producer.Client, at 
 		}
 		if err == nil {
 			err = p.print(records)
+		}
+		if err == nil && len(list.Records) == 0 && list.HighWatermark < at.NextOffset && !c.Follow {
+			err = errors.New("the partition has become shorter; was the server restored from a backup?")
 		}
 		if err != nil {
 			return fmt.Errorf("partition %d at offset %d: %w", at.Partition, offset, err)

@@ -141,6 +141,29 @@ func TestConsumeNoticesLostRecords(t *testing.T) {
 	}
 }
 
+// TestConsumeNoticesANewTopic expects an error if the topic is created again between two partitions.
+func TestConsumeNoticesANewTopic(t *testing.T) {
+	g := newGateway(t)
+	for topic, want := range map[string]string{"refilled": "created again", "empty": "has become shorter"} {
+		g.createTopic(topic, 2, openapi.TopicConfig{})
+		appendForms(t, g, topic, 0)
+		appendForms(t, g, topic, 1)
+		f := newFront(t, g, func(n int, _ http.ResponseWriter, _ *http.Request) bool {
+			if n == 2 {
+				g.oncelog("topic", "delete", topic)
+				g.createTopic(topic, 2, openapi.TopicConfig{})
+				if topic == "refilled" {
+					appendForms(t, g, topic, 1)
+				}
+			}
+			return false
+		})
+		if said := g.run("consume", topic, "--url", f.URL).wait(exitFailure); !strings.Contains(said, want) {
+			t.Error(said)
+		}
+	}
+}
+
 // TestRetryAfterLongPoll expects that the time before the first failure does not count.
 func TestRetryAfterLongPoll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

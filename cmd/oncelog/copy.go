@@ -45,6 +45,7 @@ type partitionCopy struct {
 	partition   int
 	consumer    string // at the source; its position is how far the copy is
 	key         string // what the keys of batches begin with
+	cursor      string // at the end; it stays valid for as long as the records before it stay the same
 	offset, end int64
 	committed   int64 // position of the consumer; below offset if records between them were trimmed
 	maxBytes    int   // of a batch
@@ -126,13 +127,13 @@ func (c *copyCmd) plan(ctx context.Context) (work []partitionCopy, err error) {
 			return nil, err
 		}
 		for n := range from.Partitions {
-			at, err := c.source.Partition(ctx, name, n)
+			at, err := c.source.Records(ctx, name, n, producer.Read{Offset: producer.Latest, Limit: 1})
 			if err != nil {
 				return nil, err
 			}
 			p := partitionCopy{
 				topic: name, partition: n, consumer: consumer, key: fmt.Sprintf("copy-%s-%d-", from.ID, n),
-				offset: at.EarliestOffset, end: at.NextOffset, maxBytes: int(min(to.MaxBatchBytes, maxCopyBytes)),
+				offset: at.EarliestOffset, end: at.NextOffset, cursor: at.Cursor, maxBytes: int(min(to.MaxBatchBytes, maxCopyBytes)),
 			}
 			p.committed = p.offset
 			if n < len(done.Partitions) && done.Partitions[n].CommittedAt != nil {
@@ -221,8 +222,14 @@ func (c *copyCmd) next(ctx context.Context, p *partitionCopy) (copied int64, err
 		p.offset = *e.Problem.EarliestOffset
 		return 0, nil
 	}
+	if err == nil {
+		err = c.sameSource(ctx, p)
+	}
 	if err == nil && len(stored) > 0 { // a cluster has offsets without records
 		next, err = c.append(ctx, p, stored, next)
+	}
+	if err == nil {
+		err = c.sameSource(ctx, p) // the append may have taken long, and the next run believes the position
 	}
 	if err == nil {
 		_, err = c.source.CommitPosition(ctx, p.topic, p.consumer, p.partition, openapi.CommitRequest{NextOffset: next})
@@ -232,6 +239,15 @@ func (c *copyCmd) next(ctx context.Context, p *partitionCopy) (copied int64, err
 		p.offset, p.committed = next, next
 	}
 	return copied, err
+}
+
+// sameSource fails if the offsets no longer mean the same records: the topic was created again, or <from> was restored.
+func (c *copyCmd) sameSource(ctx context.Context, p *partitionCopy) error {
+	_, err := c.source.Records(ctx, p.topic, p.partition, producer.Read{Cursor: p.cursor, Limit: 1, MaxBytes: 1})
+	if errors.Is(err, producer.CodeRecordsTrimmed) {
+		return nil
+	}
+	return err
 }
 
 func (c *copyCmd) read(ctx context.Context, p *partitionCopy, offset int64) (stored []producer.StoredBatch, next int64, err error) {

@@ -54,6 +54,26 @@ func copyThroughKills(t *testing.T, from, to *gateway) {
 	}
 }
 
+// TestCopyNoticesANewSource: the offsets of a topic that is created again during a copy belong to other records.
+func TestCopyNoticesANewSource(t *testing.T) {
+	from, to := newGateway(t), newGateway(t)
+	create := func() {
+		from.createTopic("t", 1, openapi.TopicConfig{})
+		appendForms(t, from, "t", 0)
+	}
+	create()
+	f := newFront(t, from, func(_ int, _ http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Query().Get("offset") == "0" {
+			from.oncelog("topic", "delete", "t")
+			create()
+		}
+		return false
+	})
+	if said := to.run("copy", f.URL, to.url).wait(exitFailure); !strings.Contains(said, "position-lost") || appended(t, to, "t") > 0 {
+		t.Error(said)
+	}
+}
+
 // TestCopyGoesOn lets the command find what an earlier run has stored but not committed, while
 // the source has grown.
 func TestCopyGoesOn(t *testing.T) {
