@@ -225,7 +225,7 @@ func (s *Store) deliver(ctx context.Context, u *store.Unit, at *attempt) (ack st
 	uncertain := false
 	err = s.atLeader(ctx, at.Partition, func(ctx context.Context, l leader) error {
 		if denied = u.StillMay(); denied != nil { // it may have waited long
-			return nil
+			return nil //nolint:nilerr // an error would be tried again
 		}
 		if l.topic.id != at.topic.id {
 			return errReplaced

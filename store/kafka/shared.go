@@ -29,7 +29,8 @@ func ask[T any](ctx context.Context, c shared, do func(context.Context, *kadm.Cl
 	start := time.Now()
 	patient, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(answerTime-time.Since(start), cancel) })()
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(answerTime-time.Since(start), cancel) })
+	defer stop()
 	if out, err = do(patient, kadm.NewClient(c.unguarded)); err != nil && patient.Err() != nil {
 		err = ctx.Err()
 	}

@@ -83,7 +83,7 @@ func (s *Store) transaction(ctx context.Context, u *store.Unit, id string, do fu
 	err = s.repeat(ctx, func(ctx context.Context) error {
 		s.awaitOthers(ctx, id, pingTimeout)
 		if denied = u.StillMay(); denied != nil {
-			return nil
+			return nil //nolint:nilerr // an error would be tried again
 		}
 		t, start := transaction{Store: s, id: id}, time.Now()
 		err := t.begin(ctx)
