@@ -124,8 +124,8 @@ func (c *Control) Certificate() *x509.Certificate {
 }
 
 // Reload reads the grants file, and ends the access of callers whose grants have expired. If the file is
-// missing or broken, the old grants stay in force until they expire. Only the contents show for sure whether
-// the file has changed: some file systems store times in seconds.
+// missing or broken, the old grants stay in force until they expire; if the server may not read it, none do. Only the
+// contents show for sure whether the file has changed: some file systems store times in seconds.
 func (c *Control) Reload() error {
 	if c.options.File == "" {
 		return nil
@@ -137,11 +137,17 @@ func (c *Control) Reload() error {
 	if c.text == nil && errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	grants, changed := c.grants, c.text == nil || !bytes.Equal(text, c.text)
+	grants, changed := c.grants, len(c.text) == 0 || !bytes.Equal(text, c.text)
 	if err == nil && changed {
 		grants, err = parse(c.options.File, text)
 	}
-	if err != nil {
+	switch {
+	case err == nil:
+	case !c.started:
+		return err
+	case errors.Is(err, fs.ErrPermission), c.seen != nil && len(c.text) == 0: // it may hold a revocation, or the first token
+		text, grants, changed, err = []byte{}, nil, c.text == nil || len(c.text) > 0, fmt.Errorf("everybody is refused until the file can be read: %w", err)
+	default:
 		text, grants, changed, err = c.text, c.grants, false, fmt.Errorf("the old grants stay in force: %w", err)
 	}
 	valid := 0

@@ -38,7 +38,7 @@ func lock(path string) (unlock func(), err error) {
 }
 
 // keepOwner lets those read f who can read the file at path, which f is about to replace: its owner, if root runs
-// `oncelog token`, and its group. Otherwise, the server might not notice a revocation.
+// `oncelog token`, its group, and others. Otherwise, the server might not notice a revocation.
 func keepOwner(f *os.File, path string) error {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -47,18 +47,18 @@ func keepOwner(f *os.File, path string) error {
 	if err != nil {
 		return err
 	}
-	owner, group := -1, info.Mode().Perm()&0o040
+	owner, readers := -1, info.Mode().Perm()&0o044
 	st, ok := info.Sys().(*syscall.Stat_t)
 	if ok && os.Geteuid() == 0 {
 		owner = int(st.Uid)
 	}
-	if ok && (owner >= 0 || group != 0) {
+	if ok && (owner >= 0 || readers != 0) {
 		err = f.Chown(owner, int(st.Gid))
 	}
 	if err != nil {
 		return fmt.Errorf("the new %s cannot have the owner and group of the old one; change its group with chgrp, or run chmod 600 if only its owner reads it: %w", path, err)
 	}
-	return f.Chmod(0o600 | group)
+	return f.Chmod(0o600 | readers)
 }
 
 // replaceFile replaces the file atomically and durably.
