@@ -9,6 +9,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/producer"
 )
 
 // TestRootFollowsNoLinks: the server's user owns the data directory and may have put links
@@ -109,7 +112,11 @@ func TestRootStaysInside(t *testing.T) {
 	must(t, errors.Join(os.Chown(home, user, user), os.Chown(fresh, user, user), os.Chown(store, other, other), os.Chown(file, other, other)))
 	own, shared := filepath.Join(t.TempDir(), "link"), t.TempDir() // root's own link; a directory that the user may write to
 	must(t, errors.Join(os.Symlink(link, own), os.Chown(shared, 0, user), os.Chmod(shared, 0o770)))
+	public := t.TempDir()
+	must(t, errors.Join(os.Chmod(public, 0o777), os.Symlink(store, filepath.Join(shared, "data"))))
 	for _, args := range [][]string{
+		{"token", "create", "--scope", "admin", "--data", public},
+		{"token", "create", "--scope", "admin", "--data", filepath.Join(shared, "data")},
 		{"token", "create", "--scope", "admin", "--data", own},
 		{"token", "create", "--scope", "admin", "--data", shared},
 		{"restore", filepath.Join(link, "oncelog.db"), fresh},
@@ -157,6 +164,49 @@ func TestServerOfRootKeepsItsDirectory(t *testing.T) {
 	g.stop()
 	if written, err := os.ReadDir(elsewhere); err != nil || len(written) > 0 {
 		t.Errorf("written through links: %v, %v", written, err)
+	}
+}
+
+// TestRootReservesItsDirectory: in a place like /tmp, somebody else could create it between the check and its use.
+func TestRootReservesItsDirectory(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("takes root")
+	}
+	tmp := t.TempDir()
+	must(t, os.Chmod(tmp, os.ModeSticky|0o777))
+	dir, err := asOwner(filepath.Join(tmp, "data"))
+	must(t, err)
+	if err := os.Mkdir(dir, 0o700); !errors.Is(err, os.ErrExist) {
+		t.Errorf("the name is still free: %v", err)
+	}
+}
+
+// TestTokensThatTheServerMayNotRead: the file may hold the first token, or a revocation.
+func TestTokensThatTheServerMayNotRead(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("takes root")
+	}
+	const user = 54321
+	g := unstarted(t)
+	must(t, errors.Join(os.Mkdir(g.data, 0o700), os.Chown(g.data, user, user)))
+	g.start()
+	made, file := filepath.Join(t.TempDir(), "access.json"), filepath.Join(g.data, "access.json")
+	token, err := exec.Command("oncelog", "token", "create", "--scope", "admin", "--access-file", made).Output()
+	must(t, errors.Join(err, os.Rename(made, file)))
+	client, err := producer.NewClient(g.url, producer.WithToken(strings.TrimSpace(string(token))))
+	must(t, err)
+	defer client.CloseIdleConnections()
+	for _, owner := range []int{0, user, 0, user} {
+		must(t, os.Chown(file, owner, owner))
+		for deadline := time.Now().Add(startTimeout); ; time.Sleep(10 * time.Millisecond) {
+			_, err := client.Topics(t.Context(), producer.Page{})
+			if owner == user && err == nil || owner == 0 && errors.Is(err, producer.CodeUnauthenticated) {
+				break
+			}
+			if time.Now().After(deadline) {
+				t.Fatalf("the file belongs to user %d: %v", owner, err)
+			}
+		}
 	}
 }
 

@@ -28,7 +28,11 @@ func asOwner(dir string) (string, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		dir = filepath.Clean(dir) // a slash at the end would make it its own parent
 		parent, err := asOwner(filepath.Dir(dir))
-		return filepath.Join(parent, filepath.Base(dir)), err
+		dir = filepath.Join(parent, filepath.Base(dir))
+		if info, missing := os.Stat(parent); cmp.Or(err, missing) == nil && info.Mode()&likeTmp == likeTmp {
+			err = os.Mkdir(dir, 0o700) // before somebody else does
+		}
+		return dir, err
 	}
 	if err != nil {
 		return "", err
@@ -39,8 +43,8 @@ func asOwner(dir string) (string, error) {
 		return "", err
 	}
 	owner := ownership(info)
-	if owner.Uid == 0 && owner.Gid != 0 && info.Mode()&(fs.ModeSticky|0o020) == 0o020 {
-		return "", fmt.Errorf("group %d can write to %s, and could mislead root with links; run this as the server's user, or make that user the owner", owner.Gid, dir)
+	if owner.Uid == 0 && !onlyRoots(info) {
+		return "", fmt.Errorf("other users can write to %s, and could mislead root with links; run this as the server's user, make that user the owner, or run chmod go-w on it", dir)
 	}
 	if foreign, _ := firstForeign(dir); owner.Uid == 0 && foreign == "" {
 		return dir, nil
@@ -55,6 +59,14 @@ func asOwner(dir string) (string, error) {
 	return ".", nil
 }
 
+// likeTmp is the mode of directories such as /tmp. There, the system itself protects each user from the links of others.
+const likeTmp = fs.ModeSticky | 0o002
+
+// onlyRoots reports whether nobody but root controls a directory. Access control lists show in the bits of the group.
+func onlyRoots(info fs.FileInfo) bool {
+	return ownership(info).Uid == 0 && (info.Mode()&0o022 == 0 || info.Mode()&likeTmp == likeTmp)
+}
+
 func ownership(info fs.FileInfo) *syscall.Stat_t {
 	return info.Sys().(*syscall.Stat_t) //nolint:errcheck,forcetypeassert // these systems have no other
 }
@@ -64,12 +76,16 @@ func ownership(info fs.FileInfo) *syscall.Stat_t {
 // token for another user's server.
 func openInside(path string) (*os.File, error) {
 	if dir, rest := firstForeign(path); dir != "" && os.Geteuid() == 0 {
-		return os.OpenInRoot(dir, rest)
+		f, err := os.OpenInRoot(dir, rest)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			err = fmt.Errorf("root follows no links out of %s, which another user controls; give the real path: %w", dir, err)
+		}
+		return f, err
 	}
 	return os.Open(path)
 }
 
-// firstForeign splits a path after the first directory that does not belong to root. It follows the links before that.
+// firstForeign splits a path after the first directory that others than root control. It follows the links before that.
 // dir is "" if there is none.
 func firstForeign(path string) (dir, rest string) {
 	const mostLinks = 255        // more than any system follows
@@ -80,7 +96,7 @@ func firstForeign(path string) (dir, rest string) {
 		if err != nil {
 			break
 		}
-		if ownership(info).Uid != 0 {
+		if !onlyRoots(info) {
 			return dir, rest
 		}
 		var name string

@@ -217,6 +217,9 @@ func (c *serveCmd) openStore(ctx context.Context, log *slog.Logger) (store.Engin
 		QueueLength:       c.QueueLength,
 		MaxProducers:      maxProducers(c.MaxProducers),
 	})
+	if errors.Is(err, os.ErrPermission) {
+		err = fmt.Errorf("%w; the server runs as user %d, who must own the directory and its files", err, os.Geteuid())
+	}
 	if err != nil {
 		return nil, fmt.Errorf("open the store in %s: %w", c.Data, err)
 	}
