@@ -26,6 +26,7 @@ func (s *Store) Claim(ctx context.Context, c store.Claim) ([]store.Lease, error)
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return nil, ctx.Err()
 	}
+	ctx = s.onBehalf(ctx, c.Principal)
 	if err := s.mayUseConsumer(context.WithoutCancel(ctx), c.Topic, c.Consumer, c.Principal, false); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,18 @@
 package kafka
 
-import "context"
+import (
+	"context"
+
+	"golang.org/x/sync/semaphore"
+)
+
+// Seeds returns the number of seeds of the client for coordinators.
+func (s *Store) Seeds() int { return len(s.groups.Load().SeedBrokers()) }
+
+// Requests returns what limits the requests of a principal.
+func (s *Store) Requests(principal string) *semaphore.Weighted {
+	return s.asking.Of(principal, requestsEach)
+}
 
 // Renew acts as if the client for coordinators had sent n more requests, and reports whether it was replaced.
 func (s *Store) Renew(ctx context.Context, n int64) bool {

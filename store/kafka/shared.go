@@ -2,11 +2,13 @@ package kafka
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/semaphore"
 )
 
 // shared is a client whose connections carry the requests of all callers. If a request is cancelled, package kgo closes
@@ -21,10 +23,36 @@ func (c shared) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 	return ask(ctx, c, func(ctx context.Context, _ *kadm.Client) (kmsg.Response, error) { return c.unguarded.Request(ctx, req) })
 }
 
+// requestsEach is how many requests one principal may have on shared connections. A broker answers them one after the
+// other, so everybody waits for all that came before.
+const requestsEach = 16
+
+// limitKey is the key of the semaphore for the requests of a context.
+type limitKey struct{}
+
+// onBehalf returns a context whose requests count for a principal.
+func (s *Store) onBehalf(ctx context.Context, principal string) context.Context {
+	if principal == "" { // the caller is everybody
+		return ctx
+	}
+	return context.WithValue(ctx, limitKey{}, s.asking.Of(principal, requestsEach))
+}
+
+// detached returns a context for requests that others wait for. It neither ends with ctx nor counts for its principal.
+func detached(ctx context.Context) context.Context {
+	return context.WithValue(context.WithoutCancel(ctx), limitKey{}, nil)
+}
+
 // ask calls do with a context that ends with ctx, but not before answerTime has passed.
 func ask[T any](ctx context.Context, c shared, do func(context.Context, *kadm.Client) (T, error)) (out T, err error) {
 	if ctx.Err() != nil {
 		return out, ctx.Err()
+	}
+	if limit, ok := ctx.Value(limitKey{}).(*semaphore.Weighted); ok {
+		if err := limit.Acquire(ctx, 1); err != nil {
+			return out, err
+		}
+		defer limit.Release(1)
 	}
 	start := time.Now()
 	patient, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -53,7 +81,7 @@ func (s *Store) renew(ctx context.Context) {
 		return
 	}
 	defer s.leave()
-	next, err := kgo.NewClient(s.groups.Load().Opts()...)
+	next, err := kgo.NewClient(append(slices.Clone(s.options), kgo.SeedBrokers(*s.seeds.Load()...))...)
 	if err != nil {
 		return
 	}

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/kafka"
 	"github.com/oncelog/oncelog/store/storetest"
 )
 
@@ -49,6 +51,49 @@ type hangsUp struct {
 func (c hangsUp) Done() <-chan struct{} {
 	c.cancel()
 	return c.Context.Done()
+}
+
+// A principal with many requests on their way has to wait, even for a refusal. Others do not.
+func TestRequestsOfOnePrincipal(t *testing.T) {
+	s := open(t)
+	topic := create(t, s, 1)
+	claim := func(principal string) error {
+		_, err := s.Claim(t.Context(), store.Claim{Principal: principal, Topic: topic, Consumer: topic, Member: "m"})
+		return err
+	}
+	limit, taken := s.Requests("greedy"), int64(0)
+	for limit.TryAcquire(1) {
+		taken++
+	}
+	if err := claim("owner"); err != nil {
+		t.Fatal(err)
+	}
+	refused := make(chan error, 1)
+	go func() { refused <- claim("greedy") }()
+	if time.Sleep(time.Second / 2); len(refused) > 0 {
+		t.Error("it has not waited")
+	}
+	limit.Release(taken)
+	if err := <-refused; store.CodeOf(err) != store.CodeForbidden {
+		t.Error(err)
+	}
+}
+
+// A broker that was named at the start gets no more requests when it is not part of the cluster.
+func TestDeadSeedIsDropped(t *testing.T) {
+	s, err := kafka.Open(t.Context(), kafka.Options{Logger: slog.New(slog.DiscardHandler), Brokers: append(brokers(t), "127.0.0.1:1")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	for deadline := time.Now().Add(time.Minute); s.Seeds() != len(brokers(t)); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("%d seeds", s.Seeds())
+		}
+	}
+	if !s.Renew(t.Context(), 100_000) || s.Seeds() != len(brokers(t)) {
+		t.Errorf("a new client has %d seeds", s.Seeds())
+	}
 }
 
 // The list of consumers is read in parts.

@@ -12,12 +12,16 @@ import (
 	"crypto/tls"
 	"errors"
 	"log/slog"
+	"net"
+	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
@@ -58,10 +62,14 @@ type Store struct {
 	waiters   waiters
 	defaults  store.Config
 	clusterID string
-	turns     store.Turns[turn] // see takeTurn
-	claims    sync.Map          // the waiting claims of this server: how to end them, by member
-	lastPing  atomic.Int64      // the time of the last answer of a broker, in milliseconds since 1970
+	turns     store.Turns[turn]   // see takeTurn
+	asking    store.Turns[string] // see onBehalf
+	claims    sync.Map            // the waiting claims of this server: how to end them, by member
+	lastPing  atomic.Int64        // the time of the last answer of a broker, in milliseconds since 1970
 
+	options       []kgo.Opt
+	configured    []string                   // the brokers of Options
+	seeds         atomic.Pointer[[]string]   // see ping
 	groups        atomic.Pointer[kgo.Client] // see coordinators
 	groupRequests atomic.Int64
 
@@ -95,8 +103,9 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{log: o.Logger, closed: make(chan struct{})}
+	s := &Store{log: o.Logger, options: options, configured: o.Brokers, closed: make(chan struct{})}
 	s.groups.Store(groups)
+	s.seeds.Store(&o.Brokers)
 	s.topics.byName, s.order.all = map[string]*topic{}, map[producerKey]*progress{}
 	s.waiters.byPartition = map[store.Partition]map[chan error]int64{}
 	s.close = sync.OnceFunc(func() {
@@ -149,10 +158,50 @@ func (s *Store) every(d time.Duration, do func(context.Context)) {
 // pingTimeout is how long the brokers may be silent before the engine is not ready.
 const pingTimeout = 5 * time.Second
 
+// ping finds out which brokers are alive, and makes them the seeds of all clients. Package kgo keeps sending some requests
+// to each seed, and waits for seconds if that is silent. If none answers, the brokers may have moved, and it starts over.
 func (s *Store) ping(ctx context.Context) {
-	if s.client.unguarded.Ping(ctx) == nil {
+	seeds := s.liveBrokers(ctx)
+	if len(seeds) > 0 {
 		s.lastPing.Store(time.Now().UnixMilli())
+	} else {
+		seeds = s.configured
 	}
+	if slices.Equal(seeds, *s.seeds.Swap(&seeds)) {
+		return
+	}
+	for _, c := range append([]*kgo.Client{s.groups.Load()}, s.clients...) {
+		_ = c.UpdateSeedBrokers(seeds...)                                               // fails only for invalid addresses
+		go func() { _, _ = onlyBrokers().RequestWith(context.WithoutCancel(ctx), c) }() // so that it forgets the others
+	}
+}
+
+// liveBrokers asks all known brokers at once, and returns the sorted addresses in the first answer; nil if there is none.
+func (s *Store) liveBrokers(ctx context.Context) (addresses []string) {
+	known := append(s.client.unguarded.SeedBrokers(), s.client.unguarded.DiscoveredBrokers()...)
+	answers := make(chan *kmsg.MetadataResponse, len(known))
+	for _, b := range known {
+		go func() {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pingTimeout) // see shared
+			defer cancel()
+			resp, _ := onlyBrokers().RequestWith(ctx, b)
+			answers <- resp
+		}()
+	}
+	for range known {
+		if resp := <-answers; resp != nil && len(resp.Brokers) > 0 {
+			for _, b := range resp.Brokers {
+				addresses = append(addresses, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+			}
+			break
+		}
+	}
+	slices.Sort(addresses)
+	return addresses
+}
+
+func onlyBrokers() *kmsg.MetadataRequest {
+	return &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}} // nil would ask for all topics
 }
 
 // Ready fails if no broker answers.

@@ -52,7 +52,7 @@ func (s *Store) topic(ctx context.Context, name string, maxAge time.Duration) (*
 		s.topics.flight.Forget(name) // it may have started before a change
 	}
 	select {
-	case r := <-s.topics.flight.DoChan(name, func() (any, error) { return s.reload(context.WithoutCancel(ctx), name) }):
+	case r := <-s.topics.flight.DoChan(name, func() (any, error) { return s.reload(detached(ctx), name) }):
 		t, _ = r.Val.(*topic)
 		return t, r.Err
 	case <-ctx.Done():

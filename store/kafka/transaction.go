@@ -142,7 +142,7 @@ func (t *transaction) begin(ctx context.Context) error {
 
 // end commits or aborts, even if ctx has ended: until then, readers do not see any later records.
 func (t *transaction) end(ctx context.Context, commit bool) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pingTimeout)
+	ctx, cancel := context.WithTimeout(detached(ctx), pingTimeout)
 	defer cancel()
 	req := kmsg.NewPtrEndTxnRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = t.id, t.pid, t.epoch, commit
