@@ -15,6 +15,7 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
 )
 
 // @Summary		Follow the server's state
@@ -318,6 +319,7 @@ func (w *recordWriter) push() error {
 		return gone(err)
 	}
 	w.x.answer.resume(w.x)
+	w.rec = batch.Record{}        // it points into the last read
 	if cap(w.buf) > largeBuffer { // nothing counts it while the stream waits
 		w.buf = nil
 	}

@@ -640,7 +640,8 @@ func TestSlowBodiesOfOneCaller(t *testing.T) {
 
 // TestGreedyCallerCutsOffNobodyElse: somebody who has used up their share does not get that of another's slow upload.
 func TestGreedyCallerCutsOffNobodyElse(t *testing.T) {
-	l := newLockedEnv(t, func(o *server.Options) { o.MaxBodies, o.SlowAfter = 8, time.Nanosecond })
+	const slowAfter = time.Second / 2
+	l := newLockedEnv(t, func(o *server.Options) { o.MaxBodies, o.SlowAfter = 8, slowAfter })
 	p, greedy := l.topic("t"), l.token(t, "greedy", "produce")
 	const begin = "POST %s/batches HTTP/1.1\r\nHost: localhost\r\n%s\r\nContent-Type: a/b\r\nContent-Length: 10\r\n\r\nhalf "
 	modest := dial(t, l.env)
@@ -652,6 +653,7 @@ func TestGreedyCallerCutsOffNobodyElse(t *testing.T) {
 		used, limit, _, _ := l.server.MemoryHeld()
 		return used >= limit/8*7
 	})
+	time.Sleep(slowAfter)
 	l.do("POST", p+"/batches", "fast", greedy, "Content-Type: a/b").is(200)
 	fmt.Fprint(modest, "whole")
 	answerOn(t, modest, bufio.NewReader(modest)).is(200)

@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/store"
 )
 
@@ -57,8 +56,8 @@ func (m *memory) scarce() bool { return m.held.Load() > m.size/2 }
 // makeRoom disconnects the slow clients, and reports whether there were any.
 func (m *memory) makeRoom() bool { return m.cutOffSlow(&m.ofAll, nil) }
 
-// cutOffSlow is makeRoom for the bodies of one caller, or of all for nil.
-func (m *memory) cutOffSlow(last *search, caller *access.Caller) bool {
+// cutOffSlow is makeRoom for the holdings that count for one caller, or for all if that is nil.
+func (m *memory) cutOffSlow(last *search, caller *atomic.Int64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
@@ -68,7 +67,7 @@ func (m *memory) cutOffSlow(last *search, caller *access.Caller) bool {
 	*last = search{at: now}
 	limit := now.Add(-time.Duration(m.slowAfter.Load()))
 	for x, since := range m.waiting {
-		if since.Before(limit) && (caller == nil || caller == x.body.held.by.Load()) {
+		if since.Before(limit) && (caller == nil || caller == x.body.held.all.Load() || caller == x.answer.all.Load()) {
 			x.cutOff()
 			m.waiting[x] = now // if it sets a new deadline just now, cut it off again later
 			m.cutOff.Add(1)
@@ -82,9 +81,9 @@ func (m *memory) cutOffSlow(last *search, caller *access.Caller) bool {
 // the request's goroutine may call its methods.
 type holding struct {
 	of      *memory
-	size    int64                         // bytes
-	by      atomic.Pointer[access.Caller] // whose share it counts for; nil: it is not limited
-	waiting bool                          // the request waits for its client
+	size    int64                        // bytes
+	all     atomic.Pointer[atomic.Int64] // bytes of all requests of the caller; nil: it is not limited
+	waiting bool                         // the request waits for its client
 }
 
 // waitForClient records that the request starts to wait for its client.
@@ -123,10 +122,22 @@ func (h *holding) try(n int64) bool {
 }
 
 // greedy reports whether the caller must leave the last eighth of the memory to others, because its other requests
-// hold a quarter already. Otherwise one caller could fill it with requests that wait for their turn or for the disk.
+// hold a quarter already. Otherwise one caller could fill it with requests that wait for their turn, the disk or their client.
 func (h *holding) greedy(n int64) bool {
-	by := h.by.Load()
-	return by != nil && by.Bodies.Load()-h.size > h.of.size/4 && h.of.held.Load()+n-h.size > h.of.size/8*7
+	return h.beyondShare() && h.of.held.Load()+n-h.size > h.of.size/8*7
+}
+
+func (h *holding) beyondShare() bool {
+	all := h.all.Load()
+	return all != nil && all.Load()-h.size > h.of.size/4
+}
+
+// makeRoom disconnects slow clients, and reports whether there were any. A caller beyond its share disconnects only its own.
+func (h *holding) makeRoom() bool {
+	if h.beyondShare() {
+		return h.of.cutOffSlow(&h.of.ofOne, h.all.Load())
+	}
+	return h.of.makeRoom()
 }
 
 // keepMakingRoom disconnects slow clients again and again until ctx ends, because more of them become slow.
@@ -147,22 +158,17 @@ func (h *holding) grow(ctx context.Context, n int64, wait bool) error {
 		return nil
 	}
 	n = max(n, h.of.share)
-	var found bool
-	if h.greedy(n) { // it must not push out the uploads of others
-		found = h.of.cutOffSlow(&h.of.ofOne, h.by.Load())
-	} else {
-		found = h.of.makeRoom()
-	}
-	for end := time.Now().Add(roomWait); found && h.greedy(n) && ctx.Err() == nil && time.Now().Before(end); {
-		time.Sleep(checkInterval) // until the slow ones have released theirs; Acquire would take what is left for others
-	}
-	if (found || wait) && !h.greedy(n) {
-		most := roomWait
-		if wait {
-			most += time.Duration(h.of.slowAfter.Load())
+	if h.makeRoom() || wait {
+		most, pause := roomWait, checkInterval
+		if wait { // few do that at once, because they have a turn
+			most, pause = most+time.Duration(h.of.slowAfter.Load()), checkInterval/10
 		}
 		soon, cancel := context.WithTimeout(ctx, most)
 		defer cancel()
+		for h.greedy(n) && soon.Err() == nil { // Acquire would take what is left for others
+			h.of.cutOffSlow(&h.of.ofOne, h.all.Load())
+			time.Sleep(pause)
+		}
 		if wait {
 			h.of.keepMakingRoom(soon)
 		}
@@ -183,7 +189,7 @@ func (h *holding) cover(n int) error {
 	if h.of == nil || h.try(min(int64(n), h.of.size/4*3)) {
 		return nil
 	}
-	h.of.makeRoom()
+	h.makeRoom()
 	return h.refuse()
 }
 
@@ -210,8 +216,8 @@ func (h *holding) release(n int64) {
 
 func (h *holding) set(n int64) {
 	h.of.held.Add(n - h.size)
-	if by := h.by.Load(); by != nil {
-		by.Bodies.Add(n - h.size)
+	if all := h.all.Load(); all != nil {
+		all.Add(n - h.size)
 	}
 	h.size = n
 }

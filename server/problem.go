@@ -147,7 +147,9 @@ func (s *Server) fail(x *exchange, r *http.Request, err error) {
 	if body.Status >= http.StatusInternalServerError || body.Code == codeMalformed {
 		x.cause = err
 	}
-	body.Instance = r.URL.EscapedPath()
+	if body.Instance = r.URL.EscapedPath(); len(body.Instance) > largeAnswer { // or strangers could take the memory for reads
+		body.Instance = "/"
+	}
 	body.RequestID = x.id
 	h := x.Header()
 	for _, k := range [...]string{"Etag", "Cache-Control", "Content-Length", "Location"} {

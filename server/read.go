@@ -160,7 +160,7 @@ func parseRead(x *exchange, r *http.Request) (readRequest, error) {
 func (q *readRequest) answerIn(r *http.Request, batches bool) (err error) {
 	q.media, err = readMedia(r, batches)
 	if q.whole = q.media == mediaNDJSON && !r.ProtoAtLeast(1, 1) && r.Method == http.MethodGet; q.whole {
-		q.maxBytes = min(q.maxBytes, flushAt)
+		q.maxBytes, q.limit = min(q.maxBytes, flushAt), min(q.limit, 1000)
 	}
 	return err
 }
@@ -265,6 +265,7 @@ func (s *Server) read(ctx context.Context, x *exchange, st store.Engine, q readR
 			if recs.Buffer != nil {
 				*x.lent = recs.Buffer
 			}
+			recs.Buffer = nil                     // or a stream would keep it while it waits
 			size = max(size, int64(cap(*x.lent))) // the whole buffer stays allocated
 		}
 	}

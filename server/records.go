@@ -111,12 +111,12 @@ func (w *recordWriter) records(recs *store.Records, from, end int64) error {
 
 // flush writes the buffer to the client. If the answer has not begun, this is all of it.
 func (w *recordWriter) flush() error {
-	if n := len(w.buf); n > largeBuffer && int64(n) > 2*w.x.answer.size { // escapes can make a text six times as long
-		if err := w.x.answer.cover(n); err != nil {
-			return gone(err)
-		}
-	}
 	if w.x.status == 0 {
+		if n := len(w.buf); n > largeBuffer && int64(n) > 2*w.x.answer.size { // see appendText
+			if err := w.x.answer.cover(n); err != nil {
+				return err
+			}
+		}
 		w.x.Header()["Content-Length"] = []string{decimal(int64(len(w.buf)))}
 		w.x.WriteHeader(http.StatusOK)
 	}
@@ -181,7 +181,7 @@ func (w *recordWriter) object(offset int64, appended time.Time) {
 	case r.Key == nil:
 	case r.KeyForm == batch.FormText:
 		b = append(b, `,"key":`...)
-		b = appendText(b, r.Key)
+		b = appendText(w, b, r.Key)
 	default:
 		b = append(b, `,"keyBase64":`...)
 		b = appendBase64(b, r.Key)
@@ -189,7 +189,7 @@ func (w *recordWriter) object(offset int64, appended time.Time) {
 	b = w.appendValue(b)
 	if r.ValueForm == batch.FormRaw && r.ContentType != "" {
 		b = append(b, `,"contentType":`...)
-		b = appendText(b, r.ContentType)
+		b = appendText(w, b, r.ContentType)
 	}
 	b = append(b, `,"headers":[`...)
 	for i, h := range r.Headers {
@@ -197,9 +197,9 @@ func (w *recordWriter) object(offset int64, appended time.Time) {
 			b = append(b, ',')
 		}
 		b = append(b, `{"name":`...)
-		b = appendText(b, h.Name)
+		b = appendText(w, b, h.Name)
 		b = append(b, `,"value":`...)
-		b = appendText(b, h.Value)
+		b = appendText(w, b, h.Value)
 		b = append(b, '}')
 	}
 	w.buf = append(b, ']', '}')
@@ -215,7 +215,7 @@ func (w *recordWriter) appendValue(b []byte) []byte {
 	case w.base64:
 	case r.ValueForm == batch.FormText, r.ValueForm == batch.FormRaw && w.isText(r.ContentType) && utf8.Valid(r.Value):
 		b = append(b, `,"valueText":`...)
-		return appendText(b, r.Value)
+		return appendText(w, b, r.Value)
 	case r.ValueForm == batch.FormJSON:
 		b = append(b, `,"value":`...)
 		if w.media == mediaJSON || bytes.IndexByte(r.Value, '\n') < 0 && bytes.IndexByte(r.Value, '\r') < 0 {
@@ -231,14 +231,28 @@ func (w *recordWriter) appendValue(b []byte) []byte {
 	return appendBase64(b, r.Value)
 }
 
-func appendText[T ~string | ~[]byte](b []byte, text T) []byte {
+// appendText appends a JSON string to b, the buffer of w. Escapes can make a text six times as long, so it sends long ones
+// in pieces.
+func appendText[T ~string | ~[]byte](w *recordWriter, b []byte, text T) []byte {
 	if isPlain([]byte(text)) { // three times as fast, and true for most text
 		b = append(b, '"')
 		b = append(b, text...)
 		return append(b, '"')
 	}
-	b, _ = jsontext.AppendQuote(b, text) // fails only for invalid UTF-8, which appends refuse
-	return b
+	for b = append(b, '"'); len(text) > 0; {
+		if len(b) >= flushAt && w.x.status != 0 {
+			giveWay()
+			_ = w.send(b) // if this fails, so does the next write
+			b = b[:0]
+		}
+		at, n := len(b), min(len(text), flushAt/4)
+		for n < len(text) && !utf8.RuneStart(text[n]) {
+			n++
+		}
+		b, _ = jsontext.AppendQuote(b, text[:n])                // fails only for invalid UTF-8, which appends refuse
+		b, text = append(b[:at], b[at+1:len(b)-1]...), text[n:] // without its quotes
+	}
+	return append(b, '"')
 }
 
 // isPlain reports whether text is ASCII that needs no escapes in a JSON string.

@@ -180,7 +180,8 @@ func (s *Server) admit(x *exchange, r *http.Request, u rule) error {
 		return err
 	}
 	if caller.Name != "" {
-		x.body.held.by.Store(caller)
+		x.body.held.all.Store(&caller.Bodies)
+		x.answer.all.Store(&caller.Answers)
 		x.Header()["Vary"] = append(x.Header()["Vary"], "Authorization") // one browser may use several tokens
 	}
 	if err := caller.Meter.Request(); err != nil {

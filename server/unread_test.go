@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server"
 )
 
@@ -27,7 +28,7 @@ func (l *once) Accept() (conn net.Conn, err error) {
 }
 
 // stall sends a GET request and reads one byte of the answer. The connection has no buffer, like one that is full.
-func stall(t *testing.T, e *env, path string, headers ...string) {
+func stall(t *testing.T, e *env, path string, headers ...string) net.Conn {
 	t.Helper()
 	client, conn := net.Pipe()
 	t.Cleanup(func() { client.Close() })
@@ -36,6 +37,7 @@ func stall(t *testing.T, e *env, path string, headers ...string) {
 	if _, err := client.Read(make([]byte, 1)); err != nil {
 		t.Fatal(err)
 	}
+	return client
 }
 
 // TestShortAnswersThatBlock: a short answer can block, too, and must not keep the memory of what was searched for it.
@@ -53,43 +55,71 @@ func TestShortAnswersThatBlock(t *testing.T) {
 	}
 }
 
-// TestLongAnswersCount: some answers are much longer than the records that were read for them.
-func TestLongAnswersCount(t *testing.T) {
+// TestUnreadMetricsCount: with many consumers, they are long.
+func TestUnreadMetricsCount(t *testing.T) {
 	e := newEnv(t).unchecked()
-	p := e.topic("t")
-	e.do("POST", p+"/batches", strings.Repeat("\x01", 500_000), "Content-Type: text/plain").is(200)
-	stall(t, e, p+"/records")
-	_, _, escaped, _ := e.server.MemoryHeld()
-	if escaped < 3_000_000 {
-		t.Errorf("a text with escapes counts as %d bytes", escaped)
-	}
+	e.topic("t")
 	for i := range 1000 {
 		e.json("PUT", fmt.Sprintf("/topics/t/consumers/c%0240d/partitions/0", i), `{"nextOffset":0}`).is(200)
 	}
 	stall(t, e, "/metrics")
-	if _, _, both, _ := e.server.MemoryHeld(); both-escaped < 250_000 {
-		t.Errorf("the metrics count as %d bytes", both-escaped)
+	if _, _, held, _ := e.server.MemoryHeld(); held < 250_000 {
+		t.Errorf("the metrics count as %d bytes", held)
 	}
 }
 
-// TestIdleStreamsAreSmall: a stream does not keep the buffer that a large record has needed.
-func TestIdleStreamsAreSmall(t *testing.T) {
+func liveHeap() uint64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return m.HeapAlloc
+}
+
+// TestEscapedTextIsSentInPieces: as a whole, it would take several times the memory that is counted for it.
+func TestEscapedTextIsSentInPieces(t *testing.T) {
 	e := newEnv(t).unchecked()
-	p := e.topic("t")
-	e.do("POST", p+"/batches", strings.Repeat("\x01", 1_000_000), "Content-Type: text/plain").is(200)
-	heap := func() uint64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return m.HeapAlloc
+	p, text := e.topic("t"), strings.Repeat("\x01\x02\x03\x04\x05\x06\x07\"€", 90_000)
+	e.do("POST", p+"/batches", text, "Content-Type: text/plain").is(200)
+	if got := as[openapi.RecordList](e.get(p + "/records").is(200)); *got.Records[0].ValueText != text {
+		t.Error("the text has changed")
 	}
-	before := heap()
+	before := liveHeap()
 	for range 10 {
-		conn := dial(t, e)
-		fmt.Fprintf(conn, "GET %s/records HTTP/1.1\r\nHost: localhost\r\n%s\r\n\r\n", p, stream)
-		if _, err := io.CopyN(io.Discard, conn, 6_000_000); err != nil {
-			t.Fatal(err)
+		stall(t, e, p+"/records")
+	}
+	if now := liveHeap(); now > before+25<<20 {
+		t.Errorf("10 answers take %d bytes", now-before)
+	}
+}
+
+// TestIdleStreamsAreSmall: a stream keeps neither what it has read nor what it has written.
+func TestIdleStreamsAreSmall(t *testing.T) {
+	e := newBoltEnv(t).unchecked()
+	p := e.topic("t")
+	e.do("POST", p+"/batches", strings.Repeat("x", 1_000_000), "Content-Type: text/plain").is(200)
+	before := liveHeap()
+	for _, path := range []string{p, "/topics/t"} {
+		for range 30 {
+			conn := dial(t, e)
+			fmt.Fprintf(conn, "GET %s/records HTTP/1.1\r\nHost: localhost\r\n%s\r\n\r\n", path, stream)
+			if _, err := io.CopyN(io.Discard, conn, 1_000_000); err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
-	e.until("the buffers are free", func() bool { return heap() < before+20<<20 })
+	e.until("the buffers are free", func() bool { return liveHeap() < before+15<<20 })
+}
+
+// TestUnreadAnswersCutOffNobodyElse: somebody who never reads their answers does not push out another's slow download.
+func TestUnreadAnswersCutOffNobodyElse(t *testing.T) {
+	l := newLockedEnv(t, func(o *server.Options) { o.ReadMemory, o.SlowAfter = 16<<20, time.Millisecond })
+	p, modest, greedy := l.topic("t"), l.token(t, "modest", "admin"), l.token(t, "greedy", "consume")
+	l.do("POST", p+"/batches", strings.Repeat("x", 1_000_000), modest, "Content-Type: text/plain").is(200)
+	slow := stall(t, l.env, p+"/records", modest)
+	for range 40 {
+		stall(t, l.env, p+"/records", greedy)
+	}
+	if _, err := io.CopyN(io.Discard, slow, 1_000_000); err != nil {
+		t.Error(err)
+	}
 }

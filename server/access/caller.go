@@ -30,6 +30,8 @@ type Caller struct {
 	Turns *semaphore.Weighted
 	// Bodies is how many bytes of memory the bodies of the caller's requests take.
 	Bodies atomic.Int64
+	// Answers is the same for its answers.
+	Answers atomic.Int64
 
 	scopes Scope
 	grant  *Grant
