@@ -2,6 +2,7 @@ package access
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto"
 	"crypto/rsa"
@@ -12,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"net/http"
 	"os"
@@ -49,7 +51,9 @@ type TLS struct {
 
 // generation is one version of the files.
 type generation struct {
-	files   [3][]byte // Cert, Key and ClientCA
+	certText, keyText, clientsText []byte
+
+	cert    tls.Certificate
 	config  *tls.Config
 	clients *x509.CertPool // the client authorities: the same pool until they change
 }
@@ -60,6 +64,7 @@ func NewTLS(o TLSOptions) (*TLS, error) {
 		o.MinVersion = tls.VersionTLS13
 	}
 	t := &TLS{options: o}
+	t.current.Store(&generation{})
 	if _, err := t.Reload(); err != nil {
 		return nil, err
 	}
@@ -95,66 +100,81 @@ func (t *TLS) Config() *tls.Config {
 // Unverified is a connection that is told when the client's certificates are verified, or that there are none.
 type Unverified interface{ Verified() }
 
-// Reload loads the files again if one of them has changed. distrust reports that the client
-// authorities have changed; see [Control.Distrust]. If a file is invalid, Reload keeps the old
-// configuration and fails.
+// Reload loads the files again if one of them has changed. distrust reports that the client authorities have changed,
+// even if it fails; see [Control.Distrust]. If the server's certificate or key is invalid, the old ones stay.
 func (t *TLS) Reload() (distrust bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	old := t.current.Load()
-	next, err := t.load(old)
-	if err != nil {
-		return false, fmt.Errorf("TLS: the certificates stay as they were: %w", err)
+	next := *old
+	if err = next.loadCertificate(&t.options); err != nil && old.config != nil {
+		err = fmt.Errorf("the certificates stay as they were: %w", err)
 	}
-	t.current.Store(next)
-	return old != nil && old.clients != next.clients, nil
+	if err = errors.Join(err, next.loadClients(t.options.ClientCA)); err != nil {
+		err = fmt.Errorf("TLS: %w", err)
+	}
+	if next.cert.Leaf != old.cert.Leaf || next.clients != old.clients {
+		next.configure(&t.options)
+		t.current.Store(&next)
+	}
+	return next.clients != old.clients, err
 }
 
-// load returns old if no file has changed.
-func (t *TLS) load(old *generation) (*generation, error) {
-	next := &generation{}
-	for i, path := range []string{t.options.Cert, t.options.Key, t.options.ClientCA} {
-		text, err := os.ReadFile(path)
-		if err != nil && path != "" {
-			return nil, err
-		}
-		next.files[i] = text
+func (g *generation) loadCertificate(o *TLSOptions) error {
+	certText, errCert := os.ReadFile(o.Cert)
+	keyText, errKey := os.ReadFile(o.Key)
+	if err := errors.Join(errCert, errKey); err != nil || g.config != nil && bytes.Equal(certText, g.certText) && bytes.Equal(keyText, g.keyText) {
+		return err
 	}
-	if old != nil && slices.EqualFunc(old.files[:], next.files[:], bytes.Equal) {
-		return old, nil
-	}
-	cert, err := tls.X509KeyPair(next.files[0], next.files[1])
+	cert, err := tls.X509KeyPair(certText, keyText)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if key, ok := cert.PrivateKey.(*rsa.PrivateKey); ok {
 		cert.PrivateKey = newCostlyKey(key)
 	}
-	next.config = &tls.Config{
-		MinVersion:   t.options.MinVersion,
+	g.cert, g.certText, g.keyText = cert, certText, keyText
+	return nil
+}
+
+// loadClients loads the client authorities. If the file has none, or the server may not read it, none are trusted: it may
+// have been changed to remove one. Other errors change nothing.
+func (g *generation) loadClients(path string) error {
+	if path == "" {
+		return nil
+	}
+	text, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	if g.clients == nil || !bytes.Equal(text, g.clientsText) {
+		g.clients, g.clientsText = x509.NewCertPool(), text
+		g.clients.AppendCertsFromPEM(text)
+	}
+	if g.clients.Equal(x509.NewCertPool()) {
+		return fmt.Errorf("no client certificate is accepted: %w", cmp.Or(err, fmt.Errorf("%s holds no certificate", path)))
+	}
+	return nil
+}
+
+func (g *generation) configure(o *TLSOptions) {
+	g.config = &tls.Config{
+		MinVersion:   o.MinVersion,
 		NextProtos:   []string{"http/1.1"},
-		Certificates: []tls.Certificate{cert},
+		Certificates: []tls.Certificate{g.cert},
 		// Without P-521, which costs the server milliseconds each time. Strangers could keep it busy with a few hundred
 		// copies of one packet a second.
 		CurvePreferences: []tls.CurveID{tls.X25519MLKEM768, tls.X25519, tls.CurveP256, tls.CurveP384},
 	}
-	if t.options.ClientCA == "" {
-		return next, nil
+	if g.clients == nil {
+		return
 	}
-	next.clients = x509.NewCertPool()
-	if !next.clients.AppendCertsFromPEM(next.files[2]) {
-		return nil, fmt.Errorf("%s holds no certificate", t.options.ClientCA)
+	g.config.SessionTicketsDisabled = true // a session would outlive the authority of its certificate
+	g.config.ClientCAs = g.clients
+	g.config.ClientAuth = tls.RequestClientCert
+	if o.RequireClient {
+		g.config.ClientAuth = tls.RequireAnyClientCert
 	}
-	if old != nil && bytes.Equal(old.files[2], next.files[2]) {
-		next.clients = old.clients
-	}
-	next.config.SessionTicketsDisabled = true // a session would outlive the authority of its certificate
-	next.config.ClientCAs = next.clients
-	next.config.ClientAuth = tls.RequestClientCert
-	if t.options.RequireClient {
-		next.config.ClientAuth = tls.RequireAnyClientCert
-	}
-	return next, nil
 }
 
 // costlyKey is a key that takes milliseconds for each handshake. It signs on at most half of the processors, so that a
@@ -188,7 +208,7 @@ func (t *TLS) asksClients() bool { return t != nil && t.options.ClientCA != "" }
 
 // Certificate returns the server's current certificate.
 func (t *TLS) Certificate() *x509.Certificate {
-	return t.current.Load().config.Certificates[0].Leaf
+	return t.current.Load().cert.Leaf
 }
 
 // connectionKey is the key of a connection's [verifiedBy].

@@ -289,6 +289,24 @@ func TestAuthorityDropped(t *testing.T) {
 	s.wants(s.client(&a, resuming), "unauthenticated") // the client does not send it, because the server does not list its authority
 }
 
+// TestAuthorityDroppedDespiteErrors: neither a broken key of the server nor an empty file keeps an authority trusted.
+func TestAuthorityDroppedDespiteErrors(t *testing.T) {
+	for _, left := range [][]byte{certtest.NewCA(t, "second").PEM(), nil} {
+		s := newSecured(t, access.TLSOptions{})
+		s.allow("CN=a")
+		client := s.client(new(s.users.Issue(certtest.Template{CommonName: "a"})))
+		s.wants(client, "cert:CN=a")
+		if left != nil {
+			certtest.Replace(t, s.key, nil)
+		}
+		certtest.Replace(t, s.ca, left)
+		if distrust, err := s.tls.Reload(); err == nil || !distrust {
+			t.Errorf("%t, %v", distrust, err)
+		}
+		s.wants(client, "no longer trusted")
+	}
+}
+
 // requestWith returns a request with a verified client certificate.
 func (s *secured) requestWith(t *testing.T, pair certtest.Pair) *http.Request {
 	t.Helper()
