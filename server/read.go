@@ -245,8 +245,10 @@ func (s *Server) read(ctx context.Context, x *exchange, st store.Engine, q readR
 	if !q.several {
 		r.Buffer = x.buffer()
 	}
+	left := s.readMemory.size/4 - x.kept // or one answer could take the memory of all
+	r.MaxBytes = int(min(int64(r.MaxBytes), max(left, 1)))
 	var err error
-	switch short := s.readMemory.scarce() || !x.answer.try(x.kept+int64(r.MaxBytes)+1<<20); {
+	switch short := left <= 0 || s.readMemory.scarce() || !x.answer.try(x.kept+int64(r.MaxBytes)+1<<20); {
 	case short && x.kept >= followBytes:
 		err = overloaded(s.readMemory.full) // the answer has enough already
 	case short: // otherwise many slow clients would be cut off for each other, and never get a whole answer

@@ -123,3 +123,16 @@ func TestUnreadAnswersCutOffNobodyElse(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestOneAnswerLeavesRoom: however much a read asks for, it gets only a part of the memory.
+func TestOneAnswerLeavesRoom(t *testing.T) {
+	e := newEnv(t, func(o *server.Options) { o.ReadMemory = 16 << 20 }).unchecked()
+	p := e.topic("t")
+	for range 15 {
+		e.do("POST", p+"/batches", strings.Repeat("x", 1_000_000), "Content-Type: text/plain").is(200)
+	}
+	stall(t, e, p+"/records?maxBytes=15000000")
+	if _, _, held, all := e.server.MemoryHeld(); held > all/2 {
+		t.Errorf("it holds %d of %d bytes", held, all)
+	}
+}
