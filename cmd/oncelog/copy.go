@@ -34,7 +34,7 @@ func (copyCmd) Help() string {
 
 Run it again to copy what has come since, or if it was interrupted or killed. It goes on where it stopped, and copies no record twice. <from> remembers how far it got, as the position of the consumer copy-ID, where ID is that of the topic in <to>.
 
-This relies on two things: nothing else writes to these topics in <to> until the copy is done; and a copy that was killed is run again before <to> forgets idempotency keys (7 days, unless set otherwise) or gets its first access token.
+This relies on two things: <to> is not restored from a backup, and nothing else writes to these topics there, until the copy is done; and a copy that was killed is run again before <to> forgets idempotency keys (7 days, unless set otherwise) or gets its first access token.
 
 It needs the scope consume for <from>, and for <to> produce, or admin if it has to create topics.`
 }

@@ -114,7 +114,10 @@ func TestRootStaysInside(t *testing.T) {
 	must(t, errors.Join(os.Symlink(link, own), os.Chown(shared, 0, user), os.Chmod(shared, 0o770)))
 	public := t.TempDir()
 	must(t, errors.Join(os.Chmod(public, 0o777), os.Symlink(store, filepath.Join(shared, "data"))))
+	planted := filepath.Join(t.TempDir(), "link") // in a place like /tmp
+	must(t, errors.Join(os.Chmod(filepath.Dir(planted), os.ModeSticky|0o777), os.Symlink(file, planted), os.Lchown(planted, user, user)))
 	for _, args := range [][]string{
+		{"restore", planted, fresh},
 		{"token", "create", "--scope", "admin", "--data", public},
 		{"token", "create", "--scope", "admin", "--data", filepath.Join(shared, "data")},
 		{"token", "create", "--scope", "admin", "--data", own},

@@ -46,8 +46,8 @@ func asOwner(dir string) (string, error) {
 	if owner.Uid == 0 && !onlyRoots(info) {
 		return "", fmt.Errorf("other users can write to %s, and could mislead root with links; run this as the server's user, make that user the owner, or run chmod go-w on it", dir)
 	}
-	if foreign, _ := firstForeign(dir); owner.Uid == 0 && foreign == "" {
-		return dir, nil
+	if foreign, _, err := firstForeign(dir); owner.Uid == 0 && foreign == "" {
+		return dir, err
 	}
 	if err := d.Chdir(); err != nil || owner.Uid == 0 {
 		return ".", err
@@ -75,7 +75,14 @@ func ownership(info fs.FileInfo) *syscall.Stat_t {
 // follows no links out of that: the server's user could put one there, and would get a copy of root's file, or a
 // token for another user's server.
 func openInside(path string) (*os.File, error) {
-	if dir, rest := firstForeign(path); dir != "" && os.Geteuid() == 0 {
+	if os.Geteuid() != 0 {
+		return os.Open(path)
+	}
+	dir, rest, err := firstForeign(path)
+	if err != nil {
+		return nil, err
+	}
+	if dir != "" {
 		f, err := os.OpenInRoot(dir, rest)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			err = fmt.Errorf("root follows no links out of %s, which another user controls; give the real path: %w", dir, err)
@@ -87,7 +94,7 @@ func openInside(path string) (*os.File, error) {
 
 // firstForeign splits a path after the first directory that others than root control. It follows the links before that.
 // dir is "" if there is none.
-func firstForeign(path string) (dir, rest string) {
+func firstForeign(path string) (dir, rest string, _ error) {
 	const mostLinks = 255        // more than any system follows
 	rest, _ = filepath.Abs(path) // without a working directory, there is nothing to open
 	dir = "/"
@@ -97,21 +104,29 @@ func firstForeign(path string) (dir, rest string) {
 			break
 		}
 		if !onlyRoots(info) {
-			return dir, rest
+			return dir, rest, nil
 		}
 		var name string
 		name, rest, _ = strings.Cut(rest, "/")
-		target, err := os.Readlink(filepath.Join(dir, name))
-		if err != nil {
-			dir = filepath.Join(dir, name)
+		next := filepath.Join(dir, name)
+		link, err := os.Lstat(next)
+		if err != nil || link.Mode()&fs.ModeSymlink == 0 {
+			dir = next
 			continue
+		}
+		if info.Mode()&likeTmp == likeTmp && ownership(link).Uid != 0 {
+			return "", "", fmt.Errorf("root does not follow %s, which is another user's link; give the real path", next)
+		}
+		target, err := os.Readlink(next)
+		if err != nil {
+			return "", "", err
 		}
 		if filepath.IsAbs(target) {
 			dir = "/"
 		}
 		rest, links = filepath.Join(target, rest), links+1
 	}
-	return "", ""
+	return "", "", nil
 }
 
 // openFiles is how many files the process may have open.
