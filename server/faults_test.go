@@ -2,7 +2,9 @@ package server_test
 
 import (
 	"context"
+	"testing"
 
+	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/memory"
 )
@@ -105,10 +107,33 @@ type lateStore struct {
 	unknown int
 }
 
+func (*lateStore) OnBehalf(ctx context.Context, _ string) context.Context { return ctx }
+
 func (*lateStore) ClusterID() string { return "late" }
 
 func (s *lateStore) Topic(ctx context.Context, name string) (store.Topic, error) {
 	t, err := s.Store.Topic(ctx, name)
 	t.Partitions -= s.unknown
 	return t, err
+}
+
+// strictCluster knows topics only for calls on behalf of alice.
+type strictCluster struct{ lateStore }
+
+func (s *strictCluster) OnBehalf(ctx context.Context, principal string) context.Context {
+	return context.WithValue(ctx, s, principal)
+}
+
+func (s *strictCluster) Topic(ctx context.Context, name string) (store.Topic, error) {
+	if ctx.Value(s) != "alice" {
+		return store.Topic{}, store.UnknownTopic(name)
+	}
+	return s.Store.Topic(ctx, name)
+}
+
+// TestClusterKnowsTheCaller: it limits the requests of each principal, also those that only read.
+func TestClusterKnowsTheCaller(t *testing.T) {
+	l := newLockedEnvOver(t, &strictCluster{lateStore{Store: memory.Open(memory.Options{})}}, access.Options{})
+	l.topic("t")
+	l.get("/topics/t/records", l.token(t, "alice", "consume")).is(200)
 }

@@ -176,6 +176,9 @@ func (s *Server) api(h endpoint) http.HandlerFunc {
 		if err := cmp.Or(err, x.parsePath(r)); err != nil {
 			return err
 		}
+		if cluster, ok := store.As[store.Clustered](st); ok && x.caller != nil {
+			r = r.WithContext(cluster.OnBehalf(r.Context(), x.caller.Name))
+		}
 		return h(x, r, st)
 	})
 }

@@ -34,7 +34,6 @@ func (s *Store) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
 	if err := store.CheckUnit(&u); err != nil {
 		return nil, err
 	}
-	ctx = s.onBehalf(ctx, u.Principal)
 	do := s.appendOne
 	switch byName := len(u.Appends) > 0 && u.Appends[0].Producer != nil && isNamed(u.Appends[0].Producer.ID); {
 	case byName && len(u.Positions) == 0:

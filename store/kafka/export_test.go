@@ -21,3 +21,8 @@ func (s *Store) Renew(ctx context.Context, n int64) bool {
 	s.renew(ctx)
 	return s.groups.Load() != old
 }
+
+// LookUps is the same as Requests for look-ups of topics.
+func (s *Store) LookUps(principal string) *semaphore.Weighted {
+	return s.topics.asking.Of(principal, requestsEach)
+}

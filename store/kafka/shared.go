@@ -8,12 +8,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/semaphore"
+
+	"github.com/oncelog/oncelog/store"
 )
 
 // shared is a client whose connections carry the requests of all callers. If a request is cancelled, package kgo closes
 // its connection, and all others on it fail. So a caller who hangs up must not cancel one: use Request or [ask].
-type shared struct{ unguarded *kgo.Client }
+type shared struct {
+	unguarded *kgo.Client
+	asking    *store.Turns[string]
+}
 
 // answerTime is how long a broker that is well takes at most to answer.
 const answerTime = 2 * time.Second
@@ -27,33 +31,36 @@ func (c shared) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 // other, so everybody waits for all that came before.
 const requestsEach = 16
 
-// limitKey is the key of the semaphore for the requests of a context.
-type limitKey struct{}
+// principalKey is the key of the principal for whom the requests of a context count.
+type principalKey struct{}
 
-// onBehalf returns a context whose requests count for a principal.
-func (s *Store) onBehalf(ctx context.Context, principal string) context.Context {
+// OnBehalf implements [store.Clustered].
+func (*Store) OnBehalf(ctx context.Context, principal string) context.Context {
+	return context.WithValue(ctx, principalKey{}, principal)
+}
+
+// share waits until the principal of ctx may send another request. Call done when it has been answered.
+func share(ctx context.Context, of *store.Turns[string]) (done func(), err error) {
+	principal, _ := ctx.Value(principalKey{}).(string)
 	if principal == "" { // the caller is everybody
-		return ctx
+		return func() {}, ctx.Err()
 	}
-	return context.WithValue(ctx, limitKey{}, s.asking.Of(principal, requestsEach))
+	limit := of.Of(principal, requestsEach)
+	return func() { limit.Release(1) }, limit.Acquire(ctx, 1)
 }
 
 // detached returns a context for requests that others wait for. It neither ends with ctx nor counts for its principal.
 func detached(ctx context.Context) context.Context {
-	return context.WithValue(context.WithoutCancel(ctx), limitKey{}, nil)
+	return context.WithValue(context.WithoutCancel(ctx), principalKey{}, "")
 }
 
 // ask calls do with a context that ends with ctx, but not before answerTime has passed.
 func ask[T any](ctx context.Context, c shared, do func(context.Context, *kadm.Client) (T, error)) (out T, err error) {
-	if ctx.Err() != nil {
-		return out, ctx.Err()
+	done, err := share(ctx, c.asking)
+	if err != nil {
+		return out, err
 	}
-	if limit, ok := ctx.Value(limitKey{}).(*semaphore.Weighted); ok {
-		if err := limit.Acquire(ctx, 1); err != nil {
-			return out, err
-		}
-		defer limit.Release(1)
-	}
+	defer done()
 	start := time.Now()
 	patient, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
@@ -68,7 +75,7 @@ func ask[T any](ctx context.Context, c shared, do func(context.Context, *kadm.Cl
 // coordinators returns the client for one request about a consumer group or a transaction.
 func (s *Store) coordinators() shared {
 	s.groupRequests.Add(1)
-	return shared{s.groups.Load()}
+	return shared{s.groups.Load(), &s.asking}
 }
 
 // renewAfter is how many requests the client for coordinators sends before it is replaced. It remembers the coordinator of

@@ -58,7 +58,7 @@ func TestRequestsOfOnePrincipal(t *testing.T) {
 	s := open(t)
 	topic := create(t, s, 1)
 	claim := func(principal string) error {
-		_, err := s.Claim(t.Context(), store.Claim{Principal: principal, Topic: topic, Consumer: topic, Member: "m"})
+		_, err := s.Claim(s.OnBehalf(t.Context(), principal), store.Claim{Principal: principal, Topic: topic, Consumer: topic, Member: "m"})
 		return err
 	}
 	limit, taken := s.Requests("greedy"), int64(0)
@@ -76,6 +76,23 @@ func TestRequestsOfOnePrincipal(t *testing.T) {
 	limit.Release(taken)
 	if err := <-refused; store.CodeOf(err) != store.CodeForbidden {
 		t.Error(err)
+	}
+}
+
+// Look-ups of topics that do not exist count for their principal, too.
+func TestLookUpsOfOnePrincipal(t *testing.T) {
+	s := open(t)
+	limit := s.LookUps("greedy")
+	for limit.TryAcquire(1) {
+		t.Cleanup(func() { limit.Release(1) })
+	}
+	if _, err := s.Topic(s.OnBehalf(t.Context(), "modest"), "made-up"); store.CodeOf(err) != store.CodeUnknownTopic {
+		t.Error(err)
+	}
+	ctx, cancel := context.WithTimeout(s.OnBehalf(t.Context(), "greedy"), time.Second/2)
+	defer cancel()
+	if _, err := s.Topic(ctx, "made-up"); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("it has not waited: %v", err)
 	}
 }
 

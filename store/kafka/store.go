@@ -63,7 +63,7 @@ type Store struct {
 	defaults  store.Config
 	clusterID string
 	turns     store.Turns[turn]   // see takeTurn
-	asking    store.Turns[string] // see onBehalf
+	asking    store.Turns[string] // see share
 	claims    sync.Map            // the waiting claims of this server: how to end them, by member
 	lastPing  atomic.Int64        // the time of the last answer of a broker, in milliseconds since 1970
 
@@ -123,7 +123,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		}
 		s.clients = append(s.clients, c)
 	}
-	s.client, s.lists, s.admin = shared{s.clients[0]}, shared{s.clients[connectionsPerBroker-1]}, kadm.NewClient(s.clients[0])
+	s.client, s.lists, s.admin = shared{s.clients[0], &s.asking}, shared{s.clients[connectionsPerBroker-1], &s.asking}, kadm.NewClient(s.clients[0])
 	for err := s.readClusterSettings(ctx); err != nil; err = s.readClusterSettings(ctx) {
 		if store.CodeOf(err) != store.CodeNotReady || ctx.Err() != nil {
 			return nil, errors.Join(err, s.Close())

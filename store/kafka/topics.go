@@ -33,6 +33,7 @@ type topics struct {
 	mu     sync.Mutex
 	byName map[string]*topic
 	flight singleflight.Group
+	asking store.Turns[string] // see share
 }
 
 // topic returns the metadata of a topic, loaded at most maxAge ago.
@@ -42,22 +43,34 @@ func (s *Store) topic(ctx context.Context, name string, maxAge time.Duration) (*
 		return nil, draining()
 	default:
 	}
-	s.topics.mu.Lock()
-	t := s.topics.byName[name]
-	s.topics.mu.Unlock()
-	if t != nil && time.Since(t.loaded) < maxAge {
+	since := time.Now().Add(-maxAge)
+	if t := s.topics.cached(name, since); t != nil {
+		return t, nil
+	}
+	done, err := share(ctx, &s.topics.asking) // each name that somebody makes up costs a request
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	if t := s.topics.cached(name, since); t != nil {
 		return t, nil
 	}
 	if maxAge == 0 {
 		s.topics.flight.Forget(name) // it may have started before a change
 	}
-	select {
-	case r := <-s.topics.flight.DoChan(name, func() (any, error) { return s.reload(detached(ctx), name) }):
-		t, _ = r.Val.(*topic)
-		return t, r.Err
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	found, err, _ := s.topics.flight.Do(name, func() (any, error) { return s.reload(detached(ctx), name) })
+	t, _ := found.(*topic)
+	return t, err
+}
+
+// cached returns a topic if it was loaded after a time; else nil.
+func (c *topics) cached(name string, since time.Time) *topic {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if t := c.byName[name]; t != nil && t.loaded.After(since) {
+		return t
 	}
+	return nil
 }
 
 func (s *Store) reload(ctx context.Context, name string) (*topic, error) {
