@@ -126,7 +126,7 @@ func firstForeign(path string) (dir, rest string, _ error) {
 		}
 		rest, links = filepath.Join(target, rest), links+1
 	}
-	return "", "", nil
+	return "", "", nil //nolint:nilerr // opening the path says why it cannot be reached
 }
 
 // openFiles is how many files the process may have open.
