@@ -103,10 +103,8 @@ func fixParameter(_ string, r *openapi3.ParameterRef) error {
 	}
 	dropExtensions(p.Extensions)
 	switch {
-	case p.Name == "topic", p.In == "path" && p.Name == "producer":
+	case p.Name == "topic", p.In == "path" && (p.Name == "producer" || p.Name == "consumer"):
 		s.Pattern, s.MinLength, s.MaxLength = topicName, 1, new(uint64(249))
-	case p.In == "path" && p.Name == "consumer":
-		s.MinLength, s.MaxLength = 1, new(uint64(249))
 	case p.In == "path" && p.Name == "partition":
 		s.Max = new(1023.0)
 	}

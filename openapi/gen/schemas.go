@@ -108,6 +108,7 @@ func wireNames(s *openapi3.Schema) {
 func patchSchemas(all openapi3.Schemas) error {
 	for _, p := range []struct{ schema, property, pattern string }{
 		{"CreateTopicRequest", "name", topicName},
+		{"ClaimRequest", "member", topicName},
 		{"TicketRequest", "path", streamPath},
 		{"BatchHeader", "crc", hex32},
 		{"Snapshot", "crc", hex32},

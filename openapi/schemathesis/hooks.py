@@ -6,7 +6,7 @@ correct it. Requests that should be invalid are not changed."""
 import schemathesis
 from schemathesis.core.failures import AcceptedNegativeData
 from schemathesis.generation import GenerationMode
-from schemathesis.openapi.checks import JsonSchemaError, RejectedPositiveData
+from schemathesis.openapi.checks import JsonSchemaError, RejectedPositiveData, UseAfterFree
 
 SEQUENCE = ("pid", "epoch", "baseSeq")
 
@@ -15,6 +15,12 @@ SEQUENCE = ("pid", "epoch", "baseSeq")
 BATCH = "OL\x01\0\0\0\0\x01\0\0\0\x03\0\0\0\x0a3u$5\x01\x01\0\0\x08hello 44"
 
 FORMS = ("application/json", "application/x-ndjson", "application/vnd.oncelog.batch")
+
+# Where a consumer can start. The document lists these forms only in words.
+STARTS = ("latest", "-2", "2026-01-02T03:04:05Z")
+
+# The consumers that a claim or a commit has created since they were last deleted.
+consumers = set()
 
 # Operations for which the document has some rules only in words. For example, a sequence needs a
 # producer, and a transaction must not have the same partition twice.
@@ -32,6 +38,10 @@ def wrong_only_in(case, part):
 
 def operation_id(case):
     return case.operation.definition.raw.get("operationId")
+
+
+def consumer_of(case):
+    return str(case.path_parameters.get("topic")), str(case.path_parameters.get("consumer"))
 
 
 def whole(value):
@@ -80,6 +90,8 @@ def before_call(context, case, kwargs):
         case.headers.pop("Last-Event-ID", None)
     if operation == "readRecords" and "offset" in query:
         query.pop("from", None)  # one place to start
+    if operation == "claimPartitions" and case.body.get("from", "earliest") != "earliest":
+        case.body["from"] = STARTS[len(case.body["from"]) % len(STARTS)]
     if operation == "appendOneRecord":
         query.pop("idempotencyKeyFrom", None)  # a place in a body that has it
         query.pop("headers", None)
@@ -107,8 +119,18 @@ def before_call(context, case, kwargs):
 
 
 @schemathesis.hook
+def after_call(context, case, response):
+    if response.status_code == 200 and operation_id(case) in ("claimPartitions", "commitPosition"):
+        consumers.add(consumer_of(case))
+    if response.status_code == 204 and operation_id(case) == "deleteConsumer":
+        consumers.discard(consumer_of(case))
+
+
+@schemathesis.hook
 def filter_failure(context, failure, case, response):
     operation = operation_id(case)
+    if isinstance(failure, UseAfterFree):
+        return consumer_of(case) not in consumers
     if isinstance(failure, JsonSchemaError) and operation == "events":
         # To a document before 3.2 a stream is a string. The server's own tests look at events.
         return False

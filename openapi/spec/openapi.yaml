@@ -2589,6 +2589,7 @@ paths:
           schema:
             maxLength: 249
             minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
             type: string
       responses:
         "204":
@@ -2692,6 +2693,7 @@ paths:
           schema:
             maxLength: 249
             minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
             type: string
       responses:
         "200":
@@ -2799,6 +2801,7 @@ paths:
           schema:
             maxLength: 249
             minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
             type: string
       requestBody:
         content:
@@ -2947,6 +2950,7 @@ paths:
           schema:
             maxLength: 249
             minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
             type: string
         - description: Partition
           example: 0
@@ -6724,6 +6728,7 @@ components:
             - worker-1
           maxLength: 249
           minLength: 1
+          pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
           type: string
         ttlMs:
           default: 30000
