@@ -26,14 +26,8 @@ type memory struct {
 
 	mu      sync.Mutex
 	waiting map[*exchange]time.Time // requests that wait for their client, and since when
-	// The last searches for slow clients: among all, and among those of one caller.
-	ofAll, ofOne search
-}
-
-// search is when slow clients were looked for, and whether there were any.
-type search struct {
-	at    time.Time
-	found bool
+	found   map[*atomic.Int64]bool  // the recent results of makeRoom
+	cleared time.Time               // when found was last emptied
 }
 
 // checkInterval limits how often makeRoom looks for slow clients. There may be very many
@@ -53,28 +47,29 @@ func newMemory(size, share int64, slowAfter time.Duration, full string) *memory 
 // take as long as their producer likes, and others need room.
 func (m *memory) scarce() bool { return m.held.Load() > m.size/2 }
 
-// makeRoom disconnects the slow clients, and reports whether there were any.
-func (m *memory) makeRoom() bool { return m.cutOffSlow(&m.ofAll, nil) }
-
-// cutOffSlow is makeRoom for the holdings that count for one caller, or for all if that is nil.
-func (m *memory) cutOffSlow(last *search, caller *atomic.Int64) bool {
+// makeRoom disconnects the slow clients of one caller, or of all for nil, and reports whether there were any.
+func (m *memory) makeRoom(caller *atomic.Int64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
-	if now.Sub(last.at) < checkInterval {
-		return last.found
+	if now.Sub(m.cleared) >= checkInterval {
+		m.found, m.cleared = map[*atomic.Int64]bool{}, now
 	}
-	*last = search{at: now}
+	found, searched := m.found[caller]
+	if searched {
+		return found
+	}
 	limit := now.Add(-time.Duration(m.slowAfter.Load()))
 	for x, since := range m.waiting {
 		if since.Before(limit) && (caller == nil || caller == x.body.held.all.Load() || caller == x.answer.all.Load()) {
 			x.cutOff()
 			m.waiting[x] = now // if it sets a new deadline just now, cut it off again later
 			m.cutOff.Add(1)
-			last.found = true
+			found = true
 		}
 	}
-	return last.found
+	m.found[caller] = found
+	return found
 }
 
 // holding is the part of a memory that one request holds. The zero value counts nothing. Only
@@ -124,28 +119,24 @@ func (h *holding) try(n int64) bool {
 // greedy reports whether the caller must leave the last eighth of the memory to others, because its other requests
 // hold a quarter already. Otherwise one caller could fill it with requests that wait for their turn, the disk or their client.
 func (h *holding) greedy(n int64) bool {
-	return h.beyondShare() && h.of.held.Load()+n-h.size > h.of.size/8*7
+	return h.beyondShare() != nil && h.of.held.Load()+n-h.size > h.of.size/8*7
 }
 
-func (h *holding) beyondShare() bool {
-	all := h.all.Load()
-	return all != nil && all.Load()-h.size > h.of.size/4
-}
-
-// makeRoom disconnects slow clients, and reports whether there were any. A caller beyond its share disconnects only its own.
-func (h *holding) makeRoom() bool {
-	if h.beyondShare() {
-		return h.of.cutOffSlow(&h.of.ofOne, h.all.Load())
+// beyondShare returns the caller if its other requests hold more than a quarter, or else nil. It may then disconnect
+// only its own slow clients.
+func (h *holding) beyondShare() *atomic.Int64 {
+	if all := h.all.Load(); all != nil && all.Load()-h.size > h.of.size/4 {
+		return all
 	}
-	return h.of.makeRoom()
+	return nil
 }
 
-// keepMakingRoom disconnects slow clients again and again until ctx ends, because more of them become slow.
-func (m *memory) keepMakingRoom(ctx context.Context) {
+// keepMakingRoom calls makeRoom again and again until ctx ends, because more clients become slow.
+func (m *memory) keepMakingRoom(ctx context.Context, caller *atomic.Int64) {
 	time.AfterFunc(roomWait/4, func() {
 		if ctx.Err() == nil {
-			m.makeRoom()
-			m.keepMakingRoom(ctx)
+			m.makeRoom(caller)
+			m.keepMakingRoom(ctx, caller)
 		}
 	})
 }
@@ -158,7 +149,7 @@ func (h *holding) grow(ctx context.Context, n int64, wait bool) error {
 		return nil
 	}
 	n = max(n, h.of.share)
-	if h.makeRoom() || wait {
+	if h.of.makeRoom(h.beyondShare()) || wait {
 		most, pause := roomWait, checkInterval
 		if wait { // few do that at once, because they have a turn
 			most, pause = most+time.Duration(h.of.slowAfter.Load()), checkInterval/10
@@ -166,11 +157,11 @@ func (h *holding) grow(ctx context.Context, n int64, wait bool) error {
 		soon, cancel := context.WithTimeout(ctx, most)
 		defer cancel()
 		for h.greedy(n) && soon.Err() == nil { // Acquire would take what is left for others
-			h.of.cutOffSlow(&h.of.ofOne, h.all.Load())
+			h.of.makeRoom(h.all.Load())
 			time.Sleep(pause)
 		}
 		if wait {
-			h.of.keepMakingRoom(soon)
+			h.of.keepMakingRoom(soon, h.beyondShare())
 		}
 		if h.of.room.Acquire(soon, n-h.size) == nil {
 			h.set(n)
@@ -189,7 +180,7 @@ func (h *holding) cover(n int) error {
 	if h.of == nil || h.try(min(int64(n), h.of.size/4*3)) {
 		return nil
 	}
-	h.makeRoom()
+	h.of.makeRoom(h.beyondShare())
 	return h.refuse()
 }
 

@@ -210,8 +210,8 @@ func (s *Server) Leave() { s.leaving.Store(true) }
 // the clients that are slow to send a body or to read an answer or, if there are none, one that waits
 // for records. It reports whether it disconnected any.
 func (s *Server) MakeRoom(connections int) bool {
-	slow := s.bodyMemory.makeRoom()
-	return s.readMemory.makeRoom() || slow || s.waiting.makeRoom(connections)
+	slow := s.bodyMemory.makeRoom(nil)
+	return s.readMemory.makeRoom(nil) || slow || s.waiting.makeRoom(connections)
 }
 
 // Drain refuses new appends, ends long polls and event streams, and makes /readyz fail.

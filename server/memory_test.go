@@ -1,0 +1,38 @@
+package server
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// TestGreedyCallersCutOffOnlyThemselves: also when several look for room at once, and while they wait for it.
+func TestGreedyCallersCutOffOnlyThemselves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMemory(100, 0, time.Millisecond, "full")
+		hold := func(caller *atomic.Int64, n int64) *exchange {
+			x := &exchange{}
+			x.answer.of = m
+			x.answer.all.Store(caller)
+			if !x.answer.try(n) {
+				t.Fatalf("no room for %d", n)
+			}
+			return x
+		}
+		var fast, slow atomic.Int64
+		hold(&fast, 30)
+		x := hold(&slow, 30)
+		x.answer.waitForClient(x)
+		time.Sleep(time.Second)
+
+		go func() { _ = m.room.Acquire(t.Context(), 50) }() // later requests wait behind it
+		synctest.Wait()
+		if err := hold(&fast, 0).answer.grow(t.Context(), 1, true); err == nil || m.cutOff.Load() != 0 {
+			t.Errorf("%v; clients of others were cut off %d times", err, m.cutOff.Load())
+		}
+		if m.makeRoom(&fast) || !m.makeRoom(&slow) {
+			t.Error("one caller got the result of another's search")
+		}
+	})
+}
