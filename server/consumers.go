@@ -181,7 +181,12 @@ func (s *Server) claimPartitions(x *exchange, r *http.Request, st store.Engine, 
 	if err != nil {
 		return err
 	}
-	c.Principal, c.Caller = x.caller.Name, claimer{s, r}
+	c.Principal, c.Caller = x.caller.Name, callerFunc(func() error {
+		if s.draining.Err() != nil {
+			return shuttingDown()
+		}
+		return r.Context().Err()
+	})
 	if !q.from.earliest { // where a new consumer starts anyway
 		_, err := consumers.Consumer(r.Context(), c.Topic, c.Consumer)
 		if store.CodeOf(err) == store.CodeUnknownConsumer {
@@ -214,20 +219,6 @@ func (s *Server) claimPartitions(x *exchange, r *http.Request, st store.Engine, 
 		// The answer has no room for the others, so do not claim them.
 		c.MaxPartitions, c.Unused = len(parts), leases
 	}
-}
-
-// claimer is who sent a claim.
-type claimer struct {
-	*Server
-	request *http.Request
-}
-
-// StillMay implements [store.Caller].
-func (c claimer) StillMay(*store.Unit) error {
-	if c.draining.Err() != nil {
-		return shuttingDown()
-	}
-	return c.request.Context().Err()
 }
 
 func (s *Server) decodeClaim(x *exchange, r *http.Request) (c store.Claim, q readRequest, err error) {

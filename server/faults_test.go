@@ -107,7 +107,7 @@ type lateStore struct {
 	unknown int
 }
 
-func (*lateStore) OnBehalf(ctx context.Context, _ string) context.Context { return ctx }
+func (*lateStore) OnBehalf(ctx context.Context, _ string, _ store.Caller) context.Context { return ctx }
 
 func (*lateStore) ClusterID() string { return "late" }
 
@@ -120,7 +120,7 @@ func (s *lateStore) Topic(ctx context.Context, name string) (store.Topic, error)
 // strictCluster knows topics only for calls on behalf of alice.
 type strictCluster struct{ lateStore }
 
-func (s *strictCluster) OnBehalf(ctx context.Context, principal string) context.Context {
+func (s *strictCluster) OnBehalf(ctx context.Context, principal string, _ store.Caller) context.Context {
 	return context.WithValue(ctx, s, principal)
 }
 
@@ -129,6 +129,37 @@ func (s *strictCluster) Topic(ctx context.Context, name string) (store.Topic, er
 		return store.Topic{}, store.UnknownTopic(name)
 	}
 	return s.Store.Topic(ctx, name)
+}
+
+// stalledCluster lets something happen before it claims a name.
+type stalledCluster struct {
+	lateStore
+	store.Names
+	caller    store.Caller
+	meanwhile func()
+}
+
+func (s *stalledCluster) OnBehalf(ctx context.Context, _ string, caller store.Caller) context.Context {
+	s.caller = caller
+	return ctx
+}
+
+func (*stalledCluster) Name(context.Context, string) (store.NamedProducer, error) {
+	return store.NamedProducer{}, nil
+}
+
+func (s *stalledCluster) ClaimName(_ context.Context, name, _ string) (store.NamedProducer, bool, error) {
+	s.meanwhile()
+	return store.NamedProducer{Name: name}, true, s.caller.StillMay(&store.Unit{})
+}
+
+func TestRevokedWhileTheClusterStalls(t *testing.T) {
+	for _, revoked := range []bool{true, false} {
+		st := &stalledCluster{lateStore: lateStore{Store: memory.Open(memory.Options{})}}
+		l := newLockedEnvOver(t, st, access.Options{})
+		st.meanwhile = func() { l.change(t, "alice", "produce", revoked) }
+		l.do("PUT", "/producers/name", "", l.token(t, "alice", "produce")).afterChange(revoked)
+	}
 }
 
 // TestClusterKnowsTheCaller: it limits the requests of each principal, also those that only read.

@@ -177,7 +177,8 @@ func (s *Server) api(h endpoint) http.HandlerFunc {
 			return err
 		}
 		if cluster, ok := store.As[store.Clustered](st); ok && x.caller != nil {
-			r = r.WithContext(cluster.OnBehalf(r.Context(), x.caller.Name))
+			routed := r
+			r = r.WithContext(cluster.OnBehalf(r.Context(), x.caller.Name, callerFunc(func() error { return s.stillMay(x, routed) })))
 		}
 		return h(x, r, st)
 	})

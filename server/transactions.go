@@ -64,6 +64,11 @@ func (x *exchange) StillMay(u *store.Unit) error {
 	return x.mayCommit(u)
 }
 
+// callerFunc is a [store.Caller] whose right does not depend on the unit.
+type callerFunc func() error
+
+func (f callerFunc) StillMay(*store.Unit) error { return f() }
+
 // mayCommit fails unless the caller may do each part of a unit. It records the caller in the unit.
 func (x *exchange) mayCommit(u *store.Unit) error {
 	u.Principal, u.Admin = x.caller.Name, true

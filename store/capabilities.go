@@ -70,8 +70,9 @@ func DefaultsOf(e Engine) Config {
 // Clustered is for engines that keep the records in a cluster, which several servers share.
 type Clustered interface {
 	ClusterID() string
-	// OnBehalf returns a context whose calls count for a principal, so that one cannot take the whole cluster.
-	OnBehalf(ctx context.Context, principal string) context.Context
+	// OnBehalf returns a context whose calls count for a principal, so that one cannot take the whole cluster. They can wait
+	// long for a broker, so those that claim or delete a name or delete a consumer ask the caller, with an empty unit.
+	OnBehalf(ctx context.Context, principal string, caller Caller) context.Context
 	// OffsetAt returns the offset of the first record with a time of arrival at or after t, or the high
 	// watermark. The records are not sorted by it: the clocks of several servers and programs differ.
 	OffsetAt(ctx context.Context, p Partition, t time.Time) (int64, error)

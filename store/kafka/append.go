@@ -170,9 +170,7 @@ func (s *Store) appendInOrder(ctx context.Context, u *store.Unit, at *attempt) (
 	tried := false
 	defer func() {
 		s.order.sent(turn, attempt.BaseSeq, at.leader)
-		if tried && store.CodeOf(err) == store.CodeNotReady {
-			err = unconfirmed(err)
-		}
+		err = outcome(err, tried)
 	}()
 	tooHigh := attempt.LastSeq() > math.MaxInt32 // Kafka would start again at 0
 	send, again := !tooHigh, false
@@ -221,11 +219,10 @@ func (s *Store) appendInOrder(ctx context.Context, u *store.Unit, at *attempt) (
 // deliver sends a batch to the leader of its partition, and again until a broker has accepted or
 // rejected it. A batch without a producer is not sent again if a broker may have stored it.
 func (s *Store) deliver(ctx context.Context, u *store.Unit, at *attempt) (ack store.Ack, err error) {
-	var denied error
 	uncertain := false
 	err = s.atLeader(ctx, at.Partition, func(ctx context.Context, l leader) error {
-		if denied = u.StillMay(); denied != nil { // it may have waited long
-			return nil //nolint:nilerr // an error would be tried again
+		if err := stillMay(u); err != nil { // it may have waited long
+			return err
 		}
 		if l.topic.id != at.topic.id {
 			return errReplaced
@@ -249,16 +246,19 @@ func (s *Store) deliver(ctx context.Context, u *store.Unit, at *attempt) (ack st
 		}
 		return nil
 	})
-	return ack, outcome(err, denied, uncertain)
+	return ack, outcome(err, uncertain)
 }
 
-// outcome returns the error of attempts that ended with err, or because the caller was denied another one. If it is
-// uncertain whether one of them has stored something, the error does not claim that none has.
-func outcome(err, denied error, uncertain bool) error {
-	if uncertain && (denied != nil || store.CodeOf(err) == store.CodeNotReady) {
+// outcome returns the error of attempts that ended with err. If it is uncertain whether one of them has stored
+// something, the error does not claim that none has.
+func outcome(err error, uncertain bool) error {
+	switch {
+	case uncertain && errors.Is(err, errDenied):
+		return unconfirmed(nil) // without the reason, which would become the answer
+	case uncertain && store.CodeOf(err) == store.CodeNotReady:
 		return unconfirmed(err)
 	}
-	return cmp.Or(denied, err)
+	return err
 }
 
 // replicaWaitMillis is how long a broker waits for the replicas. It is longer than the cluster waits
@@ -309,7 +309,7 @@ func (s *Store) compare(ctx context.Context, at *attempt, offset int64) error {
 	case code == store.CodeRecordsTrimmed || code == store.CodeOffsetOutOfRange:
 		return nil
 	case err != nil || sameRecords(&at.Batch, got.records, offset):
-		return outcome(err, nil, true)
+		return outcome(err, true)
 	case at.Producer == nil:
 		return keyReused(at.Partition, offset)
 	}

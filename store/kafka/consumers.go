@@ -273,16 +273,16 @@ func (s *Store) DeleteConsumer(ctx context.Context, topic, name string) error {
 	if err := s.mayUseConsumer(ctx, topic, name, "", true); err != nil {
 		return err
 	}
-	return s.transaction(ctx, &store.Unit{}, consumerID(topic, name), func(ctx context.Context, t *transaction) error {
-		c, err := t.consumer(ctx, topic, name, "", true)
-		if err == nil && !c.exists {
-			err = store.UnknownConsumer(topic, name)
+	return s.transaction(ctx, behalf(ctx), consumerID(topic, name), func(ctx context.Context, t *transaction) error {
+		c, err := t.Consumer(ctx, topic, name)
+		if err == nil {
+			err = stillMay(behalf(ctx)) // Kafka deletes at once, not with the commit
 		}
 		if err != nil {
 			return err
 		}
 		all := kadm.TopicsSet{}
-		for i := range c.positions {
+		for i := range c.Partitions {
 			all.Add(topic, int32(i))
 		}
 		deleted, err := ask(ctx, s.coordinators(), func(ctx context.Context, admin *kadm.Client) (kadm.DeleteOffsetsResponses, error) {

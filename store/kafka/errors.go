@@ -62,7 +62,7 @@ func maybeStored(err error) bool {
 // refused converts an error of a broker or of the connection. message is from the broker. The code is
 // CodeNotReady if the same request can succeed later. Converted errors do not change.
 func refused(err error, message string) error {
-	if _, ok := errors.AsType[*store.Error](err); ok || err == nil || errors.Is(err, context.Canceled) || errors.Is(err, errReplaced) {
+	if _, ok := errors.AsType[*store.Error](err); ok || errors.Is(err, errDenied) || err == nil || errors.Is(err, context.Canceled) || errors.Is(err, errReplaced) {
 		return err
 	}
 	if errors.Is(err, kgo.ErrClientClosed) {
@@ -85,6 +85,16 @@ func refused(err error, message string) error {
 		}
 	}
 	return e
+}
+
+// errDenied marks the reason why a caller has lost its right. The request is not tried again.
+var errDenied = errors.New("denied")
+
+func stillMay(u *store.Unit) error {
+	if err := u.StillMay(); err != nil {
+		return fmt.Errorf("%w: %w", errDenied, err)
+	}
+	return nil
 }
 
 func draining() error { return store.Errorf(store.CodeDraining, "the server is shutting down") }

@@ -139,7 +139,7 @@ func (s *Store) ClaimName(ctx context.Context, text, principal string) (out stor
 	if _, err := s.claimable(ctx, text, principal); err != nil { // see transaction
 		return out, false, err
 	}
-	err = s.transaction(ctx, &store.Unit{Principal: principal}, nameGroup(namedID(text)), func(ctx context.Context, t *transaction) error {
+	err = s.transaction(ctx, behalf(ctx), nameGroup(namedID(text)), func(ctx context.Context, t *transaction) error {
 		n, err := s.claimable(ctx, text, principal)
 		if err != nil {
 			return err
@@ -191,7 +191,7 @@ func (s *Store) NameOf(id int64) string {
 
 // DeleteName deletes a name.
 func (s *Store) DeleteName(ctx context.Context, text string) error {
-	return s.transaction(ctx, &store.Unit{}, nameGroup(namedID(text)), func(ctx context.Context, t *transaction) error {
+	return s.transaction(ctx, behalf(ctx), nameGroup(namedID(text)), func(ctx context.Context, t *transaction) error {
 		n, err := s.Name(ctx, text)
 		if err != nil {
 			return err

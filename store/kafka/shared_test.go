@@ -58,7 +58,7 @@ func TestRequestsOfOnePrincipal(t *testing.T) {
 	s := open(t)
 	topic := create(t, s, 1)
 	claim := func(principal string) error {
-		_, err := s.Claim(s.OnBehalf(t.Context(), principal), store.Claim{Principal: principal, Topic: topic, Consumer: topic, Member: "m"})
+		_, err := s.Claim(s.OnBehalf(t.Context(), principal, nil), store.Claim{Principal: principal, Topic: topic, Consumer: topic, Member: "m"})
 		return err
 	}
 	limit, taken := s.Requests("greedy"), int64(0)
@@ -86,10 +86,10 @@ func TestLookUpsOfOnePrincipal(t *testing.T) {
 	for limit.TryAcquire(1) {
 		t.Cleanup(func() { limit.Release(1) })
 	}
-	if _, err := s.Topic(s.OnBehalf(t.Context(), "modest"), "made-up"); store.CodeOf(err) != store.CodeUnknownTopic {
+	if _, err := s.Topic(s.OnBehalf(t.Context(), "modest", nil), "made-up"); store.CodeOf(err) != store.CodeUnknownTopic {
 		t.Error(err)
 	}
-	ctx, cancel := context.WithTimeout(s.OnBehalf(t.Context(), "greedy"), time.Second/2)
+	ctx, cancel := context.WithTimeout(s.OnBehalf(t.Context(), "greedy", nil), time.Second/2)
 	defer cancel()
 	if _, err := s.Topic(ctx, "made-up"); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("it has not waited: %v", err)
@@ -147,6 +147,26 @@ func TestRevokedDuringATransaction(t *testing.T) {
 	}
 	if got := recordsAt(t, s, u.Appends[0].Partition); len(got) > 0 {
 		t.Errorf("stored: %v", got)
+	}
+
+	name := u.Appends[0].Partition.Topic
+	_, _, errName := s.ClaimName(t.Context(), name, "")
+	_, errConsumer := s.Claim(t.Context(), store.Claim{Topic: name, Consumer: name, Member: "m"})
+	if err := errors.Join(errName, errConsumer); err != nil {
+		t.Fatal(err)
+	}
+	late := func() context.Context {
+		return s.OnBehalf(t.Context(), "", beforeCommit(func() error { return revoked }))
+	}
+	_, _, err := s.ClaimName(late(), name, "")
+	for i, err := range []error{err, s.DeleteName(late(), name), s.DeleteConsumer(late(), name, name)} {
+		if !errors.Is(err, revoked) {
+			t.Errorf("change %d: %v", i, err)
+		}
+	}
+	p, errName := s.Name(t.Context(), name)
+	if _, err := s.Consumer(t.Context(), name, name); err != nil || errName != nil || p.Epoch != 0 {
+		t.Errorf("consumer: %v; name: %+v, %v", err, p, errName)
 	}
 }
 

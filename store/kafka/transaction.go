@@ -78,12 +78,11 @@ func (s *Store) transaction(ctx context.Context, u *store.Unit, id string, do fu
 		return err
 	}
 	defer endTurn()
-	var denied error   // why the caller may no longer do this
 	uncertain := false // an attempt may have been committed
 	err = s.repeat(ctx, func(ctx context.Context) error {
 		s.awaitOthers(ctx, id, pingTimeout)
-		if denied = u.StillMay(); denied != nil {
-			return nil //nolint:nilerr // an error would be tried again
+		if err := stillMay(u); err != nil {
+			return err
 		}
 		t, start := transaction{Store: s, id: id}, time.Now()
 		err := t.begin(ctx)
@@ -91,11 +90,11 @@ func (s *Store) transaction(ctx context.Context, u *store.Unit, id string, do fu
 			err = do(kadm.RequireStable(ctx), &t)
 		}
 		if t.open && err == nil {
-			denied = u.StillMay() // one attempt can take seconds
+			err = stillMay(u) // one attempt can take seconds
 		}
 		switch {
 		case !t.open:
-		case err != nil || denied != nil:
+		case err != nil:
 			_ = t.end(ctx, false) // otherwise it times out
 		default:
 			uncertain, err = true, t.commit(ctx)
@@ -106,7 +105,7 @@ func (s *Store) transaction(ctx context.Context, u *store.Unit, id string, do fu
 		}
 		return err
 	})
-	return outcome(err, denied, uncertain)
+	return outcome(err, uncertain)
 }
 
 // awaitOthers waits while another server has an open transaction of the consumer with this id, because beginning one would
