@@ -113,6 +113,7 @@ func (s *Store) applyEvent(p *partition, e *event) {
 	p.producers.apply(e)
 	if e.kind == eventLimit {
 		s.stats.dropped.Add(int64(dead - p.producers.dead.Len()))
+		s.ids.abandon(p.producers.cut.Below)
 	}
 	p.active().grow(e)
 	p.recent = append(p.recent, *e)

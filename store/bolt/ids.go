@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
+	"maps"
 	"sort"
 	"sync/atomic"
 
@@ -55,6 +56,11 @@ func (a *ids) recovered() {
 	for _, b := range a.blocks {
 		b.next.Store(b.End)
 	}
+}
+
+// abandon closes the blocks that would issue an id below a [cut]. Such a producer would be expired from the start.
+func (a *ids) abandon(below int64) {
+	maps.DeleteFunc(a.open, func(_ string, b *block) bool { return b.next.Load() < below })
 }
 
 // mark returns the first id that is in no block.

@@ -319,6 +319,9 @@ func TestTombstonesOfAll(t *testing.T) {
 	for i := range parts {
 		parts[i] = r.topic(fmt.Sprint("t", i), nil)
 	}
+	if _, err := r.InitProducer(ctx, "quiet"); err != nil { // who then has a block of lower ids
+		t.Fatal(err)
+	}
 	first := r.pid()
 	for round := range rounds {
 		pid := first
@@ -334,6 +337,13 @@ func TestTombstonesOfAll(t *testing.T) {
 		if n := r.Stats().Tombstones; n > all {
 			t.Fatalf("%d tombstones after %d producers, at most %d are allowed", n, round+1, all)
 		}
+	}
+	fresh, err := r.InitProducer(ctx, "quiet")
+	if err == nil {
+		_, err = r.Commit(ctx, store.Unit{Principal: "quiet", Appends: []store.Append{app(parts[0], fresh.ID, 0, 0, 1)}})
+	}
+	if err != nil {
+		t.Errorf("a new producer: %v", err)
 	}
 	r.restart(r.crash)
 	for _, p := range parts {
