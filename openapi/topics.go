@@ -85,6 +85,8 @@ type Topic struct {
 	Version int64 `json:"version" validate:"required" minimum:"1" example:"1"`
 	// When the topic was created. A Kafka cluster does not tell.
 	CreatedAt string `json:"createdAt,omitzero" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
+	// When the topic was last restored from a backup, if ever. Offsets from before may mean other records now.
+	RestoredAt string `json:"restoredAt,omitzero" format:"date-time"`
 	// The totals of all partitions; only in a list with totals=true.
 	Totals *TopicTotals `json:"totals,omitzero"`
 }

@@ -265,9 +265,7 @@ func topicBody(t *store.Topic) openapi.Topic {
 	out := openapi.Topic{
 		Name: t.Name, ID: t.ID, Partitions: t.Partitions, TopicSettings: openapi.TopicSettings(t.Config), Version: t.Version,
 	}
-	if !t.CreatedAt.IsZero() {
-		out.CreatedAt = formatTime(t.CreatedAt)
-	}
+	out.CreatedAt, out.RestoredAt = or(timeOrNil(t.CreatedAt), ""), or(timeOrNil(t.RestoredAt), "")
 	return out
 }
 

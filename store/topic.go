@@ -20,6 +20,8 @@ type Topic struct {
 	// Version counts the changes of Partitions and Config, from 1.
 	Version   int64
 	CreatedAt time.Time
+	// RestoredAt is when the topic was last restored from a backup; zero: never.
+	RestoredAt time.Time
 }
 
 // Keep as a retention limit means no limit.

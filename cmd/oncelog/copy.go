@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"reflect"
 	"strconv"
 	"sync/atomic"
@@ -32,9 +33,9 @@ type copyCmd struct {
 func (copyCmd) Help() string {
 	return `Copies the records that <from> has when the command starts. They keep their partition, order, key, value, headers and timestamp. Topics that <to> lacks are created with the same settings.
 
-Run it again to copy what has come since, or if it was interrupted or killed. It goes on where it stopped, and copies no record twice. <from> remembers how far it got, as the position of the consumer copy-ID, where ID is that of the topic in <to>.
+Run it again to copy what has come since, or if it was interrupted or killed. It goes on where it stopped, and copies no record twice. <from> remembers how far it got, as the position of the consumer copy-ID, where ID is that of the topic in <to>. If one of the servers was restored from a backup since, it asks you where to go on.
 
-This relies on two things: <to> is not restored from a backup, and nothing else writes to these topics there, until the copy is done; and a copy that was killed is run again before <to> forgets idempotency keys (7 days, unless set otherwise) or gets its first access token.
+This relies on two things: nothing else writes to these topics in <to> until the copy is done; and a copy that was killed is run again before <to> forgets idempotency keys (7 days, unless set otherwise) or gets its first access token.
 
 It needs the scope consume for <from>, and for <to> produce, or admin if it has to create topics.`
 }
@@ -48,6 +49,7 @@ type partitionCopy struct {
 	cursor      string // at the end; it stays valid for as long as the records before it stay the same
 	offset, end int64
 	committed   int64 // position of the consumer; below offset if records between them were trimmed
+	trimmed     bool  // records were deleted before their turn came
 	maxBytes    int   // of a batch
 }
 
@@ -77,21 +79,27 @@ func (c *copyCmd) Run(ctx context.Context, std *stdio) (err error) {
 	bar := newCounter(std, "records")
 	group, copying := errgroup.WithContext(ctx)
 	group.SetLimit(parallel)
-	for _, p := range work {
+	for i := range work {
+		p := &work[i]
 		group.Go(func() error {
 			for p.offset < p.end {
 				var n int64
-				if err := c.retry(copying, func() (err error) { n, err = c.next(copying, &p); return err }); err != nil {
+				if err := c.retry(copying, func() (err error) { n, err = c.next(copying, p); return err }); err != nil {
 					return fmt.Errorf("%s/%d at offset %d: %w", p.topic, p.partition, p.offset, err)
 				}
 				bar.set(copied.Add(n), total)
 			}
-			return nil
+			return c.retry(copying, func() error { return c.sameTopics(copying, p) })
 		})
 	}
 	err = group.Wait()
 	bar.end()
 	fmt.Fprintln(std.err, counted(copied.Load(), "record", "records"), "copied")
+	for _, p := range work {
+		if p.trimmed {
+			fmt.Fprintf(std.err, "%s/%d: records may be missing in the copy, because %s deleted them before their turn\n", p.topic, p.partition, c.From)
+		}
+	}
 	if ctx.Err() != nil {
 		return errors.New("interrupted; the same command goes on from here")
 	}
@@ -121,7 +129,7 @@ func (c *copyCmd) plan(ctx context.Context) (work []partitionCopy, err error) {
 		if err := c.begin(ctx, from); err != nil { // before it looks how far others have got
 			return nil, err
 		}
-		consumer := "copy-" + to.ID
+		consumer := copyConsumer(from, to)
 		done, err := c.source.Consumer(ctx, name, consumer)
 		if err != nil && !errors.Is(err, producer.CodeUnknownConsumer) {
 			return nil, err
@@ -132,13 +140,13 @@ func (c *copyCmd) plan(ctx context.Context) (work []partitionCopy, err error) {
 				return nil, err
 			}
 			p := partitionCopy{
-				topic: name, partition: n, consumer: consumer, key: fmt.Sprintf("copy-%s-%d-", from.ID, n),
+				topic: name, partition: n, consumer: consumer, key: fmt.Sprintf("copy-%s-%d-", from.ID+restores(from, to), n),
 				offset: at.EarliestOffset, end: at.NextOffset, cursor: at.Cursor, maxBytes: int(min(to.MaxBatchBytes, maxCopyBytes)),
 			}
 			p.committed = p.offset
 			if n < len(done.Partitions) && done.Partitions[n].CommittedAt != nil {
 				p.committed = done.Partitions[n].NextOffset
-				p.offset = max(p.offset, p.committed)
+				p.offset, p.trimmed = max(p.offset, p.committed), p.offset > p.committed
 			} else if p.offset < p.end {
 				if err := c.empty(ctx, &p); err != nil {
 					return nil, err
@@ -154,12 +162,36 @@ func (c *copyCmd) plan(ctx context.Context) (work []partitionCopy, err error) {
 	return work, nil
 }
 
+// restores returns a text that changes when one of the topics is restored. That takes back the position, the records or
+// the keys of earlier runs, but not all of them, so none can be trusted.
+func restores(from, to openapi.Topic) string {
+	if from.RestoredAt == "" && to.RestoredAt == "" {
+		return ""
+	}
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(from.RestoredAt+" "+to.RestoredAt)))
+}
+
+func copyConsumer(from, to openapi.Topic) string { return "copy-" + to.ID + restores(from, to) }
+
+// sameTopics fails if records that this run has copied may be gone.
+func (c *copyCmd) sameTopics(ctx context.Context, p *partitionCopy) error {
+	from, err := c.source.Topic(ctx, p.topic)
+	if err != nil {
+		return err
+	}
+	to, err := c.target.Topic(ctx, p.topic)
+	if err == nil && copyConsumer(from, to) != p.consumer {
+		err = fmt.Errorf("topic %s was restored or created again during the copy; run the command again", p.topic)
+	}
+	return err
+}
+
 // empty fails if the target has had records that no earlier run has copied. They may be the same: perhaps the
-// source got its own from there.
+// source got its own from there, or one of them was restored.
 func (c *copyCmd) empty(ctx context.Context, p *partitionCopy) error {
 	there, err := c.target.Partition(ctx, p.topic, p.partition)
 	if err == nil && there.NextOffset > 0 {
-		err = fmt.Errorf(`%[1]s/%[2]d has records in %[3]s already, which may be the same; delete the topic there to copy all, or say which record to begin with:
+		err = fmt.Errorf(`%[1]s/%[2]d has records in %[3]s already, which may be the same (as after a restore); delete the topic there to copy all, or say which record to begin with:
   oncelog consumers seek %[1]s %[4]s --partition %[2]d --to OFFSET --url %[5]s`, p.topic, p.partition, c.To, p.consumer, c.From)
 	}
 	return err
@@ -219,7 +251,7 @@ func (c *copyCmd) begin(ctx context.Context, from openapi.Topic) error {
 func (c *copyCmd) next(ctx context.Context, p *partitionCopy) (copied int64, err error) {
 	stored, next, err := c.read(ctx, p, p.offset)
 	if e, ok := errors.AsType[*producer.Error](err); ok && e.Code == producer.CodeRecordsTrimmed && e.Problem.EarliestOffset != nil {
-		p.offset = *e.Problem.EarliestOffset
+		p.offset, p.trimmed = *e.Problem.EarliestOffset, true
 		return 0, nil
 	}
 	if err == nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -70,6 +71,47 @@ func TestCopyNoticesANewSource(t *testing.T) {
 		return false
 	})
 	if said := to.run("copy", f.URL, to.url).wait(exitFailure); !strings.Contains(said, "position-lost") || appended(t, to, "t") > 0 {
+		t.Error(said)
+	}
+}
+
+// TestCopyAfterARestore: the position of earlier runs no longer says what the target has.
+func TestCopyAfterARestore(t *testing.T) {
+	for i, side := range []string{"source", "target"} {
+		t.Run(side, func(t *testing.T) {
+			from, to := newGateway(t), newGateway(t)
+			g, file := []*gateway{from, to}[i], filepath.Join(t.TempDir(), "backup")
+			from.createTopic("t", 1, openapi.TopicConfig{})
+			appendForms(t, from, "t", 0)
+			to.oncelog("copy", from.url, to.url)
+			appendForms(t, from, "t", 0)
+			g.oncelog("backup", file)
+			to.oncelog("copy", from.url, to.url)
+			g.stop()
+			g.data += "-restored"
+			g.oncelog("restore", file, g.data)
+			g.start()
+			appendForms(t, from, "t", 0)
+			_, advice, _ := strings.Cut(to.run("copy", from.url, to.url).wait(exitFailure), "\n  oncelog ")
+			from.oncelog(strings.Fields(strings.Replace(advice, "OFFSET", fmt.Sprint(appended(t, to, "t")), 1))...)
+			to.oncelog("copy", from.url, to.url)
+			expectCopy(t, from, to, "t")
+		})
+	}
+}
+
+func TestCopyNoticesANewTarget(t *testing.T) {
+	from, to := newGateway(t), newGateway(t)
+	from.createTopic("t", 1, openapi.TopicConfig{})
+	appendForms(t, from, "t", 0)
+	f := newFront(t, from, func(_ int, _ http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Query().Has("cursor") && appended(t, to, "t") > 0 {
+			to.oncelog("topic", "delete", "t")
+			to.createTopic("t", 1, openapi.TopicConfig{})
+		}
+		return false
+	})
+	if said := to.run("copy", f.URL, to.url).wait(exitFailure); !strings.Contains(said, "created again during the copy") {
 		t.Error(said)
 	}
 }
@@ -179,7 +221,9 @@ func TestCopyTrimmed(t *testing.T) {
 		if _, err := from.client.Trim(t.Context(), "t", 0, trim); err != nil {
 			t.Fatal(err)
 		}
-		to.oncelog("copy", from.url, to.url)
+		if said := to.run("copy", from.url, to.url).wait(0); !strings.Contains(said, "t/0: records may be missing") {
+			t.Error(said)
+		}
 		if got := storedRecords(t, to, "t", 0); !reflect.DeepEqual(got, want) {
 			t.Errorf("%d records, not %d:\n%+v", len(got), len(want), got)
 		}

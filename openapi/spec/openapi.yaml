@@ -8963,6 +8963,11 @@ components:
           examples:
             - false
           type: boolean
+        restoredAt:
+          description: When the topic was last restored from a backup, if ever. Offsets
+            from before may mean other records now.
+          format: date-time
+          type: string
         retentionBytes:
           description: 'The maximum size of a partition, in bytes; older records are
             deleted. −1: no limit.'

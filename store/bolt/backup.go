@@ -50,7 +50,9 @@ func (s *Store) Backup(ctx context.Context) (_ *store.Backup, err error) {
 	}
 	path := filepath.Join(work, fileName)
 	err = s.view(func(tx *bbolt.Tx) error {
-		_, err := copyStore(ctx, tx, path, func(tx *bbolt.Tx) error { return setOpen(tx, false) }, nil)
+		_, err := copyStore(ctx, tx, path, func(tx *bbolt.Tx) error {
+			return editMeta(tx, func(m *metaRow) { m.Open, m.Backup = false, true })
+		}, nil)
 		return err
 	})
 	if err != nil {

@@ -61,6 +61,17 @@ func (r *rig) restored(content []byte) *rig {
 	return next
 }
 
+// TestBackupIsNoStore: a server on the bare file would issue ids again, and let readers skip records.
+func TestBackupIsNoStore(t *testing.T) {
+	r, dir := newRig(t, bolt.Options{}), t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "oncelog.db"), r.copied(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := bolt.Open(dir, bolt.Options{}); err == nil || !strings.Contains(err.Error(), "oncelog restore") {
+		t.Error(err)
+	}
+}
+
 // names lists a directory.
 func names(t testing.TB, dir string) (out []string) {
 	t.Helper()

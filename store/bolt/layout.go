@@ -64,15 +64,18 @@ type metaRow struct {
 	Open bool `json:"open"`
 	// History changes when the store is restored from a backup.
 	History uint32 `json:"history"`
+	// Backup means that the file must be restored before a server may use it; see adopt.
+	Backup bool `json:"backup,omitzero"`
 }
 
 // topicRow is a topic.
 type topicRow struct {
-	ID        string       `json:"id"`
-	UIDs      []uint64     `json:"uids"` // of its partitions, in order
-	Config    store.Config `json:"config"`
-	Version   int64        `json:"version"`
-	CreatedAt int64        `json:"createdAt"`
+	ID         string       `json:"id"`
+	UIDs       []uint64     `json:"uids"` // of its partitions, in order
+	Config     store.Config `json:"config"`
+	Version    int64        `json:"version"`
+	CreatedAt  int64        `json:"createdAt"`
+	RestoredAt time.Time    `json:"restoredAt,omitzero"`
 }
 
 // partitionRow is a partition.

@@ -108,6 +108,9 @@ func openFile(dir string, o Options) (*bbolt.DB, *metaRow, error) {
 		o.Logger.Warn("the remains of an unfinished backup, restore or compaction cannot be removed", slog.Any("error", err))
 	}
 	meta, err := readMeta(db)
+	if err == nil && meta.Backup {
+		err = errors.New("oncelog.db is a backup; make a data directory from it with oncelog restore, so that clients can notice what was lost since")
+	}
 	if err != nil {
 		return nil, nil, errors.Join(openError(dir, err), db.Close())
 	}
@@ -204,7 +207,7 @@ func putMeta(tx *bbolt.Tx, meta *metaRow) error {
 // because after a power loss bbolt may return to its older meta page.
 func (s *Store) mark(open bool) error {
 	for i := 0; i < 2 && s.marked != open; i++ {
-		if err := s.update(func(tx *bbolt.Tx) error { return setOpen(tx, open) }); err != nil {
+		if err := s.update(func(tx *bbolt.Tx) error { return editMeta(tx, func(m *metaRow) { m.Open = open }) }); err != nil {
 			return err
 		}
 	}
@@ -212,12 +215,12 @@ func (s *Store) mark(open bool) error {
 	return nil
 }
 
-func setOpen(tx *bbolt.Tx, open bool) error {
+func editMeta(tx *bbolt.Tx, edit func(*metaRow)) error {
 	var meta metaRow
 	if _, err := readRow(inMeta.of(tx), keyStore, &meta); err != nil {
 		return err
 	}
-	meta.Open = open
+	edit(&meta)
 	return putMeta(tx, &meta)
 }
 

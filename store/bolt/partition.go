@@ -22,7 +22,7 @@ type waiters map[chan struct{}]struct{}
 func (t *topic) public() store.Topic {
 	return store.Topic{
 		Name: t.name, ID: t.ID, Partitions: len(t.UIDs), Config: t.Config,
-		Version: t.Version, CreatedAt: millis(t.CreatedAt),
+		Version: t.Version, CreatedAt: millis(t.CreatedAt), RestoredAt: t.RestoredAt,
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"time"
 
 	"go.etcd.io/bbolt"
 
@@ -269,7 +270,10 @@ func fenceAll(tx *bbolt.Tx, skip int64) error {
 	generation += skip
 	return errors.Join(
 		putRows(tx, []row{{inMeta, keyGeneration, encodeRow(generation)}}),
-		edit(tx, inTopics, func(_ []byte, t *topicRow) error { t.Version += skip; return nil }),
+		edit(tx, inTopics, func(_ []byte, t *topicRow) error {
+			t.Version, t.RestoredAt = t.Version+skip, time.Now().UTC()
+			return nil
+		}),
 		edit(tx, inNames, func(_ []byte, n *nameRow) error { n.Epoch += skip; return nil }),
 		edit(tx, inConsumers, func(_ []byte, p *positionRow) error { p.Holder, p.Generation = "", generation; return nil }),
 	)
