@@ -4,14 +4,15 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/binary"
+	"errors"
 	"hash/crc32"
 	"math"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt"
 )
 
@@ -97,12 +98,13 @@ func TestCursorOfAPartition(t *testing.T) {
 // TestCursorBeyondTheEnd: a file that is copied back, instead of restored, does not know that it is old.
 func TestCursorBeyondTheEnd(t *testing.T) {
 	for partition := range 2 { // one that the copy has, and one that it lacks
-		e := newBoltEnv(t)
-		e.json("PUT", "/topics/t", `{"partitions":1}`).is(201)
-		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, "oncelog.db"), e.unchecked().get("/backup").is(200).body, 0o600); err != nil {
+		live, dir := t.TempDir(), t.TempDir()
+		st := openBolt(t, live)
+		_, err := st.CreateTopic(t.Context(), "t", 1, store.DefaultConfig())
+		if err := errors.Join(err, st.Close(), os.CopyFS(dir, os.DirFS(live))); err != nil {
 			t.Fatal(err)
 		}
+		e := newEnvOver(t, openBolt(t, live))
 		e.json("PATCH", "/topics/t", `{"partitions":2}`).is(200)
 		fillTopic(e, "t", 3, 1, partition)
 		cursor := as[openapi.TopicRecordList](e.get("/topics/t/records").is(200)).Cursor
