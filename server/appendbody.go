@@ -50,11 +50,11 @@ func (s *Server) decodeAppend(r *http.Request) (a store.Append, err error) {
 	if media == batch.ContentType {
 		a.Batch, err = s.binaryBatch(r)
 	} else {
-		d := newDecoder()
-		defer d.release()
-		if d.body, err = s.readBody(r, d.body); err != nil {
+		var d *appendDecoder
+		if d, err = s.newDecoder(r); err != nil {
 			return a, err
 		}
+		defer d.release()
 		switch media {
 		case mediaJSON:
 			err = d.jsonBatch(&a)

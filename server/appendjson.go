@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"math/bits"
+	"net/http"
 	"strconv"
 	"strings"
 	"sync"
@@ -25,15 +26,35 @@ var decoders = sync.Pool{New: func() any {
 	return d
 }}
 
-func newDecoder() *appendDecoder { return decoders.Get().(*appendDecoder) } //nolint:errcheck,forcetypeassert // nothing else is put there
+// smallBodies keeps buffers of up to firstRead bytes, which is what a body gets before it has arrived.
+var smallBodies = sync.Pool{New: func() any { return new([]byte) }}
+
+// newDecoder calls readBody, and only then takes a decoder: nothing counts its memory, so it must not wait for a client.
+func (s *Server) newDecoder(r *http.Request) (*appendDecoder, error) {
+	lent := smallBodies.Get().(*[]byte) //nolint:errcheck,forcetypeassert // nothing else is put there
+	body, err := s.readBody(r, *lent)
+	if err != nil {
+		return nil, err
+	}
+	d := decoders.Get().(*appendDecoder) //nolint:errcheck,forcetypeassert // as above
+	d.body, d.lent = body, lent
+	return d, nil
+}
 
 // release returns the decoder for reuse.
 func (d *appendDecoder) release() {
-	if cap(d.body) > keptMemory || cap(d.scratch) > keptMemory || d.builder.EncodedLen() > keptMemory {
+	if cap(d.body) <= firstRead {
+		*d.lent = d.body[:0]
+	}
+	smallBodies.Put(d.lent)
+	if len(d.body) > keptMemory || cap(d.scratch) > keptMemory || d.builder.EncodedLen() > keptMemory {
 		return
 	}
+	if d.decoded += len(d.body); d.decoded > keptMemory { // these two keep pieces of all earlier bodies
+		d.dec, d.rec.Headers, d.decoded = jsontext.NewDecoder(&d.src), nil, 0
+	}
 	d.builder.Reset()
-	d.body, d.scratch, d.rec, d.limiter = d.body[:0], d.scratch[:0], batch.Record{Headers: d.rec.Headers[:0]}, limiter{}
+	d.body, d.scratch, d.rec, d.limiter = nil, d.scratch[:0], batch.Record{Headers: d.rec.Headers[:0]}, limiter{}
 	d.prefix, d.line = d.prefix[:0], 0
 	decoders.Put(d)
 }
@@ -43,7 +64,9 @@ func (d *appendDecoder) release() {
 // so a record costs no allocation unless it has headers or escapes.
 type appendDecoder struct {
 	body    []byte
+	lent    *[]byte // from smallBodies
 	dec     *jsontext.Decoder
+	decoded int          // bytes since dec was new
 	src     bytes.Buffer // reads text; dec parses it where it lies
 	text    []byte       // the text that dec reads: body, or a line of it
 	scratch []byte       // unquoted and decoded strings of one record

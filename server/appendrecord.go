@@ -129,12 +129,12 @@ func (s *Server) decodeRecord(r *http.Request, q *recordQuery) (b batch.Batch, k
 	if media == mediaNDJSON || media == batch.ContentType {
 		return b, nil, &problem{code: codeUnsupportedMediaType, detail: media + " holds several records; send it to /topics/{topic}/partitions/{partition}/batches"}
 	}
-	d := newDecoder()
-	defer d.release()
 	defer endTurn(r)
-	if d.body, err = s.readBody(r, d.body); err != nil {
+	d, err := s.newDecoder(r)
+	if err != nil {
 		return b, nil, err
 	}
+	defer d.release()
 	rec := batch.Record{Timestamp: batch.NoTimestamp, Key: q.key, KeyForm: batch.FormText}
 	if err := recordValue(&rec, media, field, d.body); err != nil {
 		return b, nil, err

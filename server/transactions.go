@@ -91,13 +91,12 @@ func (s *Server) decodeTransaction(r *http.Request) (store.Unit, error) {
 	if err := checkMediaType(r, false); err != nil {
 		return store.Unit{}, err
 	}
-	d := newDecoder()
-	defer d.release()
 	defer endTurn(r)
-	var err error
-	if d.body, err = s.readBody(r, d.body); err != nil {
+	d, err := s.newDecoder(r)
+	if err != nil {
 		return store.Unit{}, err
 	}
+	defer d.release()
 	t := transaction{decoder: d, pid: -1, epoch: -1}
 	if err := t.decode(); err != nil {
 		return t.unit, err

@@ -110,6 +110,24 @@ func TestIdleStreamsAreSmall(t *testing.T) {
 	e.until("the buffers are free", func() bool { return liveHeap() < before+15<<20 })
 }
 
+// TestStalledBodiesAreSmall: a request that waits for its body keeps nothing of earlier requests in memory.
+func TestStalledBodiesAreSmall(t *testing.T) {
+	e := newEnv(t).unchecked()
+	body := `{"records":[{"value":{"` + strings.Repeat("x", 500_000) + `":1}}]}`
+	head := fmt.Sprintf("POST /topics/none/partitions/0/batches HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n", len(body))
+	before := liveHeap()
+	for range 40 {
+		conn := dial(t, e)
+		fmt.Fprint(conn, head, body, head)
+		if _, err := io.CopyN(io.Discard, conn, 1); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if now := min(liveHeap(), liveHeap()); now > before+10<<20 { // pools are empty after two collections
+		t.Errorf("they keep %d bytes", now-before)
+	}
+}
+
 // TestUnreadAnswersCutOffNobodyElse: somebody who never reads their answers does not push out another's slow download.
 func TestUnreadAnswersCutOffNobodyElse(t *testing.T) {
 	l := newLockedEnv(t, func(o *server.Options) { o.ReadMemory, o.SlowAfter = 16<<20, time.Millisecond })
