@@ -317,6 +317,18 @@ func (s *Store) compare(ctx context.Context, at *attempt, offset int64) error {
 	return store.Refusal(&sequence.State{}, sequence.Verdict{Kind: sequence.Reused, Original: original}, at.Attempt())
 }
 
+// rewritten reports whether the records at an offset are those of an append with another digest, because its JSON is
+// written differently. Their number must be the same. Deleted records are not the same.
+func (s *Store) rewritten(ctx context.Context, a *store.Append, partition int, offset int64) (bool, error) {
+	got, err := s.fetch(ctx, store.Partition{Topic: a.Partition.Topic, Number: partition}, offset, 1, replicated)
+	if code := store.CodeOf(err); code == store.CodeRecordsTrimmed || code == store.CodeOffsetOutOfRange {
+		return false, nil
+	}
+	last := int(a.Batch.Count) - 1
+	whole := last < len(got.records) && got.records[last].Offset == offset+int64(last)
+	return whole && sameRecords(&a.Batch, got.records, offset), outcome(err, true)
+}
+
 const firstKeyID = 1 << 62
 
 // keyID returns the producer id for an idempotency key. Other producers have smaller ids.

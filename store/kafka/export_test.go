@@ -2,7 +2,9 @@ package kafka
 
 import (
 	"context"
+	"net"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/semaphore"
 )
 
@@ -21,6 +23,17 @@ func (s *Store) Renew(ctx context.Context, n int64) bool {
 	s.renew(ctx)
 	return s.groups.Load() != old
 }
+
+// Dial replaces the client for coordinators by one with other connections.
+func (s *Store) Dial(dial func(ctx context.Context, network, address string) (net.Conn, error)) error {
+	c, err := kgo.NewClient(append(s.options, kgo.Dialer(dial))...)
+	if err == nil {
+		s.groups.Swap(c).Close()
+	}
+	return err
+}
+
+var MostCommon = mostCommon
 
 // LookUps is the same as Requests for look-ups of topics.
 func (s *Store) LookUps(principal string) *semaphore.Weighted {

@@ -219,7 +219,11 @@ func (s *Store) appendByName(ctx context.Context, u *store.Unit) (acks []store.A
 		stored := 0
 		for i := range u.Appends {
 			state, at := n.states[u.Appends[i].Partition], n.attempt(&u.Appends[i])
-			switch v := sequence.Check(&state, at); v.Kind {
+			v, err := s.check(ctx, &state, at, &u.Appends[i])
+			if err != nil {
+				return err
+			}
+			switch v.Kind {
 			case sequence.Append:
 				acks = append(acks, store.Ack{})
 			case sequence.Duplicate, sequence.Forgotten:
@@ -248,6 +252,19 @@ func (s *Store) appendByName(ctx context.Context, u *store.Unit) (acks []store.A
 		return t.saveName(ctx, &n, changed...)
 	})
 	return acks, err
+}
+
+// check applies the append rule, for which the same JSON in other bytes is a duplicate, too.
+func (s *Store) check(ctx context.Context, state *sequence.State, at sequence.Attempt, a *store.Append) (sequence.Verdict, error) {
+	v := sequence.Check(state, at)
+	if v.Kind != sequence.Reused {
+		return v, nil
+	}
+	same, err := s.rewritten(ctx, a, a.Partition.Number, v.Original.BaseOffset)
+	if same {
+		v.Kind = sequence.Duplicate
+	}
+	return v, err
 }
 
 func (n *name) attempt(a *store.Append) sequence.Attempt {

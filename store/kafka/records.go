@@ -183,8 +183,9 @@ func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
 		}
 		fromKafka(&theirs, stored[0], time.Time{})
 		stored = stored[1:]
+		bothJSON := mine.ValueForm == batch.FormJSON && theirs.ValueForm == batch.FormJSON
 		if !sameBytes(mine.Key, theirs.Key) ||
-			!sameBytes(mine.Value, theirs.Value) && !(mine.ValueForm == batch.FormJSON && repeat.SameJSON(mine.Value, theirs.Value)) ||
+			!sameBytes(mine.Value, theirs.Value) && !(bothJSON && repeat.SameJSON(mine.Value, theirs.Value)) ||
 			mine.Timestamp != batch.NoTimestamp && mine.Timestamp != theirs.Timestamp ||
 			whole.Digest == b.Digest && !slices.Equal(own(mine.Headers), own(theirs.Headers)) { // otherwise they are not part of the payload
 			return false

@@ -8,9 +8,11 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"slices"
@@ -111,8 +113,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	s.close = sync.OnceFunc(func() {
 		s.changes.Lock()
 		close(s.closed)
-		s.groups.Load().Close()
-		for _, c := range s.clients {
+		for _, c := range s.allClients() {
 			c.Close()
 		}
 	})
@@ -131,7 +132,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		s.log.WarnContext(ctx, "no broker of the cluster answers", slog.Any("error", err))
 		time.Sleep(time.Second)
 	}
-	for _, c := range append([]*kgo.Client{groups}, s.clients...) {
+	for _, c := range s.allClients() {
 		go func() { _ = c.Ping(context.WithoutCancel(ctx)) }() // it must know the brokers before one of them fails
 	}
 	s.lastPing.Store(time.Now().UnixMilli())
@@ -162,42 +163,69 @@ const pingTimeout = 5 * time.Second
 // to each seed, and waits for seconds if that is silent. If none answers, the brokers may have moved, and it starts over.
 func (s *Store) ping(ctx context.Context) {
 	seeds := s.liveBrokers(ctx)
-	if len(seeds) > 0 {
+	alive := len(seeds) > 0
+	if alive {
 		s.lastPing.Store(time.Now().UnixMilli())
 	} else {
 		seeds = s.configured
 	}
-	if slices.Equal(seeds, *s.seeds.Swap(&seeds)) {
-		return
-	}
-	for _, c := range append([]*kgo.Client{s.groups.Load()}, s.clients...) {
-		_ = c.UpdateSeedBrokers(seeds...)                                               // fails only for invalid addresses
-		go func() { _, _ = onlyBrokers().RequestWith(context.WithoutCancel(ctx), c) }() // so that it forgets the others
+	changed := !slices.Equal(seeds, *s.seeds.Swap(&seeds))
+	for _, c := range s.allClients() {
+		if changed {
+			_ = c.UpdateSeedBrokers(seeds...) // fails only for invalid addresses
+		}
+		if changed || alive && len(c.DiscoveredBrokers()) > len(seeds) { // last time, the broker that is cut off may have answered
+			go func() { _, _ = onlyBrokers().RequestWith(context.WithoutCancel(ctx), c) }() // so that it forgets the others
+		}
 	}
 }
 
-// liveBrokers asks all known brokers at once, and returns the sorted addresses in the first answer; nil if there is none.
-func (s *Store) liveBrokers(ctx context.Context) (addresses []string) {
+func (s *Store) allClients() []*kgo.Client {
+	return append([]*kgo.Client{s.groups.Load()}, s.clients...)
+}
+
+// liveBrokers asks all known brokers at once, and returns the sorted addresses that most of them name; nil if none answers.
+// A broker that is cut off from the others still names itself.
+func (s *Store) liveBrokers(ctx context.Context) []string {
 	known := append(s.client.unguarded.SeedBrokers(), s.client.unguarded.DiscoveredBrokers()...)
-	answers := make(chan *kmsg.MetadataResponse, len(known))
+	answers := make(chan []string, len(known))
 	for _, b := range known {
 		go func() {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pingTimeout) // see shared
 			defer cancel()
-			resp, _ := onlyBrokers().RequestWith(ctx, b)
-			answers <- resp
+			var addresses []string
+			if resp, err := onlyBrokers().RequestWith(ctx, b); err == nil {
+				for _, b := range resp.Brokers {
+					addresses = append(addresses, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+				}
+			}
+			slices.Sort(addresses)
+			answers <- addresses
 		}()
 	}
-	for range known {
-		if resp := <-answers; resp != nil && len(resp.Brokers) > 0 {
-			for _, b := range resp.Brokers {
-				addresses = append(addresses, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+	return mostCommon(answers, len(known))
+}
+
+// mostCommon receives n answers, and returns the most common one that is not nil. After the first of those, it waits only
+// a moment for the others.
+func mostCommon(answers <-chan []string, n int) (best []string) {
+	votes := map[string]int{}
+	var late <-chan time.Time
+	for range n {
+		select {
+		case a := <-answers:
+			if a == nil {
+				continue
 			}
-			break
+			if votes[fmt.Sprint(a)]++; votes[fmt.Sprint(a)] > votes[fmt.Sprint(best)] {
+				best = a
+			}
+			late = cmp.Or(late, time.After(maxPause))
+		case <-late:
+			return best
 		}
 	}
-	slices.Sort(addresses)
-	return addresses
+	return best
 }
 
 func onlyBrokers() *kmsg.MetadataRequest {

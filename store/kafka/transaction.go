@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -14,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/semaphore"
@@ -30,11 +28,19 @@ type transaction struct {
 	pid   int64
 	epoch int16
 	open  bool // it has changes
+
+	read    []view
+	savedAt map[string]int32 // the broker, by group
 }
 
 // aborted are the errors of a transaction that another one has aborted.
 var aborted = []*kerr.Error{
 	kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.InvalidProducerIDMapping, kerr.InvalidTxnState, kerr.TransactionAbortable,
+}
+
+func wasAborted(err error) bool {
+	reason, _ := errors.AsType[*kerr.Error](err)
+	return slices.Contains(aborted, reason)
 }
 
 // turn is for one transaction at a time: with an id, or of a principal with a number.
@@ -84,11 +90,8 @@ func (s *Store) transaction(ctx context.Context, u *store.Unit, id string, do fu
 		if err := stillMay(u); err != nil {
 			return err
 		}
-		t, start := transaction{Store: s, id: id}, time.Now()
-		err := t.begin(ctx)
-		if err == nil {
-			err = do(kadm.RequireStable(ctx), &t)
-		}
+		t, start := transaction{Store: s, id: id, savedAt: map[string]int32{}}, time.Now()
+		err := t.prepare(ctx, do)
 		if t.open && err == nil {
 			err = stillMay(u) // one attempt can take seconds
 		}
@@ -99,7 +102,7 @@ func (s *Store) transaction(ctx context.Context, u *store.Unit, id string, do fu
 		default:
 			uncertain, err = true, t.commit(ctx)
 		}
-		if reason, _ := errors.AsType[*kerr.Error](err); slices.Contains(aborted, reason) {
+		if wasAborted(err) {
 			time.Sleep(min(time.Since(start)+rand.N(maxPause/2), answerTime)) // or it would abort the other one in turn
 			return kerr.ConcurrentTransactions                                // try again
 		}
@@ -108,13 +111,28 @@ func (s *Store) transaction(ctx context.Context, u *store.Unit, id string, do fu
 	return outcome(err, uncertain)
 }
 
+// prepare does all but end the transaction.
+func (t *transaction) prepare(ctx context.Context, do func(context.Context, *transaction) error) error {
+	if err := t.begin(ctx); err != nil {
+		return err
+	}
+	err := do(context.WithValue(ctx, transactionKey{}, t), t)
+	switch e, refusal := errors.AsType[*store.Error](err); {
+	case t.open && err == nil:
+		return t.verify(ctx)
+	case !t.open && refusal && e.Code != store.CodeNotReady:
+		return cmp.Or(t.verifyRefusal(ctx), err)
+	}
+	return err
+}
+
 // awaitOthers waits while another server has an open transaction of the consumer with this id, because beginning one would
 // abort it. That server may have crashed, so it waits only for a while.
 func (s *Store) awaitOthers(ctx context.Context, id string, most time.Duration) {
 	if topic, consumer, ok := strings.Cut(strings.TrimPrefix(id, consumerPrefix), "/"); ok {
 		soon, cancel := context.WithTimeout(ctx, most)
 		defer cancel()
-		_, _ = s.offsets(kadm.RequireStable(soon), consumer, topic)
+		_, _ = s.view(soon, consumer, topic, true)
 	}
 }
 
@@ -179,55 +197,6 @@ func (t *transaction) append(ctx context.Context, u *store.Unit, topics []*topic
 		}
 	}
 	return acks, nil
-}
-
-// offsets returns the offsets of a consumer group: those in a topic, or in all for "". With [kadm.RequireStable], it
-// waits for all transactions that could change them.
-func (s *Store) offsets(ctx context.Context, group, topic string) (out kadm.OffsetResponses, err error) {
-	err = s.repeat(ctx, func(ctx context.Context) error {
-		if out, err = ask(ctx, s.coordinators(), func(ctx context.Context, admin *kadm.Client) (kadm.OffsetResponses, error) {
-			return admin.FetchOffsets(ctx, group)
-		}); err != nil {
-			return err
-		}
-		out.KeepFunc(func(o kadm.OffsetResponse) bool { return topic == "" || o.Topic == topic })
-		return out.Error()
-	})
-	return out, err
-}
-
-// groupOffset is an offset of a consumer group with metadata, which are written as JSON.
-type groupOffset struct {
-	of       store.Partition
-	next     int64
-	metadata any
-}
-
-// save changes the offsets of a consumer group.
-func (t *transaction) save(ctx context.Context, group string, offsets ...groupOffset) error {
-	t.open = true
-	req := kmsg.NewPtrTxnOffsetCommitRequest()
-	req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = t.id, group, t.pid, t.epoch
-	req.MemberID = "oncelog" // without a member, Kafka also changes groups that Kafka programs are using
-	for _, o := range offsets {
-		text, err := json.Marshal(o.metadata)
-		if err != nil {
-			return err
-		}
-		p := kmsg.NewTxnOffsetCommitRequestTopicPartition()
-		p.Partition, p.Offset, p.Metadata = int32(o.of.Number), o.next, new(string(text))
-		req.Topics = append(req.Topics, kmsg.TxnOffsetCommitRequestTopic{Topic: o.of.Topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}})
-	}
-	resp, err := req.RequestWith(ctx, t.coordinators())
-	if err != nil {
-		return err
-	}
-	for _, of := range resp.Topics {
-		for _, p := range of.Partitions {
-			err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
-		}
-	}
-	return err
 }
 
 func hash(b []byte) string {

@@ -16,8 +16,9 @@ import (
 // result is what a unit has stored. The transaction of the unit stores it as the metadata of an
 // offset, in a consumer group that belongs to the idempotency key.
 type result struct {
-	Payload    string
-	AppendedAt int64 // milliseconds since 1970
+	Shape      string // a hash of the positions, the topics, and the numbers of records
+	Payload    string // a hash of the records
+	AppendedAt int64  // milliseconds since 1970
 	Partitions []int
 	Offsets    []int64
 }
@@ -26,12 +27,14 @@ type result struct {
 // group for the result. topics are those of the appends.
 func plan(u *store.Unit, topics []*topic) (r result, id, group string, err error) {
 	r.AppendedAt = time.Now().UnixMilli()
-	payload := fmt.Append(nil, u.Positions)
+	var payload []byte
+	shape := fmt.Append(nil, u.Positions)
 	for i := range u.Appends {
-		payload = fmt.Appendf(payload, "%x %x ", topics[i].id, u.Appends[i].Batch.Digest)
+		shape = fmt.Appendf(shape, "%x %d ", topics[i].id, u.Appends[i].Batch.Count)
+		payload = fmt.Appendf(payload, "%x ", u.Appends[i].Batch.Digest)
 		r.Partitions = append(r.Partitions, u.Appends[i].Partition.Number)
 	}
-	r.Payload = hash(payload)
+	r.Shape, r.Payload = hash(shape), hash(payload)
 	if u.Key != nil {
 		group = resultPrefix + hash(fmt.Appendf(nil, "%q %q", u.Principal, u.Key.Text))
 		id = resultPrefix + hash([]byte(u.Principal)) + "-" + group[len(resultPrefix):][:4] // brokers and clients remember each id
@@ -70,18 +73,12 @@ func (s *Store) transact(ctx context.Context, u *store.Unit) (acks []store.Ack, 
 	err = s.transaction(ctx, u, id, func(ctx context.Context, t *transaction) error {
 		if u.Key != nil {
 			earlier, err := t.loadResult(ctx, group)
-			switch {
-			case err != nil:
+			if err != nil {
 				return err
-			case earlier == nil:
-			case earlier.Payload == now.Payload || u.Key.AnyPayload && len(earlier.Offsets) == len(u.Appends):
-				acks = earlier.acks(u, s.expiry())
-				return nil
-			default:
-				if err := s.stillCurrent(ctx, topics); err != nil { // their ids are part of the payload
-					return err
-				}
-				return keyReused(store.Partition{Topic: u.Appends[0].Partition.Topic, Number: earlier.Partitions[0]}, earlier.Offsets[0])
+			}
+			if earlier != nil {
+				acks, err = s.repeated(ctx, u, topics, earlier, &now)
+				return err
 			}
 		}
 		if err := t.commitPositions(ctx, u); err != nil {
@@ -102,6 +99,26 @@ func (s *Store) transact(ctx context.Context, u *store.Unit) (acks []store.Ack, 
 		return t.save(ctx, group, slices.Collect(maps.Values(results))...)
 	})
 	return acks, err
+}
+
+// repeated answers a unit whose key has a result already.
+func (s *Store) repeated(ctx context.Context, u *store.Unit, topics []*topic, earlier, now *result) (_ []store.Ack, err error) {
+	if u.Key.AnyPayload && len(earlier.Offsets) == len(u.Appends) {
+		return earlier.acks(u, s.expiry()), nil
+	}
+	same := earlier.Shape == now.Shape
+	for i := 0; same && earlier.Payload != now.Payload && i < len(u.Appends); i++ {
+		if same, err = s.rewritten(ctx, &u.Appends[i], earlier.Partitions[i], earlier.Offsets[i]); err != nil {
+			return nil, err
+		}
+	}
+	if same {
+		return earlier.acks(u, s.expiry()), nil
+	}
+	if err := s.stillCurrent(ctx, topics); err != nil { // their ids are part of the shape
+		return nil, err
+	}
+	return nil, keyReused(store.Partition{Topic: u.Appends[0].Partition.Topic, Number: earlier.Partitions[0]}, earlier.Offsets[0])
 }
 
 // stillCurrent fails with errReplaced if one of the topics has been created again.

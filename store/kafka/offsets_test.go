@@ -1,0 +1,99 @@
+package kafka_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/kafka"
+	"github.com/oncelog/oncelog/store/storetest"
+)
+
+// behind is a connection on which a group can seem to be empty once, as at a broker that was cut off before its first write.
+type behind struct {
+	net.Conn
+	armed *atomic.Bool
+}
+
+func (c behind) Write(b []byte) (int, error) {
+	if kmsg.Key(binary.BigEndian.Uint16(b[4:])) == kmsg.OffsetFetch && c.armed.Swap(false) {
+		b = bytes.Replace(b, []byte("oncelog-"), []byte("pOcelog-"), 1) // the same hash in Java, and so the same coordinator
+	}
+	return c.Conn.Write(b)
+}
+
+// byKeyAndName returns a transaction with a key, and an append of a named producer.
+func byKeyAndName(t *testing.T, s *kafka.Store) map[string]store.Unit {
+	t.Helper()
+	topic := create(t, s, 3)
+	n, _, err := s.ClaimName(t.Context(), topic, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	named := store.Append{Partition: store.Partition{Topic: topic, Number: 2}, Producer: &store.ProducerSeq{ID: n.ID}, Batch: storetest.Texts("a", "b")}
+	return map[string]store.Unit{"key": transaction(topic, topic, 0, 1), "name": {Appends: []store.Append{named}}}
+}
+
+// A repeat is neither stored again nor refused because a broker has answered with old offsets.
+func TestOldOffsets(t *testing.T) {
+	s := open(t)
+	var armed atomic.Bool
+	if err := s.Dial(func(ctx context.Context, network, address string) (net.Conn, error) {
+		c, err := new(net.Dialer).DialContext(ctx, network, address)
+		return behind{c, &armed}, err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	for by, u := range byKeyAndName(t, s) {
+		if _, err := s.Commit(t.Context(), u); err != nil {
+			t.Fatal(err)
+		}
+		u.Caller = caller(sync.OnceValue(func() error { armed.Store(true); return nil }))
+		acks, err := s.Commit(t.Context(), u)
+		if got := recordsAt(t, s, u.Appends[0].Partition); err != nil || !acks[0].Duplicate || len(got) != 2 || armed.Load() {
+			t.Errorf("by %s: %+v, %v; stored: %v", by, acks, err, got)
+		}
+	}
+}
+
+// The broker that is cut off answers first, and two others never do.
+func TestBrokersVote(t *testing.T) {
+	answers, live := make(chan []string, 5), []string{"a", "b"}
+	for _, a := range [][]string{nil, nil, {"a", "b", "c"}, live, live} {
+		answers <- a
+	}
+	if got := kafka.MostCommon(answers, 7); !slices.Equal(got, live) {
+		t.Error(got)
+	}
+}
+
+func TestRewrittenJSON(t *testing.T) {
+	s := open(t)
+	for by, u := range byKeyAndName(t, s) {
+		send := func(form batch.Form, value string) ([]store.Ack, error) {
+			var b batch.Builder
+			b.Add(new(record(form, value)))
+			u.Appends[len(u.Appends)-1].Batch = b.Build()
+			return s.Commit(t.Context(), u)
+		}
+		for i, value := range []string{`{"a":1,"b":2}`, `{"b":2.0, "a":1}`} {
+			if acks, err := send(batch.FormJSON, value); err != nil || acks[0].Duplicate != (i > 0) {
+				t.Errorf("by %s, %s: %+v, %v", by, value, acks, err)
+			}
+		}
+		for form, value := range map[batch.Form]string{batch.FormJSON: `{"a":1,"b":3}`, batch.FormText: `{"b":2,"a":1}`} {
+			if _, err := send(form, value); store.CodeOf(err) != store.CodeKeyReused && store.CodeOf(err) != store.CodeSequenceReused {
+				t.Errorf("by %s, %s: %v", by, value, err)
+			}
+		}
+	}
+}
