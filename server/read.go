@@ -101,7 +101,7 @@ func (s *Server) readRecords(x *exchange, r *http.Request, st store.Engine) erro
 	}
 	h["Content-Type"] = []string{q.media}
 	if q.media == batch.ContentType {
-		h["Content-Length"] = []string{decimal(sizeOf(&recs) + storedPrefix*int64(len(recs.Batches)))}
+		h["Content-Length"] = []string{decimal(sizeOf(&recs, storedPrefix))}
 	}
 	if !q.whole {
 		x.WriteHeader(http.StatusOK)
@@ -262,7 +262,7 @@ func (s *Server) read(ctx context.Context, x *exchange, st store.Engine, q readR
 		if err == nil {
 			err = ctx.Err() // if the caller's access has ended, some of the records may be newer
 		}
-		size = sizeOf(&recs)
+		size = sizeOf(&recs, batchMemory)
 		if !q.several {
 			if recs.Buffer != nil {
 				*x.lent = recs.Buffer
@@ -281,10 +281,13 @@ func (s *Server) read(ctx context.Context, x *exchange, st store.Engine, q readR
 	return recs, err
 }
 
-// sizeOf returns the size of the batches in bytes.
-func sizeOf(recs *store.Records) (n int64) {
+// batchMemory is about how many bytes a [store.StoredBatch] takes besides its records.
+const batchMemory = 160
+
+// sizeOf returns the size of the batches in bytes, with some more for each.
+func sizeOf(recs *store.Records, each int64) (n int64) {
 	for i := range recs.Batches {
-		n += int64(len(recs.Batches[i].Bytes))
+		n += each + int64(len(recs.Batches[i].Bytes))
 	}
 	return n
 }

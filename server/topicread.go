@@ -193,7 +193,7 @@ func (s *Server) takeTurns(ctx context.Context, x *exchange, st store.Engine, q 
 			break // its next record does not fit, so the next answer starts with it
 		}
 		a.next.partition = (number + 1) % len(a.next.offsets)
-		records, bytes, searched = records-p.records, bytes-p.bytes, searched+sizeOf(&p.recs)
+		records, bytes, searched = records-p.records, bytes-p.bytes, searched+sizeOf(&p.recs, 0)
 		if p.records > 0 {
 			a.parts = append(a.parts, p)
 		}
@@ -217,7 +217,7 @@ func (s *Server) stretch(ctx context.Context, x *exchange, st store.Engine, q *r
 		p.recs, p.end, err = store.Records{Bounds: store.Bounds{HighWatermark: math.MaxInt64}}, from, nil
 	}
 	if p.records > 0 {
-		x.kept += sizeOf(&p.recs)
+		x.kept += sizeOf(&p.recs, batchMemory)
 	}
 	return p, err
 }

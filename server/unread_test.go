@@ -5,13 +5,16 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"runtime"
 	"strings"
 	"testing"
 	"time"
+	"unsafe"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/store"
 )
 
 // once is a listener with one connection.
@@ -140,6 +143,32 @@ func TestUnreadAnswersCutOffNobodyElse(t *testing.T) {
 	if _, err := io.CopyN(io.Discard, slow, 1_000_000); err != nil {
 		t.Error(err)
 	}
+}
+
+// TestTinyBatchesCount: their headers take more memory than their records.
+func TestTinyBatchesCount(t *testing.T) {
+	e := newEnv(t).unchecked()
+	p := e.topic("t")
+	for range 3000 {
+		e.do("POST", p+"/batches", "x", "Content-Type: text/plain").is(200)
+	}
+	w := &watcher{ResponseRecorder: httptest.NewRecorder(), of: e.server}
+	e.server.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), "GET", "http://localhost"+p+"/records?limit=3000", nil))
+	if w.held < 3000*int64(unsafe.Sizeof(store.StoredBatch{})) {
+		t.Errorf("status %d; only %d bytes are counted", w.Code, w.held)
+	}
+}
+
+// watcher notes how much memory for reads is counted when an answer begins.
+type watcher struct {
+	*httptest.ResponseRecorder
+	of   *server.Server
+	held int64
+}
+
+func (w *watcher) WriteHeader(status int) {
+	_, _, w.held, _ = w.of.MemoryHeld()
+	w.ResponseRecorder.WriteHeader(status)
 }
 
 // TestOneAnswerLeavesRoom: however much a read asks for, it gets only a part of the memory.
