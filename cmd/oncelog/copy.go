@@ -213,7 +213,7 @@ func (c *copyCmd) topic(ctx context.Context, name string) (from, to openapi.Topi
 	}
 	switch {
 	case err != nil:
-	case from.ID == to.ID:
+	case from.ID == to.ID && from.RestoredAt == to.RestoredAt:
 		err = errors.New("both URLs lead to the same server")
 	case to.Partitions < from.Partitions:
 		err = fmt.Errorf("topic %s has %d partitions, and only %d in %s; add some there first", name, from.Partitions, to.Partitions, c.To)
@@ -256,6 +256,9 @@ func (c *copyCmd) next(ctx context.Context, p *partitionCopy) (copied int64, err
 	}
 	if err == nil {
 		err = c.sameSource(ctx, p)
+	}
+	if err == nil {
+		err = c.sameTopics(ctx, p) // or it would leave a hole, which no later run could fill
 	}
 	if err == nil && len(stored) > 0 { // a cluster has offsets without records
 		next, err = c.append(ctx, p, stored, next)

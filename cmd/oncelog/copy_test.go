@@ -114,6 +114,15 @@ func TestCopyNoticesANewTarget(t *testing.T) {
 	if said := to.run("copy", f.URL, to.url).wait(exitFailure); !strings.Contains(said, "created again during the copy") {
 		t.Error(said)
 	}
+
+	c := copyCmd{source: from.client, target: to.client}
+	work, err := c.plan(t.Context())
+	must(t, err)
+	to.oncelog("topic", "delete", "t")
+	to.createTopic("t", 1, openapi.TopicConfig{})
+	if _, err := c.next(t.Context(), &work[0]); err == nil || appended(t, to, "t") > 0 {
+		t.Errorf("it went on: %v", err)
+	}
 }
 
 // TestCopyGoesOn lets the command find what an earlier run has stored but not committed, while
