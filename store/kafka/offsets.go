@@ -29,10 +29,13 @@ type view struct {
 // transactionKey is the key of the transaction that the reads of a context belong to.
 type transactionKey struct{}
 
+// settledKey marks a context whose reads wait for open transactions, as those inside a transaction do.
+type settledKey struct{}
+
 // offsets returns the offsets of a consumer group: those in a topic, or in all for "".
 func (s *Store) offsets(ctx context.Context, group, topic string) (kadm.OffsetResponses, error) {
 	t, inside := ctx.Value(transactionKey{}).(*transaction)
-	v, err := s.view(ctx, group, topic, inside)
+	v, err := s.view(ctx, group, topic, inside || ctx.Value(settledKey{}) != nil)
 	if inside && err == nil {
 		t.read = append(t.read, v)
 	}

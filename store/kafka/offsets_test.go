@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -62,6 +64,26 @@ func TestOldOffsets(t *testing.T) {
 		if got := recordsAt(t, s, u.Appends[0].Partition); err != nil || !acks[0].Duplicate || len(got) != 2 || armed.Load() {
 			t.Errorf("by %s: %+v, %v; stored: %v", by, acks, err, got)
 		}
+	}
+}
+
+// Whoever wants to know what became of an append gets no answer while its transaction is open.
+func TestLookUpWaitsForATransaction(t *testing.T) {
+	s := open(t)
+	u := byKeyAndName(t, s)["name"]
+	if _, err := s.Commit(t.Context(), u); err != nil {
+		t.Fatal(err)
+	}
+	var lookUp error
+	u.Appends[0].Producer.BaseSeq = 2
+	u.Caller = beforeCommit(func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second/2)
+		defer cancel()
+		_, lookUp = s.Producer(ctx, u.Appends[0].Producer.ID)
+		return nil
+	})
+	if _, err := s.Commit(t.Context(), u); err != nil || !errors.Is(lookUp, context.DeadlineExceeded) {
+		t.Errorf("append: %v; look-up: %v", err, lookUp)
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -180,7 +179,7 @@ func (s *Store) PartitionProducer(ctx context.Context, p store.Partition, id int
 // Producer returns the states of a producer in all partitions.
 func (s *Store) Producer(ctx context.Context, id int64) ([]store.ProducerState, error) {
 	if isNamed(id) {
-		n, err := s.loadName(kadm.RequireStable(ctx), id) // the caller may want to know what became of an append
+		n, err := s.loadName(context.WithValue(ctx, settledKey{}, true), id) // the caller may want to know what became of an append
 		return n.describe().States, err
 	}
 	return s.producersOf(ctx, "", func(of int64) bool { return of == id })
