@@ -3,8 +3,10 @@ package kafka
 import (
 	"context"
 	"net"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/semaphore"
 )
 
@@ -33,7 +35,23 @@ func (s *Store) Dial(dial func(ctx context.Context, network, address string) (ne
 	return err
 }
 
-var MostCommon = mostCommon
+var Majority = majority
+
+type Brokers = brokers
+
+// LoseTouch makes all later votes fail. Other requests still reach the brokers.
+func (s *Store) LoseTouch(ctx context.Context) {
+	s.voters.Close()
+	s.liveBrokers(ctx) // waits for the one that is going on
+}
+
+// JustLoaded acts as if the cached metadata of a topic were new.
+func (s *Store) JustLoaded(name string) { s.topics.cached(name, time.Time{}).loaded = time.Now() }
+
+// Metadata returns the first answer of brokers that it believes.
+func (s *Store) Metadata(ctx context.Context, brokers kmsg.Requestor) (*kmsg.MetadataResponse, error) {
+	return s.metadata(ctx, brokers, onlyBrokers())
+}
 
 // LookUps is the same as Requests for look-ups of topics.
 func (s *Store) LookUps(principal string) *semaphore.Weighted {

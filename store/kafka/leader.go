@@ -174,7 +174,7 @@ func (s *Store) Bounds(ctx context.Context, p store.Partition) (b store.Bounds, 
 	err = s.atLeader(ctx, p, func(ctx context.Context, l leader) error {
 		found, err := l.topic.bounds(ctx, l, p)
 		b = found[0]
-		return err
+		return cmp.Or(err, s.stillAlive(ctx, l.broker))
 	})
 	return b, err
 }

@@ -74,6 +74,9 @@ func (s *Store) loadName(ctx context.Context, id int64) (n name, err error) {
 			continue
 		}
 		t, missing := s.topic(ctx, o.Topic, time.Second)
+		if missing == nil && t.ID != at.TopicID { // which of them is the old one?
+			t, missing = s.topic(ctx, o.Topic, 0)
+		}
 		if missing == nil && t.ID == at.TopicID {
 			n.states[store.Partition{Topic: o.Topic, Number: int(o.Partition)}], _, err = sequence.DecodeState(at.State)
 		} else if store.CodeOf(missing) != store.CodeUnknownTopic {

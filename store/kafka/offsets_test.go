@@ -5,8 +5,8 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"maps"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -87,14 +87,86 @@ func TestLookUpWaitsForATransaction(t *testing.T) {
 	}
 }
 
-// The broker that is cut off answers first, and two others never do.
+// Broker c is cut off, and answers first. A server that reaches no other one must not believe it either.
 func TestBrokersVote(t *testing.T) {
-	answers, live := make(chan []string, 5), []string{"a", "b"}
-	for _, a := range [][]string{nil, nil, {"a", "b", "c"}, live, live} {
-		answers <- a
+	for _, others := range []kafka.Brokers{{1: "a", 2: "b"}, nil} {
+		answers := make(chan kafka.Brokers, 3)
+		for _, a := range []kafka.Brokers{{1: "a", 2: "b", 3: "c"}, others, others} {
+			answers <- a
+		}
+		if got := kafka.Majority(answers, 3); !maps.Equal(got, others) {
+			t.Errorf("%v, not %v", got, others)
+		}
 	}
-	if got := kafka.MostCommon(answers, 7); !slices.Equal(got, live) {
-		t.Error(got)
+}
+
+// Without the majority, a server cannot know that something is missing: it may have been stored elsewhere.
+func TestMinorityRefusesNothing(t *testing.T) {
+	p := store.Partition{Topic: create(t, open(t), 1)}
+	s := open(t)
+	id, err := s.InitProducer(t.Context(), "")
+	if err == nil {
+		_, err = commit(t.Context(), s, p, id.ID, 0, "a")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.LoseTouch(t.Context())
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second/2)
+	defer cancel()
+	var all sync.WaitGroup
+	for missing, call := range map[string]func() (any, error){
+		"sequence": func() (any, error) { return commit(ctx, s, p, id.ID, 5, "b") },
+		"offset": func() (any, error) {
+			return s.Read(ctx, store.Read{Partition: p, Offset: 5, MaxRecords: 1, MaxBytes: 1})
+		},
+		"name":  func() (any, error) { return s.Name(ctx, "new") },
+		"topic": func() (any, error) { return s.Topic(ctx, "new") },
+	} {
+		all.Go(func() {
+			if _, err := call(); store.CodeOf(err) != store.CodeNotReady && !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("%s: %v", missing, err)
+			}
+		})
+	}
+	all.Wait()
+}
+
+// A server that still remembers the deleted topic must not leave out what the producer has stored in the new one.
+func TestNameInNewTopic(t *testing.T) {
+	s, other := open(t), open(t)
+	u := byKeyAndName(t, s)["name"]
+	name := u.Appends[0].Partition.Topic
+	if _, err := other.Topic(t.Context(), name); err != nil {
+		t.Fatal(err)
+	}
+	err := s.DeleteTopic(t.Context(), name)
+	if err == nil {
+		_, err = s.CreateTopic(t.Context(), name, 3, s.DefaultConfig())
+	}
+	if err == nil {
+		_, err = s.Commit(t.Context(), u)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	other.JustLoaded(name)
+	if n, _, err := other.ClaimName(t.Context(), name, ""); err != nil || len(n.States) != 1 {
+		t.Errorf("%+v, %v", n, err)
+	}
+}
+
+// cutOff is a broker that names only itself.
+type cutOff struct{}
+
+func (cutOff) Request(context.Context, kmsg.Request) (kmsg.Response, error) {
+	return &kmsg.MetadataResponse{Brokers: []kmsg.MetadataResponseBroker{{Host: "alone"}}}, nil
+}
+
+// Old metadata lack new topics, so a named producer would seem to have stored nothing there.
+func TestOldMetadata(t *testing.T) {
+	if resp, err := open(t).Metadata(t.Context(), cutOff{}); err == nil {
+		t.Errorf("%+v", resp)
 	}
 }
 

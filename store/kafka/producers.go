@@ -86,6 +86,9 @@ func (s *Store) InitProducer(ctx context.Context, owner string) (store.ProducerI
 func (s *Store) producer(ctx context.Context, p store.Partition, id int64) (found []store.ProducerState, err error) {
 	err = s.atLeader(ctx, p, func(ctx context.Context, l leader) error {
 		found, err = s.producers(ctx, l, []store.Partition{p}, func(of int64) bool { return of == id })
+		if err == nil {
+			err = s.stillAlive(ctx, l.broker)
+		}
 		if err != nil || len(found) == 0 {
 			return err
 		}

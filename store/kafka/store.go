@@ -8,24 +8,19 @@
 package kafka
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"log/slog"
-	"net"
-	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/oncelog/oncelog/store"
 )
@@ -57,17 +52,19 @@ type Store struct {
 	log       *slog.Logger
 	clients   []*kgo.Client // each has one connection for batches to each broker, and one for reads
 	client    shared        // the first one, for short requests
-	lists     shared        // the last one, for requests about many topics or groups, which would hold up the short ones
+	lists     shared        // one of the last, for requests about many topics or groups, which would hold up the short ones
 	admin     *kadm.Client  // of the first one, for requests that are never cancelled
+	voters    *kgo.Client   // the last one, only for votes, so that no other requests delay them
+	vote      singleflight.Group
 	order     order
 	topics    topics
 	waiters   waiters
 	defaults  store.Config
 	clusterID string
-	turns     store.Turns[turn]   // see takeTurn
-	asking    store.Turns[string] // see share
-	claims    sync.Map            // the waiting claims of this server: how to end them, by member
-	lastPing  atomic.Int64        // the time of the last answer of a broker, in milliseconds since 1970
+	turns     store.Turns[turn]         // see takeTurn
+	asking    store.Turns[string]       // see share
+	claims    sync.Map                  // the waiting claims of this server: how to end them, by member
+	lastPing  atomic.Pointer[time.Time] // when the last one began that most brokers have answered
 
 	options       []kgo.Opt
 	configured    []string                   // the brokers of Options
@@ -83,7 +80,7 @@ type Store struct {
 	close   func()
 }
 
-// Open connects to a cluster. If no broker answers, it tries again until ctx ends.
+// Open connects to a cluster. If too few brokers answer, it tries again until ctx ends.
 func Open(ctx context.Context, o Options) (*Store, error) {
 	options := []kgo.Opt{
 		kgo.SeedBrokers(o.Brokers...), kgo.ClientID("oncelog"), kgo.MetadataMaxAge(30 * time.Second),
@@ -107,7 +104,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	}
 	s := &Store{log: o.Logger, options: options, configured: o.Brokers, closed: make(chan struct{})}
 	s.groups.Store(groups)
-	s.seeds.Store(&o.Brokers)
+	s.seeds.Store(new([]string))
 	s.topics.byName, s.order.all = map[string]*topic{}, map[producerKey]*progress{}
 	s.waiters.byPartition = map[store.Partition]map[chan error]int64{}
 	s.close = sync.OnceFunc(func() {
@@ -117,7 +114,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 			c.Close()
 		}
 	})
-	for range connectionsPerBroker {
+	for range connectionsPerBroker + 1 {
 		c, err := kgo.NewClient(options...)
 		if err != nil {
 			return nil, errors.Join(err, s.Close())
@@ -125,21 +122,27 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		s.clients = append(s.clients, c)
 	}
 	s.client, s.lists, s.admin = shared{s.clients[0], &s.asking}, shared{s.clients[connectionsPerBroker-1], &s.asking}, kadm.NewClient(s.clients[0])
-	for err := s.readClusterSettings(ctx); err != nil; err = s.readClusterSettings(ctx) {
+	s.voters = s.clients[connectionsPerBroker]
+	for err := s.connect(ctx); err != nil; err = s.connect(ctx) {
 		if store.CodeOf(err) != store.CodeNotReady || ctx.Err() != nil {
 			return nil, errors.Join(err, s.Close())
 		}
-		s.log.WarnContext(ctx, "no broker of the cluster answers", slog.Any("error", err))
+		s.log.WarnContext(ctx, "the cluster does not answer", slog.Any("error", err))
 		time.Sleep(time.Second)
 	}
-	for _, c := range s.allClients() {
-		go func() { _ = c.Ping(context.WithoutCancel(ctx)) }() // it must know the brokers before one of them fails
-	}
-	s.lastPing.Store(time.Now().UnixMilli())
 	go s.every(time.Second, s.ping)      //nolint:contextcheck,gosec // it ends with Close, not with ctx
 	go s.every(pollInterval, s.pollEnds) //nolint:contextcheck,gosec // like ping
 	go s.every(time.Second, s.renew)     //nolint:contextcheck,gosec // like ping
 	return s, nil
+}
+
+func (s *Store) connect(ctx context.Context) error {
+	if err := s.readClusterSettings(ctx); err != nil {
+		return err
+	}
+	_, _ = onlyBrokers().RequestWith(ctx, s.voters)
+	s.ping(ctx)
+	return s.inTouch()
 }
 
 // every calls do until the store is closed.
@@ -156,92 +159,17 @@ func (s *Store) every(d time.Duration, do func(context.Context)) {
 	}
 }
 
-// pingTimeout is how long the brokers may be silent before the engine is not ready.
-const pingTimeout = 5 * time.Second
-
-// ping finds out which brokers are alive, and makes them the seeds of all clients. Package kgo keeps sending some requests
-// to each seed, and waits for seconds if that is silent. If none answers, the brokers may have moved, and it starts over.
-func (s *Store) ping(ctx context.Context) {
-	seeds := s.liveBrokers(ctx)
-	alive := len(seeds) > 0
-	if alive {
-		s.lastPing.Store(time.Now().UnixMilli())
-	} else {
-		seeds = s.configured
-	}
-	changed := !slices.Equal(seeds, *s.seeds.Swap(&seeds))
-	for _, c := range s.allClients() {
-		if changed {
-			_ = c.UpdateSeedBrokers(seeds...) // fails only for invalid addresses
-		}
-		if changed || alive && len(c.DiscoveredBrokers()) > len(seeds) { // last time, the broker that is cut off may have answered
-			go func() { _, _ = onlyBrokers().RequestWith(context.WithoutCancel(ctx), c) }() // so that it forgets the others
-		}
-	}
-}
-
 func (s *Store) allClients() []*kgo.Client {
 	return append([]*kgo.Client{s.groups.Load()}, s.clients...)
 }
 
-// liveBrokers asks all known brokers at once, and returns the sorted addresses that most of them name; nil if none answers.
-// A broker that is cut off from the others still names itself.
-func (s *Store) liveBrokers(ctx context.Context) []string {
-	known := append(s.client.unguarded.SeedBrokers(), s.client.unguarded.DiscoveredBrokers()...)
-	answers := make(chan []string, len(known))
-	for _, b := range known {
-		go func() {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pingTimeout) // see shared
-			defer cancel()
-			var addresses []string
-			if resp, err := onlyBrokers().RequestWith(ctx, b); err == nil {
-				for _, b := range resp.Brokers {
-					addresses = append(addresses, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
-				}
-			}
-			slices.Sort(addresses)
-			answers <- addresses
-		}()
-	}
-	return mostCommon(answers, len(known))
-}
-
-// mostCommon receives n answers, and returns the most common one that is not nil. After the first of those, it waits only
-// a moment for the others.
-func mostCommon(answers <-chan []string, n int) (best []string) {
-	votes := map[string]int{}
-	var late <-chan time.Time
-	for range n {
-		select {
-		case a := <-answers:
-			if a == nil {
-				continue
-			}
-			if votes[fmt.Sprint(a)]++; votes[fmt.Sprint(a)] > votes[fmt.Sprint(best)] {
-				best = a
-			}
-			late = cmp.Or(late, time.After(maxPause))
-		case <-late:
-			return best
-		}
-	}
-	return best
-}
-
-func onlyBrokers() *kmsg.MetadataRequest {
-	return &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}} // nil would ask for all topics
-}
-
-// Ready fails if no broker answers.
+// Ready fails unless most brokers answer.
 func (s *Store) Ready() error {
 	if err := s.enter(); err != nil {
 		return err
 	}
 	defer s.leave()
-	if silent := time.Since(time.UnixMilli(s.lastPing.Load())); silent > pingTimeout {
-		return store.Errorf(store.CodeNotReady, "no broker of the cluster has answered for %s", silent.Round(time.Second))
-	}
-	return nil
+	return s.inTouch()
 }
 
 // ClusterID returns the id that Kafka gave the cluster.

@@ -43,6 +43,9 @@ func (s *Store) topic(ctx context.Context, name string, maxAge time.Duration) (*
 		return nil, draining()
 	default:
 	}
+	if err := s.inTouch(); err != nil {
+		return nil, err
+	}
 	since := time.Now().Add(-maxAge)
 	if t := s.topics.cached(name, since); t != nil {
 		return t, nil
@@ -118,7 +121,7 @@ func (s *Store) load(ctx context.Context, names ...string) ([]*topic, error) {
 	if len(names) == 0 {
 		client = s.lists
 	}
-	resp, err := req.RequestWith(ctx, client)
+	resp, err := s.metadata(ctx, client, req)
 	if err != nil {
 		return nil, refused(err, "")
 	}

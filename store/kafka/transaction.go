@@ -116,7 +116,8 @@ func (t *transaction) prepare(ctx context.Context, do func(context.Context, *tra
 	if err := t.begin(ctx); err != nil {
 		return err
 	}
-	err := do(context.WithValue(ctx, transactionKey{}, t), t)
+	ctx = context.WithValue(ctx, transactionKey{}, t)
+	err := do(ctx, t)
 	switch e, refusal := errors.AsType[*store.Error](err); {
 	case t.open && err == nil:
 		return t.verify(ctx)
