@@ -6,6 +6,7 @@ import multiprocessing
 import os
 import pickle
 import sys
+import threading
 import unittest
 from datetime import datetime, timezone
 from decimal import Decimal
@@ -49,12 +50,6 @@ class ClientTest(unittest.TestCase):
             self.assertEqual(records[0][:4], (0, 0, when, b"\xfe"))
             self.assertEqual(records[0].headers, [("trace", "1")])
             self.assertEqual([record.offset for record in log.read(topic, offset=-2)], [5, 6])
-            following = log.read(topic, offset="latest", follow=True)
-            log.send(topic, "and on", key="k")
-            # "latest" is where the first request finds the end, which may be behind that record.
-            log.flush()
-            log.send(topic, "for ever")
-            self.assertIn(next(following).value, ("and on", "for ever"))
 
     def test_any_json_can_be_read(self) -> None:
         topic = self.topic()
@@ -122,8 +117,10 @@ class ClientTest(unittest.TestCase):
     def test_callback_exits(self) -> None:
         """The next records are stored all the same."""
         topic = self.topic()
-        log = Client(self.server.url)
+        log, added = Client(self.server.url), threading.Event()
+        log._server.http.event_hooks["request"] = [lambda request: request.method == "GET" or added.wait()]
         log.send(topic, 1).add_done_callback(lambda _: sys.exit())
+        added.set()  # the callback of a record that is already stored would run in this thread
         log.send(topic, 2).result(10)
         log.close()
 

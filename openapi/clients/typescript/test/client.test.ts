@@ -178,7 +178,7 @@ test("a record that has waited too long does not take newer ones with it", async
   };
   const log = new Client(server.url, { ...quiet, fetch: down });
   await assert.rejects(log.send(name, 0), { code: "unreachable" });
-  await Promise.all(sent);
+  for (const ack of sent) await ack; // not Promise.all: the last record may not have been sent yet
   assert.deepEqual(await values(name), [50_000, 100_000, 150_000, 200_000]);
 });
 
