@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -32,8 +33,7 @@ func (backupCmd) Help() string {
 The checksum of the copy is written to FILE.sha256, which sha256sum -c can read. If the disk has damaged records, the copy has the damage, too: oncelog verify finds it. You need the scope admin for all topics. Access tokens are not included: they are in access.json in the data directory.`
 }
 
-// Run copies it. The file gets its name only when it is complete and on disk, so that an interrupted
-// backup is never mistaken for a complete one.
+// Run copies it. An interrupted backup cannot be mistaken for a complete one.
 func (c *backupCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	if c.File == "-" {
 		b, err := copyBackup(ctx, std, client, std.out)
@@ -46,27 +46,21 @@ func (c *backupCmd) Run(ctx context.Context, std *stdio, client *producer.Client
 		return errors.Join(fmt.Errorf("%s exists already", c.File), err)
 	}
 	dir, name := filepath.Dir(c.File), filepath.Base(c.File)
-	root, err := os.OpenRoot(dir) // follows no links to other places, which the owner of the directory may have put there
+	root, err := openDirectory(dir)
 	if err != nil {
 		return err
 	}
 	defer root.Close() //nolint:errcheck // its files are closed by themselves
-	part, err := os.CreateTemp(dir, name+".*.part")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(part.Name()) //nolint:errcheck // it is gone when it has got its name
-	b, err := copyBackup(ctx, std, client, part)
-	if err == nil {
-		err = part.Sync()
-	}
-	err = errors.Join(err, part.Close())
-	if err == nil {
-		err = root.WriteFile(name+digestSuffix, fmt.Appendf(nil, "%x  %s\n", b.SHA256, name), 0o600)
-	}
-	if err == nil {
-		err = os.Rename(part.Name(), c.File)
-	}
+	var b producer.Backup
+	err = writeWhole(root, name, func(w io.Writer) (err error) {
+		if b, err = copyBackup(ctx, std, client, w); err != nil {
+			return err
+		}
+		return writeWhole(root, name+digestSuffix, func(w io.Writer) error {
+			_, err := fmt.Fprintf(w, "%x  %s\n", b.SHA256, name)
+			return err
+		})
+	})
 	if err == nil {
 		err = journal.SyncDir(dir)
 	}
@@ -74,6 +68,42 @@ func (c *backupCmd) Run(ctx context.Context, std *stdio, client *producer.Client
 		_, err = fmt.Fprintf(std.out, "%s: %d bytes, SHA-256 %x\n", c.File, b.Size, b.SHA256)
 	}
 	return err
+}
+
+// openDirectory is [openInside] for a directory to create files in.
+func openDirectory(dir string) (*os.Root, error) {
+	d, err := openInside(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer d.Close() //nolint:errcheck // it was only looked at
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, err
+	}
+	checked, _ := d.Stat()
+	if opened, _ := root.Stat("."); !os.SameFile(checked, opened) {
+		return nil, errors.Join(fmt.Errorf("%s has just been replaced, or contains .. after a link; give the real path", dir), root.Close())
+	}
+	return root, nil
+}
+
+// writeWhole writes a file, and names it only when it is complete and on disk. A link with that name is replaced,
+// not followed.
+func writeWhole(dir *os.Root, name string, write func(io.Writer) error) error {
+	part := name + "." + rand.Text() + ".part"
+	f, err := dir.OpenFile(part, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return fmt.Errorf("%s: %w", dir.Name(), err)
+	}
+	defer dir.Remove(part) //nolint:errcheck // it is gone when it has got its name
+	if err = write(f); err == nil {
+		err = f.Sync()
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	return dir.Rename(part, name)
 }
 
 func copyBackup(ctx context.Context, std *stdio, client *producer.Client, w io.Writer) (producer.Backup, error) {
@@ -148,13 +178,16 @@ func (c *restoreCmd) open(std *stdio) (io.ReadCloser, *[sha256.Size]byte, error)
 	if err != nil {
 		return nil, nil, err
 	}
-	text, err := os.ReadFile(c.File + digestSuffix)
+	digest, err := openInside(c.File + digestSuffix)
 	if errors.Is(err, fs.ErrNotExist) {
 		return f, nil, nil
 	}
 	var sum [sha256.Size]byte
-	if n, _ := hex.Decode(sum[:], text[:min(len(text), 2*len(sum))]); err == nil && n < len(sum) {
-		err = errors.New("it does not begin with a SHA-256")
+	if err == nil {
+		defer digest.Close() //nolint:errcheck // it was only read
+		if _, err = io.ReadFull(hex.NewDecoder(digest), sum[:]); err != nil {
+			err = fmt.Errorf("it does not begin with a SHA-256: %w", err)
+		}
 	}
 	if err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("%s%s: %w", c.File, digestSuffix, err), f.Close())

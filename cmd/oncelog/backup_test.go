@@ -163,11 +163,12 @@ func TestBackupUnderLoad(t *testing.T) {
 // TestBackupFollowsNoLinks: root may make backups in a directory of somebody else.
 func TestBackupFollowsNoLinks(t *testing.T) {
 	g := newGateway(t)
-	file, secret := filepath.Join(t.TempDir(), "backup.db"), filepath.Join(t.TempDir(), "secret")
+	dir := t.TempDir()
+	file, secret := filepath.Join(dir, "backup.db"), filepath.Join(dir, "secret")
 	must(t, os.WriteFile(secret, []byte("secret"), 0o600))
-	must(t, os.Symlink(secret, file+digestSuffix))
+	must(t, os.Symlink("secret", file+digestSuffix))
 	out, err := exec.Command("oncelog", "backup", "--url", g.url, file).CombinedOutput()
-	if text, errRead := os.ReadFile(secret); err == nil || errRead != nil || string(text) != "secret" {
+	if text, errRead := os.ReadFile(secret); err != nil || errRead != nil || string(text) != "secret" {
 		t.Errorf("the file behind the link says %q, %v\n%s", text, errRead, out)
 	}
 }

@@ -116,7 +116,11 @@ func TestRootStaysInside(t *testing.T) {
 	must(t, errors.Join(os.Chmod(public, 0o777), os.Symlink(store, filepath.Join(shared, "data"))))
 	planted := filepath.Join(t.TempDir(), "link") // in a place like /tmp
 	must(t, errors.Join(os.Chmod(filepath.Dir(planted), os.ModeSticky|0o777), os.Symlink(file, planted), os.Lchown(planted, user, user)))
+	tokens := filepath.Join(t.TempDir(), "access.json") // root's own link to a file
+	must(t, errors.Join(os.Symlink(filepath.Join(link, "access.json"), tokens), os.WriteFile(tokens, []byte(`{"version":1,"grants":[]}`), 0o600)))
 	for _, args := range [][]string{
+		{"token", "create", "--scope", "admin", "--access-file", tokens},
+		{"backup", "--url", g.url, filepath.Join(link, "backup.db")},
 		{"restore", planted, fresh},
 		{"token", "create", "--scope", "admin", "--data", public},
 		{"token", "create", "--scope", "admin", "--data", filepath.Join(shared, "data")},
@@ -181,6 +185,21 @@ func TestRootReservesItsDirectory(t *testing.T) {
 	must(t, err)
 	if err := os.Mkdir(dir, 0o700); !errors.Is(err, os.ErrExist) {
 		t.Errorf("the name is still free: %v", err)
+	}
+}
+
+// TestRootRefusesDanglingLinks: the server's user can move its directory away while root looks for the owner, and then
+// move it back.
+func TestRootRefusesDanglingLinks(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("takes root")
+	}
+	home, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
+	must(t, errors.Join(os.Chown(home, 54321, 54321), os.Symlink(filepath.Join(home, "data"), link)))
+	for _, dir := range []string{link, link + "/", link + "/below"} {
+		if _, err := asOwner(dir); err == nil {
+			t.Errorf("it would use %s as root", dir)
+		}
 	}
 }
 

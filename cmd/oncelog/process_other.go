@@ -15,3 +15,5 @@ func openInside(path string) (*os.File, error) { return os.Open(path) }
 
 // openFiles has no bound here.
 func openFiles() int64 { return math.MaxInt64 }
+
+func behindOwnLinks(path string) string { return path }

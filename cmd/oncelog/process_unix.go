@@ -26,7 +26,10 @@ func asOwner(dir string) (string, error) {
 	}
 	d, err := openInside(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		dir = filepath.Clean(dir) // a slash at the end would make it its own parent
+		dir = filepath.Clean(dir)                   // a slash at the end would make it its own parent
+		if _, err := os.Readlink(dir); err == nil { // its target may appear later, and belong to anybody
+			return "", fmt.Errorf("%s is a link to a directory that does not exist; create that first", dir)
+		}
 		parent, err := asOwner(filepath.Dir(dir))
 		dir = filepath.Join(parent, filepath.Base(dir))
 		if info, missing := os.Stat(parent); cmp.Or(err, missing) == nil && info.Mode()&likeTmp == likeTmp {
@@ -92,6 +95,14 @@ func openInside(path string) (*os.File, error) {
 	return os.Open(path)
 }
 
+// behindOwnLinks returns where the links of root lead, if that is into the directory of somebody else; otherwise path.
+func behindOwnLinks(path string) string {
+	if dir, rest, _ := firstForeign(path); os.Geteuid() == 0 && dir != "" {
+		return filepath.Join(dir, rest)
+	}
+	return path
+}
+
 // firstForeign splits a path after the first directory that others than root control. It follows the links before that.
 // dir is "" if there is none.
 func firstForeign(path string) (dir, rest string, _ error) {
@@ -101,7 +112,7 @@ func firstForeign(path string) (dir, rest string, _ error) {
 	for links := 0; rest != "" && links < mostLinks; {
 		info, err := os.Stat(dir)
 		if err != nil {
-			break
+			return "", "", err
 		}
 		if !onlyRoots(info) {
 			return dir, rest, nil
@@ -110,7 +121,10 @@ func firstForeign(path string) (dir, rest string, _ error) {
 		name, rest, _ = strings.Cut(rest, "/")
 		next := filepath.Join(dir, name)
 		link, err := os.Lstat(next)
-		if err != nil || link.Mode()&fs.ModeSymlink == 0 {
+		if err != nil { // in a place like /tmp, anybody could create it before it is opened
+			return "", "", err
+		}
+		if link.Mode()&fs.ModeSymlink == 0 {
 			dir = next
 			continue
 		}
@@ -126,7 +140,7 @@ func firstForeign(path string) (dir, rest string, _ error) {
 		}
 		rest, links = filepath.Join(target, rest), links+1
 	}
-	return "", "", nil //nolint:nilerr // opening the path says why it cannot be reached
+	return "", "", nil
 }
 
 // openFiles is how many files the process may have open.

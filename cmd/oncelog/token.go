@@ -37,6 +37,7 @@ func (s *accessStore) file() (access.File, error) {
 	if path == "" {
 		path = filepath.Join(s.Data, access.FileName)
 	}
+	path = behindOwnLinks(path)
 	dir, err := asOwner(filepath.Dir(path))
 	return access.File{Path: filepath.Join(dir, filepath.Base(path))}, err
 }
