@@ -87,13 +87,16 @@ func New(o Options) (*Control, error) {
 	return c, nil
 }
 
-// lostFile fails if the grants file is missing but its lock file shows that it existed. A
+// lostFile fails if the grants file is missing but a link or its lock file shows that it existed. A
 // server with access control must not become anonymous because somebody forgot to restore
 // the file.
 func (c *Control) lostFile() error {
 	file := c.options.File
 	if file == "" || c.text != nil {
 		return nil
+	}
+	if target, err := os.Readlink(file); err == nil {
+		return fmt.Errorf("%s is a link to %s, which is missing: restore that file, or remove the link", file, target)
 	}
 	if _, err := os.Stat(file + lockSuffix); err != nil {
 		return nil //nolint:nilerr // there has never been a grants file

@@ -57,6 +57,18 @@ func TestAnonymousUntilThereAreGrants(t *testing.T) {
 	}
 }
 
+// TestLinkToMissingFile: the file may be on a volume that is not mounted, together with its lock file.
+func TestLinkToMissingFile(t *testing.T) {
+	link := t.TempDir() + "/access.json"
+	if err := os.Symlink("volume/access.json", link); err != nil {
+		t.Fatal(err)
+	}
+	if c, err := access.New(access.Options{File: link}); err == nil {
+		c.Close()
+		t.Error("the server starts, and is open to everybody")
+	}
+}
+
 // TestBrokenFile: with a broken file the server does not start; a running server ignores it.
 func TestBrokenFile(t *testing.T) {
 	e := newFile(t)
