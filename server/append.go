@@ -174,7 +174,7 @@ func (s *Server) autoCreate(ctx context.Context, st store.Engine, topics store.T
 		return store.Errorf(store.CodeUnknownTopic, "topic %s was deleted a moment ago", a.Partition.Topic)
 	}
 	there, err := topics.Topics(ctx, "", maxAutoPartitions)
-	if err != nil {
+	if err := cmp.Or(err, caller.Ended()); err != nil { // it may have waited long
 		return err
 	}
 	left, own := maxAutoPartitions-n, 0

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unique"
 
 	"github.com/go-chi/chi/v5"
 	"golang.org/x/sync/semaphore"
@@ -329,8 +330,8 @@ func pathParam(r *http.Request, name string) string {
 	v := chi.URLParam(r, name)
 	if r.URL.RawPath != "" {
 		if text, err := url.PathUnescape(v); err == nil {
-			return text
+			v = text
 		}
 	}
-	return v
+	return unique.Make(v).Value() // engines keep names, and a part of the request line would keep all of it in memory
 }

@@ -156,7 +156,8 @@ func (h *holding) grow(ctx context.Context, n int64, wait bool) error {
 		}
 		soon, cancel := context.WithTimeout(ctx, most)
 		defer cancel()
-		for h.greedy(n) && soon.Err() == nil { // Acquire would take what is left for others
+		// Acquire would take what is left for others, and while it waits, they get nothing either.
+		for (h.greedy(n) || !wait && n-h.size > max(h.of.size/8, h.of.size-h.of.held.Load())) && soon.Err() == nil {
 			h.of.makeRoom(h.all.Load())
 			time.Sleep(pause)
 		}

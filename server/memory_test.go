@@ -36,3 +36,23 @@ func TestGreedyCallersCutOffOnlyThemselves(t *testing.T) {
 		}
 	})
 }
+
+// A large body that waits for memory must not keep small ones from using what is free.
+func TestLargeBodyBlocksNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMemory(100, 0, time.Millisecond, "full")
+		slow, large, small := holding{of: m}, holding{of: m}, holding{of: m}
+		slow.try(20)
+		m.found, m.cleared = map[*atomic.Int64]bool{nil: true}, time.Now() // as if it had just been cut off
+		grown := make(chan error)
+		go func() { grown <- large.grow(t.Context(), 90, false) }()
+		synctest.Wait()
+		if !small.try(1) {
+			t.Error("the small one is refused")
+		}
+		slow.release(0)
+		if err := <-grown; err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -131,6 +131,21 @@ func TestStalledBodiesAreSmall(t *testing.T) {
 	}
 }
 
+// TestRequestLinesAreNotKept: the names in them are kept, for example for each producer.
+func TestRequestLinesAreNotKept(t *testing.T) {
+	e := newEnv(t).unchecked()
+	before := liveHeap()
+	for i := range 1000 {
+		w, url := httptest.NewRecorder(), fmt.Sprintf("http://%s@localhost/producers/p%d", strings.Repeat("x", 15_000), i)
+		if e.server.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), "PUT", url, nil)); w.Code != 201 {
+			t.Fatal(w.Body)
+		}
+	}
+	if now := min(liveHeap(), liveHeap()); now > before+8<<20 {
+		t.Errorf("%d bytes are kept", now-before)
+	}
+}
+
 // TestUnreadAnswersCutOffNobodyElse: somebody who never reads their answers does not push out another's slow download.
 func TestUnreadAnswersCutOffNobodyElse(t *testing.T) {
 	l := newLockedEnv(t, func(o *server.Options) { o.ReadMemory, o.SlowAfter = 16<<20, time.Millisecond })
