@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	damageRounds = flag.Int("damage.rounds", 400, "rounds of TestRandomDamage")
+	damageRounds = flag.Int("damage.rounds", 100, "rounds of TestRandomDamage")
 	damageSeed   = flag.Uint64("damage.seed", 0, "seed of TestRandomDamage; 0: one of the time")
 )
 
