@@ -9,18 +9,19 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/oncelog/oncelog/store"
 )
 
-// A broker that is cut off from the others goes on answering with what it knew then. It would say that a stored batch
-// is missing, or that a new topic does not exist. So the engine believes that something is missing only if the majority
-// of the brokers says afterwards that this one is alive.
-
 // brokers are addresses by id.
 type brokers map[int32]string
+
+// pong is the result of a ping that most brokers have answered.
+type pong struct {
+	asked time.Time
+	live  brokers
+}
 
 // pingTimeout is how long the engine works without the majority. It is less than the 9 s after which Kafka replaces a
 // silent broker by default.
@@ -28,32 +29,10 @@ const pingTimeout = 5 * time.Second
 
 // inTouch fails if the brokers that still answer may have been replaced.
 func (s *Store) inTouch() error {
-	if last := s.lastPing.Load(); last == nil || time.Since(*last) > pingTimeout {
+	if last := s.lastPing.Load(); last == nil || time.Since(last.asked) > pingTimeout {
 		return store.Errorf(store.CodeNotReady, "too few brokers of the cluster answer")
 	}
 	return nil
-}
-
-// stillAlive fails unless a broker is alive now, so that what it has just said is current.
-func (s *Store) stillAlive(ctx context.Context, broker int32) error {
-	if _, ok := s.liveBrokers(ctx)[broker]; !ok {
-		return kerr.BrokerNotAvailable
-	}
-	return nil
-}
-
-// metadata returns the answer of a broker that agrees with the majority about which ones are alive.
-func (s *Store) metadata(ctx context.Context, to kmsg.Requestor, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
-	for range 4 { // package kgo asks the brokers in turn
-		resp, err := req.RequestWith(ctx, to)
-		if err != nil {
-			return nil, err
-		}
-		if live := s.liveBrokers(ctx); live != nil && maps.Equal(live, brokersIn(resp)) {
-			return resp, nil
-		}
-	}
-	return nil, kerr.BrokerNotAvailable
 }
 
 // ping makes the live brokers the seeds of all clients. Package kgo keeps sending some requests to each seed, and waits
@@ -62,7 +41,7 @@ func (s *Store) ping(ctx context.Context) {
 	start, live := time.Now(), s.liveBrokers(ctx)
 	seeds := slices.Sorted(maps.Values(live))
 	if live != nil {
-		s.lastPing.Store(&start)
+		s.lastPing.Store(&pong{start, live})
 	} else {
 		go discover(ctx, s.voters) // there may be new ones
 		if s.inTouch() == nil {
@@ -86,23 +65,24 @@ func discover(ctx context.Context, c kmsg.Requestor) {
 	_, _ = onlyBrokers().RequestWith(context.WithoutCancel(ctx), c)
 }
 
-// liveBrokers asks all known brokers at once which ones are alive; see majority. Concurrent calls share one vote.
+// liveBrokers asks all known brokers at once which ones are alive; see majority.
 func (s *Store) liveBrokers(ctx context.Context) brokers {
-	result, _, _ := s.vote.Do("", func() (any, error) {
-		known := s.voters.DiscoveredBrokers()
-		answers := make(chan brokers, len(known))
-		for _, b := range known {
-			go func() {
-				ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pingTimeout) // see shared
-				defer cancel()
-				resp, _ := onlyBrokers().RequestWith(ctx, b)
-				answers <- brokersIn(resp)
-			}()
-		}
-		return majority(answers, len(known)), nil
-	})
-	live, _ := result.(brokers)
-	return live
+	known := s.voters.DiscoveredBrokers()
+	answers := make(chan brokers, len(known))
+	for _, b := range known {
+		go func() {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pingTimeout) // see shared
+			defer cancel()
+			named := brokers{}
+			if resp, err := onlyBrokers().RequestWith(ctx, b); err == nil {
+				for _, b := range resp.Brokers {
+					named[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+				}
+			}
+			answers <- named
+		}()
+	}
+	return majority(answers, len(known))
 }
 
 // majority receives up to n lists of brokers. It returns the first that has come more than half as often as it is
@@ -121,17 +101,6 @@ func majority(answers <-chan brokers, n int) brokers {
 		}
 	}
 	return nil
-}
-
-// brokersIn returns those that an answer names; none for no answer.
-func brokersIn(resp *kmsg.MetadataResponse) brokers {
-	out := brokers{}
-	if resp != nil {
-		for _, b := range resp.Brokers {
-			out[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
-		}
-	}
-	return out
 }
 
 func onlyBrokers() *kmsg.MetadataRequest {

@@ -2,11 +2,11 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/semaphore"
 )
 
@@ -40,17 +40,22 @@ var Majority = majority
 type Brokers = brokers
 
 // LoseTouch makes all later votes fail. Other requests still reach the brokers.
-func (s *Store) LoseTouch(ctx context.Context) {
-	s.voters.Close()
-	s.liveBrokers(ctx) // waits for the one that is going on
-}
+func (s *Store) LoseTouch() { s.voters.Close() }
 
 // JustLoaded acts as if the cached metadata of a topic were new.
 func (s *Store) JustLoaded(name string) { s.topics.cached(name, time.Time{}).loaded = time.Now() }
 
-// Metadata returns the first answer of brokers that it believes.
-func (s *Store) Metadata(ctx context.Context, brokers kmsg.Requestor) (*kmsg.MetadataResponse, error) {
-	return s.metadata(ctx, brokers, onlyBrokers())
+// Votes returns the results of votes on the leader and id of a topic and on a coordinator, after adding off to each.
+func (s *Store) Votes(ctx context.Context, name string, off int32) ([]error, error) {
+	t, errTopic := s.topic(ctx, name, 0)
+	v, err := s.view(ctx, name, "", false)
+	if err := errors.Join(errTopic, err); err != nil {
+		return nil, err
+	}
+	l, id := t.leaders[0], t.id
+	l.epoch += off
+	id[0] += byte(off)
+	return []error{l.stillLeader(ctx), s.stillTopic(ctx, name, id), s.stillCoordinator(ctx, v.broker+off, name)}, nil
 }
 
 // LookUps is the same as Requests for look-ups of topics.

@@ -52,6 +52,7 @@ type leader struct {
 	partition store.Partition
 	broker    int32 // -1 for none
 	epoch     int32
+	inSync    []int32 // the replicas, including itself
 }
 
 // atLeader calls do with the leader of a partition, and again with the next one if it fails.
@@ -133,6 +134,11 @@ func (e end) offsets(ctx context.Context, to kmsg.Requestor, partitions ...store
 	if l, ok := to.(leader); ok {
 		epoch = l.epoch
 	}
+	return e.offsetsIn(ctx, to, epoch, partitions...)
+}
+
+// offsetsIn is like offsets, but fails if the broker knows another epoch of the leader; -1 for any.
+func (e end) offsetsIn(ctx context.Context, to kmsg.Requestor, epoch int32, partitions ...store.Partition) (map[store.Partition]int64, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID, req.IsolationLevel = e.replica, e.isolation
 	for _, p := range partitions {
@@ -174,7 +180,7 @@ func (s *Store) Bounds(ctx context.Context, p store.Partition) (b store.Bounds, 
 	err = s.atLeader(ctx, p, func(ctx context.Context, l leader) error {
 		found, err := l.topic.bounds(ctx, l, p)
 		b = found[0]
-		return cmp.Or(err, s.stillAlive(ctx, l.broker))
+		return err
 	})
 	return b, err
 }

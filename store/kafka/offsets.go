@@ -18,7 +18,7 @@ import (
 //
 // A broker that is cut off from the others goes on answering for its groups, with their old offsets. It only cannot
 // write. So what a transaction has read counts only once a broker that has written for it says the same; see verify.
-// Other reads rely on a vote; see stillAlive.
+// Other reads rely on a vote; see stillCoordinator.
 
 // view is what a broker has said about the offsets of a group: those in a topic, or in all for "".
 type view struct {
@@ -50,7 +50,7 @@ func (s *Store) view(ctx context.Context, group, topic string, settled bool) (v 
 	err = s.repeat(ctx, func(ctx context.Context) error {
 		resp, broker, err := askCoordinator[*kmsg.OffsetFetchResponse](ctx, s.coordinators(), req)
 		if err == nil && ctx.Value(transactionKey{}) == nil {
-			err = s.stillAlive(ctx, broker)
+			err = s.stillCoordinator(ctx, broker, group)
 		}
 		if err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"maps"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -111,7 +112,7 @@ func TestMinorityRefusesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.LoseTouch(t.Context())
+	s.LoseTouch()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second/2)
 	defer cancel()
 	var all sync.WaitGroup
@@ -156,17 +157,18 @@ func TestNameInNewTopic(t *testing.T) {
 	}
 }
 
-// cutOff is a broker that names only itself.
-type cutOff struct{}
-
-func (cutOff) Request(context.Context, kmsg.Request) (kmsg.Response, error) {
-	return &kmsg.MetadataResponse{Brokers: []kmsg.MetadataResponseBroker{{Host: "alone"}}}, nil
-}
-
-// Old metadata lack new topics, so a named producer would seem to have stored nothing there.
+// A broker that has just come back counts as alive, so a vote has to be about what it has said.
 func TestOldMetadata(t *testing.T) {
-	if resp, err := open(t).Metadata(t.Context(), cutOff{}); err == nil {
-		t.Errorf("%+v", resp)
+	s := open(t)
+	p := store.Partition{Topic: create(t, s, 1)}
+	if _, err := withKey(t, s, p, "key", "a"); err != nil { // now all replicas exist
+		t.Fatal(err)
+	}
+	for off := range int32(2) {
+		results, err := s.Votes(t.Context(), p.Topic, off)
+		if err != nil || slices.ContainsFunc(results, func(err error) bool { return (err == nil) != (off == 0) }) {
+			t.Errorf("off by %d: %v, %v", off, results, err)
+		}
 	}
 }
 

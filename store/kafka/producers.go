@@ -87,7 +87,7 @@ func (s *Store) producer(ctx context.Context, p store.Partition, id int64) (foun
 	err = s.atLeader(ctx, p, func(ctx context.Context, l leader) error {
 		found, err = s.producers(ctx, l, []store.Partition{p}, func(of int64) bool { return of == id })
 		if err == nil {
-			err = s.stillAlive(ctx, l.broker)
+			err = l.stillLeader(ctx)
 		}
 		if err != nil || len(found) == 0 {
 			return err

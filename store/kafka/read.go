@@ -61,7 +61,7 @@ func (l leader) fetchFrom(ctx context.Context, offset int64, maxBytes int, upTo 
 		// request until it does.
 		b, err := l.topic.bounds(ctx, l, l.partition)
 		if err == nil {
-			err = cmp.Or(l.stillAlive(ctx, l.broker), b[0].Check(offset))
+			err = cmp.Or(l.stillLeader(ctx), b[0].Check(offset))
 		}
 		return fetched{bounds: b[0], next: offset}, err
 	}

@@ -20,7 +20,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
-	"golang.org/x/sync/singleflight"
 
 	"github.com/oncelog/oncelog/store"
 )
@@ -54,17 +53,17 @@ type Store struct {
 	client    shared        // the first one, for short requests
 	lists     shared        // one of the last, for requests about many topics or groups, which would hold up the short ones
 	admin     *kadm.Client  // of the first one, for requests that are never cancelled
-	voters    *kgo.Client   // the last one, only for votes, so that no other requests delay them
-	vote      singleflight.Group
+	voters    *kgo.Client   // the last one, only for pings and votes, so that no other requests delay them
 	order     order
 	topics    topics
 	waiters   waiters
 	defaults  store.Config
 	clusterID string
-	turns     store.Turns[turn]         // see takeTurn
-	asking    store.Turns[string]       // see share
-	claims    sync.Map                  // the waiting claims of this server: how to end them, by member
-	lastPing  atomic.Pointer[time.Time] // when the last one began that most brokers have answered
+	turns     store.Turns[turn]   // see takeTurn
+	asking    store.Turns[string] // see share
+	voting    store.Turns[string] // see vote
+	claims    sync.Map            // the waiting claims of this server: how to end them, by member
+	lastPing  atomic.Pointer[pong]
 
 	options       []kgo.Opt
 	configured    []string                   // the brokers of Options

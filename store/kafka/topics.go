@@ -121,7 +121,14 @@ func (s *Store) load(ctx context.Context, names ...string) ([]*topic, error) {
 	if len(names) == 0 {
 		client = s.lists
 	}
-	resp, err := s.metadata(ctx, client, req)
+	resp, err := req.RequestWith(ctx, client)
+	for err == nil && len(names) == 1 && len(resp.Topics) == 1 && s.stillTopic(ctx, names[0], resp.Topics[0].TopicID) != nil {
+		if time.Since(now) > answerTime {
+			return nil, refused(kerr.BrokerNotAvailable, "")
+		}
+		time.Sleep(pollInterval)
+		resp, err = req.RequestWith(ctx, client) // package kgo asks the brokers in turn
+	}
 	if err != nil {
 		return nil, refused(err, "")
 	}
@@ -151,7 +158,7 @@ func (s *Store) newTopic(m *kmsg.MetadataResponseTopic, now time.Time) *topic {
 	slices.SortFunc(m.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
 	for i, p := range m.Partitions {
 		t.all = append(t.all, store.Partition{Topic: t.Name, Number: i})
-		t.leaders = append(t.leaders, leader{s, t, t.all[i], p.Leader, p.LeaderEpoch})
+		t.leaders = append(t.leaders, leader{s, t, t.all[i], p.Leader, p.LeaderEpoch, p.ISR})
 	}
 	return t
 }

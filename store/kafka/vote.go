@@ -1,0 +1,75 @@
+package kafka
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// A broker that is cut off from the others goes on answering with what it knew then, also for a moment after it is back.
+// It would say that a stored batch is missing, or that a new topic does not exist. So after such an answer, other
+// brokers have to confirm what it rests on.
+
+// stillLeader fails unless most replicas in sync know no later leader, who could not have stored anything without them.
+func (l leader) stillLeader(ctx context.Context) error {
+	return l.vote(ctx, l.inSync, func(ctx context.Context, b kmsg.Requestor) bool {
+		_, err := written.offsetsIn(ctx, b, l.epoch, l.partition) // followers answer this, too
+		return err == nil
+	})
+}
+
+// stillCoordinator fails unless most brokers say that this one has the offsets of a group.
+func (s *Store) stillCoordinator(ctx context.Context, broker int32, group string) error {
+	return s.vote(ctx, s.someBrokers(), func(ctx context.Context, b kmsg.Requestor) bool {
+		resp, err := (&kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{group}}).RequestWith(ctx, b)
+		return err == nil && len(resp.Coordinators) == 1 && resp.Coordinators[0].NodeID == broker
+	})
+}
+
+// stillTopic fails unless most brokers say that a topic has this id; zero if it does not exist.
+func (s *Store) stillTopic(ctx context.Context, name string, id [16]byte) error {
+	return s.vote(ctx, s.someBrokers(), func(ctx context.Context, b kmsg.Requestor) bool {
+		resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}).RequestWith(ctx, b)
+		return err == nil && len(resp.Topics) == 1 && resp.Topics[0].TopicID == id
+	})
+}
+
+// someBrokers returns up to five live brokers, so that a vote costs no more in a large cluster.
+func (s *Store) someBrokers() []int32 {
+	all := slices.Collect(maps.Keys(s.lastPing.Load().live))
+	return all[:min(len(all), 5)]
+}
+
+// vote asks brokers at once. Unless more than half agree, it fails with an error after which the request is repeated.
+func (s *Store) vote(ctx context.Context, voters []int32, agrees func(context.Context, kmsg.Requestor) bool) error {
+	turn := s.voting.Of(behalf(ctx).Principal, requestsEach) // or so many could wait at a broker that all time out
+	if err := turn.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer turn.Release(1)
+	answers, late := make(chan bool, len(voters)), time.After(answerTime)
+	for _, id := range voters {
+		go func() {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pingTimeout) // see shared
+			defer cancel()
+			answers <- agrees(ctx, s.voters.Broker(int(id)))
+		}()
+	}
+	for yes, no := 0, 0; 2*no < len(voters); {
+		select {
+		case agreed := <-answers:
+			if !agreed {
+				no++
+			} else if yes++; 2*yes > len(voters) {
+				return nil
+			}
+		case <-late:
+			return kerr.RequestTimedOut
+		}
+	}
+	return kerr.BrokerNotAvailable
+}
