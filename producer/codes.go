@@ -84,8 +84,8 @@ const (
 	// timeout, or not within the number of retries. Unless the outcome says
 	// not-applied it may be stored, now or a moment later.
 	CodeDeliveryTimeout Code = "delivery-timeout"
-	// CodeUndecided: an earlier batch was refused for good after one of its answers
-	// had been lost, so that nobody can know what this one's requests have done.
+	// CodeUndecided: after an answer had been lost, an earlier batch was refused for good or the server
+	// forgot the producer, so that nobody can know what this one's requests have done.
 	CodeUndecided Code = "undecided"
 	// CodeBlocked: Send could not hand over the record within the longest time that
 	// it may block, for want of room or of the topic's description.

@@ -33,6 +33,29 @@ func TestC16GapAtTheHead(t *testing.T) {
 	})
 }
 
+// A server that has forgotten the producer may still have the batch whose answer was lost.
+func TestGapAfterALostAnswer(t *testing.T) {
+	for _, code := range []producer.Code{producer.CodeOutOfOrderSequence, producer.CodeUnknownProducerID} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.decide(func(r request) fate {
+				switch {
+				case r.BaseSeq == 0:
+					return fate{}
+				case r.Try == 1:
+					return fate{loseAnswer: true}
+				}
+				return fate{code: code}
+			})
+			p := w.producer()
+			wantOffsets(t, sendAll(p, 0, 1), 0)
+			wantFailure(t, sendAll(p, 1, 1)[0], producer.CodeUndecided, openapi.Unknown)
+			wantOffsets(t, sendAll(p, 2, 1), 2)
+			closeProducer(t, p)
+			w.wantLog(0, "r0", "r1", "r2")
+		})
+	}
+}
+
 func TestC17OtherPartitionKeepsEpochUntilDrained(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.decide(func(r request) fate {

@@ -20,7 +20,7 @@ func (l *sequenced) want(why ResetReason, e *Error) {
 }
 
 // renumber moves what is left of the flight to a newer identity, from sequence 0 on. No request is
-// out, and nothing of what is left is stored or can be, because the sequences before it are missing
+// out, and nothing that it moves is stored or can be, because the sequences before it are missing
 // for good. It reports false when an id has to be allocated first.
 func (l *sequenced) renumber(now time.Time) bool {
 	why, at := l.reset, now
@@ -41,6 +41,9 @@ func (l *sequenced) renumber(now time.Time) bool {
 	l.batches = slices.DeleteFunc(l.batches, func(b *outBatch) bool {
 		if b.refusal != nil {
 			l.fail(b, b.refusal)
+		}
+		if b.lostSome && (why == ResetGap || why == ResetUnknownID) { // a cluster can forget a producer and keep its records
+			l.fail(b, b.failure(CodeUndecided, "an answer was lost, and the server no longer knows what this producer has stored"))
 		}
 		if b.reported {
 			return true // holes, and those given up on

@@ -180,7 +180,6 @@ func (l *sequenced) answered(b *outBatch, r result, now time.Time) {
 	case expired:
 		l.stateExpired(b, r.err, now)
 	case neverIssued:
-		// A log in which an id was never issued holds nothing of that id.
 		l.newID = true
 		l.requeue(b, now)
 		l.want(ResetUnknownID, r.err)

@@ -241,6 +241,26 @@ class ClientTest(unittest.TestCase):
             log.send(topic, 1).result()
         self.assertEqual(self.values(topic), [0, 1])
 
+    def test_gap_after_a_lost_answer(self) -> None:
+        """A server that has forgotten the producer may still have the record."""
+        topic, lost = self.topic(), False
+
+        def answer(request: httpx.Request) -> httpx.Response:
+            nonlocal lost
+            body = request.content.replace(b'"baseSeq":1', b'"baseSeq":9') if lost else request.content
+            response = httpx.request(request.method, request.url, headers=request.headers, content=body)
+            if b'"baseSeq":1' in body:
+                lost = True
+                raise httpx.ReadError("reset")
+            return response
+
+        transport = httpx.MockTransport(answer)
+        with self.assertRaises(oncelog.Error) as raised, Client(self.server.url, transport=transport) as log:
+            for n in range(3):
+                log.send(topic, n).exception()
+        self.assertEqual((raised.exception.code, raised.exception.outcome), ("out-of-order-sequence", "unknown"))
+        self.assertEqual(self.values(topic), [0, 1, 2])
+
     def test_failure_is_reported(self) -> None:
         with Client(self.server.url) as log, self.assertRaises(oncelog.Error) as raised:
             log.send("nowhere", 1)

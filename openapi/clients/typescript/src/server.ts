@@ -39,16 +39,11 @@ export class OncelogError extends Error {
   }
 }
 
-/**
- * After these codes, no earlier attempt can have been stored either: the server has lost earlier records or the
- * producer, or it refuses this body every time.
- */
-const neverStored: readonly string[] = [
-  "out-of-order-sequence",
-  "unknown-producer-id",
-  "malformed-request",
-  "invalid-argument",
-];
+/** After these codes, no earlier attempt can have been stored either: the server refuses this body every time. */
+const neverStored: readonly string[] = ["malformed-request", "invalid-argument"];
+
+/** The server has forgotten earlier batches, so a retry cannot help. An earlier attempt may be stored all the same. */
+const gap = "out-of-order-sequence";
 
 interface Request {
   /** A member that a valid answer has. */
@@ -89,7 +84,7 @@ export class Server {
         if (!(error instanceof OncelogError)) throw error;
         maybeApplied = (maybeApplied || error.outcome !== "not-applied") && !neverStored.includes(error.code);
         const pause = Math.max(Math.min(100 * 2 ** tries, 2000) * (0.8 + 0.4 * Math.random()), retryAfter * 1000);
-        if (!error.retryable || neverStored.includes(error.code) || performance.now() + pause > request.deadline) {
+        if (!error.retryable || error.code === gap || performance.now() + pause > request.deadline) {
           if (maybeApplied) error.outcome = "unknown";
           throw error;
         }

@@ -203,6 +203,23 @@ test("a forgotten producer goes on", async () => {
   assert.deepEqual(await values(name), [0, 1]);
 });
 
+test("a record is not sent again if its answer was lost and the producer forgotten", async () => {
+  const name = await topic("gap");
+  let tries = 0;
+  const forgetful: typeof fetch = async (url, init) => {
+    const body = String(init!.body);
+    if (!body.includes('"baseSeq":1')) return fetch(url, init);
+    if (tries++ > 0) return fetch(url, { ...init, body: body.replace('"baseSeq":1', '"baseSeq":1000000') });
+    await fetch(url, init);
+    throw new TypeError("reset");
+  };
+  const log = new Client(server.url, { ...quiet, fetch: forgetful });
+  await log.send(name, 0);
+  await assert.rejects(log.send(name, 1), { code: "out-of-order-sequence", outcome: "unknown" });
+  await log.send(name, 2);
+  assert.deepEqual(await values(name), upTo(3));
+});
+
 test("a failure says whether the record may be stored", async (t) => {
   const code = (code: string, outcome: string) => (error: unknown) =>
     error instanceof OncelogError && error.code === code && error.outcome === outcome;

@@ -29,9 +29,11 @@ class Error(Exception):
         return f"{self.args[1]} ({self.code})"
 
 
-# After these codes, no earlier attempt can have been stored either: the server has lost earlier records or the
-# producer, or it refuses this body every time.
-NEVER_STORED = ("out-of-order-sequence", "unknown-producer-id", "malformed-request", "invalid-argument")
+# After these codes, no earlier attempt can have been stored either: the server refuses this body every time.
+NEVER_STORED = ("malformed-request", "invalid-argument")
+
+# The server has forgotten earlier batches, so a retry cannot help. An earlier attempt may be stored all the same.
+GAP = "out-of-order-sequence"
 
 
 def _integer(digits: str) -> int | Decimal:
@@ -56,7 +58,7 @@ class Server:
             except Error as error:
                 maybe_applied = (maybe_applied or error.outcome != "not-applied") and error.code not in NEVER_STORED
                 pause = max(0.125 * 2 ** min(tries, 4) * random.uniform(0.8, 1.2), error.problem.get("retryAfter", 0))
-                if not error.retryable or error.code in NEVER_STORED or time.monotonic() + pause > deadline:
+                if not error.retryable or error.code == GAP or time.monotonic() + pause > deadline:
                     error.outcome = "unknown" if maybe_applied else error.outcome
                     raise
                 if tries == 0:
