@@ -83,7 +83,7 @@ func openDirectory(dir string) (*os.Root, error) {
 	}
 	checked, _ := d.Stat()
 	if opened, _ := root.Stat("."); !os.SameFile(checked, opened) {
-		return nil, errors.Join(fmt.Errorf("%s has just been replaced, or contains .. after a link; give the real path", dir), root.Close())
+		return nil, errors.Join(fmt.Errorf("%s has just been replaced", dir), root.Close())
 	}
 	return root, nil
 }

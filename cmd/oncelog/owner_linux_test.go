@@ -203,6 +203,31 @@ func TestRootRefusesDanglingLinks(t *testing.T) {
 	}
 }
 
+// TestRootResolvesLikeTheSystem: or it would check one directory and use another.
+func TestRootResolvesLikeTheSystem(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("takes root")
+	}
+	g := newGateway(t)
+	script := exec.Command("bash", "-exc", `
+		mkdir -p releases/1 data
+		chown 54321 data
+		ln -s releases/1 current
+		ln -s current/../../data link
+		cd current
+		for dir in ../../data ../../link; do
+			oncelog token create --scope admin --data $dir
+			test $(stat -c %u $dir/access.json) = 54321
+			rm $dir/*
+		done
+		oncelog backup --url $0 ../../data/backup
+		cat ../../data/backup | oncelog restore /dev/stdin new`, g.url)
+	script.Dir = t.TempDir()
+	if out, err := script.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 // TestTokensThatTheServerMayNotRead: the file may hold the first token, or a revocation.
 func TestTokensThatTheServerMayNotRead(t *testing.T) {
 	if os.Geteuid() != 0 {

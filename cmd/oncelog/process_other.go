@@ -17,3 +17,5 @@ func openInside(path string) (*os.File, error) { return os.Open(path) }
 func openFiles() int64 { return math.MaxInt64 }
 
 func behindOwnLinks(path string) string { return path }
+
+func absolute(path string) (string, error) { return path, nil }

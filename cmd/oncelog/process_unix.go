@@ -24,18 +24,10 @@ func asOwner(dir string) (string, error) {
 	if os.Geteuid() != 0 {
 		return dir, nil
 	}
+	dir = filepath.Clean(dir) // as it will be in the paths of its files
 	d, err := openInside(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		dir = filepath.Clean(dir)                   // a slash at the end would make it its own parent
-		if _, err := os.Readlink(dir); err == nil { // its target may appear later, and belong to anybody
-			return "", fmt.Errorf("%s is a link to a directory that does not exist; create that first", dir)
-		}
-		parent, err := asOwner(filepath.Dir(dir))
-		dir = filepath.Join(parent, filepath.Base(dir))
-		if info, missing := os.Stat(parent); cmp.Or(err, missing) == nil && info.Mode()&likeTmp == likeTmp {
-			err = os.Mkdir(dir, 0o700) // before somebody else does
-		}
-		return dir, err
+	if errors.Is(err, fs.ErrNotExist) && dir != "." {
+		return asParentsOwner(dir)
 	}
 	if err != nil {
 		return "", err
@@ -60,6 +52,23 @@ func asOwner(dir string) (string, error) {
 		return "", fmt.Errorf("switch to the owner of %s, user %d: %w", dir, owner.Uid, err)
 	}
 	return ".", nil
+}
+
+// asParentsOwner is asOwner for a directory that was not found.
+func asParentsOwner(given string) (string, error) {
+	parent, err := asOwner(filepath.Dir(given))
+	dir := filepath.Join(parent, filepath.Base(given))
+	if err != nil || os.Geteuid() != 0 {
+		return dir, err
+	}
+	if _, err := os.Lstat(dir); err == nil { // its owner may have hidden it for a moment
+		return "", fmt.Errorf("%s is a link to a missing directory, or has just been moved; create the directory and try again", given)
+	}
+	info, err := os.Stat(parent)
+	if err == nil && info.Mode()&likeTmp == likeTmp {
+		return dir, os.Mkdir(dir, 0o700) // before somebody else does
+	}
+	return dir, nil
 }
 
 // likeTmp is the mode of directories such as /tmp. There, the system itself protects each user from the links of others.
@@ -105,9 +114,11 @@ func behindOwnLinks(path string) string {
 
 // firstForeign splits a path after the first directory that others than root control. It follows the links before that.
 // dir is "" if there is none.
-func firstForeign(path string) (dir, rest string, _ error) {
-	const mostLinks = 255        // more than any system follows
-	rest, _ = filepath.Abs(path) // without a working directory, there is nothing to open
+func firstForeign(path string) (dir, rest string, err error) {
+	const mostLinks = 255 // more than any system follows
+	if rest, err = absolute(path); err != nil {
+		return "", "", err
+	}
 	dir = "/"
 	for links := 0; rest != "" && links < mostLinks; {
 		info, err := os.Stat(dir)
@@ -115,14 +126,17 @@ func firstForeign(path string) (dir, rest string, _ error) {
 			return "", "", err
 		}
 		if !onlyRoots(info) {
-			return dir, rest, nil
+			return dir, "./" + rest, nil
 		}
 		var name string
 		name, rest, _ = strings.Cut(rest, "/")
 		next := filepath.Join(dir, name)
 		link, err := os.Lstat(next)
-		if err != nil { // in a place like /tmp, anybody could create it before it is opened
+		if err != nil && info.Mode()&likeTmp == likeTmp { // anybody could create it before it is opened
 			return "", "", err
+		}
+		if err != nil { // also for a pipe behind /dev/stdin
+			break
 		}
 		if link.Mode()&fs.ModeSymlink == 0 {
 			dir = next
@@ -138,9 +152,21 @@ func firstForeign(path string) (dir, rest string, _ error) {
 		if filepath.IsAbs(target) {
 			dir = "/"
 		}
-		rest, links = filepath.Join(target, rest), links+1
+		rest, links = strings.TrimSuffix(target+"/"+rest, "/"), links+1
 	}
-	return "", "", nil
+	return "", "", nil //nolint:nilerr // opening the path says why it cannot be reached
+}
+
+// absolute is like [filepath.Abs], but keeps the meaning of .. after a link, also one in $PWD.
+func absolute(path string) (string, error) {
+	if filepath.IsAbs(path) {
+		return path, nil
+	}
+	dir, err := syscall.Getwd()
+	for path == ".." || strings.HasPrefix(path, "../") {
+		dir, path = filepath.Dir(dir), strings.TrimLeft(path[2:], "/")
+	}
+	return dir + "/" + path, err
 }
 
 // openFiles is how many files the process may have open.

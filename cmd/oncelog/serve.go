@@ -162,7 +162,7 @@ func (c *serveCmd) dropRoot(ctx context.Context, l *listener, log *slog.Logger) 
 	}
 	for _, path := range []*string{&l.file, &c.AccessFile, &c.TLSCert, &c.TLSKey, &c.TLSClientCA} { // the working directory may change
 		if *path != "" {
-			if *path, err = filepath.Abs(*path); err != nil {
+			if *path, err = absolute(*path); err != nil {
 				return err
 			}
 		}

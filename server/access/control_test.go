@@ -63,6 +63,9 @@ func TestLinkToMissingFile(t *testing.T) {
 	if err := os.Symlink("volume/access.json", link); err != nil {
 		t.Fatal(err)
 	}
+	if _, _, err := (access.File{Path: link}).CreateToken(produce("alice"), time.Now()); err == nil {
+		t.Error("a new file has replaced the link")
+	}
 	if c, err := access.New(access.Options{File: link}); err == nil {
 		c.Close()
 		t.Error("the server starts, and is open to everybody")

@@ -139,7 +139,7 @@ func (f File) Revoke(match func(Grant) bool) (revoked []Grant, err error) {
 // change replaces the grants with those that edit returns, under the writers' lock.
 func (f File) change(edit func([]Grant) ([]Grant, error)) error {
 	path, err := filepath.EvalSymlinks(f.Path)
-	if errors.Is(err, fs.ErrNotExist) {
+	if _, noLink := os.Readlink(f.Path); errors.Is(err, fs.ErrNotExist) && noLink != nil { // a link must not be replaced
 		path, err = f.Path, os.MkdirAll(filepath.Dir(f.Path), 0o700)
 	}
 	if err != nil {
