@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
-	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/sequence"
 )
@@ -97,7 +96,7 @@ func (s *Server) commitAppend(ctx context.Context, x *exchange, st store.Engine,
 	acks, err := s.commit(ctx, x, st, u)
 	missing := store.CodeOf(err) == store.CodeUnknownTopic && store.ValidTopicName(u.Appends[0].Partition.Topic)
 	if topics, ok := store.As[store.Topics](st); ok && missing && s.options.AutoCreateTopics > 0 {
-		if err = s.autoCreate(ctx, st, topics, x.caller, u.Appends[0]); err == nil {
+		if err = s.autoCreate(ctx, x, st, topics, u.Appends[0]); err == nil {
 			acks, err = s.commit(ctx, x, st, u)
 		}
 	}
@@ -142,7 +141,7 @@ const (
 // autoCreate creates the topic of an append. It first checks that the new topic would accept the
 // append, because a refused append must not change anything. In particular, a producer's batch
 // must be its first one; later batches belong to a topic that has been deleted.
-func (s *Server) autoCreate(ctx context.Context, st store.Engine, topics store.Topics, caller *access.Caller, a store.Append) error {
+func (s *Server) autoCreate(ctx context.Context, x *exchange, st store.Engine, topics store.Topics, a store.Append) error {
 	config, n := store.DefaultsOf(st), s.options.AutoCreateTopics
 	if a.Partition.Number >= n {
 		return store.UnknownPartition(a.Partition, n)
@@ -155,7 +154,7 @@ func (s *Server) autoCreate(ctx context.Context, st store.Engine, topics store.T
 	}
 	if a.Producer != nil {
 		if producers, ok := store.As[store.Producers](st); ok {
-			if err := producers.MayUse(ctx, a.Producer.ID, caller.Name); err != nil {
+			if err := producers.MayUse(ctx, a.Producer.ID, x.caller.Name); err != nil {
 				return err
 			}
 		}
@@ -168,19 +167,21 @@ func (s *Server) autoCreate(ctx context.Context, st store.Engine, topics store.T
 	if a.ExpectedOffset != nil && *a.ExpectedOffset != 0 {
 		return store.OffsetMismatch(*a.ExpectedOffset, store.Bounds{})
 	}
-	s.topicChanges.Lock()
+	if err := s.lockTopics(x, x.request.WithContext(ctx)); err != nil {
+		return err
+	}
 	defer s.topicChanges.Unlock()
 	if at, ok := s.deleted[a.Partition.Topic]; ok && s.options.Now().Sub(at) < deletedFor {
 		return store.Errorf(store.CodeUnknownTopic, "topic %s was deleted a moment ago", a.Partition.Topic)
 	}
 	there, err := topics.Topics(ctx, "", maxAutoPartitions)
-	if err := cmp.Or(err, caller.Ended()); err != nil { // it may have waited long
+	if err != nil {
 		return err
 	}
 	left, own := maxAutoPartitions-n, 0
 	for i := range there {
 		left -= there[i].Partitions
-		if caller.Limited() && caller.Covers(there[i].Name) {
+		if x.caller.Limited() && x.caller.Covers(there[i].Name) {
 			own += there[i].Partitions
 		}
 	}

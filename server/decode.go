@@ -53,6 +53,11 @@ func (s *Server) decode(r *http.Request, dst any, rules bodyRules) (nulls []stri
 	if err != nil {
 		return nil, err
 	}
+	defer func() { // decompressing and decoding can be made to take long
+		if in, ok := r.Body.(*requestBody); ok && err == nil {
+			err = s.stillMay(in.x, r)
+		}
+	}()
 	if len(body) == 0 && rules.optional {
 		return nil, nil
 	}

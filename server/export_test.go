@@ -3,9 +3,11 @@ package server
 import (
 	"errors"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/go-chi/chi/v5"
+	"github.com/go-playground/validator/v10"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -51,6 +53,14 @@ func (s *Server) MemoryHeld() (bodies, bodiesLimit, answers, answersLimit int64)
 
 // SetSlowAfter changes for how long a client may keep others waiting with its body.
 func (s *Server) SetSlowAfter(d time.Duration) { s.bodyMemory.slowAfter.Store(int64(d)) }
+
+// WhileDecoding calls do in the middle of decoding each body of a type.
+func (s *Server) WhileDecoding(body any, do func()) {
+	s.validate.RegisterStructValidation(func(validator.StructLevel) { do() }, body)
+}
+
+// TopicChanges returns the lock that changes of topics wait for.
+func (s *Server) TopicChanges() sync.Locker { return &s.topicChanges }
 
 // DoublesNames reports whether an object in a valid text has two members with the same name.
 func DoublesNames(text []byte) bool { return doublesNames(text) }

@@ -557,6 +557,32 @@ func TestRevokedBeforeItsTurn(t *testing.T) {
 	}
 }
 
+// TestRevokedWhileItIsDecoded: a caller can make that take many seconds, with a body of empty gzip blocks.
+func TestRevokedWhileItIsDecoded(t *testing.T) {
+	for _, revoked := range []bool{true, false} {
+		l := newLockedEnv(t)
+		l.server.WhileDecoding(struct{}{}, func() { l.change(t, "slow", "produce", revoked) })
+		l.json("PUT", "/producers/name", "{}", l.token(t, "slow", "produce")).afterChange(revoked)
+	}
+}
+
+// TestRevokedBehindOtherTopics: topics are changed one after the other, and in a cluster each change can take seconds.
+func TestRevokedBehindOtherTopics(t *testing.T) {
+	for _, revoked := range []bool{true, false} {
+		l := newLockedEnv(t, func(o *server.Options) { o.AutoCreateTopics = 1 })
+		l.topic("old")
+		token := l.token(t, "late", "admin")
+		l.server.TopicChanges().Lock()
+		var all sync.WaitGroup
+		all.Go(func() { l.do("DELETE", "/topics/old", "", token).afterChange(revoked) })
+		all.Go(func() { l.do("POST", "/topics/new/records", "x", token).afterChange(revoked) })
+		time.Sleep(100 * time.Millisecond) // if they come later, they get the same answers
+		l.change(t, "late", "admin", revoked)
+		l.server.TopicChanges().Unlock()
+		all.Wait()
+	}
+}
+
 // TestRevokedWhileItsAppendWaits: appends of a revoked caller that wait for others of the same caller are not stored.
 func TestRevokedWhileItsAppendWaits(t *testing.T) {
 	for _, revoked := range []bool{true, false} {
@@ -587,7 +613,7 @@ func TestRevokedWhileItsAppendWaits(t *testing.T) {
 func TestBodiesLeaveRoom(t *testing.T) {
 	const turns = 8
 	for _, to := range []string{"t", "busy"} {
-		st := &busyStore{memory.Open(memory.Options{}), make(chan struct{}, turns+3), make(chan struct{})}
+		st := &busyStore{memory.Open(memory.Options{}), make(chan struct{}, turns+4), make(chan struct{})}
 		l := newLockedEnvOver(t, st, access.Options{}, func(o *server.Options) { o.MaxBodyBytes, o.BodyMemory = 8<<20, 1 })
 		busy, other := l.topic("busy"), l.topic("t")
 		token := l.token(t, "greedy", "admin")
@@ -600,12 +626,12 @@ func TestBodiesLeaveRoom(t *testing.T) {
 				<-st.begun
 			}
 		}
-		const bodies = 3
-		third := strings.Repeat(`{"value":"`+strings.Repeat("x", 64<<10)+`"}`+"\n", 84) // of the memory
+		const bodies = 4
+		quarter := strings.Repeat(`{"value":"`+strings.Repeat("x", 64<<10)+`"}`+"\n", 100) // of the memory
 		answers := make(chan *answer, bodies)
 		for range bodies {
 			all.Go(func() {
-				answers <- l.unchecked().do("POST", "/topics/"+to+"/partitions/0/batches", third, token, "Content-Type: application/x-ndjson")
+				answers <- l.unchecked().do("POST", "/topics/"+to+"/partitions/0/batches", quarter, token, "Content-Type: application/x-ndjson")
 			})
 		}
 		l.until("each is refused or waits", func() bool { return len(answers)+l.server.Waiting()+len(st.begun) == bodies })

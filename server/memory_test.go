@@ -56,3 +56,14 @@ func TestLargeBodyBlocksNobody(t *testing.T) {
 		}
 	})
 }
+
+// Even with the least memory, one caller cannot take all of it with a large compressed body.
+func TestLargestBodyLeavesRoom(t *testing.T) {
+	o := Options{BodyMemory: 1}.withDefaults()
+	m := newMemory(o.BodyMemory, 0, time.Second, "full")
+	for _, n := range []int64{m.size / 4, 2 * (o.MaxBodyBytes + codingOverhead), m.size / 9} {
+		if h := (holding{of: m}); !h.try(n) {
+			t.Errorf("no room for %d bytes", n)
+		}
+	}
+}

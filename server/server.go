@@ -80,7 +80,8 @@ func (o Options) withDefaults() Options {
 	o.Version, o.Revision = cmp.Or(o.Version, "unknown"), cmp.Or(o.Revision, "unknown")
 	o.SuccessLines = cmp.Or(o.SuccessLines, 20)
 	o.MaxBodyBytes = cmp.Or(o.MaxBodyBytes, 16<<20)
-	o.BodyMemory = max(cmp.Or(o.BodyMemory, 256<<20), 2*(max(o.MaxBodyBytes, zstdWindow)+codingOverhead))
+	largest := 2 * (max(o.MaxBodyBytes, zstdWindow) + codingOverhead) // compressed and decompressed
+	o.BodyMemory = max(cmp.Or(o.BodyMemory, 256<<20), largest*8/5)    // with a caller's quarter, it leaves an eighth; see greedy
 	o.ReadMemory = max(cmp.Or(o.ReadMemory, 256<<20), store.MaxBatchBytes+usualRead)
 	o.MaxBodies = cmp.Or(o.MaxBodies, 4096)
 	o.SlowAfter = cmp.Or(o.SlowAfter, 2*time.Second)

@@ -121,7 +121,9 @@ func (s *Server) createTopic(x *exchange, r *http.Request, st store.Engine, topi
 	if err != nil {
 		return err
 	}
-	s.topicChanges.Lock()
+	if err := s.lockTopics(x, r); err != nil {
+		return err
+	}
 	defer s.topicChanges.Unlock()
 	return newTopic(x, r, topics, body.Name, partitions, config)
 }
@@ -182,7 +184,9 @@ func (s *Server) putTopic(x *exchange, r *http.Request, st store.Engine, topics 
 	if err != nil {
 		return err
 	}
-	s.topicChanges.Lock()
+	if err := s.lockTopics(x, r); err != nil {
+		return err
+	}
 	defer s.topicChanges.Unlock()
 	t, err := st.Topic(r.Context(), name)
 	switch {
@@ -217,7 +221,9 @@ func (s *Server) updateTopic(x *exchange, r *http.Request, st store.Engine, topi
 	if err != nil {
 		return err
 	}
-	s.topicChanges.Lock()
+	if err := s.lockTopics(x, r); err != nil {
+		return err
+	}
 	defer s.topicChanges.Unlock()
 	t, err := topics.UpdateTopic(r.Context(), x.partition.Topic, func(t store.Topic) (store.Topic, error) {
 		err := checkIfMatch(r, &t)
@@ -240,7 +246,9 @@ func (s *Server) updateTopic(x *exchange, r *http.Request, st store.Engine, topi
 // @Router			/topics/{topic} [delete]
 func (s *Server) deleteTopic(x *exchange, r *http.Request, st store.Engine, topics store.Topics) error {
 	name := x.partition.Topic
-	s.topicChanges.Lock()
+	if err := s.lockTopics(x, r); err != nil {
+		return err
+	}
 	defer s.topicChanges.Unlock()
 	if r.Header["If-Match"] != nil {
 		t, err := st.Topic(r.Context(), name)
@@ -330,4 +338,14 @@ func difference(t *store.Topic, partitions int, config store.Config) string {
 		}
 	}
 	return "the same"
+}
+
+// lockTopics locks topicChanges, unless the caller has lost its right while it waited for that.
+func (s *Server) lockTopics(x *exchange, r *http.Request) error {
+	s.topicChanges.Lock()
+	err := s.stillMay(x, r)
+	if err != nil {
+		s.topicChanges.Unlock()
+	}
+	return err
 }
