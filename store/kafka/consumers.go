@@ -162,8 +162,12 @@ func (t *transaction) commitPositions(ctx context.Context, u *store.Unit) error 
 	}
 	c, err := t.consumer(ctx, u.Positions[0].Partition.Topic, u.Positions[0].Consumer, u.Principal, u.Admin) // of all; see plan
 	for i := range u.Positions {
+		pc := &u.Positions[i]
+		if n := pc.Partition.Number; err == nil && n < len(c.positions) && pc.NextOffset > c.positions[n].bounds.HighWatermark {
+			c.positions[n].bounds, err = t.boundsFor(ctx, pc.Partition, pc.NextOffset)
+		}
 		if err == nil {
-			err = c.commit(&u.Positions[i], len(u.Appends) > 0)
+			err = c.commit(pc, len(u.Appends) > 0)
 		}
 		if err != nil {
 			return u.Fault("commits", i, err)

@@ -42,10 +42,13 @@ type Brokers = brokers
 // LoseTouch makes all later votes fail. Other requests still reach the brokers.
 func (s *Store) LoseTouch() { s.voters.Close() }
 
+// LeaderIsGone acts as if the cached leader of the first partition had left the cluster.
+func (s *Store) LeaderIsGone(name string) { s.topics.cached(name, time.Time{}).leaders[0].broker = 99 }
+
 // JustLoaded acts as if the cached metadata of a topic were new.
 func (s *Store) JustLoaded(name string) { s.topics.cached(name, time.Time{}).loaded = time.Now() }
 
-// Votes returns the results of votes on the leader and id of a topic and on a coordinator, after adding off to each.
+// Votes returns the results of votes on the leader, id and size of a topic and on a coordinator, after adding off to each.
 func (s *Store) Votes(ctx context.Context, name string, off int32) ([]error, error) {
 	t, errTopic := s.topic(ctx, name, 0)
 	v, err := s.view(ctx, name, "", false)
@@ -55,7 +58,7 @@ func (s *Store) Votes(ctx context.Context, name string, off int32) ([]error, err
 	l, id := t.leaders[0], t.id
 	l.epoch += off
 	id[0] += byte(off)
-	return []error{l.stillLeader(ctx), s.stillTopic(ctx, name, id), s.stillCoordinator(ctx, v.broker+off, name)}, nil
+	return []error{l.stillLeader(ctx), s.stillTopic(ctx, name, id, t.Partitions), s.stillTopic(ctx, name, t.id, t.Partitions+int(off)), s.stillCoordinator(ctx, v.broker+off, name)}, nil
 }
 
 // LookUps is the same as Requests for look-ups of topics.

@@ -61,6 +61,9 @@ func (s *Store) atLeader(ctx context.Context, p store.Partition, do func(context
 	return s.repeat(ctx, func(ctx context.Context) error {
 		t, err := s.find(ctx, p, maxAge)
 		maxAge = time.Millisecond
+		if err == nil && s.lastPing.Load().live[t.leaders[p.Number].broker] == "" { // a batch without a producer gets only one try
+			t, err = s.find(ctx, p, time.Nanosecond)
+		}
 		if err != nil {
 			return err
 		}
@@ -176,10 +179,17 @@ func (t *topic) bounds(ctx context.Context, to kmsg.Requestor, partitions ...sto
 }
 
 // Bounds returns the bounds of a partition.
-func (s *Store) Bounds(ctx context.Context, p store.Partition) (b store.Bounds, err error) {
+func (s *Store) Bounds(ctx context.Context, p store.Partition) (store.Bounds, error) {
+	return s.boundsFor(ctx, p, 0)
+}
+
+// boundsFor is like Bounds, but makes sure that they are current if they end before an offset.
+func (s *Store) boundsFor(ctx context.Context, p store.Partition, offset int64) (b store.Bounds, err error) {
 	err = s.atLeader(ctx, p, func(ctx context.Context, l leader) error {
 		found, err := l.topic.bounds(ctx, l, p)
-		b = found[0]
+		if b = found[0]; err == nil && b.HighWatermark < offset {
+			return l.stillLeader(ctx)
+		}
 		return err
 	})
 	return b, err

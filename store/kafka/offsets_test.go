@@ -121,6 +121,10 @@ func TestMinorityRefusesNothing(t *testing.T) {
 		"offset": func() (any, error) {
 			return s.Read(ctx, store.Read{Partition: p, Offset: 5, MaxRecords: 1, MaxBytes: 1})
 		},
+		"trim": func() (any, error) { return s.Trim(ctx, p, 5) },
+		"commit": func() (any, error) {
+			return s.Commit(ctx, store.Unit{Positions: []store.PositionCommit{{Partition: p, Consumer: p.Topic, NextOffset: 5}}})
+		},
 		"name":  func() (any, error) { return s.Name(ctx, "new") },
 		"topic": func() (any, error) { return s.Topic(ctx, "new") },
 	} {
@@ -131,6 +135,16 @@ func TestMinorityRefusesNothing(t *testing.T) {
 		})
 	}
 	all.Wait()
+}
+
+// A batch without a producer is not repeated after an unclear error, so it must not go to a broker that has left.
+func TestLeaderHasLeft(t *testing.T) {
+	s := open(t)
+	p := store.Partition{Topic: create(t, s, 1)}
+	s.LeaderIsGone(p.Topic)
+	if _, err := storetest.Append(t.Context(), s, "", store.Append{Partition: p, Batch: storetest.Texts("a")}); err != nil {
+		t.Error(err)
+	}
 }
 
 // A server that still remembers the deleted topic must not leave out what the producer has stored in the new one.

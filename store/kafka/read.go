@@ -172,7 +172,7 @@ func (s *Store) Partition(ctx context.Context, p store.Partition) (store.Partiti
 
 // Trim deletes the records before an offset.
 func (s *Store) Trim(ctx context.Context, p store.Partition, before int64) (int64, error) {
-	b, err := s.Bounds(ctx, p)
+	b, err := s.boundsFor(ctx, p, before)
 	if err != nil || before <= b.Earliest {
 		return b.Earliest, err
 	}

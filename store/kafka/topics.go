@@ -122,7 +122,10 @@ func (s *Store) load(ctx context.Context, names ...string) ([]*topic, error) {
 		client = s.lists
 	}
 	resp, err := req.RequestWith(ctx, client)
-	for err == nil && len(names) == 1 && len(resp.Topics) == 1 && s.stillTopic(ctx, names[0], resp.Topics[0].TopicID) != nil {
+	for err == nil && len(names) == 1 && len(resp.Topics) == 1 {
+		if t := &resp.Topics[0]; s.stillTopic(ctx, names[0], t.TopicID, len(t.Partitions)) == nil {
+			break
+		}
 		if time.Since(now) > answerTime {
 			return nil, refused(kerr.BrokerNotAvailable, "")
 		}

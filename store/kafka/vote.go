@@ -14,7 +14,8 @@ import (
 // It would say that a stored batch is missing, or that a new topic does not exist. So after such an answer, other
 // brokers have to confirm what it rests on.
 
-// stillLeader fails unless most replicas in sync know no later leader, who could not have stored anything without them.
+// stillLeader fails unless most replicas in sync know no later leader. If min.insync.replicas is a majority, one could
+// not have stored anything without them.
 func (l leader) stillLeader(ctx context.Context) error {
 	return l.vote(ctx, l.inSync, func(ctx context.Context, b kmsg.Requestor) bool {
 		_, err := written.offsetsIn(ctx, b, l.epoch, l.partition) // followers answer this, too
@@ -30,11 +31,12 @@ func (s *Store) stillCoordinator(ctx context.Context, broker int32, group string
 	})
 }
 
-// stillTopic fails unless most brokers say that a topic has this id; zero if it does not exist.
-func (s *Store) stillTopic(ctx context.Context, name string, id [16]byte) error {
+// stillTopic fails unless most brokers say that a topic has this id and this many partitions; both are zero if it
+// does not exist. The number decides where the repeat of an idempotency key goes.
+func (s *Store) stillTopic(ctx context.Context, name string, id [16]byte, partitions int) error {
 	return s.vote(ctx, s.someBrokers(), func(ctx context.Context, b kmsg.Requestor) bool {
 		resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}).RequestWith(ctx, b)
-		return err == nil && len(resp.Topics) == 1 && resp.Topics[0].TopicID == id
+		return err == nil && len(resp.Topics) == 1 && resp.Topics[0].TopicID == id && len(resp.Topics[0].Partitions) == partitions
 	})
 }
 
