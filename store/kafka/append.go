@@ -138,6 +138,9 @@ func (s *Store) admit(ctx context.Context, u *store.Unit, a *store.Append) (*top
 		return nil, store.Errorf(store.CodeUnsupported, "a Kafka cluster does not support expectedOffset")
 	}
 	t, err := s.find(ctx, a.Partition, time.Minute)
+	if err == nil && store.CheckSize(t.Config, &a.Batch) != nil { // the limit may have been raised
+		t, err = s.find(ctx, a.Partition, time.Second)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -234,6 +237,7 @@ func (s *Store) deliver(ctx context.Context, u *store.Unit, at *attempt) (ack st
 		if err != nil {
 			uncertain = uncertain || maybeStored(err)
 			if uncertain && at.from == noProducer {
+				s.topics.forget(l.topic.Name) // the next batch may need another leader
 				return unconfirmed(err)
 			}
 			return err

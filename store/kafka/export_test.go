@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"time"
 
@@ -44,6 +45,15 @@ func (s *Store) LoseTouch() { s.voters.Close() }
 
 // LeaderIsGone acts as if the cached leader of the first partition had left the cluster.
 func (s *Store) LeaderIsGone(name string) { s.topics.cached(name, time.Time{}).leaders[0].broker = 99 }
+
+// LeaderIsBroken acts as if the cached leader of the first partition were alive, but failed with an unclear error.
+func (s *Store) LeaderIsBroken(name string) {
+	s.LeaderIsGone(name)
+	last := *s.lastPing.Load()
+	last.live = maps.Clone(last.live)
+	last.live[99] = "broken"
+	s.lastPing.Store(&last)
+}
 
 // JustLoaded acts as if the cached metadata of a topic were new.
 func (s *Store) JustLoaded(name string) { s.topics.cached(name, time.Time{}).loaded = time.Now() }

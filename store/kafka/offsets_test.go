@@ -121,10 +121,7 @@ func TestMinorityRefusesNothing(t *testing.T) {
 		"offset": func() (any, error) {
 			return s.Read(ctx, store.Read{Partition: p, Offset: 5, MaxRecords: 1, MaxBytes: 1})
 		},
-		"trim": func() (any, error) { return s.Trim(ctx, p, 5) },
-		"commit": func() (any, error) {
-			return s.Commit(ctx, store.Unit{Positions: []store.PositionCommit{{Partition: p, Consumer: p.Topic, NextOffset: 5}}})
-		},
+		"trim":  func() (any, error) { return s.Trim(ctx, p, 5) },
 		"name":  func() (any, error) { return s.Name(ctx, "new") },
 		"topic": func() (any, error) { return s.Topic(ctx, "new") },
 	} {
@@ -137,13 +134,34 @@ func TestMinorityRefusesNothing(t *testing.T) {
 	all.Wait()
 }
 
+// The same for a commit beyond the end, if the server is cut off after the transaction has begun.
+func TestMinorityRefusesNoCommit(t *testing.T) {
+	p := store.Partition{Topic: create(t, open(t), 1)}
+	s := open(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+	defer cancel()
+	_, err := s.Commit(ctx, store.Unit{
+		Caller:    caller(sync.OnceValue(func() error { s.LoseTouch(); return nil })),
+		Positions: []store.PositionCommit{{Partition: p, Consumer: p.Topic, NextOffset: 5}},
+	})
+	if store.CodeOf(err) != store.CodeNotReady && !errors.Is(err, context.DeadlineExceeded) {
+		t.Error(err)
+	}
+}
+
 // A batch without a producer is not repeated after an unclear error, so it must not go to a broker that has left.
 func TestLeaderHasLeft(t *testing.T) {
 	s := open(t)
 	p := store.Partition{Topic: create(t, s, 1)}
+	plain := store.Append{Partition: p, Batch: storetest.Texts("a")}
 	s.LeaderIsGone(p.Topic)
-	if _, err := storetest.Append(t.Context(), s, "", store.Append{Partition: p, Batch: storetest.Texts("a")}); err != nil {
-		t.Error(err)
+	if _, err := storetest.Append(t.Context(), s, "", plain); err != nil {
+		t.Fatal(err)
+	}
+	s.LeaderIsBroken(p.Topic)
+	_, _ = storetest.Append(t.Context(), s, "", plain)
+	if _, err := storetest.Append(t.Context(), s, "", plain); err != nil {
+		t.Errorf("the next batch fails, too: %v", err)
 	}
 }
 

@@ -76,6 +76,12 @@ func (c *topics) cached(name string, since time.Time) *topic {
 	return nil
 }
 
+func (c *topics) forget(name string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.byName, name)
+}
+
 func (s *Store) reload(ctx context.Context, name string) (*topic, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime) // the next try asks another broker
 	defer cancel()
