@@ -110,6 +110,9 @@ func (s *Server) commitAppend(ctx context.Context, x *exchange, st store.Engine,
 // after CommitTimeout.
 func (s *Server) commit(ctx context.Context, x *exchange, st store.Engine, u store.Unit) ([]store.Ack, error) {
 	u.Caller = x
+	if len(u.Appends) == 1 { // its key and headers count for the quota, even if they were not in the body
+		x.body.taken = max(x.body.taken, int64(u.Appends[0].Batch.PayloadBytes))
+	}
 	limited, cancel := context.WithTimeout(ctx, s.options.CommitTimeout)
 	defer cancel()
 	acks, err := st.Commit(limited, u)

@@ -103,10 +103,11 @@ func parseRecordQuery(r *http.Request) (recordQuery, error) {
 		if name = strings.TrimSpace(name); isSecret(name) {
 			q.fault("headers", name+" holds credentials and is never kept")
 		}
-		values := r.Header.Values(name)
-		for i, v := range values {
-			values[i] = strings.ToValidUTF8(v, "\ufffd") // in place, because the name may be given very often
-			out.headers = append(out.headers, batch.Header{Name: name, Value: values[i]})
+		if slices.ContainsFunc(out.headers, func(h batch.Header) bool { return strings.EqualFold(h.Name, name) }) {
+			continue // or a short request could store a long field many times
+		}
+		for _, v := range r.Header.Values(name) {
+			out.headers = append(out.headers, batch.Header{Name: name, Value: strings.ToValidUTF8(v, "\ufffd")})
 		}
 	}
 	q.noIdentity(r, "concerns one partition; send it to /topics/{topic}/partitions/{partition}/batches")

@@ -557,6 +557,19 @@ func TestRevokedBeforeItsTurn(t *testing.T) {
 	}
 }
 
+// TestQuotaCountsHeaders: they are stored with the record, although they are not in the body.
+func TestQuotaCountsHeaders(t *testing.T) {
+	l := newLockedEnv(t)
+	l.topic("t")
+	token := l.grant(t, access.Grant{Name: "hook", Scopes: []string{"produce"}, Quota: access.Quota{Bytes: 1000}})
+	for range 4 { // the answers alone stay within the quota
+		if l.do("POST", "/topics/t/records?headers=a", "x", token, "A: "+strings.Repeat("a", 8000)).status == 429 {
+			return
+		}
+	}
+	t.Error("32,000 bytes were stored")
+}
+
 // TestRevokedWhileItIsDecoded: a caller can make that take many seconds, with a body of empty gzip blocks.
 func TestRevokedWhileItIsDecoded(t *testing.T) {
 	for _, revoked := range []bool{true, false} {

@@ -64,16 +64,16 @@ func TestManyMembersAreSmall(t *testing.T) {
 func TestHeaderNamedOften(t *testing.T) {
 	e := newBoltEnv(t)
 	e.do("PUT", "/topics/t", "").is(201)
-	for name, fields := range map[string][]string{
-		"long":  {"X: \xff" + strings.Repeat("a", 7500)},
-		"often": slices.Repeat([]string{"X: "}, 490), // net/http takes up to 500
+	for status, fields := range map[int][]string{
+		200: {"X: \xff" + strings.Repeat("a", 7500)},
+		422: slices.Repeat([]string{"X: "}, 490), // net/http takes up to 500
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		e.do("POST", "/topics/t/records?headers="+strings.Repeat("x,", 3500)+"x", "v", fields...).is(422)
+		e.do("POST", "/topics/t/records?headers="+strings.Repeat("x,", 3500)+"x", "v", fields...).is(status)
 		runtime.ReadMemStats(&after)
 		if n := after.TotalAlloc - before.TotalAlloc; n > 8<<20 {
-			t.Errorf("%s: %d MiB were allocated", name, n>>20)
+			t.Errorf("%d fields: %d MiB were allocated", len(fields), n>>20)
 		}
 	}
 }
