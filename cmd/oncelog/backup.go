@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -45,7 +46,8 @@ func (c *backupCmd) Run(ctx context.Context, std *stdio, client *producer.Client
 	if _, err := os.Lstat(c.File); !errors.Is(err, fs.ErrNotExist) {
 		return errors.Join(fmt.Errorf("%s exists already", c.File), err)
 	}
-	dir, name := filepath.Dir(c.File), filepath.Base(c.File)
+	dir, name := filepath.Split(c.File) // unlike Dir, it keeps .. after a link
+	dir = cmp.Or(dir, ".")
 	root, err := openDirectory(dir)
 	if err != nil {
 		return err
