@@ -20,6 +20,16 @@ func requestMemory(set int64) int64 {
 	return min(max(memoryLimit()/8, least), most)
 }
 
+// maxBodyBytes is the limit on a request body. set is the value of the flag; 0 means the default for this much memory.
+// Measured: a malformed body can take 16 times its size while it is decoded.
+func maxBodyBytes(set, memory int64) int64 {
+	const least, most = 2 << 20, 16 << 20
+	if set > 0 {
+		return set
+	}
+	return min(max(memory/32, least), most)
+}
+
 // maxConnections is the limit on connections. set is the value of the flag; 0 means the default.
 // Measured: an idle connection takes 28 KiB. The worst case is 320 KiB, with an unfinished header of many small
 // fields. Twice that leaves room for all else, and for garbage. The system takes up to 512 KiB more; see socketBuffer.

@@ -31,7 +31,7 @@ type serveCmd struct {
 	ListenFile string `placeholder:"FILE" help:"Write the server's URL to this file when the server is ready."`
 
 	ReorderWait      time.Duration `group:"Limits:" default:"100ms" placeholder:"TIME" help:"How long a batch that arrives early waits for the ones before it. 0s refuses it at once. Default ${default}."`
-	MaxBodyBytes     byteSize      `group:"Limits:" default:"16MiB" placeholder:"BYTES" help:"Largest request body, after decompression. Default ${default}."`
+	MaxBodyBytes     byteSize      `group:"Limits:" default:"0" placeholder:"BYTES" help:"Largest request body, after decompression. Default: 16MiB, or less with under 512MiB of memory."`
 	AutoCreateTopics int           `default:"0" placeholder:"N" help:"Create a missing topic with N partitions on its first append. Default 0: do not. oncelog produce and the Go client need the topic to exist."`
 	CORSOrigin       []string      `name:"cors-origin" placeholder:"ORIGIN" help:"Allow web pages from this origin to use the API; * allows all. Can be repeated."`
 
@@ -40,7 +40,7 @@ type serveCmd struct {
 	RetentionInterval time.Duration `group:"Limits:" default:"1s" placeholder:"TIME" help:"How often to delete old records and expire producers. Default ${default}."`
 	QueueLength       int           `group:"Limits:" default:"4096" placeholder:"N" help:"Most appends in progress at a time. More are refused as overloaded. Default ${default}."`
 	MaxProducers      int64         `group:"Limits:" default:"0" placeholder:"N" help:"Most producers to remember, counted in each partition. Those that were idle longest expire first. Default: as many as fit into a quarter of the memory."`
-	RequestMemory     byteSize      `group:"Limits:" default:"0" placeholder:"BYTES" help:"Memory for requests in progress. More requests are refused as overloaded. Default: an eighth of the available memory, between 64MiB and 512MiB."`
+	RequestMemory     byteSize      `group:"Limits:" default:"0" placeholder:"BYTES" help:"Memory for requests in progress. More requests are refused as overloaded. Default: an eighth of the available memory, between 64MiB and 512MiB. It is raised if the largest body needs more."`
 	MaxConnections    int           `group:"Limits:" default:"0" placeholder:"N" help:"Most connections. Beyond that, a new connection replaces one that has been idle for long. At most three quarters of the limit on open files. Default: as many as memory allows."`
 
 	kafkaFlags  `group:"Kafka cluster:"`
@@ -61,8 +61,6 @@ func (c *serveCmd) Validate() error {
 		return errors.New("--listen is empty; give host:port, such as 127.0.0.1:8080")
 	case c.ReorderWait < 0:
 		return errors.New("--reorder-wait is negative")
-	case c.MaxBodyBytes < 1:
-		return errors.New("--max-body-bytes must be at least 1")
 	case c.AutoCreateTopics < 0 || c.AutoCreateTopics > store.MaxPartitions:
 		return fmt.Errorf("--auto-create-topics must be from 0 to %d", store.MaxPartitions)
 	case c.RetentionInterval <= 0:
@@ -234,7 +232,7 @@ func (c *serveCmd) serverOptions(log *slog.Logger, control *access.Control, trac
 		Traces:           traces,
 		Version:          b.version,
 		Revision:         b.revision,
-		MaxBodyBytes:     int64(c.MaxBodyBytes),
+		MaxBodyBytes:     maxBodyBytes(int64(c.MaxBodyBytes), memoryLimit()),
 		BodyMemory:       requestMemory(int64(c.RequestMemory)) / 2,
 		ReadMemory:       requestMemory(int64(c.RequestMemory)) / 2,
 		MaxBodies:        c.QueueLength,
