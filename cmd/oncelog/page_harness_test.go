@@ -32,7 +32,7 @@ type page struct {
 	ctx context.Context //nolint:containedctx // the browser's own
 	url string
 	// refusals are allowed to be on the console: browsers put answers above 399 there,
-	// and connections that fail.
+	// and connections that fail. It counts for the whole test: the first may come before openPage returns.
 	refusals atomic.Bool
 
 	mu       sync.Mutex
@@ -81,7 +81,9 @@ func openPage(t *testing.T, g *gateway) *page {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		for _, f := range p.faults {
-			t.Error(f)
+			if !p.refusals.Load() || !strings.HasPrefix(f, "log: Failed to load resource") {
+				t.Error(f)
+			}
 		}
 	})
 	p.screen(1440, 900)
@@ -124,8 +126,7 @@ func (p *page) watch(event any) {
 			p.fault("console: %s %s", e.Type, e.Args[0].Value)
 		}
 	case *log.EventEntryAdded:
-		expected := p.refusals.Load() && strings.HasPrefix(e.Entry.Text, "Failed to load resource")
-		if !expected && (e.Entry.Level == log.EntryLevelError || e.Entry.Level == log.EntryLevelWarning) {
+		if e.Entry.Level == log.EntryLevelError || e.Entry.Level == log.EntryLevelWarning {
 			p.fault("log: %s %s", e.Entry.Text, e.Entry.URL)
 		}
 	case *network.EventRequestWillBeSent:
