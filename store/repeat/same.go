@@ -2,8 +2,7 @@ package repeat
 
 import (
 	"bytes"
-	"encoding/json"
-	"maps"
+	"crypto/sha256"
 	"slices"
 	"strconv"
 	"strings"
@@ -54,47 +53,45 @@ func sameBytes(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equa
 // SameJSON reports whether two texts are the same JSON value. Texts that readers understand in
 // different ways, with a name twice or half a surrogate pair, are equal to no other.
 func SameJSON(a, b []byte) bool {
-	x, ok := decodeJSON(a)
-	if !ok {
-		return false
-	}
-	y, ok := decodeJSON(b)
-	return ok && sameValue(x, y)
+	return jsontext.Value(a).IsValid() && jsontext.Value(b).IsValid() &&
+		valueSum(jsontext.NewDecoder(bytes.NewBuffer(a))) == valueSum(jsontext.NewDecoder(bytes.NewBuffer(b)))
 }
 
-func decodeJSON(text []byte) (v any, ok bool) {
-	if !jsontext.Value(text).IsValid() {
-		return nil, false
+// valueSum reads a valid value, and returns a hash that does not depend on how it is written. Decoded
+// values could take 70 times the memory of their text.
+func valueSum(dec *jsontext.Decoder) [sha256.Size]byte {
+	t, _ := dec.ReadToken()
+	kind := t.Kind()
+	text := append(make([]byte, 0, 128), byte(kind))
+	switch kind {
+	case '[':
+		for dec.PeekKind() != ']' {
+			element := valueSum(dec)
+			sum := sha256.Sum256(append(text, element[:]...))
+			text = append(text[:1], sum[:]...)
+		}
+		_, _ = dec.ReadToken()
+	case '{':
+		var members [][sha256.Size]byte
+		for dec.PeekKind() != '}' {
+			name, value := valueSum(dec), valueSum(dec)
+			members = append(members, sha256.Sum256(append(append(text, name[:]...), value[:]...)))
+		}
+		_, _ = dec.ReadToken()
+		slices.SortFunc(members, func(a, b [sha256.Size]byte) int { return bytes.Compare(a[:], b[:]) })
+		for _, m := range members {
+			text = append(text, m[:]...)
+		}
+	case '0':
+		if digits, exponent, ok := normalize(t.String()); ok {
+			text = strconv.AppendInt(append(append(text, digits...), ' '), exponent, 10)
+			break
+		}
+		fallthrough
+	default:
+		text = append(text, t.String()...)
 	}
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.UseNumber()
-	ok = d.Decode(&v) == nil
-	return v, ok
-}
-
-func sameValue(a, b any) bool {
-	switch a := a.(type) {
-	case map[string]any:
-		b, ok := b.(map[string]any)
-		return ok && maps.EqualFunc(a, b, sameValue)
-	case []any:
-		b, ok := b.([]any)
-		return ok && slices.EqualFunc(a, b, sameValue)
-	case json.Number:
-		b, ok := b.(json.Number)
-		return ok && sameNumber(string(a), string(b))
-	}
-	return a == b
-}
-
-// sameNumber compares exactly, however large the numbers are.
-func sameNumber(a, b string) bool {
-	if a == b {
-		return true
-	}
-	x, exponentX, okX := normalize(a)
-	y, exponentY, okY := normalize(b)
-	return okX && okY && x == y && exponentX == exponentY
+	return sha256.Sum256(text)
 }
 
 // normalize gives the digits of a JSON number with its sign and without zeros at either end, and
