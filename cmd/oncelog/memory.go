@@ -27,7 +27,10 @@ func maxBodyBytes(set, memory int64) int64 {
 	if set > 0 {
 		return set
 	}
-	return min(max(memory/32, least), most)
+	if memory < 512<<20 { // the memory for requests does not shrink any further, so more bodies are decoded at once
+		return max(memory/64, least)
+	}
+	return most
 }
 
 // maxConnections is the limit on connections. set is the value of the flag; 0 means the default.

@@ -55,7 +55,7 @@ func TestMemoryDefaults(t *testing.T) {
 	if got := requestMemory(0); got < 64<<20 || got > 512<<20 {
 		t.Errorf("request memory %d", got)
 	}
-	if got := [3]int64{maxBodyBytes(5, 1), maxBodyBytes(0, 256<<20), maxBodyBytes(0, 1<<40)}; got != [3]int64{5, 8 << 20, 16 << 20} {
+	if got := [3]int64{maxBodyBytes(5, 1), maxBodyBytes(0, 256<<20), maxBodyBytes(0, 1<<40)}; got != [3]int64{5, 4 << 20, 16 << 20} {
 		t.Errorf("bodies of %d bytes", got)
 	}
 	if got := maxProducers(5); got != 5 {
