@@ -54,44 +54,41 @@ func sameBytes(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equa
 // different ways, with a name twice or half a surrogate pair, are equal to no other.
 func SameJSON(a, b []byte) bool {
 	return jsontext.Value(a).IsValid() && jsontext.Value(b).IsValid() &&
-		valueSum(jsontext.NewDecoder(bytes.NewBuffer(a))) == valueSum(jsontext.NewDecoder(bytes.NewBuffer(b)))
+		bytes.Equal(canonical(nil, jsontext.NewDecoder(bytes.NewBuffer(a))), canonical(nil, jsontext.NewDecoder(bytes.NewBuffer(b))))
 }
 
-// valueSum reads a valid value, and returns a hash that does not depend on how it is written. Decoded
+// canonical reads a valid value, and appends bytes that do not depend on how it is written. Decoded
 // values could take 70 times the memory of their text.
-func valueSum(dec *jsontext.Decoder) [sha256.Size]byte {
+func canonical(out []byte, dec *jsontext.Decoder) []byte {
 	t, _ := dec.ReadToken()
-	kind := t.Kind()
-	text := append(make([]byte, 0, 128), byte(kind))
-	switch kind {
+	out = append(out, byte(t.Kind()))
+	switch t.Kind() {
 	case '[':
 		for dec.PeekKind() != ']' {
-			element := valueSum(dec)
-			sum := sha256.Sum256(append(text, element[:]...))
-			text = append(text[:1], sum[:]...)
+			out = canonical(out, dec)
 		}
 		_, _ = dec.ReadToken()
 	case '{':
-		var members [][sha256.Size]byte
-		for dec.PeekKind() != '}' {
-			name, value := valueSum(dec), valueSum(dec)
-			members = append(members, sha256.Sum256(append(append(text, name[:]...), value[:]...)))
+		var members [][sha256.Size]byte // hashes, or each level would copy all that it contains
+		for start := len(out); dec.PeekKind() != '}'; out = out[:start] {
+			out = canonical(canonical(out, dec), dec)
+			members = append(members, sha256.Sum256(out[start:]))
 		}
 		_, _ = dec.ReadToken()
 		slices.SortFunc(members, func(a, b [sha256.Size]byte) int { return bytes.Compare(a[:], b[:]) })
 		for _, m := range members {
-			text = append(text, m[:]...)
+			out = append(append(out, ','), m[:]...)
 		}
 	case '0':
 		if digits, exponent, ok := normalize(t.String()); ok {
-			text = strconv.AppendInt(append(append(text, digits...), ' '), exponent, 10)
+			out = strconv.AppendInt(append(append(out, digits...), ' '), exponent, 10)
 			break
 		}
 		fallthrough
 	default:
-		text = append(text, t.String()...)
+		out = append(out, t.String()...)
 	}
-	return sha256.Sum256(text)
+	return append(out, 0xff) // marks the end: UTF-8 does not use this byte
 }
 
 // normalize gives the digits of a JSON number with its sign and without zeros at either end, and
