@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -42,15 +43,15 @@ func (s *Store) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
 		do = s.transact
 	}
 	acks, err := do(ctx, &u)
-	for errors.Is(err, errReplaced) {
+	for errors.Is(err, errChanged) {
 		acks, err = do(ctx, &u)
 	}
 	return acks, err
 }
 
-// errReplaced means that a topic was deleted and created again, so the unit must be checked and sent as a
-// new one.
-var errReplaced = errors.New("the topic was deleted and created again")
+// errChanged means that a topic was deleted and created again, or has another size limit, so the unit must be
+// checked and sent as a new one.
+var errChanged = errors.New("the topic has changed")
 
 // attempt is an append with what is needed to send it.
 type attempt struct {
@@ -93,6 +94,9 @@ func (s *Store) append(ctx context.Context, u *store.Unit) (ack store.Ack, err e
 		return ack, err
 	}
 	if n, limit := int64(len(at.bytes)), at.topic.Config.MaxBatchBytes; n > limit {
+		if t, err := s.find(ctx, at.Partition, time.Second); err != nil || t.Config.MaxBatchBytes > limit {
+			return ack, cmp.Or(err, errChanged)
+		}
 		return ack, &store.Error{
 			Code: store.CodeTooLarge, Limit: limit, Actual: n,
 			Detail: fmt.Sprintf("the batch has %d bytes in Kafka's format, the topic's maxBatchBytes is %d", n, limit),
@@ -228,7 +232,7 @@ func (s *Store) deliver(ctx context.Context, u *store.Unit, at *attempt) (ack st
 			return err
 		}
 		if l.topic.id != at.topic.id {
-			return errReplaced
+			return errChanged
 		}
 		if at.Producer != nil && at.Producer.BaseSeq > 0 && at.leader != l.epoch {
 			return kerr.OutOfOrderSequenceNumber // perhaps; appendInOrder finds out
@@ -307,13 +311,9 @@ func unconfirmed(err error) error {
 // compare fails if the batch at an offset has another payload, because Kafka does not compare the
 // payload of duplicates. A batch that was deleted in the meantime counts as the same.
 func (s *Store) compare(ctx context.Context, at *attempt, offset int64) error {
-	got, err := s.fetch(ctx, at.Partition, offset, len(at.bytes), replicated) // it may come after an open transaction
-	code := store.CodeOf(err)
-	switch {
-	case code == store.CodeRecordsTrimmed || code == store.CodeOffsetOutOfRange:
-		return nil
-	case err != nil || sameRecords(&at.Batch, got.records, offset):
-		return outcome(err, true)
+	switch same, _, err := s.sameAt(ctx, &at.Batch, at.Partition, offset); {
+	case err != nil || same:
+		return err
 	case at.Producer == nil:
 		return keyReused(at.Partition, offset)
 	}
@@ -324,13 +324,39 @@ func (s *Store) compare(ctx context.Context, at *attempt, offset int64) error {
 // rewritten reports whether the records at an offset are those of an append with another digest, because its JSON is
 // written differently. Their number must be the same. Deleted records are not the same.
 func (s *Store) rewritten(ctx context.Context, a *store.Append, partition int, offset int64) (bool, error) {
-	got, err := s.fetch(ctx, store.Partition{Topic: a.Partition.Topic, Number: partition}, offset, 1, replicated)
-	if code := store.CodeOf(err); code == store.CodeRecordsTrimmed || code == store.CodeOffsetOutOfRange {
-		return false, nil
-	}
-	last := int(a.Batch.Count) - 1
-	whole := last < len(got.records) && got.records[last].Offset == offset+int64(last)
-	return whole && sameRecords(&a.Batch, got.records, offset), outcome(err, true)
+	same, whole, err := s.sameAt(ctx, &a.Batch, store.Partition{Topic: a.Partition.Topic, Number: partition}, offset)
+	return same && whole, err
+}
+
+// comparer is a principal at a broker, so that a broker that stalls does not hold up comparisons at the others.
+type comparer struct {
+	principal string
+	broker    int32
+}
+
+// comparisonsEach is how many stored batches a comparer may hold. A tiny request can name a large one, so the
+// server's limits for bodies do not cover them.
+const comparisonsEach = 2
+
+// sameAt reports whether the records that are left of the batch at an offset are those of b, and whether all are left.
+func (s *Store) sameAt(ctx context.Context, b *batch.Batch, p store.Partition, offset int64) (same, whole bool, err error) {
+	err = s.atLeader(ctx, p, func(ctx context.Context, l leader) error {
+		turn := s.comparing.Of(comparer{behalf(ctx).Principal, l.broker}, comparisonsEach)
+		soon, cancel := context.WithTimeout(ctx, answerTime) // then the leader is looked up again
+		defer cancel()
+		if err := turn.Acquire(soon, 1); err != nil {
+			return err
+		}
+		defer turn.Release(1)
+		got, err := l.fetchFrom(ctx, offset, 1, replicated) // it may come after an open transaction
+		if code := store.CodeOf(err); err != nil && code != store.CodeRecordsTrimmed && code != store.CodeOffsetOutOfRange {
+			return err
+		}
+		last := int(b.Count) - 1
+		same, whole = sameRecords(b, got.records, offset), last < len(got.records) && got.records[last].Offset == offset+int64(last)
+		return nil
+	})
+	return same, whole, outcome(err, true)
 }
 
 const firstKeyID = 1 << 62

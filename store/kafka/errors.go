@@ -62,7 +62,7 @@ func maybeStored(err error) bool {
 // refused converts an error of a broker or of the connection. message is from the broker. The code is
 // CodeNotReady if the same request can succeed later. Converted errors do not change.
 func refused(err error, message string) error {
-	if _, ok := errors.AsType[*store.Error](err); ok || errors.Is(err, errDenied) || err == nil || errors.Is(err, context.Canceled) || errors.Is(err, errReplaced) {
+	if _, ok := errors.AsType[*store.Error](err); ok || errors.Is(err, errDenied) || err == nil || errors.Is(err, context.Canceled) || errors.Is(err, errChanged) {
 		return err
 	}
 	if errors.Is(err, kgo.ErrClientClosed) {

@@ -75,3 +75,8 @@ func (s *Store) Votes(ctx context.Context, name string, off int32) ([]error, err
 func (s *Store) LookUps(principal string) *semaphore.Weighted {
 	return s.topics.asking.Of(principal, requestsEach)
 }
+
+// Comparisons returns what limits the comparisons of a principal in the first partition of a topic.
+func (s *Store) Comparisons(principal, name string) *semaphore.Weighted {
+	return s.comparing.Of(comparer{principal, s.topics.cached(name, time.Time{}).leaders[0].broker}, comparisonsEach)
+}

@@ -27,11 +27,11 @@ type fetched struct {
 // still returned.
 const maxFetchBytes = 1 << 20
 
-// fetch reads at least one record from an offset on, if there is one before the end, which is stable or replicated.
-func (s *Store) fetch(ctx context.Context, p store.Partition, offset int64, maxBytes int, upTo end) (out fetched, err error) {
+// fetch reads at least one committed record from an offset on, if there is one.
+func (s *Store) fetch(ctx context.Context, p store.Partition, offset int64, maxBytes int) (out fetched, err error) {
 	err = s.atLeader(ctx, p, func(ctx context.Context, l leader) error {
 		for from := offset; ; from = out.next {
-			out, err = l.fetchFrom(ctx, from, maxBytes, upTo)
+			out, err = l.fetchFrom(ctx, from, maxBytes, stable)
 			if err != nil || len(out.records) > 0 || out.next == from {
 				return err
 			}
@@ -40,6 +40,7 @@ func (s *Store) fetch(ctx context.Context, p store.Partition, offset int64, maxB
 	return out, err
 }
 
+// fetchFrom sends one fetch request. upTo is stable or replicated.
 func (l leader) fetchFrom(ctx context.Context, offset int64, maxBytes int, upTo end) (out fetched, err error) {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.CurrentLeaderEpoch, p.FetchOffset = int32(l.partition.Number), l.epoch, offset
@@ -82,7 +83,7 @@ func (l leader) fetchFrom(ctx context.Context, offset int64, maxBytes int, upTo 
 // Read returns the batches in which the records were stored. A batch with gaps, from compaction, is
 // returned as several batches.
 func (s *Store) Read(ctx context.Context, r store.Read) (store.Records, error) {
-	got, err := s.fetch(ctx, r.Partition, r.Offset, r.MaxBytes, stable)
+	got, err := s.fetch(ctx, r.Partition, r.Offset, r.MaxBytes)
 	if err != nil {
 		return store.Records{}, err
 	}

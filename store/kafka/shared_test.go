@@ -253,3 +253,66 @@ func TestRepeatInAReplacedTopic(t *testing.T) {
 		}
 	}
 }
+
+// A tiny repeat can make the server load a large batch. So the repeats of a principal wait for each other, and nothing else does.
+func TestComparisonsTakeTurns(t *testing.T) {
+	s := open(t)
+	p := store.Partition{Topic: create(t, s, 1)}
+	send := func(principal, key, value string) error {
+		_, err := s.Commit(s.OnBehalf(t.Context(), principal, nil), store.Unit{
+			Principal: principal, Key: &store.Key{Text: key}, Appends: []store.Append{{Partition: p, Batch: storetest.Texts(value)}},
+		})
+		return err
+	}
+	if err := send("greedy", "a", "one"); err != nil {
+		t.Fatal(err)
+	}
+	limit, taken := s.Comparisons("greedy", p.Topic), int64(0)
+	for limit.TryAcquire(1) {
+		taken++
+	}
+	refused := make(chan error, 1)
+	go func() { refused <- send("greedy", "a", "another") }()
+	if err := errors.Join(send("greedy", "b", "one"), send("modest", "a", "one"), send("modest", "a", "one")); err != nil {
+		t.Error(err)
+	}
+	if time.Sleep(time.Second / 2); len(refused) > 0 {
+		t.Error("it has not waited")
+	}
+	limit.Release(taken)
+	if err := <-refused; store.CodeOf(err) != store.CodeKeyReused {
+		t.Error(err)
+	}
+}
+
+// A server does not refuse a batch because of a size limit that another one has raised.
+func TestRaisedSizeLimit(t *testing.T) {
+	s := open(t)
+	p := store.Partition{Topic: create(t, s, 1)}
+	limit := func(n int64) {
+		if _, err := s.UpdateTopic(t.Context(), p.Topic, func(t store.Topic) (store.Topic, error) {
+			t.Config.MaxBatchBytes = n
+			return t, nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	limit(2000)
+	time.Sleep(time.Second) // for all brokers to hear of it
+	unaware := map[string]*kafka.Store{strings.Repeat("x", 3000): open(t), strings.Repeat("x", 1940): open(t)}
+	for value, on := range unaware {
+		_, err := withKey(t, on, p, value, value)
+		if store.CodeOf(err) != store.CodeTooLarge || strings.Contains(err.Error(), "Kafka's format") != (len(value) < 2000) {
+			t.Fatalf("%d bytes: %v", len(value), err)
+		}
+	}
+	limit(4000)
+	deadline := time.Now().Add(20 * time.Second) // topics are cached for a minute
+	for value, on := range unaware {
+		for _, err := withKey(t, on, p, value, value); err != nil; _, err = withKey(t, on, p, value, value) {
+			if time.Sleep(100 * time.Millisecond); time.Now().After(deadline) {
+				t.Fatalf("%d bytes: %v", len(value), err)
+			}
+		}
+	}
+}

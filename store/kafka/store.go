@@ -62,7 +62,8 @@ type Store struct {
 	turns     store.Turns[turn]   // see takeTurn
 	asking    store.Turns[string] // see share
 	voting    store.Turns[string] // see vote
-	claims    sync.Map            // the waiting claims of this server: how to end them, by member
+	comparing store.Turns[comparer]
+	claims    sync.Map // the waiting claims of this server: how to end them, by member
 	lastPing  atomic.Pointer[pong]
 
 	options       []kgo.Opt

@@ -187,7 +187,7 @@ func (t *transaction) append(ctx context.Context, u *store.Unit, topics []*topic
 		t.open = true
 		err = t.atLeader(ctx, a.Partition, func(ctx context.Context, l leader) error {
 			if l.topic.id != topics[i].id {
-				return errReplaced
+				return errChanged
 			}
 			stored, err := l.produce(context.WithoutCancel(ctx), &t.id, bytes)
 			acks = append(acks[:i], newAck(a, stored.BaseOffset, arrival))

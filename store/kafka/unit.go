@@ -121,7 +121,7 @@ func (s *Store) repeated(ctx context.Context, u *store.Unit, topics []*topic, ea
 	return nil, keyReused(store.Partition{Topic: u.Appends[0].Partition.Topic, Number: earlier.Partitions[0]}, earlier.Offsets[0])
 }
 
-// stillCurrent fails with errReplaced if one of the topics has been created again.
+// stillCurrent fails with errChanged if one of the topics has been created again.
 func (s *Store) stillCurrent(ctx context.Context, topics []*topic) error {
 	start := time.Now()
 	for _, t := range topics {
@@ -130,7 +130,7 @@ func (s *Store) stillCurrent(ctx context.Context, topics []*topic) error {
 			return err
 		}
 		if now.id != t.id {
-			return errReplaced
+			return errChanged
 		}
 	}
 	return nil
