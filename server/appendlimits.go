@@ -14,9 +14,10 @@ import (
 // because a malformed member later in the body takes precedence.
 type limiter struct{ errs []openapi.MemberError }
 
+const mostRefusals = 10
+
 func (l *limiter) refuse(pointer, detail string) {
-	const most = 10
-	if len(l.errs) < most {
+	if len(l.errs) < mostRefusals {
 		l.errs = append(l.errs, openapi.MemberError{Pointer: pointer, Detail: detail})
 	}
 }
@@ -30,6 +31,9 @@ func (l *limiter) err() error {
 
 // record refuses the members of a record that are beyond a limit. at returns the pointer to one of them.
 func (l *limiter) record(r *batch.Record, at func(member string) string) {
+	if len(l.errs) == mostRefusals {
+		return
+	}
 	if len(r.Key) > store.MaxKeyBytes {
 		member := "/key"
 		if r.KeyForm == batch.FormBytes {

@@ -21,8 +21,8 @@ func malformed(format string, args ...any) error {
 
 // Parse checks an encoded batch from an untrusted source, through and through: frame,
 // checksum, every record and every form. It takes exactly what [Builder] can write, so
-// records that are equal have equal bytes. The Batch refers to data, which must not
-// change afterwards. Errors wrap [ErrMalformed] or [ErrChecksum].
+// records that are equal have equal bytes, but at most 4,096 headers in a record. The Batch refers
+// to data, which must not change afterwards. Errors wrap [ErrMalformed] or [ErrChecksum].
 func Parse(data []byte) (Batch, error) { return ParseEach(data, nil) }
 
 // ParseEach is [Parse] that also shows every record to check, if that is not nil, so that
@@ -37,7 +37,7 @@ func ParseEach(data []byte, check func(i int, r *Record) error) (Batch, error) {
 		return Batch{}, ErrChecksum
 	}
 	b := Batch{Bytes: data, Count: int32(binary.BigEndian.Uint32(data[4:]))}
-	d := decoder{forms: forms, records: records}
+	d := decoder{forms: forms, records: records, untrusted: true}
 	var r Record
 	for i := range b.Count {
 		if err := d.next(&r); err != nil {
@@ -133,7 +133,12 @@ type decoder struct {
 	form    formRun
 	begun   bool   // form is that of a run
 	media   string // the last media type: the next one is mostly the same
+
+	untrusted bool // a record may have at most maxHeaders
 }
+
+// maxHeaders is far more than a server accepts. A decoded header takes up to 16 times the memory of its bytes.
+const maxHeaders = 1 << 12
 
 // next decodes one record into r. Key and value refer to the batch's bytes.
 func (d *decoder) next(r *Record) error {
@@ -188,6 +193,9 @@ func (d *decoder) fields(r *Record, flags byte) (err error) {
 	}
 	if n == 0 {
 		return malformed("an empty list of headers")
+	}
+	if n > maxHeaders && d.untrusted {
+		return malformed("%d headers are too many", n)
 	}
 	for range n {
 		name, err := d.bytes(&d.records)

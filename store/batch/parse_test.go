@@ -106,6 +106,7 @@ func TestParseRefuses(t *testing.T) {
 		{"an empty list of headers", 1, text, "\x08\x00\x00", "empty list of headers"},
 		{"headers cut short", 1, text, "\x08\x00\x02\x01a\x01b", "number"},
 		{"more headers than bytes", 1, text, "\x08\x00\x7f\x00\x00", "number"},
+		{"4,097 headers", 1, text, "\x08\x00\x81\x20" + strings.Repeat("\x00\x00", 4097), "too many"},
 		{"a header without a value", 1, text, "\x08\x00\x01\x01a", "number"},
 
 		{"a text value that is not UTF-8", 1, text, "\x00\x01\xff", "not UTF-8"},
