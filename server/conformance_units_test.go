@@ -182,7 +182,10 @@ func (r *remote) namedOf(ctx context.Context, p openapi.Producer) store.NamedPro
 	return store.NamedProducer{Name: p.Name, Owner: now.Owner, ID: p.PID, Epoch: *p.Epoch, States: convert(p.Partitions, stateOf)}
 }
 
-func (r *remote) DeleteName(ctx context.Context, name string) error {
+func (r *remote) DeleteName(ctx context.Context, name, owner string) error {
+	if owner != "" {
+		return asked[store.Names](r).DeleteName(ctx, name, owner)
+	}
 	return wire(r.client.DeleteProducer(ctx, name))
 }
 
@@ -233,7 +236,10 @@ func positionOf(p openapi.ConsumerPosition) store.ConsumerPosition {
 	return at
 }
 
-func (r *remote) DeleteConsumer(ctx context.Context, topic, name string) error {
+func (r *remote) DeleteConsumer(ctx context.Context, topic, name, owner string) error {
+	if owner != "" {
+		return asked[store.Consumers](r).DeleteConsumer(ctx, topic, name, owner)
+	}
 	_, _, err := call[struct{}](ctx, r, http.MethodDelete, "topics", topic, "consumers", name)
 	return err
 }

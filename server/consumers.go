@@ -84,7 +84,7 @@ func (s *Server) deleteConsumer(x *exchange, r *http.Request, _ store.Engine, co
 	if err != nil {
 		return err
 	}
-	return noContent(x, consumers.DeleteConsumer(r.Context(), c.Topic, c.Name))
+	return noContent(x, consumers.DeleteConsumer(r.Context(), c.Topic, c.Name, c.Owner))
 }
 
 // @Summary		Commit a position
@@ -181,7 +181,8 @@ func (s *Server) claimPartitions(x *exchange, r *http.Request, st store.Engine, 
 	if err != nil {
 		return err
 	}
-	c.Principal, c.Caller = x.caller.Name, callerFunc(func() error {
+	c.Principal = x.caller.Name
+	stillWaits := callerFunc(func() error {
 		if s.draining.Err() != nil {
 			return shuttingDown()
 		}
@@ -196,7 +197,7 @@ func (s *Server) claimPartitions(x *exchange, r *http.Request, st store.Engine, 
 			return err
 		}
 	}
-	until, done := s.untilDrain(r.Context())
+	until, done := s.untilDrain(store.OnBehalf(r.Context(), c.Principal, stillWaits))
 	defer done()
 	until, cancel := context.WithTimeout(until, q.wait)
 	defer cancel()

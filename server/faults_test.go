@@ -107,8 +107,6 @@ type lateStore struct {
 	unknown int
 }
 
-func (*lateStore) OnBehalf(ctx context.Context, _ string, _ store.Caller) context.Context { return ctx }
-
 func (*lateStore) ClusterID() string { return "late" }
 
 func (s *lateStore) Topic(ctx context.Context, name string) (store.Topic, error) {
@@ -120,42 +118,27 @@ func (s *lateStore) Topic(ctx context.Context, name string) (store.Topic, error)
 // strictCluster knows topics only for calls on behalf of alice.
 type strictCluster struct{ lateStore }
 
-func (s *strictCluster) OnBehalf(ctx context.Context, principal string, _ store.Caller) context.Context {
-	return context.WithValue(ctx, s, principal)
-}
-
 func (s *strictCluster) Topic(ctx context.Context, name string) (store.Topic, error) {
-	if ctx.Value(s) != "alice" {
+	if store.Behalf(ctx).Principal != "alice" {
 		return store.Topic{}, store.UnknownTopic(name)
 	}
 	return s.Store.Topic(ctx, name)
 }
 
-// stalledCluster lets something happen before it claims a name.
-type stalledCluster struct {
-	lateStore
-	store.Names
-	caller    store.Caller
+// stalledNames lets something happen before it claims a name.
+type stalledNames struct {
+	*memory.Store
 	meanwhile func()
 }
 
-func (s *stalledCluster) OnBehalf(ctx context.Context, _ string, caller store.Caller) context.Context {
-	s.caller = caller
-	return ctx
-}
-
-func (*stalledCluster) Name(context.Context, string) (store.NamedProducer, error) {
-	return store.NamedProducer{}, nil
-}
-
-func (s *stalledCluster) ClaimName(_ context.Context, name, _ string) (store.NamedProducer, bool, error) {
+func (s *stalledNames) ClaimName(ctx context.Context, name, _ string) (store.NamedProducer, bool, error) {
 	s.meanwhile()
-	return store.NamedProducer{Name: name}, true, s.caller.StillMay(&store.Unit{})
+	return store.NamedProducer{Name: name}, true, store.Behalf(ctx).StillMay()
 }
 
-func TestRevokedWhileTheClusterStalls(t *testing.T) {
+func TestRevokedWhileTheEngineStalls(t *testing.T) {
 	for _, revoked := range []bool{true, false} {
-		st := &stalledCluster{lateStore: lateStore{Store: memory.Open(memory.Options{})}}
+		st := &stalledNames{Store: memory.Open(memory.Options{})}
 		l := newLockedEnvOver(t, st, access.Options{})
 		st.meanwhile = func() { l.change(t, "alice", "produce", revoked) }
 		l.do("PUT", "/producers/name", "", l.token(t, "alice", "produce")).afterChange(revoked)

@@ -177,12 +177,19 @@ func (s *Server) api(h endpoint) http.HandlerFunc {
 		if err := cmp.Or(err, x.parsePath(r)); err != nil {
 			return err
 		}
-		if cluster, ok := store.As[store.Clustered](st); ok && x.caller != nil {
-			routed := r
-			r = r.WithContext(cluster.OnBehalf(r.Context(), x.caller.Name, callerFunc(func() error { return s.stillMay(x, routed) })))
+		if _, ok := store.As[store.Clustered](st); ok { // other engines spare appends and reads the allocations
+			r = s.onBehalf(x, r)
 		}
 		return h(x, r, st)
 	})
+}
+
+// onBehalf returns the request with a context that tells the engine who calls; see [store.OnBehalf].
+func (s *Server) onBehalf(x *exchange, r *http.Request) *http.Request {
+	if x.caller == nil {
+		return r
+	}
+	return r.WithContext(store.OnBehalf(r.Context(), x.caller.Name, callerFunc(func() error { return s.stillMay(x, r) })))
 }
 
 // with adapts a handler that also needs the capability C of the engine. It answers
@@ -193,7 +200,7 @@ func with[C any](s *Server, h func(x *exchange, r *http.Request, st store.Engine
 		if err != nil {
 			return err
 		}
-		return h(x, r, st, c)
+		return h(x, s.onBehalf(x, r), st, c)
 	})
 }
 

@@ -295,10 +295,11 @@ func (s *Server) deleteProducer(x *exchange, r *http.Request, _ store.Engine, na
 	if err != nil {
 		return err
 	}
-	if _, err := x.ownName(r, names, name); err != nil {
+	p, err := x.ownName(r, names, name)
+	if err != nil {
 		return err
 	}
-	return noContent(x, names.DeleteName(r.Context(), name))
+	return noContent(x, names.DeleteName(r.Context(), name, p.Owner))
 }
 
 // ownName finds a named producer for its owner, or for an admin. One from before there was access control is for

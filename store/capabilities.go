@@ -70,9 +70,6 @@ func DefaultsOf(e Engine) Config {
 // Clustered is for engines that keep the records in a cluster, which several servers share.
 type Clustered interface {
 	ClusterID() string
-	// OnBehalf returns a context whose calls count for a principal, so that one cannot take the whole cluster. They can wait
-	// long for a broker, so those that claim or delete a name or delete a consumer ask the caller, with an empty unit.
-	OnBehalf(ctx context.Context, principal string, caller Caller) context.Context
 	// OffsetAt returns the offset of the first record with a time of arrival at or after t, or the high
 	// watermark. The records are not sorted by it: the clocks of several servers and programs differ.
 	OffsetAt(ctx context.Context, p Partition, t time.Time) (int64, error)
@@ -158,8 +155,8 @@ type Names interface {
 	Name(ctx context.Context, name string) (NamedProducer, error)
 	// NameOf returns the name of a producer id, "" if it has none. It takes a second at most.
 	NameOf(id int64) string
-	// DeleteName deletes a name. Its id is never used again.
-	DeleteName(ctx context.Context, name string) error
+	// DeleteName deletes a name. Its id is never used again. For owner, see [SameOwner].
+	DeleteName(ctx context.Context, name, owner string) error
 }
 
 // NamedProducer is a producer id with a name.
@@ -185,7 +182,8 @@ type Consumers interface {
 	Consumers(ctx context.Context, topic string) ([]string, error)
 	// Consumer fails with CodeUnknownConsumer.
 	Consumer(ctx context.Context, topic, name string) (Consumer, error)
-	DeleteConsumer(ctx context.Context, topic, name string) error
+	// DeleteConsumer deletes a consumer with its positions. For owner, see [SameOwner].
+	DeleteConsumer(ctx context.Context, topic, name, owner string) error
 }
 
 // Claim is a request of a consumer's member for partitions of a topic.
@@ -203,8 +201,6 @@ type Claim struct {
 	// Unused are leases of the member's last claim that it could not use. Their partitions keep
 	// their place in line.
 	Unused []Lease
-	// Caller is asked again, like that of a [Unit]. After the end of ctx, only it knows whether the member has gone.
-	Caller Caller
 }
 
 // FreeSince returns since when a partition has been free that the member gives back now.

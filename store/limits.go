@@ -142,6 +142,15 @@ func NotOwner(id int64) *Error {
 	return Errorf(CodeForbidden, "producer id %d was issued to somebody else; POST /producers issues one of your own", id)
 }
 
+// SameOwner fails with CodeForbidden if a name or a consumer no longer has the owner for which its deletion was
+// allowed. While the deletion waited, somebody else may have created a new one.
+func SameOwner(name, owner, expected string) error {
+	if owner != expected {
+		return Errorf(CodeForbidden, "%q now belongs to somebody else", name)
+	}
+	return nil
+}
+
 // HasName returns the error for an attempt to expire a named producer, which never expires.
 func HasName(id int64) *Error {
 	e := Errorf(CodeInvalidArgument, "producer %d has a name and keeps its place; DELETE /producers/{name} forgets it", id)

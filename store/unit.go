@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -41,8 +42,22 @@ func (u *Unit) StillMay() error {
 // Caller is whoever sent a unit.
 type Caller interface {
 	// StillMay fails if the caller has lost the right to commit the unit, which then changes nothing. Engines call it
-	// in the goroutine of Commit.
+	// in the goroutine that has called them.
 	StillMay(u *Unit) error
+}
+
+type behalfKey struct{}
+
+// OnBehalf returns a context whose calls count for a principal, so that one cannot take the whole engine. A call
+// that has waited for its turn asks the caller, with an empty unit, before it changes something.
+func OnBehalf(ctx context.Context, principal string, caller Caller) context.Context {
+	return context.WithValue(ctx, behalfKey{}, Unit{Principal: principal, Caller: caller})
+}
+
+// Behalf returns an empty unit with the principal and the caller of ctx, if it has any; see [OnBehalf].
+func Behalf(ctx context.Context) *Unit {
+	u, _ := ctx.Value(behalfKey{}).(Unit)
+	return &u
 }
 
 // Fault says in an error which part of the unit it is about, if there are several. parts is "appends"

@@ -33,7 +33,7 @@ func (s *Store) Claim(ctx context.Context, c store.Claim) ([]store.Lease, error)
 		// Wait for the answer even if the time of the caller is over, or nobody would know about the lease.
 		claiming, stop := context.WithTimeout(context.WithoutCancel(ctx), claimTime)
 		var found claimed
-		err := s.controlBy(claiming, c.Principal, func(g *group) (err error) {
+		err := s.control(claiming, func(g *group) (err error) {
 			if newest, _ := s.claims.Load(member); newest != any(&cancel) || errors.Is(ctx.Err(), context.Canceled) {
 				return context.Canceled
 			}

@@ -38,7 +38,7 @@ type request struct {
 	// fn adds changes of the store to the group. It is nil for a unit.
 	fn func(g *group) error
 
-	unit  store.Unit // of a function only the principal; see controlBy
+	unit  store.Unit // of a function only the principal and the caller
 	parts []appendPart
 	acks  []store.Ack
 	bytes int64       // of the batches
@@ -62,12 +62,7 @@ func (r *request) finish(err error) {
 // control has the committer run fn in a group of its own. So fn sees the state of the store without any
 // planned changes. If ctx ends first, fn may still run.
 func (s *Store) control(ctx context.Context, fn func(g *group) error) error {
-	return s.controlBy(ctx, "", fn)
-}
-
-// controlBy is control for requests that a principal can send in any number.
-func (s *Store) controlBy(ctx context.Context, principal string, fn func(g *group) error) error {
-	return s.submit(ctx, &request{ctx: ctx, unit: store.Unit{Principal: principal}, fn: fn, done: make(chan struct{})})
+	return s.submit(ctx, &request{ctx: ctx, unit: *store.Behalf(ctx), fn: fn, done: make(chan struct{})})
 }
 
 const (

@@ -248,7 +248,7 @@ func TestNamesAreBounded(t *testing.T) {
 		if code := claim("fickle", ""); code != "" {
 			t.Fatal(code)
 		}
-		if err := r.DeleteName(ctx, "fickle"); err != nil {
+		if err := r.DeleteName(ctx, "fickle", ""); err != nil {
 			t.Fatal(err)
 		}
 	}

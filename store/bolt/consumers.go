@@ -273,23 +273,17 @@ func (s *Store) describe(t *topic, c *consumer, now int64) store.Consumer {
 }
 
 // DeleteConsumer deletes a consumer; see [store.Consumers].
-func (s *Store) DeleteConsumer(ctx context.Context, topic, name string) error {
-	t, err := s.lookTopic(topic)
-	if err != nil {
-		return err
-	}
-	var owner string
-	if c := t.consumers[name]; c != nil {
-		owner = c.owner
-	}
-	s.mu.RUnlock()
-	return s.controlBy(ctx, owner, func(g *group) error {
+func (s *Store) DeleteConsumer(ctx context.Context, topic, name, owner string) error {
+	return s.control(ctx, func(g *group) error {
 		t, err := s.topicNamed(topic)
 		if err != nil {
 			return err
 		}
 		if t.consumers[name] == nil {
 			return store.UnknownConsumer(topic, name)
+		}
+		if err := store.SameOwner(name, t.consumers[name].owner, owner); err != nil {
+			return err
 		}
 		for _, p := range t.partitions {
 			g.delete(inConsumers, consumerKey(p.uid, name))

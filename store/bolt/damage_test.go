@@ -250,7 +250,7 @@ func TestDamagedName(t *testing.T) {
 	if _, _, err := r.ClaimName(ctx, "importer", ""); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(r.Checkpoint(), r.DeleteName(ctx, "importer")); err != nil {
+	if err := errors.Join(r.Checkpoint(), r.DeleteName(ctx, "importer", "")); err != nil {
 		t.Fatal(err)
 	}
 	r.crash()

@@ -391,7 +391,7 @@ func TestNamesInManyPartitions(t *testing.T) {
 	if code := write("modest", "other", 0, 0, 1); code != "" {
 		t.Errorf("somebody else: %s", code)
 	}
-	if err := errors.Join(r.DeleteName(ctx, "n1"), r.Sweep(ctx)); err != nil {
+	if err := errors.Join(r.DeleteName(ctx, "n1", "greedy"), r.Sweep(ctx)); err != nil {
 		t.Fatal(err)
 	}
 	if code := write("n0", "greedy", 0, partitions-1, partitions); code != "" {

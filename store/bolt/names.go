@@ -57,7 +57,7 @@ func (s *Store) ClaimName(ctx context.Context, key, principal string) (store.Nam
 	}
 	var out store.NamedProducer
 	created := false
-	err = s.controlBy(ctx, principal, func(g *group) error {
+	err = s.control(ctx, func(g *group) error {
 		n := name{name: key, nameRow: nameRow{ID: id, Epoch: -1, Owner: principal}}
 		switch old := s.names[key]; {
 		case old != nil:
@@ -119,17 +119,14 @@ func (s *Store) describeName(n *name) store.NamedProducer {
 }
 
 // DeleteName deletes a name; see [store.Names].
-func (s *Store) DeleteName(ctx context.Context, key string) error {
-	var owner string
-	s.mu.RLock()
-	if n := s.names[key]; n != nil {
-		owner = n.Owner
-	}
-	s.mu.RUnlock()
-	return s.controlBy(ctx, owner, func(g *group) error {
+func (s *Store) DeleteName(ctx context.Context, key, owner string) error {
+	return s.control(ctx, func(g *group) error {
 		n := s.names[key]
 		if n == nil {
 			return unknownName(key)
+		}
+		if err := store.SameOwner(key, n.Owner, owner); err != nil {
+			return err
 		}
 		for _, p := range s.serving() {
 			if p.producers.get(n.ID) != nil {

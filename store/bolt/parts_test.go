@@ -283,18 +283,20 @@ func TestManyNewConsumers(t *testing.T) {
 func TestSlowRequestsTakeTurns(t *testing.T) {
 	const atOnce = 100
 	claim := func(r *rig, principal, consumer string) store.Lease {
-		leases, err := r.Claim(ctx, store.Claim{Topic: "t", Consumer: consumer, Member: "m", Principal: principal, MaxPartitions: 1, TTL: time.Minute})
+		leases, err := r.Claim(store.OnBehalf(ctx, principal, nil),
+			store.Claim{Topic: "t", Consumer: consumer, Member: "m", Principal: principal, MaxPartitions: 1, TTL: time.Minute})
 		if err != nil || len(leases) != 1 {
 			t.Errorf("%+v, %v", leases, err)
 			return store.Lease{}
 		}
 		return leases[0]
 	}
+	its := store.OnBehalf(ctx, "greedy", nil)
 	for what, greedy := range map[string]func(r *rig, name string) error{
 		"claims":                 func(r *rig, name string) error { claim(r, "greedy", name); return nil },
-		"deletions of consumers": func(r *rig, name string) error { return r.DeleteConsumer(ctx, "t", name) },
-		"names":                  func(r *rig, name string) error { _, _, err := r.ClaimName(ctx, "new-"+name, "greedy"); return err },
-		"deletions of names":     func(r *rig, name string) error { return r.DeleteName(ctx, name) },
+		"deletions of consumers": func(r *rig, name string) error { return r.DeleteConsumer(its, "t", name, "greedy") },
+		"names":                  func(r *rig, name string) error { _, _, err := r.ClaimName(its, "new-"+name, "greedy"); return err },
+		"deletions of names":     func(r *rig, name string) error { return r.DeleteName(its, name, "greedy") },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			// The engine asks for the time in each group. It gets the number of questions in seconds, and waits
@@ -333,5 +335,33 @@ func TestSlowRequestsTakeTurns(t *testing.T) {
 				t.Errorf("%s: somebody else had to wait for %d steps of %d", what, at-before, steps-before)
 			}
 		})
+	}
+}
+
+type revokedCaller struct{}
+
+func (revokedCaller) StillMay(*store.Unit) error { return store.Errorf(store.CodeForbidden, "revoked") }
+
+// TestRevokedCallerChangesNothing: all changes can wait long for their turn, not only appends.
+func TestRevokedCallerChangesNothing(t *testing.T) {
+	r := newRig(t, bolt.Options{})
+	p := r.topic("t", nil)
+	r.must(store.Append{Partition: p, Batch: storetest.Texts("x")})
+	claim := store.Claim{Topic: "t", Consumer: "c", Member: "m", Principal: "alice", MaxPartitions: 1, TTL: time.Minute}
+	_, claimErr := r.Claim(ctx, claim)
+	if _, _, err := r.ClaimName(ctx, "n", "alice"); err != nil || claimErr != nil {
+		t.Fatal(err, claimErr)
+	}
+	before, late := r.Stats().Commits, store.OnBehalf(ctx, "alice", revokedCaller{})
+	_, claimErr = r.Claim(late, claim)
+	_, _, nameErr := r.ClaimName(late, "n", "alice")
+	_, trimErr := r.Trim(late, p, 1)
+	for i, err := range []error{claimErr, nameErr, trimErr, r.DeleteName(late, "n", "alice"), r.DeleteConsumer(late, "t", "c", "alice"), r.DeleteTopic(late, "t")} {
+		if store.CodeOf(err) != store.CodeForbidden {
+			t.Errorf("change %d: %v", i, err)
+		}
+	}
+	if n := r.Stats().Commits - before; n > 0 {
+		t.Errorf("%d groups were written", n)
 	}
 }

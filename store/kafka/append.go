@@ -341,7 +341,7 @@ const comparisonsEach = 2
 // sameAt reports whether the records that are left of the batch at an offset are those of b, and whether all are left.
 func (s *Store) sameAt(ctx context.Context, b *batch.Batch, p store.Partition, offset int64) (same, whole bool, err error) {
 	err = s.atLeader(ctx, p, func(ctx context.Context, l leader) error {
-		turn := s.comparing.Of(comparer{behalf(ctx).Principal, l.broker}, comparisonsEach)
+		turn := s.comparing.Of(comparer{store.Behalf(ctx).Principal, l.broker}, comparisonsEach)
 		soon, cancel := context.WithTimeout(ctx, answerTime) // then the leader is looked up again
 		defer cancel()
 		if err := turn.Acquire(soon, 1); err != nil {

@@ -40,7 +40,8 @@ func (s *Store) Claim(ctx context.Context, c store.Claim) ([]store.Lease, error)
 	for waited := false; ; waited = true {
 		var leases []store.Lease
 		var ends []int64 // nil if there is nothing to wait for
-		u := store.Unit{Principal: c.Principal, Caller: c.Caller}
+		// After the end of ctx, only the caller knows whether the member has gone.
+		u := store.Unit{Principal: c.Principal, Caller: store.Behalf(ctx).Caller}
 		err := s.transaction(context.WithoutCancel(ctx), &u, consumerID(c.Topic, c.Consumer), func(inner context.Context, t *transaction) (err error) {
 			leases, ends = nil, nil // those of an attempt that another server has aborted do not count
 			if !errors.Is(ctx.Err(), context.Canceled) {
@@ -63,7 +64,7 @@ func (s *Store) Claim(ctx context.Context, c store.Claim) ([]store.Lease, error)
 // awaitFree waits until a partition that nobody holds has grown beyond its end, or one with records was
 // released.
 func (s *Store) awaitFree(ctx context.Context, c *store.Claim, ends []int64) error {
-	ctx = s.OnBehalf(ctx, c.Principal+"\x00idle", nil) // so that idle workers do not hold up the transactions of busy ones
+	ctx = store.OnBehalf(ctx, c.Principal+"\x00idle", nil) // so that idle workers do not hold up the transactions of busy ones
 	for {
 		wait, cancel := context.WithTimeout(ctx, lookAgain)
 		err := s.Wait(wait, store.Partition{Topic: c.Topic}, ends...)

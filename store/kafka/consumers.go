@@ -273,14 +273,14 @@ func (s *Store) Consumer(ctx context.Context, topic, name string) (store.Consume
 }
 
 // DeleteConsumer deletes the offsets of a consumer.
-func (s *Store) DeleteConsumer(ctx context.Context, topic, name string) error {
+func (s *Store) DeleteConsumer(ctx context.Context, topic, name, owner string) error {
 	if err := s.mayUseConsumer(ctx, topic, name, "", true); err != nil {
 		return err
 	}
-	return s.transaction(ctx, behalf(ctx), consumerID(topic, name), func(ctx context.Context, t *transaction) error {
+	return s.transaction(ctx, store.Behalf(ctx), consumerID(topic, name), func(ctx context.Context, t *transaction) error {
 		c, err := t.Consumer(ctx, topic, name)
 		if err == nil {
-			err = stillMay(behalf(ctx)) // Kafka deletes at once, not with the commit
+			err = cmp.Or(store.SameOwner(name, c.Owner, owner), stillMay(store.Behalf(ctx))) // Kafka deletes at once, not with the commit
 		}
 		if err != nil {
 			return err

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -142,7 +143,7 @@ func (s *Store) ClaimName(ctx context.Context, text, principal string) (out stor
 	if _, err := s.claimable(ctx, text, principal); err != nil { // see transaction
 		return out, false, err
 	}
-	err = s.transaction(ctx, behalf(ctx), nameGroup(namedID(text)), func(ctx context.Context, t *transaction) error {
+	err = s.transaction(ctx, store.Behalf(ctx), nameGroup(namedID(text)), func(ctx context.Context, t *transaction) error {
 		n, err := s.claimable(ctx, text, principal)
 		if err != nil {
 			return err
@@ -193,10 +194,10 @@ func (s *Store) NameOf(id int64) string {
 }
 
 // DeleteName deletes a name.
-func (s *Store) DeleteName(ctx context.Context, text string) error {
-	return s.transaction(ctx, behalf(ctx), nameGroup(namedID(text)), func(ctx context.Context, t *transaction) error {
+func (s *Store) DeleteName(ctx context.Context, text, owner string) error {
+	return s.transaction(ctx, store.Behalf(ctx), nameGroup(namedID(text)), func(ctx context.Context, t *transaction) error {
 		n, err := s.Name(ctx, text)
-		if err != nil {
+		if err := cmp.Or(err, store.SameOwner(text, n.Owner, owner)); err != nil {
 			return err
 		}
 		return t.saveName(ctx, &name{Name: text, ID: n.ID, Deleted: true})

@@ -28,7 +28,7 @@ func TestNamedAppendsAreStoredOnce(t *testing.T) {
 			t.Fatalf("%+v, %v, %v", n, created, err)
 		}
 		t.Cleanup(func() {
-			if err := s.DeleteName(context.WithoutCancel(t.Context()), text); err != nil {
+			if err := s.DeleteName(context.WithoutCancel(t.Context()), text, ""); err != nil {
 				t.Error(err)
 			}
 		})
@@ -116,7 +116,7 @@ func TestClaimsOfOneName(t *testing.T) {
 	if got := fmt.Sprint(values(t, s, p)); got != "[0 1 2]" {
 		t.Errorf("stored are %s", got)
 	}
-	if err := s.DeleteName(t.Context(), p.Topic); err != nil {
+	if err := s.DeleteName(t.Context(), p.Topic, ""); err != nil {
 		t.Fatal(err)
 	}
 	if err := write(n.Epoch, 3, n.ID); store.CodeOf(err) != store.CodeUnknownProducerID {
@@ -125,7 +125,7 @@ func TestClaimsOfOneName(t *testing.T) {
 	if again := claim(s); again.ID == n.ID || again.Epoch != 0 || len(again.States) > 0 {
 		t.Errorf("after the deletion of %+v: %+v", n, again)
 	}
-	if err := s.DeleteName(t.Context(), p.Topic); err != nil {
+	if err := s.DeleteName(t.Context(), p.Topic, ""); err != nil {
 		t.Error(err)
 	}
 }

@@ -177,7 +177,7 @@ func (s *Store) Trim(ctx context.Context, p store.Partition, before int64) (int6
 	if err != nil || before <= b.Earliest {
 		return b.Earliest, err
 	}
-	if err := cmp.Or(b.Check(before), stillMay(behalf(ctx))); err != nil { // it may have waited long
+	if err := cmp.Or(b.Check(before), stillMay(store.Behalf(ctx))); err != nil { // it may have waited long
 		return 0, err
 	}
 	to := kadm.Offsets{}

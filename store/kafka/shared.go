@@ -31,22 +31,9 @@ func (c shared) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 // other, so everybody waits for all that came before.
 const requestsEach = 16
 
-type behalfKey struct{}
-
-// OnBehalf implements [store.Clustered].
-func (*Store) OnBehalf(ctx context.Context, principal string, caller store.Caller) context.Context {
-	return context.WithValue(ctx, behalfKey{}, store.Unit{Principal: principal, Caller: caller})
-}
-
-// behalf returns an empty unit of the caller for whom the requests of ctx count.
-func behalf(ctx context.Context) *store.Unit {
-	u, _ := ctx.Value(behalfKey{}).(store.Unit)
-	return &u
-}
-
 // share waits until the principal of ctx may send another request. Call done when it has been answered.
 func share(ctx context.Context, of *store.Turns[string]) (done func(), err error) {
-	principal := behalf(ctx).Principal
+	principal := store.Behalf(ctx).Principal
 	if principal == "" { // the caller is everybody
 		return func() {}, ctx.Err()
 	}
@@ -56,7 +43,7 @@ func share(ctx context.Context, of *store.Turns[string]) (done func(), err error
 
 // detached returns a context for requests that others wait for. It neither ends with ctx nor counts for its principal.
 func detached(ctx context.Context) context.Context {
-	return context.WithValue(context.WithoutCancel(ctx), behalfKey{}, store.Unit{})
+	return store.OnBehalf(context.WithoutCancel(ctx), "", nil)
 }
 
 // ask calls do with a context that ends with ctx, but not before answerTime has passed.

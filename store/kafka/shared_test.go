@@ -58,7 +58,7 @@ func TestRequestsOfOnePrincipal(t *testing.T) {
 	s := open(t)
 	topic := create(t, s, 1)
 	claim := func(principal string) error {
-		_, err := s.Claim(s.OnBehalf(t.Context(), principal, nil), store.Claim{Principal: principal, Topic: topic, Consumer: topic, Member: "m"})
+		_, err := s.Claim(store.OnBehalf(t.Context(), principal, nil), store.Claim{Principal: principal, Topic: topic, Consumer: topic, Member: "m"})
 		return err
 	}
 	limit, taken := s.Requests("greedy"), int64(0)
@@ -86,10 +86,10 @@ func TestLookUpsOfOnePrincipal(t *testing.T) {
 	for limit.TryAcquire(1) {
 		t.Cleanup(func() { limit.Release(1) })
 	}
-	if _, err := s.Topic(s.OnBehalf(t.Context(), "modest", nil), "made-up"); store.CodeOf(err) != store.CodeUnknownTopic {
+	if _, err := s.Topic(store.OnBehalf(t.Context(), "modest", nil), "made-up"); store.CodeOf(err) != store.CodeUnknownTopic {
 		t.Error(err)
 	}
-	ctx, cancel := context.WithTimeout(s.OnBehalf(t.Context(), "greedy", nil), time.Second/2)
+	ctx, cancel := context.WithTimeout(store.OnBehalf(t.Context(), "greedy", nil), time.Second/2)
 	defer cancel()
 	if _, err := s.Topic(ctx, "made-up"); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("it has not waited: %v", err)
@@ -156,10 +156,10 @@ func TestRevokedDuringATransaction(t *testing.T) {
 		t.Fatal(err)
 	}
 	late := func() context.Context {
-		return s.OnBehalf(t.Context(), "", beforeCommit(func() error { return revoked }))
+		return store.OnBehalf(t.Context(), "", beforeCommit(func() error { return revoked }))
 	}
 	_, _, err := s.ClaimName(late(), name, "")
-	for i, err := range []error{err, s.DeleteName(late(), name), s.DeleteConsumer(late(), name, name)} {
+	for i, err := range []error{err, s.DeleteName(late(), name, ""), s.DeleteConsumer(late(), name, name, "")} {
 		if !errors.Is(err, revoked) {
 			t.Errorf("change %d: %v", i, err)
 		}
@@ -259,7 +259,7 @@ func TestComparisonsTakeTurns(t *testing.T) {
 	s := open(t)
 	p := store.Partition{Topic: create(t, s, 1)}
 	send := func(principal, key, value string) error {
-		_, err := s.Commit(s.OnBehalf(t.Context(), principal, nil), store.Unit{
+		_, err := s.Commit(store.OnBehalf(t.Context(), principal, nil), store.Unit{
 			Principal: principal, Key: &store.Key{Text: key}, Appends: []store.Append{{Partition: p, Batch: storetest.Texts(value)}},
 		})
 		return err

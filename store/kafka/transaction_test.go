@@ -155,8 +155,8 @@ func TestTransactionsWaitForTheSameID(t *testing.T) {
 	s := open(t)
 	topic := create(t, s, 1)
 	claim := func(principal string, i int, may func() error) error {
-		c := store.Claim{Principal: principal, Topic: topic, Consumer: fmt.Sprint(topic, principal, i), Member: "m", Caller: caller(may)}
-		_, err := s.Claim(t.Context(), c)
+		c := store.Claim{Principal: principal, Topic: topic, Consumer: fmt.Sprint(topic, principal, i), Member: "m"}
+		_, err := s.Claim(store.OnBehalf(t.Context(), "", caller(may)), c)
 		return err
 	}
 	const many = 100
@@ -277,8 +277,8 @@ func TestCallersAreAskedAgain(t *testing.T) {
 		}
 	}
 	gone := errors.New("gone")
-	claim := store.Claim{Topic: topic, Consumer: topic, Member: "m", Caller: caller(func() error { return gone })}
-	if _, err := s.Claim(t.Context(), claim); !errors.Is(err, gone) {
+	claim := store.Claim{Topic: topic, Consumer: topic, Member: "m"}
+	if _, err := s.Claim(store.OnBehalf(t.Context(), "", caller(func() error { return gone })), claim); !errors.Is(err, gone) {
 		t.Errorf("a claim: %v, want %v", err, gone)
 	}
 }

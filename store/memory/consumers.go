@@ -262,7 +262,7 @@ func (s *Store) describe(t *topic, name string) store.Consumer {
 }
 
 // DeleteConsumer forgets a consumer. Its generations do not come back.
-func (s *Store) DeleteConsumer(ctx context.Context, topic, name string) error {
+func (s *Store) DeleteConsumer(ctx context.Context, topic, name, owner string) error {
 	if err := s.enter(ctx); err != nil {
 		return err
 	}
@@ -273,6 +273,9 @@ func (s *Store) DeleteConsumer(ctx context.Context, topic, name string) error {
 	}
 	if t.consumers[name] == nil {
 		return store.UnknownConsumer(topic, name)
+	}
+	if err := store.SameOwner(name, t.consumers[name].owner, owner); err != nil {
+		return err
 	}
 	delete(t.consumers, name)
 	s.wake()

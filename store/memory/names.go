@@ -76,7 +76,7 @@ func (s *Store) NameOf(id int64) string {
 }
 
 // DeleteName forgets a name. Tombstones are left of its producer, whose id nobody may use again.
-func (s *Store) DeleteName(ctx context.Context, text string) error {
+func (s *Store) DeleteName(ctx context.Context, text, owner string) error {
 	if err := s.enter(ctx); err != nil {
 		return err
 	}
@@ -84,6 +84,9 @@ func (s *Store) DeleteName(ctx context.Context, text string) error {
 	n, ok := s.names[text]
 	if !ok {
 		return unknownName(text)
+	}
+	if err := store.SameOwner(text, n.owner, owner); err != nil {
+		return err
 	}
 	for _, p := range s.all() {
 		if state := p.producers[n.id]; state.Live() {

@@ -259,12 +259,13 @@ func claimsDeletion(e *env) {
 			e.t.Fatalf("generation %d after %d", l.Generation, highest)
 		}
 		highest = l.Generation
+		e.coded("delete that of an earlier owner", e.DeleteConsumer(e.ctx, p.Topic, "c", "earlier"), store.CodeForbidden)
 		e.committed(done(p, "c", 4, l.Generation))
-		if err := e.DeleteConsumer(e.ctx, p.Topic, "c"); err != nil {
+		if err := e.DeleteConsumer(e.ctx, p.Topic, "c", ""); err != nil {
 			e.t.Fatal(err)
 		}
 		e.notCommitted(done(p, "c", 5, l.Generation), store.CodeUnknownConsumer, 0)
-		e.coded("delete again", e.DeleteConsumer(e.ctx, p.Topic, "c"), store.CodeUnknownConsumer)
+		e.coded("delete again", e.DeleteConsumer(e.ctx, p.Topic, "c", ""), store.CodeUnknownConsumer)
 		if e.f.Reopen != nil && i%2 == 0 {
 			e.restart(i == 2)
 		}
@@ -279,7 +280,7 @@ func claimsDeletion(e *env) {
 		}
 		e.leased(claim(p, "c", "m"), 0)
 		e.notCommitted(done(p, "c", 5, l.Generation), store.CodeConsumerFenced, 0)
-		if err := e.DeleteConsumer(e.ctx, p.Topic, "c"); err != nil {
+		if err := e.DeleteConsumer(e.ctx, p.Topic, "c", ""); err != nil {
 			e.t.Fatal(err)
 		}
 	}

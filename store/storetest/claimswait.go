@@ -149,7 +149,7 @@ func claimsDeletedConsumer(e *env) {
 	c.Principal = "alice"
 	waiting := e.waiting(e.ctx, c)
 	e.eventually(p, "c", func(c store.Consumer) bool { return c.Owner == "alice" })
-	if err := e.DeleteConsumer(e.ctx, p.Topic, "c"); err != nil {
+	if err := e.DeleteConsumer(e.ctx, p.Topic, "c", "alice"); err != nil {
 		e.t.Fatal(err)
 	}
 	e.stored(plain(p, "x"), 10)

@@ -144,7 +144,7 @@ func (m *machine) allocate() {
 func (m *machine) end() {
 	m.agree("delete topic", m.e.DeleteTopic(m.ctx, m.topic), nil)
 	if m.whole {
-		_ = m.e.DeleteName(m.ctx, m.topic) // if there is one
+		_ = m.e.DeleteName(m.ctx, m.topic, "") // if there is one
 	}
 }
 

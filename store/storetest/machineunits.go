@@ -84,7 +84,7 @@ func (m *machine) forgetName(rt *rapid.T) {
 		rt.Skip("the name has been deleted before")
 	}
 	m.forgotten = true
-	m.agree("forget name", m.e.DeleteName(m.ctx, m.topic), m.model.DeleteName(m.ctx, m.topic))
+	m.agree("forget name", m.e.DeleteName(m.ctx, m.topic, ""), m.model.DeleteName(m.ctx, m.topic, ""))
 }
 
 func (m *machine) showName(n store.NamedProducer) string {
@@ -179,7 +179,7 @@ func (m *machine) commit(rt *rapid.T) {
 
 func (m *machine) forgetConsumer(rt *rapid.T) {
 	c := drawConsumer(rt)
-	m.agree("forget consumer", m.e.DeleteConsumer(m.ctx, m.topic, c), m.model.DeleteConsumer(m.ctx, m.topic, c))
+	m.agree("forget consumer", m.e.DeleteConsumer(m.ctx, m.topic, c, ""), m.model.DeleteConsumer(m.ctx, m.topic, c, ""))
 }
 
 func (m *machine) sameConsumers() {

@@ -152,13 +152,14 @@ func namesDelete(e *env) {
 	p := e.topic()
 	_, err := e.Name(e.ctx, "n")
 	e.coded("name", err, store.CodeUnknownProducerID)
-	e.coded("delete", e.DeleteName(e.ctx, "n"), store.CodeUnknownProducerID)
+	e.coded("delete", e.DeleteName(e.ctx, "n", ""), store.CodeUnknownProducerID)
 	id := e.claimed("n", 0).ID
 	e.stored(seq(p, id, 0, 0, 1), 0)
+	e.coded("delete that of an earlier owner", e.DeleteName(e.ctx, "n", "earlier"), store.CodeForbidden)
 	if got := e.NameOf(id); got != "n" {
 		e.t.Errorf("the name of the id is %q", got)
 	}
-	if err := e.DeleteName(e.ctx, "n"); err != nil {
+	if err := e.DeleteName(e.ctx, "n", ""); err != nil {
 		e.t.Fatal(err)
 	}
 	if got := e.NameOf(id); got != "" {

@@ -332,7 +332,7 @@ func positionsLimit(e *env) {
 	e.coded("one too many", e.positions(done(p, "more", 0, 0)), store.CodeInvalidArgument)
 	_, err := e.look(claim(p, "more", "m"))
 	e.coded("one too many", err, store.CodeInvalidArgument)
-	if err := e.DeleteConsumer(e.ctx, p.Topic, "c7"); err != nil {
+	if err := e.DeleteConsumer(e.ctx, p.Topic, "c7", ""); err != nil {
 		e.t.Fatal(err)
 	}
 	e.committed(done(p, "c8", 0, 0))
