@@ -118,6 +118,17 @@ func TestRootStaysInside(t *testing.T) {
 	must(t, errors.Join(os.Chmod(filepath.Dir(planted), os.ModeSticky|0o777), os.Symlink(file, planted), os.Lchown(planted, user, user)))
 	tokens := filepath.Join(t.TempDir(), "access.json") // root's own link to a file
 	must(t, errors.Join(os.Symlink(filepath.Join(link, "access.json"), tokens), os.WriteFile(tokens, []byte(`{"version":1,"grants":[]}`), 0o600)))
+	near := filepath.Join(home, "near") // a link that stays below the first directory that is not only root's
+	must(t, errors.Join(os.Symlink("../"+filepath.Base(store), near), os.Chmod(filepath.Dir(home), 0o775)))
+	for _, args := range [][]string{
+		{"token", "create", "--scope", "admin", "--data", near},
+		{"restore", filepath.Join(near, "oncelog.db"), fresh},
+	} {
+		if out, err := exec.Command("oncelog", args...).CombinedOutput(); err == nil || !strings.Contains(string(out), "give the real path") {
+			t.Errorf("%s followed the link:\n%s", args, out)
+		}
+	}
+	must(t, os.Chmod(filepath.Dir(home), 0o700))
 	for _, args := range [][]string{
 		{"token", "create", "--scope", "admin", "--access-file", tokens},
 		{"backup", "--url", g.url, filepath.Join(link, "backup.db")},

@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // asOwner switches from root to the owner of a directory, or of its parent if it does not exist yet, and
@@ -84,7 +86,7 @@ func ownership(info fs.FileInfo) *syscall.Stat_t {
 }
 
 // openInside opens a file or directory for reading. If the way there leads through a directory of somebody else, root
-// follows no links out of that: the server's user could put one there, and would get a copy of root's file, or a
+// follows no links from there on: the server's user could put one there, and would get a copy of root's file, or a
 // token for another user's server.
 func openInside(path string) (*os.File, error) {
 	if os.Geteuid() != 0 {
@@ -94,14 +96,23 @@ func openInside(path string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if dir != "" {
-		f, err := os.OpenInRoot(dir, rest)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			err = fmt.Errorf("root follows no links out of %s, which another user controls; give the real path: %w", dir, err)
-		}
+	f, err := os.Open(cmp.Or(dir, path))
+	if err != nil || dir == "" {
 		return f, err
 	}
-	return os.Open(path)
+	for name := range strings.SplitSeq(filepath.Clean(rest), "/") {
+		next := filepath.Join(f.Name(), name)
+		fd, err := unix.Openat(int(f.Fd()), name, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+		_ = f.Close() // it was only looked at
+		if errors.Is(err, unix.ELOOP) {
+			return nil, fmt.Errorf("root does not follow the link %s, because another user controls %s; give the real path", next, dir)
+		}
+		if err != nil {
+			return nil, &fs.PathError{Op: "open", Path: next, Err: err}
+		}
+		f = os.NewFile(uintptr(fd), next)
+	}
+	return f, nil
 }
 
 // behindOwnLinks returns where the links of root lead, if that is into the directory of somebody else; otherwise path.
