@@ -33,11 +33,11 @@ type copyCmd struct {
 func (copyCmd) Help() string {
 	return `Copies the records that <from> has when the command starts. They keep their partition, order, key, value, headers and timestamp. Topics that <to> lacks are created with the same settings.
 
-Run it again to copy what has come since, or if it was interrupted or killed. It goes on where it stopped, and copies no record twice. <from> remembers how far it got, as the position of the consumer copy-ID, where ID is that of the topic in <to>. If one of the servers was restored from a backup since, it asks you where to go on.
+Run it again to copy what has come since, or if it was interrupted or killed. It goes on where it stopped, and copies no record twice. <from> remembers how far it got, as the position of the consumer copy-ID, where ID is that of the topic in <to>. If one of the servers was restored from a backup since, or the topic was copied in the other direction, it asks you where to go on.
 
-This relies on two things: nothing else writes to these topics in <to> until the copy is done; and a copy that was killed is run again before <to> forgets idempotency keys (7 days, unless set otherwise) or gets its first access token.
+This relies on two things: nothing else writes to these topics in <to> until the last run is done; and a copy that was killed is run again before <to> forgets idempotency keys (7 days, unless set otherwise) or gets its first access token.
 
-It needs the scope consume for <from>, and for <to> produce, or admin if it has to create topics.`
+It needs the scope consume for <from>, and for <to> produce and consume, or admin if it has to create topics.`
 }
 
 // partitionCopy is what is left to do for a partition.
@@ -48,6 +48,7 @@ type partitionCopy struct {
 	key         string // what the keys of batches begin with
 	cursor      string // at the end; it stays valid for as long as the records before it stay the same
 	offset, end int64
+	sent        int64 // end of a batch that is in the target but not committed yet; 0: there is none
 	committed   int64 // position of the consumer; below offset if records between them were trimmed
 	trimmed     bool  // records were deleted before their turn came
 	maxBytes    int   // of a batch
@@ -158,6 +159,10 @@ func (c *copyCmd) plan(ctx context.Context) (work []partitionCopy, err error) {
 			}
 			work = append(work, p)
 		}
+		// If this is the way back, the position of the way there becomes wrong: a later copy would bring back what this one copies.
+		if err := c.target.DeleteConsumer(ctx, name, copyConsumer(to, from)); err != nil && !errors.Is(err, producer.CodeUnknownConsumer) {
+			return nil, err
+		}
 	}
 	return work, nil
 }
@@ -249,10 +254,28 @@ func (c *copyCmd) begin(ctx context.Context, from openapi.Topic) error {
 // next copies the next records of a partition as one batch, and returns how many. It may be called
 // again after any error.
 func (c *copyCmd) next(ctx context.Context, p *partitionCopy) (copied int64, err error) {
+	if p.sent == 0 { // or only the commit has failed; by now, the target may have forgotten the key
+		if err := c.send(ctx, p); err != nil || p.sent == 0 {
+			return 0, err
+		}
+	}
+	if err := c.sameSource(ctx, p); err != nil { // the append may have taken long, and the next run believes the position
+		return 0, err
+	}
+	if _, err := c.source.CommitPosition(ctx, p.topic, p.consumer, p.partition, openapi.CommitRequest{NextOffset: p.sent}); err != nil {
+		return 0, err
+	}
+	copied = p.sent - p.offset
+	p.offset, p.committed, p.sent = p.sent, p.sent, 0
+	return copied, nil
+}
+
+// send appends the next records to the target, or skips those that were trimmed.
+func (c *copyCmd) send(ctx context.Context, p *partitionCopy) error {
 	stored, next, err := c.read(ctx, p, p.offset)
 	if e, ok := errors.AsType[*producer.Error](err); ok && e.Code == producer.CodeRecordsTrimmed && e.Problem.EarliestOffset != nil {
 		p.offset, p.trimmed = *e.Problem.EarliestOffset, true
-		return 0, nil
+		return nil
 	}
 	if err == nil {
 		err = c.sameSource(ctx, p)
@@ -264,16 +287,9 @@ func (c *copyCmd) next(ctx context.Context, p *partitionCopy) (copied int64, err
 		next, err = c.append(ctx, p, stored, next)
 	}
 	if err == nil {
-		err = c.sameSource(ctx, p) // the append may have taken long, and the next run believes the position
+		p.sent = next
 	}
-	if err == nil {
-		_, err = c.source.CommitPosition(ctx, p.topic, p.consumer, p.partition, openapi.CommitRequest{NextOffset: next})
-	}
-	if err == nil {
-		copied = next - p.offset
-		p.offset, p.committed = next, next
-	}
-	return copied, err
+	return err
 }
 
 // sameSource fails if the offsets no longer mean the same records: the topic was created again, or <from> was restored.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -274,6 +275,29 @@ func TestCopyBack(t *testing.T) {
 	next.oncelog("consumers", "seek", "t", "copy-"+topic.ID, "--partition", "1", "--to", "5")
 	old.oncelog("copy", next.url, old.url)
 	expectCopy(t, next, old, "t")
+	next.run("copy", old.url, next.url).wait(exitFailure) // the position of the first copy would double what came back
+	expectCopy(t, old, next, "t")
+}
+
+// TestCopyOutlastsItsKeys: the source is away between a batch and its commit, until the target has forgotten the key.
+func TestCopyOutlastsItsKeys(t *testing.T) {
+	from, to := newGateway(t), newGateway(t)
+	short := int64(1000)
+	from.createTopic("t", 1, openapi.TopicConfig{IdempotencyMs: &short})
+	appendForms(t, from, "t", 0)
+	var once sync.Once
+	f := newFront(t, from, func(_ int, w http.ResponseWriter, r *http.Request) (away bool) {
+		if r.Method == http.MethodPut && appended(t, to, "t") > 0 {
+			once.Do(func() {
+				time.Sleep(1500 * time.Millisecond)
+				w.WriteHeader(http.StatusBadGateway)
+				away = true
+			})
+		}
+		return away
+	})
+	to.oncelog("copy", f.URL, to.url)
+	expectCopy(t, from, to, "t")
 }
 
 // TestCopyBySomebodyElse interrupts a copy between a batch and its commit. Only the same caller can go on, because
