@@ -215,7 +215,7 @@ func (d *delivery) watch(event any) {
 			d.batches.Add(1)
 		}
 	case producer.Reset:
-		if e.Reason == producer.ResetGap {
+		if e.Reason == producer.ResetGap || e.Reason == producer.ResetUnknownID && d.batches.Load() > 0 {
 			d.fail(fmt.Errorf("partition %d: the server has lost records that it had confirmed, or the topic was deleted and created again", e.Partition))
 		}
 	}

@@ -2,10 +2,13 @@ package main
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
 )
 
 // TestNamedProduceThroughKills kills a command that copies a file, and at times the server
@@ -54,4 +57,23 @@ func TestNamedProduceThroughKills(t *testing.T) {
 		t.Errorf("%d bytes are stored, not %d, or others\n%s", len(got), text.Len(), said)
 	}
 	g.oncelog("verify", "lines") // the sequence goes on over epochs
+}
+
+// TestProduceNoticesALoss: the server is restored from a backup that is older than the id of the producer.
+func TestProduceNoticesALoss(t *testing.T) {
+	g, file := newGateway(t), filepath.Join(t.TempDir(), "backup")
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	g.oncelog("backup", file)
+	c := g.run("produce", "t")
+	fmt.Fprintln(c.in, "lost")
+	_, err := g.client.Records(t.Context(), "t", 0, producer.Read{Wait: time.Minute})
+	must(t, err)
+	g.stop()
+	g.data += "-restored"
+	g.oncelog("restore", file, g.data)
+	g.start()
+	fmt.Fprintln(c.in, "next")
+	if said := c.wait(exitFailure); !strings.Contains(said, "the server has lost records") {
+		t.Error(said)
+	}
 }
