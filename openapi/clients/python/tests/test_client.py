@@ -231,6 +231,31 @@ class ClientTest(unittest.TestCase):
             self.assertEqual([n for n, ack in enumerate(acks) if ack.exception()], [3, 30])
         self.assertEqual(self.values(topic), [n for n in range(50) if n not in (3, 30)])
 
+    def test_cut_retry_after_a_lost_answer(self) -> None:
+        """That the retry is malformed says nothing about the first attempt."""
+        topic, lost = self.topic(), False
+
+        def answer(request: httpx.Request) -> httpx.Response:
+            nonlocal lost
+            body = request.content[:5] if lost else request.content
+            response = httpx.request(request.method, request.url, headers={"Content-Type": "application/json"}, content=body)
+            if request.url.path.endswith("/batches") and not lost:
+                lost = True
+                raise httpx.ReadError("reset")
+            return response
+
+        transport = httpx.MockTransport(answer)
+        with self.assertRaises(oncelog.Error) as raised, Client(self.server.url, transport=transport) as log:
+            log.send(topic, 0)
+        self.assertEqual((raised.exception.code, raised.exception.outcome), ("malformed-request", "unknown"))
+
+    def test_token_stays_out_of_errors(self) -> None:
+        with Client(self.server.url, token="secret\n") as log:
+            self.assertEqual(log._server.http.headers["Authorization"], "Bearer secret")
+        with self.assertRaises(ValueError) as raised:
+            Client(self.server.url, token="secret\nsecret")
+        self.assertNotIn("secret", str(raised.exception))
+
     def test_forgotten_producer_goes_on(self) -> None:
         topic = self.topic()
         with Client(self.server.url) as log:

@@ -39,8 +39,8 @@ export class OncelogError extends Error {
   }
 }
 
-/** After these codes, no earlier attempt can have been stored either: the server refuses this body every time. */
-const neverStored: readonly string[] = ["malformed-request", "invalid-argument"];
+/** The server refuses such a body every time, so no earlier attempt can have been stored either. */
+const blamesARecord = ({ problem }: OncelogError) => problem?.errors?.some(({ pointer }) => pointer.startsWith("/records/"));
 
 /** The server has forgotten earlier batches, so a retry cannot help. An earlier attempt may be stored all the same. */
 const gap = "out-of-order-sequence";
@@ -61,7 +61,10 @@ export class Server {
 
   constructor(url: string, options: ServerOptions) {
     this.#url = new URL(url.includes("://") ? url : `http://${url}`).href.replace(/\/$/, "");
-    if (options.token) this.#headers["Authorization"] = `Bearer ${options.token}`;
+    const token = options.token?.trim() ?? ""; // it may come from a file
+    // fetch would put it into its error.
+    if (/[^!-~]/.test(token)) throw new TypeError("the token contains a space, a line break or a character that is not ASCII");
+    if (token) this.#headers["Authorization"] = `Bearer ${token}`;
     this.#options = options;
   }
 
@@ -82,7 +85,7 @@ export class Server {
       } catch (error) {
         request.signal?.throwIfAborted();
         if (!(error instanceof OncelogError)) throw error;
-        maybeApplied = (maybeApplied || error.outcome !== "not-applied") && !neverStored.includes(error.code);
+        maybeApplied = (maybeApplied || error.outcome !== "not-applied") && !blamesARecord(error);
         const pause = Math.max(Math.min(100 * 2 ** tries, 2000) * (0.8 + 0.4 * Math.random()), retryAfter * 1000);
         if (!error.retryable || error.code === gap || performance.now() + pause > request.deadline) {
           if (maybeApplied) error.outcome = "unknown";

@@ -192,6 +192,23 @@ test("a bad record fails alone", async (t) => {
   assert.deepEqual(await values(name), upTo(50).filter((n) => n !== 3 && n !== 30));
 });
 
+test("a retry that is cut short says nothing about the first attempt", async () => {
+  let tries = 0;
+  const cut: typeof fetch = async (url, init) => {
+    if (!String(url).endsWith("/batches")) return fetch(url, init);
+    if (tries++ > 0) return fetch(url, { ...init, body: String(init!.body).slice(0, 5) });
+    await fetch(url, init);
+    throw new TypeError("reset");
+  };
+  const log = new Client(server.url, { ...quiet, fetch: cut });
+  await assert.rejects(log.send(await topic("cut"), 0), { code: "malformed-request", outcome: "unknown" });
+});
+
+test("the token stays out of errors", () => {
+  new Client(server.url, { token: "secret\n" });
+  assert.throws(() => new Client(server.url, { token: "secret\nsecret" }), (error) => !String(error).includes("secret"));
+});
+
 test("a forgotten producer goes on", async () => {
   const name = await topic("forgotten");
   const log = new Client(server.url);

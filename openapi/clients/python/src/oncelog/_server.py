@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import random
+import re
 import time
 from decimal import Decimal
 from itertools import count
@@ -29,8 +30,10 @@ class Error(Exception):
         return f"{self.args[1]} ({self.code})"
 
 
-# After these codes, no earlier attempt can have been stored either: the server refuses this body every time.
-NEVER_STORED = ("malformed-request", "invalid-argument")
+def _blames_a_record(error: Error) -> bool:
+    """The server refuses such a body every time, so no earlier attempt can have been stored either."""
+    return any(member["pointer"].startswith("/records/") for member in error.problem.get("errors", ()))
+
 
 # The server has forgotten earlier batches, so a retry cannot help. An earlier attempt may be stored all the same.
 GAP = "out-of-order-sequence"
@@ -45,6 +48,9 @@ def _integer(digits: str) -> int | Decimal:
 
 class Server:
     def __init__(self, url: str, token: str | None, options: dict[str, Any]) -> None:
+        token = (token or "").strip()  # it may come from a file
+        if not re.fullmatch(r"[!-~]*", token):  # httpx would put it into its error
+            raise ValueError("the token contains a space, a line break or a character that is not ASCII")
         self.http = httpx.Client(base_url=url if "://" in url else f"http://{url}", **{"timeout": 30, **options})
         if token:
             self.http.headers["Authorization"] = f"Bearer {token}"
@@ -56,7 +62,7 @@ class Server:
             try:
                 return self._try(method, path, member, **request)
             except Error as error:
-                maybe_applied = (maybe_applied or error.outcome != "not-applied") and error.code not in NEVER_STORED
+                maybe_applied = (maybe_applied or error.outcome != "not-applied") and not _blames_a_record(error)
                 pause = max(0.125 * 2 ** min(tries, 4) * random.uniform(0.8, 1.2), error.problem.get("retryAfter", 0))
                 if not error.retryable or error.code == GAP or time.monotonic() + pause > deadline:
                     error.outcome = "unknown" if maybe_applied else error.outcome
