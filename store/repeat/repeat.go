@@ -19,6 +19,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/sequence"
 )
 
 const (
@@ -77,7 +78,7 @@ func (e *Engine) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) 
 func forgotten(a store.Ack) bool { return a.Duplicate && a.BaseOffset < 0 && a.NextSeq >= 0 }
 
 // rewritten answers a unit that was refused because an append has other bytes than the stored
-// batch. If both say the same, the stored one takes its place, and the engine judges again.
+// batch. If both say the same, the engine judges again, with the digest of the stored one.
 func (e *Engine) rewritten(ctx context.Context, u store.Unit, refusal *store.Error) ([]store.Ack, error) {
 	originals := map[int]store.Position{} // by append
 	if u.Key != nil {
@@ -100,61 +101,57 @@ func (e *Engine) rewritten(ctx context.Context, u store.Unit, refusal *store.Err
 	u.Appends = slices.Clone(u.Appends)
 	changed := false
 	for i, at := range originals {
-		stored, err := e.sameAt(ctx, u.Principal, &u.Appends[i], at)
+		a := &u.Appends[i]
+		digest, err := e.digestAt(ctx, u.Principal, &a.Batch, at)
 		if err != nil {
 			return nil, err
 		}
-		if stored != nil {
-			u.Appends[i].Batch, changed = *stored, true
+		if digest != a.Batch.Digest {
+			// It must not be stored with that digest. No partition ends at this offset, and only repeats need not meet it.
+			a.Batch.Digest, a.ExpectedOffset, changed = digest, new(int64(-1)), true
 		}
 	}
 	if !changed {
 		return nil, refusal
 	}
-	return e.Commit(ctx, u)
+	acks, err := e.Commit(ctx, u)
+	if store.CodeOf(err) == store.CodeOffsetMismatch { // the key has just expired, or the topic is new
+		err = later()
+	}
+	return acks, err
 }
 
-// sameAt returns the batch that is stored at a position if it has other bytes than an append and
-// says the same; else nil.
-func (e *Engine) sameAt(ctx context.Context, principal string, a *store.Append, at store.Position) (*batch.Batch, error) {
+// digestAt returns the digest of the batch that is stored at a position if it says the same as mine; otherwise that
+// of mine. The stored batch is not kept: it can be a thousand times larger, and nothing counts its memory.
+func (e *Engine) digestAt(ctx context.Context, principal string, mine *batch.Batch, at store.Position) (sequence.Digest, error) {
 	if at.Offset < 0 {
-		return nil, nil //nolint:nilnil // there is none
+		return mine.Digest, nil
 	}
 	leave, err := e.enter(ctx, principal)
 	if err != nil {
-		return nil, err
+		return mine.Digest, err
 	}
 	defer leave()
 	b, err := e.Bounds(ctx, at.Partition)
 	if err != nil {
-		return nil, err
+		return mine.Digest, err
 	}
 	r, err := e.Read(ctx, store.Read{Partition: at.Partition, Offset: max(at.Offset, b.Earliest), MaxRecords: 1, MaxBytes: 1}) // its first records may be trimmed
 	switch store.CodeOf(err) {
 	case "":
 	case store.CodeRecordsTrimmed, store.CodeOffsetOutOfRange, store.CodeRecordsDamaged:
-		return nil, nil //nolint:nilnil // there is nothing to compare with any more
+		return mine.Digest, nil // there is nothing to compare with any more
 	default:
-		return nil, err
+		return mine.Digest, err
 	}
-	if len(r.Batches) == 0 || r.Batches[0].BaseOffset > at.Offset || r.Batches[0].Count() != a.Batch.Count {
-		return nil, nil //nolint:nilnil // it is another
+	if len(r.Batches) == 0 || r.Batches[0].BaseOffset > at.Offset || r.Batches[0].Count() != mine.Count {
+		return mine.Digest, nil // it is another
 	}
 	stored, err := batch.Parse(r.Batches[0].Bytes)
 	if err != nil {
-		return nil, fmt.Errorf("stored batch at offset %d: %w", at.Offset, err)
+		return mine.Digest, fmt.Errorf("stored batch at offset %d: %w", at.Offset, err)
 	}
-	if stored.Digest == a.Batch.Digest { // something else than the records differs
-		return nil, nil //nolint:nilnil // see above
-	}
-	var mine, theirs batch.Reader
-	if err := errors.Join(mine.ResetVerified(a.Batch.Bytes), theirs.ResetVerified(stored.Bytes)); err != nil {
-		return nil, err
-	}
-	if same, err := sameRecords(&mine, &theirs, int64(stored.Count)); !same {
-		return nil, err
-	}
-	return &stored, nil
+	return digestIfSame(*mine, stored)
 }
 
 // enter waits for the turn of a request. Those that wait hold their bodies in memory, so it is not for long. They

@@ -1,9 +1,12 @@
 package repeat_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -536,4 +539,72 @@ func TestOneCallerLeavesTurns(t *testing.T) {
 			t.Errorf("%s was served first, and has been served before", first)
 		}
 	})
+}
+
+// watched calls a function before each commit.
+type watched struct {
+	*bolt.Store
+	before func(store.Unit)
+}
+
+func (w watched) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
+	w.before(u)
+	return w.Store.Commit(ctx, u)
+}
+
+// TestRewrittenRepeatStaysSmall: a short repeat does not hold the long original in memory. Nor is it stored with the
+// digest of that, if the original is gone by then.
+func TestRewrittenRepeatStaysSmall(t *testing.T) {
+	r := newRig(t)
+	id, short := r.pid(), jsonBatch("[1]")
+	r.stored(of(id, 0, 0, jsonBatch("["+strings.Repeat(" ", 100_000)+"1]")))
+	recreate := false
+	r.Engine = repeat.New(watched{r.inner, func(u store.Unit) {
+		b := u.Appends[0].Batch
+		if len(b.Bytes) > len(short.Bytes) {
+			t.Errorf("the request holds %d bytes", len(b.Bytes))
+		}
+		if recreate && b.Digest != short.Digest {
+			deleted := r.inner.DeleteTopic(t.Context(), partition.Topic)
+			if _, err := r.inner.CreateTopic(t.Context(), partition.Topic, 1, store.DefaultConfig()); err != nil || deleted != nil {
+				t.Fatal(deleted, err)
+			}
+		}
+	}})
+	if ack, err := r.commit(of(id, 0, 0, short)); err != nil || !ack.Duplicate {
+		t.Errorf("%+v, %v", ack, err)
+	}
+	recreate = true
+	if ack, err := r.commit(of(id, 0, 0, short)); store.CodeOf(err) != store.CodeCommitTimeout {
+		t.Errorf("%+v, %v", ack, err)
+	}
+	r.stored(of(id, 0, 0, short))
+}
+
+// TestRewrittenWithRequestHeaders: headers that were kept from the request are not part of the payload; others are.
+func TestRewrittenWithRequestHeaders(t *testing.T) {
+	r := newRig(t)
+	for _, kept := range []bool{true, false} {
+		send := func(value, header string) store.Code {
+			var b batch.Builder
+			b.Add(&batch.Record{
+				Key: []byte("k"), Value: []byte(value), ValueForm: batch.FormJSON, Timestamp: batch.NoTimestamp,
+				Headers: []batch.Header{{Name: "h", Value: header}},
+			})
+			a := store.Append{Partition: partition, Batch: b.Build()}
+			if kept {
+				a.Batch.Digest = jsonBatch(value).Digest
+			}
+			_, err := r.Commit(t.Context(), store.Unit{Key: &store.Key{Text: fmt.Sprint(kept)}, Appends: []store.Append{a}})
+			return store.CodeOf(err)
+		}
+		got := []store.Code{send("[1]", "a"), send("[ 1]", "a"), send("[2]", "a"), send("[ 1]", "b")}
+		want := []store.Code{"", "", store.CodeKeyReused, store.CodeKeyReused}
+		if kept {
+			want[3] = ""
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("kept: %t: %q, want %q", kept, got, want)
+		}
+	}
 }

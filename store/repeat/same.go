@@ -3,6 +3,7 @@ package repeat
 import (
 	"bytes"
 	"crypto/sha256"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,7 +11,43 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/sequence"
 )
+
+// digestIfSame returns the digest of stored if it says the same as mine; otherwise that of mine.
+func digestIfSame(mine, stored batch.Batch) (sequence.Digest, error) {
+	if stored.Digest == mine.Digest { // something else than the records differs
+		return mine.Digest, nil
+	}
+	if bare, ok := withoutHeaders(mine); ok && bare.Digest == mine.Digest {
+		mine = bare // its headers are those of the request, which are not part of the payload
+		stored, _ = withoutHeaders(stored)
+	}
+	var a, b batch.Reader
+	if err := errors.Join(a.ResetVerified(mine.Bytes), b.ResetVerified(stored.Bytes)); err != nil {
+		return mine.Digest, err
+	}
+	if same, err := sameRecords(&a, &b, int64(stored.Count)); !same {
+		return mine.Digest, err
+	}
+	return stored.Digest, nil
+}
+
+// withoutHeaders removes the headers from a batch of one record. It reports whether there were any.
+func withoutHeaders(b batch.Batch) (batch.Batch, bool) {
+	var r batch.Reader
+	var rec batch.Record
+	if b.Count > 1 || r.ResetVerified(b.Bytes) != nil {
+		return b, false
+	}
+	if _, err := r.Next(&rec); err != nil || len(rec.Headers) == 0 {
+		return b, false
+	}
+	var bare batch.Builder
+	rec.Headers = nil
+	bare.Add(&rec)
+	return bare.Build(), true
+}
 
 // skip passes over records.
 func skip(r *batch.Reader, n int64) error {
