@@ -67,6 +67,8 @@ func CheckSize(c Config, b *batch.Batch) *Error {
 		return tooLarge("a record has %d bytes of key, value and headers, at most %d are allowed", int64(b.LargestRecord), MaxRecordBytes)
 	case int64(b.PayloadBytes) > c.MaxBatchBytes:
 		return tooLarge("the batch has %d bytes of keys, values and headers, the topic's maxBatchBytes is %d", int64(b.PayloadBytes), c.MaxBatchBytes)
+	case b.FormsBytes > MaxRecordBytes:
+		return tooLarge("the forms and media types of the batch take %d bytes, at most %d are allowed", int64(b.FormsBytes), MaxRecordBytes)
 	}
 	return nil
 }

@@ -102,6 +102,7 @@ func TestCheckSize(t *testing.T) {
 		{name: "nothing but tombstones", config: small, batch: batch.Batch{Count: 65_536}},
 		{"a record too many", c, batch.Batch{Count: 65_537}, 65_536, 65_537},
 		{"a large record", c, batch.Batch{Count: 1, LargestRecord: 1<<20 + 1, PayloadBytes: 1<<20 + 1}, 1 << 20, 1<<20 + 1},
+		{"many media types", c, batch.Batch{Count: 5000, FormsBytes: 1<<20 + 1}, 1 << 20, 1<<20 + 1},
 		{"a large batch", c, batch.Batch{Count: 9, LargestRecord: 1 << 20, PayloadBytes: 8<<20 + 1}, 8 << 20, 8<<20 + 1},
 		{"at the topic's limit", small, batch.Batch{Count: 1, LargestRecord: 10, PayloadBytes: 10}, 0, 0},
 		{"above the topic's limit", small, batch.Batch{Count: 1, LargestRecord: 11, PayloadBytes: 11}, 10, 11},

@@ -36,7 +36,7 @@ func ParseEach(data []byte, check func(i int, r *Record) error) (Batch, error) {
 	if checksum(data) != CRC(data) {
 		return Batch{}, ErrChecksum
 	}
-	b := Batch{Bytes: data, Count: int32(binary.BigEndian.Uint32(data[4:]))}
+	b := Batch{Bytes: data, Count: int32(binary.BigEndian.Uint32(data[4:])), FormsBytes: len(forms)}
 	d := decoder{forms: forms, records: records, untrusted: true}
 	var r Record
 	for i := range b.Count {

@@ -40,6 +40,8 @@ type Batch struct {
 	PayloadBytes int
 	// LargestRecord is the largest [Record.PayloadBytes].
 	LargestRecord int
+	// FormsBytes is the length of the forms, with their media types.
+	FormsBytes int
 	// Digest identifies the payload.
 	Digest sequence.Digest
 }
@@ -185,6 +187,7 @@ func (b *Builder) Encode() Batch {
 		Count:         b.count,
 		PayloadBytes:  b.payload,
 		LargestRecord: b.largest,
+		FormsBytes:    formsLen,
 	}
 }
 
