@@ -170,10 +170,12 @@ func (s *Server) autoCreate(ctx context.Context, x *exchange, st store.Engine, t
 	if a.ExpectedOffset != nil && *a.ExpectedOffset != 0 {
 		return store.OffsetMismatch(*a.ExpectedOffset, store.Bounds{})
 	}
-	if err := s.lockTopics(x, x.request.WithContext(ctx)); err != nil {
+	r, err := s.lockTopics(x, x.request.WithContext(ctx))
+	if err != nil {
 		return err
 	}
 	defer s.topicChanges.Unlock()
+	ctx = r.Context() //nolint:contextcheck // it is derived from ctx
 	if at, ok := s.deleted[a.Partition.Topic]; ok && s.options.Now().Sub(at) < deletedFor {
 		return store.Errorf(store.CodeUnknownTopic, "topic %s was deleted a moment ago", a.Partition.Topic)
 	}

@@ -151,3 +151,25 @@ func TestClusterKnowsTheCaller(t *testing.T) {
 	l.topic("t")
 	l.get("/topics/t/records", l.token(t, "alice", "consume")).is(200)
 }
+
+// topicWatcher tells for whom a topic is deleted.
+type topicWatcher struct {
+	*memory.Store
+	by *store.Unit
+}
+
+func (s *topicWatcher) DeleteTopic(ctx context.Context, name string) error {
+	s.by = store.Behalf(ctx)
+	return s.Store.DeleteTopic(ctx, name)
+}
+
+// TestTopicChangesWaitForNoPrincipal: all other changes of topics would wait with them. The engine still asks the caller.
+func TestTopicChangesWaitForNoPrincipal(t *testing.T) {
+	st := &topicWatcher{Store: memory.Open(memory.Options{})}
+	l := newLockedEnvOver(t, st, access.Options{})
+	l.topic("t")
+	l.do("DELETE", "/topics/t", "", l.token(t, "alice", "admin")).is(204)
+	if st.by.Principal != "" || st.by.Caller == nil {
+		t.Errorf("%+v", st.by)
+	}
+}

@@ -121,7 +121,7 @@ func (s *Server) createTopic(x *exchange, r *http.Request, st store.Engine, topi
 	if err != nil {
 		return err
 	}
-	if err := s.lockTopics(x, r); err != nil {
+	if r, err = s.lockTopics(x, r); err != nil {
 		return err
 	}
 	defer s.topicChanges.Unlock()
@@ -184,7 +184,7 @@ func (s *Server) putTopic(x *exchange, r *http.Request, st store.Engine, topics 
 	if err != nil {
 		return err
 	}
-	if err := s.lockTopics(x, r); err != nil {
+	if r, err = s.lockTopics(x, r); err != nil {
 		return err
 	}
 	defer s.topicChanges.Unlock()
@@ -221,7 +221,7 @@ func (s *Server) updateTopic(x *exchange, r *http.Request, st store.Engine, topi
 	if err != nil {
 		return err
 	}
-	if err := s.lockTopics(x, r); err != nil {
+	if r, err = s.lockTopics(x, r); err != nil {
 		return err
 	}
 	defer s.topicChanges.Unlock()
@@ -246,7 +246,8 @@ func (s *Server) updateTopic(x *exchange, r *http.Request, st store.Engine, topi
 // @Router			/topics/{topic} [delete]
 func (s *Server) deleteTopic(x *exchange, r *http.Request, st store.Engine, topics store.Topics) error {
 	name := x.partition.Topic
-	if err := s.lockTopics(x, r); err != nil {
+	r, err := s.lockTopics(x, r)
+	if err != nil {
 		return err
 	}
 	defer s.topicChanges.Unlock()
@@ -340,12 +341,13 @@ func difference(t *store.Topic, partitions int, config store.Config) string {
 	return "the same"
 }
 
-// lockTopics locks topicChanges, unless the caller has lost its right while it waited for that.
-func (s *Server) lockTopics(x *exchange, r *http.Request) error {
+// lockTopics locks topicChanges, unless the caller has lost its right while it waited for that. The request that it
+// returns counts for no principal: everybody would wait with it behind the other requests of its own.
+func (s *Server) lockTopics(x *exchange, r *http.Request) (*http.Request, error) {
 	s.topicChanges.Lock()
-	err := s.stillMay(x, r)
-	if err != nil {
+	if err := s.stillMay(x, r); err != nil {
 		s.topicChanges.Unlock()
+		return nil, err
 	}
-	return err
+	return r.WithContext(store.OnBehalf(r.Context(), "", store.Behalf(r.Context()).Caller)), nil
 }

@@ -279,10 +279,7 @@ func (s *Store) DeleteConsumer(ctx context.Context, topic, name, owner string) e
 	}
 	return s.transaction(ctx, store.Behalf(ctx), consumerID(topic, name), func(ctx context.Context, t *transaction) error {
 		c, err := t.Consumer(ctx, topic, name)
-		if err == nil {
-			err = cmp.Or(store.SameOwner(name, c.Owner, owner), stillMay(store.Behalf(ctx))) // Kafka deletes at once, not with the commit
-		}
-		if err != nil {
+		if err := cmp.Or(err, store.SameOwner(name, c.Owner, owner)); err != nil {
 			return err
 		}
 		all := kadm.TopicsSet{}
@@ -290,6 +287,9 @@ func (s *Store) DeleteConsumer(ctx context.Context, topic, name, owner string) e
 			all.Add(topic, int32(i))
 		}
 		deleted, err := ask(ctx, s.coordinators(), func(ctx context.Context, admin *kadm.Client) (kadm.DeleteOffsetsResponses, error) {
+			if err := stillMay(store.Behalf(ctx)); err != nil { // Kafka deletes at once, not with the commit
+				return nil, err
+			}
 			return admin.DeleteOffsets(ctx, name, all)
 		})
 		return cmp.Or(err, deleted.Error())

@@ -201,7 +201,7 @@ func (s *Store) CreateTopic(ctx context.Context, name string, partitions int, c 
 	if err := store.CheckTopic(partitions, c); err != nil {
 		return store.Topic{}, err
 	}
-	if err := cmp.Or(store.CheckName("/name", name), s.checkSettings(&c)); err != nil {
+	if err := cmp.Or(store.CheckName("/name", name), s.checkSettings(&c), stillMay(store.Behalf(ctx))); err != nil {
 		return store.Topic{}, err
 	}
 	values := map[string]*string{timestampType: new("CreateTime"), minInSync: new("2")}
@@ -230,7 +230,7 @@ func (s *Store) UpdateTopic(ctx context.Context, name string, change func(store.
 	if err != nil {
 		return store.Topic{}, err
 	}
-	if err := cmp.Or(store.CheckUpdate(&t.Topic, &want), s.checkSettings(&want.Config)); err != nil {
+	if err := cmp.Or(store.CheckUpdate(&t.Topic, &want), s.checkSettings(&want.Config), stillMay(store.Behalf(ctx))); err != nil {
 		return store.Topic{}, err
 	}
 	var changes []kadm.AlterConfig
@@ -259,6 +259,9 @@ func (s *Store) UpdateTopic(ctx context.Context, name string, change func(store.
 // DeleteTopic deletes a topic.
 func (s *Store) DeleteTopic(ctx context.Context, name string) error {
 	if _, err := s.topic(ctx, name, 0); err != nil { // internal topics do not exist for clients
+		return err
+	}
+	if err := stillMay(store.Behalf(ctx)); err != nil { // it may have waited long
 		return err
 	}
 	if _, err := s.admin.DeleteTopic(context.WithoutCancel(ctx), name); err != nil {
