@@ -328,26 +328,14 @@ func (s *Store) rewritten(ctx context.Context, a *store.Append, partition int, o
 	return same && whole, err
 }
 
-// comparer is a principal at a broker, so that a broker that stalls does not hold up comparisons at the others.
-type comparer struct {
-	principal string
-	broker    int32
-}
-
-// comparisonsEach is how many stored batches a comparer may hold. A tiny request can name a large one, so the
-// server's limits for bodies do not cover them.
-const comparisonsEach = 2
-
 // sameAt reports whether the records that are left of the batch at an offset are those of b, and whether all are left.
 func (s *Store) sameAt(ctx context.Context, b *batch.Batch, p store.Partition, offset int64) (same, whole bool, err error) {
 	err = s.atLeader(ctx, p, func(ctx context.Context, l leader) error {
-		turn := s.comparing.Of(comparer{store.Behalf(ctx).Principal, l.broker}, comparisonsEach)
-		soon, cancel := context.WithTimeout(ctx, answerTime) // then the leader is looked up again
-		defer cancel()
-		if err := turn.Acquire(soon, 1); err != nil {
+		done, err := l.forLargeAnswer(ctx)
+		if err != nil {
 			return err
 		}
-		defer turn.Release(1)
+		defer done()
 		got, err := l.fetchFrom(ctx, offset, 1, replicated) // it may come after an open transaction
 		if code := store.CodeOf(err); err != nil && code != store.CodeRecordsTrimmed && code != store.CodeOffsetOutOfRange {
 			return err

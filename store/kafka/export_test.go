@@ -76,7 +76,7 @@ func (s *Store) LookUps(principal string) *semaphore.Weighted {
 	return s.topics.asking.Of(principal, requestsEach)
 }
 
-// Comparisons returns what limits the comparisons of a principal in the first partition of a topic.
-func (s *Store) Comparisons(principal, name string) *semaphore.Weighted {
-	return s.comparing.Of(comparer{principal, s.topics.cached(name, time.Time{}).leaders[0].broker}, comparisonsEach)
+// LargeAnswers returns what limits the large answers for a principal in the first partition of a topic.
+func (s *Store) LargeAnswers(principal, name string) *semaphore.Weighted {
+	return s.largeAnswers.Of(asker{principal, s.topics.cached(name, time.Time{}).leaders[0].broker}, largeAnswersEach)
 }

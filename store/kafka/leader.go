@@ -116,6 +116,24 @@ func (l leader) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 	}
 }
 
+// asker is a principal at a broker, so that a broker that stalls does not hold up requests to the others.
+type asker struct {
+	principal string
+	broker    int32
+}
+
+// largeAnswersEach is how many large answers an asker may wait for: stored batches, or lists of producers. A tiny append
+// can need one, so the server's limits for bodies do not cover them.
+const largeAnswersEach = 2
+
+// forLargeAnswer waits until the principal of ctx may ask for one. Call done when it is no longer needed.
+func (l leader) forLargeAnswer(ctx context.Context) (done func(), err error) {
+	turn := l.largeAnswers.Of(asker{store.Behalf(ctx).Principal, l.broker}, largeAnswersEach)
+	soon, cancel := context.WithTimeout(ctx, answerTime) // then the leader is looked up again
+	defer cancel()
+	return func() { turn.Release(1) }, turn.Acquire(soon, 1)
+}
+
 // end is an offset that the leader of a partition can look up.
 type end struct {
 	replica   int32

@@ -85,8 +85,12 @@ func (s *Store) InitProducer(ctx context.Context, owner string) (store.ProducerI
 // fails now. So this waits until the high watermark reaches the end that the leader's log had.
 func (s *Store) producer(ctx context.Context, p store.Partition, id int64) (found []store.ProducerState, err error) {
 	err = s.atLeader(ctx, p, func(ctx context.Context, l leader) error {
+		done, err := l.forLargeAnswer(ctx) // it lists all idempotency keys, too
+		if err != nil {
+			return err
+		}
 		found, err = s.producers(ctx, l, []store.Partition{p}, func(of int64) bool { return of == id })
-		if err == nil {
+		if done(); err == nil {
 			err = l.stillLeader(ctx)
 		}
 		if err != nil || len(found) == 0 {

@@ -170,6 +170,23 @@ func TestRevokedDuringATransaction(t *testing.T) {
 	}
 }
 
+func TestRevokedCallerChangesNoTopic(t *testing.T) {
+	s := open(t)
+	name, revoked := create(t, s, 1), errors.New("revoked")
+	if _, err := withKey(t, s, store.Partition{Topic: name}, "key", "value"); err != nil {
+		t.Fatal(err)
+	}
+	late := store.OnBehalf(t.Context(), "", caller(func() error { return revoked }))
+	_, errCreate := s.CreateTopic(late, name+"-new", 1, s.DefaultConfig())
+	_, errUpdate := s.UpdateTopic(late, name, func(t store.Topic) (store.Topic, error) { t.Partitions++; return t, nil })
+	_, errTrim := s.Trim(late, store.Partition{Topic: name}, 1)
+	for i, err := range []error{errCreate, errUpdate, errTrim, s.DeleteTopic(late, name)} {
+		if !errors.Is(err, revoked) {
+			t.Errorf("change %d: %v", i, err)
+		}
+	}
+}
+
 // The client that remembers all groups is replaced now and then, even in the middle of a transaction.
 func TestRenewal(t *testing.T) {
 	s := open(t)
@@ -267,7 +284,7 @@ func TestComparisonsTakeTurns(t *testing.T) {
 	if err := send("greedy", "a", "one"); err != nil {
 		t.Fatal(err)
 	}
-	limit, taken := s.Comparisons("greedy", p.Topic), int64(0)
+	limit, taken := s.LargeAnswers("greedy", p.Topic), int64(0)
 	for limit.TryAcquire(1) {
 		taken++
 	}
@@ -278,6 +295,11 @@ func TestComparisonsTakeTurns(t *testing.T) {
 	}
 	if time.Sleep(time.Second / 2); len(refused) > 0 {
 		t.Error("it has not waited")
+	}
+	ctx, cancel := context.WithTimeout(store.OnBehalf(t.Context(), "greedy", nil), time.Second/2)
+	defer cancel()
+	if _, err := s.PartitionProducer(ctx, p, 0); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("the look-up of a producer has not waited: %v", err)
 	}
 	limit.Release(taken)
 	if err := <-refused; store.CodeOf(err) != store.CodeKeyReused {

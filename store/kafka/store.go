@@ -62,8 +62,7 @@ type Store struct {
 	turns     store.Turns[turn]   // see takeTurn
 	asking    store.Turns[string] // see share
 	voting    store.Turns[string] // see vote
-	comparing store.Turns[comparer]
-	claims    sync.Map // the waiting claims of this server: how to end them, by member
+	claims    sync.Map            // the waiting claims of this server: how to end them, by member
 	lastPing  atomic.Pointer[pong]
 
 	options       []kgo.Opt
@@ -71,6 +70,8 @@ type Store struct {
 	seeds         atomic.Pointer[[]string]   // see ping
 	groups        atomic.Pointer[kgo.Client] // see coordinators
 	groupRequests atomic.Int64
+
+	largeAnswers store.Turns[asker] // see forLargeAnswer
 
 	sending  sync.Mutex                // guards requests
 	requests [connectionsPerBroker]int // to leaders, without an answer yet, by client
