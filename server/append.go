@@ -170,12 +170,11 @@ func (s *Server) autoCreate(ctx context.Context, x *exchange, st store.Engine, t
 	if a.ExpectedOffset != nil && *a.ExpectedOffset != 0 {
 		return store.OffsetMismatch(*a.ExpectedOffset, store.Bounds{})
 	}
-	r, err := s.lockTopics(x, x.request.WithContext(ctx))
+	ctx, err := s.lockTopics(ctx, x)
 	if err != nil {
 		return err
 	}
 	defer s.topicChanges.Unlock()
-	ctx = r.Context() //nolint:contextcheck // it is derived from ctx
 	if at, ok := s.deleted[a.Partition.Topic]; ok && s.options.Now().Sub(at) < deletedFor {
 		return store.Errorf(store.CodeUnknownTopic, "topic %s was deleted a moment ago", a.Partition.Topic)
 	}

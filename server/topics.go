@@ -121,16 +121,17 @@ func (s *Server) createTopic(x *exchange, r *http.Request, st store.Engine, topi
 	if err != nil {
 		return err
 	}
-	if r, err = s.lockTopics(x, r); err != nil {
+	ctx, err := s.lockTopics(r.Context(), x)
+	if err != nil {
 		return err
 	}
 	defer s.topicChanges.Unlock()
-	return newTopic(x, r, topics, body.Name, partitions, config)
+	return newTopic(ctx, x, topics, body.Name, partitions, config)
 }
 
 // newTopic creates a topic and answers with it.
-func newTopic(x *exchange, r *http.Request, topics store.Topics, name string, partitions int, config store.Config) error {
-	t, err := topics.CreateTopic(r.Context(), name, partitions, config)
+func newTopic(ctx context.Context, x *exchange, topics store.Topics, name string, partitions int, config store.Config) error {
+	t, err := topics.CreateTopic(ctx, name, partitions, config)
 	if err != nil {
 		return err
 	}
@@ -184,16 +185,17 @@ func (s *Server) putTopic(x *exchange, r *http.Request, st store.Engine, topics 
 	if err != nil {
 		return err
 	}
-	if r, err = s.lockTopics(x, r); err != nil {
+	ctx, err := s.lockTopics(r.Context(), x)
+	if err != nil {
 		return err
 	}
 	defer s.topicChanges.Unlock()
-	t, err := st.Topic(r.Context(), name)
+	t, err := st.Topic(ctx, name)
 	switch {
 	case store.CodeOf(err) == store.CodeUnknownTopic && r.Header["If-Match"] != nil:
 		return versionMismatch("the topic does not exist")
 	case store.CodeOf(err) == store.CodeUnknownTopic:
-		return newTopic(x, r, topics, name, partitions, config)
+		return newTopic(ctx, x, topics, name, partitions, config)
 	case err != nil:
 		return err
 	}
@@ -221,11 +223,12 @@ func (s *Server) updateTopic(x *exchange, r *http.Request, st store.Engine, topi
 	if err != nil {
 		return err
 	}
-	if r, err = s.lockTopics(x, r); err != nil {
+	ctx, err := s.lockTopics(r.Context(), x)
+	if err != nil {
 		return err
 	}
 	defer s.topicChanges.Unlock()
-	t, err := topics.UpdateTopic(r.Context(), x.partition.Topic, func(t store.Topic) (store.Topic, error) {
+	t, err := topics.UpdateTopic(ctx, x.partition.Topic, func(t store.Topic) (store.Topic, error) {
 		err := checkIfMatch(r, &t)
 		if err == nil {
 			t.Partitions, t.Config, err = merge(t.Partitions, t.Config, store.DefaultsOf(st), body, nulls)
@@ -246,13 +249,13 @@ func (s *Server) updateTopic(x *exchange, r *http.Request, st store.Engine, topi
 // @Router			/topics/{topic} [delete]
 func (s *Server) deleteTopic(x *exchange, r *http.Request, st store.Engine, topics store.Topics) error {
 	name := x.partition.Topic
-	r, err := s.lockTopics(x, r)
+	ctx, err := s.lockTopics(r.Context(), x)
 	if err != nil {
 		return err
 	}
 	defer s.topicChanges.Unlock()
 	if r.Header["If-Match"] != nil {
-		t, err := st.Topic(r.Context(), name)
+		t, err := st.Topic(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -260,7 +263,7 @@ func (s *Server) deleteTopic(x *exchange, r *http.Request, st store.Engine, topi
 			return err
 		}
 	}
-	if err := topics.DeleteTopic(r.Context(), name); err != nil {
+	if err := topics.DeleteTopic(ctx, name); err != nil {
 		return err
 	}
 	now := s.options.Now()
@@ -341,13 +344,13 @@ func difference(t *store.Topic, partitions int, config store.Config) string {
 	return "the same"
 }
 
-// lockTopics locks topicChanges, unless the caller has lost its right while it waited for that. The request that it
-// returns counts for no principal: everybody would wait with it behind the other requests of its own.
-func (s *Server) lockTopics(x *exchange, r *http.Request) (*http.Request, error) {
+// lockTopics locks topicChanges, unless the caller has lost its right while it waited for that. The context that it
+// returns counts for no principal, or everybody would wait behind the caller's other requests.
+func (s *Server) lockTopics(ctx context.Context, x *exchange) (context.Context, error) {
 	s.topicChanges.Lock()
-	if err := s.stillMay(x, r); err != nil {
+	if err := s.stillMay(x, x.request.WithContext(ctx)); err != nil {
 		s.topicChanges.Unlock()
 		return nil, err
 	}
-	return r.WithContext(store.OnBehalf(r.Context(), "", store.Behalf(r.Context()).Caller)), nil
+	return store.OnBehalf(ctx, "", store.Behalf(ctx).Caller), nil
 }
