@@ -199,6 +199,19 @@ func TestRootReservesItsDirectory(t *testing.T) {
 	}
 }
 
+// TestRootTrustsNoFileInTmp: its owner could swap it for a link between the check and its use.
+func TestRootTrustsNoFileInTmp(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("takes root")
+	}
+	tmp := t.TempDir()
+	file := filepath.Join(tmp, "backup")
+	must(t, errors.Join(os.Chmod(tmp, os.ModeSticky|0o777), os.WriteFile(file, nil, 0o600), os.Chown(file, 54321, 54321)))
+	if dir, _, err := firstForeign(file); dir != tmp || err != nil {
+		t.Errorf("links are refused only below %q: %v", dir, err)
+	}
+}
+
 // TestRootRefusesDanglingLinks: the server's user can move its directory away while root looks for the owner, and then
 // move it back.
 func TestRootRefusesDanglingLinks(t *testing.T) {

@@ -73,7 +73,7 @@ func asParentsOwner(given string) (string, error) {
 	return dir, nil
 }
 
-// likeTmp is the mode of directories such as /tmp. There, the system itself protects each user from the links of others.
+// likeTmp is the mode of directories such as /tmp. There, nobody can replace the files of others.
 const likeTmp = fs.ModeSticky | 0o002
 
 // onlyRoots reports whether nobody but root controls a directory. Access control lists show in the bits of the group.
@@ -105,7 +105,7 @@ func openInside(path string) (*os.File, error) {
 		fd, err := unix.Openat(int(f.Fd()), name, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 		_ = f.Close() // it was only looked at
 		if errors.Is(err, unix.ELOOP) {
-			return nil, fmt.Errorf("root does not follow the link %s, because another user controls %s; give the real path", next, dir)
+			return nil, fmt.Errorf("root does not follow the link %s, which another user may have put there; give the real path", next)
 		}
 		if err != nil {
 			return nil, &fs.PathError{Op: "open", Path: next, Err: err}
@@ -149,12 +149,12 @@ func firstForeign(path string) (dir, rest string, err error) {
 		if err != nil { // also for a pipe behind /dev/stdin
 			break
 		}
+		if info.Mode()&likeTmp == likeTmp && ownership(link).Uid != 0 { // its owner can replace it at any time
+			return dir, name + "/" + rest, nil
+		}
 		if link.Mode()&fs.ModeSymlink == 0 {
 			dir = next
 			continue
-		}
-		if info.Mode()&likeTmp == likeTmp && ownership(link).Uid != 0 {
-			return "", "", fmt.Errorf("root does not follow %s, which is another user's link; give the real path", next)
 		}
 		target, err := os.Readlink(next)
 		if err != nil {
