@@ -161,7 +161,7 @@ func (c *copyCmd) plan(ctx context.Context) (work []partitionCopy, err error) {
 		}
 		// If this is the way back, the position of the way there becomes wrong: a later copy would bring back what this one copies.
 		if err := c.target.DeleteConsumer(ctx, name, copyConsumer(to, from)); err != nil && !errors.Is(err, producer.CodeUnknownConsumer) {
-			return nil, err
+			return nil, fmt.Errorf("delete the position of an earlier copy in the other direction, which an admin of %s can do too: %w", c.To, err)
 		}
 	}
 	return work, nil
