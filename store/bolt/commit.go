@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/oncelog/oncelog/store"
 )
 
@@ -42,6 +44,7 @@ type request struct {
 	parts []appendPart
 	acks  []store.Ack
 	bytes int64       // of the batches
+	rows  int64       // appends and positions that it writes
 	key   *keyRequest // nil without a key
 }
 
@@ -73,48 +76,81 @@ const (
 	groupRecords  = 16 << 10 // a new consumer has one for each partition
 	// mostSlow is how many slow requests may be queued, and mostSlowEach how many of one principal.
 	// Appends wait behind all of them.
-	mostSlow      = 4
-	mostSlowEach  = 2
-	manyPositions = 100       // a unit with more is slow
-	manyBytes     = 512 << 10 // and so is one with larger batches together
-	// mostBytesEach is how many bytes one principal may have queued in requests that are not slow: one group
+	mostSlow     = 4
+	mostSlowEach = 2
+	// The work of a unit is counted in bytes: those of its batches, and rowWork for each append and position that it
+	// writes. A unit with more than slowWork is slow.
+	rowWork  = 4 << 10
+	slowWork = 512 << 10
+	// mostWorkEach is how much work one principal may have queued in requests that are not slow: one group
 	// while another is written.
-	mostBytesEach = 2 * groupBytes
+	mostWorkEach = 2 * groupBytes
 )
 
 // submit queues a request and waits for its answer. If ctx ends first, the request may still be carried
 // out.
 func (s *Store) submit(ctx context.Context, r *request) error {
-	slow := r.fn != nil || len(r.unit.Positions) > manyPositions || r.bytes > manyBytes
-	turns, size, most := &s.quickOf, r.bytes, int64(mostBytesEach)
+	t, err := s.takeTurn(ctx, r)
+	if err == nil {
+		err = r.unit.StillMay()
+	}
+	if err == nil {
+		err = s.enqueue(r)
+	}
+	if err != nil {
+		t.end()
+		return err
+	}
+	select {
+	case <-r.done:
+		t.end()
+		return r.err
+	case <-ctx.Done():
+		go t.endAfter(r.done) // or a caller could fill the queue by hanging up
+		return ctx.Err()
+	}
+}
+
+// turn is what a request holds while it is queued.
+type turn struct {
+	own, slow *semaphore.Weighted // nil: not held
+	size      int64               // of own
+}
+
+// takeTurn waits until a request may be queued. Call end afterwards, even if it fails.
+func (s *Store) takeTurn(ctx context.Context, r *request) (t turn, err error) {
+	turns, size, most := &s.quickOf, r.bytes+r.rows*rowWork, int64(mostWorkEach)
+	slow := r.fn != nil || size > slowWork
 	if slow {
 		turns, size, most = &s.slowOf, 1, mostSlowEach
 	}
 	if by := r.unit.Principal; by != "" {
 		own := turns.Of(by, most)
 		if err := own.Acquire(ctx, size); err != nil {
-			return err
+			return t, err
 		}
-		defer own.Release(size)
+		t.own, t.size = own, size
 	}
 	if slow {
-		if err := s.slow.Acquire(ctx, 1); err != nil {
-			return err
+		if err = s.slow.Acquire(ctx, 1); err == nil {
+			t.slow = s.slow
 		}
-		defer s.slow.Release(1)
 	}
-	if err := r.unit.StillMay(); err != nil {
-		return err
+	return t, err
+}
+
+func (t turn) end() {
+	if t.slow != nil {
+		t.slow.Release(1)
 	}
-	if err := s.enqueue(r); err != nil {
-		return err
+	if t.own != nil {
+		t.own.Release(t.size)
 	}
-	select {
-	case <-r.done:
-		return r.err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+}
+
+func (t turn) endAfter(done <-chan struct{}) {
+	<-done
+	t.end()
 }
 
 func (s *Store) enqueue(r *request) error {

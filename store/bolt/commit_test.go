@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"go.etcd.io/bbolt"
 	"golang.org/x/sync/errgroup"
@@ -183,6 +184,42 @@ func TestLargeAppendsTakeTurns(t *testing.T) {
 		}
 		release()
 		all.Wait()
+	}
+}
+
+// TestShareOfTheQueue: short requests count by the work that they make, and for as long as they are queued.
+func TestShareOfTheQueue(t *testing.T) {
+	const partitions = 200
+	var appends, commits store.Unit
+	for n := range 100 {
+		p := store.Partition{Topic: "t", Number: n}
+		appends.Appends = append(appends.Appends, plain(p, 1))
+		commits.Positions = append(commits.Positions, store.PositionCommit{Partition: p, Consumer: "old"})
+	}
+	newConsumer := store.Unit{Positions: []store.PositionCommit{{Partition: store.Partition{Topic: "t"}, Consumer: "new"}}}
+	for _, c := range []struct {
+		unit   store.Unit
+		queued int
+	}{{appends, 20}, {commits, 20}, {newConsumer, 2}} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t, bolt.Options{})
+			_, errTopic := r.CreateTopic(ctx, "t", partitions, store.DefaultConfig())
+			if _, err := r.Commit(ctx, commits); err != nil || errTopic != nil {
+				t.Fatal(errTopic, err)
+			}
+			release := r.Block()
+			defer release()
+			c.unit.Principal = "greedy"
+			for range 50 {
+				gone, hangUp := context.WithCancel(ctx)
+				go r.Commit(gone, c.unit) //nolint:errcheck // nobody waits for it
+				synctest.Wait()
+				hangUp()
+			}
+			if n := r.Queued(); n != c.queued {
+				t.Errorf("%d requests are queued, want %d", n, c.queued)
+			}
+		})
 	}
 }
 

@@ -35,6 +35,12 @@ func (s *Store) admit(r *request) error {
 			return u.Fault("appends", i, err)
 		}
 	}
+	r.rows = int64(len(u.Appends) + len(u.Positions))
+	for i := range u.Positions {
+		if t := s.topics[u.Positions[i].Partition.Topic]; t != nil && t.consumers[u.Positions[i].Consumer] == nil {
+			r.rows += int64(len(t.partitions)) // a new consumer
+		}
+	}
 	committed := u.Committed()
 	for i := range r.parts {
 		r.parts[i].attempt.Digest = r.parts[i].attempt.Digest.Plus(committed)

@@ -254,10 +254,10 @@ func TestConsumerGetsAnOwner(t *testing.T) {
 // TestManyNewConsumers: they come in groups that the journal can take.
 func TestManyNewConsumers(t *testing.T) {
 	r := newRig(t, bolt.Options{})
-	if _, err := r.CreateTopic(ctx, "t", store.MaxPartitions, store.DefaultConfig()); err != nil {
+	const partitions, consumers = 125, 800 // with more partitions they would be slow, and only a few would be queued
+	if _, err := r.CreateTopic(ctx, "t", partitions, store.DefaultConfig()); err != nil {
 		t.Fatal(err)
 	}
-	const consumers = 100
 	release, results := r.Block(), make(chan error, consumers)
 	for i := range consumers {
 		go func() {
