@@ -206,7 +206,18 @@ func (s *Store) producersOf(ctx context.Context, topic string, include func(id i
 	for _, t := range topics {
 		partitions = append(partitions, t.all...)
 	}
-	return s.producers(ctx, s.lists, partitions, include)
+	return s.listProducers(ctx, partitions, include)
+}
+
+// listProducers is producers for any leaders. The answer can take seconds, and all lists share a connection. So each
+// principal waits for one at a time.
+func (s *Store) listProducers(ctx context.Context, in []store.Partition, include func(id int64) bool) ([]store.ProducerState, error) {
+	turn := s.largeAnswers.Of(asker{store.Behalf(ctx).Principal, -1}, 1)
+	if err := turn.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer turn.Release(1)
+	return s.producers(ctx, s.lists, in, include)
 }
 
 // PartitionProducers returns the producers of a partition, sorted by id.
@@ -214,7 +225,7 @@ func (s *Store) PartitionProducers(ctx context.Context, p store.Partition, after
 	if _, err := s.find(ctx, p, time.Minute); err != nil {
 		return nil, err
 	}
-	states, err := s.producers(ctx, s.lists, []store.Partition{p}, func(id int64) bool { return id > after })
+	states, err := s.listProducers(ctx, []store.Partition{p}, func(id int64) bool { return id > after })
 	return states[:min(limit, len(states))], err
 }
 
