@@ -177,7 +177,7 @@ func offsetIn(ctx context.Context, client *producer.Client, p *openapi.Partition
 	if _, err := time.Parse(time.RFC3339, place); err == nil {
 		found, err := client.Records(ctx, p.Topic, p.Partition, producer.Read{Offset: place, Limit: 1})
 		if err != nil || len(found.Records) == 0 {
-			return p.NextOffset, err
+			return found.NextOffset, err // not always the end: a cluster has offsets without records
 		}
 		return found.Records[0].Offset, nil
 	}

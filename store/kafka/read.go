@@ -27,12 +27,16 @@ type fetched struct {
 // still returned.
 const maxFetchBytes = 1 << 20
 
-// fetch reads at least one committed record from an offset on, if there is one.
+// maxSkips is how many answers with only aborted records one read passes over. There can be gigabytes of them, and a
+// read that times out would begin at the same offset again.
+const maxSkips = 8
+
+// fetch reads committed records from an offset on. If it finds none, next says how far it has searched.
 func (s *Store) fetch(ctx context.Context, p store.Partition, offset int64, maxBytes int) (out fetched, err error) {
 	err = s.atLeader(ctx, p, func(ctx context.Context, l leader) error {
-		for from := offset; ; from = out.next {
-			out, err = l.fetchFrom(ctx, from, maxBytes, stable)
-			if err != nil || len(out.records) > 0 || out.next == from {
+		for from, size, skips := offset, maxBytes, 0; ; from, size, skips = out.next, maxFetchBytes, skips+1 {
+			out, err = l.fetchFrom(ctx, from, size, stable)
+			if err != nil || len(out.records) > 0 || out.next == from || skips == maxSkips {
 				return err
 			}
 		}
@@ -138,7 +142,7 @@ func (s *Store) Headers(ctx context.Context, p store.Partition, offset int64, li
 	var out []store.BatchHeader
 	for len(out) < limit {
 		got, err := s.Read(ctx, store.Read{Partition: p, Offset: offset, MaxRecords: store.MaxReadRecords, MaxBytes: 1 << 20})
-		if err != nil || len(got.Batches) == 0 {
+		if err != nil || got.End(offset) == offset {
 			return out, err
 		}
 		for i := range got.Batches {
