@@ -301,10 +301,16 @@ func (c *copyCmd) sameSource(ctx context.Context, p *partitionCopy) error {
 	return err
 }
 
+// read returns the next batches. It passes over empty answers of a cluster, because a commit after one would change the key.
 func (c *copyCmd) read(ctx context.Context, p *partitionCopy, offset int64) (stored []producer.StoredBatch, next int64, err error) {
-	return c.source.StoredBatches(ctx, p.topic, p.partition, producer.Read{
-		Offset: strconv.FormatInt(offset, 10), Limit: store.MaxReadRecords, MaxBytes: p.maxBytes / 2, // to leave room for framing
-	})
+	for ; ; offset = next {
+		stored, next, err = c.source.StoredBatches(ctx, p.topic, p.partition, producer.Read{
+			Offset: strconv.FormatInt(offset, 10), Limit: store.MaxReadRecords, MaxBytes: p.maxBytes / 2, // to leave room for framing
+		})
+		if err != nil || len(stored) > 0 || next <= offset || next >= p.end {
+			return stored, next, err
+		}
+	}
 }
 
 // append stores what fits into a batch, and returns where to go on. The key has the committed position,
