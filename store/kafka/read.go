@@ -109,6 +109,9 @@ func (s *Store) Read(ctx context.Context, r store.Read) (store.Records, error) {
 			b.Add(&rec)
 		}
 		got.records = got.records[n:]
+		if first+int64(n) <= r.Offset { // an earlier part of a batch with gaps
+			continue
+		}
 		encoded := b.Encode().Bytes
 		size += len(encoded)
 		h.LastOffset, h.Bytes, h.CRC = first+int64(n)-1, int64(len(encoded)), batch.CRC(encoded)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/oncelog/oncelog/store"
@@ -128,6 +129,41 @@ func TestRecordsOfProducers(t *testing.T) {
 		if diff := cmp.Diff(want, read(t, s, p)); diff != "" {
 			t.Errorf("want (-) and read (+):\n%s", diff)
 		}
+	}
+}
+
+// Compaction leaves gaps in a batch. A read from its middle returns none of the parts before its offset.
+func TestCompactedBatch(t *testing.T) {
+	s := open(t)
+	p := store.Partition{Topic: create(t, s, 1)}
+	producer, err := kgo.NewClient(kgo.SeedBrokers(brokers(t)...), kgo.DefaultProduceTopic(p.Topic), kgo.ProducerLinger(50*time.Millisecond))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer producer.Close()
+	if _, err := kadm.NewClient(producer).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{
+		{Name: "cleanup.policy", Value: new("compact")}, {Name: "segment.ms", Value: new("100")}, {Name: "min.cleanable.dirty.ratio", Value: new("0")},
+	}, p.Topic); err != nil {
+		t.Fatal(err)
+	}
+	write := func(keys ...string) {
+		var records []*kgo.Record
+		for _, k := range keys {
+			records = append(records, kgo.KeyStringRecord(k, k))
+		}
+		if err := producer.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("a", "b", "c", "b", "d")
+	for deadline := time.Now().Add(time.Minute); values(t, s, p)[1] == "b"; time.Sleep(200 * time.Millisecond) {
+		if write("later"); time.Now().After(deadline) { // it closes the segment
+			t.Fatal("the topic was not compacted")
+		}
+	}
+	got, err := s.Read(t.Context(), store.Read{Partition: p, Offset: 3, MaxRecords: 1, MaxBytes: 1})
+	if err != nil || len(got.Batches) != 1 || got.Batches[0].BaseOffset != 2 || got.End(3) != 5 {
+		t.Errorf("%+v, %v", got, err)
 	}
 }
 
