@@ -48,11 +48,17 @@ func CheckName(pointer, name string) error {
 	}
 }
 
+// HasRoom reports whether a principal may have more of something that is limited. all is how much is taken, and own how
+// much of that by the principal. The last eighth is for principals that have little, or one could keep all others out.
+func HasRoom(limit, all, own int) bool {
+	left := limit - all
+	return left > limit/8 || own < left
+}
+
 // RoomForConsumer fails with CodeInvalidArgument if a topic cannot have another consumer of a principal. all is how
-// many it has, and own how many of those belong to the principal. The last eighth is for principals that have few, or
-// one could keep all others out.
+// many it has, and own how many of those belong to the principal.
 func RoomForConsumer(topic string, all, own int) error {
-	if left := MaxConsumers - all; left <= MaxConsumers/8 && own >= left {
+	if !HasRoom(MaxConsumers, all, own) {
 		return Errorf(CodeInvalidArgument, "topic %q has %d consumers already; delete those that nobody needs", topic, all)
 	}
 	return nil

@@ -39,7 +39,7 @@ type serveCmd struct {
 	DiskReserve       byteSize      `group:"Limits:" default:"64MiB" placeholder:"BYTES" help:"Refuse appends when less than this is free on the disk. Default ${default}."`
 	RetentionInterval time.Duration `group:"Limits:" default:"1s" placeholder:"TIME" help:"How often to delete old records and expire producers. Default ${default}."`
 	QueueLength       int           `group:"Limits:" default:"4096" placeholder:"N" help:"Most appends in progress at a time. More are refused as overloaded. Default ${default}."`
-	MaxProducers      int64         `group:"Limits:" default:"0" placeholder:"N" help:"Most producers to remember, counted in each partition. Those that were idle longest expire first. Default: as many as fit into a quarter of the memory."`
+	MaxProducers      int64         `group:"Limits:" default:"0" placeholder:"N" help:"Most producers to remember, counted in each partition. Those that were idle longest expire first. Consumers may have half as many positions. Default: as many as fit into a quarter of the memory."`
 	RequestMemory     byteSize      `group:"Limits:" default:"0" placeholder:"BYTES" help:"Memory for requests in progress. More requests are refused as overloaded. Default: an eighth of the available memory, between 64MiB and 512MiB. It is raised if the largest body needs more."`
 	MaxConnections    int           `group:"Limits:" default:"0" placeholder:"N" help:"Most connections. Beyond that, a new connection replaces one that has been idle for long. At most three quarters of the limit on open files. Default: as many as memory allows."`
 

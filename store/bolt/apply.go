@@ -181,7 +181,7 @@ func (s *Store) applyTopic(name string, value []byte) error {
 			s.forget(p)
 		}
 		for _, c := range t.consumers {
-			close(c.freed)
+			s.dropConsumer(c)
 		}
 		delete(s.topics, name)
 		return nil

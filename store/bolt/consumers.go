@@ -75,7 +75,7 @@ func (s *Store) applyPosition(key, value []byte) error {
 	name, t := string(key[8:]), p.topic
 	if value == nil {
 		if c := t.consumers[name]; c != nil {
-			close(c.freed)
+			s.dropConsumer(c)
 			delete(t.consumers, name)
 		}
 		return nil
@@ -89,6 +89,8 @@ func (s *Store) applyPosition(key, value []byte) error {
 		c = &consumer{name: name, freed: make(chan struct{}), line: make(chan struct{}, 1)}
 		t.consumers[name] = c
 	}
+	s.countPositions(c, -1)
+	defer s.countPositions(c, +1)
 	for len(c.positions) <= p.name.Number {
 		c.positions = append(c.positions, positionRow{Owner: row.Owner})
 	}
@@ -98,6 +100,37 @@ func (s *Store) applyPosition(key, value []byte) error {
 	}
 	c.owner, *was = cmp.Or(row.Owner, c.owner), row // an admin may have written a row before there was an owner
 	return nil
+}
+
+func (s *Store) dropConsumer(c *consumer) {
+	s.countPositions(c, -1)
+	close(c.freed)
+}
+
+// consumerSize is the memory of a consumer besides its positions, in positions. That includes its series in a scrape.
+const consumerSize = 8
+
+// countPositions adds a consumer to the totals, or with a sign of −1 subtracts it.
+func (s *Store) countPositions(c *consumer, sign int) {
+	if len(c.positions) > 0 {
+		n := sign * (len(c.positions) + consumerSize)
+		s.positions += n
+		s.positionsOf[c.owner] += n
+	}
+}
+
+// roomForPositions refuses a new consumer if the others take up all the memory for consumers. A position may take as
+// much as a producer.
+func (s *Store) roomForPositions(principal string) error {
+	const least = 100_000
+	own := 0
+	if principal != "" {
+		own = s.positionsOf[principal]
+	}
+	if s.opts.MaxProducers == 0 || store.HasRoom(max(int(s.opts.MaxProducers/2), least), s.positions, own) {
+		return nil
+	}
+	return store.Errorf(store.CodeInvalidArgument, "consumers take up all the memory for them; delete those that nobody needs, or raise --max-producers")
 }
 
 // consumer finds a consumer that a principal wants to change. If there is none, it creates one that
@@ -154,7 +187,7 @@ func (s *Store) isNew(g *group, t *topic, consumer, principal string) (bool, err
 			own++
 		}
 	}
-	return true, cmp.Or(store.RoomForConsumer(t.name, all, own), s.writable())
+	return true, cmp.Or(store.RoomForConsumer(t.name, all, own), s.roomForPositions(principal), s.writable())
 }
 
 func notYours(t *topic, consumer string) error {

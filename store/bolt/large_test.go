@@ -399,6 +399,37 @@ func TestNamesInManyPartitions(t *testing.T) {
 	}
 }
 
+// TestPositionsAreBounded: one principal cannot fill the memory with consumers of many partitions, nor keep others from
+// having some.
+func TestPositionsAreBounded(t *testing.T) {
+	r := newRig(t, bolt.Options{MaxProducers: 1})
+	if _, err := r.CreateTopic(ctx, "wide", store.MaxPartitions, store.DefaultConfig()); err != nil {
+		t.Fatal(err)
+	}
+	r.topic("narrow", nil)
+	create := func(owner, topic, name string) bool {
+		_, err := r.Commit(ctx, store.Unit{Principal: owner, Positions: []store.PositionCommit{{Partition: store.Partition{Topic: topic}, Consumer: name}}})
+		if err != nil && store.CodeOf(err) != store.CodeInvalidArgument {
+			t.Fatal(err)
+		}
+		return err == nil
+	}
+	n := 0
+	for n < 100 && create("greedy", "wide", fmt.Sprint("c", n)) {
+		n++
+	}
+	r.restart(r.crash)
+	if n != 85 || create("greedy", "narrow", "more") || !create("greedy", "wide", "c0") || !create("modest", "narrow", "its") {
+		t.Errorf("after %d consumers, the wrong ones were refused", n)
+	}
+	if err := r.DeleteConsumer(ctx, "wide", "c0", "greedy"); err != nil || !create("greedy", "wide", "again") {
+		t.Errorf("deleting a consumer has made no room: %v", err)
+	}
+	if err := r.DeleteTopic(ctx, "wide"); err != nil || !create("greedy", "narrow", "more") {
+		t.Errorf("deleting the topic has made no room: %v", err)
+	}
+}
+
 // TestSweepsAtOnce: sweeps at the same time, some of which are given up, expire no more than they have to.
 func TestSweepsAtOnce(t *testing.T) {
 	const most, rounds = 10, 50

@@ -73,7 +73,8 @@ func newStore(dir string, db *bbolt.DB, o Options) *Store {
 		queue: make(chan *request, o.QueueLength), slow: semaphore.NewWeighted(mostSlow), verifying: semaphore.NewWeighted(1), finished: make(chan struct{}),
 		group:   &group{states: map[producerIn]*sequence.State{}, keys: map[keyHash]string{}, positions: map[positionOf]positionRow{}},
 		pending: newPending(0), topics: map[string]*topic{}, lost: map[rowKey]*store.Error{}, partitions: map[uint64]*partition{},
-		names: map[string]*name{}, namedIDs: map[int64]*name{}, namesOf: map[string]int{}, keys: keys{recent: map[keyHash]string{}}, ids: ids{open: map[string]*block{}},
+		names: map[string]*name{}, namedIDs: map[int64]*name{}, namesOf: map[string]int{}, positionsOf: map[string]int{},
+		keys: keys{recent: map[keyHash]string{}}, ids: ids{open: map[string]*block{}},
 	}
 	s.closing, s.close = context.WithCancel(context.Background())
 	s.closed = sync.OnceValue(s.shutdown)

@@ -22,7 +22,8 @@ type Options struct {
 	QueueLength int
 	QueueBytes  int64
 	// MaxProducers limits the producers of all partitions together. A producer counts once in each
-	// partition. Beyond the limit, those that have been idle longest expire. 0: no limit.
+	// partition. Beyond the limit, those that have been idle longest expire. Consumers may have half as many
+	// positions, or 100,000 if that is more. 0: no limit.
 	MaxProducers int64
 	// MaxTombstones limits how many expired producers a partition remembers individually. Beyond it,
 	// those with the lowest ids are merged. 0: a million. All partitions together remember at most four

@@ -74,6 +74,8 @@ type Store struct {
 	names       map[string]*name
 	namedIDs    map[int64]*name
 	namesOf     map[string]int // how many each owner has
+	positions   int            // of all consumers; see countPositions
+	positionsOf map[string]int // by owner
 	keys        keys
 	generation  int64 // of the newest lease
 	nextUID     uint64
