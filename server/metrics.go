@@ -21,6 +21,7 @@ import (
 // number of those.
 type metrics struct {
 	handler  http.Handler
+	scraping sync.Mutex // see scrape
 	registry *prometheus.Registry
 	inFlight prometheus.Gauge
 	requests *prometheus.CounterVec
@@ -65,6 +66,15 @@ func newMetrics(s *Server) *metrics {
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	m.handler = promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{})
 	return m
+}
+
+// scrape writes all metrics, for one request at a time: each consumer has a series, and nothing counts their memory.
+func (m *metrics) scrape(w http.ResponseWriter, r *http.Request) {
+	m.scraping.Lock()
+	defer m.scraping.Unlock()
+	if r.Context().Err() == nil {
+		m.handler.ServeHTTP(w, r)
+	}
 }
 
 // observe counts a request. route is "" for paths without a route.

@@ -103,7 +103,7 @@ func (s *Server) ready(st store.Engine) error {
 func (s *Server) exposeMetrics(x *exchange, r *http.Request) error {
 	const large = 256 << 10 // smaller ones are sent even when memory is short, which is when they matter most
 	text := collected{ResponseWriter: x}
-	s.metrics.handler.ServeHTTP(&text, r)
+	s.metrics.scrape(&text, r)
 	if len(text.body) > large {
 		if err := x.answer.cover(len(text.body)); err != nil {
 			x.Header().Del("Content-Encoding")
