@@ -69,12 +69,14 @@ func newMetrics(s *Server) *metrics {
 }
 
 // scrape writes all metrics, for one request at a time: each consumer has a series, and nothing counts their memory.
-func (m *metrics) scrape(w http.ResponseWriter, r *http.Request) {
+func (m *metrics) scrape(w http.ResponseWriter, r *http.Request) error {
 	m.scraping.Lock()
 	defer m.scraping.Unlock()
-	if r.Context().Err() == nil {
-		m.handler.ServeHTTP(w, r)
+	if err := r.Context().Err(); err != nil {
+		return gone(err)
 	}
+	m.handler.ServeHTTP(w, r)
+	return nil
 }
 
 // observe counts a request. route is "" for paths without a route.

@@ -103,7 +103,9 @@ func (s *Server) ready(st store.Engine) error {
 func (s *Server) exposeMetrics(x *exchange, r *http.Request) error {
 	const large = 256 << 10 // smaller ones are sent even when memory is short, which is when they matter most
 	text := collected{ResponseWriter: x}
-	s.metrics.scrape(&text, r)
+	if err := s.metrics.scrape(&text, r); err != nil {
+		return err
+	}
 	if len(text.body) > large {
 		if err := x.answer.cover(len(text.body)); err != nil {
 			x.Header().Del("Content-Encoding")
