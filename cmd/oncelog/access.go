@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"net/http"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -143,18 +141,4 @@ func reloadTLS(ctx context.Context, control *access.Control, secure *access.TLS,
 		log.InfoContext(ctx, "certificate reloaded", slog.String("serial", now.SerialNumber.Text(16)), slog.Time("expires", now.NotAfter))
 	}
 	return err
-}
-
-// overTLS configures TLS if there is a certificate, and returns the function that serves the
-// listener.
-func overTLS(web *http.Server, l *listener, secure *access.TLS) (serve func() error) {
-	if secure == nil {
-		return func() error { return web.Serve(l) }
-	}
-	web.TLSConfig = secure.Config()
-	inner := web.ConnContext
-	web.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
-		return secure.ConnContext(inner(ctx, withoutTLS(conn)), conn)
-	}
-	return func() error { return web.ServeTLS(l, "", "") }
 }

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"container/list"
-	"crypto/tls"
-	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -209,13 +207,6 @@ func (c *connection) left() {
 	}
 }
 
-func withoutTLS(conn net.Conn) net.Conn {
-	if secure, ok := conn.(*tls.Conn); ok {
-		return secure.NetConn()
-	}
-	return conn
-}
-
 // refuse writes an answer in place of one with this status and reason.
 type refuse func(w io.Writer, status int, reason, remote string) error
 
@@ -226,9 +217,6 @@ type connection struct {
 	*net.TCPConn
 	refuse refuse
 	next   atomic.Uint32 // what the next write is
-
-	verified bool // there is no TLS, or the client's certificates are verified
-	early    int  // bytes that the client has sent before that
 
 	network netip.Prefix // of the client
 	closed  atomic.Bool
@@ -247,27 +235,10 @@ const (
 	otherProtocol // HTTP/1.0 or TLS, and so is all that follows
 )
 
-// mostUnverified is how many bytes a client may send over TLS before its certificates are verified, or there are none.
-// Package tls would accept hundreds of KiB from strangers. Lists in them take many times their length in memory.
-const mostUnverified = 16 << 10
-
-var errUnverified = errors.New("the client sends too much before its certificates are verified")
-
-// Verified implements [access.Unverified].
-func (c *connection) Verified() { c.verified = true }
-
 // Read implements [net.Conn].
 func (c *connection) Read(b []byte) (int, error) {
-	if c.verified {
-		n, err := c.TCPConn.Read(b)
-		c.transferred(n)
-		return n, err
-	}
-	if c.early == mostUnverified {
-		return 0, errUnverified
-	}
-	n, err := c.TCPConn.Read(b[:min(len(b), mostUnverified-c.early)])
-	c.early += n
+	n, err := c.TCPConn.Read(b)
+	c.transferred(n)
 	return n, err
 }
 

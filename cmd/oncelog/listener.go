@@ -29,7 +29,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	if tcp, ok := conn.(*net.TCPConn); ok && l.refuse != nil {
 		limitBuffers(tcp, socketBuffer)
 		client := tcp.RemoteAddr().(*net.TCPAddr).AddrPort().Addr() //nolint:errcheck,forcetypeassert // a TCPConn has no other
-		return &connection{TCPConn: tcp, refuse: l.refuse, network: networkOf(client), verified: l.scheme == "http"}, nil
+		return &connection{TCPConn: tcp, refuse: l.refuse, network: networkOf(client)}, nil
 	}
 	return conn, err
 }

@@ -129,9 +129,9 @@ func (c *serveCmd) Run(ctx context.Context, std *stdio, command *kong.Context) e
 	// Or a stranger who sends half a request delays each stop by the whole drain timeout. Answers that are
 	// complete get out before.
 	web.RegisterOnShutdown(func() { time.AfterFunc(time.Second, connections.dismiss) })
-	serve := overTLS(web, l, secure)
+	socket := overTLS(web, l, secure, log)
 	failed := make(chan error, 1)
-	go func() { failed <- serve() }()
+	go func() { failed <- web.Serve(socket) }()
 
 	st, err := c.openStore(ctx, log)
 	if err != nil {

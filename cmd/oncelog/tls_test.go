@@ -3,12 +3,19 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hkdf"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -16,6 +23,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -138,6 +146,66 @@ func TestLongClientHello(t *testing.T) {
 		if (err == nil) != answered {
 			t.Errorf("%d protocols: %v", protocols, err)
 		}
+	}
+}
+
+// TestLateHandshakeMessage: the server hangs up before a stranger has sent a long one after the handshake.
+func TestLateHandshakeMessage(t *testing.T) {
+	t.Parallel()
+	s := newSecureGateway(t)
+	var secrets strings.Builder
+	conn, err := tls.Dial("tcp", strings.TrimPrefix(s.url, "https://"), &tls.Config{RootCAs: s.servers.Pool(), KeyLogWriter: &secrets})
+	must(t, err)
+	defer conn.Close()
+	if conn.ConnectionState().CipherSuite != tls.TLS_AES_128_GCM_SHA256 {
+		t.Skip("takes a processor with AES")
+	}
+	_, err = io.WriteString(conn, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n") // after it, the server waits for minutes
+	must(t, err)
+
+	// Package tls sends no such message, so this encrypts it (RFC 8446 sections 5.2 and 7.3).
+	_, line, _ := strings.Cut(secrets.String(), "CLIENT_TRAFFIC_SECRET_0")
+	secret, err := hex.DecodeString(strings.Fields(line)[1])
+	key, errKey := hkdf.Expand(sha256.New, secret, "\x00\x10\x09tls13 key\x00", 16)
+	iv, errIV := hkdf.Expand(sha256.New, secret, "\x00\x0c\x08tls13 iv\x00", 12)
+	block, errBlock := aes.NewCipher(key)
+	must(t, errors.Join(err, errKey, errIV, errBlock))
+	gcm, err := cipher.NewGCM(block)
+	must(t, err)
+	const certificate, handshake = 11, 22
+	part := append(append([]byte{certificate, 3, 0, 0}, make([]byte, 8<<10-4-1-gcm.Overhead())...), handshake)
+	for n := range byte(8) {
+		head, nonce := []byte{23, 3, 3, 8 << 10 >> 8, 0}, slices.Clone(iv)
+		nonce[11] ^= n + 1
+		_, _ = conn.NetConn().Write(gcm.Seal(slices.Clone(head), nonce, part, head))
+	}
+	must(t, conn.SetReadDeadline(time.Now().Add(30*time.Second)))
+	if _, err := io.ReadAll(conn); errors.Is(err, os.ErrDeadlineExceeded) || err != nil && strings.Contains(err.Error(), "bad record") {
+		t.Error(err)
+	}
+}
+
+// TestWritesOfTLSEnd: TLS also writes during a read, when no handler has set a deadline for writes.
+func TestWritesOfTLSEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		conn, client := net.Pipe()
+		defer client.Close()
+		w, start := wire{Conn: conn}, time.Now()
+		for range 3 {
+			if _, err := w.Write([]byte("x")); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(start) != tlsTimeout {
+				t.Errorf("after %s: %v", time.Since(start), err)
+			}
+		}
+	})
+}
+
+func TestPlainHTTPOnASecurePort(t *testing.T) {
+	t.Parallel()
+	resp, err := http.Get(strings.Replace(newSecureGateway(t).url, "https", "http", 1))
+	must(t, err)
+	defer resp.Body.Close()
+	if said, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusBadRequest || !strings.Contains(string(said), "https://") {
+		t.Errorf("%s: %s", resp.Status, said)
 	}
 }
 

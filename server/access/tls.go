@@ -77,28 +77,11 @@ func (t *TLS) Config() *tls.Config {
 	return &tls.Config{
 		MinVersion: t.options.MinVersion,
 		NextProtos: []string{"http/1.1"},
-		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-			now := t.current.Load()
-			conn, limited := hello.Conn.(Unverified) // not in the function below, which would keep hello
-			config := now.config.Clone()
-			config.VerifyConnection = func(c tls.ConnectionState) error {
-				if len(c.PeerCertificates) > 0 {
-					if err := verify(c.PeerCertificates, now.clients); err != nil {
-						return err
-					}
-				}
-				if limited {
-					conn.Verified()
-				}
-				return nil
-			}
-			return config, nil
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			return t.current.Load().config, nil
 		},
 	}
 }
-
-// Unverified is a connection that is told when the client's certificates are verified, or that there are none.
-type Unverified interface{ Verified() }
 
 // Reload loads the files again if one of them has changed. distrust reports that the client authorities have changed,
 // even if it fails; see [Control.Distrust]. If the server's certificate or key is invalid, the old ones stay.
@@ -172,6 +155,12 @@ func (g *generation) configure(o *TLSOptions) {
 	g.config.SessionTicketsDisabled = true // a session would outlive the authority of its certificate
 	g.config.ClientCAs = g.clients
 	g.config.ClientAuth = tls.RequestClientCert
+	g.config.VerifyConnection = func(c tls.ConnectionState) error {
+		if len(c.PeerCertificates) == 0 {
+			return nil
+		}
+		return verify(c.PeerCertificates, g.clients)
+	}
 	if o.RequireClient {
 		g.config.ClientAuth = tls.RequireAnyClientCert
 	}

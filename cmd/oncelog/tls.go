@@ -1,0 +1,135 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/oncelog/oncelog/server/access"
+)
+
+// overTLS returns the listener for a server, with TLS if there is a certificate.
+func overTLS(web *http.Server, l net.Listener, secure *access.TLS, log *slog.Logger) net.Listener {
+	if secure == nil {
+		return l
+	}
+	inner := web.ConnContext
+	web.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
+		return secure.ConnContext(inner(ctx, withoutTLS(conn)), conn)
+	}
+	return &secureListener{l, secure.Config(), log}
+}
+
+func withoutTLS(conn net.Conn) net.Conn {
+	if secure, ok := conn.(*secureConn); ok {
+		return secure.wire.Conn
+	}
+	return conn
+}
+
+type secureListener struct {
+	net.Listener
+	config *tls.Config
+	log    *slog.Logger
+}
+
+// Accept implements [net.Listener].
+func (l *secureListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	w := &wire{Conn: conn, allowed: mostHandshake}
+	return &secureConn{tls.Server(w, l.config), w, l.log}, nil
+}
+
+// Package tls accepts handshake messages of 256 KiB, even after the handshake, and lists in them take nine times their
+// length in memory. So there is a limit in bytes on what it may read without returning any data.
+const (
+	mostHandshake = 16 << 10
+	mostRecord    = 18 << 10 // a full record with its overhead, and a key update
+)
+
+// tlsTimeout limits the handshake, and writes that have no other deadline.
+const tlsTimeout = 10 * time.Second
+
+// tlsConn is a [tls.Conn] whose handshake net/http does not see. Only some versions of Go would do it.
+type tlsConn interface {
+	net.Conn
+	CloseWrite() error
+	Handshake() error
+	ConnectionState() tls.ConnectionState
+}
+
+// secureConn is a connection with TLS that keeps its client within the limits above.
+type secureConn struct {
+	tlsConn
+	wire *wire
+	log  *slog.Logger
+}
+
+// ConnectionState does the handshake: net/http calls it before the first request. If that fails, so do all reads.
+func (c *secureConn) ConnectionState() tls.ConnectionState {
+	_ = c.SetReadDeadline(time.Now().Add(tlsTimeout)) // net/http sets the next one
+	err := c.Handshake()
+	if plain, ok := errors.AsType[tls.RecordHeaderError](err); ok && plain.Conn != nil {
+		_, _ = io.WriteString(c.wire, "HTTP/1.0 400 Bad Request\r\n\r\nThis server needs TLS; use https:// instead of http://.\n")
+	}
+	if err != nil {
+		c.log.Debug("a TLS handshake has failed", slog.String("client", c.RemoteAddr().String()), slog.Any("error", err))
+		_ = c.wire.Close()
+	} else {
+		c.wire.allowed = mostRecord
+		_ = c.SetWriteDeadline(time.Time{})
+	}
+	return c.tlsConn.ConnectionState()
+}
+
+// Read implements [net.Conn].
+func (c *secureConn) Read(b []byte) (int, error) {
+	n, err := c.tlsConn.Read(b)
+	if n > 0 {
+		c.wire.allowed = mostRecord
+	}
+	return n, err
+}
+
+// wire is the connection beneath TLS.
+type wire struct {
+	net.Conn
+	allowed int         // bytes that may still be read
+	timed   atomic.Bool // there is a deadline for writes
+}
+
+var errNoData = errors.New("the client sends too much besides its requests")
+
+// Read implements [net.Conn].
+func (w *wire) Read(b []byte) (int, error) {
+	if w.allowed == 0 {
+		return 0, errNoData
+	}
+	n, err := w.Conn.Read(b[:min(len(b), w.allowed)])
+	w.allowed -= n
+	return n, err
+}
+
+// Write implements [net.Conn]. A read also writes, to answer a key update. Without a deadline, a client that reads nothing
+// could block that for ever, and with it the stop of the server.
+func (w *wire) Write(b []byte) (int, error) {
+	if !w.timed.Load() {
+		_ = w.SetWriteDeadline(time.Now().Add(tlsTimeout))
+	}
+	return w.Conn.Write(b)
+}
+
+// SetWriteDeadline implements [net.Conn].
+func (w *wire) SetWriteDeadline(t time.Time) error {
+	w.timed.Store(!t.IsZero())
+	return w.Conn.SetWriteDeadline(t)
+}
