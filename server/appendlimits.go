@@ -41,7 +41,7 @@ func (l *limiter) record(r *batch.Record, at func(member string) string) {
 		}
 		l.refuse(at(member), "must be at most "+strconv.Itoa(store.MaxKeyBytes)+" bytes")
 	}
-	if r.ValueForm == batch.FormJSON && tooDeep(r.Value) {
+	if r.ValueForm == batch.FormJSON && store.TooDeep(r.Value) {
 		l.refuse(at("/value"), "must not be nested more than "+strconv.Itoa(store.MaxDepth)+" levels deep")
 	}
 	if len(r.ContentType) > store.MaxContentType {
@@ -58,30 +58,6 @@ func (l *limiter) record(r *batch.Record, at func(member string) string) {
 			l.refuse(at("/headers/"+strconv.Itoa(i)+"/value"), "must be at most "+strconv.Itoa(store.MaxHeaderValue)+" bytes")
 		}
 	}
-}
-
-func tooDeep(value []byte) bool {
-	// Fast path: few values have that many brackets.
-	if bytes.Count(value, []byte{'['})+bytes.Count(value, []byte{'{'}) <= store.MaxDepth {
-		return false
-	}
-	depth, quoted := 0, false
-	for i := 0; i < len(value); i++ {
-		switch c := value[i]; {
-		case quoted && c == '\\':
-			i++
-		case c == '"':
-			quoted = !quoted
-		case quoted:
-		case c == '[', c == '{':
-			if depth++; depth > store.MaxDepth {
-				return true
-			}
-		case c == ']', c == '}':
-			depth--
-		}
-	}
-	return false
 }
 
 // parseTime parses RFC 3339 strictly. The time package also accepts hours of one digit, a comma

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"unicode"
@@ -77,6 +78,31 @@ func CheckSize(c Config, b *batch.Batch) *Error {
 		return tooLarge("the forms and media types of the batch take %d bytes, at most %d are allowed", int64(b.FormsBytes), MaxRecordBytes)
 	}
 	return nil
+}
+
+// TooDeep reports whether valid JSON is nested more than MaxDepth levels deep. Many readers cannot parse that.
+func TooDeep(value []byte) bool {
+	// Fast path: few values have that many brackets.
+	if bytes.Count(value, []byte{'['})+bytes.Count(value, []byte{'{'}) <= MaxDepth {
+		return false
+	}
+	depth, quoted := 0, false
+	for i := 0; i < len(value); i++ {
+		switch c := value[i]; {
+		case quoted && c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+		case quoted:
+		case c == '[', c == '{':
+			if depth++; depth > MaxDepth {
+				return true
+			}
+		case c == ']', c == '}':
+			depth--
+		}
+	}
+	return false
 }
 
 // CheckUnit fails with CodeInvalidArgument if a unit is too large or its parts conflict.

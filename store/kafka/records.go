@@ -152,7 +152,7 @@ func formOf(value []byte, media string) batch.Form {
 	switch {
 	case value == nil:
 		return batch.FormJSON
-	case (media == "" && likeJSON(value) || media == mediaJSON) && jsontext.Value(value).IsValid():
+	case (media == "" && likeJSON(value) || media == mediaJSON) && jsontext.Value(value).IsValid() && !store.TooDeep(value):
 		return batch.FormJSON
 	case (media == "" || media == mediaText && likeJSON(value)) && utf8.Valid(value):
 		return batch.FormText

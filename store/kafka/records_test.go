@@ -45,6 +45,7 @@ var written = []struct {
 	{record(batch.FormBytes, "\xff\x00"), ""},
 	{record(batch.FormBytes, "UTF-8"), "content-type=application/octet-stream"},
 	{record(batch.FormRaw, "a,b", media("text/csv")), "content-type=text/csv"},
+	{record(batch.FormRaw, strings.Repeat("[", 9000)+strings.Repeat("]", 9000), media("application/json")), "content-type=application/json"},
 	{record(batch.FormRaw, "text", media("text/plain")), "content-type=text/plain"},
 	{record(batch.FormJSON, "", func(r *batch.Record) { r.Value = nil }), ""},
 	{record(batch.FormText, "old", func(r *batch.Record) { r.Timestamp = 1 }), "oncelog-timestamp=1970-01-01T00:00:00.001Z"},
