@@ -227,6 +227,24 @@ func TestKafkaCopy(t *testing.T) {
 	}
 }
 
+// TestKafkaCopyTrimmed trims a cluster inside a batch that was copied but not committed. Its offsets can have gaps, so the
+// command does not guess where that batch has ended.
+func TestKafkaCopyTrimmed(t *testing.T) {
+	from, to := testCluster(t).gateway(), newGateway(t)
+	from.createTopic("trimmed", 1, openapi.TopicConfig{})
+	appendForms(t, from, "trimmed", 0)
+	c := copyCmd{Topics: []string{"trimmed"}, source: from.client, target: to.client}
+	work, err := c.plan(t.Context())
+	must(t, err)
+	must(t, c.send(t.Context(), &work[0]))
+	_, err = from.client.Trim(t.Context(), "trimmed", 0, 2)
+	must(t, err)
+	if said := to.run("copy", from.url, to.url, "trimmed").wait(exitFailure); !strings.Contains(said, "oncelog consumers seek") || appended(t, to, "trimmed") != 5 {
+		t.Error(said)
+	}
+	must(t, from.client.DeleteTopic(t.Context(), "trimmed"))
+}
+
 // TestKafkaCopyOfOldRecords copies records that need much framing in a cluster: old timestamps, and
 // text that looks like JSON.
 func TestKafkaCopyOfOldRecords(t *testing.T) {
