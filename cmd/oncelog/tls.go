@@ -56,7 +56,7 @@ const (
 	mostRecord    = 18 << 10 // a full record with its overhead, and a key update
 )
 
-// tlsTimeout limits the handshake, and writes that have no other deadline.
+// tlsTimeout limits the handshake, and how long writes without a deadline may block, all together.
 const tlsTimeout = 10 * time.Second
 
 // tlsConn is a [tls.Conn] whose handshake net/http does not see. Only some versions of Go would do it.
@@ -103,8 +103,9 @@ func (c *secureConn) Read(b []byte) (int, error) {
 // wire is the connection beneath TLS.
 type wire struct {
 	net.Conn
-	allowed int         // bytes that may still be read
-	timed   atomic.Bool // there is a deadline for writes
+	allowed int           // bytes that may still be read
+	timed   atomic.Bool   // there is a deadline for writes
+	blocked time.Duration // by the writes since the last one that had a deadline
 }
 
 var errNoData = errors.New("the client sends too much besides its requests")
@@ -122,10 +123,15 @@ func (w *wire) Read(b []byte) (int, error) {
 // Write implements [net.Conn]. A read also writes, to answer a key update. Without a deadline, a client that reads nothing
 // could block that for ever, and with it the stop of the server.
 func (w *wire) Write(b []byte) (int, error) {
-	if !w.timed.Load() {
-		_ = w.SetWriteDeadline(time.Now().Add(tlsTimeout))
+	if w.timed.Load() {
+		w.blocked = 0
+		return w.Conn.Write(b)
 	}
-	return w.Conn.Write(b)
+	start := time.Now()
+	_ = w.Conn.SetWriteDeadline(start.Add(tlsTimeout - w.blocked))
+	n, err := w.Conn.Write(b)
+	w.blocked += time.Since(start)
+	return n, err
 }
 
 // SetWriteDeadline implements [net.Conn].

@@ -190,7 +190,12 @@ func TestWritesOfTLSEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		conn, client := net.Pipe()
 		defer client.Close()
-		w, start := wire{Conn: conn}, time.Now()
+		w := wire{Conn: conn}
+		go client.Read(make([]byte, 1)) //nolint:errcheck // the write tells
+		_, err := w.Write([]byte("x"))
+		must(t, err)
+		time.Sleep(time.Minute) // which does not count
+		start := time.Now()
 		for range 3 {
 			if _, err := w.Write([]byte("x")); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(start) != tlsTimeout {
 				t.Errorf("after %s: %v", time.Since(start), err)
