@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/oncelog/oncelog/store"
 )
@@ -20,12 +21,13 @@ import (
 // labelled by route pattern, method and status, but not by topic or producer: there may be any
 // number of those.
 type metrics struct {
-	handler  http.Handler
-	scraping sync.Mutex // see scrape
-	registry *prometheus.Registry
-	inFlight prometheus.Gauge
-	requests *prometheus.CounterVec
-	duration *prometheus.HistogramVec
+	handler   http.Handler
+	scraping  *semaphore.Weighted // see scrape
+	scrapesOf store.Turns[string]
+	registry  *prometheus.Registry
+	inFlight  prometheus.Gauge
+	requests  *prometheus.CounterVec
+	duration  *prometheus.HistogramVec
 	// series caches the counters for each route, method and status: a lookup by labels takes
 	// longer than counting.
 	mu     sync.RWMutex
@@ -64,16 +66,19 @@ func newMetrics(s *Server) *metrics {
 	}, func() float64 { return 1 })
 	m.registry.MustRegister(m.inFlight, m.requests, m.duration, build, collector{s},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	m.scraping = semaphore.NewWeighted(1)
 	m.handler = promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{})
 	return m
 }
 
 // scrape writes all metrics, for one request at a time: each consumer has a series, and nothing counts their memory.
-func (m *metrics) scrape(w http.ResponseWriter, r *http.Request) error {
-	m.scraping.Lock()
-	defer m.scraping.Unlock()
-	if err := r.Context().Err(); err != nil {
-		return gone(err)
+// Only one request of each principal waits for those of others.
+func (m *metrics) scrape(w http.ResponseWriter, r *http.Request, principal string) error {
+	for _, turn := range []*semaphore.Weighted{m.scrapesOf.Of(principal, 1), m.scraping} {
+		if err := turn.Acquire(r.Context(), 1); err != nil {
+			return gone(err)
+		}
+		defer turn.Release(1) //nolint:revive // both are held until the end
 	}
 	m.handler.ServeHTTP(w, r)
 	return nil

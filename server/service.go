@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -103,7 +104,8 @@ func (s *Server) ready(st store.Engine) error {
 func (s *Server) exposeMetrics(x *exchange, r *http.Request) error {
 	const large = 256 << 10 // smaller ones are sent even when memory is short, which is when they matter most
 	text := collected{ResponseWriter: x}
-	if err := s.metrics.scrape(&text, r); err != nil {
+	if err := cmp.Or(s.metrics.scrape(&text, r, x.caller.Name), s.stillMay(x, r)); err != nil { // it may have waited long
+		x.Header().Del("Content-Encoding")
 		return err
 	}
 	if len(text.body) > large {
