@@ -1,15 +1,32 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"net"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/semaphore"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/sequence"
 )
+
+// Admin returns a client for Kafka's own requests.
+func (s *Store) Admin() *kadm.Client { return s.admin }
+
+// SaveName saves the state of a named producer in a partition, in a transaction, after a change of its epoch.
+func (s *Store) SaveName(ctx context.Context, id, epoch int64, p store.Partition) error {
+	return s.transaction(ctx, &store.Unit{}, nameGroup(id), func(ctx context.Context, t *transaction) error {
+		n, err := s.loadName(ctx, id)
+		n.Epoch, n.states[p] = epoch, new(sequence.State).Apply(sequence.Attempt{Epoch: epoch, Count: 1}, 0, 1)
+		return cmp.Or(err, t.saveName(ctx, &n, p))
+	})
+}
 
 // Seeds returns the number of seeds of the client for coordinators.
 func (s *Store) Seeds() int { return len(s.groups.Load().SeedBrokers()) }

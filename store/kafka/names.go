@@ -115,11 +115,11 @@ func (n *name) describe() store.NamedProducer {
 // saveName saves the state of a named producer in some partitions; for none, and once a day, the whole
 // state. Kafka forgets what was not saved for offsets.retention.minutes.
 func (t *transaction) saveName(ctx context.Context, n *name, changed ...store.Partition) error {
-	var offsets []groupOffset
 	if now := time.Now().UnixMilli(); len(changed) == 0 || now-n.SavedAt > saveAgain.Milliseconds() {
 		n.SavedAt, changed = now, slices.Collect(maps.Keys(n.states))
-		offsets = append(offsets, groupOffset{of: store.Partition{Topic: nameTopic}, metadata: n})
 	}
+	// The name itself must expire last: a new producer with its id would take over the states that are left.
+	offsets := []groupOffset{{of: store.Partition{Topic: nameTopic}, metadata: n}}
 	for _, p := range changed {
 		of, err := t.find(ctx, p, time.Minute)
 		if err != nil {

@@ -129,3 +129,19 @@ func TestClaimsOfOneName(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Kafka lets each offset expire by itself, so the name has to be saved with each of its states.
+func TestNameOutlivesItsStates(t *testing.T) {
+	s := open(t)
+	p := store.Partition{Topic: create(t, s, 1)}
+	n, _, err := s.ClaimName(t.Context(), p.Topic, "")
+	if err == nil {
+		err = s.SaveName(t.Context(), n.ID, 7, p)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n, err = s.Name(t.Context(), p.Topic); err != nil || n.Epoch != 7 {
+		t.Errorf("%+v, %v", n, err)
+	}
+}
