@@ -2,12 +2,14 @@ package kafka_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/oncelog/oncelog/store"
@@ -135,6 +137,15 @@ func TestGroupOfAKafkaProgram(t *testing.T) {
 		t.Errorf("while the program runs: %q", got)
 	}
 	program.Close()
+	if got := rewind(true); got != store.CodeInvalidArgument {
+		t.Errorf("a group whose positions would expire while they are in use: %q", got)
+	}
+	admin, at := s.Admin(), kadm.Offsets{}
+	at.AddOffset(p.Topic, 0, 1, -1)
+	_, errDelete := admin.DeleteGroup(t.Context(), p.Topic)
+	if err := errors.Join(errDelete, admin.CommitAllOffsets(t.Context(), p.Topic, at)); err != nil { // like a program that does not join
+		t.Fatal(err)
+	}
 	if got := rewind(false); got != store.CodeForbidden {
 		t.Errorf("not an admin: %q", got)
 	}

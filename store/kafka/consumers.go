@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/oncelog/oncelog/store"
 )
@@ -136,7 +138,31 @@ func reserved(group string) bool {
 	return strings.HasPrefix(group, resultPrefix) || strings.HasPrefix(group, namePrefix)
 }
 
+// neverJoined fails if a Kafka program has joined a group with the classic protocol. The offsets of such a group expire
+// counted from when its last member left, however often they are saved.
+func (s *Store) neverJoined(ctx context.Context, group string) error {
+	resp, _, err := askCoordinator[*kmsg.DescribeGroupsResponse](ctx, s.coordinators(), &kmsg.DescribeGroupsRequest{Groups: []string{group}})
+	if err != nil {
+		return err
+	}
+	for _, g := range resp.Groups {
+		if g.ErrorCode != 0 && g.ErrorCode != kerr.GroupIDNotFound.Code {
+			return kerr.ErrorForCode(g.ErrorCode)
+		}
+		if g.ProtocolType != "" {
+			return store.Errorf(store.CodeInvalidArgument,
+				"a Kafka program has used the consumer group %q, so Kafka would forget its positions; use another name, or delete the group in Kafka first", group)
+		}
+	}
+	return nil
+}
+
 func (t *transaction) saveConsumer(ctx context.Context, c *consumer) error {
+	if !c.exists || c.foreign {
+		if err := t.neverJoined(ctx, c.name); err != nil {
+			return err
+		}
+	}
 	var offsets []groupOffset
 	for i := range c.positions {
 		at := &c.positions[i]
