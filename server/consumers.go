@@ -54,8 +54,10 @@ func eachConsumer(ctx context.Context, consumers store.Consumers, topic string, 
 	for _, name := range names {
 		giveWay()
 		c, err := consumers.Consumer(ctx, topic, name)
-		if err == nil { // or it has just been deleted
+		if err == nil {
 			visit(&c)
+		} else if store.CodeOf(err) != store.CodeUnknownConsumer { // it may just have been deleted
+			return err
 		}
 	}
 	return err

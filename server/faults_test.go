@@ -173,3 +173,19 @@ func TestTopicChangesWaitForNoPrincipal(t *testing.T) {
 		t.Errorf("%+v", st.by)
 	}
 }
+
+// unreadableConsumers lists consumers, but cannot describe them.
+type unreadableConsumers struct{ *memory.Store }
+
+func (unreadableConsumers) Consumers(context.Context, string) ([]string, error) {
+	return []string{"c"}, nil
+}
+
+func (unreadableConsumers) Consumer(context.Context, string, string) (store.Consumer, error) {
+	return store.Consumer{}, store.Errorf(store.CodeNotReady, "the cluster does not answer")
+}
+
+func TestListOfConsumersIsNeverIncomplete(t *testing.T) {
+	l := newLockedEnvOver(t, unreadableConsumers{memory.Open(memory.Options{})}, access.Options{})
+	l.get("/topics/t/consumers", l.token(t, "alice", "consume")).problem("not-ready")
+}
