@@ -104,7 +104,7 @@ func (c *consumer) use(principal string) error {
 		return nil
 	case "":
 		if c.foreign {
-			return store.Errorf(store.CodeForbidden, "%q is the consumer group of a Kafka program; an admin can commit a position to hand it over", c.name)
+			return store.Errorf(store.CodeForbidden, "%q is the consumer group of a Kafka program; use another name, or delete the group in Kafka first", c.name)
 		}
 		c.owner = principal
 		return nil
