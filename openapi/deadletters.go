@@ -1,0 +1,119 @@
+package openapi
+
+// DeadLetter describes a record that a consumer has given up.
+type DeadLetter struct {
+	// The partition of the original record.
+	Partition int `json:"partition" validate:"required" maximum:"1023" example:"0"`
+	// The offset of the original record.
+	Offset int64 `json:"offset" validate:"required" example:"23"`
+	// When it was given up.
+	At string `json:"at" validate:"required" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
+	// Why. From a push: the status of the last answer, timeout or closed. From a worker: its error.
+	Error string `json:"error" validate:"required" example:"500"`
+	// The id that the push has sent as webhook-id; null if the letter does not have it.
+	ID *string `json:"id" validate:"required" extensions:"x-nullable" example:"msg_5d41402abc4b2a76b9719d911017c592"`
+	// The first 200 bytes of the target's last answer; null if there was none.
+	Answer *string `json:"answer" validate:"required" extensions:"x-nullable" example:"no such customer"`
+}
+
+// DeadLetterList is a page of a consumer's open dead letters, sorted by partition and offset.
+type DeadLetterList struct {
+	// The topic in which the letters are stored; null if the consumer has none.
+	DeadLetterTopic *string `json:"deadLetterTopic" validate:"required" extensions:"x-nullable" example:"payments-failed"`
+	// The number of open letters, on all pages.
+	Open int `json:"open" validate:"required" example:"1"`
+	// false: the server has not read all of that topic, so more letters may be open.
+	Complete bool `json:"complete" validate:"required" example:"true"`
+	// The letters.
+	Items []DeadLetter `json:"items" validate:"required"`
+	// The pageToken of the next page; null on the last page.
+	NextPageToken *string `json:"nextPageToken" validate:"required" extensions:"x-nullable"`
+}
+
+// DismissRequest names the dead letters to close without sending them: give either partition and offset, or all.
+type DismissRequest struct {
+	// The partition of the original record.
+	Partition *int `json:"partition,omitzero" minimum:"0" maximum:"1023" example:"0"`
+	// The offset of the original record.
+	Offset *int64 `json:"offset,omitzero" minimum:"0" example:"23"`
+	// true: all open letters.
+	All bool `json:"all,omitzero"`
+}
+
+// DismissResponse says what a dismissal has changed.
+type DismissResponse struct {
+	// The number of letters that were open, and are now dismissed.
+	Dismissed int `json:"dismissed" validate:"required" example:"1"`
+}
+
+// ResendRequest names the record that a push sends again.
+type ResendRequest struct {
+	// The partition of the original record.
+	Partition int `json:"partition" validate:"required" minimum:"0" maximum:"1023" example:"0"`
+	// The offset of the original record.
+	Offset int64 `json:"offset" validate:"required" minimum:"0" example:"23"`
+}
+
+// The results of a resend.
+const (
+	ResendGone     = "gone"
+	ResendFiltered = "filtered"
+	ResendWaiting  = "waiting"
+	ResendAccepted = "accepted"
+	ResendFailed   = "failed"
+)
+
+// ResendResponse says what came of a resend.
+type ResendResponse struct {
+	// accepted: the target has answered 2xx, and the record's dead letter is closed. failed: it has not, and
+	// nothing has changed. The others have sent nothing. gone: the record is deleted. filtered: the push's filter
+	// excludes it. waiting: the push has yet to send it.
+	Result string `json:"result" validate:"required" enums:"gone,filtered,waiting,accepted,failed" example:"accepted"`
+	// The request; null if nothing was sent.
+	Attempt *PushAttempt `json:"attempt" validate:"required" extensions:"x-nullable"`
+}
+
+// Story says what has become of a record.
+type Story struct {
+	// The topic.
+	Topic string `json:"topic" validate:"required" example:"payments"`
+	// The record's partition.
+	Partition int `json:"partition" validate:"required" maximum:"1023" example:"0"`
+	// The record's offset.
+	Offset int64 `json:"offset" validate:"required" example:"23"`
+	// When it was stored; null if that is no longer known.
+	AppendedAt *string `json:"appendedAt" validate:"required" extensions:"x-nullable" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
+	// false: it has been trimmed or erased.
+	Stored bool `json:"stored" validate:"required" example:"true"`
+	// All pushes, and the other consumers that you may see, sorted by name.
+	Consumers []StoryConsumer `json:"consumers" validate:"required"`
+}
+
+// The states of a record for a consumer.
+const (
+	StoryFailing    = "failing"
+	StoryDeadLetter = "dead-letter"
+	StoryWaiting    = "waiting"
+	StoryUnknown    = "unknown"
+	StoryResent     = "resent"
+	StoryDismissed  = "dismissed"
+	StoryPassed     = "passed"
+)
+
+// StoryConsumer says what one consumer has done with a record.
+type StoryConsumer struct {
+	// The consumer.
+	Name string `json:"name" validate:"required" example:"shop"`
+	// Whether it has a push.
+	Push bool `json:"push" validate:"required" example:"true"`
+	// Whether the push's present filter excludes the record.
+	Filtered bool `json:"filtered" validate:"required" example:"false"`
+	// The first of these that fits. failing: this server's push is retrying the record. dead-letter: its dead letter
+	// is open. waiting: the consumer has yet to pass it. unknown: the server has not read all dead letters.
+	// resent, dismissed: its dead letter was closed that way. passed: it was handled or skipped.
+	State string `json:"state" validate:"required" enums:"failing,dead-letter,waiting,unknown,resent,dismissed,passed" example:"dead-letter"`
+	// The record's newest dead letter, open or closed; null if it has none. Its answer needs the right admin.
+	Letter *DeadLetter `json:"letter" validate:"required" extensions:"x-nullable"`
+	// The record's latest attempt among this server's last 200 of the push, or null. Its answer needs the right admin.
+	Attempt *PushAttempt `json:"attempt" validate:"required" extensions:"x-nullable"`
+}
