@@ -21,7 +21,8 @@ import (
 // Only a start and a restore upgrade a store. Loading, checking and copying work on all formats, so they
 // read a bucket that a step adds with [bucket.each].
 var upgrades = [...]upgradeStep{
-	{adds: []bucket{inSettings}}, // to format 2
+	{adds: []bucket{inSettings}},         // to format 2
+	{adds: []bucket{inErased, inUpkeep}}, // to format 3
 }
 
 // format is the version of the layout that FORMAT.md describes.

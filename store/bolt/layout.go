@@ -33,13 +33,16 @@ const (
 	inConsumers                // uid, name → positionRow
 	inKeys                     // see keys.go
 	inSettings                 // uid, hash of the name → name and value
+	inErased                   // uid, first offset → end of a range of erased records
+	inUpkeep                   // uid → upkeepRow
 	buckets
 )
 
 var bucketNames = [buckets][]byte{
 	[]byte("meta"), []byte("topics"), []byte("partitions"), []byte("segments"), []byte("batches"),
 	[]byte("history"), []byte("snapshots"), []byte("chunks"), []byte("owners"), []byte("garbage"),
-	[]byte("names"), []byte("consumers"), []byte("keys"), []byte("settings"),
+	[]byte("names"), []byte("consumers"), []byte("keys"), []byte("settings"), []byte("erased"),
+	[]byte("upkeep"),
 }
 
 var ofPartition = []bucket{inSegments, inBatches, inHistory, inSnapshots, inChunks, inConsumers}
