@@ -49,7 +49,7 @@ func NewClient(rawURL string, opts ...ClientOption) (*Client, error) {
 	for _, o := range opts {
 		o(c)
 	}
-	u, err := url.Parse(rawURL)
+	u, err := url.Parse(textfile.Unquote(rawURL))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("producer: the server's URL: %w", err)
@@ -259,8 +259,10 @@ func WithHeader(name, value string) ClientOption {
 	return func(c *Client) { c.header.Set(name, value) }
 }
 
-// WithToken sends a bearer token with every request.
+// WithToken sends a bearer token with every request. White space and quotes around it, which an environment
+// variable may have, are dropped.
 func WithToken(token string) ClientOption {
+	token = textfile.Unquote(token)
 	return WithTokenFunc(func(context.Context) (string, error) { return token, nil })
 }
 
@@ -274,14 +276,14 @@ func WithTokenFunc(f func(context.Context) (string, error)) ClientOption {
 func WithTokenFile(path string) ClientOption {
 	var last atomic.Value
 	return WithTokenFunc(func(context.Context) (string, error) {
-		text, err := textfile.Read(path)
-		if token := strings.TrimSpace(string(text)); token != "" {
+		token, err := textfile.ReadToken(path)
+		if err == nil {
 			last.Store(token)
 		}
 		if token, ok := last.Load().(string); ok {
 			return token, nil
 		}
-		return "", cmp.Or(err, errors.New(path+" is empty"))
+		return "", err
 	})
 }
 

@@ -180,11 +180,11 @@ func benchName() string { return "bench-" + strings.ToLower(rand.Text()) }
 func (c *benchCmd) target(client *producer.Client, topic *openapi.Topic) (*bench.Target, error) {
 	t := &bench.Target{URL: c.URL, Token: environmentToken(), Topic: topic.Name, Partitions: topic.Partitions, Client: client}
 	if c.TokenFile != "" {
-		text, err := textfile.Read(c.TokenFile)
+		token, err := textfile.ReadToken(c.TokenFile)
 		if err != nil {
 			return nil, fmt.Errorf("--token-file: %w", err)
 		}
-		t.Token = strings.TrimSpace(string(text))
+		t.Token = token
 	}
 	var err error
 	t.TLS, err = c.tls()

@@ -70,6 +70,9 @@ func (c *consumeCmd) share(ctx context.Context, client *producer.Client, p *prin
 		Trimmed: func(partition int, records int64) {
 			fmt.Fprintf(c.outage.out, "oncelog: partition %d: %s deleted before they could be read\n", partition, counted(records, "record was", "records were"))
 		},
+		Fenced: func(partition int, err error) {
+			fmt.Fprintf(c.outage.out, "oncelog: partition %d: the last records may be printed again: %s\n", partition, explain(err))
+		},
 	}
 	return shared.Run(ctx, client, func(_ context.Context, records []producer.Stored) error {
 		return p.print(records)

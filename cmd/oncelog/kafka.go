@@ -72,6 +72,9 @@ func (c *kafkaFlags) open(ctx context.Context, log *slog.Logger) (_ *kafka.Store
 	if o.TLS == nil && (o.Token != nil || o.Mechanism == kafka.Plain) {
 		log.WarnContext(ctx, "the password or token goes to the brokers unencrypted; --kafka-ca switches TLS on")
 	}
+	if cause := likelyMistake(o.Password); cause != "" {
+		log.WarnContext(ctx, "the whole line in --kafka-password-file counts as the password", slog.String("although", "it has "+cause))
+	}
 	log.InfoContext(ctx, "connecting to the cluster", slog.Any("brokers", c.Kafka))
 	st, err := kafka.Open(ctx, o)
 	if store.CodeOf(err) == store.CodeForbidden && strings.TrimSpace(o.Password) != o.Password {
@@ -95,8 +98,11 @@ func kafkaSecret(flag, path string) (string, error) {
 }
 
 func (c *kafkaFlags) kafkaToken() (string, error) {
-	token, err := kafkaSecret("--kafka-token-file", c.KafkaTokenFile)
-	return strings.TrimPrefix(strings.TrimSpace(token), "Bearer "), err
+	token, err := textfile.ReadToken(c.KafkaTokenFile)
+	if err != nil {
+		return "", fmt.Errorf("--kafka-token-file: %w", err)
+	}
+	return token, nil
 }
 
 // kafkaTLS returns the settings for connections to the brokers; nil for no TLS.

@@ -60,6 +60,7 @@ func main() {
 // what it must and returns.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	std := &stdio{in: stdin, out: stdout, err: stderr}
+	cleanEnvironment(stderr)
 	command, done, err := parse(args, std)
 	if done {
 		return exitOK

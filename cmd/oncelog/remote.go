@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"strings"
 	"sync"
 	"time"
@@ -57,10 +56,8 @@ func (c *credentials) options() ([]producer.ClientOption, error) {
 	return append(options, producer.WithTLSConfig(config)), err
 }
 
-// environmentToken drops what $(cat file) leaves around a token.
-func environmentToken() string {
-	return strings.TrimSpace(strings.TrimPrefix(os.Getenv(tokenVariable), textfile.BOM))
-}
+// environmentToken returns the token in the environment, or "".
+func environmentToken() string { return textfile.Getenv(tokenVariable) }
 
 func (c *credentials) tls() (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}

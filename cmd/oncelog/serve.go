@@ -207,10 +207,10 @@ func (c *serveCmd) serve(ctx context.Context, log *slog.Logger, handler *server.
 	if err != nil {
 		return errors.Join(err, drain())
 	}
-	if err := l.writeFile(); err != nil { // only now: until then the store may be another server's
+	handler.Serve(st)
+	if err := l.writeFile(); err != nil { // only now: whoever waits for the file sends a request at once
 		return errors.Join(fmt.Errorf("write --listen-file: %w", err), c.stop(ctx, log, handler, drain, st))
 	}
-	handler.Serve(st)
 	log.InfoContext(ctx, "ready", slog.String("address", l.url()))
 	host.Notify(ctx, log, host.Ready)
 	select {

@@ -17,6 +17,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
@@ -54,6 +55,10 @@ type Consumer struct {
 	// Trimmed is told how many records of a partition were deleted before they were done, because
 	// of the topic's retention. Workers may call it at the same time.
 	Trimmed func(partition int, records int64)
+	// Fenced is told when the work on a partition could not be committed, because another worker has
+	// taken it over or its position was moved. Those records may come again. Workers may call it at
+	// the same time. Default: a warning through [slog.Default].
+	Fenced func(partition int, err error)
 	// Retry calls try until it succeeds or should be given up. Default: [producer.Retry], which
 	// goes on until ctx ends.
 	Retry func(ctx context.Context, try func() error) error
@@ -69,8 +74,10 @@ const (
 	leaveTime = 2 * time.Second
 )
 
-// errLost ends the work on a partition that another worker has by now.
-var errLost = errors.New("consumer: another worker has the partition")
+// fencedError ends the work on a partition that another worker has by now. It wraps the refusal of a commit.
+type fencedError struct{ error }
+
+func (e fencedError) Unwrap() error { return e.error }
 
 // Run calls handle with records of one partition at a time, and commits them when it returns
 // nil. It stops when handle or the commit fails, with that error, or when ctx ends. The context of
@@ -85,12 +92,10 @@ func (c Consumer) Run(ctx context.Context, client *producer.Client, handle func(
 		committing, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		defer cancel()
 		defer context.AfterFunc(ctx, func() { time.AfterFunc(w.Lease, cancel) })()
-		err := w.Retry(committing, func() error {
-			if err := w.commit(committing, claim, claim.NextOffset); !lost(err) {
-				return err
-			}
-			return nil
-		})
+		err := w.Retry(committing, func() error { return w.commit(committing, claim, claim.NextOffset) })
+		if lost(err) {
+			return fencedError{err}
+		}
 		if errors.Is(err, context.Canceled) {
 			err = errors.New("there was no time to commit them") // not just the end of ctx, which is how workers are stopped
 		}
@@ -126,6 +131,8 @@ func (c Consumer) Transact(ctx context.Context, p *producer.Producer, handle fun
 				switch {
 				case failed != nil:
 					return failed
+				case lost(err):
+					return fencedError{err}
 				case !tooMany || half == 0:
 					return passing(err)
 				case producer.OutcomeOf(err) != openapi.NotApplied:
@@ -161,7 +168,7 @@ func lost(err error) bool {
 // lease. Then it sees what has been committed.
 func passing(err error) error {
 	e, ok := errors.AsType[*producer.Error](err)
-	if errors.Is(err, context.DeadlineExceeded) || ok && (e.Retryable || lost(err)) {
+	if errors.Is(err, context.DeadlineExceeded) || ok && e.Retryable {
 		return nil
 	}
 	return err
@@ -181,6 +188,12 @@ func (c Consumer) run(ctx context.Context, client *producer.Client, do func(cont
 	}
 	if c.Trimmed == nil {
 		c.Trimmed = func(int, int64) {}
+	}
+	if c.Fenced == nil {
+		c.Fenced = func(partition int, err error) {
+			slog.Default().WarnContext(ctx, "oncelog: a commit was fenced, so its records may come again",
+				slog.String("topic", c.Topic), slog.String("consumer", c.Name), slog.Int("partition", partition), slog.Any("error", err))
+		}
 	}
 	name := cmp.Or(c.Member, rand.Text())
 	group, working := errgroup.WithContext(ctx)
@@ -225,7 +238,9 @@ func (w *worker) loop(ctx context.Context, do func(context.Context, *worker, *pr
 				w.Trimmed(claims[i].Partition, n)
 			}
 			err := do(ctx, w, &claims[i])
-			if err != nil && !errors.Is(err, errLost) && !errors.Is(err, ctx.Err()) { // the end of ctx would hide errors of others
+			if fenced, ok := errors.AsType[fencedError](err); ok {
+				w.Fenced(claims[i].Partition, fenced.error)
+			} else if err != nil && !errors.Is(err, ctx.Err()) { // the end of ctx would hide errors of others
 				return err
 			}
 		}
@@ -260,7 +275,7 @@ func (w *worker) leave(ctx context.Context) {
 	_, _ = w.client.Claim(ctx, w.Topic, w.Name, openapi.ClaimRequest{Member: w.Member, MaxPartitions: new(0), From: w.From})
 }
 
-// hold calls handle and renews the lease meanwhile. It returns errLost if that fails because the
+// hold calls handle and renews the lease meanwhile. It returns a fencedError if that fails because the
 // partition has gone to another worker.
 func (w *worker) hold(ctx context.Context, claim *producer.Claim, handle func(context.Context, []producer.Stored) error) error {
 	if len(claim.Stored) == 0 {
@@ -280,8 +295,8 @@ func (w *worker) hold(ctx context.Context, claim *producer.Claim, handle func(co
 			}
 			// An answer that never comes must not outlast the lease.
 			trying, end := context.WithTimeout(renewing, w.Lease/3)
-			if lost(producer.Retry(trying, func() error { return w.commit(trying, claim, first) })) {
-				cancel(errLost)
+			if err := producer.Retry(trying, func() error { return w.commit(trying, claim, first) }); lost(err) {
+				cancel(fencedError{err})
 				stop()
 			}
 			end()
@@ -290,8 +305,8 @@ func (w *worker) hold(ctx context.Context, claim *producer.Claim, handle func(co
 	err := handle(ctx, claim.Stored)
 	stop()
 	renewal.Wait()
-	if errors.Is(context.Cause(ctx), errLost) {
-		return errLost
+	if fenced, ok := errors.AsType[fencedError](context.Cause(ctx)); ok {
+		return fenced
 	}
 	return err
 }

@@ -13,7 +13,10 @@ func main() {
 	ctx := context.Background()
 	p, err := producer.New("http://127.0.0.1:8080")
 	check(err)
-	order := producer.Record{Topic: "orders", Key: []byte("anna"), Value: []byte(`{"order":17}`)}
+	order := producer.Record{
+		Topic: "orders", Key: []byte("anna"),
+		Value: []byte(`{"order":17}`), ValueFormat: producer.FormatJSON,
+	}
 	_, err = p.Send(ctx, order).Wait(ctx)
 	check(err) // it is on disk now, once
 	for record, err := range p.Client().Read(ctx, "orders", 0, producer.Read{}) {

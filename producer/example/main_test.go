@@ -46,4 +46,8 @@ func TestExample(t *testing.T) {
 	if want := "0 anna {\"order\":17}\n"; err != nil || string(out) != want {
 		t.Errorf("%v, printed %q, want %q", err, out, want)
 	}
+	list, err := c.Records(t.Context(), "orders", 0, producer.Read{})
+	if err != nil || len(list.Records) != 1 || string(list.Records[0].Value) != `{"order":17}` {
+		t.Errorf("other clients do not read the value as JSON: %+v, %v", list.Records, err)
+	}
 }

@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/aes"
 	"crypto/cipher"
@@ -11,9 +12,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/textfile"
 )
 
 // KeyFile is the name of the key in a data directory.
@@ -25,35 +30,87 @@ const minKeyBytes = 32
 type Key struct {
 	create string // the file to create at the first use; "": none
 
-	mu   sync.Mutex
-	aead cipher.AEAD // nil until there is a file
+	mu sync.Mutex
+	// ciphers has one cipher for each way of saving the key's file. The first one seals. It is nil until there is a file.
+	ciphers []cipher.AEAD
 }
 
 // NewKey returns the key that is the SHA-256 of at least 32 bytes.
-func NewKey(material []byte) (*Key, error) {
+func NewKey(material []byte) (*Key, error) { return newKey(material, nil) }
+
+// newKey returns a key that seals with material, and also opens what was sealed with one of the others.
+func newKey(material []byte, others [][]byte) (*Key, error) {
 	if len(material) < minKeyBytes {
 		return nil, fmt.Errorf("has %d bytes, but needs at least %d; this makes a key: openssl rand -hex 32", len(material), minKeyBytes)
 	}
-	sum := sha256.Sum256(material)
-	block, err := aes.NewCipher(sum[:])
-	if err != nil {
-		return nil, err
+	k := &Key{}
+	for _, m := range slices.Insert(others, 0, material) {
+		sum := sha256.Sum256(m)
+		block, err := aes.NewCipher(sum[:])
+		if err != nil {
+			return nil, err
+		}
+		aead, err := cipher.NewGCMWithRandomNonce(block)
+		if err != nil {
+			return nil, err
+		}
+		k.ciphers = append(k.ciphers, aead)
 	}
-	aead, err := cipher.NewGCMWithRandomNonce(block)
-	return &Key{aead: aead}, err
+	return k, nil
 }
 
-// ReadKey is [NewKey] for the bytes of a file.
+// ReadKey returns the key in a file. It is the same key however the file was saved: with any line ends, in UTF-16,
+// with comment lines, or as a line of a .env file.
 func ReadKey(file string) (*Key, error) {
-	material, err := os.ReadFile(file)
+	exact, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
-	k, err := NewKey(material)
+	// Release 0.3 takes the exact bytes as the key. Sealing with them lets it share a store with this release, but
+	// is right only if a server with another copy of the file tries those bytes too.
+	material, usual := exact, usualSavings(keyText(exact))
+	if len(usual) > 0 && !slices.ContainsFunc(usual, func(saved []byte) bool { return bytes.Equal(saved, exact) }) {
+		material = usual[0]
+	}
+	k, err := newKey(material, append(usual, exact))
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", file, err)
 	}
 	return k, nil
+}
+
+// keyText returns the key in a file without what editors and people put around it, or "" if too little would be
+// left. A key that merely looks like NAME=x or a comment thus keeps its strength.
+func keyText(file []byte) string {
+	text, err := textfile.Clean(file)
+	lines := textfile.Lines(string(text))
+	if err != nil || !utf8.Valid(text) { // random bytes
+		lines = []string{strings.TrimRight(string(file), "\r\n")}
+	}
+	bare := slices.DeleteFunc(slices.Clone(lines), textfile.IsComment)
+	if len(bare) == 1 && utf8.ValidString(bare[0]) {
+		bare[0], _ = textfile.Unwrap(bare[0])
+	}
+	for _, candidate := range [][]string{bare, lines} {
+		if key := strings.Join(candidate, "\n"); len(key+"\n") >= minKeyBytes {
+			return key
+		}
+	}
+	return ""
+}
+
+// usualSavings returns the files that editors and shells make of a key's text. The first ends with a line feed.
+func usualSavings(text string) (files [][]byte) {
+	if text == "" {
+		return nil
+	}
+	for _, start := range []string{"", textfile.BOM} {
+		for _, end := range []string{"\n", "", "\n\n"} {
+			saved := start + text + end
+			files = append(files, []byte(saved), []byte(strings.ReplaceAll(saved, "\n", "\r\n")))
+		}
+	}
+	return files
 }
 
 // KeyIn returns the key in a data directory. If there is none, it is created when the first secret is sealed.
@@ -74,14 +131,14 @@ func (k *Key) seal(secret, context []byte) ([]byte, error) {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.aead == nil {
+	if k.ciphers == nil {
 		made, err := createKey(k.create)
 		if err != nil {
 			return nil, &store.Error{Code: store.CodeInternal, Detail: "cannot create " + KeyFile, Err: err}
 		}
-		k.aead = made.aead
+		k.ciphers = made.ciphers
 	}
-	return k.aead.Seal(nil, nil, secret, context), nil //nolint:gosec // the AEAD chooses a random nonce
+	return k.ciphers[0].Seal(nil, nil, secret, context), nil //nolint:gosec // the AEAD chooses a random nonce
 }
 
 func (k *Key) open(sealed, context []byte) (secret []byte, ok bool) {
@@ -90,11 +147,12 @@ func (k *Key) open(sealed, context []byte) (secret []byte, ok bool) {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.aead == nil {
-		return nil, false
+	for _, aead := range k.ciphers {
+		if secret, err := aead.Open(nil, nil, sealed, context); err == nil {
+			return secret, true
+		}
 	}
-	secret, err := k.aead.Open(nil, nil, sealed, context)
-	return secret, err == nil
+	return nil, false
 }
 
 // createKey writes a random key, unless somebody has put one there since the start. The file is whole and durable

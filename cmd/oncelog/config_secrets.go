@@ -1,0 +1,96 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/oncelog/oncelog/store/textfile"
+)
+
+// readLines returns the lines in the file of a flag, without blank ones. "-" is standard input.
+func readLines(std *stdio, flag, file string) (lines []string, err error) {
+	var text []byte
+	switch file {
+	case "":
+		return nil, nil
+	case "-":
+		if text, err = io.ReadAll(std.in); err == nil {
+			text, err = textfile.Clean(text)
+		}
+	default:
+		text, err = textfile.Read(file)
+	}
+	if err != nil {
+		return nil, &usageError{fmt.Errorf("%s: %w", flag, err)}
+	}
+	if lines = textfile.Lines(string(text)); len(lines) == 0 {
+		return nil, &usageError{fmt.Errorf("%s: %s is empty", flag, file)}
+	}
+	return lines, nil
+}
+
+// readSecrets returns the secrets in --secret-file. People copy them out of .env files and annotate them, but a
+// secret may also contain any character. So it drops only what cannot be meant, and warns of the rest.
+func readSecrets(std *stdio, file, preset string) ([]string, error) {
+	lines, err := readLines(std, "--secret-file", file)
+	if err != nil {
+		return nil, err
+	}
+	const prefix = "whsec_" // all secrets of these presets begin with it
+	prefixed := (preset == "standard" || preset == "stripe") && strings.Contains(strings.Join(lines, ""), prefix)
+	secrets := slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
+		return textfile.IsComment(line) && (prefixed || strings.ContainsAny(line, " \t") || strings.Trim(line, "#") == "")
+	})
+	if len(secrets) == 0 {
+		secrets = lines
+	}
+	for i, secret := range secrets {
+		if value, _ := textfile.Unwrap(secret); prefixed && strings.HasPrefix(value, prefix) {
+			secrets[i] = value
+		} else if cause := likelyMistake(secret); cause != "" {
+			fmt.Fprintf(std.err, "oncelog: warning: secret %d in --secret-file has %s; the whole line counts as the secret, "+
+				"so if that is not meant, correct the file and run this again\n", i+1, cause)
+		}
+	}
+	return secrets, nil
+}
+
+// likelyMistake says what a secret has that probably does not belong to it, or returns "".
+func likelyMistake(secret string) string {
+	_, around := textfile.Unwrap(secret)
+	switch {
+	case textfile.IsComment(secret):
+		return "a # before it, like a comment"
+	case around == "" && strayText.MatchString(secret):
+		return "a quote at one end"
+	}
+	return around
+}
+
+// readHeaders returns the headers in --header-file.
+func readHeaders(std *stdio, file string) (map[string]string, error) {
+	lines, err := readLines(std, "--header-file", file)
+	if err != nil {
+		return nil, err
+	}
+	headers, seen := map[string]string{}, map[string]bool{}
+	for i, line := range slices.DeleteFunc(lines, textfile.IsComment) {
+		name, value, found := strings.Cut(textfile.Unquote(line), ":") // curl -H has the whole line in quotes
+		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
+		switch canonical := http.CanonicalHeaderKey(name); {
+		case !found || strings.ContainsAny(name, `="' `):
+			return nil, &usageError{fmt.Errorf("--header-file: each line must be NAME: VALUE, but header %d is not; NAME=VALUE and quotes around a name do not work", i+1)}
+		case seen[canonical]:
+			return nil, &usageError{fmt.Errorf("--header-file: each line must have a name of its own, but %s is there twice", name)}
+		default:
+			headers[name], seen[canonical] = value, true
+		}
+		if strayText.MatchString(value) {
+			fmt.Fprintf(std.err, "oncelog: warning: %s in --header-file has quotes or a # comment, which are sent as part of its value\n", name)
+		}
+	}
+	return headers, nil
+}

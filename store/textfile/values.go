@@ -1,0 +1,79 @@
+package textfile
+
+import (
+	"errors"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	// quoted is a value in straight or typographic quotes, perhaps with a comment after it.
+	quoted = regexp.MustCompile(`^(?:"([^"]*)"|'([^']*)'|“([^”]*)”|‘([^’]*)’)(?:\s+#.*)?$`)
+	// assignment is NAME=value as in a .env file, or NAME: value as in YAML. The padding of Base64 is not one,
+	// also where a dot follows it in a JWT.
+	assignment = regexp.MustCompile(`^(?:export\s+)?[A-Za-z_][\w-]*(?:\s*=\s*|:\s+)([^=.\s].*)$`)
+	// comment ends a line.
+	comment = regexp.MustCompile(`\s+#.*$`)
+)
+
+// Getenv returns an environment variable after [Unquote]. It is "" if the variable is empty or not set.
+func Getenv(name string) string { return Unquote(os.Getenv(name)) }
+
+// Unquote returns a value without the white space and the quotes around it. A shell removes those, but
+// docker run --env-file and Kubernetes pass them on.
+func Unquote(value string) string {
+	value = strings.TrimSpace(strings.TrimPrefix(value, BOM))
+	if match := quoted.FindStringSubmatch(value); match != nil {
+		return strings.TrimSpace(strings.Join(match[1:], "")) // only one group has matched
+	}
+	return value
+}
+
+// Unwrap returns the value in a line that was copied from a .env file, and says what was around it: a name,
+// quotes or a comment. around is "" if the line is a bare value.
+func Unwrap(line string) (value, around string) {
+	var found []string
+	value = strings.TrimSpace(line)
+	if match := assignment.FindStringSubmatch(value); match != nil {
+		value, found = match[1], append(found, "a NAME= before it")
+	}
+	if bare := Unquote(value); bare != value {
+		value, found = bare, append(found, "quotes around it")
+	} else if bare := comment.ReplaceAllString(value, ""); bare != value {
+		value, found = bare, append(found, "a # comment after it")
+	}
+	return value, strings.Join(found, " and ")
+}
+
+// Lines returns the lines of a text that are not blank, without the white space around them.
+func Lines(text string) (lines []string) {
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line != "" {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
+
+// IsComment reports whether a line begins with #.
+func IsComment(line string) bool { return strings.HasPrefix(line, "#") }
+
+// ReadToken reads a file with a bearer token. Comment lines, NAME=, quotes and the word Bearer are dropped,
+// since no bearer token can contain them. Its errors name the file.
+func ReadToken(path string) (string, error) {
+	text, err := Read(path)
+	if err != nil {
+		return "", err
+	}
+	lines := slices.DeleteFunc(Lines(string(text)), IsComment)
+	if len(lines) > 1 {
+		return "", errors.New(path + " has more than one line; it must have only the token")
+	}
+	token, _ := Unwrap(strings.Join(lines, ""))
+	if token = Unquote(strings.TrimPrefix(token, "Bearer ")); token == "" {
+		return "", errors.New(path + " is empty")
+	}
+	return token, nil
+}
