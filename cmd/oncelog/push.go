@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -32,21 +31,13 @@ type sending struct {
 // request returns the settings of a push to a URL.
 func (s *sending) request(std *stdio, url string) (r openapi.PushRequest, err error) {
 	r = openapi.PushRequest{URL: url, Preset: s.Preset, ForwardHeaders: s.ForwardHeaders, TimeoutMs: milliseconds(s.Timeout)}
-	if r.Secrets, err = secretLines(std, "--secret-file", s.SecretFile); err != nil {
+	if r.Secrets, err = readSecrets(std, s.SecretFile, s.Preset); err != nil {
 		return r, err
 	}
-	headers, err := secretLines(std, "--header-file", s.HeaderFile)
-	if err != nil {
+	if r.Headers, err = readHeaders(std, s.HeaderFile); err != nil {
 		return r, err
 	}
-	r.Headers, r.Filter = map[string]string{}, map[string][]string{}
-	for _, line := range headers {
-		name, value, ok := strings.Cut(line, ":")
-		if _, twice := r.Headers[name]; !ok || twice {
-			return r, &usageError{errors.New("--header-file: each line must be NAME: VALUE, with a name of its own")}
-		}
-		r.Headers[name] = strings.TrimSpace(value)
-	}
+	r.Filter = map[string][]string{}
 	for _, f := range s.Filter {
 		place, text, ok := strings.Cut(f, "=")
 		if !ok {

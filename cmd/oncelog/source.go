@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/server/webhook"
 	"github.com/oncelog/oncelog/store"
-	"github.com/oncelog/oncelog/store/textfile"
 )
 
 type sourceCmd struct {
@@ -19,31 +17,6 @@ type sourceCmd struct {
 	Show   sourceShowCmd   `cmd:"" help:"Show a topic's source and its last refusals."`
 	Find   sourceFindCmd   `cmd:"" help:"Tell whether an event has arrived."`
 	Delete sourceDeleteCmd `cmd:"" help:"Refuse a topic's webhooks. Its records stay."`
-}
-
-// secretLines returns the lines of a file with secrets, without blank ones. "-" is standard input.
-func secretLines(std *stdio, flag, file string) (lines []string, err error) {
-	var text []byte
-	switch file {
-	case "":
-		return nil, nil
-	case "-":
-		text, err = io.ReadAll(textfile.NewReader(std.in))
-	default:
-		text, err = textfile.Read(file)
-	}
-	if err != nil {
-		return nil, &usageError{fmt.Errorf("%s: %w", flag, err)}
-	}
-	for line := range strings.Lines(string(text)) {
-		if line = strings.TrimSpace(line); line != "" {
-			lines = append(lines, line)
-		}
-	}
-	if len(lines) == 0 {
-		return nil, &usageError{fmt.Errorf("%s: %s is empty", flag, file)}
-	}
-	return lines, nil
 }
 
 type sourceSetCmd struct {
@@ -71,7 +44,7 @@ func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, client *producer.Cli
 		Preset: c.Preset, IdempotencyKeyFrom: c.IdempotencyKeyFrom, KeyFrom: c.KeyFrom, KeepHeaders: c.KeepHeaders,
 		PublicURL: c.PublicURL, Header: c.Header, Prefix: c.Prefix, Encoding: c.Encoding, Hash: c.Hash,
 	}}
-	if request.Secrets, err = secretLines(std, "--secret-file", c.SecretFile); err != nil {
+	if request.Secrets, err = readSecrets(std, c.SecretFile, c.Preset); err != nil {
 		return err
 	}
 	source, err := client.PutSource(ctx, c.Topic, request)
