@@ -19,12 +19,16 @@ type ClaimRequest struct {
 	From string `json:"from,omitzero" default:"earliest"`
 	// base64: return every value as valueBase64. both: return valueBase64 beside value or valueText.
 	Values string `json:"values,omitzero" enums:"base64,both"`
+	// Do not wait if the topic is closed and the consumer has committed all of its records.
+	UntilClosed bool `json:"untilClosed,omitzero" default:"false"`
 }
 
 // ClaimResponse lists the partitions that were claimed.
 type ClaimResponse struct {
 	// The claimed partitions; empty if none was free.
 	Claims []ConsumerClaim `json:"claims" validate:"required"`
+	// True if the topic is closed and the consumer has committed all of its records; otherwise absent.
+	Finished bool `json:"finished,omitzero"`
 }
 
 // ConsumerClaim is a partition that a member has leased, with records to process.
@@ -93,6 +97,8 @@ type ConsumerSummary struct {
 	Holders []string `json:"holders" validate:"required" example:"worker-1"`
 	// When the last commit was; null if there was none.
 	CommittedAt *string `json:"committedAt" validate:"required" extensions:"x-nullable" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
+	// True if the topic is closed and the consumer has committed all of its records; otherwise absent.
+	Finished bool `json:"finished,omitzero"`
 }
 
 // ConsumerList is a page of a topic's consumers, sorted by name.

@@ -40,6 +40,8 @@ type TopicRecordList struct {
 	Cursor string `json:"cursor" validate:"required" example:"AXBu0yEvvnpWAAAAAAADw8jRKg"`
 	// Whether there were no more records.
 	EndOfTopic bool `json:"endOfTopic" validate:"required" example:"true"`
+	// True if the topic is closed and this is its end; otherwise absent.
+	Closed bool `json:"closed,omitzero"`
 }
 
 // RecordList is a list of records of a partition, in order.
@@ -52,6 +54,8 @@ type RecordList struct {
 	HighWatermark int64 `json:"highWatermark" validate:"required" example:"3"`
 	// The offset of the oldest record that is still stored.
 	EarliestOffset int64 `json:"earliestOffset" validate:"required" example:"0"`
+	// True if the topic is closed and this is the end of the partition; otherwise absent.
+	Closed bool `json:"closed,omitzero"`
 	// The cursor at which to continue. It is sent in the header Next-Cursor.
 	Cursor string `json:"-"`
 }

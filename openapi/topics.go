@@ -22,6 +22,11 @@ type TopicConfig struct {
 	IdempotencyMs *int64 `json:"idempotencyMs,omitzero" minimum:"1" example:"604800000"`
 	// Refuse appends without pid, epoch and baseSeq, or an Idempotency-Key.
 	RequireIdempotence *bool `json:"requireIdempotence,omitzero" example:"false"`
+	// The time after its last append or change at which the topic is deleted, in milliseconds; 0: never.
+	// Under a stream prefix, the default is that of the prefix.
+	ExpireAfterMs *int64 `json:"expireAfterMs,omitzero" minimum:"0" example:"0"`
+	// Up to 512 bytes of text for your own use.
+	Label *string `json:"label,omitzero" maxLength:"512"`
 }
 
 // CreateTopicRequest describes a new topic.
@@ -70,6 +75,10 @@ type TopicSettings struct {
 	IdempotencyMs int64 `json:"idempotencyMs" validate:"required" minimum:"1" example:"604800000"`
 	// Refuse appends without pid, epoch and baseSeq, or an Idempotency-Key.
 	RequireIdempotence bool `json:"requireIdempotence" validate:"required" example:"false"`
+	// The time after its last append or change at which the topic is deleted, in milliseconds; 0: never.
+	ExpireAfterMs int64 `json:"expireAfterMs" validate:"required" minimum:"0" example:"0"`
+	// Text for your own use; absent if it is empty.
+	Label string `json:"label,omitzero" maxLength:"512"`
 }
 
 // Topic describes a topic.
@@ -81,12 +90,16 @@ type Topic struct {
 	// The number of partitions.
 	Partitions int `json:"partitions" validate:"required" minimum:"1" maximum:"1024" example:"1"`
 	TopicSettings
-	// The version of the settings. It grows with each change, and is a part of the ETag.
+	// The version of the settings. It grows with each change and with the closing, and is a part of the ETag.
 	Version int64 `json:"version" validate:"required" minimum:"1" example:"1"`
 	// When the topic was created. A Kafka cluster does not tell.
 	CreatedAt string `json:"createdAt,omitzero" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
 	// When the topic was last restored from a backup, if ever. Offsets from before may mean other records now.
 	RestoredAt string `json:"restoredAt,omitzero" format:"date-time"`
+	// When the topic was closed; absent while it is open.
+	ClosedAt string `json:"closedAt,omitzero" format:"date-time"`
+	// When the topic is deleted unless it is used again; absent if it does not expire. The ETag does not cover it.
+	ExpiresAt string `json:"expiresAt,omitzero" format:"date-time"`
 	// The totals of all partitions; only in a list with totals=true.
 	Totals *TopicTotals `json:"totals,omitzero"`
 }
@@ -111,4 +124,13 @@ type TopicList struct {
 	Items []Topic `json:"items" validate:"required"`
 	// The pageToken of the next page; null on the last page.
 	NextPageToken *string `json:"nextPageToken" validate:"required" extensions:"x-nullable"`
+}
+
+// StreamPrefix is the beginning of the names of short-lived topics. Their first append creates them,
+// and the scope produce may create, close and delete them.
+type StreamPrefix struct {
+	// The beginning of the names. The longest prefix that matches counts.
+	Prefix string `json:"prefix" validate:"required" example:"chat."`
+	// The default of their expireAfterMs, and the longest that the scope produce may set; 0: never.
+	ExpireAfterMs int64 `json:"expireAfterMs" validate:"required" minimum:"0" example:"86400000"`
 }

@@ -30,6 +30,7 @@ const (
 	CodeUnknownPartition Code = "unknown-partition"
 	CodeTopicExists      Code = "topic-exists"
 	CodeTopicDeleting    Code = "topic-deleting"
+	CodeTopicClosed      Code = "topic-closed"
 	CodeVersionMismatch  Code = "version-mismatch"
 	CodeRecordsTrimmed   Code = "records-trimmed"
 	CodeRecordsDamaged   Code = "records-damaged"

@@ -394,7 +394,7 @@ func TestCodesAreTheContracts(t *testing.T) {
 	have := []Code{
 		CodeMalformedRequest, CodeInvalidArgument, CodeUnsupportedMediaType, CodeNotAcceptable, CodeNotFound,
 		CodeMethodNotAllowed, CodeHeadersTooLarge, CodeTooLarge, CodeUnauthenticated, CodeForbidden, CodeCrossOrigin,
-		CodeRateLimited, CodeUnknownTopic, CodeUnknownPartition, CodeTopicExists, CodeTopicDeleting, CodeVersionMismatch,
+		CodeRateLimited, CodeUnknownTopic, CodeUnknownPartition, CodeTopicExists, CodeTopicDeleting, CodeTopicClosed, CodeVersionMismatch,
 		CodeRecordsTrimmed, CodeRecordsDamaged, CodeOffsetOutOfRange, CodeUnknownSnapshot, CodeIdempotenceRequired,
 		CodeUnknownProducerID, CodeProducersExhausted, CodeSequenceReused, CodeSequenceOverlap, CodeOutOfOrderSequence,
 		CodeProducerFenced, CodeProducerExpired, CodeOverloaded, CodeStorageFull, CodeStorageFailed, CodeCommitTimeout,

@@ -124,7 +124,7 @@ func ownConsumer(x *request.Exchange, r *http.Request, consumers store.Consumers
 }
 
 func consumerSummary(c *store.Consumer) openapi.ConsumerSummary {
-	out := openapi.ConsumerSummary{Topic: c.Topic, Name: c.Name, Holders: []string{}}
+	out := openapi.ConsumerSummary{Topic: c.Topic, Name: c.Name, Holders: []string{}, Finished: c.Finished}
 	var last time.Time
 	for i := range c.Partitions {
 		p := &c.Partitions[i]

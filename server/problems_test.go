@@ -142,6 +142,7 @@ func TestEveryCodeIsReached(t *testing.T) { //nolint:tparallel // it runs beside
 		"storage-full":   appendErr(store.Errorf(store.CodeStorageFull, "full")),
 		"storage-failed": appendErr(&store.Error{Code: store.CodeStorageFailed, Err: errors.New("fsync: EIO")}),
 		"unsupported":    on(func(e *env, _ string) *answer { return e.get("/backup") }),
+		"topic-closed":   appendErr(store.TopicClosed("t")),
 		"topic-deleting": appendErr(store.Errorf(store.CodeTopicDeleting, "going")),
 		"internal":       appendErr(errors.New("secret path /var/x")),
 		"records-damaged": func(t *testing.T) *answer {

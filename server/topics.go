@@ -267,6 +267,7 @@ func topicBody(t *store.Topic) openapi.Topic {
 		Name: t.Name, ID: t.ID, Partitions: t.Partitions, TopicSettings: openapi.TopicSettings(t.Config), Version: t.Version,
 	}
 	out.CreatedAt, out.RestoredAt = or(codec.TimeOrNil(t.CreatedAt), ""), or(codec.TimeOrNil(t.RestoredAt), "")
+	out.ClosedAt, out.ExpiresAt = or(codec.TimeOrNil(t.ClosedAt), ""), or(codec.TimeOrNil(t.ExpiresAt), "")
 	return out
 }
 

@@ -30,8 +30,9 @@ type Engine interface {
 
 	// Wait returns when the high watermark of a partition is above its offset. The first offset
 	// belongs to p, the second to the partition after it, and so on. It fails when ctx ends, when
-	// the topic is deleted, or when the engine closes. Many calls may wait for all partitions of a
-	// topic, so it keeps the offsets and does not copy them.
+	// the topic is deleted, when the engine closes, and with CodeTopicClosed at the end of a closed
+	// topic. Many calls may wait for all partitions of a topic, so it keeps the offsets and does not
+	// copy them.
 	Wait(ctx context.Context, p Partition, offsets ...int64) error
 
 	// Topic describes a topic. It is fast.

@@ -35,6 +35,7 @@ const (
 	MaxPositions      = 1000     // committed in one unit
 	MaxConsumers      = 1000     // of one topic
 	MaxNames          = 100_000  // of producers, for one owner
+	MaxLabel          = 512      // bytes of Config.Label
 )
 
 // Earlier limits of a batch and of a record.
@@ -120,6 +121,9 @@ func CheckUnit(u *Unit) *Error {
 		return &Error{Code: CodeInvalidArgument, Pointer: "/commits", Detail: fmt.Sprintf("at most %d positions can be committed at once", MaxPositions)}
 	}
 	for i := range u.Appends {
+		if u.Appends[i].Close && len(u.Appends)+len(u.Positions) > 1 {
+			return &Error{Code: CodeInvalidArgument, Pointer: fmt.Sprintf("/appends/%d", i), Detail: "a transaction cannot close a topic"}
+		}
 		for j := range i {
 			if u.Appends[i].Partition == u.Appends[j].Partition {
 				return &Error{
@@ -230,6 +234,7 @@ func CheckTopic(partitions int, c Config) *Error {
 		{"producerExpiryMs", c.ProducerExpiryMs, 1, sequence.Max},
 		{"maxProducers", c.MaxProducers, 1, sequence.Max},
 		{"idempotencyMs", c.IdempotencyMs, 1, sequence.Max},
+		{"expireAfterMs", c.ExpireAfterMs, 0, sequence.Max},
 	}
 	for _, k := range checks {
 		if k.value < k.min || k.value > k.max {
@@ -239,6 +244,9 @@ func CheckTopic(partitions int, c Config) *Error {
 				Pointer: "/" + k.member,
 			}
 		}
+	}
+	if len(c.Label) > MaxLabel || !utf8.ValidString(c.Label) {
+		return &Error{Code: CodeInvalidArgument, Detail: fmt.Sprintf("label must be at most %d bytes of UTF-8", MaxLabel), Pointer: "/label"}
 	}
 	return nil
 }

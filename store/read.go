@@ -72,6 +72,8 @@ type Bounds struct {
 	// store is restored from a backup. Ended has the earlier ones, oldest first.
 	History uint32
 	Ended   []EndedHistory
+	// Closed says that the topic is closed, so HighWatermark is final.
+	Closed bool
 }
 
 // EndedHistory is a history that ended because the store was restored from a backup.

@@ -17,11 +17,16 @@ type Topic struct {
 	ID         string
 	Partitions int
 	Config     Config
-	// Version counts the changes of Partitions and Config, from 1.
+	// Version counts the changes of Partitions and Config, and the closing, from 1.
 	Version   int64
 	CreatedAt time.Time
 	// RestoredAt is when the topic was last restored from a backup; zero: never.
 	RestoredAt time.Time
+	// ClosedAt is when the topic was closed; zero: it is open. See [Streams].
+	ClosedAt time.Time
+	// UsedAt is the time of the last use, and ExpiresAt when the topic is deleted unless it is used again. Both are zero
+	// if it does not expire; see [Config.ExpireAfterMs].
+	UsedAt, ExpiresAt time.Time
 }
 
 // Keep as a retention limit means no limit.
@@ -50,6 +55,11 @@ type Config struct {
 	IdempotencyMs int64 `json:"idempotencyMs"`
 	// RequireIdempotence refuses appends with neither a producer id nor a key.
 	RequireIdempotence bool `json:"requireIdempotence"`
+	// ExpireAfterMs is the time after its last use at which the topic is deleted; 0: never. A use is the creation, a
+	// stored append, the closing, an update that changes something, or [Streams.RenewTopic].
+	ExpireAfterMs int64 `json:"expireAfterMs,omitzero"`
+	// Label is up to MaxLabel bytes of text that the engine does not interpret.
+	Label string `json:"label,omitzero"`
 }
 
 // DefaultConfig returns the default settings of a topic.

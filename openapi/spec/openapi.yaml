@@ -307,6 +307,8 @@ paths:
           $ref: '#/components/responses/Forbidden'
         "404":
           $ref: '#/components/responses/UnknownSource'
+        "409":
+          $ref: '#/components/responses/TopicClosed'
         "413":
           $ref: '#/components/responses/TooLarge'
         "415":
@@ -381,6 +383,9 @@ paths:
                 maxWaitMs: 60000
                 producerWindow: 5
                 reorderWaitMs: 100
+                streamPrefixes:
+                  - expireAfterMs: 86400000
+                    prefix: chat.
               schema:
                 $ref: '#/components/schemas/Limits'
           description: The limits
@@ -1930,6 +1935,7 @@ paths:
               example:
                 items:
                   - createdAt: "2026-01-02T03:04:05.678Z"
+                    expireAfterMs: 0
                     id: 6f1d0b2a9c3e4d58
                     idempotencyMs: 604800000
                     maxBatchBytes: 1048576
@@ -2017,6 +2023,7 @@ paths:
             application/json:
               example:
                 createdAt: "2026-01-02T03:04:05.678Z"
+                expireAfterMs: 0
                 id: 6f1d0b2a9c3e4d58
                 idempotencyMs: 604800000
                 maxBatchBytes: 1048576
@@ -2278,6 +2285,7 @@ paths:
             application/json:
               example:
                 createdAt: "2026-01-02T03:04:05.678Z"
+                expireAfterMs: 0
                 id: 6f1d0b2a9c3e4d58
                 idempotencyMs: 604800000
                 maxBatchBytes: 1048576
@@ -2396,6 +2404,7 @@ paths:
             application/json:
               example:
                 createdAt: "2026-01-02T03:04:05.678Z"
+                expireAfterMs: 0
                 id: 6f1d0b2a9c3e4d58
                 idempotencyMs: 604800000
                 maxBatchBytes: 1048576
@@ -2537,6 +2546,7 @@ paths:
             application/json:
               example:
                 createdAt: "2026-01-02T03:04:05.678Z"
+                expireAfterMs: 0
                 id: 6f1d0b2a9c3e4d58
                 idempotencyMs: 604800000
                 maxBatchBytes: 1048576
@@ -2571,6 +2581,7 @@ paths:
             application/json:
               example:
                 createdAt: "2026-01-02T03:04:05.678Z"
+                expireAfterMs: 0
                 id: 6f1d0b2a9c3e4d58
                 idempotencyMs: 604800000
                 maxBatchBytes: 1048576
@@ -4657,6 +4668,8 @@ paths:
                   $ref: '#/components/examples/producer-fenced'
                 sequence-overlap:
                   $ref: '#/components/examples/sequence-overlap'
+                topic-closed:
+                  $ref: '#/components/examples/topic-closed'
                 topic-deleting:
                   $ref: '#/components/examples/topic-deleting'
               schema:
@@ -4664,7 +4677,8 @@ paths:
           description: '`out-of-order-sequence`: The batch is ahead of its predecessors.
             `producer-expired`: The producer''s state has expired. `producer-fenced`:
             A newer epoch has replaced this one. `sequence-overlap`: The batch overlaps
-            stored batches. `topic-deleting`: The topic is being deleted.'
+            stored batches. `topic-closed`: The topic is closed. `topic-deleting`:
+            The topic is being deleted.'
           headers:
             X-Request-Id:
               $ref: '#/components/headers/RequestId'
@@ -6022,7 +6036,20 @@ paths:
             X-Request-Id:
               $ref: '#/components/headers/RequestId'
         "409":
-          $ref: '#/components/responses/TopicDeleting'
+          content:
+            application/problem+json:
+              examples:
+                topic-closed:
+                  $ref: '#/components/examples/topic-closed'
+                topic-deleting:
+                  $ref: '#/components/examples/topic-deleting'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`topic-closed`: The topic is closed. `topic-deleting`: The
+            topic is being deleted.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
         "413":
           $ref: '#/components/responses/TooLarge'
         "415":
@@ -6667,6 +6694,8 @@ paths:
                   $ref: '#/components/examples/producer-fenced'
                 sequence-overlap:
                   $ref: '#/components/examples/sequence-overlap'
+                topic-closed:
+                  $ref: '#/components/examples/topic-closed'
                 topic-deleting:
                   $ref: '#/components/examples/topic-deleting'
               schema:
@@ -6676,8 +6705,8 @@ paths:
             is before the committed one. `out-of-order-sequence`: The batch is ahead
             of its predecessors. `producer-expired`: The producer''s state has expired.
             `producer-fenced`: A newer epoch has replaced this one. `sequence-overlap`:
-            The batch overlaps stored batches. `topic-deleting`: The topic is being
-            deleted.'
+            The batch overlaps stored batches. `topic-closed`: The topic is closed.
+            `topic-deleting`: The topic is being deleted.'
           headers:
             X-Request-Id:
               $ref: '#/components/headers/RequestId'
@@ -7245,6 +7274,18 @@ components:
         requestId: 0b5c1f2e9d7a4c33
         limit: 1048576
         actual: 1258291
+    topic-closed:
+      summary: The topic is closed
+      value:
+        type: /problems/topic-closed
+        title: The topic is closed
+        status: 409
+        detail: topic orders is closed; it takes no more records
+        instance: /topics/orders/partitions/0/batches
+        code: topic-closed
+        retryable: false
+        outcome: not-applied
+        requestId: 0b5c1f2e9d7a4c33
     topic-deleting:
       summary: The topic is being deleted
       value:
@@ -7662,6 +7703,18 @@ components:
           schema:
             $ref: '#/components/schemas/Problem'
       description: '`too-large`: The body, batch or record is too large.'
+      headers:
+        X-Request-Id:
+          $ref: '#/components/headers/RequestId'
+    TopicClosed:
+      content:
+        application/problem+json:
+          examples:
+            topic-closed:
+              $ref: '#/components/examples/topic-closed'
+          schema:
+            $ref: '#/components/schemas/Problem'
+      description: '`topic-closed`: The topic is closed.'
       headers:
         X-Request-Id:
           $ref: '#/components/headers/RequestId'
@@ -8205,6 +8258,11 @@ components:
           maximum: 3600000
           minimum: 1000
           type: integer
+        untilClosed:
+          default: false
+          description: Do not wait if the topic is closed and the consumer has committed
+            all of its records.
+          type: boolean
         values:
           description: 'base64: return every value as valueBase64. both: return valueBase64
             beside value or valueText.'
@@ -8231,6 +8289,10 @@ components:
           items:
             $ref: '#/components/schemas/ConsumerClaim'
           type: array
+        finished:
+          description: True if the topic is closed and the consumer has committed
+            all of its records; otherwise absent.
+          type: boolean
       required:
         - claims
       type: object
@@ -8273,6 +8335,10 @@ components:
           type:
             - string
             - "null"
+        finished:
+          description: True if the topic is closed and the consumer has committed
+            all of its records; otherwise absent.
+          type: boolean
         held:
           description: The number of partitions that members hold.
           examples:
@@ -8475,6 +8541,10 @@ components:
           type:
             - string
             - "null"
+        finished:
+          description: True if the topic is closed and the consumer has committed
+            all of its records; otherwise absent.
+          type: boolean
         held:
           description: The number of partitions that members hold.
           examples:
@@ -8520,6 +8590,16 @@ components:
       additionalProperties: false
       description: CreateTopicRequest describes a new topic.
       properties:
+        expireAfterMs:
+          description: 'The time after its last append or change at which the topic
+            is deleted, in milliseconds; 0: never. Under a stream prefix, the default
+            is that of the prefix.'
+          examples:
+            - 0
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
         idempotencyMs:
           description: How long an Idempotency-Key is remembered, in milliseconds.
           examples:
@@ -8528,6 +8608,10 @@ components:
           maximum: 9007199254740991
           minimum: 1
           type: integer
+        label:
+          description: Up to 512 bytes of text for your own use.
+          maxLength: 512
+          type: string
         maxBatchBytes:
           description: The maximum size of the keys, values and headers of a batch
             together, in bytes.
@@ -8816,7 +8900,7 @@ components:
         capabilities:
           description: 'The optional features that the storage engine supports: keys,
             key-lookup, names, conditions, transactions, consumers, roll, snapshots,
-            backup, expire-producer, hooks, push.'
+            backup, expire-producer, hooks, push, streams.'
           examples:
             - - roll
               - snapshots
@@ -8975,6 +9059,11 @@ components:
           maximum: 9007199254740991
           minimum: 0
           type: integer
+        streamPrefixes:
+          description: The prefixes of short-lived topics.
+          items:
+            $ref: '#/components/schemas/StreamPrefix'
+          type: array
       required:
         - autoCreateTopics
         - capabilities
@@ -8996,6 +9085,7 @@ components:
         - maxWaitMs
         - producerWindow
         - reorderWaitMs
+        - streamPrefixes
       type: object
     MemberError:
       description: MemberError describes an error in one member of the request.
@@ -9513,6 +9603,7 @@ components:
         - storage-full
         - target-refused
         - too-large
+        - topic-closed
         - topic-deleting
         - topic-exists
         - unauthenticated
@@ -10069,6 +10160,16 @@ components:
       additionalProperties: false
       description: PutTopicRequest holds the settings that a topic must have.
       properties:
+        expireAfterMs:
+          description: 'The time after its last append or change at which the topic
+            is deleted, in milliseconds; 0: never. Under a stream prefix, the default
+            is that of the prefix.'
+          examples:
+            - 0
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
         idempotencyMs:
           description: How long an Idempotency-Key is remembered, in milliseconds.
           examples:
@@ -10077,6 +10178,10 @@ components:
           maximum: 9007199254740991
           minimum: 1
           type: integer
+        label:
+          description: Up to 512 bytes of text for your own use.
+          maxLength: 512
+          type: string
         maxBatchBytes:
           description: The maximum size of the keys, values and headers of a batch
             together, in bytes.
@@ -10154,6 +10259,10 @@ components:
     RecordList:
       description: RecordList is a list of records of a partition, in order.
       properties:
+        closed:
+          description: True if the topic is closed and this is the end of the partition;
+            otherwise absent.
+          type: boolean
         earliestOffset:
           description: The offset of the oldest record that is still stored.
           examples:
@@ -10891,6 +11000,30 @@ components:
         - offset
         - timestamp
       type: object
+    StreamPrefix:
+      description: StreamPrefix is the beginning of the names of short-lived topics.
+        Their first append creates them, and the scope produce may create, close and
+        delete them.
+      properties:
+        expireAfterMs:
+          description: 'The default of their expireAfterMs, and the longest that the
+            scope produce may set; 0: never.'
+          examples:
+            - 86400000
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
+        prefix:
+          description: The beginning of the names. The longest prefix that matches
+            counts.
+          examples:
+            - chat.
+          type: string
+      required:
+        - expireAfterMs
+        - prefix
+      type: object
     Ticket:
       description: Ticket allows GET requests to one path.
       properties:
@@ -10921,16 +11054,41 @@ components:
           maxLength: 1024
           pattern: ^(/events|/topics/[A-Za-z0-9._-]{1,249}(/partitions/[0-9]{1,4})?/records)$
           type: string
+        ttlMs:
+          default: 3600000
+          description: How long the ticket is valid, in milliseconds.
+          format: int32
+          maximum: 604800000
+          minimum: 1000
+          type: integer
       required:
         - path
       type: object
     Topic:
       description: Topic describes a topic.
       properties:
+        closedAt:
+          description: When the topic was closed; absent while it is open.
+          format: date-time
+          type: string
         createdAt:
           description: When the topic was created. A Kafka cluster does not tell.
           examples:
             - "2026-01-02T03:04:05.678Z"
+          format: date-time
+          type: string
+        expireAfterMs:
+          description: 'The time after its last append or change at which the topic
+            is deleted, in milliseconds; 0: never.'
+          examples:
+            - 0
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
+        expiresAt:
+          description: When the topic is deleted unless it is used again; absent if
+            it does not expire. The ETag does not cover it.
           format: date-time
           type: string
         id:
@@ -10947,6 +11105,10 @@ components:
           maximum: 9007199254740991
           minimum: 1
           type: integer
+        label:
+          description: Text for your own use; absent if it is empty.
+          maxLength: 512
+          type: string
         maxBatchBytes:
           description: The maximum size of the keys, values and headers of a batch
             together, in bytes.
@@ -11035,8 +11197,8 @@ components:
             - $ref: '#/components/schemas/TopicTotals'
           description: The totals of all partitions; only in a list with totals=true.
         version:
-          description: The version of the settings. It grows with each change, and
-            is a part of the ETag.
+          description: The version of the settings. It grows with each change and
+            with the closing, and is a part of the ETag.
           examples:
             - 1
           format: int64
@@ -11044,6 +11206,7 @@ components:
           minimum: 1
           type: integer
       required:
+        - expireAfterMs
         - id
         - idempotencyMs
         - maxBatchBytes
@@ -11143,6 +11306,10 @@ components:
       description: TopicRecordList is a list of records of a topic. The records of
         each partition are in order.
       properties:
+        closed:
+          description: True if the topic is closed and this is its end; otherwise
+            absent.
+          type: boolean
         cursor:
           description: The cursor of the next request.
           examples:
@@ -11378,6 +11545,18 @@ components:
         stay as they are, and null resets a member to its default. The number of partitions
         can only grow.'
       properties:
+        expireAfterMs:
+          description: 'The time after its last append or change at which the topic
+            is deleted, in milliseconds; 0: never. Under a stream prefix, the default
+            is that of the prefix.'
+          examples:
+            - 0
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type:
+            - integer
+            - "null"
         idempotencyMs:
           description: How long an Idempotency-Key is remembered, in milliseconds.
           examples:
@@ -11387,6 +11566,12 @@ components:
           minimum: 1
           type:
             - integer
+            - "null"
+        label:
+          description: Up to 512 bytes of text for your own use.
+          maxLength: 512
+          type:
+            - string
             - "null"
         maxBatchBytes:
           description: The maximum size of the keys, values and headers of a batch

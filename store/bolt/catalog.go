@@ -67,7 +67,7 @@ func (s *Store) Topics(ctx context.Context, after string, limit int) ([]store.To
 func (s *Store) SearchTopics(_ context.Context, match func(name string) bool, after string, limit int) (found []store.Topic, err error) {
 	err = s.eachTopic(after, func(t *topic) bool {
 		if len(found) < limit && t.name > after && match(t.name) {
-			found = append(found, t.public())
+			found = append(found, s.describeTopic(t))
 		}
 		return len(found) < limit
 	})

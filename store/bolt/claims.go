@@ -190,7 +190,7 @@ func (s *Store) waitToClaim(ctx context.Context, found *claimed) error {
 		ctx, cancel = context.WithTimeoutCause(ctx, found.ends, errLeaseEnded)
 		defer cancel()
 	}
-	err := s.wait(ctx, found.missing, found.offsets, found.freed)
+	err := s.wait(ctx, found.missing, found.offsets, false, found.freed)
 	if errors.Is(context.Cause(ctx), errLeaseEnded) {
 		return nil
 	}

@@ -290,7 +290,7 @@ func (s *Store) Consumer(_ context.Context, topic, name string) (store.Consumer,
 }
 
 func (s *Store) describe(t *topic, c *consumer, now int64) store.Consumer {
-	out := store.Consumer{Topic: t.name, Name: c.name, Owner: c.owner}
+	out := store.Consumer{Topic: t.name, Name: c.name, Owner: c.owner, Finished: t.closed()}
 	for i, p := range t.partitions {
 		row := c.position(i)
 		at := store.ConsumerPosition{Partition: i, NextOffset: row.Next, Lag: p.next() - max(row.Next, p.earliest), Generation: row.Generation}
@@ -301,6 +301,7 @@ func (s *Store) describe(t *topic, c *consumer, now int64) store.Consumer {
 			at.Holder, at.ExpiresAt = row.Holder, millis(s.clock.after(row.Since, row.TTL))
 		}
 		out.Partitions = append(out.Partitions, at)
+		out.Finished = out.Finished && at.Lag == 0
 	}
 	return out
 }

@@ -42,6 +42,7 @@ func (s *Store) Sweep(ctx context.Context) error {
 // sweep does one round of maintenance.
 func (s *Store) sweep(ctx context.Context) error {
 	s.countNames()
+	errTopics := s.deleteExpired(ctx) // first, which saves the other work on them
 	err := s.expireDue(ctx, store.SnapshotFilter{})
 	for err == nil && s.surplus() > 0 {
 		err = s.control(ctx, s.evict)
@@ -53,7 +54,7 @@ func (s *Store) sweep(ctx context.Context) error {
 	s.mu.RLock()
 	parts := slices.DeleteFunc(s.due.until(now), func(p *partition) bool { return p.damaged != nil })
 	s.mu.RUnlock()
-	return errors.Join(err, s.retain(ctx, parts), s.control(ctx, func(g *group) error {
+	return errors.Join(errTopics, err, s.retain(ctx, parts), s.control(ctx, func(g *group) error {
 		s.reschedule(g.now)
 		if g.now-s.time.Last >= writeTimeEvery { // so that the next start knows how long the server was down
 			g.put(inMeta, keyClock, s.clock.row())
@@ -101,6 +102,9 @@ func (s *Store) dueAt(p *partition, now int64) int64 {
 	}
 	if idlest := p.producers.idlest(); idlest != nil {
 		at = min(at, s.expiresAt(p, idlest))
+	}
+	if p.name.Number == 0 { // appends to the others can only make it later
+		at = min(at, s.topicExpiresAt(p.topic))
 	}
 	return at
 }

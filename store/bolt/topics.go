@@ -63,7 +63,7 @@ func (s *Store) Topic(_ context.Context, name string) (store.Topic, error) {
 		return store.Topic{}, err
 	}
 	defer s.mu.RUnlock()
-	return t.public(), nil
+	return s.describeTopic(t), nil
 }
 
 // UpdateTopic changes partitions and config; see [store.Topics].
@@ -77,7 +77,7 @@ func (s *Store) UpdateTopic(ctx context.Context, name string, change func(store.
 		if err != nil {
 			return err
 		}
-		old := t.public()
+		old := s.describeTopic(t)
 		want, err := change(old)
 		if err != nil {
 			return err
@@ -89,7 +89,7 @@ func (s *Store) UpdateTopic(ctx context.Context, name string, change func(store.
 			return nil
 		}
 		row := t.topicRow
-		row.Config, row.Version = want.Config, row.Version+1
+		row.Config, row.Version, row.UsedAt = want.Config, row.Version+1, g.now
 		s.putTopic(g, name, row, want.Partitions)
 		return nil
 	})

@@ -34,6 +34,9 @@ func (s *Store) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
 	if err := store.CheckUnit(&u); err != nil {
 		return nil, err
 	}
+	if len(u.Appends) > 0 && u.Appends[0].Close {
+		return nil, store.Errorf(store.CodeUnsupported, "the topics of a Kafka cluster cannot be closed")
+	}
 	do := s.appendOne
 	switch byName := len(u.Appends) > 0 && u.Appends[0].Producer != nil && isNamed(u.Appends[0].Producer.ID); {
 	case byName && len(u.Positions) == 0:

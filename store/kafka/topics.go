@@ -215,7 +215,7 @@ func (s *Store) CreateTopic(ctx context.Context, name string, partitions int, c 
 	if err := store.CheckTopic(partitions, c); err != nil {
 		return store.Topic{}, err
 	}
-	if err := cmp.Or(store.CheckName("/name", name), checkNotReserved(name), s.checkSettings(&c), stillMay(store.Behalf(ctx))); err != nil {
+	if err := cmp.Or(store.CheckName("/name", name), checkNotReserved(name), checkNoStream(&c), s.checkSettings(&c), stillMay(store.Behalf(ctx))); err != nil {
 		return store.Topic{}, err
 	}
 	values := map[string]*string{timestampType: new("CreateTime")}
@@ -226,6 +226,17 @@ func (s *Store) CreateTopic(ctx context.Context, name string, partitions int, c 
 		return store.Topic{}, err
 	}
 	return s.awaitTopic(ctx, name, partitions)
+}
+
+// checkNoStream refuses the settings that only engines with [store.Streams] have.
+func checkNoStream(c *store.Config) error {
+	switch {
+	case c.ExpireAfterMs != 0:
+		return store.Errorf(store.CodeUnsupported, "the topics of a Kafka cluster cannot expire; expireAfterMs must be 0")
+	case c.Label != "":
+		return store.Errorf(store.CodeUnsupported, "the topics of a Kafka cluster cannot have a label")
+	}
+	return nil
 }
 
 // create asks the cluster for a topic with as many replicas as possible, up to maxReplicas.
@@ -253,7 +264,7 @@ func (s *Store) UpdateTopic(ctx context.Context, name string, change func(store.
 	if err != nil {
 		return store.Topic{}, err
 	}
-	if err := cmp.Or(store.CheckUpdate(&t.Topic, &want), s.checkSettings(&want.Config), stillMay(store.Behalf(ctx))); err != nil {
+	if err := cmp.Or(store.CheckUpdate(&t.Topic, &want), checkNoStream(&want.Config), s.checkSettings(&want.Config), stillMay(store.Behalf(ctx))); err != nil {
 		return store.Topic{}, err
 	}
 	var changes []kadm.AlterConfig

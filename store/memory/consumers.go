@@ -173,7 +173,7 @@ func (s *Store) claim(cl *store.Claim) (leases []store.Lease, ends <-chan time.T
 	t.keep(c, cl.Consumer, cl.Principal, false)
 	if isNew {
 		for i := range min(len(cl.Start), len(c.positions)) {
-			c.positions[i].next = cl.Start[i]
+			c.positions[i].next = min(cl.Start[i], t.partitions[i].next) // the topic may have been replaced since Start was worked out
 		}
 	}
 	var free []int
@@ -244,7 +244,7 @@ func (s *Store) Consumer(ctx context.Context, topic, name string) (store.Consume
 
 func (s *Store) describe(t *topic, name string) store.Consumer {
 	c, _ := s.consumer(t, name, "", true) // it is known
-	out := store.Consumer{Topic: t.Name, Name: name, Owner: c.owner}
+	out := store.Consumer{Topic: t.Name, Name: name, Owner: c.owner, Finished: t.closed()}
 	for i, at := range c.positions {
 		p := t.partitions[i]
 		shown := store.ConsumerPosition{
@@ -257,6 +257,7 @@ func (s *Store) describe(t *topic, name string) store.Consumer {
 			shown.Holder, shown.ExpiresAt = at.holder, fromMillis(at.ends)
 		}
 		out.Partitions = append(out.Partitions, shown)
+		out.Finished = out.Finished && shown.Lag == 0
 	}
 	return out
 }

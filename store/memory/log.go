@@ -80,7 +80,7 @@ func (p *partition) from(offset int64) iter.Seq[store.StoredBatch] {
 }
 
 func (p *partition) bounds() store.Bounds {
-	return store.Bounds{Earliest: p.earliest, HighWatermark: p.next, TopicID: p.topic.ID}
+	return store.Bounds{Earliest: p.earliest, HighWatermark: p.next, TopicID: p.topic.ID, Closed: p.topic.closed()}
 }
 
 // Read gives batches, from the one that holds the offset until the bounds of r are reached.

@@ -93,6 +93,7 @@ func (s *Store) Sweep() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.tick()
+	s.deleteExpired()
 	for _, p := range s.all() {
 		s.expireDue(p)
 	}

@@ -165,6 +165,9 @@ func (s *Store) above(name store.Partition, offsets []int64, first []*partition)
 		first[i] = p
 		above = above || p.next > offset
 	}
+	if !above && len(first) > 0 && first[0].topic.closed() {
+		return false, store.TopicClosed(name.Topic)
+	}
 	return above, nil
 }
 

@@ -84,6 +84,7 @@ func (s *Store) CreateTopic(ctx context.Context, name string, partitions int, c 
 		keys: map[keyOf]used{}, consumers: map[string]*consumer{}, settings: map[string][]byte{},
 	}
 	s.grow(t, partitions)
+	t.use(s.clock)
 	s.topics[name] = t
 	return t.Topic, nil
 }
@@ -143,6 +144,7 @@ func (s *Store) UpdateTopic(ctx context.Context, name string, change func(store.
 	s.grow(t, want.Partitions)
 	t.Config = want.Config
 	t.Version++
+	t.use(s.clock)
 	return t.Topic, nil
 }
 
@@ -155,8 +157,12 @@ func (s *Store) DeleteTopic(ctx context.Context, name string) error {
 	if _, err := s.topic(name); err != nil {
 		return err
 	}
-	delete(s.topics, name)
+	s.remove(name)
+	return nil
+}
+
+func (s *Store) remove(topic string) {
+	delete(s.topics, topic)
 	s.outdateSettings()
 	s.wake()
-	return nil
 }

@@ -16,6 +16,7 @@ func testClaims(t *testing.T, f Factory) {
 		"unused":    claimsUnused,
 		"expiry":    claimsExpiry,
 		"start":     claimsStart,
+		"beyond":    claimsStartBeyondEnd,
 		"trimmed":   claimsTrimmed,
 		"wait":      claimsWait,
 		"again":     claimsAgain,
@@ -211,6 +212,17 @@ func claimsStart(e *env) {
 	e.coded("name", err, store.CodeInvalidArgument)
 	_, err = e.Consumer(e.ctx, p.Topic, "other")
 	e.coded("consumer", err, store.CodeUnknownConsumer)
+}
+
+// claimsStartBeyondEnd: a start that was worked out for an earlier topic of the same name must not skip future records.
+func claimsStartBeyondEnd(e *env) {
+	p := e.filled(1, 2)
+	c := claim(p, "c", "m")
+	c.Start = []int64{10}
+	e.leases(c)
+	e.at(p, "c", 2)
+	e.stored(plain(p, "next"), 2)
+	e.leased(c, 2)
 }
 
 // claimsTrimmed: records that were removed before they were committed are counted. Where nothing

@@ -103,6 +103,7 @@ func Run(t *testing.T, f Factory) {
 		{"Positions", testPositions},
 		{"Claims", testClaims},
 		{"Settings", testSettings},
+		{"Streams", testStreams},
 		{"Producers", testProducers},
 		{"Owners", testOwners},
 		{"Expiry", testExpiry},

@@ -1,0 +1,141 @@
+package bolt
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/oncelog/oncelog/store"
+)
+
+// This file has the two ways in which a topic ends: it is closed, or it expires. Both are kept in the topic's row.
+
+var _ store.Streams = (*Store)(nil)
+
+// CloseTopic closes a topic; see [store.Streams].
+func (s *Store) CloseTopic(ctx context.Context, name string) (store.Topic, error) {
+	return s.changeTopicRow(ctx, name, (*group).closeTopic)
+}
+
+// RenewTopic postpones the expiry of a topic; see [store.Streams].
+func (s *Store) RenewTopic(ctx context.Context, name string) (store.Topic, error) {
+	return s.changeTopicRow(ctx, name, func(g *group, t *topic) {
+		row := g.topicRow(t)
+		row.UsedAt = g.now
+		g.putTopicRow(t, row)
+	})
+}
+
+// changeTopicRow changes a topic in a shared group, because each of very many streams is closed, and returns it.
+func (s *Store) changeTopicRow(ctx context.Context, name string, change func(*group, *topic)) (store.Topic, error) {
+	var changed store.Topic
+	err := s.share(ctx, 1, func(g *group) error {
+		t, err := s.topicNamed(name)
+		if err == nil {
+			err = s.room(g, 0)
+		}
+		if err != nil {
+			return err
+		}
+		change(g, t)
+		changed = s.describeTopic(&topic{name: name, topicRow: g.topicRow(t), partitions: t.partitions})
+		return nil
+	})
+	if err != nil {
+		return store.Topic{}, err
+	}
+	return changed, nil
+}
+
+// topicRow returns the row that the group will leave a topic with.
+func (g *group) topicRow(t *topic) topicRow {
+	if row, changed := g.topicRows[t]; changed {
+		return row
+	}
+	return t.topicRow
+}
+
+func (g *group) putTopicRow(t *topic, row topicRow) {
+	g.topicRows[t] = row
+	g.put(inTopics, []byte(t.name), row)
+}
+
+// closeTopic closes a topic, unless it is closed already.
+func (g *group) closeTopic(t *topic) {
+	row := g.topicRow(t)
+	if row.closed() {
+		return
+	}
+	row.ClosedAt, row.UsedAt, row.Version = g.now, g.now, row.Version+1
+	g.putTopicRow(t, row)
+	for _, p := range t.partitions {
+		g.plan(p) // so that apply wakes those who wait at its end
+	}
+}
+
+func (row *topicRow) closed() bool { return row.ClosedAt != 0 }
+
+// checkOpen fails if a unit appends to a topic that is closed, or that the group closes.
+func (g *group) checkOpen(r *request) error {
+	for i := range r.parts {
+		t := r.parts[i].p.topic
+		if row := g.topicRow(t); row.closed() {
+			return r.unit.Fault("appends", i, store.TopicClosed(t.name))
+		}
+	}
+	return nil
+}
+
+// lastUse returns when a topic was last created, changed, closed, renewed or appended to. The caller holds mu or is the
+// committer.
+func (t *topic) lastUse() int64 {
+	at := max(t.CreatedAt, t.UsedAt)
+	for _, p := range t.partitions {
+		at = max(at, p.active().LastAt)
+	}
+	return at
+}
+
+// topicExpiresAt returns the arrival time at which a topic expires unless it is used again, or never. A topic with a
+// partition that is out of service stays, because its last append may be unknown.
+func (s *Store) topicExpiresAt(t *topic) int64 {
+	if t.Config.ExpireAfterMs == 0 || slices.ContainsFunc(t.partitions, func(p *partition) bool { return p.damaged != nil }) {
+		return never
+	}
+	return s.clock.after(t.lastUse(), t.Config.ExpireAfterMs)
+}
+
+// describeTopic returns a topic as callers see it. The caller holds mu or is the committer.
+func (s *Store) describeTopic(t *topic) store.Topic {
+	out := t.public()
+	if t.closed() {
+		out.ClosedAt = millis(t.ClosedAt)
+	}
+	if at := s.topicExpiresAt(t); at != never {
+		out.UsedAt, out.ExpiresAt = millis(t.lastUse()), millis(at)
+	}
+	return out
+}
+
+// deleteExpired deletes the topics whose time is over. Partition 0 carries that time in the schedule.
+func (s *Store) deleteExpired(ctx context.Context) (err error) {
+	const atOnce = 512 // so that the group fits into the journal's spare room
+	expired := func(p *partition, now int64) bool {
+		return p.name.Number == 0 && !p.gone && s.topicExpiresAt(p.topic) <= now
+	}
+	now := s.clock.now()
+	s.mu.RLock()
+	due := slices.DeleteFunc(s.due.until(now), func(p *partition) bool { return !expired(p, now) })
+	s.mu.RUnlock()
+	for some := range slices.Chunk(due, atOnce) {
+		err = cmp.Or(err, s.control(ctx, func(g *group) error {
+			for _, p := range some {
+				if expired(p, g.now) { // it may have been used or deleted since
+					g.delete(inTopics, []byte(p.name.Topic))
+				}
+			}
+			return nil
+		}))
+	}
+	return err
+}
