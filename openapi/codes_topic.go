@@ -30,6 +30,12 @@ func topicProblems() []ProblemType {
 			Do:      "Wait a moment and send the same request again. After the deletion you can create a new topic with this name; it starts empty, at offset 0.",
 			Example: about("/topics", `topic "orders" is being deleted`),
 		},
+		{
+			Code: "topic-closed", Status: 409, Title: "The topic is closed", Outcome: NotApplied,
+			Meaning: "The topic was closed, so it takes no more records. It can still be read, and a retry of an append that was stored before still gets its answer.",
+			Do:      "Append to another topic. A closed topic cannot be opened again; you can only delete it, and create a new one with the same name.",
+			Example: about(atAppend, "topic orders is closed; it takes no more records"),
+		},
 	}
 }
 

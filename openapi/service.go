@@ -43,8 +43,10 @@ type Limits struct {
 	// The highest sequence, offset and producer id.
 	MaxSequence int64 `json:"maxSequence" validate:"required" example:"9007199254740991"`
 	// The optional features that the storage engine supports: keys, key-lookup, names,
-	// conditions, transactions, consumers, roll, snapshots, backup, expire-producer, hooks, push.
+	// conditions, transactions, consumers, roll, snapshots, backup, expire-producer, hooks, push, streams.
 	Capabilities []string `json:"capabilities" validate:"required" example:"roll,snapshots,backup,expire-producer"`
+	// The prefixes of short-lived topics.
+	StreamPrefixes []StreamPrefix `json:"streamPrefixes" validate:"required"`
 }
 
 // Version describes the running program.
@@ -207,6 +209,8 @@ type EventStore struct {
 type TicketRequest struct {
 	// The path of an event stream, escaped as in a URL and without a query.
 	Path string `json:"path" validate:"required,max=1024" example:"/events"`
+	// How long the ticket is valid, in milliseconds.
+	TTLMs *int64 `json:"ttlMs,omitzero" minimum:"1000" maximum:"604800000" default:"3600000"`
 }
 
 // Ticket allows GET requests to one path.

@@ -33,7 +33,7 @@ import (
 // @Param			body				body		openapi.AppendRequest	true	"The batch"
 // @Success		200					{object}	openapi.AppendResponse	"The append is stored, now or before"
 // @Header			200					{string}	Idempotent-Replayed		"true for a duplicate"
-// @Failure	default	{object}	openapi.Problem	"idempotence-required, unknown-producer-id, out-of-order-sequence, sequence-overlap, producer-fenced, producer-expired, topic-deleting, offset-mismatch, invalid-argument, sequence-reused, key-reused, overloaded, commit-timeout"
+// @Failure	default	{object}	openapi.Problem	"idempotence-required, unknown-producer-id, out-of-order-sequence, sequence-overlap, producer-fenced, producer-expired, topic-deleting, topic-closed, offset-mismatch, invalid-argument, sequence-reused, key-reused, overloaded, commit-timeout"
 // @Router			/topics/{topic}/partitions/{partition}/batches [post]
 func (s *Server) appendBatch(x *request.Exchange, r *http.Request, st store.Engine) error {
 	if s.draining.Err() != nil {

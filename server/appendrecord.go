@@ -34,7 +34,7 @@ import (
 // @Param			body		body		object							false	"The value"
 // @Success		200			{object}	openapi.AppendRecordResponse	"The append is stored, now or before"
 // @Header			200			{string}	Idempotent-Replayed				"true for a duplicate"
-// @Failure	default	{object}	openapi.Problem	"idempotence-required, unknown-partition, topic-deleting, invalid-argument, key-reused, overloaded, commit-timeout"
+// @Failure	default	{object}	openapi.Problem	"idempotence-required, unknown-partition, topic-deleting, topic-closed, invalid-argument, key-reused, overloaded, commit-timeout"
 // @Router			/topics/{topic}/records [post]
 func (s *Server) appendRecord(x *request.Exchange, r *http.Request, st store.Engine) error {
 	if s.draining.Err() != nil {

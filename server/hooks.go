@@ -60,7 +60,7 @@ func (s *Server) hook(h func(x *request.Exchange, r *http.Request, st store.Engi
 // @Success		200		{object}	openapi.AppendRecordResponse	"The event is stored, now or before"
 // @Header			200		{string}	Idempotent-Replayed				"true for a repeat"
 // @Success		204		"The answer to a webhook-challenge"
-// @Failure	default	{object}	openapi.Problem	"unknown-source, bad-signature, malformed-request, too-large, unsupported-media-type, unsupported, overloaded, commit-timeout, not-ready, draining, storage-full, storage-failed"
+// @Failure	default	{object}	openapi.Problem	"unknown-source, bad-signature, topic-closed, malformed-request, too-large, unsupported-media-type, unsupported, overloaded, commit-timeout, not-ready, draining, storage-full, storage-failed"
 // @Router			/hooks/{topic} [post]
 func (s *Server) receiveWebhook(x *request.Exchange, r *http.Request, st store.Engine, hook *webhook.Hook) error {
 	if s.draining.Err() != nil {

@@ -20,7 +20,7 @@ import (
 // @Param			body			body		openapi.TransactionRequest	true	"The transaction"
 // @Success		200				{object}	openapi.TransactionResponse	"The transaction is committed, now or before"
 // @Header			200				{string}	Idempotent-Replayed			"true for a duplicate"
-// @Failure	default	{object}	openapi.Problem	"idempotence-required, unknown-topic, unknown-partition, unknown-producer-id, unknown-consumer, out-of-order-sequence, sequence-overlap, producer-fenced, producer-expired, topic-deleting, consumer-fenced, consumer-pushed, offset-behind, offset-mismatch, offset-out-of-range, invalid-argument, sequence-reused, key-reused, overloaded, commit-timeout"
+// @Failure	default	{object}	openapi.Problem	"idempotence-required, unknown-topic, unknown-partition, unknown-producer-id, unknown-consumer, out-of-order-sequence, sequence-overlap, producer-fenced, producer-expired, topic-deleting, topic-closed, consumer-fenced, consumer-pushed, offset-behind, offset-mismatch, offset-out-of-range, invalid-argument, sequence-reused, key-reused, overloaded, commit-timeout"
 // @Router			/transactions [post]
 func (s *Server) transact(x *request.Exchange, r *http.Request, st store.Engine) error {
 	if s.draining.Err() != nil {

@@ -35,6 +35,8 @@ func Capabilities(e Engine) []string {
 	_, ok = As[Settings](e)
 	has("hooks", ok && slices.Contains(out, "keys"))
 	has("push", ok && slices.Contains(out, "consumers"))
+	_, ok = As[Streams](e)
+	has("streams", ok)
 	return out
 }
 
@@ -234,6 +236,7 @@ type Consumer struct {
 	Name       string
 	Owner      string
 	Partitions []ConsumerPosition
+	Finished   bool // the topic is closed, and all of its records are committed
 }
 
 // ConsumerPosition is a consumer's position in a partition.

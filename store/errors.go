@@ -17,6 +17,7 @@ const (
 	CodeUnknownPartition Code = "unknown-partition"
 	CodeTopicExists      Code = "topic-exists"
 	CodeTopicDeleting    Code = "topic-deleting"
+	CodeTopicClosed      Code = "topic-closed"
 	CodeInvalidArgument  Code = "invalid-argument"
 	CodeTooLarge         Code = "too-large"
 	CodeRecordsTrimmed   Code = "records-trimmed"

@@ -104,6 +104,9 @@ type Append struct {
 	// no condition.
 	ExpectedOffset *int64
 	Batch          batch.Batch
+	// Close closes the topic in the step that stores the batch; see [Streams]. A duplicate closes nothing. The append
+	// must be the only part of its unit.
+	Close bool
 }
 
 // ProducerSeq identifies a batch of a producer by the sequence of its first record. All members

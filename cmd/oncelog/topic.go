@@ -26,15 +26,17 @@ type topicCmd struct {
 
 // topicFlags are openapi.TopicConfig as flags.
 type topicFlags struct {
-	RetentionMs        *int64 `name:"retention" type:"age" placeholder:"TIME" help:"Delete records older than this, in whole segments. Default unlimited."`
-	RetentionBytes     *int64 `name:"retention-bytes" type:"bytes" placeholder:"BYTES" help:"Delete the oldest records if a partition is larger than this, in whole segments. Default unlimited."`
-	SegmentBytes       *int64 `name:"segment-bytes" type:"bytes" placeholder:"BYTES" help:"Start a new segment at this size. Default 64MiB."`
-	SegmentMs          *int64 `name:"segment-age" type:"age" placeholder:"TIME" help:"Start a new segment at this age. Default 7d."`
-	MaxBatchBytes      *int64 `name:"max-batch-bytes" type:"bytes" placeholder:"BYTES" help:"Largest batch, and so largest record. Default 1MiB, at most 32MiB."`
-	ProducerExpiryMs   *int64 `name:"producer-expiry" type:"age" placeholder:"TIME" help:"Forget a producer this long after its last batch. Default 7d."`
-	MaxProducers       *int64 `name:"max-producers" placeholder:"N" help:"Most producers that a partition remembers. Default 1000000."`
-	IdempotencyMs      *int64 `name:"key-expiry" type:"age" placeholder:"TIME" help:"Forget an Idempotency-Key after this time. Default 7d."`
-	RequireIdempotence *bool  `name:"require-idempotence" negatable:"" help:"Refuse appends that are not safe to retry."`
+	RetentionMs        *int64  `name:"retention" type:"age" placeholder:"TIME" help:"Delete records older than this, in whole segments. Default unlimited."`
+	RetentionBytes     *int64  `name:"retention-bytes" type:"bytes" placeholder:"BYTES" help:"Delete the oldest records if a partition is larger than this, in whole segments. Default unlimited."`
+	SegmentBytes       *int64  `name:"segment-bytes" type:"bytes" placeholder:"BYTES" help:"Start a new segment at this size. Default 64MiB."`
+	SegmentMs          *int64  `name:"segment-age" type:"age" placeholder:"TIME" help:"Start a new segment at this age. Default 7d."`
+	MaxBatchBytes      *int64  `name:"max-batch-bytes" type:"bytes" placeholder:"BYTES" help:"Largest batch, and so largest record. Default 1MiB, at most 32MiB."`
+	ProducerExpiryMs   *int64  `name:"producer-expiry" type:"age" placeholder:"TIME" help:"Forget a producer this long after its last batch. Default 7d."`
+	MaxProducers       *int64  `name:"max-producers" placeholder:"N" help:"Most producers that a partition remembers. Default 1000000."`
+	IdempotencyMs      *int64  `name:"key-expiry" type:"age" placeholder:"TIME" help:"Forget an Idempotency-Key after this time. Default 7d."`
+	RequireIdempotence *bool   `name:"require-idempotence" negatable:"" help:"Refuse appends that are not safe to retry."`
+	ExpireAfterMs      *int64  `name:"expire-after" type:"age" placeholder:"TIME" help:"Delete the topic this long after its last append or change. Default 0s: never."`
+	Label              *string `name:"label" placeholder:"TEXT" help:"Up to 512 bytes of text for your own use."`
 }
 
 // settings formats the settings of a topic as flags, without the defaults.

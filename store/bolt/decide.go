@@ -1,6 +1,8 @@
 package bolt
 
 import (
+	"cmp"
+
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/sequence"
 )
@@ -73,6 +75,9 @@ func (s *Store) admitAppend(r *request, i int) error {
 // decide adds the changes of a unit to the group, and changes nothing else.
 func (r *request) decide(s *Store, g *group) error {
 	stored, err := s.judge(g, r)
+	if err == nil && !stored || store.CodeOf(err) == store.CodeOutOfOrderSequence { // no gap is filled after the end
+		err = cmp.Or(g.checkOpen(r), err)
+	}
 	if err == nil && !stored {
 		err = s.conditions(g, r)
 	}

@@ -21,6 +21,7 @@ type group struct {
 	keys        map[keyHash]string         // new idempotency keys
 	positions   map[positionOf]positionRow // changed positions of consumers
 	topics      map[string]bool            // new topics
+	topicRows   map[*topic]topicRow        // of topics that are closed or renewed
 	uids        uint64                     // number of new partitions
 	generations int64                      // number of new leases
 
@@ -35,7 +36,7 @@ type producerIn struct {
 func newGroup() *group {
 	return &group{
 		states: map[producerIn]*sequence.State{}, keys: map[keyHash]string{},
-		positions: map[positionOf]positionRow{}, topics: map[string]bool{},
+		positions: map[positionOf]positionRow{}, topics: map[string]bool{}, topicRows: map[*topic]topicRow{},
 	}
 }
 
@@ -49,8 +50,9 @@ func (g *group) begin(s *Store) *group {
 	clear(g.keys)
 	clear(g.positions)
 	clear(g.topics)
+	clear(g.topicRows)
 	*g = group{
-		states: g.states, keys: g.keys, positions: g.positions, topics: g.topics,
+		states: g.states, keys: g.keys, positions: g.positions, topics: g.topics, topicRows: g.topicRows,
 		now: s.clock.now(), requests: g.requests[:0], records: g.records[:0], parts: g.parts[:0], rows: g.rows,
 	}
 	if row := s.clock.row(); !slices.Equal(row.Jumps, s.time.Jumps) {
@@ -133,6 +135,9 @@ func (g *group) store(s *Store, p *partition, a *store.Append, at sequence.Attem
 	g.event(p, e)
 	ack.LastOffset = pl.active.Next - 1
 	g.bytes += length
+	if a.Close {
+		g.closeTopic(p.topic)
+	}
 	return ack
 }
 
@@ -152,7 +157,7 @@ func (seg *segment) grow(e *event) {
 func (g *group) roll(p *partition) {
 	active := &g.plan(p).active
 	g.put(inSegments, offsetKey(p.uid, active.base), active.segmentRow)
-	*active = segment{base: active.Next, segmentRow: segmentRow{CreatedAt: g.now, Next: active.Next, Events: active.Events}}
+	*active = segment{base: active.Next, segmentRow: segmentRow{CreatedAt: g.now, Next: active.Next, LastAt: active.LastAt, Events: active.Events}}
 	g.put(inSegments, offsetKey(p.uid, active.base), active.segmentRow)
 	g.snapshot(p, store.SnapshotRoll)
 }

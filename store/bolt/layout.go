@@ -90,6 +90,8 @@ type topicRow struct {
 	Version    int64        `json:"version"`
 	CreatedAt  int64        `json:"createdAt"`
 	RestoredAt time.Time    `json:"restoredAt,omitzero"`
+	ClosedAt   int64        `json:"closedAt,omitzero"`
+	UsedAt     int64        `json:"usedAt,omitzero"` // the last use that was no append
 }
 
 // partitionRow is a partition.
@@ -104,7 +106,7 @@ type segmentRow struct {
 	Next      int64  `json:"next"`
 	Bytes     int64  `json:"bytes"`
 	Batches   int64  `json:"batches"`
-	LastAt    int64  `json:"lastAt"` // arrival of its newest batch
+	LastAt    int64  `json:"lastAt"` // arrival of the partition's newest batch up to its end
 	Events    uint64 `json:"events"` // events of the partition up to the end of the segment
 }
 

@@ -107,7 +107,7 @@ func (p *partition) bytes() (n int64) {
 }
 
 func (p *partition) bounds(history uint32) store.Bounds {
-	return store.Bounds{Earliest: p.earliest, HighWatermark: p.next(), TopicID: p.topic.ID, History: history, Ended: p.ended}
+	return store.Bounds{Earliest: p.earliest, HighWatermark: p.next(), TopicID: p.topic.ID, History: history, Ended: p.ended, Closed: p.topic.closed()}
 }
 
 // wake wakes everyone who waits for the partition.

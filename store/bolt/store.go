@@ -181,7 +181,7 @@ func (s *Store) Wait(ctx context.Context, p store.Partition, offsets ...int64) e
 	if err != nil {
 		return err
 	}
-	return s.wait(ctx, parts, offsets, nil)
+	return s.wait(ctx, parts, offsets, true, nil)
 }
 
 // watched returns the partitions that the offsets belong to.
@@ -203,8 +203,9 @@ func (s *Store) watched(from store.Partition, offsets []int64) ([]*partition, er
 	return first.topic.partitions[from.Number:][:len(offsets)], nil
 }
 
-// wait waits for partitions of one topic. It also returns when other is closed.
-func (s *Store) wait(ctx context.Context, parts []*partition, offsets []int64, other <-chan struct{}) error {
+// wait waits for partitions of one topic. With untilClosed, it fails at the end of a closed topic. It also returns when
+// other is closed.
+func (s *Store) wait(ctx context.Context, parts []*partition, offsets []int64, untilClosed bool, other <-chan struct{}) error {
 	news := make(chan struct{}, 1)
 	if len(parts) > 0 {
 		s.mu.Lock()
@@ -217,10 +218,10 @@ func (s *Store) wait(ctx context.Context, parts []*partition, offsets []int64, o
 		}()
 	}
 	for {
-		grown, gone := false, false
+		grown, gone, closed := false, false, false
 		s.mu.RLock()
 		for i, p := range parts {
-			grown, gone = grown || p.next() > offsets[i], gone || p.gone
+			grown, gone, closed = grown || p.next() > offsets[i], gone || p.gone, p.topic.closed()
 		}
 		s.mu.RUnlock()
 		switch {
@@ -228,6 +229,8 @@ func (s *Store) wait(ctx context.Context, parts []*partition, offsets []int64, o
 			return store.UnknownTopic(parts[0].name.Topic)
 		case grown:
 			return nil
+		case closed && untilClosed:
+			return store.TopicClosed(parts[0].name.Topic)
 		}
 		select {
 		case <-news:

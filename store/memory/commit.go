@@ -2,6 +2,7 @@ package memory
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -33,8 +34,12 @@ func (s *Store) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
 			return nil, u.Fault("appends", i, err)
 		}
 	}
-	if acks, err := s.repeated(&u); acks != nil || err != nil {
-		return acks, err // whatever the conditions say by now
+	repeats, err := s.repeated(&u)
+	if err == nil && repeats == nil || store.CodeOf(err) == store.CodeOutOfOrderSequence {
+		err = cmp.Or(s.checkOpen(&u), err)
+	}
+	if repeats != nil || err != nil {
+		return repeats, err // whatever the conditions say by now
 	}
 	for i := range u.Appends {
 		if err := s.expected(&u.Appends[i]); err != nil {
@@ -180,5 +185,9 @@ func (s *Store) write(a *store.Append, attempt sequence.Attempt) store.Ack {
 		p.producers[a.Producer.ID] = state.Apply(attempt, b.BaseOffset, s.clock)
 	}
 	p.add(b)
+	p.topic.use(s.clock)
+	if a.Close {
+		s.closeTopic(p.topic)
+	}
 	return ack
 }
