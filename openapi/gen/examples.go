@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/getkin/kin-openapi/openapi3"
@@ -18,10 +19,6 @@ func bodyExample(s *openapi3.SchemaRef) any {
 		return object{"partitions": 1}
 	case "UpdateTopicRequest":
 		return object{"retentionMs": -1}
-	case "SourceRequest": // most other members are only for one preset
-		return object{"preset": "stripe", "secrets": exampleOf(s.Value.Properties["secrets"])}
-	case "PushRequest":
-		return object{"url": exampleOf(s.Value.Properties["url"])}
 	case "AppendRequest":
 		return object{"pid": 0, "epoch": 0, "baseSeq": 0, "records": []any{
 			object{
@@ -62,11 +59,18 @@ func exampleOf(r *openapi3.SchemaRef) any {
 	case s.Type.Is("object"):
 		value := map[string]any{}
 		for name, p := range s.Properties {
-			if v := exampleOf(p); v != nil || slices.Contains(s.Required, name) {
-				value[name] = v
+			if slices.Contains(s.Required, name) || hasExample(p) {
+				value[name] = exampleOf(p)
 			}
 		}
 		return value
 	}
 	return nil
+}
+
+// hasExample reports whether a schema, or any part of it, has an example.
+func hasExample(r *openapi3.SchemaRef) bool {
+	s := r.Value
+	return len(s.Examples) > 0 || s.Items != nil && hasExample(s.Items) ||
+		slices.ContainsFunc(s.AllOf, hasExample) || slices.ContainsFunc(slices.Collect(maps.Values(s.Properties)), hasExample)
 }

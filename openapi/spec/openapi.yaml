@@ -3049,7 +3049,6 @@ paths:
           application/json:
             example:
               member: worker-1
-              values: base64
             schema:
               $ref: '#/components/schemas/ClaimRequest'
         description: The member, and how much it claims
@@ -6234,9 +6233,6 @@ paths:
           content:
             application/json:
               example:
-                encoding: hex
-                hash: sha256
-                keepHeaders: []
                 maxBytes: 1048576
                 preset: stripe
                 refusals:
@@ -6340,9 +6336,6 @@ paths:
           content:
             application/json:
               example:
-                encoding: hex
-                hash: sha256
-                keepHeaders: []
                 maxBytes: 1048576
                 preset: stripe
                 refusals:
@@ -6361,9 +6354,6 @@ paths:
           content:
             application/json:
               example:
-                encoding: hex
-                hash: sha256
-                keepHeaders: []
                 maxBytes: 1048576
                 preset: stripe
                 refusals:
