@@ -255,6 +255,24 @@ linters:
           deny:
             - pkg: github.com/oncelog/oncelog/
               desc: request knows no handler and no format of records
+        server-durable:
+          list-mode: lax
+          files:
+            - "${base-path}/server/internal/durable/**.go"
+            - "!$test"
+          allow:
+            - github.com/oncelog/oncelog/openapi$
+            - github.com/oncelog/oncelog/store$
+            - github.com/oncelog/oncelog/store/batch$
+            - github.com/oncelog/oncelog/server/access$
+            - github.com/oncelog/oncelog/server/internal/codec$
+            - github.com/oncelog/oncelog/server/internal/place$
+            - github.com/oncelog/oncelog/server/internal/problem$
+            - github.com/oncelog/oncelog/server/internal/request$
+            - github.com/oncelog/oncelog/web$
+          deny:
+            - pkg: github.com/oncelog/oncelog/
+              desc: the Durable Streams front learns of the server through its Config
         server-status:
           list-mode: lax
           files:
@@ -501,6 +519,9 @@ linters:
       - path: _test\.go
         linters: [errorlint]
         text: type assertion on error
+      # A test may run beside other tests, and its cases one after the other.
+      - linters: [tparallel]
+        text: subtests should call t\.Parallel
       # A function literal captures the context of the function around it.
       - linters: [contextcheck]
         text: "Function `[^`]*\\$[0-9]+[^`]*` should pass the context"

@@ -185,7 +185,7 @@ func flipped() string {
 
 // TestBadInput holds each row to its code, to naming what is at fault, and to changing
 // nothing at all.
-func TestBadInput(t *testing.T) { //nolint:tparallel // it runs beside other tests, and its cases one after the other
+func TestBadInput(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked() // the document knows these as bad, too
 	p := e.topic("t")

@@ -115,7 +115,7 @@ func (l *oneConn) Addr() net.Addr { return &net.UnixAddr{Name: "pipe"} }
 
 // TestUnreadBody: a request whose body nobody wants, and which never comes, is given up in
 // time. What does come later of a refused body is not carried out as a request.
-func TestUnreadBody(t *testing.T) { //nolint:tparallel // it runs beside other tests, and its cases one after the other
+func TestUnreadBody(t *testing.T) {
 	t.Parallel()
 	const smuggled = "GET /version HTTP/1.1\r\nHost: oncelog\r\n\r\n"
 	for name, c := range map[string]struct {

@@ -9,7 +9,7 @@ import (
 
 // TestContractNoticesWhatIsWrong holds made-up exchanges against the document, so that
 // the checks on all other tests' traffic are known to bite.
-func TestContractNoticesWhatIsWrong(t *testing.T) { //nolint:tparallel // it runs beside other tests, and its cases one after the other
+func TestContractNoticesWhatIsWrong(t *testing.T) {
 	t.Parallel()
 	const (
 		batches  = "/topics/t/partitions/0/batches"

@@ -44,7 +44,7 @@ func oneAt(pid, epoch, seq string) string {
 }
 
 // TestEveryCodeIsReached makes the server answer with every code of the table.
-func TestEveryCodeIsReached(t *testing.T) { //nolint:tparallel // it runs beside other tests, and its cases one after the other
+func TestEveryCodeIsReached(t *testing.T) {
 	t.Parallel()
 	on := func(f func(e *env, p string) *answer) func(*testing.T) *answer {
 		return func(t *testing.T) *answer {

@@ -388,7 +388,7 @@ func TestEventStreamByKey(t *testing.T) {
 	}
 }
 
-func TestEventStreamEnds(t *testing.T) { //nolint:tparallel // it runs beside other tests, and its cases one after the other
+func TestEventStreamEnds(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(e *env){
 		"drain":  func(e *env) { e.server.Drain() },

@@ -219,7 +219,7 @@ func (p *halfway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // TestBackupThatDoesNotCome: whatever becomes of a backup on the way, no file looks whole
 // that is not.
-func TestBackupThatDoesNotCome(t *testing.T) { //nolint:tparallel // it runs beside other tests, and its cases one after the other
+func TestBackupThatDoesNotCome(t *testing.T) {
 	t.Parallel()
 	g := newGateway(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})

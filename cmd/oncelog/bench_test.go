@@ -99,7 +99,7 @@ func (g *gateway) behind(change func(n int64, r *http.Response, body string) str
 
 // A server that answers wrongly is found out, whatever its rates are. With one connection
 // and a retry of every second batch, the third append is the first retry.
-func TestBenchFindsWrongAnswers(t *testing.T) { //nolint:tparallel // it runs beside other tests, and its cases one after the other
+func TestBenchFindsWrongAnswers(t *testing.T) {
 	t.Parallel()
 	g := newGateway(t)
 	nth := func(n int64, old, changed string) func(int64, *http.Response, string) string {

@@ -84,7 +84,7 @@ func TestCopyNoticesANewSource(t *testing.T) {
 }
 
 // TestCopyAfterARestore: the position of earlier runs no longer says what the target has.
-func TestCopyAfterARestore(t *testing.T) { //nolint:tparallel // it runs beside other tests, and its cases one after the other
+func TestCopyAfterARestore(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	for i, side := range []string{"source", "target"} {

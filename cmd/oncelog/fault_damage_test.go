@@ -97,7 +97,7 @@ var damages = []struct {
 // TestDamagedFile damages the file of a server: `oncelog check` names each batch that is
 // damaged, and no other; the server says so to whoever reads one, in each form of reading,
 // and gives all others as they were stored; everything else goes on.
-func TestDamagedFile(t *testing.T) { //nolint:tparallel // it runs beside other tests, and its cases one after the other
+func TestDamagedFile(t *testing.T) {
 	t.Parallel()
 	g := newGateway(t)
 	g.createTopic("ill", 1, openapi.TopicConfig{})

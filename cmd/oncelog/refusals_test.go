@@ -10,7 +10,7 @@ import (
 )
 
 // TestRefusalsAreProblems: net/http itself refuses these, on a new connection and on one in use.
-func TestRefusalsAreProblems(t *testing.T) { //nolint:tparallel // it runs beside other tests, and its cases one after the other
+func TestRefusalsAreProblems(t *testing.T) {
 	t.Parallel()
 	g := newGateway(t)
 	const get, localhost = "GET /limits HTTP/1.1\r\n", "Host: localhost\r\n"

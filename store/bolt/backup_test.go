@@ -321,7 +321,7 @@ func TestRestoreDamaged(t *testing.T) {
 
 // TestRestoreDamagedKeys: a restored store accepts idempotency keys although some were damaged, and knows
 // the others.
-func TestRestoreDamagedKeys(t *testing.T) { //nolint:tparallel // it runs beside other tests, and its cases one after the other
+func TestRestoreDamagedKeys(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		kind  byte // of the damaged row
@@ -365,7 +365,7 @@ func TestRestoreDamagedKeys(t *testing.T) { //nolint:tparallel // it runs beside
 }
 
 // TestRestoreDamagedCounters: a damaged counter does not make the rest of a store useless.
-func TestRestoreDamagedCounters(t *testing.T) { //nolint:tparallel // it runs beside other tests, and its cases one after the other
+func TestRestoreDamagedCounters(t *testing.T) {
 	t.Parallel()
 	for _, c := range [][2]string{{"meta", "group"}, {"meta", "nextUID"}, {"meta", "generation"}, {"meta", "clock"}, {"owners"}} {
 		t.Run(c[0]+c[1], func(t *testing.T) {

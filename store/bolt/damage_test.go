@@ -59,7 +59,7 @@ func (r *rig) history(p store.Partition) (pid int64) {
 
 // TestDamagedRows damages rows that a start needs. The partition or topic is then out of service and
 // says why, also after restarts. Its intact records can be read, and all others work as usual.
-func TestDamagedRows(t *testing.T) { //nolint:tparallel // it runs beside other tests, and its cases one after the other
+func TestDamagedRows(t *testing.T) {
 	t.Parallel()
 	flip := func(b *bbolt.Bucket, k, v []byte) error {
 		v = bytes.Clone(v)
@@ -267,7 +267,7 @@ func TestDamagedName(t *testing.T) {
 // TestDamagedNamesAndKeys: if a row of names or of idempotency keys is damaged, it is unknown which ones
 // have been used. So new names, or all keys, are refused, also after restarts. Everything else works as
 // usual.
-func TestDamagedNamesAndKeys(t *testing.T) { //nolint:tparallel // it runs beside other tests, and its cases one after the other
+func TestDamagedNamesAndKeys(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		bucket string
