@@ -1,31 +1,47 @@
 """Makes the fixtures of a release, which TestReleases in cmd/oncelog opens.
 
-usage: python3 .ci/fixtures.py COMMIT [BINARY]
+usage: bash .ci/minio -- python3 .ci/fixtures.py COMMIT
 
-It builds COMMIT, unless BINARY is that build, and fills a server with it. The directory of the stopped
-server, that of the killed server, and a backup each become an archive in store/bolt/testdata/COMMIT.
-Each archive also has exchanges.json: requests, and what the release itself answers to them when it is
+It builds COMMIT and fills a server with it. Each of these becomes an archive in store/bolt/testdata/COMMIT:
+
+    stopped   the directory of the stopped server
+    killed    the directory of the killed server, with a key file as Windows saves it
+    backup    a backup
+    bucket    the objects in a bucket, the directory of their killed writer, and such a key file
+    slices    a backup whose idempotency keys are sorted into slices. That takes 6 MiB of keys, so a
+              build with a lower threshold writes it; nothing else differs
+
+Each archive also has exchanges.json: requests, and what the release itself answers and pushes when it is
 started on that data. Run this once for each new line in .ci/releases, and never again for an old one.
 """
 
+import hmac
 import http.client
+import http.server
 import io
 import json
 import os
+import random
+import re
 import shutil
 import signal
 import subprocess
 import sys
 import tarfile
 import tempfile
+import threading
 import time
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parent.parent
 MIB = 1 << 20
 CENTURY = 100 * 365 * 86_400_000  # ms; nothing in a fixture may expire
-ENV = {k: v for k, v in os.environ.items() if not k.startswith(("ONCELOG_", "OTEL_"))}
+ENV = {k: v for k, v in os.environ.items() if not k.startswith(("ONCELOG_", "OTEL_", "AWS_"))}
+LASTING = {"producerExpiryMs": CENTURY, "segmentMs": CENTURY, "idempotencyMs": CENTURY}
+WINDOWS_KEY = b"\xef\xbb\xbf" + b"0123456789abcdef" * 4 + b"\r\n"
+SOURCE_SECRET = "the secret of a source"  # noqa: S105 - it protects nothing
 
 Json = dict[str, Any]
 
@@ -44,14 +60,81 @@ def append(topic: str, pid: int, epoch: int, seq: int, value: object, who: str =
     return request("POST", partition(topic) + "/batches", body, who)
 
 
+def hook(event: str, kind: str, secret: str = SOURCE_SECRET) -> Json:
+    """Describes a webhook as GitHub signs it: without a time, so that it stays valid."""
+    body = {"type": kind, "id": event}
+    signature = "sha256=" + hmac.new(secret.encode(), compact(body).encode(), "sha256").hexdigest()
+    headers = {"X-Hub-Signature-256": signature, "X-GitHub-Delivery": event, "X-GitHub-Event": kind}
+    return request("POST", "/hooks/events", body) | {"headers": headers}
+
+
+def compact(body: Json) -> str:
+    return json.dumps(body, separators=(",", ":"))
+
+
+def wait_for(what: str, happened: Callable[[], object]) -> None:
+    deadline = time.monotonic() + 90
+    while not happened():
+        if time.monotonic() > deadline:
+            sys.exit(f"waited in vain for {what}")
+        time.sleep(0.05)
+
+
+class Target:
+    """The target of the pushes. It refuses events of the type "refused", and notes all requests."""
+
+    def __init__(self) -> None:
+        self.received: list[Json] = []
+        received = self.received
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_POST(self) -> None:
+                body = self.rfile.read(int(self.headers["Content-Length"])).decode()
+                headers = {name: value for name, value in self.headers.items() if name != "User-Agent"}
+                received.append({"path": self.path, "headers": headers, "body": body})
+                self.send_response(422 if "refused" in body else 204)
+                self.end_headers()
+
+            def log_message(self, *_: object) -> None:
+                pass
+
+        # The address is sealed, so the test has to listen there. Systems do not hand out ports this low.
+        self.address = f"127.0.0.1:{random.SystemRandom().randrange(5000, 10000)}"
+        server = http.server.HTTPServer(("127.0.0.1", int(self.address.split(":")[1])), Handler)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+
+
+class Bucket:
+    """A new bucket in the MinIO that .ci/minio has started."""
+
+    def __init__(self) -> None:
+        self.endpoint = os.environ["ONCELOG_TEST_MINIO"]
+        self.user, self.password = os.environ["ONCELOG_TEST_MINIO_USER"], os.environ["ONCELOG_TEST_MINIO_PASSWORD"]
+        self.env = {"AWS_ACCESS_KEY_ID": self.user, "AWS_SECRET_ACCESS_KEY": self.password}
+        self.env["ONCELOG_BUCKET_ENDPOINT"] = self.endpoint
+        self.url = "s3://fixture"
+        self.send("PUT", "")
+
+    def send(self, method: str, path: str) -> bytes:
+        signed = ["--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"{self.user}:{self.password}"]
+        url = f"{self.endpoint}/fixture/{path}"
+        return subprocess.check_output(["curl", "-fsS", "--noproxy", "*", "-X", method, *signed, url])
+
+    def download(self, to: Path) -> None:
+        for name in re.findall(r"<Key>(.*?)</Key>", self.send("GET", "").decode()):
+            (to / name).parent.mkdir(parents=True, exist_ok=True)
+            (to / name).write_bytes(self.send("GET", name))
+
+
 class Server:
     """A server of the release, on a free port."""
 
-    def __init__(self, binary: Path, data: Path, tokens: dict[str, str]) -> None:
+    def __init__(self, binary: Path, data: Path, tokens: dict[str, str], env: dict[str, str]) -> None:
         self.tokens = tokens
         address = data.with_suffix(".url")
+        address.unlink(missing_ok=True)
         flags = ["--listen", "127.0.0.1:0", "--listen-file", str(address), "--log-level", "error"]
-        self.process = subprocess.Popen([binary, "serve", "--data", data, *flags], env=ENV)
+        self.process = subprocess.Popen([binary, "serve", "--data", data, *flags], env=ENV | env)
         while self.process.poll() is None:
             self.url = address.read_text().strip() if address.exists() else ""
             if self.url and self.send(request("GET", "/readyz"))[0] == http.HTTPStatus.OK:
@@ -61,14 +144,17 @@ class Server:
 
     def send(self, r: Json) -> tuple[int, Any]:
         headers = {"Authorization": "Bearer " + self.tokens[r["who"]], "Content-Type": "application/json"}
+        headers |= r.get("headers", {})
         if r["key"]:
             headers["Idempotency-Key"] = r["key"]
-        body = None if r["body"] is None else json.dumps(r["body"], separators=(",", ":"))
+        body = None if r["body"] is None else compact(r["body"])
         connection = http.client.HTTPConnection(self.url.removeprefix("http://").rstrip("/"), timeout=60)
         connection.request(r["method"], r["path"], body, headers)
         response = connection.getresponse()
         text = response.read()
         connection.close()
+        if r["path"] == "/metrics":
+            return response.status, text.decode()
         return response.status, json.loads(text) if text and "json" in response.getheader("Content-Type", "") else None
 
     def do(self, r: Json) -> Any:
@@ -84,12 +170,8 @@ class Server:
 
 def fill(s: Server) -> list[Json]:
     """Stores some of everything. Returns requests that show whether retries and refusals are still the same."""
-    has = s.do(request("GET", "/openapi.json"))["paths"]
-    lasting = {"producerExpiryMs": CENTURY, "segmentMs": CENTURY}
-    if "/transactions" in has:
-        lasting["idempotencyMs"] = CENTURY
     for name, count in {"kinds": 2, "epochs": 1, "trimmed": 1, "shop.orders": 1, "deleted": 1}.items():
-        s.do(request("PUT", f"/topics/{name}", {"partitions": count, "maxProducers": 500, **lasting}))
+        s.do(request("PUT", f"/topics/{name}", {"partitions": count, "maxProducers": 500, **LASTING}))
     s.do(request("POST", partition("deleted") + "/batches", {"records": [{"value": "gone"}]}))
     s.do(request("DELETE", "/topics/deleted"))
     busy, expired, unused = (s.do(request("POST", "/producers"))["pid"] for _ in range(3))
@@ -126,23 +208,59 @@ def fill(s: Server) -> list[Json]:
         append("kinds", owned, 0, 0, "outside the prefix", "shop"),
         request("GET", "/topics", who="revoked"),
     ]
-    if "/transactions" in has:
-        named = s.do(request("PUT", "/producers/importer"))
-        last.append(append("kinds", named["pid"], named["epoch"], 0, "named"))
-        consumer = "/topics/trimmed/consumers/billing"
-        claim = s.do(request("POST", consumer + "/claim", {"member": "w1"}))["claims"][0]
-        commit = {"topic": "trimmed", "consumer": "billing", "partition": 0, "nextOffset": 11}
-        commit["generation"] = claim["generation"]
-        appends = [{"topic": t, "partition": 0, "records": [{"value": "both"}]} for t in ("kinds", "trimmed")]
-        last.append(request("POST", "/transactions", {"appends": appends, "commits": [commit]}, key="transaction"))
-        last += [
-            request("POST", partition("kinds", 1) + "/batches", {"records": [{"value": i}]}, key=f"k{i}")
-            for i in range(5)
-        ]
-        later += [request("GET", consumer), request("PUT", "/producers/importer")]
+    named = s.do(request("PUT", "/producers/importer"))
+    last.append(append("kinds", named["pid"], named["epoch"], 0, "named"))
+    consumer = "/topics/trimmed/consumers/billing"
+    claim = s.do(request("POST", consumer + "/claim", {"member": "w1"}))["claims"][0]
+    commit = {"topic": "trimmed", "consumer": "billing", "partition": 0, "nextOffset": 11}
+    commit["generation"] = claim["generation"]
+    appends = [{"topic": t, "partition": 0, "records": [{"value": "both"}]} for t in ("kinds", "trimmed")]
+    last.append(request("POST", "/transactions", {"appends": appends, "commits": [commit]}, key="transaction"))
+    last += [
+        request("POST", partition("kinds", 1) + "/batches", {"records": [{"value": i}]}, key=f"k{i}")
+        for i in range(5)
+    ]
+    later += [request("GET", consumer), request("PUT", "/producers/importer")]
     for r in last:  # right before a kill, so that the file does not have them yet
         s.do(r)
     return retries + last + later
+
+
+def fill_webhooks(s: Server, target: Target) -> list[Json]:
+    """Adds a source and two pushes. One has two dead letters, and is paused with a record to send."""
+    for name in "events", "events-failed":
+        s.do(request("PUT", f"/topics/{name}", {"partitions": 1, **LASTING}))
+    source = {"preset": "github", "secrets": ["a newer secret of a source", SOURCE_SECRET], "keyFrom": "body:/type"}
+    s.do(request("PUT", "/topics/events/source", source))
+    shop, idle = "/topics/events/consumers/shop", "/topics/events-failed/consumers/idle"
+    settings = {
+        "url": f"http://{target.address}/events?code=sealed",
+        "preset": "github",
+        "secrets": ["the secret of a push"],
+        "headers": {"Authorization": "Bearer sealed"},
+        "filter": {"body:/type": ["paid", "refused"]},
+        "deadLetterTopic": "events-failed",
+        "maxAttempts": 1,
+    }
+    s.do(request("PUT", shop + "/push", settings))
+    s.do(request("PUT", idle + "/push", {"url": f"http://{target.address}/idle"}))
+    s.do(request("PATCH", idle + "/push", {"paused": True}))
+    hooks = [hook(f"evt_{i}", kind) for i, kind in enumerate(["paid", "refused", "skipped", "refused", "paid"])]
+    for r in hooks:
+        s.do(r)
+    wait_for("the push", lambda: s.do(request("GET", shop))["lag"] == 0)
+    s.do(request("PATCH", shop + "/push", {"paused": True}))
+    time.sleep(1)  # until its worker has stopped
+    hooks.append(hook("evt_waiting", "paid"))
+    s.do(hooks[-1])
+    paths = ["/topics/events/source", "/topics/events/source/keys/evt_1", shop, shop + "/push", idle + "/push"]
+    return [
+        *(request("GET", p) for p in paths),
+        *hooks,
+        hook("evt_new", "skipped"),
+        hook("evt_forged", "paid", "another secret"),
+        request("PATCH", shop + "/push", {"paused": False}),
+    ]
 
 
 def reads(s: Server) -> list[Json]:
@@ -159,13 +277,28 @@ def reads(s: Server) -> list[Json]:
     return [request("GET", p) for p in paths]
 
 
-def make(binary: Path, kind: str, work: Path, archive: Path) -> None:
-    """Makes one fixture."""
+def record(s: Server, writes: list[Json], target: Target) -> Json:
+    """Returns what a server answers and pushes, and its metrics."""
+    earlier = target.received.copy()
+    try:
+        exchanges = [r | dict(zip(("status", "answer"), s.send(r), strict=True)) for r in reads(s) + writes]
+        wait_for("the resumed push", lambda: len(target.received) > len(earlier))
+        metrics = re.findall(r"(?m)^# TYPE oncelog_.*", s.do(request("GET", "/metrics")))
+    finally:
+        s.stop(signal.SIGTERM)
+    push = {"address": target.address, "earlier": earlier, "resumed": target.received[len(earlier)]}
+    return {"tokens": s.tokens, "exchanges": exchanges, "push": push, "metrics": metrics}
 
-    def run(*args: str | Path, **env: str) -> str:
-        return subprocess.check_output([binary, *args], env=ENV | env, text=True).strip()
+
+def make(binary: Path, writer: Path, kind: str, work: Path) -> Path:
+    """Makes one fixture, and returns its folder. writer is the build that fills the store."""
+    env = {"ONCELOG_PUSH_ALLOW": "127.0.0.1"}
+
+    def run(*args: str | Path, **more: str) -> str:
+        return subprocess.check_output([binary, *args], env=ENV | env | more, text=True).strip()
 
     fixture, data, copy = work / "fixture", work / "data", work / "copy"
+    is_backup, is_killed = kind in ("backup", "slices"), kind in ("killed", "bucket")
     scopes = {"root": ["admin"], "revoked": ["admin"], "shop": ["produce", "--topic-prefix", "shop."]}
     tokens = {
         name: run("token", "create", "--data", data, "--name", name, "--scope", *scope)
@@ -173,24 +306,39 @@ def make(binary: Path, kind: str, work: Path, archive: Path) -> None:
     }
     run("token", "revoke", "--data", data, "--name", "revoked")
     (fixture / "data").mkdir(parents=True)
-    s = Server(binary, data, tokens)
+    if is_killed:
+        (fixture / "key").write_bytes(WINDOWS_KEY)
+        env["ONCELOG_SECRET_KEY_FILE"] = str(fixture / "key")
+    bucket = Bucket() if kind == "bucket" else None
+    if bucket:  # its base has the tokens and a record, and its log all the rest
+        s = Server(binary, data, tokens, env)
+        s.do(request("PUT", "/topics/based", {"partitions": 1, **LASTING}))
+        s.do(request("POST", partition("based") + "/batches", {"records": [{"value": "in the base"}]}))
+        s.stop(signal.SIGTERM)
+        run("bucket", "init", bucket.url, "--from", data, **bucket.env)
+        env |= bucket.env | {"ONCELOG_BUCKET": bucket.url}
+    s, target = Server(writer, data, tokens, env), Target()
     try:
-        writes = fill(s)
-        if kind == "backup":
+        writes = fill_webhooks(s, target)
+        writes = fill(s) + writes
+        if is_backup:
             run("backup", fixture / "backup.db", ONCELOG_URL=s.url, ONCELOG_TOKEN=tokens["root"])
     finally:
-        s.stop(signal.SIGKILL if kind == "killed" else signal.SIGTERM)
-    for file in data.glob("access.json*" if kind == "backup" else "*"):
-        shutil.copy(file, fixture / "data")
+        s.stop(signal.SIGKILL if is_killed else signal.SIGTERM)
+    for file in data.iterdir():
+        if not is_backup or file.name.startswith(("access.json", "secret.key")):
+            shutil.copy(file, fixture / "data")
+    if bucket:
+        bucket.download(fixture / "bucket")
     shutil.copytree(fixture / "data", copy)
-    if kind == "backup":
+    if is_backup:
         run("restore", fixture / "backup.db", copy)
-    s = Server(binary, copy, tokens)
-    try:
-        exchanges = [r | dict(zip(("status", "answer"), s.send(r), strict=True)) for r in reads(s) + writes]
-    finally:
-        s.stop(signal.SIGTERM)
-    (fixture / "exchanges.json").write_text(json.dumps({"tokens": tokens, "exchanges": exchanges}, indent=1))
+    recorded = record(Server(binary, copy, tokens, env), writes, target)
+    (fixture / "exchanges.json").write_text(json.dumps(recorded, indent=1))
+    return fixture
+
+
+def pack(fixture: Path, archive: Path) -> None:
     with tarfile.open(archive, "w:bz2") as tar:
         for file in sorted(f for f in fixture.rglob("*") if f.is_file()):
             entry = tarfile.TarInfo(file.relative_to(fixture).as_posix())
@@ -201,21 +349,30 @@ def make(binary: Path, kind: str, work: Path, archive: Path) -> None:
             tar.addfile(entry, io.BytesIO(content))
 
 
-def main(commit: str, built: str = "") -> None:
+def build(source: Path, binary: Path) -> Path:
+    subprocess.run(["go", "build", "-o", binary, "./cmd/oncelog"], cwd=source, check=True)
+    return binary
+
+
+def main(commit: str) -> None:
     out = ROOT / "store/bolt/testdata" / commit
     out.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory() as name:
         temp = Path(name)
-        binary = Path(built).resolve() if built else temp / "oncelog"
-        if not built:
-            source = subprocess.check_output(["git", "archive", "--prefix=source/", commit], cwd=ROOT)
-            subprocess.run(["tar", "-x", "-C", temp], input=source, check=True)
-            subprocess.run(["go", "build", "-o", binary, "./cmd/oncelog"], cwd=temp / "source", check=True)
-        for kind in "stopped", "killed", "backup":
-            make(binary, kind, temp / kind, out / f"{kind}.tar.bz2")
+        source = subprocess.check_output(["git", "archive", "--prefix=source/", commit], cwd=ROOT)
+        subprocess.run(["tar", "-x", "-C", temp], input=source, check=True)
+        binary = build(temp / "source", temp / "oncelog")
+        keys = temp / "source/store/bolt/keys.go"
+        lowered, count = re.subn(r"\bsliceBytes = .*", "sliceBytes = 64", keys.read_text())
+        if count != 1:
+            sys.exit("the threshold for slices is not in store/bolt/keys.go any more")
+        keys.write_text(lowered)
+        slicing = build(temp / "source", temp / "oncelog-slicing")
+        for kind in "stopped", "killed", "backup", "bucket", "slices":
+            pack(make(binary, slicing if kind == "slices" else binary, kind, temp / kind), out / f"{kind}.tar.bz2")
 
 
 if __name__ == "__main__":
-    if len(sys.argv) not in (2, 3):
+    if len(sys.argv[1:]) != 1:
         sys.exit(__doc__)
-    main(*sys.argv[1:])
+    main(sys.argv[1])

@@ -178,6 +178,11 @@ func awaitAnswer(t *testing.T, url, words string) {
 func (g *gateway) loseMachine() {
 	g.tb.Helper()
 	g.kill()
+	g.loseDirectory()
+}
+
+func (g *gateway) loseDirectory() {
+	g.tb.Helper()
 	if err := os.RemoveAll(g.data); err != nil {
 		g.tb.Fatal(err)
 	}

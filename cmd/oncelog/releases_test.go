@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -15,6 +16,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // TestReleases opens what each release in .ci/releases has stored, and expects the answers that the release
@@ -30,65 +34,223 @@ func TestReleases(t *testing.T) {
 		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
 			continue
 		}
-		for _, kind := range []string{"stopped", "killed", "backup"} {
-			t.Run(words[0]+"/"+kind, func(t *testing.T) {
+		commit, format := words[0], words[1]
+		kinds := []string{"stopped", "killed", "backup"}
+		if format != "0" && format != "1" {
+			kinds = append(kinds, "bucket", "slices")
+		}
+		for _, kind := range kinds {
+			t.Run(commit+"/"+kind, func(t *testing.T) {
 				t.Parallel()
-				tryRelease(t, unpackFixture(t, filepath.Join("../../store/bolt/testdata", words[0], kind+".tar.bz2")), kind == "backup", words[1] == "0")
+				archive := filepath.Join("../../store/bolt/testdata", commit, kind+".tar.bz2")
+				switch kind {
+				case "bucket":
+					tryReleasesBucket(t, archive)
+				case "backup", "slices":
+					f := openFixture(t, archive, format == "0")
+					f.restore(filepath.Join(f.dir, "backup.db"))
+					f.replay()
+				default:
+					f := openFixture(t, archive, format == "0")
+					f.checkAndCompact()
+					f.replay()
+				}
 			})
 		}
 	}
 }
 
-func tryRelease(t *testing.T, fixture string, isBackup, firstEngine bool) {
-	g := unstarted(t)
-	g.data = filepath.Join(fixture, "data")
-	// Members whose wording may change, that each run counts anew, or that depend on the time of day.
-	loose := []string{"title", "detail", "requestId", "counters", "rejected", "expiresAt", "keyExpiresAt", "held", "holder", "holders"}
-	if firstEngine {
-		loose = append(loose, "outcome") // it said not-applied of all batches of a replaced epoch
-	}
-	if isBackup {
-		g.oncelog("restore", filepath.Join(fixture, "backup.db"), g.data)
-		loose = append(loose, "version", "restoredAt", "generation", "currentEpoch", "originalOffset") // a restore fences everyone
-	} else {
-		for _, command := range []string{"check", "compact"} {
-			out, err := exec.Command("oncelog", command, g.data).CombinedOutput()
-			if named := bytes.Contains(out, []byte("32f4bc6); oncelog serve upgrades it")); named != firstEngine || (err != nil) != firstEngine {
-				t.Errorf("%s: %v: %s", command, err, out)
+// tryReleasesBucket starts from a release's bucket in each possible way. They take turns, because their pushes have the
+// same target.
+func tryReleasesBucket(t *testing.T, archive string) {
+	for _, way := range []string{"the writer's directory", "an empty directory", "a restore"} {
+		t.Run(way, func(t *testing.T) {
+			if way != "the writer's directory" {
+				testrun.Long(t)
 			}
-		}
+			f, s3 := openFixture(t, archive, false), newMockS3(t)
+			s3.load(filepath.Join(f.dir, "bucket"))
+			g := f.server
+			if way != "the writer's directory" {
+				g.data = filepath.Join(t.TempDir(), "data")
+			}
+			if way == "a restore" {
+				f.restore(s3.reaching(mockBucket)...)
+				// The release's answers are those of a writer, but a restore has no bucket and fences the named producer.
+				f.Metrics = nil
+				f.Exchanges = slices.DeleteFunc(f.Exchanges, func(x releaseExchange) bool { return bytes.Contains(x.Body, []byte(`"named"`)) })
+				f.replay()
+				return
+			}
+			g.flags = s3.serving(append(g.flags, "--take-over-after", "0s")...)
+			f.replay()
+
+			// Now the log has objects of both releases.
+			g.loseDirectory()
+			g.start()
+			last := f.Exchanges[slices.IndexFunc(f.Exchanges, func(x releaseExchange) bool { return x.Headers["X-GitHub-Delivery"] == "evt_new" })]
+			if _, answer := last.send(t, g.url, ""); !bytes.Contains(answer, []byte(`"duplicate":true`)) {
+				t.Errorf("an event from after the upgrade is not remembered: %s", answer)
+			}
+			g.stop()
+		})
 	}
-	g.start()
-	var recorded struct {
-		Tokens    map[string]string
-		Exchanges []releaseExchange
+}
+
+// releaseFixture is the data of a release, what the release did with it, and a server of today for it.
+type releaseFixture struct {
+	t           *testing.T
+	dir         string
+	server      *gateway
+	firstEngine bool
+	restored    bool
+
+	Tokens    map[string]string
+	Exchanges []releaseExchange
+	Metrics   []string // their TYPE lines
+	Push      struct {
+		Address string        // of the target
+		Earlier []releasePush // what was sent before the data was saved
+		Resumed releasePush   // what is sent when the last exchange has resumed the push
 	}
-	text, err := os.ReadFile(filepath.Join(fixture, "exchanges.json"))
-	if err := errors.Join(err, json.Unmarshal(text, &recorded)); err != nil || len(recorded.Exchanges) == 0 {
+}
+
+// releasePush is a request to the target of a push.
+type releasePush struct {
+	Path, Body string
+	Headers    map[string]string
+}
+
+func openFixture(t *testing.T, archive string, firstEngine bool) *releaseFixture {
+	t.Helper()
+	f := &releaseFixture{t: t, dir: unpackFixture(t, archive), server: unstarted(t), firstEngine: firstEngine}
+	text, err := os.ReadFile(filepath.Join(f.dir, "exchanges.json"))
+	if err := errors.Join(err, json.Unmarshal(text, f)); err != nil || len(f.Exchanges) == 0 {
 		t.Fatalf("no exchanges: %v", err)
 	}
-	for _, x := range recorded.Exchanges {
-		loose := slices.Clip(loose)
-		switch {
-		case strings.HasPrefix(x.Path, "/snapshots") && firstEngine:
-			loose = append(loose, "bytes", "crc")
-		case x.Method == http.MethodPut && isBackup:
-			loose = append(loose, "epoch")
-		case x.Method == http.MethodPost && !bytes.Contains(x.Answer, []byte(`"duplicate": true`)):
-			loose = append(loose, "appendedAt")
+	f.server.data = filepath.Join(f.dir, "data")
+	if _, err := os.Stat(filepath.Join(f.dir, "key")); err == nil {
+		f.server.flags = []string{"--secret-key-file", filepath.Join(f.dir, "key")}
+	}
+	return f
+}
+
+func (f *releaseFixture) restore(source ...string) {
+	f.server.oncelog(slices.Concat([]string{"restore"}, source, []string{f.server.data})...)
+	f.restored = true
+}
+
+func (f *releaseFixture) checkAndCompact() {
+	for _, command := range []string{"check", "compact"} {
+		out, err := exec.Command("oncelog", command, f.server.data).CombinedOutput()
+		if named := bytes.Contains(out, []byte("32f4bc6); oncelog serve upgrades it")); named != f.firstEngine || (err != nil) != f.firstEngine {
+			f.t.Errorf("%s: %v: %s", command, err, out)
 		}
-		status, answer := x.send(t, g.url, recorded.Tokens[x.Who])
-		if lost := lostMembers("", decodeExactly(x.Answer), decodeExactly(answer), loose); status != x.Status || len(lost) > 0 {
+	}
+}
+
+// replay starts the server, expects what the release did, and stops it.
+func (f *releaseFixture) replay() {
+	t, g := f.t, f.server
+	pushed := f.listenForPush()
+	g.start()
+	for _, x := range f.Exchanges {
+		status, answer := x.send(t, g.url, f.Tokens[x.Who])
+		if lost := lostMembers("", decodeExactly(x.Answer), decodeExactly(answer), f.looseMembers(&x)); status != x.Status || len(lost) > 0 {
 			t.Errorf("%s %s: status %d, was %d; %s", x.Method, x.Path, status, x.Status, strings.Join(lost, "; "))
 		}
+	}
+	if pushed != nil {
+		f.expectPush(pushed)
+		f.expectMetrics()
 	}
 	g.stop()
 	checkData(t, g.data)
 }
 
+// looseMembers returns the members of an answer whose values may differ from the release's.
+func (f *releaseFixture) looseMembers(x *releaseExchange) []string {
+	// Their wording may change, each run counts them anew, or they depend on the time of day.
+	loose := []string{"title", "detail", "requestId", "counters", "rejected", "expiresAt", "keyExpiresAt", "held", "holder", "holders"}
+	if f.firstEngine {
+		loose = append(loose, "outcome") // it said not-applied of all batches of a replaced epoch
+	}
+	if f.restored { // which fences everyone, and pauses pushes
+		loose = append(loose, "version", "restoredAt", "generation", "currentEpoch", "originalOffset", "pausedBecause")
+	}
+	switch {
+	case strings.HasPrefix(x.Path, "/snapshots") && f.firstEngine:
+		return append(loose, "bytes", "crc")
+	case x.Method == http.MethodPut && f.restored:
+		return append(loose, "epoch")
+	case x.Method == http.MethodPost && !bytes.Contains(x.Answer, []byte(`"duplicate": true`)):
+		return append(loose, "appendedAt")
+	case x.Method == http.MethodPatch: // the push may have begun
+		return append(loose, "attempts", "partitions")
+	}
+	return loose
+}
+
+// listenForPush becomes the target of the fixture's push, whose address is sealed. It returns nil if there is no push or
+// the port is taken; the server may then connect nowhere.
+func (f *releaseFixture) listenForPush() <-chan releasePush {
+	if f.Push.Address == "" {
+		return nil
+	}
+	l, err := net.Listen("tcp", f.Push.Address)
+	if err != nil {
+		f.t.Logf("the push is not tested: %v", err)
+		return nil
+	}
+	pushed := make(chan releasePush, 100)
+	target := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		p := releasePush{Path: r.RequestURI, Body: string(body), Headers: map[string]string{"Host": r.Host}}
+		for name := range r.Header {
+			p.Headers[name] = r.Header.Get(name)
+		}
+		pushed <- p
+	})}
+	go target.Serve(l) //nolint:errcheck // it ends with the test
+	f.t.Cleanup(func() { _ = target.Close() })
+	f.server.flags = append(f.server.flags, "--push-allow", "127.0.0.1")
+	return pushed
+}
+
+// expectPush expects the release's request, with its id, its signature, and the sealed URL and headers.
+func (f *releaseFixture) expectPush(pushed <-chan releasePush) {
+	select {
+	case got := <-pushed:
+		want := f.Push.Resumed
+		if got.Path != want.Path || got.Body != want.Body {
+			f.t.Errorf("the push sends %+v, and sent %+v", got, want)
+		}
+		for name, value := range want.Headers {
+			if now := got.Headers[http.CanonicalHeaderKey(name)]; now != value {
+				f.t.Errorf("the push sends %s: %q, and sent %q", name, now, value)
+			}
+		}
+	case <-time.After(startTimeout):
+		f.t.Error("the push sends nothing")
+	}
+}
+
+// expectMetrics waits for the release's metrics, of which some appear only when there is something to count.
+func (f *releaseFixture) expectMetrics() {
+	ask, missing := releaseExchange{Method: http.MethodGet, Path: "/metrics"}, slices.Clone(f.Metrics)
+	for deadline := time.Now().Add(startTimeout); len(missing) > 0; time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			f.t.Fatalf("these metrics are gone: %q", missing)
+		}
+		_, text := ask.send(f.t, f.server.url, f.Tokens["root"])
+		missing = slices.DeleteFunc(missing, func(line string) bool { return bytes.Contains(text, []byte(line+"\n")) })
+	}
+}
+
 // releaseExchange is a request, and the answer of a release.
 type releaseExchange struct {
 	Method, Path, Who, Key string
+	Headers                map[string]string
 	Body, Answer           json.RawMessage
 	Status                 int
 }
@@ -108,6 +270,9 @@ func (x *releaseExchange) send(t *testing.T, url, token string) (status int, ans
 	r.Header.Set("Content-Type", "application/json")
 	if x.Key != "" {
 		r.Header.Set("Idempotency-Key", x.Key)
+	}
+	for name, value := range x.Headers {
+		r.Header.Set(name, value)
 	}
 	response, err := http.DefaultTransport.RoundTrip(r)
 	if err != nil {
