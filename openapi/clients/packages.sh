@@ -26,6 +26,5 @@ build_typescript() {
 # pack_typescript FOLDER writes the package of that copy.
 pack_typescript() {
   mkdir -p "$1"
-  npm pkg delete scripts.prepare # it would install and build once more
   npm pack --loglevel=error --pack-destination "$1"
 }

@@ -39,6 +39,11 @@ def has_caught_up(topic, consumer):
         return False
 
 
+def interrupt(program, code):
+    program.send_signal(signal.SIGINT)
+    assert program.wait(60) in (0, -signal.SIGINT), code
+
+
 def run(language, code):
     file = Path("readme_example.py" if language == "python" else "readme_example.mjs")
     code = code.replace("http://127.0.0.1:8080", server.url).replace("https://shop.example", server.url)
@@ -47,7 +52,11 @@ def run(language, code):
     command = [interpreter, *(["-u"] if language == "python" else []), file]
     # A shell starts its background jobs with SIGINT ignored.
     with subprocess.Popen(
-        command, stdout=subprocess.PIPE, text=True, preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)
+        command,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+        preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL),
     ) as program:
         try:
             if worker:
@@ -55,15 +64,17 @@ def run(language, code):
                 while not has_caught_up(*worker.groups()):
                     assert program.poll() is None and time.monotonic() < deadline, code
                     time.sleep(0.05)
-                program.send_signal(signal.SIGINT)
-                assert program.wait(60) in (0, -signal.SIGINT), code
+                interrupt(program, code)
                 assert call("GET", "/topics/{}/consumers/{}".format(*worker.groups()))["held"] == 0, code
-            elif "never ends" in code:
+            elif "until Ctrl-C" in code:
                 assert any("application/json" in line for line in program.stdout), code
+                interrupt(program, code)
             else:
                 assert program.wait(60) == 0, code
         finally:
             program.kill()
+            sys.stderr.write(said := program.stderr.read())
+    assert not said, code
 
 
 readme, interpreter = sys.argv[1:]

@@ -189,6 +189,19 @@ class ReadTest(Case):
             (len(read(start=datetime(2020, 1, 1))), read(start=datetime(2200, 1, 1, tzinfo=timezone.utc))), (8, [])
         )
 
+    def test_long_poll_outlasts_the_timeout(self):
+        topic, timeouts = self.topic(values=[1]), {}
+
+        def note(request):
+            timeouts[request.url.params.get("waitMs")] = request.extensions["timeout"]["read"]
+
+        log = self.client(self.server.url, timeout=15, event_hooks={"request": [note]})
+        reader = log.read_topic(topic, follow=True)
+        next(reader)
+        self.log.append(topic, 2)
+        next(reader)
+        self.assertEqual((timeouts["0"], timeouts["20000"]), (15, 35))
+
     def test_follow_through_a_restart(self):
         topic = self.topic(partitions=2, values=["before"])
         reader = self.log.read_topic(topic, follow=True)
@@ -254,6 +267,25 @@ class AccessTest(Case):
             file.write_text(self.server.tokens["consume"] + "\r\n\r\n", encoding)
             for token in (file, file.read_bytes(), file.read_text("utf-16" if encoding == "utf-16" else "utf-8")):
                 self.assertEqual(self.client(self.server.url, token=token).describe_topic(topic)["name"], topic)
+
+    def test_values_from_env_files(self):
+        topic, token = self.topic(), self.server.tokens["consume"]
+        for form in ('"%s"', " '%s'\r\n", "ONCELOG_TOKEN=%s", '# shop\r\n\r\nexport TOKEN="%s" # until May\r\n'):
+            log = self.client(f' "{self.server.url}"\n', token=form % token)
+            self.assertEqual(log.describe_topic(topic)["name"], topic)
+        self.assertNotIn("Authorization", self.client(self.server.url, token='""')._server.http.headers)
+        with self.assertRaises(ValueError):
+            self.client(self.server.url, token=f"OLD={token}\nNEW={token}")
+        for foreign in ('"secret"', "NAME=secret", "#secret"):
+            with self.assertLogs("oncelog") as said:
+                log = self.client(self.server.url, token=foreign)
+            self.assertEqual(log._server.http.headers["Authorization"], f"Bearer {foreign}")
+            self.assertNotIn("secret", said.output[0])
+
+    def test_https_to_an_http_port(self):
+        with self.assertNoLogs("oncelog"), self.assertCode("unreachable") as raised:
+            self.client(self.server.url.replace("http", "https"), give_up_after=5).list_topics()
+        self.assertEqual((raised.exception.retryable, raised.exception.outcome), (False, "not-applied"))
 
     def test_password_in_the_url(self):
         def redirect(request):

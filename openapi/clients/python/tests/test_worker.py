@@ -119,8 +119,23 @@ class WorkerTest(Case):
                 url = f"{self.server.url}/topics/{topic}/consumers/c/partitions/0"
                 httpx.put(url, json={"nextOffset": 1}).raise_for_status()
 
-        self.log.transform(topic, "c", self.until(1, handle), max_records=1, stop=self.stop)
+        with self.assertLogs("oncelog") as said:
+            self.log.transform(topic, "c", self.until(1, handle), max_records=1, stop=self.stop)
         self.assertEqual(self.values(out), [1])
+        self.assertRegex(said.output[0], "may come again.*consumer-fenced")
+
+    def test_fenced_renewal_is_reported(self):
+        topic, fenced = self.topic(values=[0]), threading.Event()
+        log = self.client(self.server.url, event_hooks={"response": [lambda r: r.status_code == 409 and fenced.set()]})
+
+        def handle(record):
+            httpx.put(f"{self.server.url}/topics/{topic}/consumers/c/partitions/0", json={"nextOffset": 1})
+            fenced.wait(60)
+            time.sleep(0.2)
+
+        with self.assertLogs("oncelog") as said:
+            log.work(topic, "c", self.until(0, handle), lease=1, stop=self.stop)
+        self.assertRegex(said.output[0], "may come again.*consumer-fenced")
 
     def test_results_once_in_small_transactions_with_lost_answers(self):
         topic, out = self.topic(values=range(40)), self.topic("out", max_batch_bytes=1000)
@@ -178,6 +193,54 @@ class AsyncTest(Case):
                 await asyncio.wait_for(anext(reader), 0.2)
             record, _ = await asyncio.gather(anext(reader), log.append(topic, "new"))
             self.assertEqual(record.value, "new")
+
+        self.run_with_client(main)
+
+    def test_strange_exceptions_are_failed_attempts(self):
+        async def cancelled_inside(record):
+            task = asyncio.create_task(asyncio.sleep(60))
+            task.cancel()
+            await task
+
+        def exhausted(record):
+            next(iter(()))
+
+        async def main(log):
+            for handler in (cancelled_inside, exhausted):
+                topic, dead = self.topic(handler.__name__, values=[1]), self.topic(handler.__name__ + "-dead")
+                stop = asyncio.Event()
+                work = log.work(topic, "c", handler, dead_letter_topic=dead, max_attempts=2, retry_delay=0, stop=stop)
+                worker = asyncio.create_task(work)
+                self.assertEqual((await anext(log.read_topic(dead, follow=True))).value, 1)
+                stop.set()
+                await worker
+
+        self.run_with_client(main)
+
+    def test_end_of_the_loop_is_no_failed_attempt(self):
+        topic, dead = self.topic(values=[1]), self.topic("dead")
+
+        async def main():
+            stuck = asyncio.Event()
+
+            async def handle(record):
+                stuck.set()
+                await asyncio.Event().wait()
+
+            log = AsyncClient(self.server.url)
+            self.addCleanup(log._client.close)
+            asyncio.create_task(log.work(topic, "c", handle, dead_letter_topic=dead, max_attempts=1))
+            await stuck.wait()
+
+        for _ in range(5):  # the tasks are cancelled in any order
+            asyncio.run(main())
+        self.assertEqual((self.values(dead), self.positions(topic)), ([], [(0, None)]))
+
+    def test_worker_that_fails_says_so(self):
+        async def main(log):
+            with self.assertLogs("oncelog") as said, self.assertCode("unknown-topic"):
+                await log.work("nowhere", "c", print)
+            self.assertIn("has stopped", said.output[0])
 
         self.run_with_client(main)
 

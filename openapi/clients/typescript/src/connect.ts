@@ -4,7 +4,8 @@
 export function connect(address: string, token: string | Uint8Array = ""): { base: string; authorization: string } {
   let url: URL;
   try {
-    url = new URL(address.includes("://") ? address : `http://${address}`);
+    const bare = unquote(address);
+    url = new URL(bare.includes("://") ? bare : `http://${bare}`);
   } catch {
     throw new TypeError("the server's URL is not valid"); // the error of URL would show the password
   }
@@ -17,12 +18,28 @@ export function connect(address: string, token: string | Uint8Array = ""): { bas
 }
 
 function readToken(token: string | Uint8Array): string {
-  const text = (typeof token === "string" ? token : decodeFile(token)).trim(); // which also removes a byte order mark
+  const text = unwrap((typeof token === "string" ? token : decodeFile(token)).trim()); // trim also removes a byte order mark
   if (text.includes("\0")) throw new TypeError("the token seems to be from a UTF-16 file; pass the file's bytes instead of its text");
   // fetch would put it into its error.
   if (/[^!-~]/.test(text)) throw new TypeError("the token contains a space, a line break or a character that is not ASCII");
+  // A proxy's token may really look like that.
+  if (looksCopied.test(text)) console.warn("oncelog: the token begins with a quote, # or NAME=, which is sent as a part of it");
   return text;
 }
+
+/** A line of a .env file, or its value alone, with a token that the server has made. */
+const envLine = /^(?:(?:export\s+)?\w+\s*=\s*)?(["']?)\s*(oncelog_[\w-]+)\s*\1(?:\s+#.*)?$/;
+const looksCopied = /^(["'#]|[A-Z_][A-Z0-9_]*=[^=])/;
+
+/** Returns a token without the comments, name and quotes that it has in a .env file. Other text stays as it is. */
+function unwrap(text: string): string {
+  const [line = "", ...more] = text.split(/\s*[\r\n]\s*/).filter((each) => !each.startsWith("#"));
+  const token = more.length === 0 ? envLine.exec(line)?.[2] : undefined;
+  return token ?? (unquote(text) === "" ? "" : text); // "" is a variable that is not set
+}
+
+/** Removes the white space and the quotes that `docker run --env-file` leaves around a value. */
+const unquote = (text: string) => text.trim().replace(/^(["'])(.*)\1$/s, "$2").trim();
 
 /** PowerShell writes UTF-16. */
 function decodeFile(bytes: Uint8Array): string {

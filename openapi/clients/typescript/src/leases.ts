@@ -13,8 +13,8 @@ export interface Lease {
   records: Schemas["StoredRecord"][];
   /** The position after them. */
   end: number;
-  /** Another worker has the partition, or may have it. */
-  lost: boolean;
+  /** Why another worker has the partition, or may have it. */
+  lost?: Error;
   /** At the first record. */
   failures: number;
   retryAt: number;
@@ -29,6 +29,7 @@ export interface Subscription {
   claim: { from: string; ttlMs: number; values?: "both" };
   stop: AbortSignal;
   onTrimmed: (partition: number, records: number) => void;
+  onLeaseLost: (partition: number, error: Error) => void;
 }
 
 /** For how many milliseconds a worker that stops tries to say so. */
@@ -36,7 +37,7 @@ const leaveTime = 2_000;
 /** For how long it tries to commit what it has done. */
 const lastCommitTime = 5_000;
 
-const isFenced = (error: unknown) => error instanceof OncelogError && ["consumer-fenced", "unknown-consumer"].includes(error.code);
+const isFenced = (error: unknown): boolean => error instanceof OncelogError && ["consumer-fenced", "unknown-consumer"].includes(error.code);
 
 /** Returns the offset to commit when so many of the records are done. */
 export const position = (lease: Lease, done: number): number => lease.records[done]?.offset ?? lease.end;
@@ -97,7 +98,7 @@ export class Leases {
     if (!got) return undefined;
     const { partition, generation, records, nextOffset, trimmed } = got;
     if (trimmed > 0) this.#of.onTrimmed(partition, trimmed);
-    const lease = { member, partition, generation, records, end: nextOffset, lost: false, failures: 0, retryAt: 0 };
+    const lease = { member, partition, generation, records, end: nextOffset, failures: 0, retryAt: 0 };
     this.held.add(lease);
     return lease;
   }
@@ -108,17 +109,23 @@ export class Leases {
     const { partition, generation } = lease;
     const commit = { topic, consumer, partition, generation, nextOffset: position(lease, done) };
     const overdue = new AbortController();
-    const timer = setInterval(() => stop.aborted && overdue.abort(), lastCommitTime);
+    const timer = setInterval(() => stop.aborted && overdue.abort(new Error("the last commit got no answer")), lastCommitTime);
     try {
       if (results.length > 0) await writer.transact(results, { deadline: Infinity, commit, signal: overdue.signal });
       else await this.#put(lease, commit.nextOffset, overdue.signal);
       lease.records = lease.records.slice(done);
     } catch (error) {
       if (!overdue.signal.aborted && !mayGoOn(error)) throw error;
-      lease.lost = true; // the next claim shows what is committed, and fences attempts that are still under way
+      lease.lost = error as Error; // the next claim shows what is committed, and fences attempts that are still under way
     } finally {
       clearInterval(timer);
     }
+  }
+
+  /** Stops renewing a lease. If it was lost before all was committed, says so: that may happen again and again. */
+  drop(lease: Lease): void {
+    this.held.delete(lease);
+    if (lease.lost && lease.records.length > 0) this.#of.onLeaseLost(lease.partition, lease.lost);
   }
 
   async #put({ partition, generation }: Lease, nextOffset: number, signal: AbortSignal): Promise<void> {
@@ -143,7 +150,7 @@ export class Leases {
         try {
           await this.#put(lease, position(lease, 0), round.signal);
         } catch (error) {
-          if (isFenced(error)) lease.lost = true;
+          if (isFenced(error)) lease.lost = error as Error;
         }
       });
       await pause(interval, closed);

@@ -1,4 +1,5 @@
 // Requests to the server, with retries.
+import { onAbort } from "./abort.js";
 import type { components } from "./api.js";
 import { connect } from "./connect.js";
 import { invalid, OncelogError, type Problem } from "./errors.js";
@@ -26,13 +27,14 @@ export function path(...parts: (string | number)[]): string {
 /** Waits, but only until the signal is aborted. */
 export function pause(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
-    const wake = () => {
-      clearTimeout(timer);
-      signal?.removeEventListener("abort", wake);
+    const timer = setTimeout(() => {
+      unlisten();
       resolve();
-    };
-    const timer = setTimeout(wake, signal?.aborted ? 0 : ms);
-    signal?.addEventListener("abort", wake);
+    }, ms);
+    const unlisten = onAbort(signal, () => {
+      clearTimeout(timer);
+      setTimeout(resolve); // a loop that only awaits promises would keep timers and sockets waiting
+    });
   });
 }
 
@@ -41,6 +43,9 @@ const blamesARecord = ({ problem }: OncelogError) => problem?.errors?.some(({ po
 
 /** The server has forgotten earlier batches, so a retry cannot help. An earlier attempt may be stored all the same. */
 const gap = "out-of-order-sequence";
+
+/** No retry mends a certificate that is not trusted, or https to an http port. Only Node.js tells these apart. */
+const tlsMismatch = /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$|^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/;
 
 interface Request {
   /** A member that a valid answer has; null if that is a 204. */
@@ -96,6 +101,7 @@ export class Server {
 
   async #fetch(method: string, path: string, { body, idempotencyKey, signal }: Request): Promise<{ answer: Response; text: string }> {
     const late = new AbortController();
+    const unlisten = onAbort(signal, () => late.abort(signal?.reason));
     const giveUp = () => late.abort(new Error("no answer in time"));
     let timer = setTimeout(giveUp, 30_000 + (body?.length ?? 0) / 100); // a large body may go at 100 kB/s
     const arriving = new TransformStream<Uint8Array, Uint8Array>({
@@ -110,7 +116,7 @@ export class Server {
       // The quotes keep spaces at its ends.
       headers: idempotencyKey === undefined ? this.#headers : { ...this.#headers, "Idempotency-Key": `"${idempotencyKey}"` },
       redirect: "manual", // fetch would turn a POST into a GET
-      signal: signal ? AbortSignal.any([signal, late.signal]) : late.signal,
+      signal: late.signal,
     };
     try {
       const answer = await (this.#options.fetch ?? fetch)(this.#url + path, body === undefined ? init : { ...init, body });
@@ -118,10 +124,12 @@ export class Server {
       return { answer, text };
     } catch (error) {
       const { message, cause } = error as Error & { cause?: { code?: string; message?: string } };
-      const unsent = cause?.code === "ECONNREFUSED" || cause?.code === "ENOTFOUND";
-      const detail = `no answer from ${this.#url}: ${cause?.message || cause?.code || message}`;
-      throw new OncelogError({ code: "unreachable", detail, outcome: unsent ? "not-applied" : "unknown", retryable: true });
+      const retryable = !tlsMismatch.test(cause?.code ?? "");
+      const unsent = cause?.code === "ECONNREFUSED" || cause?.code === "ENOTFOUND" || !retryable;
+      const detail = `no answer from ${this.#url}: ${cause?.message?.trim() || cause?.code || message}`;
+      throw new OncelogError({ code: "unreachable", detail, outcome: unsent ? "not-applied" : "unknown", retryable });
     } finally {
+      unlisten();
       clearTimeout(timer);
     }
   }

@@ -1,4 +1,5 @@
 // Workers: they call a handler for each record of a consumer, and commit what is done.
+import { onAbort } from "./abort.js";
 import { invalid, OncelogError } from "./errors.js";
 import { onInterrupt } from "./interrupt.js";
 import { randomName } from "./json.js";
@@ -33,6 +34,8 @@ export interface WorkOptions {
   onError?: (error: unknown, record: StoredRecord, attempt: number) => void;
   /** Called if retention has deleted records before they were done. Default: console.warn. */
   onTrimmed?: (partition: number, records: number) => void;
+  /** Called if a commit is fenced or its outcome is unknown, so that records may come again. Default: console.warn. */
+  onLeaseLost?: (partition: number, error: Error) => void;
 }
 
 /** Handles a record, and returns the records to store with its commit. */
@@ -57,7 +60,7 @@ export async function runWorkers(
   if (!(workers >= 1 && maxAttempts >= 1)) throw invalid("workers and maxAttempts must be at least 1");
   if (deadLetterTopic === topic) throw invalid("the dead-letter topic must be another topic");
   const halt = new AbortController();
-  const stop = signal ? AbortSignal.any([signal, halt.signal]) : halt.signal;
+  const stop = halt.signal;
   const subscription: Subscription = {
     ...target,
     claim: { from: startText(options.from), ttlMs: leaseMs, ...(options.raw || deadLetterTopic ? { values: "both" } : {}) },
@@ -65,8 +68,10 @@ export async function runWorkers(
     onTrimmed:
       options.onTrimmed ??
       ((partition, n) => console.warn(`${topic}, partition ${partition}: retention has deleted ${n} records before ${consumer} got them`)),
+    onLeaseLost:
+      options.onLeaseLost ?? ((partition, { message }) => console.warn(`${topic}, partition ${partition}: records may come again: ${message}`)),
   };
-  const unlisten = onInterrupt(() => halt.abort());
+  const listening = [onInterrupt(() => halt.abort()), onAbort(signal, () => halt.abort())];
   try {
     if (deadLetterTopic !== undefined) {
       // A wrong name should not wait for the first dead letter.
@@ -79,7 +84,7 @@ export async function runWorkers(
     await Promise.allSettled(running.map((worker) => worker.finally(() => halt.abort())));
     await Promise.all(running);
   } finally {
-    unlisten();
+    for (const unlisten of listening) unlisten();
   }
 }
 
@@ -134,7 +139,7 @@ class Worker {
       }
     }
     if (results.length > 0 || lease.records.length === 0) failure = (await this.#store(lease, results)) ?? failure;
-    if (!failure || lease.lost || !(await this.#retryLater(lease, failure.error))) this.#leases.held.delete(lease);
+    if (!failure || lease.lost || !(await this.#retryLater(lease, failure.error))) this.#leases.drop(lease);
     return results.length;
   }
 
@@ -180,10 +185,19 @@ class Worker {
   }
 }
 
+/** Anything can be thrown, even an object that cannot be a string. */
+function textOf(error: unknown): string {
+  try {
+    return String(error);
+  } catch {
+    return typeof error;
+  }
+}
+
 /** Returns a copy of a record, byte for byte, with headers that say where it is from and why. */
 function deadLetter(topic: string, record: Schemas["StoredRecord"], origin: string, error: unknown): Outgoing {
   const { key, keyBase64, value, valueText, valueBase64, contentType } = record;
-  const reason = String(error).slice(0, 1000).replace(/\p{Surrogate}/gu, "?");
+  const reason = textOf(error).slice(0, 1000).replace(/\p{Surrogate}/gu, "?");
   const added = new Map([["oncelog-origin", origin], ["oncelog-error", reason]]);
   const kept = record.headers.filter(({ name }) => !added.has(name)).map(({ name, value }) => [name, value] as const);
   return encode(topic, valueText ?? (valueBase64 === undefined ? null : fromBase64(valueBase64)), {

@@ -200,3 +200,22 @@ test("a redirect is not followed, and a password is not shown", async (t) => {
   await assert.rejects(new Client(url, down).send("t", 1), hidesPassword(/unreachable/));
   assert.throws(() => new Client("http://x:secret@host:port"), hidesPassword(/not valid/));
 });
+
+test("a URL and a token as .env files have them", async (t) => {
+  const { url, prepared: token } = await ownServer(t, [], (own) => own.token("admin"));
+  const forms = [`"${token}"`, ` '${token}'\r\n`, `ONCELOG_TOKEN=${token}`, `# shop\r\n\r\nexport TOKEN="${token}" # until May\r\n`];
+  for (const form of forms) assert.deepEqual(await new Client(` "${url}"\n`, { token: form }).listTopics(), []);
+  assert.throws(() => new Client(url, { token: `OLD=${token}\nNEW=${token}` }), /line break/);
+  const warn = t.mock.method(console, "warn", () => {});
+  const sent = t.mock.fn(fetch);
+  for (const foreign of ['""', '"secret"', "NAME=secret"]) {
+    await assert.rejects(new Client(url, { token: foreign, fetch: sent }).listTopics(), { code: "unauthenticated" });
+  }
+  const headers = sent.mock.calls.map((call) => new Headers(call.arguments[1]?.headers).get("Authorization"));
+  assert.deepEqual([headers, warn.mock.callCount()], [[null, 'Bearer "secret"', "Bearer NAME=secret"], 2]);
+});
+
+test("https to an http port fails at once", async () => {
+  const log = new Client(server.url.replace("http", "https"), { onRetry: assert.ifError });
+  await assert.rejects(log.listTopics(), { code: "unreachable", retryable: false, outcome: "not-applied" });
+});

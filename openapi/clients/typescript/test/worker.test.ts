@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { once } from "node:events";
+import { getEventListeners, once } from "node:events";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { components, StoredRecord, Transaction } from "oncelog";
@@ -104,7 +104,8 @@ test("the lease is renewed while the handler runs", async () => {
 
 test("a fenced worker drops its results", async () => {
   const [name, out] = [await topic("fenced", [0, 1]), await topic("fenced-out")];
-  const options = { ...stoppable(), maxRecords: 1 };
+  const reports: string[] = [];
+  const options = { ...stoppable(), maxRecords: 1, onLeaseLost: (_: number, { message }: Error) => reports.push(message) };
   const handle = async ({ value }: StoredRecord, tx: Transaction) => {
     tx.send(out, value);
     if (value === 0) await request("PUT", `/topics/${name}/consumers/c/partitions/0`, '{"nextOffset":1}');
@@ -112,6 +113,16 @@ test("a fenced worker drops its results", async () => {
   };
   await client().transform(name, "c", handle, options);
   assert.deepEqual(await values(out), [1]);
+  assert.match(String(reports), /^[^(]*\(consumer-fenced\)$/);
+});
+
+test("many workers and requests leave one listener on a signal", async () => {
+  const name = await topic("listeners", upTo(12), { partitions: 12 });
+  const options = { ...stoppable(), workers: 12 };
+  await Promise.all(upTo(12).map(() => all(client().readTopic(name, { signal: options.signal }))));
+  const seen: unknown[] = [];
+  await client().work(name, "c", ({ value }) => seen.push(value) === 12 && options.stop(), options);
+  assert.deepEqual([seen.length, getEventListeners(options.signal, "abort").length], [12, 1]);
 });
 
 test("results are stored once, in small transactions and with lost answers", async (t) => {

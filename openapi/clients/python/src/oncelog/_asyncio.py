@@ -5,17 +5,19 @@ from __future__ import annotations
 import asyncio
 import threading
 from collections.abc import AsyncIterator, Callable, Coroutine
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future
 from contextlib import asynccontextmanager, suppress
+from contextvars import copy_context
 from functools import partial, wraps
 from inspect import isawaitable, iscoroutinefunction
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
 from ._client import Client
-from ._producer import Place
+from ._producer import Outcome, Place, log_failure
 from ._reader import Page, Pages, Start, TopicPosition
 from ._record import Ack, Record
-from ._server import Error
+from ._server import Error, logger
+from ._threads import Pool, settle, start_thread
 from ._transaction import Transaction
 from ._worker import Job
 
@@ -31,7 +33,7 @@ def _in_pool(
     """Turns a method of Client into one of AsyncClient."""
 
     async def call(self: AsyncClient, /, *args: _P.args, **kwargs: _P.kwargs) -> _T:
-        return await asyncio.wrap_future(self._pool.submit(method, self._client, *args, **kwargs))
+        return await asyncio.wrap_future(self._pool.run(partial(method, self._client, *args, **kwargs)))
 
     return wraps(method)(call)
 
@@ -39,15 +41,8 @@ def _in_pool(
 def _in_thread(call: Callable[[], _T]) -> asyncio.Future[_T]:
     """Runs a call that may wait for long. It takes no place in a pool, and does not keep the program from ending."""
     outcome: Future[_T] = Future()
-    outcome.set_running_or_notify_cancel()
-
-    def run() -> None:
-        try:
-            outcome.set_result(call())
-        except BaseException as error:
-            outcome.set_exception(error)
-
-    threading.Thread(target=run, name="oncelog-asyncio", daemon=True).start()
+    if not start_thread("oncelog-asyncio", partial(settle, outcome, call)):
+        settle(outcome, call)
     return asyncio.wrap_future(outcome)
 
 
@@ -81,8 +76,8 @@ class AsyncClient:
 
     def __init__(self, url: str, **options: Any) -> None:
         self._client = Client(url, **options)
-        self._pool = ThreadPoolExecutor(_MAX_CALLS, "oncelog-asyncio")
-        self._in_order = ThreadPoolExecutor(1, "oncelog-asyncio")
+        self._pool = Pool("oncelog-asyncio", _MAX_CALLS)
+        self._in_order = Pool("oncelog-asyncio", 1)
 
     append = _in_pool(Client.append)
     create_topic = _in_pool(Client.create_topic)
@@ -101,17 +96,28 @@ class AsyncClient:
 
     async def send(self, topic: str, value: Any, **options: Any) -> Ack:
         """Like `Client.send`, but returns when the record is on disk. Many at the same time are sent in batches."""
-        queued = await asyncio.wrap_future(self._in_order.submit(self._client.send, topic, value, **options))
+
+        def queue() -> Outcome:
+            outcome = cast(Outcome, self._client.send(topic, value, **options))
+            outcome.awaited = True
+            return outcome
+
+        queued = self._in_order.run(queue)
         try:
-            return await asyncio.wrap_future(queued)
-        except Error:
-            self._client._parts.producer.forget(queued)  # the caller has the error, so `close` need not raise it
+            outcome = await asyncio.wrap_future(queued)
+            try:
+                return await asyncio.wrap_future(outcome)
+            except Error:
+                self._client._parts.producer.forget(outcome)  # the caller has the error, so `close` need not raise it
+                raise
+        except asyncio.CancelledError:
+            queued.add_done_callback(partial(_log_if_failed, topic))
             raise
 
     async def _after_sends(self, call: Callable[[], _T]) -> _T:
         """Runs a call when all earlier records have reached the producer."""
         await asyncio.sleep(0)  # tasks that were just created get their first step
-        await asyncio.wrap_future(self._in_order.submit(lambda: None))
+        await asyncio.wrap_future(self._in_order.run(lambda: None))
         return await _in_thread(call)
 
     async def flush(self) -> None:
@@ -130,7 +136,7 @@ class AsyncClient:
             yield tx
         finally:
             tx._end()
-        await asyncio.wrap_future(self._pool.submit(self._client._commit, tx, idempotency_key))
+        await asyncio.wrap_future(self._pool.run(partial(self._client._commit, tx, idempotency_key)))
 
     async def read(
         self,
@@ -174,7 +180,7 @@ class AsyncClient:
         """Waits for the writes that are under way, and closes the client."""
 
         def close() -> None:
-            self._pool.shutdown()
+            self._pool.wait()
             self._client.close()
 
         await self._after_sends(close)
@@ -185,9 +191,20 @@ class AsyncClient:
     async def __aexit__(self, raised: object, *_: object) -> None:
         try:
             await self.close()
-        except Error:
+        except Error as error:
             if not raised:
                 raise
+            logger.error("a record has failed: %s", error)  # raising it would hide the exception of the block
+
+
+def _log_if_failed(topic: str, step: Future[Any]) -> None:
+    """Follows a record whose sender was cancelled: first into the producer, and then to the server."""
+    if step.cancelled():
+        return
+    if isinstance(error := step.exception(), Error):
+        log_failure(topic, 1, error)
+    elif not error and isinstance(outcome := step.result(), Outcome):
+        outcome.add_done_callback(partial(_log_if_failed, topic))
 
 
 def _on_loop(handler: Callable[..., object]) -> Callable[..., object]:
@@ -195,8 +212,16 @@ def _on_loop(handler: Callable[..., object]) -> Callable[..., object]:
     if iscoroutinefunction(handler):
         return handler
 
+    pool = Pool("oncelog-handler", _MAX_CALLS)
+
+    def call_plain(*args: object) -> object:
+        try:
+            return handler(*args)
+        except StopIteration as error:  # asyncio cannot pass it on, and would wait for ever
+            raise RuntimeError("the handler raised StopIteration") from error
+
     async def call(*args: object) -> None:
-        returned = await asyncio.to_thread(handler, *args)
+        returned = await asyncio.wrap_future(pool.run(partial(copy_context().run, call_plain, *args)))
         if isawaitable(returned):
             await returned
 
@@ -208,8 +233,13 @@ async def _run(job: Job) -> None:
     loop = asyncio.get_running_loop()
     turns: set[Future[None]] = set()
 
+    async def take_turn(calls: Coroutine[Any, Any, None]) -> None:
+        await calls
+        # asyncio.run ends by cancelling all tasks at once. The job has to learn of that before it counts a failure.
+        await asyncio.sleep(0)
+
     def drive(calls: Coroutine[Any, Any, None]) -> None:
-        turn = asyncio.run_coroutine_threadsafe(calls, loop)
+        turn = asyncio.run_coroutine_threadsafe(take_turn(calls), loop)
         turns.add(turn)
         try:
             turn.result()
@@ -217,7 +247,10 @@ async def _run(job: Job) -> None:
             turns.discard(turn)
 
     job.drive = drive
-    running = _in_thread(job.run)
+    outcome: Future[None] = Future()
+    if not start_thread("oncelog-worker", partial(settle, outcome, job.run)):
+        raise RuntimeError("the worker needs a thread, and Python can start none; Client.work does without")
+    running = asyncio.wrap_future(outcome)
     try:
         await asyncio.shield(running)
     except asyncio.CancelledError:
@@ -226,4 +259,7 @@ async def _run(job: Job) -> None:
             turn.cancel()
         with suppress(Exception):
             await running
+        raise
+    except Exception as error:  # a program may not await its worker before it shuts down
+        logger.error("%s: the worker of %s has stopped: %s", job.topic, job.consumer, error)
         raise

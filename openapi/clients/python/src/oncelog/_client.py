@@ -15,7 +15,7 @@ from ._connect import Token, connect, read_token
 from ._producer import Place, Producer
 from ._reader import Pages, Start, TopicReader
 from ._record import Ack, Headers, Record, encode
-from ._server import Error, Server
+from ._server import Error, Server, logger
 from ._topics import Topics
 from ._transaction import Transaction, Writer
 from ._worker import Job, Options
@@ -95,6 +95,7 @@ class Client(Admin):
 
         Records with the same record key go to the same partition. Those without one go to each partition in turn. If
         the producer has a name, all go to partition 0. Each partition stores its records in the order of the calls.
+        An error that nobody waits for is logged.
         """
         return self._parts.producer.send(lambda: encode(topic, value, key, partition, headers, timestamp, content_type))
 
@@ -216,6 +217,7 @@ class Client(Admin):
     def __exit__(self, raised: object, *_: object) -> None:
         try:
             self.close()
-        except Error:
+        except Error as error:
             if not raised:
                 raise
+            logger.error("a record has failed: %s", error)  # raising it would hide the exception of the block

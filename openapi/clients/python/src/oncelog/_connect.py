@@ -10,7 +10,13 @@ from typing import Any
 
 import httpx
 
+from ._server import logger
+
 Token = str | bytes | os.PathLike[str]
+
+# A line of a .env file, or its value alone, with a token that the server has made.
+_ENV_LINE = re.compile(r"""(?:(?:export\s+)?\w+\s*=\s*)?(["']?)\s*(oncelog_[\w-]+)\s*\1(?:\s+#.*)?""", re.ASCII)
+_LOOKS_COPIED = re.compile(r"""["'#]|[A-Z_][A-Z0-9_]*=[^=]""")
 
 
 def read_token(token: Token | None) -> str:
@@ -27,13 +33,33 @@ def read_token(token: Token | None) -> str:
     text = (token or "").removeprefix("\ufeff").removeprefix("\xef\xbb\xbf").strip()
     if "\0" in text:
         raise ValueError("the token seems to be from a UTF-16 file; pass the file's Path instead of its text")
+    text = _unwrap(text)
     if not re.fullmatch(r"[!-~]*", text):  # httpx would put it into its error
         raise ValueError("the token contains a space, a line break or a character that is not ASCII")
+    if _LOOKS_COPIED.match(text):  # a proxy's token may really look like that
+        logger.warning("the token begins with a quote, # or NAME=, which is sent as a part of it")
     return text
+
+
+def _unwrap(text: str) -> str:
+    """Returns a token without the comments, name and quotes that it has in a .env file. Other text stays as it is."""
+    lines = [line for line in map(str.strip, text.splitlines()) if line and not line.startswith("#")]
+    found = _ENV_LINE.fullmatch(lines[0]) if len(lines) == 1 else None
+    if found:
+        return found[2]
+    return text if _unquote(text) else ""  # "" is a variable that is not set
+
+
+def _unquote(text: str) -> str:
+    """Removes the white space and the quotes that `docker run --env-file` leaves around a value."""
+    text = text.strip()
+    return text[1:-1].strip() if len(text) > 1 and text[0] == text[-1] and text[0] in "\"'" else text
 
 
 def connect(url: str, token: str, options: dict[str, Any]) -> httpx.Client:
     """Returns an HTTP client whose base URL has no password, so that errors can show it."""
+    if not (url := _unquote(url)):
+        raise httpx.InvalidURL("the server's URL is empty")
     try:
         base = httpx.URL(url if "://" in url else f"http://{url}")
     except httpx.InvalidURL:  # its message may quote a part of the password

@@ -13,6 +13,7 @@ from typing import Any
 
 from ._record import Outgoing
 from ._server import Error, Server, Stopped, logger, path
+from ._threads import start_thread
 from ._transaction import Writer
 
 _LEAVE_TIME = 2.0  # seconds for which a worker that stops tries to say so
@@ -30,7 +31,7 @@ class Lease:
     records: list[dict[str, Any]]  # those that are not committed, as the server sent them
     end: int  # the position after them
     renewed: float
-    lost: bool = False  # another worker has the partition, or may have it
+    lost: Error | None = None  # why another worker has the partition, or may have it
     failures: int = 0  # at the first record
     retry_at: float = 0
 
@@ -58,15 +59,18 @@ class Leases:
         self._claiming: str | None = None  # the member whose claim is under way
         self._stopped_at = math.inf
         self._closed = threading.Event()
-        self._keeper = threading.Thread(target=self._keep, name="oncelog-leases", daemon=True)
+        self._keeper: threading.Thread | None = None
 
     def __enter__(self) -> Leases:
-        self._keeper.start()
+        self._keeper = start_thread("oncelog-leases", self._keep)
+        if not self._keeper:
+            logger.warning("%s: no thread can be started, so only commits renew the leases", self._topic)
         return self
 
     def __exit__(self, *_: object) -> None:
         self._closed.set()
-        self._keeper.join(_LEAVE_TIME)
+        if self._keeper:
+            self._keeper.join(_LEAVE_TIME)
         for member in self._members:
             self._release(member)
 
@@ -83,9 +87,10 @@ class Leases:
         if start == "latest" or start.startswith("-"):
             start, wait_ms = datetime.now(timezone.utc).isoformat(), 0
         body = {**self._claim, "member": member, "limit": limit, "waitMs": wait_ms}
+        request = {"json": body, "timeout": self._server.timeout(wait_ms / 1000)}
         self._claiming = member
         try:
-            answer = self._server.call("POST", f"{self._url}/claim", "claims", math.inf, self._stopped, json=body)
+            answer = self._server.call("POST", f"{self._url}/claim", "claims", math.inf, self._stopped, **request)
         except Error as error:
             if error.retryable and self._stopped():
                 return None
@@ -116,10 +121,15 @@ class Leases:
             refused = not error.retryable and (error.outcome == "not-applied" or error.code == "foreign-answer")
             if refused and error.code not in (*_FENCED, "offset-behind"):
                 raise
-            lease.lost = True  # the next claim shows what is committed, and fences attempts that are still under way
-            logger.warning("%s, partition %d: records may come again: %s", self._topic, lease.partition, error)
+            lease.lost = error  # the next claim shows what is committed, and fences attempts that are still under way
         else:
             lease.records, lease.renewed = lease.records[done:], time.monotonic()
+
+    def drop(self, lease: Lease) -> None:
+        """Stops renewing a lease. If it was lost before all was committed, says so: that may happen again and again."""
+        self.held.remove(lease)
+        if lease.lost and lease.records:
+            logger.warning("%s, partition %d: records may come again: %s", self._topic, lease.partition, lease.lost)
 
     def _overdue(self) -> bool:
         if self._stopped():
@@ -152,4 +162,4 @@ class Leases:
             lease.renewed = time.monotonic()
         except Error as error:  # after any other error, it is tried again in a moment
             if error.code in _FENCED:
-                lease.lost = True
+                lease.lost = error

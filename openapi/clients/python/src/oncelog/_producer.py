@@ -5,20 +5,29 @@ from __future__ import annotations
 import threading
 from collections import deque
 from collections.abc import Callable
-from concurrent.futures import Future, ThreadPoolExecutor, wait
+from concurrent.futures import Future, wait
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import count
 from typing import Any, NamedTuple
 
+from ._exit import drain_at_exit, is_too_late
 from ._record import Ack, Outgoing
-from ._server import Error, Server, path
+from ._server import Error, Server, logger, path
+from ._threads import Pool
 from ._topics import Topics
 
 _MAX_UNSETTLED = 10_000  # records without an outcome, before send waits
 _MAX_BATCH, _MAX_BATCH_BYTES = 1_000, 256 << 10
 _MAX_PARTITIONS = 1_024
-_thread = threading.local()
+
+
+class _Thread(threading.local):
+    is_worker = False  # it stores batches and runs their callbacks, so it must not wait for records
+
+
+_thread = _Thread()
 
 
 class Place(NamedTuple):
@@ -28,9 +37,27 @@ class Place(NamedTuple):
     last_offset: int | None = None  #: the offset of the last of them
 
 
+class Outcome(Future[Ack]):
+    """The future of a record. It knows whether its error would reach anybody."""
+
+    awaited = False
+
+    def result(self, timeout: float | None = None) -> Ack:
+        self.exception(timeout)
+        return super().result()
+
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        self.awaited = True
+        try:
+            return super().exception(timeout)
+        except BaseException:  # the time is up, or Ctrl-C
+            self.awaited = False
+            raise
+
+
 class _Sent(NamedTuple):
     record: bytes
-    outcome: Future[Ack]
+    outcome: Outcome
     deadline: float
 
 
@@ -63,10 +90,13 @@ class Producer:
         self._lock = threading.RLock()  # of the lanes and the room
         self._more_room = threading.Condition(self._lock)  # not for `with`: Ctrl-C could leave it locked
         self._room = _MAX_UNSETTLED
-        self._unsettled: dict[Future[Ack], None] = {}  # includes those that failed since the last flush
-        self._workers = ThreadPoolExecutor(_MAX_PARTITIONS, "oncelog")  # one for each busy lane
+        self._draining: list[int] = []  # the threads that are in `drain`
+        self._closed = False
+        self._unsettled: dict[Outcome, str] = {}  # with their topics; includes those that failed since the last flush
+        self._workers = Pool("oncelog", _MAX_PARTITIONS)  # one for each busy lane
+        drain_at_exit(self)
 
-    def send(self, encode: Callable[[], Outgoing]) -> Future[Ack]:
+    def send(self, encode: Callable[[], Outgoing]) -> Outcome:
         """Queues the record that `encode` returns. If that fails, a counted producer stops, as after a refusal."""
         if self._failure:
             raise _stopped(self._failure)
@@ -80,48 +110,77 @@ class Producer:
         except Exception as error:
             self._failure = error if self._counted else None  # later records must not get its sequence
             raise
-        sent = _Sent(record.json, Future(), self._server.deadline())
+        sent = _Sent(record.json, Outcome(), self._server.deadline())
         sent.outcome.set_running_or_notify_cancel()  # it cannot be cancelled
         with self._lock:
-            # A callback of an earlier record must not wait, because it keeps its own batch from making room.
-            self._more_room.wait_for(lambda: self._room > 0 or getattr(_thread, "is_worker", False))
+            self._more_room.wait_for(self._may_send)
+            if self._closed:
+                raise RuntimeError("the client is closed, so this record would not be stored")
             max_bytes = min(_MAX_BATCH_BYTES, about.max_batch_bytes)
             lane = self._lanes.setdefault((topic, partition), _Lane(topic, partition, max_bytes))
             if not lane.busy:
-                self._workers.submit(self._work, lane)
+                self._workers.submit(partial(self._work, lane))
                 lane.busy = True
             lane.waiting.append(sent)
-            self._unsettled[sent.outcome] = None
+            self._unsettled[sent.outcome] = topic
             self._room -= 1  # last: after Ctrl-C there may be too much room, but never too little
+        self._workers.stand_in()
+        if is_too_late() and not _thread.is_worker:
+            self.drain()
         return sent.outcome
 
-    def flush(self) -> None:
-        """Waits until all records sent so far are on disk. Raises the first error since the last flush."""
-        outcomes = list(self._unsettled)
-        wait(outcomes)
+    def _may_send(self) -> bool:
+        """A callback must not wait, because it keeps its own batch from making room. Nor may a signal's handler."""
+        return (self._room > 0 and not self._draining) or _thread.is_worker or threading.get_ident() in self._draining
+
+    def flush(self, topic: str | None = None) -> None:
+        """Waits until the records sent so far, or those of one topic, are on disk. Raises the first new error."""
+        outcomes = self._outcomes(topic)
+        try:
+            for outcome in outcomes:
+                outcome.awaited = True
+            wait(outcomes)
+        except BaseException:  # Ctrl-C
+            for outcome in outcomes:
+                outcome.awaited = False
+            raise
         for outcome in outcomes:
-            self._unsettled.pop(outcome, None)
+            self.forget(outcome)
         for outcome in outcomes:
             outcome.result()
 
-    def forget(self, outcome: Future[Ack]) -> None:
+    def _outcomes(self, topic: str | None) -> list[Outcome]:
+        return [outcome for outcome, its_topic in self._unsettled.copy().items() if topic in (None, its_topic)]
+
+    def forget(self, outcome: Outcome) -> None:
         """Keeps `flush` from raising the error of a record."""
         self._unsettled.pop(outcome, None)
 
+    def drain(self) -> None:
+        """Waits for all records, also those that their callbacks send. Other threads' new records wait meanwhile."""
+        with self._lock:
+            self._draining.append(threading.get_ident())
+            try:
+                self._more_room.wait_for(lambda: not any(lane.busy for lane in self._lanes.values()))
+            finally:
+                self._draining.remove(threading.get_ident())
+                self._more_room.notify_all()
+
     def close(self) -> None:
-        """Flushes and ends the threads."""
-        try:
-            with self._lock:  # callbacks may still be sending
-                self._more_room.wait_for(lambda: self._room >= _MAX_UNSETTLED or getattr(_thread, "is_worker", False))
-            self.flush()
-        finally:
-            self._workers.shutdown()
+        """Flushes, and takes no more records."""
+        for outcome in self._outcomes(None):
+            outcome.awaited = True
+        with self._lock:
+            if not _thread.is_worker:
+                self.drain()
+            self._closed = True
+        self.flush()
 
     def place(self, topic: str, partition: int) -> Place:
         if not self._name:
             raise ValueError('only a named producer has a place: Client(url, producer="…")')
         self._counted = True
-        if not getattr(_thread, "is_worker", False):
+        if not _thread.is_worker:
             wait(list(self._unsettled))  # or the program would send their lines again
         lane = self._lanes.get((topic, partition))
         return lane.place if lane and lane.producer else self._place(topic, partition)
@@ -146,20 +205,26 @@ class Producer:
 
         No batch is too large for the topic: if it were refused after a lost answer, its outcome would be unknown.
         """
-        _thread.is_worker = True
-        with lane.turn:
-            while True:
-                batch, size = list[_Sent](), 0
-                with self._lock:
-                    while lane.waiting and len(batch) < _MAX_BATCH:
-                        size += len(lane.waiting[0].record)
-                        if batch and size > lane.max_bytes:
-                            break
-                        batch.append(lane.waiting.popleft())
-                    lane.busy = bool(batch)
-                if not batch:
-                    return
-                self._store(lane, batch)
+        was_worker, _thread.is_worker = _thread.is_worker, True  # the thread may be one of the program's
+        try:
+            with lane.turn:
+                while batch := self._next_batch(lane):
+                    self._store(lane, batch)
+        finally:
+            _thread.is_worker = was_worker
+
+    def _next_batch(self, lane: _Lane) -> list[_Sent]:
+        batch, size = list[_Sent](), 0
+        with self._lock:
+            while lane.waiting and len(batch) < _MAX_BATCH:
+                size += len(lane.waiting[0].record)
+                if batch and size > lane.max_bytes:
+                    break
+                batch.append(lane.waiting.popleft())
+            lane.busy = bool(batch)
+            if not batch:
+                self._more_room.notify_all()  # for `drain`
+        return batch
 
     def _store(self, lane: _Lane, batch: list[_Sent], renumbered: bool = False) -> None:
         """Sends a batch until its outcome is known. Only then can the next batch be numbered."""
@@ -181,9 +246,7 @@ class Producer:
                 lane.failure = lane.failure or error  # later records must not get its sequence
             elif not bad_record:
                 self._renumber(lane)
-            for sent in batch:
-                with suppress(BaseException):  # of a callback, such as SystemExit: the next records need this thread
-                    sent.outcome.set_exception(error)
+            _fail(lane, batch, error)
         else:
             first = answer["baseOffset"]
             offsets = [None if first is None else first + i for i in range(len(batch))]
@@ -212,6 +275,20 @@ class Producer:
         if self._producer is lane.producer:
             self._producer = None
         lane.producer = None
+
+
+def _fail(lane: _Lane, batch: list[_Sent], error: Error) -> None:
+    """Gives records their error, and logs it if nobody has asked: the program may never call `flush`."""
+    for sent in batch:
+        with suppress(BaseException):  # of a callback, such as SystemExit: the next records need this thread
+            sent.outcome.set_exception(error)
+    if unnoticed := sum(not sent.outcome.awaited for sent in batch):
+        log_failure(lane.topic, unnoticed, error)
+
+
+def log_failure(topic: str, records: int, error: Error) -> None:
+    fate = "not stored" if error.outcome == "not-applied" else "perhaps not stored"
+    logger.error("%s: %d %s %s: %s", topic, records, "record" if records == 1 else "records", fate, error)
 
 
 def _stopped(failure: Exception) -> Error:

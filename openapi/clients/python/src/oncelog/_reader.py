@@ -57,7 +57,8 @@ class Pages:
         server = self._server()
         limit = 1 if "from" in self.place else _PAGE  # so that there is a cursor from the first record on
         url = f"{self._url}?{urlencode({**self.place, **self._query, 'limit': limit, 'waitMs': self._wait})}"
-        answer = server.call("GET", url, "records", math.inf if self._follow else server.deadline(), stop)
+        deadline = math.inf if self._follow else server.deadline()
+        answer = server.call("GET", url, "records", deadline, stop, timeout=server.timeout(self._wait / 1000))
         at_end = answer["endOfTopic"] if self._partition is None else answer["nextOffset"] >= answer["highWatermark"]
         if at_end and self._wait and not answer["records"]:
             pause(0.1, stop)  # a server that is shutting down answers at once

@@ -7,6 +7,7 @@ import json
 import logging
 import random
 import re
+import ssl
 import time
 from collections.abc import Callable
 from decimal import Decimal
@@ -53,6 +54,13 @@ def _blames_a_record(error: Error) -> bool:
 
 # The server has forgotten earlier batches, so a retry cannot help. An earlier attempt may be stored all the same.
 GAP = "out-of-order-sequence"
+
+
+def _is_tls_mismatch(error: BaseException | None) -> bool:
+    """No retry mends a certificate that is not trusted, or https to an http port. A handshake that is cut may pass."""
+    while error and not isinstance(error, ssl.SSLError):
+        error = error.__cause__ or error.__context__
+    return isinstance(error, ssl.SSLError) and error.errno == ssl.SSL_ERROR_SSL and "EOF" not in str(error)
 
 
 def _integer(digits: str) -> int | Decimal:
@@ -102,6 +110,12 @@ class Server:
     def deadline(self) -> float:
         return time.monotonic() + self._give_up_after
 
+    def timeout(self, wait: float) -> httpx.Timeout:
+        """Returns the timeouts of a request that the server may take `wait` seconds to answer."""
+        usual = self.http.timeout
+        read = None if usual.read is None else usual.read + wait
+        return httpx.Timeout(connect=usual.connect, read=read, write=usual.write, pool=usual.pool)
+
     def post(
         self, url: str, member: str, body: bytes, deadline: float, key: bytes | None = None, stop: Stopped | None = None
     ) -> Any:
@@ -137,7 +151,8 @@ class Server:
         except httpx.RequestError as error:
             unsent = isinstance(error, (httpx.ConnectError, httpx.ConnectTimeout))
             detail = f"no {'connection to' if unsent else 'answer from'} {self.http.base_url}: {error or repr(error)}"
-            raise Error("unreachable", detail, "not-applied" if unsent else "unknown", retryable=True) from error
+            retryable = not (unsent and _is_tls_mismatch(error))
+            raise Error("unreachable", detail, "not-applied" if unsent else "unknown", retryable) from error
         if member is None and answer.status_code == 204:
             return None
         try:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import random
 import time
+from asyncio import CancelledError
 from base64 import b64decode
 from collections.abc import Callable, Coroutine
-from concurrent.futures import FIRST_EXCEPTION, ThreadPoolExecutor, wait
+from concurrent.futures import FIRST_COMPLETED, wait
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from inspect import isawaitable
 from typing import Any, Protocol
 from uuid import uuid4
@@ -17,6 +19,7 @@ from ._leases import Lease, Leases
 from ._reader import LONG_POLL_MS, Start, start_text
 from ._record import JSON, Outgoing, decode, encode
 from ._server import Error, Server, invalid, logger, path
+from ._threads import Pool
 from ._transaction import Transaction, Writer
 
 # A turn ends after so many seconds, or bytes of results. Then its work is committed, and other partitions get theirs.
@@ -51,7 +54,7 @@ class _Turn:
     """What the handler has done with the records of a lease."""
 
     results: list[list[Outgoing]] = field(default_factory=list)  # of each record that is done
-    failure: Exception | None = None  # at the record after them
+    failure: BaseException | None = None  # at the record after them
 
 
 #: Runs the coroutine that calls the handler, and returns when it has ended.
@@ -93,12 +96,14 @@ class Job:
         name = options.member or uuid4().hex
         if options.workers == 1:
             return self._work(f"{name}-0")
-        with ThreadPoolExecutor(options.workers, "oncelog-worker") as pool:
-            try:
-                running = [pool.submit(self._work, f"{name}-{n}") for n in range(options.workers)]
-                wait(running, return_when=FIRST_EXCEPTION)
-            finally:
-                self.halted = True
+        pool = Pool("oncelog-worker", options.workers)
+        try:
+            running = [pool.submit(partial(self._work, f"{name}-{n}")) for n in range(options.workers)]
+            pool.stand_in()
+            wait(running, return_when=FIRST_COMPLETED)
+        finally:
+            self.halted = True
+            pool.wait()
         for worker in running:
             worker.result()
 
@@ -134,10 +139,12 @@ class Job:
             self.halted = True
             self._store(leases, lease, turn.results[:])
             raise
+        if self.halted and isinstance(turn.failure, CancelledError):  # the worker is cancelled, which is no failure
+            turn.failure = None
         refusal = self._store(leases, lease, turn.results) if turn.results or not lease.records else None
         failure = refusal or turn.failure
         if not failure or lease.lost or not self._retry_later(leases, lease, failure):
-            leases.held.remove(lease)
+            leases.drop(lease)
         return len(turn.results)
 
     async def _call_handler(self, lease: Lease, turn: _Turn) -> None:
@@ -151,7 +158,7 @@ class Job:
                 returned = self.handler(record, tx) if tx else self.handler(record)
                 if self.drive is not _drive_here:
                     returned = await returned
-            except Exception as error:
+            except (Exception, CancelledError) as error:  # the handler may have awaited a task that was cancelled
                 turn.failure = error
                 return
             finally:
@@ -181,7 +188,7 @@ class Job:
         lease.failures = 0
         return None
 
-    def _retry_later(self, leases: Leases, lease: Lease, failure: Exception) -> bool:
+    def _retry_later(self, leases: Leases, lease: Lease, failure: BaseException) -> bool:
         """Counts a failure at the first record. Returns False if the record has become a dead letter instead."""
         options, record = self.options, lease.records[0]
         lease.failures += 1
@@ -196,7 +203,7 @@ class Job:
         return True
 
 
-def _dead_letter(topic: str, record: dict[str, Any], origin: str, failure: Exception) -> Outgoing:
+def _dead_letter(topic: str, record: dict[str, Any], origin: str, failure: BaseException) -> Outgoing:
     """Returns a copy of a record, byte for byte, with headers that say where it is from and why."""
     reason = f"{type(failure).__name__}: {failure}"[:1000].encode(errors="replace").decode()
     added = {"oncelog-origin": origin, "oncelog-error": reason}

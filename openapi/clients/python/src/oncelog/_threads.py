@@ -1,0 +1,95 @@
+"""Threads that are there for as long as the program runs.
+
+A ThreadPoolExecutor refuses work once the main thread has ended, and has no threads after a fork.
+"""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections.abc import Callable
+from concurrent.futures import Future, wait
+from queue import Empty, SimpleQueue
+from typing import Any, TypeVar
+
+_T = TypeVar("_T")
+
+_IDLE_TIME = 1.0  # seconds after which a thread without work ends
+
+
+def start_thread(name: str, run: Callable[[], object]) -> threading.Thread | None:
+    """Starts a daemon thread. Returns None if Python refuses, as 3.12 does while the program ends."""
+    thread = threading.Thread(target=run, name=name, daemon=True)
+    try:
+        thread.start()
+    except RuntimeError:
+        return None
+    return thread
+
+
+def settle(outcome: Future[_T], call: Callable[[], _T]) -> None:
+    """Makes a call, unless its future is cancelled, and gives the future its result or its exception."""
+    if not outcome.set_running_or_notify_cancel():
+        return
+    try:
+        outcome.set_result(call())
+    except BaseException as error:
+        outcome.set_exception(error)
+
+
+class Pool:
+    """Runs calls in up to `limit` daemon threads, and begins them in order."""
+
+    def __init__(self, name: str, limit: int) -> None:
+        self._name, self._limit = name, limit
+        self._reset()
+
+    def _reset(self) -> None:
+        self._lock = threading.RLock()  # a signal handler may submit while its thread holds the lock
+        self._queue: SimpleQueue[tuple[Future[Any], Callable[[], Any]]] = SimpleQueue()
+        self._unfinished: set[Future[Any]] = set()
+        self._threads: set[threading.Thread] = set()
+        self._process = os.getpid()
+
+    def run(self, call: Callable[[], _T]) -> Future[_T]:
+        """Runs a call in the background, or in this thread if there can be no other."""
+        outcome = self.submit(call)
+        self.stand_in()
+        return outcome
+
+    def submit(self, call: Callable[[], _T]) -> Future[_T]:
+        """Like `run`, but never makes the call in this thread. `stand_in` must follow."""
+        if self._process != os.getpid():
+            self._reset()
+        outcome: Future[_T] = Future()
+        with self._lock:
+            self._queue.put((outcome, call))
+            self._unfinished.add(outcome)
+            if len(self._threads) < min(len(self._unfinished), self._limit):
+                if thread := start_thread(self._name, lambda: self._serve(_IDLE_TIME)):
+                    self._threads.add(thread)
+        return outcome
+
+    def stand_in(self) -> None:
+        """Makes the waiting calls in this thread, if no other could be started for them."""
+        if not self._threads and self._unfinished:
+            self._serve(0)
+
+    def wait(self) -> None:
+        """Waits for the calls that were submitted so far."""
+        if self._process == os.getpid():
+            wait(list(self._unfinished))
+
+    def _serve(self, idle_time: float) -> None:
+        while True:
+            try:
+                outcome, call = self._queue.get(timeout=idle_time)
+            except Empty:
+                with self._lock:
+                    if self._queue.empty():
+                        self._threads.discard(threading.current_thread())
+                        return
+            else:
+                settle(outcome, call)
+                with self._lock:
+                    self._unfinished.discard(outcome)

@@ -1,0 +1,77 @@
+// The client that programs use.
+import { Admin } from "./admin.js";
+import { Producer } from "./producer.js";
+import { readPartition, readTopic } from "./reader.js";
+import { encode } from "./record.js";
+import { Server } from "./server.js";
+import { Topics } from "./topics.js";
+import { collect, Writer } from "./transaction.js";
+import { runWorkers } from "./worker.js";
+/** Sends and reads records. Use one client for the whole program. `T` is the type of values; it is not checked. */
+export class Client extends Admin {
+    #server;
+    #producer;
+    #writer;
+    constructor(url, options = {}) {
+        const server = new Server(url, options);
+        const topics = new Topics(server);
+        super(server, topics);
+        this.#server = server;
+        this.#producer = new Producer(server, topics, options.producer);
+        this.#writer = new Writer(server, topics);
+    }
+    /**
+     * Sends a record. The promise resolves when it is on disk. It is much faster to send many at the same time.
+     * Records with the same record key go to the same partition. Those without one go to each partition in turn. If the
+     * producer has a name, all go to partition 0. The records of each partition are stored in the order of the calls.
+     */
+    send(topic, value, options = {}) {
+        return this.#producer.send(() => encode(topic, value, options));
+    }
+    /**
+     * Returns the position of the named producer in a partition, after all records sent so far. The client claims the
+     * name with the first call or the first record. Earlier clients with that name can no longer write.
+     */
+    place(topic, partition = 0) {
+        return this.#producer.place(topic, partition);
+    }
+    /**
+     * Stores one record. A later call with the same idempotency key, also by another process, stores nothing and returns
+     * a duplicate.
+     */
+    async append(topic, value, options = {}) {
+        return this.#writer.append(encode(topic, value, options), options.idempotencyKey);
+    }
+    /** Stores what `fill` sends, all or nothing, unless it throws. Returns where the records are, in their order. */
+    async transaction(fill, { idempotencyKey } = {}) {
+        return this.#writer.transact(await collect(fill), { deadline: this.#server.deadline(), idempotencyKey });
+    }
+    /**
+     * Reads a partition. Throws "position-lost" if the topic is created again in the meantime, or a restore undoes
+     * records that were read.
+     */
+    read(topic, options = {}) {
+        return readPartition(this.#server, topic, options);
+    }
+    /** Reads all partitions, each in order, up to the end, or for ever if `follow` is set. */
+    readTopic(topic, options = {}) {
+        return readTopic(this.#server, topic, options);
+    }
+    /**
+     * Calls `handler` for each record that the consumer has not done yet, until Ctrl-C or the `signal`. A record is done
+     * when the handler returns. If it throws, it is called again later, and the partition waits. After a crash, the last
+     * records may come again.
+     */
+    work(topic, consumer, handler, options = {}) {
+        const handle = async (record) => {
+            await handler(record);
+            return [];
+        };
+        return runWorkers({ server: this.#server, writer: this.#writer, topic, consumer }, handle, options);
+    }
+    /** Like `work`, but what the handler sends with its transaction is stored with the commit: exactly once. */
+    transform(topic, consumer, handler, options = {}) {
+        const handle = (record) => collect((tx) => handler(record, tx));
+        return runWorkers({ server: this.#server, writer: this.#writer, topic, consumer }, handle, options);
+    }
+}

@@ -1,0 +1,27 @@
+/** A request was refused, or not answered in time. */
+export class OncelogError extends Error {
+    status;
+    problem;
+    /** The server's pages under /problems explain each code. */
+    code;
+    /** "not-applied": nothing was stored; "unknown": the record may have been stored. */
+    outcome;
+    retryable;
+    constructor(failure, 
+    /** The HTTP status; 0 if there was no answer. */
+    status = 0, 
+    /** All members of the server's answer, such as `earliestOffset`. */
+    problem) {
+        super(`${failure.detail} (${failure.code})`);
+        this.status = status;
+        this.problem = problem;
+        this.name = "OncelogError";
+        this.code = failure.code;
+        this.outcome = failure.outcome;
+        this.retryable = failure.retryable;
+    }
+}
+/** Returns an error for input that cannot be sent, with the code that the server would give. */
+export function invalid(detail) {
+    return Object.assign(new TypeError(detail), { code: "malformed-request", outcome: "not-applied", retryable: false });
+}

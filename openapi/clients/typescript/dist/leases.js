@@ -1,0 +1,141 @@
+// A worker's claims and commits, and the renewal of its leases.
+import { OncelogError } from "./errors.js";
+import { path, pause } from "./server.js";
+/** For how many milliseconds a worker that stops tries to say so. */
+const leaveTime = 2_000;
+/** For how long it tries to commit what it has done. */
+const lastCommitTime = 5_000;
+const isFenced = (error) => error instanceof OncelogError && ["consumer-fenced", "unknown-consumer"].includes(error.code);
+/** Returns the offset to commit when so many of the records are done. */
+export const position = (lease, done) => lease.records[done]?.offset ?? lease.end;
+/**
+ * The partitions of one worker. A claim gives back all that its member holds. So a partition that waits for a retry
+ * keeps its member name, and the worker claims the next one under another.
+ */
+export class Leases {
+    held = new Set();
+    #of;
+    #name;
+    #url;
+    #closed = new AbortController();
+    #keeper;
+    /** Those that may hold a partition. */
+    #members = new Set();
+    #from;
+    constructor(of, name) {
+        this.#of = of;
+        this.#name = name;
+        this.#url = path("topics", of.topic, "consumers", of.consumer);
+        this.#from = of.claim.from;
+        this.#keeper = this.#keep();
+    }
+    async close() {
+        this.#closed.abort();
+        await this.#keeper;
+        await Promise.all(Array.from(this.#members, (member) => this.#release(member)));
+    }
+    /** Waits for a partition with records. Returns nothing if there is none in time, or the worker has stopped. */
+    async claim(limit, waitMs) {
+        const { server, claim, stop } = this.#of;
+        const taken = new Set(Array.from(this.held, ({ member }) => member));
+        let n = 0;
+        while (taken.has(`${this.#name}.${n}`))
+            n++;
+        const member = `${this.#name}.${n}`;
+        taken.add(member);
+        for (const idle of this.#members)
+            if (!taken.has(idle))
+                await this.#release(idle);
+        this.#members = taken;
+        // If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end has
+        // moved, so only the first claim may count from there.
+        const fromEnd = this.#from === "latest" || this.#from.startsWith("-");
+        const later = fromEnd ? new Date().toISOString() : this.#from;
+        const body = JSON.stringify({ ...claim, from: this.#from, member, limit, waitMs: fromEnd ? 0 : waitMs });
+        let got;
+        try {
+            const request = { member: "claims", deadline: Infinity, body, signal: stop };
+            [got] = (await server.call("POST", `${this.#url}/claim`, request)).claims;
+        }
+        catch (error) {
+            if (stop.aborted)
+                return undefined;
+            throw error;
+        }
+        this.#from = later;
+        if (!got)
+            return undefined;
+        const { partition, generation, records, nextOffset, trimmed } = got;
+        if (trimmed > 0)
+            this.#of.onTrimmed(partition, trimmed);
+        const lease = { member, partition, generation, records, end: nextOffset, failures: 0, retryAt: 0 };
+        this.held.add(lease);
+        return lease;
+    }
+    /** Commits the first records of a lease, together with their results. If it is fenced, sets `lease.lost`. */
+    async commit(lease, done, results) {
+        const { writer, topic, consumer, stop } = this.#of;
+        const { partition, generation } = lease;
+        const commit = { topic, consumer, partition, generation, nextOffset: position(lease, done) };
+        const overdue = new AbortController();
+        const timer = setInterval(() => stop.aborted && overdue.abort(new Error("the last commit got no answer")), lastCommitTime);
+        try {
+            if (results.length > 0)
+                await writer.transact(results, { deadline: Infinity, commit, signal: overdue.signal });
+            else
+                await this.#put(lease, commit.nextOffset, overdue.signal);
+            lease.records = lease.records.slice(done);
+        }
+        catch (error) {
+            if (!overdue.signal.aborted && !mayGoOn(error))
+                throw error;
+            lease.lost = error; // the next claim shows what is committed, and fences attempts that are still under way
+        }
+        finally {
+            clearInterval(timer);
+        }
+    }
+    /** Stops renewing a lease. If it was lost before all was committed, says so: that may happen again and again. */
+    drop(lease) {
+        this.held.delete(lease);
+        if (lease.lost && lease.records.length > 0)
+            this.#of.onLeaseLost(lease.partition, lease.lost);
+    }
+    async #put({ partition, generation }, nextOffset, signal) {
+        const request = { member: "nextOffset", deadline: Infinity, body: JSON.stringify({ nextOffset, generation }), signal };
+        await this.#of.server.call("PUT", `${this.#url}/partitions/${partition}`, request);
+    }
+    /** Gives back what a member holds. If that fails, the lease runs out. */
+    async #release(member) {
+        const body = JSON.stringify({ member, maxPartitions: 0, from: this.#from });
+        const request = { member: "claims", deadline: 0, body, signal: AbortSignal.timeout(leaveTime) };
+        await this.#of.server.call("POST", `${this.#url}/claim`, request).catch(() => { });
+    }
+    /** Renews the leases three times in their duration. An answer that never comes must not outlast them. */
+    async #keep() {
+        const interval = this.#of.claim.ttlMs / 3;
+        const closed = this.#closed.signal;
+        while (!closed.aborted) {
+            const round = new AbortController();
+            const renewals = Array.from(this.held, async (lease) => {
+                try {
+                    await this.#put(lease, position(lease, 0), round.signal);
+                }
+                catch (error) {
+                    if (isFenced(error))
+                        lease.lost = error;
+                }
+            });
+            await pause(interval, closed);
+            round.abort();
+            await Promise.all(renewals);
+        }
+    }
+}
+/** Tells whether a commit has failed in a way that a new claim mends. */
+function mayGoOn(error) {
+    if (!(error instanceof OncelogError))
+        return false;
+    const refused = !error.retryable && (error.outcome === "not-applied" || error.code === "foreign-answer");
+    return !refused || isFenced(error) || error.code === "offset-behind";
+}

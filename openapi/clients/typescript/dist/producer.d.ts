@@ -1,0 +1,18 @@
+import { type Ack, type Outgoing } from "./record.js";
+import { type Server } from "./server.js";
+import type { Topics } from "./topics.js";
+/** The position of a named producer in a partition. */
+export interface Place {
+    /** The number of records that it has stored there, in all runs of the program. */
+    nextSeq: number;
+    /** The offset of the last of them. */
+    lastOffset: number | null;
+}
+/** Numbers records, and sends them until their outcome is known. */
+export declare class Producer {
+    #private;
+    constructor(server: Server, topics: Topics, name: string | undefined);
+    /** Sends the record that `encode` returns. If that fails, a counted producer stops, as after a refusal. */
+    send(encode: () => Outgoing): Promise<Ack>;
+    place(topic: string, partition: number): Promise<Place>;
+}

@@ -1,0 +1,135 @@
+// Requests to the server, with retries.
+import { onAbort } from "./abort.js";
+import { connect } from "./connect.js";
+import { invalid, OncelogError } from "./errors.js";
+import { parse } from "./json.js";
+export function path(...parts) {
+    const wrong = parts.find((part) => part === "" || part === "." || part === ".."); // the request would go to another path
+    if (wrong !== undefined)
+        throw invalid(`"${wrong}" cannot be a name`);
+    return parts.map((part) => `/${encodeURIComponent(part)}`).join("");
+}
+/** Waits, but only until the signal is aborted. */
+export function pause(ms, signal) {
+    return new Promise((resolve) => {
+        const timer = setTimeout(() => {
+            unlisten();
+            resolve();
+        }, ms);
+        const unlisten = onAbort(signal, () => {
+            clearTimeout(timer);
+            setTimeout(resolve); // a loop that only awaits promises would keep timers and sockets waiting
+        });
+    });
+}
+/** The server refuses such a body every time, so no earlier attempt can have been stored either. */
+const blamesARecord = ({ problem }) => problem?.errors?.some(({ pointer }) => pointer.includes("/records/"));
+/** The server has forgotten earlier batches, so a retry cannot help. An earlier attempt may be stored all the same. */
+const gap = "out-of-order-sequence";
+/** No retry mends a certificate that is not trusted, or https to an http port. Only Node.js tells these apart. */
+const tlsMismatch = /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$|^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/;
+/** Sends requests, with retries. */
+export class Server {
+    #url;
+    #headers = { "Content-Type": "application/json" };
+    #options;
+    constructor(url, options) {
+        const { base, authorization } = connect(url, options.token);
+        this.#url = base;
+        if (authorization)
+            this.#headers["Authorization"] = authorization;
+        this.#options = options;
+    }
+    /** In the time of performance.now, which nobody can set. */
+    deadline() {
+        return performance.now() + (this.#options.giveUpAfter ?? 120_000);
+    }
+    /** Sends a request and retries it until the deadline. */
+    async call(method, path, request) {
+        let maybeApplied = false;
+        for (let tries = 0;; tries++) {
+            let retryAfter = 0;
+            try {
+                const { answer, text } = await this.#fetch(method, path, request);
+                retryAfter = Number(answer.headers.get("Retry-After")) || 0;
+                return read(answer, text, request.member);
+            }
+            catch (error) {
+                request.signal?.throwIfAborted();
+                if (!(error instanceof OncelogError))
+                    throw error;
+                maybeApplied = (maybeApplied || error.outcome !== "not-applied") && !blamesARecord(error);
+                const delay = Math.max(Math.min(100 * 2 ** tries, 2000) * (0.8 + 0.4 * Math.random()), retryAfter * 1000);
+                if (!error.retryable || error.code === gap || performance.now() + delay > request.deadline) {
+                    if (maybeApplied)
+                        error.outcome = "unknown";
+                    throw error;
+                }
+                if (tries === 0)
+                    (this.#options.onRetry ?? warn)(error);
+                await pause(delay, request.signal);
+            }
+        }
+    }
+    async #fetch(method, path, { body, idempotencyKey, signal }) {
+        const late = new AbortController();
+        const unlisten = onAbort(signal, () => late.abort(signal?.reason));
+        const giveUp = () => late.abort(new Error("no answer in time"));
+        let timer = setTimeout(giveUp, 30_000 + (body?.length ?? 0) / 100); // a large body may go at 100 kB/s
+        const arriving = new TransformStream({
+            transform(part, answer) {
+                answer.enqueue(part);
+                clearTimeout(timer);
+                timer = setTimeout(giveUp, 30_000); // for the next part: over a slow line, an answer may take longer
+            },
+        });
+        const init = {
+            method,
+            // The quotes keep spaces at its ends.
+            headers: idempotencyKey === undefined ? this.#headers : { ...this.#headers, "Idempotency-Key": `"${idempotencyKey}"` },
+            redirect: "manual", // fetch would turn a POST into a GET
+            signal: late.signal,
+        };
+        try {
+            const answer = await (this.#options.fetch ?? fetch)(this.#url + path, body === undefined ? init : { ...init, body });
+            const text = await new Response(answer.body?.pipeThrough(arriving)).text(); // one that is cut off counts as none
+            return { answer, text };
+        }
+        catch (error) {
+            const { message, cause } = error;
+            const retryable = !tlsMismatch.test(cause?.code ?? "");
+            const unsent = cause?.code === "ECONNREFUSED" || cause?.code === "ENOTFOUND" || !retryable;
+            const detail = `no answer from ${this.#url}: ${cause?.message?.trim() || cause?.code || message}`;
+            throw new OncelogError({ code: "unreachable", detail, outcome: unsent ? "not-applied" : "unknown", retryable });
+        }
+        finally {
+            unlisten();
+            clearTimeout(timer);
+        }
+    }
+}
+const warn = (error) => console.warn(`${error.message}; trying again`);
+/** Returns the JSON of an answer. Throws an error if it is a problem, or not from an oncelog server. */
+function read({ ok, status, type, url, headers }, text, member) {
+    if (member === null && status === 204)
+        return undefined;
+    if (type === "opaqueredirect" || (status >= 300 && status < 400)) {
+        const detail = `${url} answered with a redirect, which is not followed; give the client the server's final address`;
+        throw new OncelogError({ code: "foreign-answer", detail, outcome: "unknown", retryable: false }, status);
+    }
+    let body;
+    try {
+        body = parse(text);
+    }
+    catch { } // not JSON
+    if (typeof body === "object" && body !== null) {
+        const cursor = headers.get("Next-Cursor");
+        if (ok && member !== null && member in body)
+            return (cursor ? { ...body, cursor } : body);
+        if (!ok && "outcome" in body)
+            throw new OncelogError(body, status, body);
+    }
+    const detail = `${url} answered ${status}, not as an oncelog server does`;
+    const retryable = ok || status >= 500 || [408, 425, 429].includes(status);
+    throw new OncelogError({ code: "foreign-answer", detail, outcome: "unknown", retryable }, status);
+}

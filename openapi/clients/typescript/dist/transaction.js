@@ -1,0 +1,94 @@
+// Writes that an idempotency key makes safe to retry: single records and transactions.
+import { invalid } from "./errors.js";
+import { randomName } from "./json.js";
+import { byteString, encode, partitionOf, route } from "./record.js";
+import { path } from "./server.js";
+/** Returns what a function sends with its transaction. */
+export async function collect(fill) {
+    const records = [];
+    let open = true;
+    try {
+        await fill({
+            send(topic, value, options = {}) {
+                if (!open)
+                    throw new Error("the transaction has ended, so this record would not be stored");
+                records.push(encode(topic, value, options));
+            },
+        });
+        return records;
+    }
+    finally {
+        open = false;
+    }
+}
+/** Sends one request for each write, until it is answered. */
+export class Writer {
+    #server;
+    #topics;
+    constructor(server, topics) {
+        this.#server = server;
+        this.#topics = topics;
+    }
+    async append(record, idempotencyKey) {
+        const deadline = this.#server.deadline();
+        const key = await sendableKey(idempotencyKey);
+        const { partitions } = await this.#topics.get(record.topic);
+        const chosen = route(record, partitions, () => partitionOf(key, partitions));
+        const { partition, baseOffset, duplicate } = await this.#server.call("POST", path("topics", record.topic, "partitions", chosen, "batches"), { member: "baseOffset", deadline, body: `{"records":[${record.json}]}`, idempotencyKey: byteString(key) });
+        return { partition, offset: baseOffset, duplicate };
+    }
+    /**
+     * Stores records, and a consumer's commit if there is one. Records without a record key follow the commit's
+     * partition, which keeps their order. Without a commit they follow the idempotency key, so that a repeat by another
+     * process is the same request.
+     */
+    async transact(records, { deadline, idempotencyKey, commit, signal }) {
+        if (records.length === 0)
+            return [];
+        const key = await sendableKey(idempotencyKey);
+        const home = commit?.partition ?? partitionOf(key, 2 ** 31);
+        const batches = new Map(); // by their topic and partition as JSON
+        for (const [i, record] of records.entries()) {
+            const { partitions } = await this.#topics.get(record.topic);
+            const place = `"topic":${JSON.stringify(record.topic)},"partition":${route(record, partitions, () => home)}`;
+            const batch = batches.get(place) ?? { indexes: [], records: [] };
+            batches.set(place, batch);
+            batch.indexes.push(i);
+            batch.records.push(record.json);
+        }
+        const appends = Array.from(batches, ([place, batch]) => `{${place},"records":[${batch.records.join()}]}`);
+        const body = `{"appends":[${appends.join()}],"commits":${JSON.stringify(commit ? [commit] : [])}}`;
+        const request = { member: "appends", deadline, body, idempotencyKey: byteString(key), signal };
+        const { appends: stored, duplicate } = await this.#server.call("POST", "/transactions", request);
+        const acks = [];
+        const sent = [...batches.values()];
+        for (const [b, { partition, baseOffset }] of stored.entries()) {
+            for (const [n, i] of sent[b]?.indexes.entries() ?? []) {
+                acks[i] = { partition, offset: baseOffset === null ? null : baseOffset + n, duplicate };
+            }
+        }
+        return acks;
+    }
+}
+const maxKeyBytes = 255;
+/** Returns an idempotency key as it is, or as a digest if it is too long or cannot be in a header. */
+async function sendableKey(key = randomName()) {
+    if (typeof key !== "string")
+        throw invalid(`the idempotency key must be a string, not ${key === null ? key : typeof key}`);
+    const bytes = Uint8Array.from([...key].flatMap(utf8));
+    if (bytes.length <= maxKeyBytes && !/\p{Surrogate}/u.test(key) && bytes.every((b) => b >= 0x20 && b !== 0x7f))
+        return bytes;
+    if (!crypto.subtle)
+        throw invalid("this idempotency key is sent as its SHA-256, which browsers compute only on https pages");
+    const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", bytes));
+    return new TextEncoder().encode(`sha256:${Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("")}`);
+}
+/** Unlike TextEncoder, it keeps different halves of emojis apart. */
+function utf8(char) {
+    const code = char.charCodeAt(0);
+    if (code < 0x80)
+        return [code];
+    if (/\p{Surrogate}/u.test(char))
+        return [0xe0 | (code >> 12), 0x80 | ((code >> 6) & 0x3f), 0x80 | (code & 0x3f)];
+    return [...new TextEncoder().encode(char)];
+}
