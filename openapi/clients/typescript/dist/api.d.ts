@@ -1114,6 +1114,11 @@ export interface components {
              */
             ttlMs: number;
             /**
+             * @description Do not wait if the topic is closed and the consumer has committed all of its records.
+             * @default false
+             */
+            untilClosed: boolean;
+            /**
              * @description base64: return every value as valueBase64. both: return valueBase64 beside value or valueText.
              * @enum {string}
              */
@@ -1129,6 +1134,8 @@ export interface components {
         ClaimResponse: {
             /** @description The claimed partitions; empty if none was free. */
             claims: components["schemas"]["ConsumerClaim"][];
+            /** @description True if the topic is closed and the consumer has committed all of its records; otherwise absent. */
+            finished?: boolean;
         };
         /** @description CommitRequest says that a consumer has processed all records before an offset. */
         CommitRequest: {
@@ -1158,6 +1165,8 @@ export interface components {
              * @example 2026-01-02T03:04:05.678Z
              */
             committedAt: string | null;
+            /** @description True if the topic is closed and the consumer has committed all of its records; otherwise absent. */
+            finished?: boolean;
             /**
              * Format: int64
              * @description The number of partitions that members hold.
@@ -1284,6 +1293,8 @@ export interface components {
              * @example 2026-01-02T03:04:05.678Z
              */
             committedAt: string | null;
+            /** @description True if the topic is closed and the consumer has committed all of its records; otherwise absent. */
+            finished?: boolean;
             /**
              * Format: int64
              * @description The number of partitions that members hold.
@@ -1318,10 +1329,18 @@ export interface components {
         CreateTopicRequest: {
             /**
              * Format: int64
+             * @description The time after its last append or change at which the topic is deleted, in milliseconds; 0: never. Under a stream prefix, the default is that of the prefix.
+             * @example 0
+             */
+            expireAfterMs?: number;
+            /**
+             * Format: int64
              * @description How long an Idempotency-Key is remembered, in milliseconds.
              * @example 604800000
              */
             idempotencyMs?: number;
+            /** @description Up to 512 bytes of text for your own use. */
+            label?: string;
             /**
              * Format: int64
              * @description The maximum size of the keys, values and headers of a batch together, in bytes.
@@ -1522,7 +1541,7 @@ export interface components {
              */
             autoCreateTopics: number;
             /**
-             * @description The optional features that the storage engine supports: keys, key-lookup, names, conditions, transactions, consumers, roll, snapshots, backup, expire-producer, hooks, push.
+             * @description The optional features that the storage engine supports: keys, key-lookup, names, conditions, transactions, consumers, roll, snapshots, backup, expire-producer, hooks, push, streams.
              * @example [
              *       "roll",
              *       "snapshots",
@@ -1639,6 +1658,8 @@ export interface components {
              * @example 100
              */
             reorderWaitMs: number;
+            /** @description The prefixes of short-lived topics. */
+            streamPrefixes: components["schemas"]["StreamPrefix"][];
         };
         /** @description MemberError describes an error in one member of the request. */
         MemberError: {
@@ -1953,7 +1974,7 @@ export interface components {
          * @description ProblemCode says what went wrong. The list is complete; /problems explains each code.
          * @enum {string}
          */
-        ProblemCode: "bad-signature" | "commit-timeout" | "consumer-fenced" | "consumer-pushed" | "cross-origin" | "draining" | "forbidden" | "headers-too-large" | "idempotence-required" | "internal" | "invalid-argument" | "key-reused" | "malformed-request" | "method-not-allowed" | "not-acceptable" | "not-found" | "not-ready" | "offset-behind" | "offset-mismatch" | "offset-out-of-range" | "out-of-order-sequence" | "overloaded" | "position-lost" | "producer-expired" | "producer-fenced" | "producers-exhausted" | "rate-limited" | "records-damaged" | "records-trimmed" | "sequence-overlap" | "sequence-reused" | "storage-failed" | "storage-full" | "target-refused" | "too-large" | "topic-deleting" | "topic-exists" | "unauthenticated" | "unknown-consumer" | "unknown-key" | "unknown-partition" | "unknown-producer-id" | "unknown-push" | "unknown-snapshot" | "unknown-source" | "unknown-topic" | "unsupported" | "unsupported-media-type" | "version-mismatch";
+        ProblemCode: "bad-signature" | "commit-timeout" | "consumer-fenced" | "consumer-pushed" | "cross-origin" | "draining" | "forbidden" | "headers-too-large" | "idempotence-required" | "internal" | "invalid-argument" | "key-reused" | "malformed-request" | "method-not-allowed" | "not-acceptable" | "not-found" | "not-ready" | "offset-behind" | "offset-mismatch" | "offset-out-of-range" | "out-of-order-sequence" | "overloaded" | "position-lost" | "producer-expired" | "producer-fenced" | "producers-exhausted" | "rate-limited" | "records-damaged" | "records-trimmed" | "sequence-overlap" | "sequence-reused" | "storage-failed" | "storage-full" | "target-refused" | "too-large" | "topic-closed" | "topic-deleting" | "topic-exists" | "unauthenticated" | "unknown-consumer" | "unknown-key" | "unknown-partition" | "unknown-producer-id" | "unknown-push" | "unknown-snapshot" | "unknown-source" | "unknown-topic" | "unsupported" | "unsupported-media-type" | "version-mismatch";
         /** @description Producer is one producer and its state in each partition. */
         Producer: {
             /**
@@ -2286,10 +2307,18 @@ export interface components {
         PutTopicRequest: {
             /**
              * Format: int64
+             * @description The time after its last append or change at which the topic is deleted, in milliseconds; 0: never. Under a stream prefix, the default is that of the prefix.
+             * @example 0
+             */
+            expireAfterMs?: number;
+            /**
+             * Format: int64
              * @description How long an Idempotency-Key is remembered, in milliseconds.
              * @example 604800000
              */
             idempotencyMs?: number;
+            /** @description Up to 512 bytes of text for your own use. */
+            label?: string;
             /**
              * Format: int64
              * @description The maximum size of the keys, values and headers of a batch together, in bytes.
@@ -2346,6 +2375,8 @@ export interface components {
         };
         /** @description RecordList is a list of records of a partition, in order. */
         RecordList: {
+            /** @description True if the topic is closed and this is the end of the partition; otherwise absent. */
+            closed?: boolean;
             /**
              * Format: int64
              * @description The offset of the oldest record that is still stored.
@@ -2823,6 +2854,20 @@ export interface components {
             /** @description The value, if it was stored as text. */
             valueText?: string;
         };
+        /** @description StreamPrefix is the beginning of the names of short-lived topics. Their first append creates them, and the scope produce may create, close and delete them. */
+        StreamPrefix: {
+            /**
+             * Format: int64
+             * @description The default of their expireAfterMs, and the longest that the scope produce may set; 0: never.
+             * @example 86400000
+             */
+            expireAfterMs: number;
+            /**
+             * @description The beginning of the names. The longest prefix that matches counts.
+             * @example chat.
+             */
+            prefix: string;
+        };
         /** @description Ticket allows GET requests to one path. */
         Ticket: {
             /**
@@ -2844,15 +2889,37 @@ export interface components {
              * @example /events
              */
             path: string;
+            /**
+             * Format: int32
+             * @description How long the ticket is valid, in milliseconds.
+             * @default 3600000
+             */
+            ttlMs: number;
         };
         /** @description Topic describes a topic. */
         Topic: {
+            /**
+             * Format: date-time
+             * @description When the topic was closed; absent while it is open.
+             */
+            closedAt?: string;
             /**
              * Format: date-time
              * @description When the topic was created. A Kafka cluster does not tell.
              * @example 2026-01-02T03:04:05.678Z
              */
             createdAt?: string;
+            /**
+             * Format: int64
+             * @description The time after its last append or change at which the topic is deleted, in milliseconds; 0: never.
+             * @example 0
+             */
+            expireAfterMs: number;
+            /**
+             * Format: date-time
+             * @description When the topic is deleted unless it is used again; absent if it does not expire. The ETag does not cover it.
+             */
+            expiresAt?: string;
             /**
              * @description The id of the topic. A new topic with the same name gets another one.
              * @example 6f1d0b2a9c3e4d58
@@ -2864,6 +2931,8 @@ export interface components {
              * @example 604800000
              */
             idempotencyMs: number;
+            /** @description Text for your own use; absent if it is empty. */
+            label?: string;
             /**
              * Format: int64
              * @description The maximum size of the keys, values and headers of a batch together, in bytes.
@@ -2931,7 +3000,7 @@ export interface components {
             totals?: components["schemas"]["TopicTotals"];
             /**
              * Format: int64
-             * @description The version of the settings. It grows with each change, and is a part of the ETag.
+             * @description The version of the settings. It grows with each change and with the closing, and is a part of the ETag.
              * @example 1
              */
             version: number;
@@ -2998,6 +3067,8 @@ export interface components {
         };
         /** @description TopicRecordList is a list of records of a topic. The records of each partition are in order. */
         TopicRecordList: {
+            /** @description True if the topic is closed and this is its end; otherwise absent. */
+            closed?: boolean;
             /**
              * @description The cursor of the next request.
              * @example AXBu0yEvvnpWAAAAAAADw8jRKg
@@ -3144,10 +3215,18 @@ export interface components {
         UpdateTopicRequest: {
             /**
              * Format: int64
+             * @description The time after its last append or change at which the topic is deleted, in milliseconds; 0: never. Under a stream prefix, the default is that of the prefix.
+             * @example 0
+             */
+            expireAfterMs?: number | null;
+            /**
+             * Format: int64
              * @description How long an Idempotency-Key is remembered, in milliseconds.
              * @example 604800000
              */
             idempotencyMs?: number | null;
+            /** @description Up to 512 bytes of text for your own use. */
+            label?: string | null;
             /**
              * Format: int64
              * @description The maximum size of the keys, values and headers of a batch together, in bytes.
@@ -3413,6 +3492,16 @@ export interface components {
         };
         /** @description `too-large`: The body, batch or record is too large. */
         TooLarge: {
+            headers: {
+                "X-Request-Id": components["headers"]["RequestId"];
+                [name: string]: unknown;
+            };
+            content: {
+                "application/problem+json": components["schemas"]["Problem"];
+            };
+        };
+        /** @description `topic-closed`: The topic is closed. */
+        TopicClosed: {
             headers: {
                 "X-Request-Id": components["headers"]["RequestId"];
                 [name: string]: unknown;
@@ -3713,6 +3802,7 @@ export interface operations {
             401: components["responses"]["BadSignature"];
             403: components["responses"]["Forbidden"];
             404: components["responses"]["UnknownSource"];
+            409: components["responses"]["TopicClosed"];
             413: components["responses"]["TooLarge"];
             415: components["responses"]["UnsupportedMediaType"];
             431: components["responses"]["HeadersTooLarge"];
@@ -3775,7 +3865,13 @@ export interface operations {
                      *       "maxTopicNameBytes": 249,
                      *       "maxWaitMs": 60000,
                      *       "producerWindow": 5,
-                     *       "reorderWaitMs": 100
+                     *       "reorderWaitMs": 100,
+                     *       "streamPrefixes": [
+                     *         {
+                     *           "expireAfterMs": 86400000,
+                     *           "prefix": "chat."
+                     *         }
+                     *       ]
                      *     }
                      */
                     "application/json": components["schemas"]["Limits"];
@@ -4918,6 +5014,7 @@ export interface operations {
                      *       "items": [
                      *         {
                      *           "createdAt": "2026-01-02T03:04:05.678Z",
+                     *           "expireAfterMs": 0,
                      *           "id": "6f1d0b2a9c3e4d58",
                      *           "idempotencyMs": 604800000,
                      *           "maxBatchBytes": 1048576,
@@ -5001,6 +5098,7 @@ export interface operations {
                     /**
                      * @example {
                      *       "createdAt": "2026-01-02T03:04:05.678Z",
+                     *       "expireAfterMs": 0,
                      *       "id": "6f1d0b2a9c3e4d58",
                      *       "idempotencyMs": 604800000,
                      *       "maxBatchBytes": 1048576,
@@ -5100,6 +5198,7 @@ export interface operations {
                     /**
                      * @example {
                      *       "createdAt": "2026-01-02T03:04:05.678Z",
+                     *       "expireAfterMs": 0,
                      *       "id": "6f1d0b2a9c3e4d58",
                      *       "idempotencyMs": 604800000,
                      *       "maxBatchBytes": 1048576,
@@ -5196,6 +5295,7 @@ export interface operations {
                     /**
                      * @example {
                      *       "createdAt": "2026-01-02T03:04:05.678Z",
+                     *       "expireAfterMs": 0,
                      *       "id": "6f1d0b2a9c3e4d58",
                      *       "idempotencyMs": 604800000,
                      *       "maxBatchBytes": 1048576,
@@ -5235,6 +5335,7 @@ export interface operations {
                     /**
                      * @example {
                      *       "createdAt": "2026-01-02T03:04:05.678Z",
+                     *       "expireAfterMs": 0,
                      *       "id": "6f1d0b2a9c3e4d58",
                      *       "idempotencyMs": 604800000,
                      *       "maxBatchBytes": 1048576,
@@ -5411,6 +5512,7 @@ export interface operations {
                     /**
                      * @example {
                      *       "createdAt": "2026-01-02T03:04:05.678Z",
+                     *       "expireAfterMs": 0,
                      *       "id": "6f1d0b2a9c3e4d58",
                      *       "idempotencyMs": 604800000,
                      *       "maxBatchBytes": 1048576,
@@ -5719,8 +5821,7 @@ export interface operations {
             content: {
                 /**
                  * @example {
-                 *       "member": "worker-1",
-                 *       "values": "base64"
+                 *       "member": "worker-1"
                  *     }
                  */
                 "application/json": components["schemas"]["ClaimRequest"];
@@ -6872,7 +6973,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `out-of-order-sequence`: The batch is ahead of its predecessors. `producer-expired`: The producer's state has expired. `producer-fenced`: A newer epoch has replaced this one. `sequence-overlap`: The batch overlaps stored batches. `topic-deleting`: The topic is being deleted. */
+            /** @description `out-of-order-sequence`: The batch is ahead of its predecessors. `producer-expired`: The producer's state has expired. `producer-fenced`: A newer epoch has replaced this one. `sequence-overlap`: The batch overlaps stored batches. `topic-closed`: The topic is closed. `topic-deleting`: The topic is being deleted. */
             409: {
                 headers: {
                     "X-Request-Id": components["headers"]["RequestId"];
@@ -7742,7 +7843,16 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            409: components["responses"]["TopicDeleting"];
+            /** @description `topic-closed`: The topic is closed. `topic-deleting`: The topic is being deleted. */
+            409: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
             413: components["responses"]["TooLarge"];
             415: components["responses"]["UnsupportedMediaType"];
             /** @description `invalid-argument`: A value in the request is not allowed. `key-reused`: The idempotency key was used for another payload. */
@@ -7798,9 +7908,6 @@ export interface operations {
                 content: {
                     /**
                      * @example {
-                     *       "encoding": "hex",
-                     *       "hash": "sha256",
-                     *       "keepHeaders": [],
                      *       "maxBytes": 1048576,
                      *       "preset": "stripe",
                      *       "refusals": [
@@ -7885,9 +7992,6 @@ export interface operations {
                 content: {
                     /**
                      * @example {
-                     *       "encoding": "hex",
-                     *       "hash": "sha256",
-                     *       "keepHeaders": [],
                      *       "maxBytes": 1048576,
                      *       "preset": "stripe",
                      *       "refusals": [
@@ -7913,9 +8017,6 @@ export interface operations {
                 content: {
                     /**
                      * @example {
-                     *       "encoding": "hex",
-                     *       "hash": "sha256",
-                     *       "keepHeaders": [],
                      *       "maxBytes": 1048576,
                      *       "preset": "stripe",
                      *       "refusals": [
@@ -8211,7 +8312,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `consumer-fenced`: The partition was claimed again. `consumer-pushed`: The server pushes this consumer's records. `offset-behind`: The position is before the committed one. `out-of-order-sequence`: The batch is ahead of its predecessors. `producer-expired`: The producer's state has expired. `producer-fenced`: A newer epoch has replaced this one. `sequence-overlap`: The batch overlaps stored batches. `topic-deleting`: The topic is being deleted. */
+            /** @description `consumer-fenced`: The partition was claimed again. `consumer-pushed`: The server pushes this consumer's records. `offset-behind`: The position is before the committed one. `out-of-order-sequence`: The batch is ahead of its predecessors. `producer-expired`: The producer's state has expired. `producer-fenced`: A newer epoch has replaced this one. `sequence-overlap`: The batch overlaps stored batches. `topic-closed`: The topic is closed. `topic-deleting`: The topic is being deleted. */
             409: {
                 headers: {
                     "X-Request-Id": components["headers"]["RequestId"];
