@@ -139,7 +139,8 @@ type ServerStatus struct {
 type Finding struct {
 	// How serious it is; over if there is nothing left to do.
 	Level string `json:"level" validate:"required" enums:"trouble,attention,over" example:"attention"`
-	// A problem code, or disk-low, commits-slow, producers-many, strangers, hook-refused,
+	// A problem code, or disk-low, commits-slow, producers-many, strangers, consumer-stuck,
+	// dead-letters, hook-refused, hook-id-reused, hook-outage,
 	// push-blocked, push-trimmed, secret-key, bucket-outage or bucket-base.
 	Code string `json:"code" validate:"required" example:"out-of-order-sequence"`
 	// The problem in one sentence.
@@ -154,11 +155,11 @@ type Finding struct {
 	PID *int64 `json:"pid,omitzero" example:"7"`
 	// The name of the producer, if it has one.
 	Name string `json:"name,omitempty" example:"importer"`
-	// The consumer, for a push.
+	// The consumer.
 	Consumer string `json:"consumer,omitzero" example:"shop"`
 	// When it started.
 	Since string `json:"since,omitzero" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
-	// The number of refused appends.
+	// How often it has happened, or how many records it concerns.
 	Times int64 `json:"times,omitzero" example:"1"`
 }
 
@@ -183,6 +184,14 @@ type EventTotals struct {
 	// Appends refused for other reasons than their sequence or a condition, such as a wrong
 	// token, topic or body. Requests of strangers do not count.
 	Refused int64 `json:"refused" validate:"required" example:"0"`
+	// Webhooks that were refused although they had a sender's signature header. They do not count in refused.
+	HooksRefused int64 `json:"hooksRefused" validate:"required" example:"0"`
+	// Requests of pushes that the target has accepted.
+	Delivered int64 `json:"delivered" validate:"required" example:"3"`
+	// Requests of pushes that have failed, except those that count in deadLetters.
+	Failed int64 `json:"failed" validate:"required" example:"0"`
+	// Failed requests of pushes after which the record became a dead letter.
+	DeadLetters int64 `json:"deadLetters" validate:"required" example:"0"`
 }
 
 // EventCommits describes durable transactions.

@@ -10,8 +10,8 @@ type SourceRequest struct {
 // SourceSettings are the settings of a source that are not secret.
 type SourceSettings struct {
 	// The sender, which decides how the signature and the event id are found.
-	Preset string `json:"preset" validate:"required" enums:"standard,stripe,github,shopify,slack,twilio,hmac" example:"stripe"`
-	// Where the event id is: header:{name} or body:{JSON pointer}. Default: that of the preset; hmac has none.
+	Preset string `json:"preset" validate:"required" enums:"standard,stripe,github,shopify,slack,twilio,hmac,token" example:"stripe"`
+	// Where the event id is: header:{name} or body:{JSON pointer}. Default: that of the preset; hmac and token have none.
 	IdempotencyKeyFrom string `json:"idempotencyKeyFrom,omitzero"`
 	// Where the record key is, in the same notation. Default: it is the event id.
 	KeyFrom string `json:"keyFrom,omitzero"`
@@ -19,7 +19,7 @@ type SourceSettings struct {
 	KeepHeaders []string `json:"keepHeaders,omitzero"`
 	// For twilio: the URL that Twilio calls, without a query.
 	PublicURL string `json:"publicUrl,omitzero"`
-	// For hmac: the header with the signature.
+	// For hmac: the header with the signature. For token: the header with the secret itself.
 	Header string `json:"header,omitzero"`
 	// For hmac: the text before the signature, such as sha256=.
 	Prefix string `json:"prefix,omitzero"`
@@ -27,6 +27,13 @@ type SourceSettings struct {
 	Encoding string `json:"encoding,omitzero" enums:"hex,base64"`
 	// For hmac: the hash function. Default: sha256.
 	Hash string `json:"hash,omitzero" enums:"sha256,sha1,sha512"`
+	// For hmac: the text that is signed, with {body} once and {timestamp} at most once. Default: the body alone.
+	Signed string `json:"signed,omitzero"`
+	// For hmac, if signed has {timestamp}: where the time is. header:{name}, or part:{name} for name=… in the header with
+	// the signature. It is in seconds, in milliseconds or as in RFC 3339, and may be five minutes off.
+	TimestampFrom string `json:"timestampFrom,omitzero"`
+	// For hmac: the hub.verify_token with which the sender tests the URL, as Meta does.
+	VerifyToken string `json:"verifyToken,omitzero"`
 }
 
 // Source is the sender of a topic's webhooks, which it posts to /hooks/{topic}.
@@ -40,6 +47,18 @@ type Source struct {
 	MaxBytes int64 `json:"maxBytes" validate:"required" example:"1048576"`
 	// The last 20 requests that this server has refused, newest first.
 	Refusals []HookRefusal `json:"refusals" validate:"required"`
+	// For how long a repeat of an event is recognised, in milliseconds. It can be longer than the topic's idempotencyMs.
+	EventIDsKeptMs int64 `json:"eventIdsKeptMs" validate:"required" example:"2678400000"`
+	// The last ten periods in which no server was ready, newest first; null on a gateway. Have the sender redeliver them.
+	Outages *[]HookOutage `json:"outages" validate:"required" extensions:"x-nullable"`
+}
+
+// HookOutage is a period in which webhooks may have been turned away.
+type HookOutage struct {
+	// When a server was last known to be ready. It can be a minute early, but is never late.
+	From string `json:"from" validate:"required" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
+	// When a server was ready again.
+	To string `json:"to" validate:"required" format:"date-time" example:"2026-01-02T03:05:06.789Z"`
 }
 
 // HookRefusal is a webhook that was not stored.

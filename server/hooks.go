@@ -85,6 +85,7 @@ func (s *Server) receiveWebhook(x *request.Exchange, r *http.Request, st store.E
 	outcome := webhook.Stored
 	if acks[0].Duplicate {
 		outcome, x.Header()["Idempotent-Replayed"] = webhook.Duplicate, valueTrue
+		hook.Repeated(&d)
 	}
 	s.hookMetrics.Requested(outcome)
 	if d.Reply != nil {
@@ -99,13 +100,13 @@ func (s *Server) receiveWebhook(x *request.Exchange, r *http.Request, st store.E
 
 // @Summary		Test a webhook's URL
 // @Tags			webhooks
-// @Description	Answers the GET or HEAD with which some senders test a URL. It stores nothing. A GET with the sender's signature is refused, because it is an event that a success would lose.
+// @Description	Answers the GET or HEAD with which some senders test a URL. It stores nothing. A GET with the sender's signature is refused, because it is an event that a success would lose. If the source has a verifyToken, a request with that token in the query parameter hub.verify_token gets its hub.challenge back as text/plain.
 // @Success		200		"The topic has a source"
 // @Success		204		"The answer to a webhook-challenge"
-// @Failure	default	{object}	openapi.Problem	"unknown-source, method-not-allowed, unsupported, not-ready, draining"
+// @Failure	default	{object}	openapi.Problem	"unknown-source, bad-signature, method-not-allowed, unsupported, not-ready, draining"
 // @Router			/hooks/{topic} [get]
 func (s *Server) testWebhook(x *request.Exchange, r *http.Request, _ store.Engine, hook *webhook.Hook) error {
-	reply, err := hook.Probe(r.Method, r.Header)
+	reply, err := hook.ProbeRequest(r.Method, signature.Request{Header: r.Header, Query: r.URL.RawQuery})
 	if err != nil {
 		return err
 	}

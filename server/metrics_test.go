@@ -110,7 +110,8 @@ func TestMetricsTellWhatTheStatusPageShows(t *testing.T) {
 		v := reflect.ValueOf(of)
 		for i := range v.NumField() {
 			field := reflect.Indirect(v.Field(i))
-			if field.Kind() != reflect.Int64 {
+			ofWebhooks := []string{"HooksRefused", "Delivered", "Failed", "DeadLetters"} // see TestTotalsOfWebhooks
+			if field.Kind() != reflect.Int64 || slices.Contains(ofWebhooks, v.Type().Field(i).Name) {
 				continue
 			}
 			name, ok := shown[part][v.Type().Field(i).Name]

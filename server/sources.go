@@ -15,18 +15,25 @@ import (
 // webhooks returns the sources and pushes of the engine. Only handlers that have the engine may call it.
 func (s *Server) webhooks() *webhook.Service { return s.serving.Load().webhooks }
 
-// webhookStatus returns the findings and the metrics of sources and pushes.
+// webhookStatus returns the findings, totals and metrics of sources and pushes.
 func (s *Server) webhookStatus() status.Part {
+	var standby webhook.Standby
 	return status.Part{
-		Metrics: func(e status.Exporter) { s.hookMetrics.Collect(e) },
+		Totals: s.hookMetrics.Totals,
+		Metrics: func(e status.Exporter) {
+			var totals openapi.EventTotals
+			s.hookMetrics.Totals(&totals)
+			s.hookMetrics.Collect(e)
+			e.Counter("hooks_refused_total", "Webhooks refused although they had a sender's signature header, which scanners lack.", totals.HooksRefused)
+		},
 		Findings: func(time.Time) []openapi.Finding {
+			ctx, cancel := context.WithTimeout(context.Background(), time.Second) // a cluster may be away
+			defer cancel()
 			if s.serving.Load() != nil {
-				ctx, cancel := context.WithTimeout(context.Background(), time.Second) // a cluster may be away
-				defer cancel()
-				return s.webhooks().Findings(ctx)
+				return s.webhooks().AllFindings(ctx)
 			}
-			if standby := s.options.Replica; standby != nil {
-				return webhook.StandbyFindings(s.options.SecretKey, standby.ReplicaStatus().Settings)
+			if r := s.options.Replica; r != nil {
+				return standby.Findings(ctx, s.options.SecretKey, new(r.ReplicaStatus()))
 			}
 			return nil
 		},
@@ -63,7 +70,7 @@ func (s *Server) putSource(x *request.Exchange, r *http.Request, _ store.Engine,
 
 // @Summary		Describe a topic's source
 // @Tags			webhooks
-// @Description	Returns the settings of the source without its secrets, and the last requests that this server has refused.
+// @Description	Returns the settings of the source without its secrets, the last requests that this server has refused, and the last periods in which no server was ready.
 // @Success		200		{object}	openapi.Source	"The source"
 // @Failure	default	{object}	openapi.Problem	"unknown-source"
 // @Router			/topics/{topic}/source [get]

@@ -20,6 +20,35 @@ type Settings interface {
 	Settings(ctx context.Context) (all []Setting, changed <-chan struct{}, err error)
 }
 
+// SettingsFeed is for engines that can tell which of their [Settings] have changed, so that following them costs the
+// same however many there are. Callers use [SettingsSince], which works with every engine that has settings.
+type SettingsFeed interface {
+	// SettingsSince returns what has changed after the update with a version. For 0, and for a version that is too
+	// old, it returns all settings.
+	SettingsSince(ctx context.Context, version uint64) (SettingsUpdate, error)
+}
+
+// SettingsUpdate brings a copy of the settings up to date.
+type SettingsUpdate struct {
+	// Settings have changed. Each comes once, and without a value if it was deleted. The caller must not change them.
+	Settings []Setting
+	// Whole means that Settings are all that exist.
+	Whole bool
+	// Version is for the next call.
+	Version uint64
+	// Changed is closed as the channel of [Settings] is.
+	Changed <-chan struct{}
+}
+
+// SettingsSince is [SettingsFeed.SettingsSince]. Without a feed, each update is whole.
+func SettingsSince(ctx context.Context, s Settings, version uint64) (SettingsUpdate, error) {
+	if feed, ok := s.(SettingsFeed); ok {
+		return feed.SettingsSince(ctx, version)
+	}
+	all, changed, err := s.Settings(ctx)
+	return SettingsUpdate{Settings: all, Whole: true, Changed: changed}, err
+}
+
 // Setting is a named value of a topic.
 type Setting struct {
 	Topic   string

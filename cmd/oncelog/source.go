@@ -14,23 +14,26 @@ import (
 
 type sourceCmd struct {
 	Set    sourceSetCmd    `cmd:"" help:"Accept a sender's signed webhooks at /hooks/TOPIC. Creates the topic if necessary."`
-	Show   sourceShowCmd   `cmd:"" help:"Show a topic's source and its last refusals."`
+	Show   sourceShowCmd   `cmd:"" help:"Show a topic's source, its last refusals, and the outages to redeliver."`
 	Find   sourceFindCmd   `cmd:"" help:"Tell whether an event has arrived."`
 	Delete sourceDeleteCmd `cmd:"" help:"Refuse a topic's webhooks. Its records stay."`
 }
 
 type sourceSetCmd struct {
 	Topic              string   `arg:"" help:"The topic."`
-	Preset             string   `required:"" enum:"standard,stripe,github,shopify,slack,twilio,hmac" placeholder:"SENDER" help:"One of ${enum}."`
+	Preset             string   `required:"" enum:"standard,stripe,github,shopify,slack,twilio,hmac,token" placeholder:"SENDER" help:"One of ${enum}."`
 	SecretFile         string   `required:"" placeholder:"FILE" help:"File with the sender's secret, or with two lines while you change it. - is standard input."`
 	IdempotencyKeyFrom string   `placeholder:"PLACE" help:"Where the event id is, such as header:X-Event-Id or body:/id. Default: that of the preset."`
 	KeyFrom            string   `placeholder:"PLACE" help:"Where the record key is, which chooses the partition. Default: it is the event id."`
 	KeepHeaders        []string `placeholder:"NAME" help:"More headers to store with the record."`
 	PublicURL          string   `name:"public-url" placeholder:"URL" help:"For twilio: the URL that Twilio calls, without a query."`
-	Header             string   `placeholder:"NAME" help:"For hmac: the header with the signature."`
+	Header             string   `placeholder:"NAME" help:"For hmac: the header with the signature. For token: the header with the secret itself."`
 	Prefix             string   `placeholder:"TEXT" help:"For hmac: the text before the signature, such as sha256=."`
 	Encoding           string   `placeholder:"NAME" help:"For hmac: hex or base64. Default hex."`
 	Hash               string   `placeholder:"NAME" help:"For hmac: sha256, sha1 or sha512. Default sha256."`
+	Signed             string   `placeholder:"TEXT" help:"For hmac: the text that is signed, with {body} once and {timestamp} at most once. Default: the body alone."`
+	TimestampFrom      string   `placeholder:"PLACE" help:"For hmac: where {timestamp} is. header:NAME, or part:NAME for NAME=… in the header with the signature."`
+	VerifyToken        string   `placeholder:"TEXT" help:"For hmac: the hub.verify_token with which the sender tests the URL, as Meta does."`
 	output
 	remote
 }
@@ -43,6 +46,7 @@ func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, client *producer.Cli
 	request := openapi.SourceRequest{SourceSettings: openapi.SourceSettings{
 		Preset: c.Preset, IdempotencyKeyFrom: c.IdempotencyKeyFrom, KeyFrom: c.KeyFrom, KeepHeaders: c.KeepHeaders,
 		PublicURL: c.PublicURL, Header: c.Header, Prefix: c.Prefix, Encoding: c.Encoding, Hash: c.Hash,
+		Signed: c.Signed, TimestampFrom: c.TimestampFrom, VerifyToken: c.VerifyToken,
 	}}
 	if request.Secrets, err = readSecrets(std, c.SecretFile, c.Preset); err != nil {
 		return err
@@ -83,7 +87,7 @@ func (c *sourceShowCmd) Run(ctx context.Context, std *stdio, client *producer.Cl
 	if err != nil {
 		return err
 	}
-	columns := []string{sourceColumns}
+	columns := []string{sourceColumns, "eventIdsKeptMs"}
 	for _, optional := range [][2]string{
 		{"idempotencyKeyFrom", source.IdempotencyKeyFrom},
 		{"keyFrom", source.KeyFrom},
@@ -93,6 +97,9 @@ func (c *sourceShowCmd) Run(ctx context.Context, std *stdio, client *producer.Cl
 		{"prefix", source.Prefix},
 		{"encoding", source.Encoding},
 		{"hash", source.Hash},
+		{"signed", source.Signed},
+		{"timestampFrom", source.TimestampFrom},
+		{"verifyToken", source.VerifyToken},
 	} {
 		if optional[1] != "" {
 			columns = append(columns, optional[0])
@@ -100,6 +107,12 @@ func (c *sourceShowCmd) Run(ctx context.Context, std *stdio, client *producer.Cl
 	}
 	if err := writeItems(std, c.output, []openapi.Source{source}, strings.Join(columns, " ")); err != nil {
 		return err
+	}
+	if c.Output != outputJSON && source.Outages != nil && len(*source.Outages) > 0 {
+		fmt.Fprint(std.out, "\nNo server was ready in these periods, so have the sender redeliver them:\n")
+		for _, o := range *source.Outages { // not as a table, which may round them: they are for the sender's form or API
+			fmt.Fprintf(std.out, "from %s to %s\n", o.From, o.To)
+		}
 	}
 	return writePart(std, c.output, "Last refusals", source.Refusals, "at code detail")
 }

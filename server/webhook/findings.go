@@ -8,9 +8,11 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/internal/status"
 	"github.com/oncelog/oncelog/server/webhook/push"
 	"github.com/oncelog/oncelog/store"
 )
@@ -18,72 +20,77 @@ import (
 // The codes of findings.
 const (
 	findingRefused = "hook-refused"
-	findingBlocked = "push-blocked"
+	findingReused  = "hook-id-reused"
+	findingOutage  = "hook-outage"
+	findingBlocked = status.CodePushBlocked
 	findingTrimmed = "push-trimmed"
 	findingKey     = "secret-key"
 )
-
-// level is that of all these findings.
-const level = "attention"
 
 // blockedAfter is the number of failures in a row from which a push counts as blocked.
 const blockedAfter = 3
 
 // Findings returns what needs attention, the most urgent first. It is fast enough to be called every second.
-func (s *Service) Findings(ctx context.Context) (all []openapi.Finding) {
+func (s *Service) Findings(ctx context.Context) []openapi.Finding {
+	return slices.DeleteFunc(s.AllFindings(ctx), func(f openapi.Finding) bool { return f.Level == status.LevelOver })
+}
+
+// AllFindings is like [Service.Findings], but includes those of the last day that are over.
+func (s *Service) AllFindings(ctx context.Context) []openapi.Finding {
 	if s.settings != nil {
-		_, _ = s.view(ctx) // if it fails, the last one has to do
+		_, _ = s.view(ctx) // if it fails, what it has must do
 	}
-	now, v := s.o.Now(), s.loaded.Load()
-	for _, src := range v.sources {
-		if e, ok := src.alarm.get(now); ok && s.exists(ctx, &src.stored) {
-			topic := src.stored.Topic
-			all = append(all, e.finding(openapi.Finding{
-				Code: findingRefused, Topic: topic,
-				Sentence: fmt.Sprintf("%s refused for %s: %s.", counted(e.times, "webhook was", "webhooks were"), topic, e.detail),
-				Advice:   fmt.Sprintf("oncelog source show %s lists the reasons. Mend the cause, then have the sender resend the events: not all do by themselves.", topic),
-			}))
-		}
-	}
-	if e, ok := s.strangers.sum(now); ok {
-		all = append(all, e.finding(openapi.Finding{
-			Code:     findingRefused,
-			Sentence: fmt.Sprintf("%s sent to a topic without a source, the last to /hooks/%s.", counted(e.times, "signed webhook was", "signed webhooks were"), cmp.Or(e.detail, "…")),
-			Advice:   "Check the URL that the sender has, or create the source with oncelog source set. Then have the sender resend the events.",
-		}))
-	}
+	now := s.o.Now()
 	s.mu.Lock()
 	workers := slices.Collect(maps.Values(s.workers))
 	s.mu.Unlock()
+	var blocked []openapi.Finding
 	for _, w := range workers {
-		all = append(all, w.findings(now)...)
+		if f, is := w.blocked(); is {
+			f.Level, f.Topic, f.Consumer = status.LevelAttention, w.name.Topic, w.name.Consumer
+			blocked = append(blocked, f)
+		}
 	}
-	slices.SortFunc(all, func(a, b openapi.Finding) int {
-		return cmp.Or(cmp.Compare(a.Code, b.Code), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Consumer, b.Consumer))
+	slices.SortFunc(blocked, func(a, b openapi.Finding) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Consumer, b.Consumer))
 	})
-	all = append(keyFinding(s.locked(ctx, v)), all...)
-	for i := range all {
-		all[i].Level = level
-	}
-	return all
+	locked := slices.DeleteFunc(s.loaded.lockedSettings(), func(setting store.Setting) bool { return !s.exists(ctx, &setting) })
+	return slices.Concat(keyFinding(locked), s.incidents.Findings(now), blocked, s.outageFinding(now))
 }
 
 // StandbyFindings is [Service.Findings] for a server that has only a copy of the settings. It warns if sources or
 // pushes would stop working when this server takes over.
 func StandbyFindings(k *Key, settings []store.Setting) []openapi.Finding {
-	var locked []*store.Setting
-	var ignored json.RawMessage
-	for i := range settings {
-		if s := &settings[i]; (s.Name == sourceName || strings.HasPrefix(s.Name, pushPrefix)) && !k.unpack(s, &ignored, &ignored) {
-			locked = append(locked, s)
-		}
-	}
-	return keyFinding(locked)
+	return keyFinding(slices.DeleteFunc(slices.Clone(settings), func(s store.Setting) bool { return !k.locksOut(&s) }))
 }
 
-func (e *episode) finding(f openapi.Finding) openapi.Finding {
-	f.Since, f.Times = formatTime(e.since), e.times
-	return f
+// locksOut reports whether a setting is a source or a push that the key does not open.
+func (k *Key) locksOut(s *store.Setting) bool {
+	var ignored json.RawMessage
+	return len(s.Value) > 0 && (s.Name == sourceName || strings.HasPrefix(s.Name, pushPrefix)) && !k.unpack(s, &ignored, &ignored)
+}
+
+// Standby is for calling [StandbyFindings] again and again: it opens only the settings that have changed. The zero
+// value is ready. It is not safe for concurrent use.
+type Standby struct {
+	version uint64
+	locked  map[settingID]store.Setting
+}
+
+// Findings returns the findings for the settings that a standby has followed.
+func (s *Standby) Findings(ctx context.Context, k *Key, followed *store.ReplicaStatus) []openapi.Finding {
+	if followed.SettingsFeed == nil {
+		return StandbyFindings(k, followed.Settings)
+	}
+	if u, err := followed.SettingsFeed.SettingsSince(ctx, s.version); err == nil {
+		if s.version = u.Version; u.Whole {
+			s.locked = map[settingID]store.Setting{}
+		}
+		for _, setting := range u.Settings {
+			putOrDelete(s.locked, idOf(&setting), setting, k.locksOut(&setting))
+		}
+	}
+	return keyFinding(slices.Collect(maps.Values(s.locked)))
 }
 
 // exists reports whether the topic of a setting may still exist.
@@ -95,26 +102,11 @@ func (s *Service) exists(ctx context.Context, setting *store.Setting) bool {
 	return err == nil && t.ID == setting.TopicID || err != nil && store.CodeOf(err) != store.CodeUnknownTopic
 }
 
-// locked returns the sources and pushes that the key does not open.
-func (s *Service) locked(ctx context.Context, v *view) (all []*store.Setting) {
-	for _, src := range v.sources {
-		if src.locked() && s.exists(ctx, &src.stored) {
-			all = append(all, &src.stored)
-		}
-	}
-	for _, p := range v.pushes {
-		if p.target == nil && s.exists(ctx, &p.stored) {
-			all = append(all, &p.stored)
-		}
-	}
-	return all
-}
-
-func keyFinding(locked []*store.Setting) []openapi.Finding {
+func keyFinding(locked []store.Setting) []openapi.Finding {
 	if len(locked) == 0 {
 		return nil
 	}
-	first := slices.MinFunc(locked, func(a, b *store.Setting) int {
+	first := slices.MinFunc(locked, func(a, b store.Setting) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Topic, b.Topic))
 	})
 	what := "the source of " + first.Topic
@@ -125,32 +117,40 @@ func keyFinding(locked []*store.Setting) []openapi.Finding {
 		what += fmt.Sprintf(" and %d more", len(locked)-1)
 	}
 	return []openapi.Finding{{
-		Code: findingKey, Level: level, Times: int64(len(locked)),
+		Code: findingKey, Level: status.LevelAttention, Times: int64(len(locked)),
 		Sentence: "This server's secret key does not open " + what + ".",
 		Advice: "Such sources refuse webhooks, and such pushes wait. Start the server with the key that sealed them " +
 			"(--secret-key-file, or secret.key in the data directory; it is in no backup), or set them again.",
 	}}
 }
 
-func (w *worker) findings(now time.Time) (all []openapi.Finding) {
-	if f, blocked := w.blocked(now); blocked {
-		all = append(all, f)
+// stall counts the calls to the engine that have failed in a row for a push.
+type stall struct {
+	mu     sync.Mutex
+	since  time.Time
+	times  int64
+	detail string // of the last one
+}
+
+// add counts a failure, and reports whether it is the first.
+func (s *stall) add(now time.Time, detail string) (first bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.times++; s.times == 1 {
+		s.since = now
 	}
-	if e, ok := w.trimmed.get(now); ok {
-		all = append(all, e.finding(openapi.Finding{
-			Code:     findingTrimmed,
-			Sentence: fmt.Sprintf("%s deleted from %s before the push %s had sent them.", counted(e.times, "record was", "records were"), w.name.Topic, w.name.Consumer),
-			Advice:   "The target will never get them. Retention does not wait for a push, so make it longer than the target can be away.",
-		}))
-	}
-	for i := range all {
-		all[i].Topic, all[i].Consumer = w.name.Topic, w.name.Consumer
-	}
-	return all
+	s.detail = detail
+	return s.times == 1
+}
+
+func (s *stall) clear() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.times = 0
 }
 
 // blocked says what holds a push up, if anything does.
-func (w *worker) blocked(now time.Time) (openapi.Finding, bool) {
+func (w *worker) blocked() (openapi.Finding, bool) {
 	w.mu.Lock()
 	because := w.because
 	w.mu.Unlock()
@@ -177,15 +177,17 @@ func (w *worker) blocked(now time.Time) (openapi.Finding, bool) {
 				"skip it with oncelog consumers seek, or give the push a dead-letter topic.",
 		}, true
 	}
-	e, stalled := w.stalled.get(now)
-	if !stalled || e.times < blockedAfter {
+	stalled := &w.stalled
+	stalled.mu.Lock()
+	defer stalled.mu.Unlock()
+	if stalled.times < blockedAfter {
 		return openapi.Finding{}, false
 	}
-	return e.finding(openapi.Finding{
-		Code:     findingBlocked,
-		Sentence: fmt.Sprintf("The push %s cannot read or commit in %s: %s.", consumer, topic, e.detail),
+	return openapi.Finding{
+		Code: findingBlocked, Since: formatTime(stalled.since), Times: stalled.times,
+		Sentence: fmt.Sprintf("The push %s cannot read or commit in %s: %s.", consumer, topic, stalled.detail),
 		Advice:   "It keeps trying, and goes on by itself when the cause is mended.",
-	}), true
+	}, true
 }
 
 func counted(n int64, one, more string) string {

@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"context"
+	"hash/maphash"
 	"net/http"
 	"slices"
 	"time"
@@ -44,14 +45,24 @@ func (s *Service) Hook(ctx context.Context, topic string) (Hook, error) {
 	return h, err
 }
 
-// Probe answers a GET or a HEAD, with which senders test a URL.
+// Probe is [Hook.ProbeRequest] for a request without a query.
 func (h *Hook) Probe(method string, header http.Header) (*signature.Reply, error) {
+	return h.ProbeRequest(method, signature.Request{Header: header})
+}
+
+// ProbeRequest answers a GET or a HEAD, with which senders test a URL.
+func (h *Hook) ProbeRequest(method string, req signature.Request) (*signature.Reply, error) {
 	r := h.source.reader
-	header = r.Normalize(header)
-	if method == http.MethodGet && r.Signed(header) {
+	req.Header = r.Normalize(req.Header)
+	switch reply, err := r.Subscribe(&req); {
+	case err != nil:
+		return nil, &store.Error{Code: store.CodeBadSignature, Detail: err.Error()}
+	case reply != nil:
+		return reply, nil
+	case method == http.MethodGet && r.Signed(req.Header):
 		return nil, store.Errorf(problem.CodeMethodNotAllowed, "this is an event, but only POST stores one; set the sender's method to POST")
 	}
-	if reply := r.Greet(&signature.Request{Header: header}); reply != nil {
+	if reply := r.Greet(&req); reply != nil {
 		return reply, nil
 	}
 	return &signature.Reply{Status: http.StatusOK}, nil
@@ -63,6 +74,8 @@ type Delivery struct {
 	Unit store.Unit
 	// Reply is the answer, after the unit is committed. Nil: the sender takes the usual answer to an append.
 	Reply *signature.Reply
+
+	bodyHash uint64 // for [Hook.Repeated]
 }
 
 // Receive verifies a POST, and says what to store and what to answer. It stores nothing itself.
@@ -89,7 +102,7 @@ func (h *Hook) Receive(req signature.Request) (Delivery, error) {
 	// The limit is about the body. A sender cannot know what is added to it, and would lose the event.
 	b.PayloadBytes, b.LargestRecord = len(req.Body), len(req.Body)
 	partition := store.Partition{Topic: h.topic.Name, Number: batch.KeyPartition(rec.Key, h.topic.Partitions)}
-	return Delivery{Reply: r.Receipt, Unit: store.Unit{
+	return Delivery{Reply: r.Receipt, bodyHash: maphash.Bytes(bodySeed, req.Body), Unit: store.Unit{
 		Principal: Principal(h.topic.Name),
 		Key:       &store.Key{Text: id, AnyPayload: true, AtLeast: keepIDs},
 		Appends:   []store.Append{{Partition: partition, Batch: b}},

@@ -6,9 +6,9 @@ import (
 	"crypto/rand"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/oncelog/oncelog/server/internal/status"
 	"github.com/oncelog/oncelog/server/webhook/push"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/fair"
@@ -50,11 +50,12 @@ type Service struct {
 	clustered bool
 	shared    bool // other servers can change the settings
 
-	loading sync.Mutex
-	loaded  atomic.Pointer[view]
+	loading  sync.Mutex // held while loaded is updated
+	loaded   *view
+	changing *fair.Gate // see lock
 
-	changing  sync.Mutex // held from the check of a change until it is stored
-	strangers strangers
+	incidents status.Incidents
+	outages   outageTracker
 
 	client  *push.Client
 	gate    *fair.Gate
@@ -81,9 +82,9 @@ func Start(engine store.Engine, o Options) *Service {
 	}
 	s := &Service{
 		o: o, engine: engine, client: push.NewClient(&o.Guard), member: memberPrefix, workers: map[pushID]*worker{},
-		gate: fair.NewGate(fair.Limits{Each: maxRequestsOfAPush, All: maxRequests}),
+		gate:   fair.NewGate(fair.Limits{Each: maxRequestsOfAPush, All: maxRequests}),
+		loaded: newView(), changing: fair.NewGate(fair.Limits{Each: 1}),
 	}
-	s.loaded.Store(&view{})
 	s.settings, _ = store.As[store.Settings](engine)
 	s.consumers, _ = store.As[store.Consumers](engine)
 	if _, s.clustered = store.As[store.Clustered](engine); s.clustered {
@@ -116,10 +117,11 @@ func (s *Service) follow() {
 			return
 		}
 		if v != nil {
-			changed = v.changed
+			changed = v.outdated()
 		}
 		select {
 		case <-changed:
+		case <-s.loaded.updated: // a request was quicker to notice
 		case <-again:
 		case <-s.alive.Done():
 		}
@@ -129,7 +131,7 @@ func (s *Service) follow() {
 func (s *Service) stopFollowing(v *view) bool {
 	s.syncing.Lock()
 	defer s.syncing.Unlock()
-	s.following = s.shared || len(v.pushes) > 0 || !v.current()
+	s.following = s.shared || !v.current() || v.needsWorkers()
 	return !s.following
 }
 
@@ -149,7 +151,9 @@ func (s *Service) dismissAll() {
 	s.syncing.Lock()
 	defer s.syncing.Unlock()
 	s.closed = true
-	s.dismiss(&view{})
+	for id := range s.workers {
+		s.dismiss(id)
+	}
 }
 
 // Close stops the pushes. It returns when they have committed and given their leases back. Webhooks are still

@@ -1,12 +1,10 @@
 package webhook
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/oncelog/oncelog/server/webhook/signature"
 	"github.com/oncelog/oncelog/store"
@@ -15,6 +13,7 @@ import (
 // The names of a topic's settings. The prefixes are followed by the name of a consumer.
 const (
 	sourceName  = "source"
+	aliveName   = "alive" // see outages.go
 	pushPrefix  = "push/"
 	pausePrefix = "pause/" // apart from the push, so that a pause on one gateway cannot undo a PUT on another
 )
@@ -61,77 +60,6 @@ func (k *Key) unpack(s *store.Setting, shown, secret any) bool {
 	return ok && json.Unmarshal(plain, secret) == nil
 }
 
-// view is all sources and pushes at one moment. It does not change. It knows topics by id, because a cluster may
-// still list the settings of a deleted topic.
-type view struct {
-	sources map[string]*Source
-	pushes  map[pushID]*pushSetting
-	pauses  map[pushID]pause
-	changed <-chan struct{}
-}
-
-type pushID struct{ topicID, consumer string }
-
-func (v *view) current() bool {
-	if v.changed == nil {
-		return false
-	}
-	select {
-	case <-v.changed:
-		return false
-	default:
-		return true
-	}
-}
-
-// view returns the settings, with every change that this server has acknowledged.
-func (s *Service) view(ctx context.Context) (*view, error) {
-	if v := s.loaded.Load(); v.current() {
-		return v, nil
-	}
-	s.loading.Lock()
-	defer s.loading.Unlock()
-	old := s.loaded.Load()
-	if old.current() {
-		return old, nil
-	}
-	// A setting need not be in a bucket yet: whatever it leads to is a claim or a commit, and those wait.
-	all, changed, err := s.settings.Settings(store.Peek(ctx))
-	if err != nil {
-		return nil, err
-	}
-	v := &view{sources: map[string]*Source{}, pushes: map[pushID]*pushSetting{}, pauses: map[pushID]pause{}, changed: changed}
-	for i := range all {
-		s.add(v, old, &all[i])
-	}
-	s.loaded.Store(v)
-	return v, nil
-}
-
-// add adds a setting to a view. What has not changed is taken from the old one.
-func (s *Service) add(v, old *view, setting *store.Setting) {
-	if setting.Name == sourceName {
-		src := old.sources[setting.TopicID]
-		if src == nil || src.locked() || !bytes.Equal(src.stored.Value, setting.Value) {
-			src = s.openSource(setting, src)
-		}
-		v.sources[setting.TopicID] = src
-	} else if consumer, ok := strings.CutPrefix(setting.Name, pushPrefix); ok {
-		id := pushID{setting.TopicID, consumer}
-		p := old.pushes[id]
-		if p == nil || p.target == nil || !bytes.Equal(p.stored.Value, setting.Value) {
-			p = s.openPush(setting)
-		}
-		v.pushes[id] = p
-	} else if consumer, ok := strings.CutPrefix(setting.Name, pausePrefix); ok {
-		var p pause
-		if json.Unmarshal(setting.Value, &p) != nil {
-			p.Paused = true
-		}
-		v.pauses[pushID{setting.TopicID, consumer}] = p
-	}
-}
-
 // find returns a topic and the settings.
 func (s *Service) find(ctx context.Context, topic string) (store.Topic, *view, error) {
 	if s.settings == nil {
@@ -143,6 +71,13 @@ func (s *Service) find(ctx context.Context, topic string) (store.Topic, *view, e
 	}
 	v, err := s.view(ctx)
 	return t, v, err
+}
+
+// lock keeps others from changing a setting between the check of a change and its write. Changes of different
+// settings do not wait for each other, so that they can share a write.
+func (s *Service) lock(ctx context.Context, topic, name string) (unlock func(), err error) {
+	pass, err := s.changing.Enter(ctx, topic+"/"+name, 1)
+	return pass.Leave, err
 }
 
 // remove deletes a setting.

@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,7 +20,7 @@ type Source struct {
 	reader *reader // nil: the key does not open the secrets
 
 	refusals *recent[openapi.HookRefusal] // shared with the topic's earlier sources
-	alarm    alarm
+	repeats  repeats
 }
 
 type shownSource struct {
@@ -40,7 +41,10 @@ type reader struct {
 // newReader checks the settings of a source.
 func newReader(in *openapi.SourceSettings, secrets []string) (r *reader, err error) {
 	r = &reader{}
-	options := signature.Options{PublicURL: in.PublicURL, Header: in.Header, Prefix: in.Prefix, Encoding: in.Encoding, Hash: in.Hash}
+	options := signature.Options{
+		PublicURL: in.PublicURL, Header: in.Header, Prefix: in.Prefix, Encoding: in.Encoding, Hash: in.Hash,
+		Signed: in.Signed, TimestampFrom: in.TimestampFrom, VerifyToken: in.VerifyToken,
+	}
 	if r.Scheme, err = signature.New(in.Preset, options, secrets); err != nil {
 		return nil, asInvalid(err)
 	}
@@ -55,14 +59,14 @@ func newReader(in *openapi.SourceSettings, secrets []string) (r *reader, err err
 		return nil, invalid("idempotencyKeyFrom", "is required for the preset "+in.Preset+": the place of the event id, such as body:/id or header:X-Event-Id")
 	}
 	for _, text := range idFrom {
-		p, err := place.Parse(text)
+		p, err := r.parsePlace(text)
 		if err != nil {
 			return nil, invalid("idempotencyKeyFrom", err.Error())
 		}
 		r.idFrom = append(r.idFrom, p)
 	}
 	if in.KeyFrom != "" {
-		p, err := place.Parse(in.KeyFrom)
+		p, err := r.parsePlace(in.KeyFrom)
 		if err != nil {
 			return nil, invalid("keyFrom", err.Error())
 		}
@@ -71,9 +75,22 @@ func newReader(in *openapi.SourceSettings, secrets []string) (r *reader, err err
 	return r, r.setKept(in.KeepHeaders)
 }
 
+// parsePlace is [place.Parse] for a place whose text will be stored.
+func (r *reader) parsePlace(text string) (place.Place, error) {
+	p, err := place.Parse(text)
+	if err == nil && p.Kind == place.Header && r.HasSecret(p.Name) {
+		err = errors.New("must not be the header " + p.Name + ", which holds the secret")
+	}
+	return p, err
+}
+
+// presetHeaders is the room that keepHeaders must leave for those of a preset. It stays as it is when a preset comes to
+// keep more, or a stored source would stop working; a record loses the headers that do not fit.
+const presetHeaders = 4
+
 func (r *reader) setKept(more []string) error {
 	r.keep = slices.Clone(r.Kept)
-	if most := store.MaxHeaders - len(r.keep); len(more) > most {
+	if most := store.MaxHeaders - min(len(r.keep), presetHeaders); len(more) > most {
 		return invalid("keepHeaders", "must have at most "+strconv.Itoa(most)+" names")
 	}
 	for i, name := range more {
@@ -100,7 +117,6 @@ func (s *Service) openSource(setting *store.Setting, earlier *Source) *Source {
 			src.reader = r
 		}
 	}
-	s.strangers.forget(setting.Topic)
 	return src
 }
 
@@ -113,10 +129,11 @@ func (s *Service) source(ctx context.Context, topic string) (store.Topic, *Sourc
 	if err != nil {
 		return t, nil, err
 	}
-	if v.sources[t.ID] == nil {
+	src := v.source(t.ID)
+	if src == nil {
 		return t, nil, unknownSource(topic)
 	}
-	return t, v.sources[t.ID], nil
+	return t, src, nil
 }
 
 // CheckSource fails with CodeInvalidArgument if [Service.PutSource] would refuse the settings.
@@ -127,8 +144,11 @@ func CheckSource(in *openapi.SourceRequest) error {
 
 // PutSource sets the sender of a topic's webhooks, and reports whether the topic had none.
 func (s *Service) PutSource(ctx context.Context, topic string, in *openapi.SourceRequest) (created bool, err error) {
-	s.changing.Lock()
-	defer s.changing.Unlock()
+	unlock, err := s.lock(ctx, topic, sourceName)
+	if err != nil {
+		return false, err
+	}
+	defer unlock()
 	t, v, err := s.find(ctx, topic)
 	if err != nil {
 		return false, err
@@ -140,7 +160,12 @@ func (s *Service) PutSource(ctx context.Context, topic string, in *openapi.Sourc
 	if err != nil {
 		return false, err
 	}
-	return v.sources[t.ID] == nil, s.settings.PutSetting(ctx, setting)
+	created = v.source(t.ID) == nil
+	if err := s.settings.PutSetting(ctx, setting); err != nil {
+		return created, err
+	}
+	s.writeAlive(ctx, true)
+	return created, nil
 }
 
 // DescribeSource returns what may be shown of a topic's source.
@@ -154,14 +179,17 @@ func (s *Service) DescribeSource(ctx context.Context, topic string) (openapi.Sou
 	}
 	return openapi.Source{
 		Topic: topic, SourceSettings: src.shown.SourceSettings, SecretCount: src.shown.SecretCount,
-		MaxBytes: s.maxBytes(&t), Refusals: src.refusals.list(),
+		MaxBytes: s.maxBytes(&t), EventIDsKeptMs: s.idsKeptMs(&t), Refusals: src.refusals.list(), Outages: s.outageList(ctx),
 	}, nil
 }
 
 // DeleteSource makes a topic refuse webhooks. The ids of its events are kept.
 func (s *Service) DeleteSource(ctx context.Context, topic string) error {
-	s.changing.Lock()
-	defer s.changing.Unlock()
+	unlock, err := s.lock(ctx, topic, sourceName)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	t, _, err := s.source(ctx, topic)
 	if err != nil {
 		return err
@@ -173,6 +201,14 @@ func (s *Service) DeleteSource(ctx context.Context, topic string) error {
 func (s *Service) HasSource(ctx context.Context, topic string) bool {
 	_, _, err := s.source(ctx, topic)
 	return err == nil
+}
+
+// idsKeptMs returns how long the event ids of a topic are remembered.
+func (s *Service) idsKeptMs(t *store.Topic) int64 {
+	if s.clustered { // the brokers decide
+		return t.Config.IdempotencyMs
+	}
+	return (&store.Key{AtLeast: keepIDs}).LifetimeMs(&t.Config)
 }
 
 func (s *Service) maxBytes(t *store.Topic) int64 {

@@ -2,7 +2,6 @@ package bolt
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -21,8 +20,6 @@ type Follower struct {
 	s     *Store
 	at    Attachment
 	saved time.Duration // the steady clock when the last checkpoint began
-
-	settings []store.Setting // as they were last listed
 }
 
 // OpenFollower opens an attached directory and deletes its journal, which may have groups that never reached the log.
@@ -63,11 +60,12 @@ func (f *Follower) Tokens() []byte { return bytes.Clone(f.s.tokens) }
 
 // Settings returns the settings of all topics. The caller must not change them.
 func (f *Follower) Settings() []store.Setting {
-	if f.s.settings.current == nil { // they have changed since
-		f.settings, _, _ = f.s.Settings(context.Background()) // it fails only after Close
-	}
-	return f.settings
+	all, _ := f.s.settings.table.All()
+	return all
 }
+
+// SettingsFeed returns the settings as they are followed. Unlike the follower, it is safe for concurrent use.
+func (f *Follower) SettingsFeed() store.SettingsFeed { return f.s.settings.table }
 
 // Follow checks and applies the groups of a slot, which may have none. It skips those that it has already, so begin
 // with the slot of [Follower.Attachment]. If a group changes the tokens, it first calls saveTokens, unless that is nil.

@@ -7,14 +7,18 @@ import (
 	"strings"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/internal/settingtable"
 )
 
-// settings are the settings of all topics. mu of the store guards them.
+// settings are the settings of all topics.
 type settings struct {
-	of map[uint64]map[string]store.Setting // by the uid of the topic's first partition, and the key of the row
-	// current ends with the next change, and when the store closes. It is nil if nobody has asked since.
-	current context.Context //nolint:containedctx // only a signal
-	outdate context.CancelFunc
+	// of finds them by the uid of the topic's first partition, and the key of the row. mu of the store guards it.
+	of    map[uint64]map[string]store.Setting
+	table *settingtable.Table
+}
+
+func newSettings() settings {
+	return settings{of: map[uint64]map[string]store.Setting{}, table: &settingtable.Table{}}
 }
 
 // settingKey has a hash of the name, which may be longer than bbolt allows for keys.
@@ -30,7 +34,8 @@ func (s *Store) PutSetting(ctx context.Context, setting store.Setting) error {
 	}
 	remove := len(setting.Value) == 0
 	row := append(appendText(nil, []byte(setting.Name)), setting.Value...)
-	return s.control(ctx, func(g *group) error {
+	// It depends only on the topic, which is never deleted in a group that is shared.
+	return s.share(ctx, 1+len(row)/rowWork, func(g *group) error {
 		t, err := s.topicNamed(setting.Topic)
 		if err != nil {
 			return err
@@ -56,17 +61,16 @@ func (s *Store) Settings(context.Context) (all []store.Setting, changed <-chan s
 	if err := s.usable(); err != nil {
 		return nil, nil, err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, ofTopic := range s.settings.of {
-		for _, setting := range ofTopic {
-			all = append(all, setting)
-		}
+	all, changed = s.settings.table.All()
+	return all, changed, nil
+}
+
+// SettingsSince lists the settings that have changed; see [store.SettingsFeed].
+func (s *Store) SettingsSince(ctx context.Context, version uint64) (store.SettingsUpdate, error) {
+	if err := s.usable(); err != nil {
+		return store.SettingsUpdate{}, err
 	}
-	if s.settings.current == nil {
-		s.settings.current, s.settings.outdate = context.WithCancel(s.closing) //nolint:fatcontext // it replaces the context, and does not nest it
-	}
-	return all, s.settings.current.Done(), nil
+	return s.settings.table.SettingsSince(ctx, version)
 }
 
 // applySetting adds, replaces or deletes a setting.
@@ -76,9 +80,8 @@ func (s *Store) applySetting(key, value []byte) error {
 	if p == nil {
 		return errStray
 	}
-	defer s.settings.changed()
 	if value == nil {
-		delete(s.settings.of[uid], string(key))
+		s.settings.delete(uid, string(key))
 		return nil
 	}
 	row := reader{rest: value}
@@ -89,7 +92,9 @@ func (s *Store) applySetting(key, value []byte) error {
 	if s.settings.of[uid] == nil {
 		s.settings.of[uid] = map[string]store.Setting{}
 	}
-	s.settings.of[uid][string(key)] = store.Setting{Topic: p.topic.name, TopicID: p.topic.ID, Name: name, Value: bytes.Clone(row.rest)}
+	setting := store.Setting{Topic: p.topic.name, TopicID: p.topic.ID, Name: name, Value: bytes.Clone(row.rest)}
+	s.settings.of[uid][string(key)] = setting
+	s.settings.table.Put(setting)
 	return nil
 }
 
@@ -103,15 +108,15 @@ func (s *Store) dropSettings(uid uint64) {
 	}
 	for key := range s.settings.of[uid] {
 		s.pending.note(inSettings, []byte(key), nil)
-		s.settings.changed()
+		s.settings.delete(uid, key)
 	}
 	delete(s.settings.of, uid)
 }
 
-// changed tells all who have listed the settings to list them again.
-func (c *settings) changed() {
-	if c.current != nil {
-		c.outdate()
-		c.current, c.outdate = nil, nil
+func (c *settings) delete(uid uint64, key string) {
+	if setting, ok := c.of[uid][key]; ok {
+		delete(c.of[uid], key)
+		setting.Value = nil
+		c.table.Put(setting)
 	}
 }

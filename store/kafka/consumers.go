@@ -223,7 +223,9 @@ func (c *consumer) commit(pc *store.PositionCommit, withAppends bool) error {
 	case pc.NextOffset < at.next && !pc.Rewind:
 		return refuse(store.CodeOffsetBehind, "the committed position is higher")
 	}
-	at.next, at.CommittedAt = pc.NextOffset, now
+	if pc.Progresses(at.next, at.CommittedAt != 0) {
+		at.next, at.CommittedAt = pc.NextOffset, now
+	}
 	switch {
 	case pc.Generation == 0:
 		at.Generation = c.generation(now)

@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/internal/settingtable"
 )
 
 // The values of [store.Settings] are records in the first partition of a compacted topic, which each server follows. The
@@ -39,16 +39,12 @@ type settingsLog struct {
 	mu       sync.Mutex // held while reading
 	topicID  string
 	next     int64
-	entries  map[string]store.Setting // by record key
-	unlisted bool                     // entries has changes that list lacks
-	deniedAt time.Time                // zero if the last reading was allowed
+	deniedAt time.Time // zero if the last reading was allowed
+	// unlisted is what the table lacks, by record key. With restarted, it replaces all that the table has.
+	unlisted  map[string]store.Setting
+	restarted bool
 
-	list atomic.Pointer[settingsList] // replaced only at the end of the topic, so old values never come back
-}
-
-type settingsList struct {
-	all     []store.Setting
-	changed chan struct{}
+	table settingtable.Table // changed only at the end of the topic, so old values never come back
 }
 
 // ownUseKey marks a context in which the settings topic exists.
@@ -77,8 +73,17 @@ func (s *Store) Settings(context.Context) (all []store.Setting, changed <-chan s
 		return nil, nil, err
 	}
 	defer s.leave()
-	list := s.settings.list.Load()
-	return slices.Clone(list.all), list.changed, nil
+	all, changed = s.settings.table.All()
+	return all, changed, nil
+}
+
+// SettingsSince lists the settings that have changed.
+func (s *Store) SettingsSince(ctx context.Context, version uint64) (store.SettingsUpdate, error) {
+	if err := s.enter(); err != nil {
+		return store.SettingsUpdate{}, err
+	}
+	defer s.leave()
+	return s.settings.table.SettingsSince(ctx, version)
 }
 
 // PutSetting replaces or deletes a setting.
@@ -150,11 +155,9 @@ func (s *Store) dropSettings(ctx context.Context, topicID string) {
 	ctx, cancel := context.WithTimeout(ownUse(ctx), pingTimeout)
 	defer cancel()
 	s.followSettings(ctx)
-	var gone []store.Setting
-	for _, of := range s.settings.list.Load().all {
-		if of.TopicID == topicID {
-			gone = append(gone, store.Setting{TopicID: topicID, Name: of.Name})
-		}
+	gone := s.settings.table.OfTopic(topicID)
+	for i := range gone {
+		gone[i].Value = nil
 	}
 	if len(gone) == 0 {
 		return
@@ -196,10 +199,7 @@ func (s *Store) readSettings(ctx context.Context, upTo int64) error {
 	default:
 		l.deniedAt = time.Time{}
 	}
-	if l.unlisted {
-		l.publish(slices.Collect(maps.Values(l.entries)))
-		l.unlisted = false
-	}
+	l.publish()
 	return err
 }
 
@@ -235,21 +235,28 @@ func (l *settingsLog) catchUp(ctx context.Context, s *Store, upTo int64) error {
 // apply takes in a record. One that is no setting counts as a tombstone.
 func (l *settingsLog) apply(key string, value []byte) {
 	var e entry
-	if delete(l.entries, key); json.Unmarshal(value, &e) == nil && key == e.TopicID+"/"+e.Name && len(e.Value) > 0 {
-		l.entries[key] = store.Setting(e)
+	if json.Unmarshal(value, &e) != nil || key != e.TopicID+"/"+e.Name {
+		topicID, name, _ := strings.Cut(key, "/")
+		e = entry{TopicID: topicID, Name: name}
 	}
-	l.unlisted = true
+	if l.unlisted == nil {
+		l.unlisted = map[string]store.Setting{}
+	}
+	l.unlisted[key] = store.Setting(e)
 }
 
 // reset forgets what was read, so that the topic with an id is read from its start.
 func (l *settingsLog) reset(topicID string) {
-	l.unlisted = l.unlisted || len(l.entries) > 0
-	l.topicID, l.next, l.entries = topicID, 0, map[string]store.Setting{}
+	l.topicID, l.next, l.unlisted, l.restarted = topicID, 0, nil, true
 }
 
-// publish replaces the list, and tells those who have the old one.
-func (l *settingsLog) publish(all []store.Setting) {
-	if old := l.list.Swap(&settingsList{all, make(chan struct{})}); old != nil {
-		close(old.changed)
+// publish brings the table up to date with what was read.
+func (l *settingsLog) publish() {
+	settings := slices.Collect(maps.Values(l.unlisted))
+	if l.restarted {
+		l.table.Replace(settings...)
+	} else {
+		l.table.Put(settings...)
 	}
+	l.unlisted, l.restarted = nil, false
 }

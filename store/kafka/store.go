@@ -122,13 +122,12 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	}
 	s.groups.Store(groups)
 	s.seeds.Store(new([]string))
-	s.settings.publish(nil)
 	s.topics.byName, s.order.all = map[string]*topic{}, map[producerKey]*progress{}
 	s.waiters.byPartition = map[store.Partition]map[chan error]int64{}
 	s.close = sync.OnceFunc(func() {
 		s.changes.Lock()
 		close(s.closed)
-		s.settings.publish(nil)
+		s.settings.table.Close()
 		for _, c := range s.allClients() {
 			c.Close()
 		}

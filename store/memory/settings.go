@@ -20,11 +20,8 @@ func (s *Store) PutSetting(ctx context.Context, setting store.Setting) error {
 	if t == nil || t.ID != setting.TopicID {
 		return store.UnknownTopic(setting.Topic)
 	}
-	delete(t.settings, setting.Name)
-	if len(setting.Value) > 0 {
-		t.settings[setting.Name] = bytes.Clone(setting.Value)
-	}
-	s.outdateSettings()
+	setting.Value = bytes.Clone(setting.Value)
+	s.settings.Put(setting)
 	return nil
 }
 
@@ -34,21 +31,15 @@ func (s *Store) Settings(ctx context.Context) (all []store.Setting, changed <-ch
 		return nil, nil, err
 	}
 	defer s.leave()
-	for _, t := range s.topics {
-		for name, value := range t.settings {
-			all = append(all, store.Setting{Topic: t.Name, TopicID: t.ID, Name: name, Value: value})
-		}
-	}
-	if s.settingsChanged == nil {
-		s.settingsChanged = make(chan struct{})
-	}
-	return all, s.settingsChanged, nil
+	all, changed = s.settings.All()
+	return all, changed, nil
 }
 
-// outdateSettings tells all that have listed the settings to list them again.
-func (s *Store) outdateSettings() {
-	if s.settingsChanged != nil {
-		close(s.settingsChanged)
-		s.settingsChanged = nil
+// SettingsSince lists the settings that have changed.
+func (s *Store) SettingsSince(ctx context.Context, version uint64) (store.SettingsUpdate, error) {
+	if err := s.enter(ctx); err != nil {
+		return store.SettingsUpdate{}, err
 	}
+	defer s.leave()
+	return s.settings.SettingsSince(ctx, version)
 }

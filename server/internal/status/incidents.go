@@ -15,10 +15,12 @@ import (
 // maxIncidents limits the findings that name a topic. Beyond it, incidents are counted by their code alone.
 const maxIncidents = 50
 
-// Incident is something that went wrong once. Those with the same code and topic add up to one finding.
+// Incident is something that went wrong once. Those with the same code, topic and consumer add up to one finding.
 type Incident struct {
-	Code  string // from a fixed set
-	Topic string // "": none, or several
+	Code     string // from a fixed set
+	Topic    string // "": none, or several
+	Consumer string // of the topic; "": none
+	Count    int64  // of the things that it has affected; 0 counts as 1
 	// Urgent is for how long after the last incident the finding needs attention; 0: it never does.
 	Urgent time.Duration
 	// Sentence says what has happened so far.
@@ -26,47 +28,60 @@ type Incident struct {
 	Advice   string
 }
 
-// incidents turns incidents into findings, in bounded memory. The zero value is ready to use.
-type incidents struct {
+// Incidents turns incidents into findings, in bounded memory. The zero value is ready, and safe for concurrent use.
+type Incidents struct {
 	mu      sync.Mutex
 	tallies map[incidentKey]*tally
 }
 
-type incidentKey struct{ code, topic string }
+type incidentKey struct{ code, topic, consumer string }
+
+func (in *Incident) key() incidentKey { return incidentKey{in.Code, in.Topic, in.Consumer} }
 
 // tally is the latest of a series of incidents.
 type tally struct {
 	Incident
 	first, last time.Time
 	times       int64
+	ended       bool // see [Incidents.End]
 }
 
 // over reports whether the series needs no attention.
-func (t *tally) over(now time.Time) bool { return now.Sub(t.last) >= t.Urgent }
+func (t *tally) over(now time.Time) bool { return t.ended || now.Sub(t.last) >= t.Urgent }
 
-// note counts an incident.
-func (l *incidents) note(now time.Time, in Incident) {
+// Note counts an incident, and reports whether it begins a new series.
+func (l *Incidents) Note(now time.Time, in Incident) (first bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	t := l.tallies[incidentKey{in.Code, in.Topic}]
+	t := l.tallies[in.key()]
 	if t == nil && in.Topic != "" && !l.makeRoom(now) {
-		in.Topic = ""
-		t = l.tallies[incidentKey{code: in.Code}]
+		in.Topic, in.Consumer = "", ""
+		t = l.tallies[in.key()]
 	}
 	in.Topic = strings.Clone(in.Topic) // a part of the request line would keep all of it in memory
-	if t == nil || t.Urgent > 0 && t.over(now) {
+	if first = t == nil || t.Urgent > 0 && t.over(now); first {
 		if l.tallies == nil {
 			l.tallies = map[incidentKey]*tally{}
 		}
 		t = &tally{first: now} // trouble that comes back is new, even to somebody who has marked it as seen
-		l.tallies[incidentKey{in.Code, in.Topic}] = t
+		l.tallies[in.key()] = t
 	}
 	t.Incident, t.last = in, now
-	t.times++
+	t.times += max(in.Count, 1)
+	return first
+}
+
+// End says that somebody has dealt with a series of incidents. Its finding stays listed, but is over.
+func (l *Incidents) End(code, topic, consumer string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if t := l.tallies[incidentKey{code, topic, consumer}]; t != nil {
+		t.ended = true
+	}
 }
 
 // makeRoom reports whether another tally fits. It forgets one that is over if necessary.
-func (l *incidents) makeRoom(now time.Time) bool {
+func (l *Incidents) makeRoom(now time.Time) bool {
 	if len(l.tallies) < maxIncidents {
 		return true
 	}
@@ -79,21 +94,21 @@ func (l *incidents) makeRoom(now time.Time) bool {
 	return false
 }
 
-// findings returns a finding for each series of the last day, newest series first.
-func (l *incidents) findings(now time.Time) []openapi.Finding {
+// Findings returns a finding for each series of the last day, newest series first.
+func (l *Incidents) Findings(now time.Time) []openapi.Finding {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.tallies, func(_ incidentKey, t *tally) bool { return now.Sub(t.last) > forgetTrouble })
 	var out []openapi.Finding
 	for _, t := range slices.SortedFunc(maps.Values(l.tallies), func(a, b *tally) int {
-		return cmp.Or(b.first.Compare(a.first), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Code, b.Code))
+		return cmp.Or(b.first.Compare(a.first), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Consumer, b.Consumer), cmp.Compare(a.Code, b.Code))
 	}) {
 		level := LevelAttention
 		if t.over(now) {
 			level = LevelOver
 		}
 		out = append(out, openapi.Finding{
-			Level: level, Code: t.Code, Topic: t.Topic, Since: codec.FormatTime(t.first), Times: t.times,
+			Level: level, Code: t.Code, Topic: t.Topic, Consumer: t.Consumer, Since: codec.FormatTime(t.first), Times: t.times,
 			Sentence: t.Sentence(t.Topic, t.times), Advice: t.Advice,
 		})
 	}

@@ -180,7 +180,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	if problem.CodeOf(err) == store.CodeNotReady {
 		return // the cluster or the bucket does not answer
 	}
-	allConsumers(st, func(c *store.Consumer) {
+	allConsumers(context.Background(), st, func(c *store.Consumer) {
 		var lag int64
 		for i := range c.Partitions {
 			lag += c.Partitions[i].Lag
@@ -195,6 +195,9 @@ func (m *Monitor) export(e Exporter) {
 	const findings = "Problems that the status page shows, by severity."
 	e.Gauge("findings", findings, m.count(LevelAttention), "level", LevelAttention)
 	e.Gauge("findings", findings, m.count(LevelTrouble), "level", LevelTrouble)
+	for code, n := range m.openByCode() {
+		e.Gauge("findings_open", "Problems that the status page shows and that are not over, by code; absent while there are none.", n, "code", code)
+	}
 	for code, n := range m.refused.byCode() {
 		e.Counter("appends_refused_total", "Appends refused for other reasons than their sequence or a condition, by problem code.", n, "code", code)
 	}
@@ -274,14 +277,14 @@ func (e Exporter) histogram(name, help string, times *store.Durations, nanos int
 }
 
 // allConsumers visits the consumers of all topics, if the engine supports consumers.
-func allConsumers(st store.Engine, visit func(*store.Consumer)) {
+func allConsumers(ctx context.Context, st store.Engine, visit func(*store.Consumer)) {
 	catalog, ok := store.CatalogOf(st)
 	consumers, has := store.As[store.Consumers](st)
 	if !ok || !has {
 		return
 	}
-	ctx := store.Peek(context.Background())
-	topics, _ := catalog.ConsumedTopics(ctx) // the other metrics are still worth having
+	ctx = store.Peek(ctx)
+	topics, _ := catalog.ConsumedTopics(ctx) // the caller can do without them
 	for _, topic := range topics {
 		_ = EachConsumer(ctx, consumers, topic, visit) // the topic may have been deleted
 	}

@@ -27,12 +27,15 @@ type Config struct {
 	Draining context.Context //nolint:containedctx // it ends when the server drains
 	Parts    []Part
 	Replica  store.Replica // nil: there is no bucket
+	// StuckAfter is how long a partition must be in use without moving for its consumer to count as stuck.
+	StuckAfter time.Duration
 }
 
-// Part is a part of the server with findings or metrics of its own. Either function may be nil. Both are also
+// Part is a part of the server with findings, totals or metrics of its own. Each function may be nil. They are also
 // called while there is no engine.
 type Part struct {
 	Findings func(now time.Time) []openapi.Finding // called each second
+	Totals   func(*openapi.EventTotals)            // called each second, to fill in its members
 	Metrics  func(Exporter)                        // called at each scrape
 }
 
@@ -48,8 +51,9 @@ type Monitor struct {
 	started  time.Time
 	once     sync.Once
 	// incidents and refused are what requests report for the next event.
-	incidents incidents
+	incidents Incidents
 	refused   refusedAppends
+	stuck     stuckConsumers
 	backedUp  atomic.Int64 // Unix time of the last backup
 
 	mu       sync.Mutex
@@ -73,4 +77,4 @@ func New(c Config) *Monitor {
 }
 
 // Note counts an incident, for a finding in the next events.
-func (m *Monitor) Note(in Incident) { m.incidents.note(m.config.Now(), in) }
+func (m *Monitor) Note(in Incident) { m.incidents.Note(m.config.Now(), in) }

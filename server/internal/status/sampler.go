@@ -19,7 +19,12 @@ const (
 )
 
 // Start starts sampling, once.
-func (m *Monitor) Start() { m.once.Do(m.tick) }
+func (m *Monitor) Start() {
+	m.once.Do(func() {
+		m.tick()
+		time.AfterFunc(m.config.StuckAfter/looksPerPeriod, m.watchConsumers)
+	})
+}
 
 func (m *Monitor) tick() {
 	if m.Take() {
@@ -114,12 +119,7 @@ func (m *Monitor) sample() (openapi.ServerEvent, openapi.ServerStatus) {
 		c.P99Micros = p99.Microseconds()
 	}
 	m.before = f
-	more := m.incidents.findings(now)
-	for _, part := range m.config.Parts {
-		if part.Findings != nil {
-			more = append(more, part.Findings(now)...)
-		}
-	}
+	more := m.askParts(now, &e.Totals)
 	if m.config.Replica == nil {
 		return e, diagnose(st, err, &f, p99, now, more)
 	}
@@ -130,6 +130,33 @@ func (m *Monitor) sample() (openapi.ServerEvent, openapi.ServerStatus) {
 		status.Sentence, status.Advice = standingBy(&r)
 	}
 	return e, status
+}
+
+// askParts returns the findings that do not follow from the engine's figures, and lets the parts fill in their totals.
+func (m *Monitor) askParts(now time.Time, totals *openapi.EventTotals) []openapi.Finding {
+	findings := m.incidents.Findings(now)
+	for _, part := range m.config.Parts {
+		if part.Findings != nil {
+			findings = append(findings, part.Findings(now)...)
+		}
+		if part.Totals != nil {
+			part.Totals(totals)
+		}
+	}
+	return append(findings, m.stuck.besides(findings)...)
+}
+
+// openByCode returns how many of the current findings of each code are not over.
+func (m *Monitor) openByCode() map[string]int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	open := map[string]int64{}
+	for i := range m.findings {
+		if f := &m.findings[i]; f.Level != LevelOver {
+			open[f.Code]++
+		}
+	}
+	return open
 }
 
 // count returns the number of current findings of a level.

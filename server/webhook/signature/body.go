@@ -1,9 +1,7 @@
 package signature
 
 import (
-	"crypto/sha1" //nolint:gosec // some senders sign with HMAC-SHA1
 	"crypto/sha256"
-	"crypto/sha512"
 	"encoding/base64"
 	"encoding/hex"
 	"hash"
@@ -25,32 +23,18 @@ var shopify = signingBody(Preset{
 	Header:   "X-Shopify-Hmac-Sha256",
 	IDFrom:   []string{"header:X-Shopify-Webhook-Id"},
 	IDHeader: "X-Shopify-Webhook-Id",
-	Kept:     []string{"x-shopify-webhook-id", "x-shopify-topic", "x-shopify-shop-domain", "x-shopify-api-version"},
+	Kept: []string{
+		"x-shopify-webhook-id", "x-shopify-topic", "x-shopify-shop-domain", "x-shopify-api-version",
+		"x-shopify-event-id", "x-shopify-triggered-at",
+		// What Shopify calls events has these instead. They keep their names, by which handlers know them.
+		"shopify-event-id", "shopify-triggered-at", "shopify-action", "shopify-handle", "shopify-resource-id",
+	},
 	aliases: map[string]string{
 		"Shopify-Hmac-Sha256": "X-Shopify-Hmac-Sha256", "Shopify-Webhook-Id": "X-Shopify-Webhook-Id",
 		"Shopify-Topic": "X-Shopify-Topic", "Shopify-Shop-Domain": "X-Shopify-Shop-Domain",
 		"Shopify-Api-Version": "X-Shopify-Api-Version",
 	},
 }, "", inBase64, sha256.New)
-
-// custom is for all other senders of this kind. The options say how they sign.
-var custom = &Preset{
-	Name: "hmac",
-	configure: func(p *Preset, o Options) error {
-		enc, knownEncoding := map[string]encoding{"": inHex, "hex": inHex, "base64": inBase64}[o.Encoding]
-		h, knownHash := map[string]func() hash.Hash{"": sha256.New, "sha256": sha256.New, "sha1": sha1.New, "sha512": sha512.New}[o.Hash]
-		switch {
-		case !ValidHeaderName(o.Header):
-			return &SettingError{"header", "must be the name of the header with the signature, such as X-Signature"}
-		case !knownEncoding:
-			return &SettingError{"encoding", "must be hex or base64"}
-		case !knownHash:
-			return &SettingError{"hash", "must be sha256, sha1 or sha512"}
-		}
-		*p = *signingBody(Preset{Name: p.Name, Header: o.Header}, o.Prefix, enc, h)
-		return nil
-	},
-}
 
 type encoding struct {
 	encode func([]byte) string

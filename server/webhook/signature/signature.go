@@ -2,7 +2,7 @@
 // and bytes only.
 //
 // A sender is a [Preset]. To add one, describe it in a file of its own, or in a few lines of body.go if it
-// signs only the body, and list it in presets.
+// signs only the body, and list it in presets. Many need none: the options of hmac.go and token.go describe them.
 package signature
 
 import (
@@ -17,10 +17,7 @@ import (
 	"time"
 )
 
-// Tolerance is how far a signed time may be from the receiver's clock, either way.
-const Tolerance = 5 * time.Minute
-
-var presets = []*Preset{standard, stripe, github, shopify, slack, twilio, custom}
+var presets = []*Preset{standard, stripe, github, shopify, slack, twilio, custom, token}
 
 // Preset is the way in which one sender signs its requests and names its events.
 type Preset struct {
@@ -49,12 +46,18 @@ type Preset struct {
 	// greet answers an unsigned handshake, and confirm a signed one. They return nil for other requests.
 	greet   func(r *Request, key []byte) *Reply
 	confirm func(r *Request) *Reply
+	// verifyToken is what [Scheme.Subscribe] expects; "": the sender has no such handshake.
+	verifyToken string
+	// plain means that the header has the secret itself. Then there is no read.
+	plain bool
 }
 
 // Options are the settings that only some presets take.
 type Options struct {
-	PublicURL                      string // twilio
-	Header, Prefix, Encoding, Hash string // hmac
+	PublicURL                          string // twilio
+	Header                             string // hmac and token
+	Prefix, Encoding, Hash             string // hmac
+	Signed, TimestampFrom, VerifyToken string // hmac
 }
 
 // SettingError says which setting is wrong.
@@ -84,19 +87,22 @@ type proof struct {
 	hash       func() hash.Hash
 	signatures [][]byte
 	texts      []text
-	seconds    string // the signed time, if the sender signs one
+	signedAt   string // the signed time, if the sender signs one
+	anyTime    bool   // signedAt may also be in milliseconds or as in RFC 3339
 }
 
-// text is what is signed. It has two parts so that the body is not copied.
+// text is what is signed. It has parts so that the body is not copied.
 type text struct {
 	head string
 	body []byte
+	tail string
 }
 
 func (t text) mac(h func() hash.Hash, key []byte) []byte {
 	m := hmac.New(h, key)
 	m.Write([]byte(t.head))
 	m.Write(t.body)
+	m.Write([]byte(t.tail))
 	return m.Sum(nil)
 }
 
@@ -156,15 +162,18 @@ func names(of func(*Preset) bool) string {
 
 // checkFor refuses options that a preset would ignore.
 func (o Options) checkFor(preset string) error {
-	for _, m := range []struct{ member, value, preset string }{
+	for _, m := range []struct{ member, value, presets string }{
 		{"publicUrl", o.PublicURL, "twilio"},
-		{"header", o.Header, "hmac"},
+		{"header", o.Header, "hmac or token"},
 		{"prefix", o.Prefix, "hmac"},
 		{"encoding", o.Encoding, "hmac"},
 		{"hash", o.Hash, "hmac"},
+		{"signed", o.Signed, "hmac"},
+		{"timestampFrom", o.TimestampFrom, "hmac"},
+		{"verifyToken", o.VerifyToken, "hmac"},
 	} {
-		if m.value != "" && m.preset != preset {
-			return &SettingError{m.member, "is only for the preset " + m.preset}
+		if m.value != "" && !slices.Contains(strings.Split(m.presets, " or "), preset) {
+			return &SettingError{m.member, "is only for the preset " + m.presets}
 		}
 	}
 	return nil
@@ -247,6 +256,9 @@ func (s *Scheme) Verify(r *Request, now time.Time) error {
 		}
 		return fmt.Errorf("the request has no header %s", s.Header)
 	}
+	if s.plain {
+		return s.verifyPlain(r)
+	}
 	p, err := s.read(r)
 	switch {
 	case err != nil:
@@ -255,10 +267,10 @@ func (s *Scheme) Verify(r *Request, now time.Time) error {
 		return fmt.Errorf("the header %s has no signature in the form of the preset %s", s.Header, s.Name)
 	case !p.fits(s.keys):
 		return errors.New("the signature fits none of the source's secrets")
-	case p.seconds == "":
+	case p.signedAt == "":
 		return nil
 	}
-	return checkTime(p.seconds, now)
+	return p.checkTime(now)
 }
 
 func (p *proof) fits(keys [][]byte) bool {
@@ -271,20 +283,6 @@ func (p *proof) fits(keys [][]byte) bool {
 		}
 	}
 	return false
-}
-
-func checkTime(seconds string, now time.Time) error {
-	n, err := strconv.ParseUint(seconds, 10, 40)
-	if err != nil {
-		return errors.New("the signature is right, but its time is not in seconds since 1970")
-	}
-	switch off := time.Unix(int64(n), 0).Sub(now.Truncate(time.Second)); {
-	case off < -Tolerance:
-		return fmt.Errorf("the signature is right, but its time is %v in the past; five minutes are allowed, so check the server's clock", -off)
-	case off > Tolerance:
-		return fmt.Errorf("the signature is right, but its time is %v in the future; five minutes are allowed, so check the server's clock", off)
-	}
-	return nil
 }
 
 // Sign adds the headers with which the sender would sign a body. The scheme must come from [NewSigner].

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"net/http"
+	"net/url"
 )
 
 var slack = &Preset{
@@ -18,14 +19,18 @@ var slack = &Preset{
 		seconds, err := required(r.Header, "X-Slack-Request-Timestamp")
 		return proof{
 			hash: sha256.New, signatures: decoded(r.Header["X-Slack-Signature"], "v0=", hex.DecodeString),
-			texts: []text{slackText(seconds, r.Body)}, seconds: seconds,
+			texts: []text{slackText(seconds, r.Body)}, signedAt: seconds,
 		}, err
 	},
 	sign: func(h http.Header, keys [][]byte, _, seconds string, body []byte) {
 		h.Set("X-Slack-Request-Timestamp", seconds)
 		h.Set("X-Slack-Signature", "v0="+hex.EncodeToString(slackText(seconds, body).mac(sha256.New, keys[0])))
 	},
+	greet: func(r *Request, _ []byte) *Reply { return slackSSLCheck(r) },
 	confirm: func(r *Request) *Reply {
+		if reply := slackSSLCheck(r); reply != nil {
+			return reply
+		}
 		const handshake = "url_verification"
 		var body struct {
 			Type      string `json:"type"`
@@ -38,4 +43,18 @@ var slack = &Preset{
 	},
 }
 
-func slackText(seconds string, body []byte) text { return text{"v0:" + seconds + ":", body} }
+func slackText(seconds string, body []byte) text {
+	return text{head: "v0:" + seconds + ":", body: body}
+}
+
+// slackSSLCheck answers the form with which Slack tests the certificate of a command's URL. It need not be signed.
+func slackSSLCheck(r *Request) *Reply {
+	const longest = 1 << 10                                                             // it has only a token besides
+	if len(r.Body) > longest || bytes.HasPrefix(bytes.TrimSpace(r.Body), []byte("{")) { // the text of an event may look like a field
+		return nil
+	}
+	if form, _ := url.ParseQuery(string(r.Body)); form.Get("ssl_check") != "1" {
+		return nil
+	}
+	return &Reply{Status: http.StatusOK}
+}

@@ -18,21 +18,14 @@ var standard = &Preset{
 		"Svix-Id": "Webhook-Id", "Svix-Timestamp": "Webhook-Timestamp", "Svix-Signature": "Webhook-Signature",
 		"Svix-Challenge": "Webhook-Challenge",
 	},
-	key: func(secret string) ([]byte, error) {
-		encoded, ok := strings.CutPrefix(secret, "whsec_")
-		key, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(encoded, "="))
-		if !ok || err != nil || len(key) == 0 {
-			return nil, errors.New("must be whsec_ followed by base64 for the preset standard; this makes one: echo whsec_$(openssl rand -base64 32)")
-		}
-		return key, nil
-	},
+	key: standardKey,
 	read: func(r *Request) (proof, error) {
 		id, noID := required(r.Header, "webhook-id")
 		seconds, noTime := required(r.Header, "webhook-timestamp")
 		fields := strings.Fields(strings.Join(r.Header["Webhook-Signature"], " "))
 		return proof{
 			hash: sha256.New, signatures: decoded(fields, "v1,", base64.StdEncoding.DecodeString),
-			texts: []text{standardText(id, seconds, r.Body)}, seconds: seconds,
+			texts: []text{standardText(id, seconds, r.Body)}, signedAt: seconds,
 		}, cmp.Or(noID, noTime)
 	},
 	sign: func(h http.Header, keys [][]byte, id, seconds string, body []byte) {
@@ -59,7 +52,21 @@ var standard = &Preset{
 	},
 }
 
-func standardText(id, seconds string, body []byte) text { return text{id + "." + seconds + ".", body} }
+// standardKey decodes a secret. The reference libraries do not need its prefix, and Supabase shows a version before it.
+func standardKey(secret string) ([]byte, error) {
+	const shortestKey = 24 // of the specification
+	encoded, prefixed := strings.CutPrefix(strings.TrimPrefix(secret, "v1,"), "whsec_")
+	key, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(encoded, "="))
+	password := !prefixed && len(encoded)%4 != 0 && len(key) < shortestKey // most words are base64 without its padding
+	if err != nil || len(key) == 0 || password {
+		return nil, errors.New("must be base64, usually after whsec_, for the preset standard; this makes one: echo whsec_$(openssl rand -base64 32)")
+	}
+	return key, nil
+}
+
+func standardText(id, seconds string, body []byte) text {
+	return text{head: id + "." + seconds + ".", body: body}
+}
 
 func standardSignature(t text, key []byte) string {
 	return "v1," + base64.StdEncoding.EncodeToString(t.mac(sha256.New, key))

@@ -18,7 +18,7 @@ var stripe = &Preset{
 			if seconds, ok := strings.CutPrefix(strings.TrimSpace(field), "t="); ok && seconds != "" {
 				return proof{
 					hash: sha256.New, signatures: decoded(fields, "v1=", hex.DecodeString),
-					texts: []text{stripeText(seconds, r.Body)}, seconds: seconds,
+					texts: []text{stripeText(seconds, r.Body)}, signedAt: seconds,
 				}, nil
 			}
 		}
@@ -33,4 +33,4 @@ var stripe = &Preset{
 	},
 }
 
-func stripeText(seconds string, body []byte) text { return text{seconds + ".", body} }
+func stripeText(seconds string, body []byte) text { return text{head: seconds + ".", body: body} }

@@ -2,6 +2,7 @@ package signature
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha1" //nolint:gosec // Twilio signs with HMAC-SHA1
 	"crypto/sha256"
 	"encoding/base64"
@@ -18,7 +19,7 @@ import (
 var twilio = &Preset{
 	Name:    "twilio",
 	Header:  "X-Twilio-Signature",
-	IDFrom:  []string{"header:I-Twilio-Idempotency-Token"},
+	IDFrom:  []string{"header:I-Twilio-Idempotency-Token", "digest"}, // Twilio does not promise the header, and does not retry a refusal
 	Receipt: &Reply{Status: http.StatusOK, Header: http.Header{"Content-Type": {"text/xml"}}, Body: "<Response/>"},
 	configure: func(p *Preset, o Options) error {
 		urls, ok := twilioURLs(o.PublicURL)
@@ -30,19 +31,17 @@ var twilio = &Preset{
 	},
 }
 
-// twilioURLs returns the spellings of a URL that Twilio may sign: with and without the default port.
+// twilioURLs returns the spellings of a URL that Twilio may sign: with and without the port. For voice callbacks it
+// leaves out even one that is not the default.
 func twilioURLs(public string) (urls []string, ok bool) {
 	u, err := url.Parse(public)
 	if err != nil || u.Hostname() == "" || u.User != nil || strings.ContainsAny(public, "?#") {
 		return nil, false
 	}
-	port, ok := map[string]string{"http": ":80", "https": ":443"}[u.Scheme]
-	host := strings.TrimSuffix(u.Host, port)
-	if u.Port() != "" && host == u.Host {
-		return []string{public}, ok
-	}
-	origin := "://" + u.Host
-	return []string{strings.Replace(public, origin, "://"+host, 1), strings.Replace(public, origin, "://"+host+port, 1)}, ok
+	port, ok := map[string]string{"http": "80", "https": "443"}[u.Scheme]
+	origin, host := "://"+u.Host, strings.TrimSuffix(u.Host, ":"+u.Port())
+	withPort := host + ":" + cmp.Or(u.Port(), port)
+	return []string{strings.Replace(public, origin, "://"+host, 1), strings.Replace(public, origin, "://"+withPort, 1)}, ok
 }
 
 func readTwilio(r *Request, urls []string) (proof, error) {
@@ -58,7 +57,7 @@ func readTwilio(r *Request, urls []string) (proof, error) {
 			u += "?" + r.Query
 		}
 		for _, f := range fields {
-			p.texts = append(p.texts, text{u, f})
+			p.texts = append(p.texts, text{head: u, body: f})
 		}
 	}
 	return p, err

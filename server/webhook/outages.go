@@ -1,0 +1,185 @@
+package webhook
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/internal/status"
+	"github.com/oncelog/oncelog/store"
+)
+
+// While no server is ready, nothing counts the webhooks that are turned away, and some senders never try again. So a
+// ready server keeps writing down the time, and the next one to become ready learns from it which period to redeliver.
+
+const (
+	aliveEvery = time.Minute
+	// readyCheck is how often the engine is asked whether it is ready. A full disk or a bucket that is away is an outage too.
+	readyCheck = time.Second
+	// aliveTimeout limits how long a start, a stop or a request waits for the time to be written.
+	aliveTimeout = 2 * time.Second
+	maxOutages   = 10
+	// shortOutage is the length below which senders that retry deliver everything by themselves.
+	shortOutage = 5 * time.Minute
+	// outageListed is how long after its end an outage is a finding.
+	outageListed = 24 * time.Hour
+)
+
+// aliveSetting is the value of the setting alive. Times are in milliseconds since 1970.
+type aliveSetting struct {
+	At      int64    `json:"at"`
+	Outages []outage `json:"outages,omitempty"` // newest first
+}
+
+type outage struct {
+	From int64 `json:"from"`
+	To   int64 `json:"to"`
+}
+
+// outageTracker is what a service knows of outages. The lock of the name alive guards the members that are not atomic.
+type outageTracker struct {
+	tracking atomic.Bool
+	// wasDown means that no server was ready for some time since the last write.
+	wasDown atomic.Bool
+	// durable is the newest value that is known to be stored. One whose write has failed may be stored too, but is no
+	// proof that the server was ready then.
+	durable atomic.Pointer[aliveSetting]
+	topicID string // that has it
+	writes  atomic.Int64
+	written int64 // the value of writes with which the last successful one began
+}
+
+// retries reports whether the sender tries again for at least shortOutage.
+func (src *Source) retries() bool {
+	return slices.Contains([]string{"stripe", "shopify", "slack"}, src.shown.Preset)
+}
+
+// TrackOutages notes the period in which no server was ready, and keeps track from now on. Call it once, as soon as
+// webhooks are taken in. It does nothing on a cluster, where other gateways may have been ready.
+func (s *Service) TrackOutages() {
+	if s.settings == nil || s.clustered {
+		return
+	}
+	s.outages.wasDown.Store(true)
+	s.outages.tracking.Store(true)
+	s.checkAlive()
+}
+
+// BeginOutage notes that the server is about to refuse webhooks for good. Later calls do nothing.
+func (s *Service) BeginOutage() {
+	s.writeAlive(context.Background(), true)
+	s.outages.tracking.Store(false)
+}
+
+// checkAlive uses a timer instead of a goroutine, because a service without pushes need not be closed.
+func (s *Service) checkAlive() {
+	if s.alive.Err() != nil || !s.outages.tracking.Load() || store.CodeOf(s.engine.Ready()) == store.CodeDraining {
+		return
+	}
+	s.writeAlive(s.alive, false)
+	time.AfterFunc(readyCheck, s.checkAlive)
+}
+
+// writeAlive writes the time if that is due or forced. If it fails, the next check tries again.
+func (s *Service) writeAlive(ctx context.Context, force bool) {
+	t := &s.outages
+	if !t.tracking.Load() {
+		return
+	}
+	if s.engine.Ready() != nil {
+		t.wasDown.Store(true)
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, aliveTimeout)
+	defer cancel()
+	before := t.writes.Load()
+	unlock, err := s.lock(ctx, "", aliveName)
+	if err != nil {
+		return
+	}
+	defer unlock()
+	// Sources that are set at once share a write: any that has begun since this call will do.
+	if err := s.putAlive(ctx, force && t.written <= before); err != nil && t.tracking.Load() {
+		s.o.Logger.DebugContext(ctx, "the time from which an outage would count cannot be written", slog.Any("error", err))
+	}
+}
+
+func (s *Service) putAlive(ctx context.Context, force bool) error {
+	t := &s.outages
+	v, err := s.view(ctx)
+	if err != nil || !t.tracking.Load() {
+		return err
+	}
+	if t.durable.Load() == nil {
+		t.durable.Store(new(v.newestAlive()))
+	}
+	last, now, wasDown := t.durable.Load(), s.o.Now().UnixMilli(), t.wasDown.Swap(false)
+	first, _ := v.firstSource()
+	if first == nil { // nothing was turned away
+		return nil
+	}
+	age := time.Duration(now-last.At).Abs() * time.Millisecond
+	if !force && !wasDown && first.stored.TopicID == t.topicID && age < aliveEvery-2*readyCheck {
+		return nil
+	}
+	next := aliveSetting{At: now, Outages: last.Outages}
+	if wasDown && last.At != 0 {
+		next.Outages = slices.Concat([]outage{{From: min(last.At, now), To: now}}, last.Outages[:min(len(last.Outages), maxOutages-1)])
+	}
+	value, err := json.Marshal(next)
+	write := t.writes.Add(1)
+	if err == nil {
+		err = s.settings.PutSetting(ctx, store.Setting{Topic: first.stored.Topic, TopicID: first.stored.TopicID, Name: aliveName, Value: value})
+	}
+	if err != nil {
+		t.wasDown.CompareAndSwap(false, wasDown)
+		return err
+	}
+	t.durable.Store(&next)
+	t.topicID, t.written = first.stored.TopicID, write
+	return nil
+}
+
+// outageList returns the last outages for the description of a source; nil on a cluster.
+func (s *Service) outageList(ctx context.Context) *[]openapi.HookOutage {
+	if s.clustered {
+		return nil
+	}
+	s.writeAlive(ctx, false) // somebody who asks right after a start must get the outage that has just ended
+	list := []openapi.HookOutage{}
+	if a := s.outages.durable.Load(); a != nil {
+		for _, o := range a.Outages {
+			list = append(list, openapi.HookOutage{From: formatTime(time.UnixMilli(o.From)), To: formatTime(time.UnixMilli(o.To))})
+		}
+	}
+	return &list
+}
+
+// outageFinding names the newest outage.
+func (s *Service) outageFinding(now time.Time) []openapi.Finding {
+	a := s.outages.durable.Load()
+	first, allRetry := s.loaded.firstSource()
+	if a == nil || len(a.Outages) == 0 || first == nil {
+		return nil
+	}
+	from, to := time.UnixMilli(a.Outages[0].From), time.UnixMilli(a.Outages[0].To)
+	if now.Sub(to) > outageListed {
+		return nil
+	}
+	f := openapi.Finding{
+		Code: findingOutage, Level: status.LevelAttention, Since: formatTime(from),
+		Sentence: fmt.Sprintf("Webhooks may have been turned away from %s to %s, because no server was ready.", formatTime(from), formatTime(to)),
+		Advice:   "Have the senders redeliver that period: not all do by themselves. Events that have arrived are not stored again.",
+	}
+	if allRetry && to.Sub(from) < shortOutage {
+		f.Level, f.Advice = status.LevelOver, "There is nothing to redeliver: the senders of all sources retry by themselves."
+	} else if now.Sub(to) >= calmAfter {
+		f.Level = status.LevelOver
+	}
+	return []openapi.Finding{f}
+}

@@ -1,0 +1,113 @@
+package signature
+
+import (
+	"cmp"
+	"crypto/sha1" //nolint:gosec // some senders sign with HMAC-SHA1
+	"crypto/sha256"
+	"crypto/sha512"
+	"errors"
+	"fmt"
+	"hash"
+	"net/http"
+	"net/url"
+	"strings"
+)
+
+// The placeholders in [Options.Signed].
+const (
+	bodyMark      = "{body}"
+	timestampMark = "{timestamp}"
+)
+
+// custom is for all senders that put an HMAC into a header and have no preset. The options say how they sign.
+var custom = &Preset{
+	Name: "hmac",
+	configure: func(p *Preset, o Options) error {
+		c := customHMAC{
+			header: o.Header, prefix: o.Prefix,
+			encoding: map[string]encoding{"": inHex, "hex": inHex, "base64": inBase64}[o.Encoding],
+			hash:     map[string]func() hash.Hash{"": sha256.New, "sha256": sha256.New, "sha1": sha1.New, "sha512": sha512.New}[o.Hash],
+		}
+		switch {
+		case !ValidHeaderName(o.Header):
+			return &SettingError{"header", "must be the name of the header with the signature, such as X-Signature"}
+		case c.encoding.decode == nil:
+			return &SettingError{"encoding", "must be hex or base64"}
+		case c.hash == nil:
+			return &SettingError{"hash", "must be sha256, sha1 or sha512"}
+		}
+		if err := c.setSigned(cmp.Or(o.Signed, bodyMark), o.TimestampFrom); err != nil {
+			return err
+		}
+		p.Header, p.verifyToken, p.read = o.Header, o.VerifyToken, c.read
+		return nil
+	},
+}
+
+// customHMAC is how a sender of the preset hmac signs.
+type customHMAC struct {
+	header, prefix string
+	encoding       encoding
+	hash           func() hash.Hash
+	head, tail     string // the signed text before and after the body
+	// The time is in a header of its own, or in a part of the one with the signature. Both are "" if none is signed.
+	timeHeader, timePart string
+}
+
+func (c *customHMAC) setSigned(signed, timestampFrom string) error {
+	timed := strings.Contains(signed, timestampMark)
+	kind, name, _ := strings.Cut(timestampFrom, ":")
+	switch {
+	case strings.Count(signed, bodyMark) != 1 || strings.Count(signed, timestampMark) > 1:
+		return &SettingError{"signed", "must have {body} once and {timestamp} at most once, such as {timestamp}.{body}"}
+	case !timed && timestampFrom != "":
+		return &SettingError{"timestampFrom", "needs {timestamp} in signed: anybody could change a time that is not signed"}
+	case !timed:
+	case kind == "header" && ValidHeaderName(name) && !strings.EqualFold(name, c.header):
+		c.timeHeader = name
+	case kind == "part" && ValidHeaderName(name):
+		c.timePart = name
+	default:
+		return &SettingError{"timestampFrom", "must say where {timestamp} is: header:NAME for another header, or part:NAME for NAME=… in the header with the signature"}
+	}
+	c.head, c.tail, _ = strings.Cut(signed, bodyMark)
+	return nil
+}
+
+func (c *customHMAC) read(r *Request) (p proof, err error) {
+	p = proof{hash: c.hash, anyTime: true}
+	fields := r.Header.Values(c.header)
+	switch {
+	case c.timeHeader != "":
+		p.signedAt, err = required(r.Header, c.timeHeader)
+	case c.timePart != "":
+		fields = strings.FieldsFunc(strings.Join(fields, ","), func(r rune) bool { return r == ';' || r == ',' })
+		p.signedAt, err = c.timeIn(fields)
+	}
+	fill := func(text string) string { return strings.Replace(text, timestampMark, p.signedAt, 1) }
+	p.signatures = decoded(fields, c.prefix, c.encoding.decode)
+	p.texts = []text{{head: fill(c.head), body: r.Body, tail: fill(c.tail)}}
+	return p, err
+}
+
+func (c *customHMAC) timeIn(fields []string) (string, error) {
+	for _, field := range fields {
+		if at, ok := strings.CutPrefix(strings.TrimSpace(field), c.timePart+"="); ok && at != "" {
+			return at, nil
+		}
+	}
+	return "", fmt.Errorf("the header %s has no part %s= with the time", c.header, c.timePart)
+}
+
+// Subscribe answers the GET with which Meta tests a URL, if the scheme has [Options.VerifyToken]. It returns nil for a
+// request without hub.verify_token, and fails for one with another token.
+func (s *Scheme) Subscribe(r *Request) (*Reply, error) {
+	query, _ := url.ParseQuery(r.Query) // a parameter that is malformed counts as missing
+	switch {
+	case s.verifyToken == "" || !query.Has("hub.verify_token"):
+		return nil, nil
+	case !sameSecret([]byte(query.Get("hub.verify_token")), []byte(s.verifyToken)):
+		return nil, errors.New("hub.verify_token is not the source's verifyToken")
+	}
+	return &Reply{Status: http.StatusOK, Header: http.Header{"Content-Type": {"text/plain; charset=utf-8"}}, Body: query.Get("hub.challenge")}, nil
+}

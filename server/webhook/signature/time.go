@@ -1,0 +1,47 @@
+package signature
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Tolerance is how far a signed time may be from the receiver's clock, either way.
+const Tolerance = 5 * time.Minute
+
+// checkTime fails unless the signed time is close to now. The signature has been found right.
+func (p *proof) checkTime(now time.Time) error {
+	at, err := p.time()
+	if err != nil {
+		return err
+	}
+	switch off := at.Truncate(time.Second).Sub(now.Truncate(time.Second)); {
+	case off < -Tolerance:
+		return fmt.Errorf("the signature is right, but its time is %v in the past; five minutes are allowed, so check the server's clock", off.Abs())
+	case off > Tolerance:
+		return fmt.Errorf("the signature is right, but its time is %v in the future; five minutes are allowed, so check the server's clock", off)
+	}
+	return nil
+}
+
+func (p *proof) time() (time.Time, error) {
+	const millisecondDigits = 13
+	n, err := strconv.ParseUint(p.signedAt, 10, 44)
+	switch {
+	case !p.anyTime && err != nil:
+		return time.Time{}, errors.New("the signature is right, but its time is not in seconds since 1970")
+	case !p.anyTime:
+		return time.Unix(int64(n), 0), nil
+	case err != nil || p.signedAt[0] == '0': // after {body}{timestamp}, a leading zero could have been taken from the body
+		at, err := time.Parse(time.RFC3339, strings.ToUpper(p.signedAt))
+		if err != nil {
+			err = errors.New("the signature is right, but its time is neither in seconds or milliseconds since 1970, nor as in RFC 3339")
+		}
+		return at, err
+	case len(p.signedAt) == millisecondDigits:
+		return time.UnixMilli(int64(n)), nil
+	}
+	return time.Unix(int64(n), 0), nil
+}

@@ -1,0 +1,43 @@
+package signature
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"fmt"
+	"strings"
+)
+
+// token is for senders that sign nothing, and put the secret itself into a header.
+var token = &Preset{
+	Name:  "token",
+	plain: true,
+	configure: func(p *Preset, o Options) error {
+		if !ValidHeaderName(o.Header) || strings.EqualFold(o.Header, "Content-Type") { // that one is stored with each record
+			return &SettingError{"header", "must be the name of the header with the secret, such as X-Gitlab-Token"}
+		}
+		p.Header = o.Header
+		return nil
+	},
+}
+
+// HasSecret reports whether the sender puts the secret itself into a header, so that nothing of it may be stored.
+func (p *Preset) HasSecret(header string) bool { return p.plain && strings.EqualFold(header, p.Header) }
+
+func (s *Scheme) verifyPlain(r *Request) error {
+	got, err := required(r.Header, s.Header) // with several values, one request could make many guesses
+	if err != nil {
+		return err
+	}
+	for _, key := range s.keys {
+		if sameSecret([]byte(got), key) {
+			return nil
+		}
+	}
+	return fmt.Errorf("the header %s has none of the source's secrets", s.Header)
+}
+
+// sameSecret compares in constant time. It compares hashes, so that the time does not reveal the length either.
+func sameSecret(a, b []byte) bool {
+	hashA, hashB := sha256.Sum256(a), sha256.Sum256(b)
+	return subtle.ConstantTimeCompare(hashA[:], hashB[:]) == 1
+}
