@@ -306,6 +306,7 @@ linters:
             - github.com/oncelog/oncelog/server/access$
             - github.com/oncelog/oncelog/server/internal/place$
             - github.com/oncelog/oncelog/server/internal/problem$
+            - github.com/oncelog/oncelog/server/internal/status$
             - github.com/oncelog/oncelog/server/webhook
             - github.com/oncelog/oncelog/store/textfile$
           deny:

@@ -66,7 +66,7 @@ type ConsumerPosition struct {
 	NextOffset int64 `json:"nextOffset" validate:"required" example:"3"`
 	// The number of records that are not processed yet.
 	Lag int64 `json:"lag" validate:"required" example:"0"`
-	// When the last commit was; null if there was none.
+	// When a commit last moved the position, or first set it; null if none has.
 	CommittedAt *string `json:"committedAt" validate:"required" extensions:"x-nullable" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
 	// The member that holds the partition; null if it is free.
 	Holder *string `json:"holder" validate:"required" extensions:"x-nullable" example:"worker-1"`
@@ -95,7 +95,7 @@ type ConsumerSummary struct {
 	Held int `json:"held" validate:"required" example:"1"`
 	// The members that hold them, by name.
 	Holders []string `json:"holders" validate:"required" example:"worker-1"`
-	// When the last commit was; null if there was none.
+	// When a commit last moved one of its positions, or first set it; null if none has.
 	CommittedAt *string `json:"committedAt" validate:"required" extensions:"x-nullable" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
 	// True if the topic is closed and the consumer has committed all of its records; otherwise absent.
 	Finished bool `json:"finished,omitzero"`

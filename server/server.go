@@ -83,6 +83,9 @@ type Options struct {
 	WriteTimeout time.Duration
 	// Heartbeat is the interval of comment lines in an idle event stream. 0: 15 s.
 	Heartbeat time.Duration
+	// StuckAfter is how long a consumer's workers may use a partition without moving its position before the status
+	// page says so. 0: 5 min.
+	StuckAfter time.Duration
 	// Now is the clock of log lines and metrics. nil: time.Now.
 	Now func() time.Time
 }
@@ -102,6 +105,7 @@ func (o Options) withDefaults() Options {
 	o.BodyTimeout = cmp.Or(o.BodyTimeout, 60*time.Second)
 	o.WriteTimeout = cmp.Or(o.WriteTimeout, 30*time.Second)
 	o.Heartbeat = cmp.Or(o.Heartbeat, 15*time.Second)
+	o.StuckAfter = max(cmp.Or(o.StuckAfter, 5*time.Minute), time.Second)
 	if o.Now == nil {
 		o.Now = time.Now
 	}
@@ -161,7 +165,7 @@ func New(o Options) (*Server, error) {
 	}
 	s.monitor = status.New(status.Config{
 		Version: o.Version, Revision: o.Revision, Now: o.Now, State: s.state, Gateway: s.gateway, Draining: s.draining,
-		Replica: o.Replica, Parts: []status.Part{{Metrics: s.exportMetrics}, s.webhookStatus()},
+		Replica: o.Replica, StuckAfter: o.StuckAfter, Parts: []status.Part{{Metrics: s.exportMetrics}, s.webhookStatus()},
 	})
 	s.requests, err = request.New(request.Config{
 		Access: s.access, Logger: o.Logger, SuccessLines: o.SuccessLines, Traces: o.Traces, Now: o.Now,
@@ -196,16 +200,23 @@ func (s *Server) Serve(st store.Engine) {
 		in.gateway.Gateway, _ = os.Hostname()
 	}
 	s.serving.Store(in)
+	in.webhooks.TrackOutages()
 	s.monitor.Start()
 }
 
 // Leave makes /readyz fail with draining, so that load balancers stop sending requests. The
 // server still answers all requests until [Server.Drain] is called.
-func (s *Server) Leave() { s.leaving.Store(true) }
+func (s *Server) Leave() {
+	if in := s.serving.Load(); in != nil {
+		in.webhooks.BeginOutage()
+	}
+	s.leaving.Store(true)
+}
 
 // Drain refuses new appends, ends long polls and event streams, and makes /readyz fail.
 // Other requests are completed. It returns when the pushes have stopped and committed. It may be called more than once.
 func (s *Server) Drain() {
+	s.Leave()
 	s.drain()
 	s.monitor.Take() // the last event; then all streams end
 	if in := s.serving.Load(); in != nil {

@@ -244,7 +244,7 @@ type ConsumerPosition struct {
 	Partition   int
 	NextOffset  int64     // the committed position: the first record that is not processed yet
 	Lag         int64     // number of records from NextOffset to the end
-	CommittedAt time.Time // zero: nothing was committed yet
+	CommittedAt time.Time // of the last commit that moved or first set the position; zero: there was none
 	Holder      string    // the member with the lease; "": none
 	Generation  int64     // of the newest lease; 0: there was none
 	ExpiresAt   time.Time // of the lease; zero without a holder

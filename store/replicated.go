@@ -64,6 +64,8 @@ type ReplicaStatus struct {
 	// Settings are those that a standby has followed, so that it can warn of a wrong secret key before it takes over. The
 	// caller must not change them.
 	Settings []Setting
+	// SettingsFeed has the same, for those who want only the changes. It may be nil.
+	SettingsFeed SettingsFeed
 	// Uncopied is the age of the oldest change that the bucket lacks; 0: there is none.
 	Uncopied time.Duration
 	// Outage says why the bucket cannot be used at the moment; "": it can.

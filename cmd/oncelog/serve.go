@@ -57,6 +57,7 @@ type serveCmd struct {
 	webhookFlags `group:"Webhooks:"`
 	oldServeFlags
 
+	StuckAfter   time.Duration `group:"Stopping and logs:" default:"5m" placeholder:"TIME" help:"Report a consumer whose workers use a partition for this long without moving its position. At least 1s. Default ${default}."`
 	DrainDelay   time.Duration `group:"Stopping and logs:" default:"0s" placeholder:"TIME" help:"Before stopping, report draining at /readyz for this long, so that a load balancer notices. Default ${default}."`
 	DrainTimeout time.Duration `group:"Stopping and logs:" default:"30s" placeholder:"TIME" help:"How long to finish requests when stopping. Default ${default}."`
 	LogLevel     slog.Level    `group:"Stopping and logs:" default:"info" placeholder:"LEVEL" help:"debug, info, warn or error. Default ${default}."`
@@ -80,6 +81,8 @@ func (c *serveCmd) Validate() error {
 		return errors.New("--retention-interval must be above 0s")
 	case c.MaxProducers != nil && *c.MaxProducers < 0:
 		return errors.New("--max-producers is negative")
+	case c.StuckAfter < time.Second:
+		return errors.New("--stuck-after must be at least 1s")
 	case c.QueueLength < 1:
 		return errors.New("--queue-length must be at least 1")
 	case c.MaxConnections < 0:
@@ -305,6 +308,7 @@ func explainPermission(err error) error {
 func (c *serveCmd) serverOptions(log *slog.Logger, control *access.Control, traces trace.TracerProvider) server.Options {
 	b := readBuild()
 	return server.Options{
+		StuckAfter:        c.StuckAfter,
 		Logger:            log,
 		SuccessLines:      c.LogSuccesses,
 		Traces:            traces,

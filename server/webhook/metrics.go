@@ -1,8 +1,11 @@
 package webhook
 
 import (
+	"sync/atomic"
+
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/webhook/push"
 	"github.com/oncelog/oncelog/store"
@@ -26,6 +29,8 @@ const (
 // the topics.
 type Metrics struct {
 	requests, attempts *prometheus.CounterVec
+	// These are the totals of the status page. refused leaves out the requests of scanners.
+	delivered, failed, deadLetters, refused atomic.Int64
 }
 
 // NewMetrics returns metrics that start at 0.
@@ -59,15 +64,21 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 	m.attempts.Collect(to)
 }
 
+// Totals fills in the members that count webhooks and pushes.
+func (m *Metrics) Totals(t *openapi.EventTotals) {
+	t.Delivered, t.Failed, t.DeadLetters, t.HooksRefused = m.delivered.Load(), m.failed.Load(), m.deadLetters.Load(), m.refused.Load()
+}
+
 // Requested counts a request at /hooks/.
 func (m *Metrics) Requested(outcome string) { m.requests.WithLabelValues(outcome).Inc() }
 
 func (m *Metrics) attempted(a *push.Attempt) {
-	outcome := failed
+	outcome, total := failed, &m.failed
 	if a.Delivered() {
-		outcome = delivered
+		outcome, total = delivered, &m.delivered
 	} else if a.GivenUp {
-		outcome = deadLetter
+		outcome, total = deadLetter, &m.deadLetters
 	}
 	m.attempts.WithLabelValues(outcome).Inc()
+	total.Add(1)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/webhook/push"
 	"github.com/oncelog/oncelog/server/webhook/signature"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
@@ -103,7 +104,7 @@ func TestFailingRecordBlocksOnlyItsPartition(t *testing.T) {
 				w.t.Fatalf("attempt %d has another id, or an old signature: %v", i, h)
 			}
 		}
-		if p := w.position(0); p.Holder == "" || time.Since(p.CommittedAt) > 5*time.Second {
+		if p := w.position(0); p.Holder == "" || time.Until(p.ExpiresAt) < push.LeaseTime-5*time.Second {
 			w.t.Errorf("a partition that waits does not keep its lease: %+v", p)
 		}
 		if p := w.shown().Partitions[0]; p.Failures != len(tries) || p.RetryAt == nil || p.Lag != 2 {

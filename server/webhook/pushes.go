@@ -89,12 +89,16 @@ func (s *Service) openPush(setting *store.Setting) *pushSetting {
 	return p
 }
 
-func (s *Service) push(ctx context.Context, topic, consumer string) (store.Topic, *view, error) {
+func (s *Service) push(ctx context.Context, topic, consumer string) (store.Topic, *pushSetting, error) {
 	t, v, err := s.find(ctx, topic)
-	if err == nil && v.pushes[pushID{t.ID, consumer}] == nil {
+	if err != nil {
+		return t, nil, err
+	}
+	p := v.push(pushID{t.ID, consumer})
+	if p == nil {
 		err = store.Errorf(store.CodeUnknownPush, "consumer %+.249q of topic %q has no push; oncelog push set creates one", consumer, topic)
 	}
-	return t, v, err
+	return t, p, err
 }
 
 // NewConsumer says how to create the consumer of a push if it does not exist.
@@ -107,8 +111,11 @@ type NewConsumer struct {
 // PutPush sets a push, and reports whether the consumer had none. It keeps a pause. The caller has checked the
 // ranges of numbers, and the right to use the dead-letter topic.
 func (s *Service) PutPush(ctx context.Context, topic, consumer string, in *openapi.PushRequest, c NewConsumer) (created bool, err error) {
-	s.changing.Lock()
-	defer s.changing.Unlock()
+	unlock, err := s.lock(ctx, topic, pushPrefix+consumer)
+	if err != nil {
+		return false, err
+	}
+	defer unlock()
 	t, v, err := s.find(ctx, topic)
 	if err != nil {
 		return false, err
@@ -117,9 +124,11 @@ func (s *Service) PutPush(ctx context.Context, topic, consumer string, in *opena
 	if err != nil {
 		return false, err
 	}
-	if created = v.pushes[pushID{t.ID, consumer}] == nil; created && len(v.pushes) >= MaxPushes {
+	id := pushID{t.ID, consumer}
+	if created = v.push(id) == nil; created && !v.reservePush(id) {
 		return false, store.Errorf(store.CodeInvalidArgument, "the server has %d pushes already; delete those that nobody needs", MaxPushes)
 	}
+	defer v.releasePush(id)
 	claim, err := s.firstClaim(ctx, topic, consumer, c)
 	if err != nil {
 		return false, err
@@ -187,12 +196,15 @@ func (s *Service) firstClaim(ctx context.Context, topic, consumer string, c NewC
 
 // PausePush pauses or resumes a push. After a pause, this server starts no more requests.
 func (s *Service) PausePush(ctx context.Context, topic, consumer string, paused bool) error {
-	s.changing.Lock()
+	unlock, err := s.lock(ctx, topic, pushPrefix+consumer)
+	if err != nil {
+		return err
+	}
 	t, _, err := s.push(ctx, topic, consumer)
 	if err == nil {
 		err = s.putPause(ctx, &t, consumer, paused)
 	}
-	s.changing.Unlock()
+	unlock()
 	if err != nil {
 		return err
 	}
@@ -207,7 +219,10 @@ func (s *Service) PausePush(ctx context.Context, topic, consumer string, paused 
 
 // DeletePush ends a push. It returns when this server's worker has committed and given its leases back.
 func (s *Service) DeletePush(ctx context.Context, topic, consumer string) error {
-	s.changing.Lock()
+	unlock, err := s.lock(ctx, topic, pushPrefix+consumer)
+	if err != nil {
+		return err
+	}
 	t, _, err := s.push(ctx, topic, consumer)
 	w := s.worker(pushID{t.ID, consumer})
 	if err == nil {
@@ -216,7 +231,7 @@ func (s *Service) DeletePush(ctx context.Context, topic, consumer string) error 
 	if err == nil {
 		_ = s.remove(ctx, &t, pausePrefix+consumer) // without its push it means nothing, and a new push replaces it
 	}
-	s.changing.Unlock()
+	unlock()
 	if err != nil {
 		return err
 	}
@@ -235,10 +250,10 @@ func (s *Service) CheckUnpushed(ctx context.Context, topic, consumer string) err
 		return nil
 	}
 	v, err := s.view(ctx)
-	if err != nil || len(v.pushes) == 0 {
+	if err != nil || !v.hasPushes() {
 		return err
 	}
-	if t, err := s.engine.Topic(ctx, topic); err == nil && v.pushes[pushID{t.ID, consumer}] != nil {
+	if t, err := s.engine.Topic(ctx, topic); err == nil && v.push(pushID{t.ID, consumer}) != nil {
 		return store.Errorf(store.CodeConsumerPushed, "the server pushes the records of consumer %q; use another consumer, or delete the push first", consumer)
 	}
 	return nil // the call itself will report a topic that cannot be found
@@ -246,12 +261,12 @@ func (s *Service) CheckUnpushed(ctx context.Context, topic, consumer string) err
 
 // DescribePush returns what may be shown of a push.
 func (s *Service) DescribePush(ctx context.Context, topic, consumer string) (openapi.Push, error) {
-	t, v, err := s.push(ctx, topic, consumer)
+	t, setting, err := s.push(ctx, topic, consumer)
 	if err != nil {
 		return openapi.Push{}, err
 	}
 	id := pushID{t.ID, consumer}
-	shown, because := &v.pushes[id].shown, v.pauses[id].because(&t)
+	shown, because := &setting.shown, s.loaded.pause(id).because(&t)
 	set := &shown.Settings
 	out := openapi.Push{
 		Topic: topic, Consumer: consumer, Target: shown.Target, Preset: set.Preset, SecretCount: shown.SecretCount,

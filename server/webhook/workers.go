@@ -22,8 +22,7 @@ type worker struct {
 	log      *slog.Logger
 	metrics  *Metrics
 	attempts recent[openapi.PushAttempt]
-	trimmed  alarm
-	stalled  alarm // calls to the engine that have failed in a row
+	stalled  stall
 
 	// setting and pause are what it was last told. Service.syncing guards them.
 	setting *pushSetting
@@ -49,35 +48,46 @@ func (s *Service) sync(ctx context.Context) (*view, error) {
 	if err != nil || s.closed || s.consumers == nil {
 		return v, err
 	}
-	s.dismiss(v)
-	for id, p := range v.pushes {
-		w := s.workers[id]
-		if w != nil && w.setting == p && w.pause == v.pauses[id] {
-			continue
-		}
-		t, failed := s.engine.Topic(ctx, p.stored.Topic)
-		if failed == nil && t.ID != id.topicID {
-			failed = store.UnknownTopic(t.Name) // deleted through another gateway, or not known here yet
-		}
-		if failed == nil {
-			s.direct(id, p, v.pauses[id], &t)
-		} else if err = cmp.Or(err, failed); w != nil {
-			w.Set(nil) // what it was told is out of date
+	for id := range v.takeUnsynced() {
+		if failed := s.syncWorker(ctx, v, id); failed != nil {
+			v.syncAgain(id)
+			err = cmp.Or(err, failed)
 		}
 	}
 	return v, err
 }
 
-// dismiss closes the workers that have no push in a view.
-func (s *Service) dismiss(v *view) {
+// syncWorker makes the worker of one push match its settings.
+func (s *Service) syncWorker(ctx context.Context, v *view, id pushID) error {
+	paused := v.pause(id) // first: a deletion removes it last, and a paused push must not run in between
+	p, w := v.push(id), s.workers[id]
+	if p == nil {
+		s.dismiss(id)
+		return nil
+	}
+	if w != nil && w.setting == p && w.pause == paused {
+		return nil
+	}
+	t, err := s.engine.Topic(ctx, p.stored.Topic)
+	if err == nil && t.ID != id.topicID {
+		err = store.UnknownTopic(t.Name) // deleted through another gateway, or not known here yet
+	}
+	if err == nil {
+		s.direct(id, p, paused, &t)
+	} else if w != nil {
+		w.Set(nil) // what it was told is out of date
+	}
+	return err
+}
+
+// dismiss closes the worker of a push, if it has one.
+func (s *Service) dismiss(id pushID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for id, w := range s.workers {
-		if v.pushes[id] == nil {
-			delete(s.workers, id)
-			done := w.Close(stopGrace)
-			s.running.Go(func() { <-done })
-		}
+	if w := s.workers[id]; w != nil {
+		delete(s.workers, id)
+		done := w.Close(stopGrace)
+		s.running.Go(func() { <-done })
 	}
 }
 
@@ -114,12 +124,12 @@ func (s *Service) startWorker(name push.Name, owner string, target *push.Target)
 		OnError: func(err error) {
 			if code := store.CodeOf(err); err == nil || code == store.CodeUnknownTopic || code == store.CodeDraining {
 				w.stalled.clear()
-			} else if w.stalled.raise(s.o.Now(), 1, detailOf(err)) {
+			} else if w.stalled.add(s.o.Now(), detailOf(err)) {
 				w.log.Warn("push cannot use its consumer", slog.Any("error", err))
 			}
 		},
 		OnTrimmed: func(partition int, records int64) {
-			if w.trimmed.raise(s.o.Now(), records, "") {
+			if s.noteTrimmed(name, records) {
 				w.log.Warn("records were deleted before they were pushed", slog.Int("partition", partition), slog.Int64("records", records))
 			}
 		},

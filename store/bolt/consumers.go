@@ -248,7 +248,9 @@ func (s *Store) commitPosition(g *group, u *store.Unit, c *store.PositionCommit)
 	of, whole, _ := s.consumer(t, c.Consumer, u.Principal, u.Admin) // checkPosition has found it
 	row := g.position(of, p)
 	row.Owner = cmp.Or(row.Owner, of.owner) // an admin may have changed it in this group
-	row.Next, row.CommittedAt = c.NextOffset, g.now
+	if c.Progresses(row.Next, row.CommittedAt != 0) {
+		row.Next, row.CommittedAt = c.NextOffset, g.now
+	}
 	switch {
 	case c.Generation == 0: // which takes the partition from its holder
 		row.Generation = s.newGeneration(g)

@@ -14,7 +14,7 @@
 // answers.
 //
 // Every change of the store takes this path: topics, trims, expiries, blocks of producer ids, closed
-// segments, snapshots, settings. Appends, positions, claims and new topics share groups, so deciding one of them
+// segments, snapshots. Appends, positions, claims, settings and new topics share groups, so deciding one of them
 // takes into account what the group has planned (group.go). Every other change gets a group of its own.
 //
 // # Invariants

@@ -121,9 +121,10 @@ func newStore(dir string, db *bbolt.DB, o Options) *Store {
 		topics: map[string]*topic{}, lost: map[rowKey]*store.Error{}, partitions: map[uint64]*partition{},
 		names: map[string]*name{}, namedIDs: map[int64]*name{}, namesOf: map[string]int{}, positionsOf: map[string]int{},
 		keys: keys{recent: map[keyHash]string{}}, ids: ids{open: map[string]*block{}},
-		settings: settings{of: map[uint64]map[string]store.Setting{}},
+		settings: newSettings(),
 	}
-	s.closing, s.close = context.WithCancel(context.Background())
+	closing, cancel := context.WithCancel(context.Background())
+	s.closing, s.close = closing, func() { cancel(); s.settings.table.Close() }
 	s.closed = sync.OnceValue(s.shutdown)
 	return s
 }

@@ -107,7 +107,9 @@ func (s *Store) commitPosition(u *store.Unit, pc *store.PositionCommit) {
 	c, _ := s.consumer(t, pc.Consumer, u.Principal, u.Admin) // as it was checked
 	t.keep(c, pc.Consumer, u.Principal, u.Admin)
 	at := &c.positions[pc.Partition.Number]
-	at.next, at.committedAt = pc.NextOffset, s.clock
+	if pc.Progresses(at.next, at.committedAt != 0) {
+		at.next, at.committedAt = pc.NextOffset, s.clock
+	}
 	switch {
 	case pc.Generation == 0: // by hand: whoever holds the partition is fenced
 		s.generation++

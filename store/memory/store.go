@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/internal/settingtable"
 )
 
 var _ interface {
@@ -44,7 +45,7 @@ type Store struct {
 	claims  map[claimant]int // how often each has claimed
 	stats   store.Stats
 
-	settingsChanged chan struct{} // nil: nobody has a list that is up to date
+	settings settingtable.Table
 	data
 }
 
@@ -83,9 +84,12 @@ func (s *Store) Restart(kill bool) *Store {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
-	s.outdateSettings()
+	s.settings.Close()
 	s.wake()
-	return open(s.options, s.data)
+	next := open(s.options, s.data)
+	settings, _ := s.settings.All()
+	next.settings.Put(settings...)
+	return next
 }
 
 // enter takes the lock for one call, which must leave. It fails without the lock
@@ -225,7 +229,7 @@ func (s *Store) Close() error {
 		}
 	}
 	s.closed = true
-	s.outdateSettings()
+	s.settings.Close()
 	s.wake()
 	return nil
 }

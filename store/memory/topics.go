@@ -14,7 +14,6 @@ type topic struct {
 	partitions []*partition
 	keys       map[keyOf]used
 	consumers  map[string]*consumer
-	settings   map[string][]byte
 }
 
 // topic finds a topic. Call it with the lock held, like all that follows.
@@ -81,7 +80,7 @@ func (s *Store) CreateTopic(ctx context.Context, name string, partitions int, c 
 		Topic: store.Topic{
 			Name: name, ID: fmt.Sprintf("%016x", s.topicIDs), Config: c, Version: 1, CreatedAt: fromMillis(s.clock),
 		},
-		keys: map[keyOf]used{}, consumers: map[string]*consumer{}, settings: map[string][]byte{},
+		keys: map[keyOf]used{}, consumers: map[string]*consumer{},
 	}
 	s.grow(t, partitions)
 	t.use(s.clock)
@@ -162,7 +161,7 @@ func (s *Store) DeleteTopic(ctx context.Context, name string) error {
 }
 
 func (s *Store) remove(topic string) {
+	s.settings.DeleteTopic(s.topics[topic].ID)
 	delete(s.topics, topic)
-	s.outdateSettings()
 	s.wake()
 }

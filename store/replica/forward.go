@@ -168,6 +168,11 @@ func (g *Gate) PutSetting(ctx context.Context, s store.Setting) error {
 	return g.do(ctx, func() error { return g.settings.PutSetting(ctx, s) })
 }
 
+// SettingsSince implements [store.SettingsFeed].
+func (g *Gate) SettingsSince(ctx context.Context, version uint64) (store.SettingsUpdate, error) {
+	return described(ctx, g, func() (store.SettingsUpdate, error) { return store.SettingsSince(ctx, g.settings, version) })
+}
+
 // Settings implements [store.Settings].
 func (g *Gate) Settings(ctx context.Context) ([]store.Setting, <-chan struct{}, error) {
 	out, err := described(ctx, g, func() (pair[[]store.Setting, <-chan struct{}], error) {

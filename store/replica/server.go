@@ -91,10 +91,9 @@ func New(b bucket.Bucket, dir string, o Options) *Server {
 	s := &Server{opts: o, status: store.ReplicaStatus{Role: store.RoleStarting, Bucket: b.String()}}
 	s.follower = follower{remote: newRemote(b, o.logger()), dir: dir, engine: o.Engine, tokens: tokenFile(o.TokenFile), meter: o.meter()}
 	s.applied = func(o *object) {
-		settings := s.copy.Settings()
 		s.update(func() {
 			describe(&s.status, o)
-			s.status.Settings, s.silentSince = settings, time.Time{}
+			s.status.SettingsFeed, s.silentSince = s.copy.SettingsFeed(), time.Time{}
 		})
 	}
 	return s
@@ -118,6 +117,10 @@ func (s *Server) ReplicaStatus() store.ReplicaStatus {
 		status.Silence = time.Since(s.silentSince)
 	}
 	s.mu.Unlock()
+	if status.SettingsFeed != nil {
+		all, _ := status.SettingsFeed.SettingsSince(context.Background(), 0) // that of a follower never fails
+		status.Settings = all.Settings
+	}
 	status.Requests = s.counts()
 	if leading != nil {
 		leading.describe(&status)
@@ -263,7 +266,7 @@ func (s *Server) lead(ctx context.Context) (*Gate, error) {
 	if err != nil {
 		return nil, errors.Join(err, r.close(st.Close))
 	}
-	s.update(func() { s.rounds, s.status.Settings = r, nil })
+	s.update(func() { s.rounds, s.status.SettingsFeed = r, nil })
 	u.start(ctx)
 	s.log.InfoContext(ctx, "this server writes to the bucket now", slog.Uint64("slot", s.last.Slot))
 	return g, nil
