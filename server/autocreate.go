@@ -2,7 +2,10 @@ package server
 
 import (
 	"context"
-	"time"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
 
 	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/server/internal/request"
@@ -11,17 +14,63 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// deletedFor is the time after the deletion of a topic during which appends do not create it again: they may be
-// late retries.
-const deletedFor = 10 * time.Minute
+// autoPartitions returns the number of partitions that a missing topic gets from its first append; 0: it is not created.
+func (s *Server) autoPartitions(topic string) int {
+	if !store.ValidTopicName(topic) {
+		return 0
+	}
+	if _, ok := s.streamPrefix(topic); ok {
+		return 1
+	}
+	return s.options.AutoCreateTopics
+}
 
-// autoCreate creates the topic of an append. It first checks that the new topic would accept the
-// append, because a refused append must not change anything. In particular, a producer's batch
-// must be its first one; later batches belong to a topic that has been deleted.
-func (s *Server) autoCreate(ctx context.Context, x *request.Exchange, st store.Engine, topics store.Topics, a store.Append) error {
-	config, n := store.DefaultsOf(st), s.options.AutoCreateTopics
-	if a.Partition.Number >= n {
-		return store.UnknownPartition(a.Partition, n)
+// withAutoCreate calls try. If the topic of the append is missing and appends may create it, it does so, and calls try
+// again.
+func (s *Server) withAutoCreate(ctx context.Context, x *request.Exchange, st store.Engine, a *store.Append, try func() error) error {
+	err := try()
+	if store.CodeOf(err) != store.CodeUnknownTopic || s.autoPartitions(a.Partition.Topic) == 0 {
+		return err
+	}
+	if _, ok := store.As[store.Topics](st); !ok {
+		return err
+	}
+	if err := s.autoCreate(ctx, x.Caller, st, a); err != nil {
+		return err
+	}
+	return try()
+}
+
+// autoCreate creates the topic of an append, unless another request is faster.
+func (s *Server) autoCreate(ctx context.Context, caller *access.Caller, st store.Engine, a *store.Append) error {
+	name := a.Partition.Topic
+	partitions, config := s.autoPartitions(name), s.defaultsFor(st, name)
+	if err := checkFirstAppend(ctx, caller, st, a, partitions, config); err != nil {
+		return err
+	}
+	unlock, err := s.lockTopic(ctx, name)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if s.deleted.has(name, s.options.Now()) {
+		return store.Errorf(store.CodeUnknownTopic, "topic %s was deleted a moment ago", name)
+	}
+	_, err = s.addWithinLimit(ctx, caller, st, name, partitions, config)
+	switch {
+	case errors.Is(err, errManyPartitions):
+		return store.Errorf(store.CodeUnknownTopic, "topic %s does not exist, and it was not created automatically because %v", name, err)
+	case store.CodeOf(err) == store.CodeTopicExists:
+		return nil
+	}
+	return err
+}
+
+// checkFirstAppend fails if a new topic would refuse an append, because a refused append must not change anything. In
+// particular, a producer's batch must be its first one; later batches belong to a topic that has been deleted.
+func checkFirstAppend(ctx context.Context, caller *access.Caller, st store.Engine, a *store.Append, partitions int, config store.Config) error {
+	if a.Partition.Number >= partitions {
+		return store.UnknownPartition(a.Partition, partitions)
 	}
 	if err := store.CheckSize(config, &a.Batch); err != nil {
 		return err
@@ -31,7 +80,7 @@ func (s *Server) autoCreate(ctx context.Context, x *request.Exchange, st store.E
 	}
 	if a.Producer != nil {
 		if producers, ok := store.As[store.Producers](st); ok {
-			if err := producers.MayUse(ctx, a.Producer.ID, x.Caller.Name); err != nil {
+			if err := producers.MayUse(ctx, a.Producer.ID, caller.Name); err != nil {
 				return err
 			}
 		}
@@ -44,53 +93,92 @@ func (s *Server) autoCreate(ctx context.Context, x *request.Exchange, st store.E
 	if a.ExpectedOffset != nil && *a.ExpectedOffset != 0 {
 		return store.OffsetMismatch(*a.ExpectedOffset, store.Bounds{})
 	}
-	ctx, err := s.lockTopics(ctx)
-	if err != nil {
-		return err
-	}
-	defer s.topicChanges.Unlock()
-	if at, ok := s.deleted[a.Partition.Topic]; ok && s.options.Now().Sub(at) < deletedFor {
-		return store.Errorf(store.CodeUnknownTopic, "topic %s was deleted a moment ago", a.Partition.Topic)
-	}
-	if err := s.roomForTopic(ctx, x.Caller, st, a.Partition.Topic); err != nil {
-		if _, missing := st.Topic(ctx, a.Partition.Topic); missing == nil { // another append has just created it
-			return nil
-		}
-		return err
-	}
-	_, err = topics.CreateTopic(ctx, a.Partition.Topic, n, config)
-	if store.CodeOf(err) == store.CodeTopicExists { // another append has just created it
-		return nil
-	}
-	return err
+	return nil
 }
 
-// roomForTopic fails if a new topic would take the server beyond MaxAutoPartitions. A caller that is limited to
-// some topics, and has many partitions there, leaves the reserve to others.
-func (s *Server) roomForTopic(ctx context.Context, caller *access.Caller, st store.Engine, name string) error {
+// createLimited creates a topic with one partition. Unless the caller has the scope admin, it fails with invalid-argument
+// at MaxAutoPartitions. The engine must have [store.Topics].
+func (s *Server) createLimited(ctx context.Context, caller *access.Caller, st store.Engine, name string, config store.Config) (store.Topic, error) {
+	if caller.May(access.Admin) == nil {
+		topics, _ := store.As[store.Topics](st)
+		return s.addTopic(ctx, topics, name, 1, config)
+	}
+	unlock, err := s.lockTopic(ctx, name)
+	if err != nil {
+		return store.Topic{}, err
+	}
+	defer unlock()
+	t, err := s.addWithinLimit(ctx, caller, st, name, 1, config)
+	if errors.Is(err, errManyPartitions) {
+		err = store.Errorf(store.CodeInvalidArgument, "topic %s was not created because %v", name, err)
+	}
+	return t, err
+}
+
+// limitedCreations are the creations of topics in progress that MaxAutoPartitions limits.
+type limitedCreations struct {
+	running    sync.RWMutex // held for reading by those that run side by side
+	partitions atomic.Int64 // that these create
+}
+
+// addWithinLimit creates a topic whose name the caller has locked, unless that takes the server beyond MaxAutoPartitions.
+// Creations run side by side while there is room for all of them. One that has just finished is counted twice for a
+// moment, so only a creation that runs alone may be refused.
+func (s *Server) addWithinLimit(ctx context.Context, caller *access.Caller, st store.Engine, name string, partitions int, config store.Config) (store.Topic, error) {
+	topics, _ := store.As[store.Topics](st)
+	ctx = fair.ForAll(ctx) // near the limit, everybody waits for it
+	try := func(lock sync.Locker) (store.Topic, error) {
+		lock.Lock()
+		defer lock.Unlock()
+		coming := s.creations.partitions.Add(int64(partitions))
+		defer s.creations.partitions.Add(-int64(partitions))
+		if err := access.Err(ctx); err != nil {
+			return store.Topic{}, err
+		}
+		if _, err := st.Topic(store.Peek(ctx), name); err == nil {
+			return store.Topic{}, store.Errorf(store.CodeTopicExists, "topic %q exists already", name)
+		}
+		if err := s.roomForPartitions(store.Peek(ctx), caller, st, partitions, int(coming)-partitions); err != nil {
+			return store.Topic{}, err
+		}
+		return s.addLockedTopic(ctx, topics, name, partitions, config)
+	}
+	t, err := try(s.creations.running.RLocker())
+	if errors.Is(err, errManyPartitions) {
+		return try(&s.creations.running)
+	}
+	return t, err
+}
+
+var errManyPartitions = errors.New("there are too many partitions")
+
+// roomForPartitions fails with errManyPartitions if new partitions would take the server beyond MaxAutoPartitions. others
+// are those that are being created meanwhile. A caller that is limited to some topics, and has many partitions there, leaves
+// the reserve to others.
+func (s *Server) roomForPartitions(ctx context.Context, caller *access.Caller, st store.Engine, partitions, others int) error {
 	catalog, _ := store.CatalogOf(st) // every engine that creates topics has one
 	all, err := catalog.CountPartitions(ctx, "")
 	if err != nil {
 		return err
 	}
 	limit := s.options.MaxAutoPartitions
-	left, own := limit-all-s.options.AutoCreateTopics, 0
+	left, own := limit-all-others-partitions, 0
 	taken := limit - left - 1                                                // before the last of the new partitions
 	if caller.Limited() && left >= 0 && !fair.HasRoom(limit, taken, limit) { // otherwise there is room for anybody
 		topics, err := catalog.SearchTopics(ctx, caller.Covers, "", left+1)
 		if err != nil {
 			return err
 		}
+		own = others // they may be the caller's
 		for i := range topics {
 			own += topics[i].Partitions
 		}
 	}
-	const refused = "topic %s does not exist, and it was not created automatically because there are too many partitions: "
 	switch {
 	case left < 0:
-		return store.Errorf(store.CodeUnknownTopic, refused+"the server's --max-auto-partitions is %d", name, limit)
+		return fmt.Errorf("%w: the server's --max-auto-partitions is %d", errManyPartitions, limit)
 	case !fair.HasRoom(limit, taken, own):
-		return store.Errorf(store.CodeUnknownTopic, refused+"the rest of the server's --max-auto-partitions (%d) is kept for other callers", name, limit)
+		return fmt.Errorf("%w: the rest of the server's --max-auto-partitions (%d) is kept for other callers", errManyPartitions, limit)
 	}
 	return nil
 }

@@ -160,7 +160,7 @@ func positionBody(p *store.ConsumerPosition) openapi.ConsumerPosition {
 const defaultLease = 30 * time.Second
 
 // @Summary		Claim partitions
-// @Description	Leases partitions that no other member holds, and returns their records from the committed position on. A claim first releases the partitions that the member still holds, so simply claim again after each piece of work, and after a lost answer. The first claim creates the consumer.
+// @Description	Leases partitions that no other member holds, and returns their records from the committed position on. A claim first releases the partitions that the member still holds, so simply claim again after each piece of work, and after a lost answer. The first claim creates the consumer. Once the topic is closed and the consumer has committed all of its records, the answer says finished.
 // @Param			body		body		openapi.ClaimRequest	true	"The member, and how much it claims"
 // @Success		200			{object}	openapi.ClaimResponse	"The partitions, or none"
 // @Failure	default	{object}	openapi.Problem	"topic-deleting, consumer-pushed, invalid-argument, records-damaged, overloaded, commit-timeout"
@@ -194,7 +194,7 @@ func (s *Server) claimPartitions(x *request.Exchange, r *http.Request, st store.
 	defer cancel()
 	for {
 		x.Idle() // a waiting request must not hold memory
-		leases, err := consumers.Claim(until, c)
+		leases, err := claimOrFinish(until, st, consumers, c, q.untilClosed)
 		if err == nil {
 			err = r.Context().Err() // the caller's access may have ended in the meantime
 		}
@@ -211,11 +211,35 @@ func (s *Server) claimPartitions(x *request.Exchange, r *http.Request, st store.
 			return afterChange(err)
 		}
 		if len(parts) == len(leases) {
-			return s.writeClaims(x, q, leases, parts)
+			return s.writeClaims(x, q, leases, parts, len(leases) == 0 && isFinished(r.Context(), st, consumers, &c))
 		}
 		// The answer has no room for the others, so do not claim them.
 		c.MaxPartitions, c.Unused = len(parts), leases
 	}
+}
+
+// claimOrFinish claims, and waits until ctx ends if there is nothing to claim. With untilClosed, it does not wait if the
+// consumer is finished. It claims even then, which creates the consumer and releases what the member holds.
+func claimOrFinish(ctx context.Context, st store.Engine, consumers store.Consumers, c store.Claim, untilClosed bool) ([]store.Lease, error) {
+	if lasting := context.WithoutCancel(ctx); untilClosed && isClosed(lasting, st, c.Topic) {
+		atOnce, cancel := context.WithTimeout(ctx, 0)
+		defer cancel()
+		leases, err := consumers.Claim(atOnce, c)
+		if err != nil || len(leases) > 0 || isFinished(lasting, st, consumers, &c) {
+			return leases, err
+		}
+	}
+	return consumers.Claim(ctx, c)
+}
+
+// isFinished reports whether the topic of a claim is closed, and its consumer has committed all records. If that cannot
+// be found out, the next claim reports why.
+func isFinished(ctx context.Context, st store.Engine, consumers store.Consumers, c *store.Claim) bool {
+	if !isClosed(ctx, st, c.Topic) { // which is much cheaper to ask
+		return false
+	}
+	now, err := consumers.Consumer(ctx, c.Topic, c.Consumer)
+	return err == nil && now.Finished
 }
 
 func (s *Server) decodeClaim(x *request.Exchange, r *http.Request) (c store.Claim, q readRequest, err error) {
@@ -225,7 +249,7 @@ func (s *Server) decodeClaim(x *request.Exchange, r *http.Request) (c store.Clai
 	}
 	q = readRequest{
 		limit: or(body.Limit, defaultReadRecords), maxBytes: x.Meter.Answer(or(body.MaxBytes, defaultReadBytes)),
-		media: codec.MediaJSON, wait: time.Duration(or(body.WaitMs, 0)) * time.Millisecond,
+		media: codec.MediaJSON, wait: time.Duration(or(body.WaitMs, 0)) * time.Millisecond, untilClosed: body.UntilClosed,
 	}
 	var ok bool
 	if q.from, ok = parseStart(body.From, body.From != ""); !ok {
@@ -277,11 +301,11 @@ func (s *Server) readLeases(ctx context.Context, x *request.Exchange, st store.E
 }
 
 // writeClaims writes an openapi.ClaimResponse.
-func (s *Server) writeClaims(x *request.Exchange, q readRequest, leases []store.Lease, parts []codec.Part) error {
+func (s *Server) writeClaims(x *request.Exchange, q readRequest, leases []store.Lease, parts []codec.Part, finished bool) error {
 	h := x.Header()
 	h["Content-Type"], h["Cache-Control"] = request.TypeJSON, request.NoStore
 	x.WriteHeader(http.StatusOK)
 	w := q.writer(x)
 	defer w.Close()
-	return w.Claims(leases, parts)
+	return w.Claims(leases, parts, finished)
 }

@@ -1,10 +1,10 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"net/http/httptest"
-	"sync"
 	"time"
 
 	"github.com/go-chi/chi/v5"
@@ -67,16 +67,20 @@ func (s *Server) WhileDecoding(body any, do func()) {
 	s.validate.RegisterStructValidation(func(validator.StructLevel) { do() }, body)
 }
 
-// TopicChanges returns the lock that changes of topics wait for.
-func (s *Server) TopicChanges() sync.Locker { return &s.topicChanges }
+// LockTopic takes the lock that changes of a topic wait for.
+func (s *Server) LockTopic(name string) (unlock func()) {
+	unlock, _ = s.lockTopic(context.Background(), name)
+	return unlock
+}
 
 // DoublesNames reports whether an object in a valid text has two members with the same name.
 func DoublesNames(text []byte) bool { return !place.Strict(text) }
 
 // Turns returns the number of topics for which the server remembers whose turn it is.
-func (s *Server) Turns() (n int) {
-	s.roundRobin.Range(func(any, any) bool { n++; return true })
-	return n
+func (s *Server) Turns() int {
+	s.roundRobin.mu.Lock()
+	defer s.roundRobin.mu.Unlock()
+	return len(s.roundRobin.young) + len(s.roundRobin.old)
 }
 
 // Waiting returns the number of requests that wait for records or for a slot.

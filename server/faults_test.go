@@ -174,7 +174,7 @@ func (s *topicWatcher) DeleteTopic(ctx context.Context, name string) error {
 	return s.Store.DeleteTopic(ctx, name)
 }
 
-// TestTopicChangesWaitForNoPrincipal: all other changes of topics would wait with them. The engine still asks the caller.
+// TestTopicChangesWaitForNoPrincipal: all other changes of the topic would wait with them. The engine still asks the caller.
 func TestTopicChangesWaitForNoPrincipal(t *testing.T) {
 	t.Parallel()
 	st := &topicWatcher{Store: memory.Open(memory.Options{})}

@@ -594,20 +594,21 @@ func TestRevokedWhileItIsDecoded(t *testing.T) {
 	}
 }
 
-// TestRevokedBehindOtherTopics: topics are changed one after the other, and in a cluster each change can take seconds.
+// TestRevokedBehindOtherTopics: the changes of a topic are made one after the other, and in a cluster each change can take seconds.
 func TestRevokedBehindOtherTopics(t *testing.T) {
 	t.Parallel()
 	for _, revoked := range []bool{true, false} {
 		l := newLockedEnv(t, func(o *server.Options) { o.AutoCreateTopics = 1 })
 		l.topic("old")
 		token := l.token(t, "late", "admin")
-		l.server.TopicChanges().Lock()
+		unlockOld, unlockNew := l.server.LockTopic("old"), l.server.LockTopic("new")
 		var all sync.WaitGroup
 		all.Go(func() { l.do("DELETE", "/topics/old", "", token).afterChange(revoked) })
 		all.Go(func() { l.do("POST", "/topics/new/records", "x", token).afterChange(revoked) })
 		time.Sleep(100 * time.Millisecond) // if they come later, they get the same answers
 		l.change(t, "late", "admin", revoked)
-		l.server.TopicChanges().Unlock()
+		unlockOld()
+		unlockNew()
 		all.Wait()
 	}
 }

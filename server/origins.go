@@ -75,7 +75,7 @@ func (s *Server) cors() func(http.Handler) http.Handler {
 		},
 		ExposedHeaders: []string{
 			"Allow", "ETag", "Idempotent-Replayed", "Location", "Preference-Applied", "Retry-After", request.HeaderRequestID,
-			"Next-Offset", "Next-Cursor", "High-Watermark", "Earliest-Offset", "WWW-Authenticate",
+			"Next-Offset", "Next-Cursor", "High-Watermark", "Earliest-Offset", headerTopicClosed, "WWW-Authenticate",
 		},
 		MaxAge: 600, // seconds for which a browser may cache a preflight
 	})

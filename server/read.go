@@ -21,16 +21,17 @@ const (
 
 // readRequest holds the parameters of a read.
 type readRequest struct {
-	partition store.Partition
-	from      position
-	limit     int
-	maxBytes  int
-	wait      time.Duration
-	values    codec.ValueStyle
-	media     string
-	whole     bool   // see answerIn
-	key       []byte // only records with this key; nil: all
-	several   bool   // the answer needs several reads, so they cannot share the buffer
+	partition   store.Partition
+	from        position
+	limit       int
+	maxBytes    int
+	wait        time.Duration
+	untilClosed bool // there is no wait at the end of a closed topic
+	values      codec.ValueStyle
+	media       string
+	whole       bool   // see answerIn
+	key         []byte // only records with this key; nil: all
+	several     bool   // the answer needs several reads, so they cannot share the buffer
 }
 
 // selection says which records the answer may have.
@@ -45,9 +46,10 @@ func (q *readRequest) writer(x *request.Exchange) *codec.Writer {
 
 // @Summary		Read records
 // @Description	Reads records from an offset on, as a JSON list, as NDJSON (one record per line), or as an event stream. Each value is returned in the form in which it was stored. The value of a raw body is returned as valueText if it is UTF-8 and its media type is text/*, application/json, another +json type or application/x-www-form-urlencoded, and as valueBase64 otherwise; JSON after a byte order mark is returned as value.
-// @Description	An event stream follows the partition for ever; limit, maxBytes and waitMs do not apply. The id of an event is the position after its record, so a client that reconnects with Last-Event-ID continues with the next record.
+// @Description	An event stream follows the partition until the topic is closed, and then sends an event named end; limit and maxBytes do not apply. The id of an event is the position after its record, so a client that reconnects with Last-Event-ID continues with the next record.
 // @Description	The media type application/vnd.oncelog.batch is the fastest: it returns the stored batches without decoding them (docs/BATCH.md, section Reading). This answer contains only whole batches, so it may begin before offset and may exceed limit.
 // @Description	All answers except event streams have the headers Next-Offset, High-Watermark and Earliest-Offset, with the same meaning as the members of the JSON list. To continue, send the header Next-Cursor back as cursor: unlike an offset, it is refused if the topic was created again or a restore has undone the records before it.
+// @Description	Under a stream prefix, a read or event stream with waitMs and without cursor or Last-Event-ID also waits for a missing topic. It then begins at the first record, unless offset names another by number.
 // @Produce		json,application/x-ndjson,text/event-stream,application/vnd.oncelog.batch
 // @Param			offset			query		int					false	"An offset; -N for N records before the end; or earliest or latest. Default: earliest"	minimum(-9007199254740991)	maximum(9007199254740991)	format(int64)
 // @Param			from			query		string				false	"Instead of offset: earliest, latest, -N, or a time, which means the first record that arrived at that time or later"	example(2026-01-02T03:04:05Z)
@@ -56,6 +58,7 @@ func (q *readRequest) writer(x *request.Exchange) *codec.Writer {
 // @Param			limit			query		int					false	"Maximum number of records"	minimum(1)	maximum(10000)	default(100)
 // @Param			maxBytes		query		int					false	"Maximum size of keys, values and headers together, in bytes; at least one record is returned"	minimum(1)	maximum(67108864)	default(1048576)
 // @Param			waitMs			query		int					false	"How long to wait for a new record if there is none yet, in milliseconds"	minimum(0)	maximum(60000)	default(0)
+// @Param			untilClosed		query		bool				false	"true: do not wait at the end of a closed topic"	default(false)
 // @Param			values			query		string				false	"base64: return every value as valueBase64. both: return valueBase64 beside value or valueText"	Enums(base64,both)
 // @Param			Last-Event-ID	header		string				false	"Event streams only: the id of the last event received, or just the offset of its record; overrides offset and cursor"
 // @Param			If-None-Match	header		string				false	"The ETag of your copy"
@@ -65,11 +68,19 @@ func (q *readRequest) writer(x *request.Exchange) *codec.Writer {
 // @Header			200				{string}	Next-Cursor			"Cursor at which to continue"
 // @Header			200				{integer}	High-Watermark		"Offset of the next record that will be appended"
 // @Header			200				{integer}	Earliest-Offset		"Offset of the oldest record that is still stored"
+// @Header			200				{string}	Topic-Closed		"true if the topic is closed and the read has reached the end"
+// @Success		204				"The answer to Last-Event-ID: end, which stops an EventSource"
 // @Success		304				"Your copy is still current"
 // @Failure	default	{object}	openapi.Problem	"not-acceptable, records-trimmed, position-lost, offset-out-of-range, records-damaged"
 // @Router			/topics/{topic}/partitions/{partition}/records [get]
 func (s *Server) readRecords(x *request.Exchange, r *http.Request, st store.Engine) error {
+	if hasSeenEnd(r) {
+		return noMoreEvents(x)
+	}
 	q, err := parseRead(x, r)
+	if err == nil {
+		err = s.awaitTopic(x, r, st, &q)
+	}
 	if err != nil {
 		return err
 	}
@@ -87,12 +98,8 @@ func (s *Server) readRecords(x *request.Exchange, r *http.Request, st store.Engi
 			return err
 		}
 	}
-	end, next := c.End, codec.NewCursor(&recs.Bounds, q.partition.Number, c.End)
-	h := x.Header()
-	h["Next-Cursor"] = []string{next.String()}
-	h["Next-Offset"] = []string{decimal(end)}
-	h["High-Watermark"] = []string{decimal(recs.Bounds.HighWatermark)}
-	h["Earliest-Offset"] = []string{decimal(recs.Bounds.Earliest)}
+	end, h := c.End, x.Header()
+	tellPosition(h, &recs.Bounds, q.partition.Number, end)
 	if end >= recs.Bounds.HighWatermark {
 		h["Cache-Control"] = request.NoStore
 	} else {
@@ -128,6 +135,16 @@ func (s *Server) readRecords(x *request.Exchange, r *http.Request, st store.Engi
 		return err
 	}
 	return w.Flush()
+}
+
+// tellPosition sets the header fields that say where in a partition a read has ended.
+func tellPosition(h http.Header, b *store.Bounds, partition int, end int64) {
+	next := codec.NewCursor(b, partition, end)
+	h["Next-Cursor"] = []string{next.String()}
+	h["Next-Offset"] = []string{decimal(end)}
+	h["High-Watermark"] = []string{decimal(b.HighWatermark)}
+	h["Earliest-Offset"] = []string{decimal(b.Earliest)}
+	tellClosed(h, b.EndsAt(end))
 }
 
 func parseRead(x *request.Exchange, r *http.Request) (readRequest, error) {
@@ -175,10 +192,11 @@ func (q *readRequest) answerIn(r *http.Request, batches bool) (err error) {
 // read parses the parameters that reads of a partition and of a topic have in common.
 func (q *query) read(x *request.Exchange) readRequest {
 	req := readRequest{
-		partition: x.Partition,
-		limit:     int(q.integer("limit", defaultReadRecords, 1, store.MaxReadRecords)),
-		maxBytes:  x.Meter.Answer(int(q.integer("maxBytes", defaultReadBytes, 1, store.MaxReadBytes))),
-		wait:      time.Duration(q.integer("waitMs", 0, 0, maxWait)) * time.Millisecond,
+		partition:   x.Partition,
+		limit:       int(q.integer("limit", defaultReadRecords, 1, store.MaxReadRecords)),
+		maxBytes:    x.Meter.Answer(int(q.integer("maxBytes", defaultReadBytes, 1, store.MaxReadBytes))),
+		wait:        time.Duration(q.integer("waitMs", 0, 0, maxWait)) * time.Millisecond,
+		untilClosed: q.boolean("untilClosed"),
 	}
 	if key, ok := q.text("key"); ok {
 		req.key = []byte(key)
@@ -203,20 +221,25 @@ func (s *Server) fetch(ctx context.Context, x *request.Exchange, st store.Engine
 		return recs, from, err
 	}
 	x.Idle() // a waiting request must not hold memory
-	if err = s.wait(ctx, st, q.wait, q.partition, recs.End(from)); err == nil {
+	if err = s.wait(ctx, st, q.wait, q.untilClosed, q.partition, recs.End(from)); err == nil {
 		err = read(from)
 	}
 	return recs, from, err
 }
 
 // wait waits up to d for a record at or after one of the offsets, as in [store.Engine]. It returns
-// nil if none arrives in time or the server drains.
-func (s *Server) wait(ctx context.Context, st store.Engine, d time.Duration, p store.Partition, offsets ...int64) error {
+// nil if none arrives in time or the server drains, and with untilClosed at the end of a closed topic.
+func (s *Server) wait(ctx context.Context, st store.Engine, d time.Duration, untilClosed bool, p store.Partition, offsets ...int64) error {
 	until, done := s.untilDrain(ctx)
 	defer done()
 	until, cancel := context.WithTimeout(until, d)
 	defer cancel()
 	err := st.Wait(until, p, offsets...)
+	if store.CodeOf(err) == store.CodeTopicClosed {
+		if err = nil; !untilClosed { // a follower that knows nothing of closing would ask again at once, for ever
+			waitWhileClosed(until, st, p)
+		}
+	}
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
@@ -224,6 +247,20 @@ func (s *Server) wait(ctx context.Context, st store.Engine, d time.Duration, p s
 		return nil
 	}
 	return err
+}
+
+// waitWhileClosed returns when ctx ends, or soon after the closed topic has gone.
+func waitWhileClosed(ctx context.Context, st store.Engine, p store.Partition) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(lookAgainAfter):
+		}
+		if b, err := st.Bounds(store.Peek(ctx), p); err != nil || !b.Closed {
+			return
+		}
+	}
 }
 
 // usualRead is the memory in bytes for a read with the default of maxBytes, which may exceed

@@ -20,9 +20,9 @@ const (
 )
 
 // stream answers with an event stream of records. read reads the next records. write writes them, and
-// returns the offsets of those to wait for, or nil if there are more already. The stream ends when the
-// client disconnects, the server drains, the topic is deleted, or records are trimmed before it has read
-// them. The client then asks again with Last-Event-ID, and gets the problem if there is one.
+// returns the offsets of those to wait for, or nil if there are more already. The stream ends after the
+// event end, and when the client disconnects, the server drains, the topic is deleted, or records are trimmed
+// before it has read them. The client then asks again with Last-Event-ID, and gets the problem if there is one.
 func (s *Server) stream(x *request.Exchange, r *http.Request, st store.Engine, q readRequest, read func(context.Context) error, write func(*codec.Writer) ([]int64, error)) error {
 	ctx, done := s.untilDrain(r.Context())
 	defer done()
@@ -49,7 +49,7 @@ func (s *Server) stream(x *request.Exchange, r *http.Request, st store.Engine, q
 		if err == nil {
 			err = w.Push()
 		}
-		if err != nil {
+		if err != nil || w.Ended() {
 			return err
 		}
 		x.Idle()
@@ -93,19 +93,31 @@ func (s *Server) follow(x *request.Exchange, r *http.Request, st store.Engine, q
 	}, func(w *codec.Writer) ([]int64, error) {
 		behind, err := w.PartitionEvents(&recs, q.partition.Number, from)
 		next := behind.Offsets[0]
+		if err == nil && recs.Bounds.EndsAt(next) {
+			w.EndEvent()
+		}
 		recs.Batches = nil                          // the memory is free while the stream waits
 		q.from = position{offset: next, of: behind} // fails if the topic is deleted and created again
 		return []int64{next}, err
 	})
 }
 
-// waitForRecords returns true when there may be a record at or after one of the offsets, or when the next
-// heartbeat is due, and false when the stream is over.
+// hasSeenEnd reports whether a request comes from an EventSource that reconnects after the event end.
+func hasSeenEnd(r *http.Request) bool { return r.Header.Get("Last-Event-Id") == codec.EndID }
+
+// noMoreEvents answers with the only status that makes an EventSource stop without counting as a failure.
+func noMoreEvents(x *request.Exchange) error {
+	x.Header()["Cache-Control"] = request.NoStore // other requests for the same URL get records
+	return noContent(x, nil)
+}
+
+// waitForRecords returns true when there may be a record at or after one of the offsets, when the topic is
+// closed, or when the next heartbeat is due, and false when the stream is over.
 func waitForRecords(ctx context.Context, st store.Engine, heartbeat time.Time, p store.Partition, offsets ...int64) bool {
 	until, cancel := context.WithDeadline(ctx, heartbeat)
 	defer cancel()
 	err := st.Wait(until, p, offsets...)
-	return ctx.Err() == nil && (err == nil || until.Err() != nil && problem.IsContext(err))
+	return ctx.Err() == nil && (err == nil || store.CodeOf(err) == store.CodeTopicClosed || until.Err() != nil && problem.IsContext(err))
 }
 
 // endOfStream returns the error of a read in the middle of a stream if it belongs in the log. It

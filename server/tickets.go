@@ -4,20 +4,22 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/go-chi/chi/v5"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/server/internal/codec"
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/request"
 )
 
 // @Summary		Get a ticket for an event stream
-// @Description	Creates a ticket for GET requests to one path. Browsers need it because their EventSource cannot send an Authorization header, and a token must not be in a URL. Send the ticket as the query parameter ticket. It has the same rights as the caller and can be used repeatedly, so the browser can reconnect. It expires after an hour, when the caller's token ends, or when the server restarts.
+// @Description	Creates a ticket for GET requests to one path. Browsers need it because their EventSource cannot send an Authorization header, and a token must not be in a URL. Send the ticket as the query parameter ticket. It has the same rights as the caller and can be used repeatedly, so the browser can reconnect. It expires after ttlMs, or when the caller's token is revoked, expires or changes. It survives restarts, and works on all servers with the same secret key and tokens. A server that shares its store and has no --secret-key-file gives tickets for an hour at most, which only it accepts, until it stops.
 // @Param			body	body		openapi.TicketRequest	true	"The path of the stream"
 // @Success		201		{object}	openapi.Ticket			"The ticket"
-// @Failure	default	{object}	openapi.Problem	"malformed-request, unauthenticated, forbidden, cross-origin, invalid-argument, rate-limited"
+// @Failure	default	{object}	openapi.Problem	"malformed-request, unauthenticated, forbidden, cross-origin, invalid-argument, unsupported, rate-limited"
 // @Router			/tickets [post]
 func (s *Server) createTicket(x *request.Exchange, r *http.Request) error {
 	var body openapi.TicketRequest
@@ -27,7 +29,11 @@ func (s *Server) createTicket(x *request.Exchange, r *http.Request) error {
 	if !s.streams(body.Path) {
 		return problem.Invalid("/path", "must be the path of an event stream, without a query: /events, /topics/{topic}/records or /topics/{topic}/partitions/{partition}/records")
 	}
-	text, until := s.access.Ticket(r, x.Caller, body.Path)
+	life := time.Duration(or(body.TTLMs, access.TicketLife.Milliseconds())) * time.Millisecond
+	text, until, err := s.access.TicketFor(r, x.Caller, body.Path, life)
+	if err != nil {
+		return err
+	}
 	x.Header()["Cache-Control"] = request.NoStore
 	return x.JSON(http.StatusCreated, openapi.Ticket{Ticket: text, ExpiresAt: codec.FormatTime(until)})
 }

@@ -15,7 +15,8 @@ import (
 )
 
 // @Summary		Read a topic
-// @Description	Reads from all partitions. The records of each partition are in order. To continue, send the cursor of the answer with the next request; endOfTopic says that there are no more records. With NDJSON, the cursor is in the header Next-Cursor. An event stream follows the topic for ever: the data of each event is a JSON answer, and its id is the cursor.
+// @Description	Reads from all partitions. The records of each partition are in order. To continue, send the cursor of the answer with the next request; endOfTopic says that there are no more records. With NDJSON, the cursor is in the header Next-Cursor. An event stream follows the topic: the data of each event is a JSON answer, and its id is the cursor. At the end of a closed topic, it sends an event named end.
+// @Description	Under a stream prefix, a read or event stream with waitMs and without cursor or Last-Event-ID also waits for a missing topic. It then begins at the first record.
 // @Description	With the parameter idempotencyKeyFrom, the request is a webhook sender's test of its URL. It needs only the credentials of an append, and the answer has no records.
 // @Produce		json,application/x-ndjson,text/event-stream
 // @Param			from			query		string					false	"Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later"
@@ -24,14 +25,23 @@ import (
 // @Param			limit			query		int						false	"Maximum number of records"	minimum(1)	maximum(10000)	default(100)
 // @Param			maxBytes		query		int						false	"Maximum size of keys, values and headers together, in bytes; at least one record is returned"	minimum(1)	maximum(67108864)	default(1048576)
 // @Param			waitMs			query		int						false	"How long to wait for a new record if there is none yet, in milliseconds"	minimum(0)	maximum(60000)	default(0)
+// @Param			untilClosed		query		bool				false	"true: do not wait at the end of a closed topic"	default(false)
 // @Param			values			query		string					false	"base64: return every value as valueBase64. both: return valueBase64 beside value or valueText"	Enums(base64,both)
 // @Param			Last-Event-ID	header		string					false	"Event streams only: the id of the last event received; overrides from and cursor"
 // @Success		200				{object}	openapi.TopicRecordList	"Records"
 // @Header			200				{string}	Next-Cursor				"With NDJSON: the cursor"
+// @Header			200				{string}	Topic-Closed		"true if the topic is closed and the read has reached the end"
+// @Success		204				"The answer to Last-Event-ID: end, which stops an EventSource"
 // @Failure	default	{object}	openapi.Problem	"not-acceptable, records-trimmed, position-lost, records-damaged, overloaded"
 // @Router			/topics/{topic}/records [get]
 func (s *Server) readTopic(x *request.Exchange, r *http.Request, st store.Engine) error {
+	if hasSeenEnd(r) {
+		return noMoreEvents(x)
+	}
 	q, at, err := parseTopicRead(x, r)
+	if err == nil && at == nil {
+		err = s.awaitTopic(x, r, st, &q)
+	}
 	if err != nil {
 		return err
 	}
@@ -47,7 +57,7 @@ func (s *Server) readTopic(x *request.Exchange, r *http.Request, st store.Engine
 	a, err := s.gather(r.Context(), x, st, &q, at)
 	if err == nil && a.End && len(a.Parts) == 0 && q.wait > 0 {
 		x.Idle() // a waiting request must not hold memory
-		if err = s.wait(r.Context(), st, q.wait, q.partition, a.Next.Offsets...); err == nil {
+		if err = s.wait(r.Context(), st, q.wait, q.untilClosed, q.partition, a.Next.Offsets...); err == nil {
 			a, err = s.gather(r.Context(), x, st, &q, &a.Next)
 		}
 	}
@@ -56,6 +66,7 @@ func (s *Server) readTopic(x *request.Exchange, r *http.Request, st store.Engine
 	}
 	h := x.Header()
 	h["Content-Type"], h["Cache-Control"] = []string{q.media}, request.NoStore
+	tellClosed(h, a.Closed)
 	if q.media == codec.MediaNDJSON {
 		h["Next-Cursor"] = []string{a.Next.String()}
 	}
@@ -152,11 +163,16 @@ func (s *Server) gather(ctx context.Context, x *request.Exchange, st store.Engin
 // roundRobinRead reads from one partition after the other, so that a busy one does not keep the others
 // waiting.
 func (s *Server) roundRobinRead(ctx context.Context, x *request.Exchange, st store.Engine, q *readRequest, at *codec.Cursor) (a codec.TopicAnswer, err error) {
-	pending, next, err := s.pending(ctx, st, q.partition.Topic, at)
+	t, err := st.Topic(ctx, q.partition.Topic)
+	if err != nil {
+		return a, err
+	}
+	pending, next, err := pendingPartitions(ctx, st, &t, at)
 	if err != nil {
 		return a, err
 	}
 	a.Next, a.End = next, true
+	wasClosed, seenClosed := !t.ClosedAt.IsZero(), false
 	part, searched := *q, int64(0)
 	records, bytes := q.limit, q.maxBytes
 	for i, number := range pending {
@@ -178,6 +194,7 @@ func (s *Server) roundRobinRead(ctx context.Context, x *request.Exchange, st sto
 		}
 		a.Next.Partition, a.Next.Offsets[number] = number, p.End
 		a.End = a.End && p.End >= p.Stored.Bounds.HighWatermark
+		seenClosed = seenClosed || p.Stored.Bounds.Closed
 		if p.End == p.From {
 			break // its next record does not fit, so the next answer starts with it
 		}
@@ -187,6 +204,11 @@ func (s *Server) roundRobinRead(ctx context.Context, x *request.Exchange, st sto
 			a.Parts = append(a.Parts, p)
 		}
 	}
+	if a.End && seenClosed && !wasClosed { // partitions that were read before the closing may have grown since
+		left, _, err := pendingPartitions(ctx, st, &t, &a.Next)
+		a.End = err == nil && len(left) == 0
+	}
+	a.Closed = a.End && (wasClosed || seenClosed)
 	return a, nil
 }
 
@@ -211,19 +233,15 @@ func (s *Server) readPart(ctx context.Context, x *request.Exchange, st store.Eng
 	return p, err
 }
 
-// pending returns the partitions that have records after the cursor, starting with the one to read
+// pendingPartitions returns the partitions that have records after the cursor, starting with the one to read
 // next, and the cursor with all current partitions.
-func (s *Server) pending(ctx context.Context, st store.Engine, topic string, at *codec.Cursor) (with []int, next codec.Cursor, err error) {
-	t, err := st.Topic(ctx, topic)
-	if err != nil {
-		return nil, next, err
-	}
+func pendingPartitions(ctx context.Context, st store.Engine, t *store.Topic, at *codec.Cursor) (with []int, next codec.Cursor, err error) {
 	next = codec.NewCursor(&store.Bounds{TopicID: t.ID}, at.Partition%t.Partitions, make([]int64, t.Partitions)...)
 	trimmed, offsets := false, slices.Concat(at.Offsets, at.Beyond)
 	_, clustered := store.As[store.Clustered](st) // then the cursor may come from a server that knows more
 	for i := range t.Partitions {
 		number := (next.Partition + i) % t.Partitions
-		b, err := st.Bounds(ctx, store.Partition{Topic: topic, Number: number})
+		b, err := st.Bounds(ctx, store.Partition{Topic: t.Name, Number: number})
 		if err != nil {
 			return nil, next, err
 		}
@@ -275,6 +293,9 @@ func (s *Server) followTopic(x *request.Exchange, r *http.Request, st store.Engi
 	}, func(w *codec.Writer) ([]int64, error) {
 		if err := w.TopicEvent(&a); err != nil {
 			return nil, err
+		}
+		if a.Closed {
+			w.EndEvent()
 		}
 		at, a.Parts = new(a.Next), nil
 		if !a.End {

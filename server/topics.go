@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/go-json-experiment/json"
 
@@ -21,7 +20,6 @@ import (
 	"github.com/oncelog/oncelog/server/internal/request"
 	"github.com/oncelog/oncelog/server/internal/status"
 	"github.com/oncelog/oncelog/store"
-	"github.com/oncelog/oncelog/store/fair"
 )
 
 const mediaMergePatch = "application/merge-patch+json"
@@ -106,22 +104,20 @@ func (s *Server) createTopic(x *request.Exchange, r *http.Request, st store.Engi
 	if err := x.Caller.MayTopic(access.Admin, body.Name); err != nil {
 		return err
 	}
-	partitions, config, err := topicWanted(st, openapi.PutTopicRequest{Partitions: body.Partitions, TopicConfig: body.TopicConfig})
+	partitions, config, err := topicWanted(s.defaultsFor(st, body.Name), openapi.PutTopicRequest{Partitions: body.Partitions, TopicConfig: body.TopicConfig})
 	if err != nil {
 		return err
 	}
-	return newTopic(r.Context(), x, topics, body.Name, partitions, config)
+	t, err := s.addTopic(r.Context(), topics, body.Name, partitions, config)
+	if err != nil {
+		return err
+	}
+	return writeNewTopic(x, &t)
 }
 
-// newTopic creates a topic and answers with it. It needs no lock, because the engine refuses a name that is taken;
-// so the engine can make many new topics durable together.
-func newTopic(ctx context.Context, x *request.Exchange, topics store.Topics, name string, partitions int, config store.Config) error {
-	t, err := topics.CreateTopic(ctx, name, partitions, config)
-	if err != nil {
-		return err
-	}
+func writeNewTopic(x *request.Exchange, t *store.Topic) error {
 	x.SetLocation("/topics/" + t.Name)
-	return writeTopic(x, http.StatusCreated, &t)
+	return writeTopic(x, http.StatusCreated, t)
 }
 
 // @Summary		Describe a topic
@@ -138,6 +134,9 @@ func (s *Server) describeTopic(x *request.Exchange, r *http.Request, st store.En
 		return err
 	}
 	x.Header()["Cache-Control"] = noCache
+	if !t.ExpiresAt.IsZero() { // which changes without the ETag
+		x.Header()["Cache-Control"] = request.NoStore
+	}
 	if tag := topicTag(&t); matchesTag(r.Header["If-None-Match"], tag) {
 		x.Header().Set("Etag", tag)
 		x.WriteHeader(http.StatusNotModified)
@@ -148,6 +147,7 @@ func (s *Server) describeTopic(x *request.Exchange, r *http.Request, st store.En
 
 // @Summary		Create or confirm a topic
 // @Description	Creates a topic, or confirms that it exists with the same partitions and configuration. Absent members mean their default values. If the topic exists with other settings, the request fails; use PATCH to change them. Without a body, a new topic gets the defaults, and an existing topic is confirmed whatever its settings.
+// @Description	Under a stream prefix, the scope produce is enough, but it may only shorten expireAfterMs.
 // @Param			If-Match	header		string					false	"Make the change only if the topic has this ETag"
 // @Param			If-None-Match	header	string					false	"*: only create the topic; fail with version-mismatch if it exists"
 // @Param			body		body		openapi.PutTopicRequest	false	"The settings of the topic"
@@ -167,7 +167,11 @@ func (s *Server) putTopic(x *request.Exchange, r *http.Request, st store.Engine,
 	if !store.ValidTopicName(name) {
 		return problem.Invalid("topic", topicNameRule)
 	}
-	partitions, config, err := topicWanted(st, body)
+	defaults := s.defaultsFor(st, name)
+	partitions, config, err := topicWanted(defaults, body)
+	if err == nil {
+		err = mayChooseSettings(x.Caller, &body, partitions, config, defaults)
+	}
 	if err != nil {
 		return err
 	}
@@ -176,7 +180,15 @@ func (s *Server) putTopic(x *request.Exchange, r *http.Request, st store.Engine,
 		if r.Header["If-Match"] != nil {
 			return versionMismatch("the topic does not exist")
 		}
-		taken := newTopic(r.Context(), x, topics, name, partitions, config)
+		var taken error
+		if partitions == 1 {
+			t, taken = s.createLimited(r.Context(), x.Caller, st, name, config)
+		} else { // only admins get here
+			t, taken = s.addTopic(r.Context(), topics, name, partitions, config)
+		}
+		if taken == nil {
+			return writeNewTopic(x, &t)
+		}
 		if store.CodeOf(taken) != store.CodeTopicExists {
 			return taken
 		}
@@ -212,15 +224,15 @@ func (s *Server) updateTopic(x *request.Exchange, r *http.Request, st store.Engi
 	if err != nil {
 		return err
 	}
-	ctx, err := s.lockTopics(r.Context())
+	unlock, err := s.lockTopic(r.Context(), x.Partition.Topic)
 	if err != nil {
 		return err
 	}
-	defer s.topicChanges.Unlock()
-	t, err := topics.UpdateTopic(ctx, x.Partition.Topic, func(t store.Topic) (store.Topic, error) {
+	defer unlock()
+	t, err := topics.UpdateTopic(r.Context(), x.Partition.Topic, func(t store.Topic) (store.Topic, error) {
 		err := checkConditions(r, &t)
 		if err == nil {
-			t.Partitions, t.Config, err = merge(t.Partitions, t.Config, store.DefaultsOf(st), body, nulls)
+			t.Partitions, t.Config, err = merge(t.Partitions, t.Config, s.defaultsFor(st, t.Name), body, nulls)
 		}
 		return t, err
 	})
@@ -231,35 +243,28 @@ func (s *Server) updateTopic(x *request.Exchange, r *http.Request, st store.Engi
 }
 
 // @Summary		Delete a topic
-// @Description	Deletes a topic with its records, producer state and snapshots. A new topic with the same name starts empty.
+// @Description	Deletes a topic with its records, producer state and snapshots. A new topic with the same name starts empty. Under a stream prefix, the scope produce is enough.
 // @Param			If-Match	header	string	false	"Make the change only if the topic has this ETag"
 // @Success		204			"Deleted"
 // @Failure	default	{object}	openapi.Problem	"unknown-topic, topic-deleting, version-mismatch"
 // @Router			/topics/{topic} [delete]
 func (s *Server) deleteTopic(x *request.Exchange, r *http.Request, st store.Engine, topics store.Topics) error {
 	name := x.Partition.Topic
-	ctx, err := s.lockTopics(r.Context())
+	return noContent(x, s.removeTopic(r.Context(), topics, name, func(ctx context.Context) error {
+		return checkTopicConditions(ctx, r, st, name)
+	}))
+}
+
+// checkTopicConditions checks If-Match and If-None-Match against a topic that the caller has locked.
+func checkTopicConditions(ctx context.Context, r *http.Request, st store.Engine, name string) error {
+	if r.Header["If-Match"] == nil && r.Header["If-None-Match"] == nil {
+		return nil
+	}
+	t, err := st.Topic(ctx, name)
 	if err != nil {
 		return err
 	}
-	defer s.topicChanges.Unlock()
-	if r.Header["If-Match"] != nil || r.Header["If-None-Match"] != nil {
-		t, err := st.Topic(ctx, name)
-		if err != nil {
-			return err
-		}
-		if err := checkConditions(r, &t); err != nil {
-			return err
-		}
-	}
-	if err := topics.DeleteTopic(ctx, name); err != nil {
-		return err
-	}
-	now := s.options.Now()
-	maps.DeleteFunc(s.deleted, func(_ string, at time.Time) bool { return now.Sub(at) >= deletedFor })
-	s.deleted[name] = now
-	s.roundRobin.Delete(name)
-	return noContent(x, nil)
+	return checkConditions(r, &t)
 }
 
 func topicBody(t *store.Topic) openapi.Topic {
@@ -281,9 +286,8 @@ func topicTag(t *store.Topic) string {
 	return `"` + t.ID + "-" + strconv.FormatInt(t.Version, 10) + `"`
 }
 
-// topicWanted returns the settings in a request that creates a topic.
-func topicWanted(st store.Engine, r openapi.PutTopicRequest) (int, store.Config, error) {
-	c := store.DefaultsOf(st)
+// topicWanted returns the settings in a request that creates a topic. c has the defaults.
+func topicWanted(c store.Config, r openapi.PutTopicRequest) (int, store.Config, error) {
 	if r.TopicConfig == (openapi.TopicConfig{}) { // merge takes longer than the creation itself
 		partitions := or(r.Partitions, 1)
 		if err := store.CheckTopic(partitions, c); err != nil {
@@ -302,7 +306,7 @@ func merge(partitions int, config, defaults store.Config, request any, nulls []s
 		openapi.TopicSettings
 	}
 	out := settings{partitions, openapi.TopicSettings(config)}
-	values := map[string]any{}
+	values := map[string]any{"label": ""} // the JSON form has no empty label
 	err := copyJSON(settings{1, openapi.TopicSettings(defaults)}, &values)
 	maps.DeleteFunc(values, func(name string, _ any) bool { return !slices.Contains(nulls, name) })
 	if err = errors.Join(err, copyJSON(values, &out), copyJSON(request, &out)); err != nil {
@@ -335,19 +339,9 @@ func difference(t *store.Topic, partitions int, config store.Config) string {
 	wanted := reflect.ValueOf(openapi.TopicSettings(config))
 	for f, v := range reflect.ValueOf(openapi.TopicSettings(t.Config)).Fields() {
 		if w := wanted.FieldByIndex(f.Index); !v.Equal(w) {
-			return fmt.Sprintf("%s %v, not %v", f.Tag.Get("json"), v, w)
+			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+			return fmt.Sprintf("%s %#v, not %#v", name, v, w)
 		}
 	}
 	return "the same"
-}
-
-// lockTopics locks topicChanges, unless ctx has ended meanwhile. It returns the context for the change, which
-// everybody may be waiting for.
-func (s *Server) lockTopics(ctx context.Context) (context.Context, error) {
-	s.topicChanges.Lock()
-	if err := access.Err(ctx); err != nil {
-		s.topicChanges.Unlock()
-		return nil, err
-	}
-	return fair.ForAll(ctx), nil
 }

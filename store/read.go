@@ -76,6 +76,9 @@ type Bounds struct {
 	Closed bool
 }
 
+// EndsAt reports whether a reader that has come to an offset has all records that the partition will ever have.
+func (b *Bounds) EndsAt(offset int64) bool { return b.Closed && offset >= b.HighWatermark }
+
 // EndedHistory is a history that ended because the store was restored from a backup.
 type EndedHistory struct {
 	ID  uint32

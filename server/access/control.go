@@ -53,7 +53,8 @@ type Control struct {
 	now     func() time.Time
 	state   atomic.Pointer[state]
 
-	ticketKey [32]byte
+	signer    atomic.Pointer[TicketSigner] // nil: tickets end with the process
+	ticketKey [32]byte                     // signs those
 
 	// mu guards the fields below and allows one reload at a time.
 	mu     sync.Mutex

@@ -42,6 +42,7 @@ type Writer struct {
 	comma   bool    // the next element needs a comma before it
 	of      int     // partition number to write in each record; −1: none
 	behind  Cursor  // the id of the next event: the position after its record
+	ended   bool    // the event stream has its last event
 	rec     batch.Record
 	ofText  string // the last media type that isText was asked for, and the answer
 	text    bool
@@ -69,7 +70,8 @@ func (w *Writer) List(recs *store.Records, from, end int64) error {
 	if err := w.Records(recs, from, end); err != nil {
 		return err
 	}
-	w.buf = fmt.Appendf(w.buf, `],"nextOffset":%d,"highWatermark":%d,"earliestOffset":%d}`+"\n", end, recs.Bounds.HighWatermark, recs.Bounds.Earliest)
+	w.buf = fmt.Appendf(w.buf, `],"nextOffset":%d,"highWatermark":%d,"earliestOffset":%d%s}`+"\n",
+		end, recs.Bounds.HighWatermark, recs.Bounds.Earliest, flag("closed", recs.Bounds.EndsAt(end)))
 	return w.Flush()
 }
 

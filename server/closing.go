@@ -1,0 +1,89 @@
+package server
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/oncelog/oncelog/server/internal/request"
+	"github.com/oncelog/oncelog/store"
+)
+
+// @Summary		Close a topic
+// @Description	Closes all partitions of a topic for good: it takes no more records, and readers learn when they have reached its end. It can still be read, changed, trimmed and deleted. Closing it again changes nothing. Under a stream prefix, the scope produce is enough.
+// @Param			If-Match	header		string			false	"Make the change only if the topic has this ETag"
+// @Success		200			{object}	openapi.Topic	"The closed topic"
+// @Header			200			{string}	ETag			"For If-Match"
+// @Failure	default	{object}	openapi.Problem	"version-mismatch, overloaded"
+// @Router			/topics/{topic}/close [post]
+func (s *Server) closeTopic(x *request.Exchange, r *http.Request, st store.Engine, streams store.Streams) error {
+	ctx, name := r.Context(), x.Partition.Topic
+	unlock, err := s.lockTopic(ctx, name)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if err := checkTopicConditions(ctx, r, st, name); err != nil {
+		return err
+	}
+	t, err := streams.CloseTopic(ctx, name)
+	if err != nil {
+		return err
+	}
+	return writeTopic(x, http.StatusOK, &t)
+}
+
+// mayClose fails if an append asks to close its topic, and the caller may not, or the engine cannot.
+func (s *Server) mayClose(x *request.Exchange, st store.Engine, a *store.Append) error {
+	if !a.Close {
+		return nil
+	}
+	if err := x.Caller.MayTopic(s.scopeToManage(a.Partition.Topic), a.Partition.Topic); err != nil {
+		return err
+	}
+	_, err := capability[store.Streams](st)
+	return err
+}
+
+// closeAfterDuplicate closes the topic of a closing append that the engine has taken for a retry. The first attempt may
+// not have asked for that, and after any success the topic must be closed.
+func closeAfterDuplicate(ctx context.Context, st store.Engine, u *store.Unit, acks []store.Ack) error {
+	if len(acks) != 1 || !acks[0].Duplicate || !u.Appends[0].Close {
+		return nil
+	}
+	return closeNamed(ctx, st, u.Appends[0].Partition.Topic)
+}
+
+// closeWithoutRecords does what a closing append without records would do, if the engine took one.
+func (s *Server) closeWithoutRecords(ctx context.Context, x *request.Exchange, st store.Engine, p store.Partition) error {
+	a := store.Append{Partition: p, Close: true}
+	if err := s.mayClose(x, st, &a); err != nil {
+		return err
+	}
+	return s.withAutoCreate(ctx, x, st, &a, func() error { return closeNamed(ctx, st, p.Topic) })
+}
+
+func closeNamed(ctx context.Context, st store.Engine, topic string) error {
+	streams, err := capability[store.Streams](st)
+	if err == nil {
+		_, err = streams.CloseTopic(ctx, topic)
+	}
+	return err
+}
+
+// isClosed reports whether a topic is known to be closed.
+func isClosed(ctx context.Context, st store.Engine, topic string) bool {
+	if _, ok := store.As[store.Streams](st); !ok {
+		return false
+	}
+	t, err := st.Topic(ctx, topic)
+	return err == nil && !t.ClosedAt.IsZero()
+}
+
+// tellClosed marks the answer to a read that has reached the end of a closed topic.
+func tellClosed(h http.Header, closed bool) {
+	if closed {
+		h[headerTopicClosed] = valueTrue
+	}
+}
+
+const headerTopicClosed = "Topic-Closed"

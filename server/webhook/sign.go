@@ -1,0 +1,36 @@
+package webhook
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"slices"
+)
+
+// signingKey derives the key of Sign from the key that seals, so that no key serves two algorithms.
+func signingKey(sealingKey []byte) []byte { return mac(sealingKey, []byte("oncelog signing key")) }
+
+func mac(key, message []byte) []byte {
+	h := hmac.New(sha256.New, key)
+	h.Write(message)
+	return h.Sum(nil)
+}
+
+// Sign returns a signature of a message, which every server with this key accepts. Tickets are signed this way. Like
+// sealing, it creates the key's file if there is none yet.
+func (k *Key) Sign(message []byte) ([]byte, error) {
+	if err := k.ensure(); err != nil {
+		return nil, err
+	}
+	return mac(k.signingKeys[0], message), nil
+}
+
+// Verify reports whether a signature of a message comes from [Key.Sign] with this key, however its file was saved.
+func (k *Key) Verify(message, signature []byte) bool {
+	if k == nil {
+		return false
+	}
+	k.mu.Lock()
+	keys := k.signingKeys
+	k.mu.Unlock()
+	return slices.ContainsFunc(keys, func(key []byte) bool { return hmac.Equal(signature, mac(key, message)) })
+}
