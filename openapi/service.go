@@ -219,7 +219,7 @@ type TicketRequest struct {
 	// The path of an event stream, escaped as in a URL and without a query.
 	Path string `json:"path" validate:"required,max=1024" example:"/events"`
 	// How long the ticket is valid, in milliseconds.
-	TTLMs *int64 `json:"ttlMs,omitzero" minimum:"1000" maximum:"604800000" default:"3600000"`
+	TTLMs *int64 `json:"ttlMs,omitzero" validate:"omitnil,min=1000,max=604800000" default:"3600000"`
 }
 
 // Ticket allows GET requests to one path.

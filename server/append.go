@@ -24,6 +24,7 @@ import (
 // @Param			epoch				query		int						false	"Producer epoch, for bodies that are not JSON"		minimum(0)	maximum(9007199254740991)	format(int64)
 // @Param			baseSeq				query		int						false	"Sequence of the first record, for bodies that are not JSON"	minimum(0)	maximum(9007199254740991)	format(int64)
 // @Param			expectedOffset		query		int						false	"Append only if this is the partition's next offset; for bodies that are not JSON"	minimum(0)	maximum(9007199254740991)	format(int64)
+// @Param			close		query		bool	false	"true: also close the topic, in the same step. This needs the scope admin, except under a stream prefix"	default(false)
 // @Param			Producer-Id			header		int						false	"Like the query parameter pid"		minimum(0)	maximum(9007199254740991)	format(int64)
 // @Param			Producer-Epoch		header		int						false	"Like the query parameter epoch"	minimum(0)	maximum(9007199254740991)	format(int64)
 // @Param			Producer-Seq		header		int						false	"Like the query parameter baseSeq"	minimum(0)	maximum(9007199254740991)	format(int64)
@@ -81,15 +82,16 @@ func decodeUnit(x *request.Exchange, r *http.Request) (store.Unit, error) {
 	return u, err
 }
 
-// commitAppend commits a single append. It creates the topic if AutoCreateTopics is set.
+// commitAppend commits a single append. It creates a missing topic where appends may do so.
 func (s *Server) commitAppend(ctx context.Context, x *request.Exchange, st store.Engine, u store.Unit) (store.Ack, error) {
-	acks, err := s.commit(ctx, x, st, u)
-	missing := store.CodeOf(err) == store.CodeUnknownTopic && store.ValidTopicName(u.Appends[0].Partition.Topic)
-	if topics, ok := store.As[store.Topics](st); ok && missing && s.options.AutoCreateTopics > 0 {
-		if err = s.autoCreate(ctx, x, st, topics, u.Appends[0]); err == nil {
-			acks, err = s.commit(ctx, x, st, u)
-		}
+	if err := s.mayClose(x, st, &u.Appends[0]); err != nil {
+		return store.Ack{}, err
 	}
+	var acks []store.Ack
+	err := s.withAutoCreate(ctx, x, st, &u.Appends[0], func() (err error) {
+		acks, err = s.commit(ctx, x, st, u)
+		return err
+	})
 	if err != nil {
 		return store.Ack{}, err
 	}
@@ -106,6 +108,9 @@ func (s *Server) commit(ctx context.Context, x *request.Exchange, st store.Engin
 	limited, cancel := context.WithTimeout(ctx, s.options.CommitTimeout)
 	defer cancel()
 	acks, err := st.Commit(limited, u)
+	if err == nil {
+		err = closeAfterDuplicate(limited, st, &u, acks)
+	}
 	return acks, s.unconfirmed(ctx, err)
 }
 

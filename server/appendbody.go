@@ -21,10 +21,12 @@ func decodeAppend(x *request.Exchange, r *http.Request) (a store.Append, err err
 		return a, err
 	}
 	media, id := t.Media, codec.NoIdentity
+	q := parseQuery(r.URL.RawQuery)
+	closing := q.boolean("close")
 	if media == codec.MediaJSON {
-		err = inBodyOnly(r)
+		err = inBodyOnly(r, &q)
 	} else {
-		id, err = identify(r)
+		id, err = identify(r, &q)
 	}
 	if _, ok := r.Header[codec.HeaderRecordKey]; ok && err == nil && (media == codec.MediaNDJSON || media == batch.ContentType) {
 		err = problem.Malformed(codec.HeaderRecordKey, "goes with a body that is the value of one record only")
@@ -53,6 +55,7 @@ func decodeAppend(x *request.Exchange, r *http.Request) (a store.Append, err err
 	if err == nil && media != codec.MediaJSON {
 		err = id.Apply(&a, int64(a.Batch.Count), queryNames)
 	}
+	a.Close = closing
 	return a, err
 }
 
@@ -76,9 +79,8 @@ func bodyType(h http.Header) (place.Type, error) {
 }
 
 // inBodyOnly refuses what belongs in the body of a JSON batch elsewhere.
-func inBodyOnly(r *http.Request) error {
+func inBodyOnly(r *http.Request, q *query) error {
 	const detail = "belongs in the body of a JSON batch"
-	q := parseQuery(r.URL.RawQuery)
 	q.noIdentity(r, detail)
 	if _, ok := r.Header[codec.HeaderRecordKey]; ok {
 		q.fault(codec.HeaderRecordKey, detail)
@@ -116,9 +118,8 @@ var (
 )
 
 // identify reads an identity from query and headers.
-func identify(r *http.Request) (codec.Identity, error) {
+func identify(r *http.Request, q *query) (codec.Identity, error) {
 	id := codec.NoIdentity
-	q := parseQuery(r.URL.RawQuery)
 	for i, name := range queryNames {
 		id[i] = q.integer(name, -1, 0, sequence.Max)
 		if i == len(headerNames) {

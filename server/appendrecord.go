@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/codec"
@@ -30,6 +29,7 @@ import (
 // @Param			key			query		string							false	"The record's key"
 // @Param			headers		query		string							false	"Names of request headers to store with the record, separated by commas. A name that ends in * is a prefix, which never matches credentials"
 // @Param			idempotencyKeyFrom	query	string						false	"Where to find the idempotency key: header:{name}, body:{JSON pointer}, form:{field}, or digest, with which two equal bodies are one. Repeat it for an idempotency key of several parts"
+// @Param			close		query		bool	false	"true: also close the topic, in the same step. This needs the scope admin, except under a stream prefix. Ignored beside idempotencyKeyFrom"	default(false)
 // @Param			Idempotency-Key	header	string							false	"Any text; makes retries safe"	minLength(1)	maxLength(257)
 // @Param			body		body		object							false	"The value"
 // @Success		200			{object}	openapi.AppendRecordResponse	"The append is stored, now or before"
@@ -57,6 +57,11 @@ func (s *Server) appendRecord(x *request.Exchange, r *http.Request, st store.Eng
 		return err
 	}
 	if b.Count == 0 { // NDJSON without lines, with which shippers test a URL
+		if q.close {
+			if err := s.closeWithoutRecords(r.Context(), x, st, p); err != nil {
+				return err
+			}
+		}
 		return x.JSON(http.StatusOK, openapi.AppendRecordResponse{Topic: p.Topic, Partition: max(p.Number, 0)})
 	}
 	if p.Number < 0 {
@@ -66,7 +71,7 @@ func (s *Server) appendRecord(x *request.Exchange, r *http.Request, st store.Eng
 		p.Number = s.choosePartition(p.Topic, partitions, q.key)
 	}
 	ack, err := s.commitAppend(r.Context(), x, st, store.Unit{
-		Principal: x.Caller.Name, Key: key, Appends: []store.Append{{Partition: p, Batch: b}},
+		Principal: x.Caller.Name, Key: key, Appends: []store.Append{{Partition: p, Batch: b, Close: q.close}},
 	})
 	if err != nil {
 		if _, missing := st.Topic(r.Context(), p.Topic); missing != nil { // it was not created after all, or has just gone
@@ -93,6 +98,7 @@ type recordQuery struct {
 	key       []byte // nil: none
 	headers   []batch.Header
 	keyFrom   []place.Place
+	close     bool
 }
 
 func parseRecordQuery(r *http.Request) (recordQuery, error) {
@@ -101,7 +107,7 @@ func parseRecordQuery(r *http.Request) (recordQuery, error) {
 		raw = onlyParams(raw, keySourceName, "partition", "key", "headers")
 	}
 	q := parseQuery(raw, keySourceName, "headers")
-	out := recordQuery{partition: q.integer("partition", -1, 0, sequence.Max), keyFrom: q.keySource()}
+	out := recordQuery{partition: q.integer("partition", -1, 0, sequence.Max), keyFrom: q.keySource(), close: q.boolean("close")}
 	if key, ok := q.text("key"); ok {
 		out.key = []byte(key)
 	}
@@ -178,8 +184,8 @@ func (s *Server) handshake(x *request.Exchange, r *http.Request, st store.Engine
 // partitionsFor returns the number of partitions that a topic has, or would have if an append created it.
 func (s *Server) partitionsFor(ctx context.Context, st store.Engine, topic string) (int, error) {
 	t, err := st.Topic(ctx, topic)
-	if store.CodeOf(err) == store.CodeUnknownTopic && s.options.AutoCreateTopics > 0 && store.ValidTopicName(topic) {
-		return s.options.AutoCreateTopics, nil
+	if store.CodeOf(err) == store.CodeUnknownTopic && s.autoPartitions(topic) > 0 {
+		return s.autoPartitions(topic), nil
 	}
 	return t.Partitions, err
 }
@@ -189,9 +195,5 @@ func (s *Server) choosePartition(topic string, n int, key []byte) int {
 	if key != nil {
 		return batch.KeyPartition(key, n)
 	}
-	count, ok := s.roundRobin.Load(topic)
-	if !ok {
-		count, _ = s.roundRobin.LoadOrStore(topic, new(atomic.Uint64))
-	}
-	return int((count.(*atomic.Uint64).Add(1) - 1) % uint64(n)) //nolint:errcheck,forcetypeassert // nothing else is put there
+	return s.roundRobin.next(topic, n)
 }

@@ -50,8 +50,11 @@ func (s *Server) register(r chi.Router, e route) error {
 	}
 	s.rules[e.pattern] = e.rule
 	h := s.guard(e.rule, e.handler)
-	if e.pattern == "GET /topics/{topic}/records" {
+	switch e.pattern {
+	case "GET /topics/{topic}/records":
 		h = s.orHandshake(h)
+	case "PUT /topics/{topic}", "DELETE /topics/{topic}", "POST /topics/{topic}/close":
+		h = s.orProducer(h, e.handler)
 	}
 	r.Handle(e.pattern, h)
 	return nil
@@ -154,6 +157,7 @@ func (s *Server) table() []route {
 		{"PUT" + topic, admin, with(s, s.putTopic)},
 		{"PATCH" + topic, admin, with(s, s.updateTopic)},
 		{"DELETE" + topic, admin, with(s, s.deleteTopic)},
+		{"POST" + topic + "/close", admin, with(s, s.closeTopic)},
 
 		{"POST" + topic + "/records", webhook, s.api(s.appendRecord)},
 		{"GET" + topic + "/records", follow.WithQuery(), s.api(s.readTopic)},

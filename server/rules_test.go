@@ -51,6 +51,7 @@ var routeAccess = map[string]string{
 	"PATCH /topics/{topic}":  "admin topic",
 	"DELETE /topics/{topic}": "admin topic",
 
+	"POST /topics/{topic}/close":                                    "admin topic",
 	"POST /topics/{topic}/records":                                  "produce topic",
 	"GET /topics/{topic}/records":                                   "consume topic",
 	"GET /topics/{topic}/keys/{key}":                                "produce topic",

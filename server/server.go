@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +19,7 @@ import (
 	"github.com/oncelog/oncelog/server/webhook"
 	"github.com/oncelog/oncelog/server/webhook/push"
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/fair"
 	"github.com/oncelog/oncelog/web"
 )
 
@@ -62,16 +62,20 @@ type Options struct {
 	// AutoCreateTopics is the number of partitions of topics that appends create
 	// automatically. 0: an append to an unknown topic is refused.
 	AutoCreateTopics int
-	// MaxAutoPartitions is how many partitions all topics together may have for appends to
-	// create another topic. 0: 4096.
+	// MaxAutoPartitions is how many partitions all topics together may have for an append, or a
+	// caller without the scope admin, to create another topic. 0: 4096.
 	MaxAutoPartitions int
+	// StreamPrefixes name short-lived topics: their first append creates them, the scope produce may
+	// create, close and delete them, and reads may wait for them. The engine needs [store.Streams].
+	StreamPrefixes []openapi.StreamPrefix
 	// CORSOrigins are the origins whose pages may use the API: "https://host", or "*" for
 	// all. Empty: the server sends no CORS headers and refuses cross-origin requests that
 	// change something.
 	CORSOrigins []string
 	// Access authenticates requests; nil: everybody may do everything.
 	Access *access.Control
-	// SecretKey seals the secrets of sources and pushes; nil: none can be set.
+	// SecretKey seals the secrets of sources and pushes, and signs tickets; nil: none can be set, and tickets end
+	// with the process.
 	SecretKey *webhook.Key
 	// PushGuard says where pushes may go. The zero value allows public https addresses.
 	PushGuard push.Guard
@@ -135,12 +139,11 @@ type Server struct {
 
 	serving atomic.Pointer[serving] // nil until Serve
 
-	// topicChanges is held while a topic is checked and then changed: CreateTopic and
-	// DeleteTopic take no condition, but If-Match and PUT need one.
-	topicChanges sync.Mutex
-	deleted      map[string]time.Time // topic → when it was deleted; for autoCreate
-
-	roundRobin sync.Map // topic → *atomic.Uint64, the number of records distributed round-robin
+	topicLocks *fair.Gate // see lockTopic
+	creations  limitedCreations
+	deleted    deletedTopics
+	awaited    awaitedTopics
+	roundRobin roundRobin
 
 	caughtUp atomic.Bool // StandBy has been called
 	leaving  atomic.Bool // Leave has been called
@@ -153,8 +156,12 @@ type Server struct {
 
 // New returns a server that answers not-ready until [Server.Serve] is called.
 func New(o Options) (*Server, error) {
+	if err := checkStreamPrefixes(o.StreamPrefixes); err != nil {
+		return nil, err
+	}
 	o = o.withDefaults()
-	s := &Server{options: o, access: o.Access, rules: map[string]rule{}, deleted: map[string]time.Time{}, validate: newValidate()}
+	s := &Server{options: o, access: o.Access, rules: map[string]rule{}, validate: newValidate()}
+	s.topicLocks = fair.NewGate(fair.Limits{Each: 1})
 	s.draining, s.drain = context.WithCancel(context.Background())
 	s.hookMetrics = webhook.NewMetrics()
 	var err error
@@ -162,6 +169,9 @@ func New(o Options) (*Server, error) {
 		if s.access, err = access.New(access.Options{}); err != nil {
 			return nil, err
 		}
+	}
+	if o.SecretKey != nil {
+		s.access.SignTicketsWith(o.SecretKey)
 	}
 	s.monitor = status.New(status.Config{
 		Version: o.Version, Revision: o.Revision, Now: o.Now, State: s.state, Gateway: s.gateway, Draining: s.draining,

@@ -41,6 +41,7 @@ func (s *Server) limits(x *request.Exchange, r *http.Request, st store.Engine) e
 		ProducerWindow:    sequence.Window,
 		MaxSequence:       sequence.Max,
 		Capabilities:      append([]string{}, store.Capabilities(st)...),
+		StreamPrefixes:    s.options.StreamPrefixes,
 	})
 }
 

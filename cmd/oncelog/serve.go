@@ -37,17 +37,18 @@ type serveCmd struct {
 	ListenFile string `placeholder:"FILE" help:"Write the server's URL to this file when the server is ready."`
 	HTTP2      bool   `name:"http2" help:"Also speak HTTP/2, with or without TLS. Only for trusted networks: through it, a client without a token can exhaust the server's memory."`
 
-	ReorderWait      time.Duration `group:"Limits:" default:"100ms" placeholder:"TIME" help:"How long a batch that arrives early waits for the ones before it. 0s refuses it at once. Default ${default}."`
-	MaxBodyBytes     byteSize      `group:"Limits:" default:"0" placeholder:"BYTES" help:"Largest request body, after decompression. Default: 16MiB, or less with under 512MiB of memory. Raise it, and the topic's maxBatchBytes, for records of up to 32MiB."`
-	AutoCreateTopics int           `default:"0" placeholder:"N" help:"Create a missing topic with N partitions on its first append. Default 0: do not."`
-	CORSOrigin       []string      `name:"cors-origin" placeholder:"ORIGIN" help:"Allow web pages from this origin to use the API; * allows all. Can be repeated."`
+	ReorderWait      time.Duration  `group:"Limits:" default:"100ms" placeholder:"TIME" help:"How long a batch that arrives early waits for the ones before it. 0s refuses it at once. Default ${default}."`
+	MaxBodyBytes     byteSize       `group:"Limits:" default:"0" placeholder:"BYTES" help:"Largest request body, after decompression. Default: 16MiB, or less with under 512MiB of memory. Raise it, and the topic's maxBatchBytes, for records of up to 32MiB."`
+	AutoCreateTopics int            `default:"0" placeholder:"N" help:"Create a missing topic with N partitions on its first append. Default 0: do not."`
+	StreamPrefix     []streamPrefix `placeholder:"PREFIX[=TIME]" help:"Treat topics whose names begin like this as short-lived streams: the first append creates one, the scope produce may create, close and delete it, and it expires TIME after its last append. TIME defaults to 24h; 0s: never. Can be repeated."`
+	CORSOrigin       []string       `name:"cors-origin" placeholder:"ORIGIN" help:"Allow web pages from this origin to use the API; * allows all. Can be repeated."`
 
 	MaxStoreBytes     byteSize      `group:"Limits:" default:"0" placeholder:"BYTES" help:"Refuse appends when the store reaches this size. Default 0: no limit."`
 	DiskReserve       byteSize      `group:"Limits:" default:"64MiB" placeholder:"BYTES" help:"Refuse appends when less than this is free on the disk. Default ${default}."`
 	RetentionInterval time.Duration `group:"Limits:" default:"1s" placeholder:"TIME" help:"How often to delete old records and expire producers. Default ${default}."`
 	QueueLength       int           `group:"Limits:" default:"4096" placeholder:"N" help:"Most appends in progress at a time. More are refused as overloaded. Default ${default}."`
 	MaxProducers      *int64        `group:"Limits:" placeholder:"N" help:"Most producers to remember, counted in each partition. Those that were idle longest expire first. Consumers may have half as many positions. 0: no limit. Default: as many as fit into a quarter of the memory."`
-	MaxAutoPartitions int           `group:"Limits:" default:"0" placeholder:"N" help:"With --auto-create-topics, create topics only while all together have at most N partitions. Default: as many as fit into a quarter of the memory, at least 4096."`
+	MaxAutoPartitions int           `group:"Limits:" default:"0" placeholder:"N" help:"Let appends, and callers without the scope admin, create topics only while all together have at most N partitions. Default: as many as fit into a quarter of the memory, at least 4096."`
 	RequestMemory     byteSize      `group:"Limits:" default:"0" placeholder:"BYTES" help:"Memory for requests in progress. More requests are refused as overloaded. Default: an eighth of the available memory, between 64MiB and 512MiB. It is raised if the largest body needs more."`
 	MaxConnections    int           `group:"Limits:" default:"0" placeholder:"N" help:"Most connections. Beyond that, a new connection replaces one that has been idle for long. At most three quarters of the limit on open files. Default: as many as memory allows."`
 
@@ -75,6 +76,8 @@ func (c *serveCmd) Validate() error {
 		return errors.New("--reorder-wait is negative")
 	case c.AutoCreateTopics < 0 || c.AutoCreateTopics > store.MaxPartitions:
 		return fmt.Errorf("--auto-create-topics must be from 0 to %d", store.MaxPartitions)
+	case len(c.StreamPrefix) > 0 && len(c.Kafka) > 0:
+		return errors.New("--stream-prefix does not work with --kafka: a cluster's topics can neither close nor expire")
 	case c.MaxAutoPartitions < 0:
 		return errors.New("--max-auto-partitions is negative")
 	case c.RetentionInterval <= 0:
@@ -321,6 +324,7 @@ func (c *serveCmd) serverOptions(log *slog.Logger, control *access.Control, trac
 		ReorderWait:       c.ReorderWait,
 		AutoCreateTopics:  c.AutoCreateTopics,
 		MaxAutoPartitions: maxAutoPartitions(c.MaxAutoPartitions),
+		StreamPrefixes:    c.streamPrefixes(),
 		CORSOrigins:       c.CORSOrigin,
 		Access:            control,
 		PushGuard:         push.Guard{Allow: c.allowed()},

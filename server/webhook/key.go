@@ -32,7 +32,8 @@ type Key struct {
 
 	mu sync.Mutex
 	// ciphers has one cipher for each way of saving the key's file. The first one seals. It is nil until there is a file.
-	ciphers []cipher.AEAD
+	ciphers     []cipher.AEAD
+	signingKeys [][]byte // one for each cipher
 }
 
 // NewKey returns the key that is the SHA-256 of at least 32 bytes.
@@ -54,7 +55,7 @@ func newKey(material []byte, others [][]byte) (*Key, error) {
 		if err != nil {
 			return nil, err
 		}
-		k.ciphers = append(k.ciphers, aead)
+		k.ciphers, k.signingKeys = append(k.ciphers, aead), append(k.signingKeys, signingKey(sum[:]))
 	}
 	return k, nil
 }
@@ -125,8 +126,16 @@ func KeyIn(dir string) (*Key, error) {
 
 // seal encrypts a secret. It opens only with the same context, which need not be secret.
 func (k *Key) seal(secret, context []byte) ([]byte, error) {
+	if err := k.ensure(); err != nil {
+		return nil, err
+	}
+	return k.ciphers[0].Seal(nil, nil, secret, context), nil //nolint:gosec // the AEAD chooses a random nonce
+}
+
+// ensure creates the key's file if there is none yet. After it has succeeded, the key no longer changes.
+func (k *Key) ensure() error {
 	if k == nil {
-		return nil, store.Errorf(store.CodeUnsupported,
+		return store.Errorf(store.CodeUnsupported,
 			"this server has no key to seal secrets with; start it with --secret-key-file, and give all servers of this store the same file")
 	}
 	k.mu.Lock()
@@ -134,11 +143,11 @@ func (k *Key) seal(secret, context []byte) ([]byte, error) {
 	if k.ciphers == nil {
 		made, err := createKey(k.create)
 		if err != nil {
-			return nil, &store.Error{Code: store.CodeInternal, Detail: "cannot create " + KeyFile, Err: err}
+			return &store.Error{Code: store.CodeInternal, Detail: "cannot create " + KeyFile, Err: err}
 		}
-		k.ciphers = made.ciphers
+		k.ciphers, k.signingKeys = made.ciphers, made.signingKeys
 	}
-	return k.ciphers[0].Seal(nil, nil, secret, context), nil //nolint:gosec // the AEAD chooses a random nonce
+	return nil
 }
 
 func (k *Key) open(sealed, context []byte) (secret []byte, ok bool) {

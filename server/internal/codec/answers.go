@@ -42,9 +42,10 @@ func AppendAck(b []byte, p store.Partition, a *store.Ack) []byte {
 
 // TopicAnswer is the answer to a read of a topic.
 type TopicAnswer struct {
-	Parts []Part
-	Next  Cursor
-	End   bool // there are no more records
+	Parts  []Part
+	Next   Cursor
+	End    bool // there are no more records
+	Closed bool // and there never will be
 }
 
 // Part is the part of an answer that comes from one partition.
@@ -68,13 +69,13 @@ func (w *Writer) Topic(a *TopicAnswer) error {
 		}
 	}
 	if w.listed {
-		w.buf = fmt.Appendf(w.buf, `],"cursor":"%s","endOfTopic":%t}`+"\n", a.Next.append(nil), a.End)
+		w.buf = fmt.Appendf(w.buf, `],"cursor":"%s","endOfTopic":%t%s}`+"\n", a.Next.append(nil), a.End, flag("closed", a.Closed))
 	}
 	return nil
 }
 
 // Claims writes an openapi.ClaimResponse, with a part for each lease.
-func (w *Writer) Claims(leases []store.Lease, parts []Part) error {
+func (w *Writer) Claims(leases []store.Lease, parts []Part, finished bool) error {
 	w.buf = append(w.buf, `{"claims":[`...)
 	for i := range parts {
 		l, p := &leases[i], &parts[i]
@@ -88,7 +89,7 @@ func (w *Writer) Claims(leases []store.Lease, parts []Part) error {
 		w.buf = fmt.Appendf(w.buf, `],"nextOffset":%d,"trimmed":%d,"expiresAt":`, p.End, l.Trimmed)
 		w.buf = append(appendTimeOrNull(w.buf, l.ExpiresAt), '}')
 	}
-	w.buf = append(w.buf, ']', '}', '\n')
+	w.buf = append(w.buf, "]"+flag("finished", finished)+"}\n"...)
 	return w.Flush()
 }
 
