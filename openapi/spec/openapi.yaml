@@ -144,7 +144,7 @@ paths:
             text/event-stream:
               example: |+
                 id: 0
-                data: {"at":"2026-01-02T03:04:05.678Z","bucket":{"baseAt":"2026-01-02T03:04:05.678Z","reachable":true,"restoreFrom":"2026-01-02T03:04:05.678Z","role":"writer","silenceMs":0,"slot":1042,"uncopiedMs":40,"url":"s3://backups/orders","writer":"node-1:8080"},"commits":{"count":1,"meanMicros":812,"p99Micros":1400},"instance":"5f0c1b2a9c3e4d58","parked":0,"startedAt":"2026-01-02T03:04:05.678Z","store":{"bytes":16777216,"diskFreeBytes":1073741824,"freeBytes":16384000},"streams":1,"totals":{"appends":1,"bytes":312,"duplicates":1,"fenced":0,"gaps":0,"held":0,"records":3,"refused":0,"reused":0}}
+                data: {"at":"2026-01-02T03:04:05.678Z","bucket":{"baseAt":"2026-01-02T03:04:05.678Z","reachable":true,"restoreFrom":"2026-01-02T03:04:05.678Z","role":"writer","silenceMs":0,"slot":1042,"uncopiedMs":40,"url":"s3://backups/orders","writer":"node-1:8080"},"commits":{"count":1,"meanMicros":812,"p99Micros":1400},"instance":"5f0c1b2a9c3e4d58","parked":0,"startedAt":"2026-01-02T03:04:05.678Z","store":{"bytes":16777216,"diskFreeBytes":1073741824,"freeBytes":16384000},"streams":1,"totals":{"appends":1,"bytes":312,"deadLetters":0,"delivered":3,"duplicates":1,"failed":0,"fenced":0,"gaps":0,"held":0,"hooksRefused":0,"records":3,"refused":0,"reused":0}}
 
               schema:
                 description: 'Server-sent events with JSON data. To continue after
@@ -183,7 +183,9 @@ paths:
     get:
       description: Answers the GET or HEAD with which some senders test a URL. It
         stores nothing. A GET with the sender's signature is refused, because it is
-        an event that a success would lose.
+        an event that a success would lose. If the source has a verifyToken, a request
+        with that token in the query parameter hub.verify_token gets its hub.challenge
+        back as text/plain.
       operationId: testWebhook
       parameters:
         - description: Topic
@@ -207,6 +209,8 @@ paths:
           headers:
             X-Request-Id:
               $ref: '#/components/headers/RequestId'
+        "401":
+          $ref: '#/components/responses/BadSignature'
         "403":
           $ref: '#/components/responses/Forbidden'
         "404":
@@ -1835,8 +1839,10 @@ paths:
         because their EventSource cannot send an Authorization header, and a token
         must not be in a URL. Send the ticket as the query parameter ticket. It has
         the same rights as the caller and can be used repeatedly, so the browser can
-        reconnect. It expires after an hour, when the caller's token ends, or when
-        the server restarts.
+        reconnect. It expires after ttlMs, or when the caller's token is revoked,
+        expires or changes. It survives restarts, and works on all servers with the
+        same secret key and tokens. A server that shares its store and has no --secret-key-file
+        gives tickets for an hour at most, which only it accepts, until it stops.
       operationId: createTicket
       requestBody:
         content:
@@ -1891,6 +1897,8 @@ paths:
           $ref: '#/components/responses/HeadersTooLarge'
         "500":
           $ref: '#/components/responses/Internal'
+        "501":
+          $ref: '#/components/responses/Unsupported'
       security:
         - {}
         - bearer: []
@@ -2167,7 +2175,7 @@ paths:
   /topics/{topic}:
     delete:
       description: |-
-        Deletes a topic with its records, producer state and snapshots. A new topic with the same name starts empty.
+        Deletes a topic with its records, producer state and snapshots. A new topic with the same name starts empty. Under a stream prefix, the scope produce is enough.
 
         Scope: `admin`.
       operationId: deleteTopic
@@ -2507,6 +2515,7 @@ paths:
     put:
       description: |-
         Creates a topic, or confirms that it exists with the same partitions and configuration. Absent members mean their default values. If the topic exists with other settings, the request fails; use PATCH to change them. Without a body, a new topic gets the defaults, and an existing topic is confirmed whatever its settings.
+        Under a stream prefix, the scope produce is enough, but it may only shorten expireAfterMs.
 
         Scope: `admin`.
       operationId: putTopic
@@ -2699,6 +2708,134 @@ paths:
         - {}
         - bearer: []
       summary: Create or confirm a topic
+      tags:
+        - topics
+      x-scopes:
+        - admin
+  /topics/{topic}/close:
+    post:
+      description: |-
+        Closes all partitions of a topic for good: it takes no more records, and readers learn when they have reached its end. It can still be read, changed, trimmed and deleted. Closing it again changes nothing. Under a stream prefix, the scope produce is enough.
+
+        Scope: `admin`.
+      operationId: closeTopic
+      parameters:
+        - description: Topic
+          example: orders
+          in: path
+          name: topic
+          required: true
+          schema:
+            maxLength: 249
+            minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
+            type: string
+        - description: Make the change only if the topic has this ETag
+          in: header
+          name: If-Match
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              example:
+                createdAt: "2026-01-02T03:04:05.678Z"
+                expireAfterMs: 0
+                id: 6f1d0b2a9c3e4d58
+                idempotencyMs: 604800000
+                maxBatchBytes: 1048576
+                maxProducers: 1000000
+                name: orders
+                partitions: 1
+                producerExpiryMs: 604800000
+                requireIdempotence: false
+                retentionBytes: -1
+                retentionMs: -1
+                segmentBytes: 67108864
+                segmentMs: 604800000
+                totals:
+                  appended: 3
+                  bytes: 312
+                  consumers: 0
+                  parked: 0
+                  records: 3
+                version: 1
+              schema:
+                $ref: '#/components/schemas/Topic'
+          description: The closed topic
+          headers:
+            ETag:
+              description: For If-Match
+              schema:
+                type: string
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "400":
+          $ref: '#/components/responses/MalformedRequest'
+        "401":
+          $ref: '#/components/responses/Unauthenticated'
+        "403":
+          content:
+            application/problem+json:
+              examples:
+                cross-origin:
+                  $ref: '#/components/examples/cross-origin'
+                forbidden:
+                  $ref: '#/components/examples/forbidden'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`cross-origin`: Pages of other origins may not change anything.
+            `forbidden`: The caller may not do this.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "404":
+          $ref: '#/components/responses/UnknownTopic'
+        "412":
+          $ref: '#/components/responses/VersionMismatch'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/UnsupportedMediaType'
+        "429":
+          $ref: '#/components/responses/RateLimited'
+        "431":
+          $ref: '#/components/responses/HeadersTooLarge'
+        "500":
+          $ref: '#/components/responses/Internal'
+        "501":
+          $ref: '#/components/responses/Unsupported'
+        "503":
+          content:
+            application/problem+json:
+              examples:
+                draining:
+                  $ref: '#/components/examples/draining'
+                not-ready:
+                  $ref: '#/components/examples/not-ready'
+                overloaded:
+                  $ref: '#/components/examples/overloaded'
+                storage-failed:
+                  $ref: '#/components/examples/storage-failed'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`draining`: The server is shutting down. `not-ready`: The
+            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            The storage has failed.'
+          headers:
+            Retry-After:
+              $ref: '#/components/headers/RetryAfter'
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "504":
+          $ref: '#/components/responses/CommitTimeout'
+        "507":
+          $ref: '#/components/responses/StorageFull'
+      security:
+        - {}
+        - bearer: []
+      summary: Close a topic
       tags:
         - topics
       x-scopes:
@@ -3019,7 +3156,7 @@ paths:
   /topics/{topic}/consumers/{consumer}/claim:
     post:
       description: |-
-        Leases partitions that no other member holds, and returns their records from the committed position on. A claim first releases the partitions that the member still holds, so simply claim again after each piece of work, and after a lost answer. The first claim creates the consumer.
+        Leases partitions that no other member holds, and returns their records from the committed position on. A claim first releases the partitions that the member still holds, so simply claim again after each piece of work, and after a lost answer. The first claim creates the consumer. Once the topic is closed and the consumer has committed all of its records, the answer says finished.
 
         Scope: `consume`.
       operationId: claimPartitions
@@ -4467,6 +4604,13 @@ paths:
             maximum: 9007199254740991
             minimum: 0
             type: integer
+        - description: 'true: also close the topic, in the same step. This needs the
+            scope admin, except under a stream prefix'
+          in: query
+          name: close
+          schema:
+            default: false
+            type: boolean
         - description: Like the query parameter pid
           in: header
           name: Producer-Id
@@ -5283,9 +5427,10 @@ paths:
     get:
       description: |-
         Reads records from an offset on, as a JSON list, as NDJSON (one record per line), or as an event stream. Each value is returned in the form in which it was stored. The value of a raw body is returned as valueText if it is UTF-8 and its media type is text/*, application/json, another +json type or application/x-www-form-urlencoded, and as valueBase64 otherwise; JSON after a byte order mark is returned as value.
-        An event stream follows the partition for ever; limit, maxBytes and waitMs do not apply. The id of an event is the position after its record, so a client that reconnects with Last-Event-ID continues with the next record.
+        An event stream follows the partition until the topic is closed, and then sends an event named end; limit and maxBytes do not apply. The id of an event is the position after its record, so a client that reconnects with Last-Event-ID continues with the next record.
         The media type application/vnd.oncelog.batch is the fastest: it returns the stored batches without decoding them (docs/BATCH.md, section Reading). This answer contains only whole batches, so it may begin before offset and may exceed limit.
         All answers except event streams have the headers Next-Offset, High-Watermark and Earliest-Offset, with the same meaning as the members of the JSON list. To continue, send the header Next-Cursor back as cursor: unlike an offset, it is refused if the topic was created again or a restore has undone the records before it.
+        Under a stream prefix, a read or event stream with waitMs and without cursor or Last-Event-ID also waits for a missing topic. It then begins at the first record, unless offset names another by number.
 
         Scope: `consume`.
       operationId: readRecords
@@ -5369,6 +5514,12 @@ paths:
             maximum: 60000
             minimum: 0
             type: integer
+        - description: 'true: do not wait at the end of a closed topic'
+          in: query
+          name: untilClosed
+          schema:
+            default: false
+            type: boolean
         - description: 'base64: return every value as valueBase64. both: return valueBase64
             beside value or valueText'
           in: query
@@ -5468,6 +5619,16 @@ paths:
                 maximum: 9007199254740991
                 minimum: 0
                 type: integer
+            Topic-Closed:
+              description: true if the topic is closed and the read has reached the
+                end
+              schema:
+                type: string
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "204":
+          description: 'The answer to Last-Event-ID: end, which stops an EventSource'
+          headers:
             X-Request-Id:
               $ref: '#/components/headers/RequestId'
         "304":
@@ -5694,7 +5855,8 @@ paths:
   /topics/{topic}/records:
     get:
       description: |-
-        Reads from all partitions. The records of each partition are in order. To continue, send the cursor of the answer with the next request; endOfTopic says that there are no more records. With NDJSON, the cursor is in the header Next-Cursor. An event stream follows the topic for ever: the data of each event is a JSON answer, and its id is the cursor.
+        Reads from all partitions. The records of each partition are in order. To continue, send the cursor of the answer with the next request; endOfTopic says that there are no more records. With NDJSON, the cursor is in the header Next-Cursor. An event stream follows the topic: the data of each event is a JSON answer, and its id is the cursor. At the end of a closed topic, it sends an event named end.
+        Under a stream prefix, a read or event stream with waitMs and without cursor or Last-Event-ID also waits for a missing topic. It then begins at the first record.
         With the parameter idempotencyKeyFrom, the request is a webhook sender's test of its URL. It needs only the credentials of an append, and the answer has no records.
 
         Scope: `consume`.
@@ -5757,6 +5919,12 @@ paths:
             maximum: 60000
             minimum: 0
             type: integer
+        - description: 'true: do not wait at the end of a closed topic'
+          in: query
+          name: untilClosed
+          schema:
+            default: false
+            type: boolean
         - description: 'base64: return every value as valueBase64. both: return valueBase64
             beside value or valueText'
           in: query
@@ -5820,6 +5988,16 @@ paths:
               description: 'With NDJSON: the cursor'
               schema:
                 type: string
+            Topic-Closed:
+              description: true if the topic is closed and the read has reached the
+                end
+              schema:
+                type: string
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "204":
+          description: 'The answer to Last-Event-ID: end, which stops an EventSource'
+          headers:
             X-Request-Id:
               $ref: '#/components/headers/RequestId'
         "400":
@@ -5944,6 +6122,13 @@ paths:
           name: idempotencyKeyFrom
           schema:
             type: string
+        - description: 'true: also close the topic, in the same step. This needs the
+            scope admin, except under a stream prefix. Ignored beside idempotencyKeyFrom'
+          in: query
+          name: close
+          schema:
+            default: false
+            type: boolean
         - description: Any text; makes retries safe
           in: header
           name: Idempotency-Key
@@ -6213,7 +6398,7 @@ paths:
         - admin
     get:
       description: |-
-        Returns the settings of the source without its secrets, and the last requests that this server has refused.
+        Returns the settings of the source without its secrets, the last requests that this server has refused, and the last periods in which no server was ready.
 
         Scope: `admin`.
       operationId: describeSource
@@ -6233,7 +6418,9 @@ paths:
           content:
             application/json:
               example:
+                eventIdsKeptMs: 2678400000
                 maxBytes: 1048576
+                outages: null
                 preset: stripe
                 refusals:
                   - at: "2026-01-02T03:04:05.678Z"
@@ -6336,7 +6523,9 @@ paths:
           content:
             application/json:
               example:
+                eventIdsKeptMs: 2678400000
                 maxBytes: 1048576
+                outages: null
                 preset: stripe
                 refusals:
                   - at: "2026-01-02T03:04:05.678Z"
@@ -6354,7 +6543,9 @@ paths:
           content:
             application/json:
               example:
+                eventIdsKeptMs: 2678400000
                 maxBytes: 1048576
+                outages: null
                 preset: stripe
                 refusals:
                   - at: "2026-01-02T03:04:05.678Z"
@@ -8318,7 +8509,8 @@ components:
       description: Consumer is a consumer of a topic with its positions.
       properties:
         committedAt:
-          description: When the last commit was; null if there was none.
+          description: When a commit last moved one of its positions, or first set
+            it; null if none has.
           examples:
             - "2026-01-02T03:04:05.678Z"
           format: date-time
@@ -8453,7 +8645,8 @@ components:
       description: ConsumerPosition is a consumer's position in a partition.
       properties:
         committedAt:
-          description: When the last commit was; null if there was none.
+          description: When a commit last moved the position, or first set it; null
+            if none has.
           examples:
             - "2026-01-02T03:04:05.678Z"
           format: date-time
@@ -8524,7 +8717,8 @@ components:
       description: ConsumerSummary sums up a consumer over all partitions of its topic.
       properties:
         committedAt:
-          description: When the last commit was; null if there was none.
+          description: When a commit last moved one of its positions, or first set
+            it; null if none has.
           examples:
             - "2026-01-02T03:04:05.678Z"
           format: date-time
@@ -8769,6 +8963,26 @@ components:
         - epoch
         - lastSeq
         - since
+      type: object
+    HookOutage:
+      description: HookOutage is a period in which webhooks may have been turned away.
+      properties:
+        from:
+          description: When a server was last known to be ready. It can be a minute
+            early, but is never late.
+          examples:
+            - "2026-01-02T03:04:05.678Z"
+          format: date-time
+          type: string
+        to:
+          description: When a server was ready again.
+          examples:
+            - "2026-01-02T03:05:06.789Z"
+          format: date-time
+          type: string
+      required:
+        - from
+        - to
       type: object
     HookRefusal:
       description: HookRefusal is a webhook that was not stored.
@@ -10788,6 +11002,15 @@ components:
             - hex
             - base64
           type: string
+        eventIdsKeptMs:
+          description: For how long a repeat of an event is recognised, in milliseconds.
+            It can be longer than the topic's idempotencyMs.
+          examples:
+            - 2678400000
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
         hash:
           description: 'For hmac: the hash function. Default: sha256.'
           enum:
@@ -10796,11 +11019,12 @@ components:
             - sha512
           type: string
         header:
-          description: 'For hmac: the header with the signature.'
+          description: 'For hmac: the header with the signature. For token: the header
+            with the secret itself.'
           type: string
         idempotencyKeyFrom:
           description: 'Where the event id is: header:{name} or body:{JSON pointer}.
-            Default: that of the preset; hmac has none.'
+            Default: that of the preset; hmac and token have none.'
           type: string
         keepHeaders:
           description: More request headers to store with the record. Credentials
@@ -10820,6 +11044,14 @@ components:
           maximum: 9007199254740991
           minimum: 0
           type: integer
+        outages:
+          description: The last ten periods in which no server was ready, newest first;
+            null on a gateway. Have the sender redeliver them.
+          items:
+            $ref: '#/components/schemas/HookOutage'
+          type:
+            - array
+            - "null"
         prefix:
           description: 'For hmac: the text before the signature, such as sha256=.'
           type: string
@@ -10834,6 +11066,7 @@ components:
             - slack
             - twilio
             - hmac
+            - token
           examples:
             - stripe
           type: string
@@ -10853,13 +11086,28 @@ components:
           maximum: 9007199254740991
           minimum: 0
           type: integer
+        signed:
+          description: 'For hmac: the text that is signed, with {body} once and {timestamp}
+            at most once. Default: the body alone.'
+          type: string
+        timestampFrom:
+          description: 'For hmac, if signed has {timestamp}: where the time is. header:{name},
+            or part:{name} for name=… in the header with the signature. It is in seconds,
+            in milliseconds or as in RFC 3339, and may be five minutes off.'
+          type: string
         topic:
           description: The topic.
           examples:
             - payments
           type: string
+        verifyToken:
+          description: 'For hmac: the hub.verify_token with which the sender tests
+            the URL, as Meta does.'
+          type: string
       required:
+        - eventIdsKeptMs
         - maxBytes
+        - outages
         - preset
         - refusals
         - secretCount
@@ -10883,11 +11131,12 @@ components:
             - sha512
           type: string
         header:
-          description: 'For hmac: the header with the signature.'
+          description: 'For hmac: the header with the signature. For token: the header
+            with the secret itself.'
           type: string
         idempotencyKeyFrom:
           description: 'Where the event id is: header:{name} or body:{JSON pointer}.
-            Default: that of the preset; hmac has none.'
+            Default: that of the preset; hmac and token have none.'
           type: string
         keepHeaders:
           description: More request headers to store with the record. Credentials
@@ -10913,6 +11162,7 @@ components:
             - slack
             - twilio
             - hmac
+            - token
           examples:
             - stripe
           type: string
@@ -10929,6 +11179,19 @@ components:
           maxItems: 2
           minItems: 1
           type: array
+        signed:
+          description: 'For hmac: the text that is signed, with {body} once and {timestamp}
+            at most once. Default: the body alone.'
+          type: string
+        timestampFrom:
+          description: 'For hmac, if signed has {timestamp}: where the time is. header:{name},
+            or part:{name} for name=… in the header with the signature. It is in seconds,
+            in milliseconds or as in RFC 3339, and may be five minutes off.'
+          type: string
+        verifyToken:
+          description: 'For hmac: the hub.verify_token with which the sender tests
+            the URL, as Meta does.'
+          type: string
       required:
         - preset
         - secrets
