@@ -49,9 +49,9 @@ type DismissResponse struct {
 // ResendRequest names the record that a push sends again.
 type ResendRequest struct {
 	// The partition of the original record.
-	Partition int `json:"partition" validate:"required" minimum:"0" maximum:"1023" example:"0"`
+	Partition int `json:"partition" minimum:"0" maximum:"1023" example:"0"`
 	// The offset of the original record.
-	Offset int64 `json:"offset" validate:"required" minimum:"0" example:"23"`
+	Offset int64 `json:"offset" minimum:"0" example:"23"`
 }
 
 // The results of a resend.

@@ -84,6 +84,11 @@ var routeAccess = map[string]string{
 	"GET /topics/{topic}/consumers/{consumer}/push":    "admin topic",
 	"DELETE /topics/{topic}/consumers/{consumer}/push": "admin topic",
 
+	"POST /topics/{topic}/consumers/{consumer}/push/resend":          "admin topic",
+	"GET /topics/{topic}/consumers/{consumer}/dead-letters":          "admin topic",
+	"POST /topics/{topic}/consumers/{consumer}/dead-letters/dismiss": "admin topic",
+	"GET /topics/{topic}/story":                                      "consume topic",
+
 	"GET /backup":     "admin all",
 	"POST /snapshots": "admin all",
 	"GET /snapshots":  "consume all",

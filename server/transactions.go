@@ -33,6 +33,9 @@ func (s *Server) transact(x *request.Exchange, r *http.Request, st store.Engine)
 	if err := s.mayCommit(r.Context(), x.Caller, &u); err != nil {
 		return err
 	}
+	if err := s.webhooks().NoteDeadLetter(r.Context(), &u); err != nil {
+		return err
+	}
 	ctx := store.NoHold(r.Context()) // its predecessors may wait for the same client
 	acks, err := s.commit(ctx, x, st, u)
 	if err != nil {

@@ -4,22 +4,20 @@ import (
 	"context"
 	"sync/atomic"
 
+	"github.com/oncelog/oncelog/server/webhook/internal/letters"
+	"github.com/oncelog/oncelog/server/webhook/internal/pages"
 	"github.com/oncelog/oncelog/server/webhook/push"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// Limits of one read of a push.
-const (
-	pageRecords = 256
-	pageBytes   = 256 << 10
-)
-
-// engineLog is the [push.Log] of a server. It acts in the name of the consumer's owner.
+// engineLog is the [push.CountingLog] of a server. It acts in the name of the consumer's owner.
 type engineLog struct {
 	push.Name
 	engine    store.Engine
 	consumers store.Consumers
+	pages     *pages.Reader
+	clustered bool
 	owner     atomic.Pointer[string]
 }
 
@@ -68,7 +66,11 @@ func (l *engineLog) Positions(ctx context.Context) ([]push.Position, error) {
 }
 
 func (l *engineLog) Read(ctx context.Context, partition int, offset int64) (store.Records, error) {
-	return l.engine.Read(ctx, store.Read{Partition: l.partition(partition), Offset: offset, MaxRecords: pageRecords, MaxBytes: pageBytes})
+	return l.engine.Read(ctx, pages.From(l.partition(partition), offset))
+}
+
+func (l *engineLog) ReadCounted(ctx context.Context, url string, partition int, offset int64) (store.Records, func(), error) {
+	return l.pages.Read(ctx, url, l.partition(partition), offset)
 }
 
 func (l *engineLog) Wait(ctx context.Context, partition int, offset int64) error {
@@ -81,18 +83,37 @@ func (l *engineLog) Commit(ctx context.Context, lease store.Lease, next int64, d
 		Positions: []store.PositionCommit{{Partition: l.partition(lease.Partition), Consumer: l.Consumer, NextOffset: next, Generation: lease.Generation}},
 	}
 	if d != nil {
-		t, err := l.engine.Topic(ctx, d.Topic)
-		if err != nil {
-			return err
-		}
-		to := store.Partition{Topic: d.Topic, Number: lease.Partition % t.Partitions}
-		if d.Record.Key != nil {
-			to.Number = batch.KeyPartition(d.Record.Key, t.Partitions)
-		}
-		var b batch.Builder
-		b.Add(&d.Record)
-		u.Key, u.Appends = &store.Key{Text: d.IdempotencyKey, AnyPayload: true}, []store.Append{{Partition: to, Batch: b.Build()}}
+		return l.commitWithLetter(ctx, u, d)
 	}
 	_, err := l.engine.Commit(ctx, u)
+	return err
+}
+
+// commitWithLetter adds a dead letter to the unit with a position, and commits it. A letter that was refused for its
+// size would block the partition for good, so it is made to fit.
+func (l *engineLog) commitWithLetter(ctx context.Context, u store.Unit, d *push.DeadLetter) error {
+	t, err := l.engine.Topic(ctx, d.Topic)
+	if err != nil {
+		return err
+	}
+	to := store.Partition{Topic: d.Topic, Number: u.Positions[0].Partition.Number % t.Partitions}
+	if d.Record.Key != nil {
+		to.Number = batch.KeyPartition(d.Record.Key, t.Partitions)
+	}
+	short := letters.Shorten(d.Record)
+	withoutKey := short
+	withoutKey.Key = nil
+	for _, letter := range []*batch.Record{&d.Record, &short, &withoutKey} {
+		var builder batch.Builder
+		builder.Add(letter)
+		b := builder.Build()
+		if !l.clustered { // maxBatchBytes does not apply; a cluster's brokers make no such exception
+			b.PayloadBytes, b.LargestRecord = 0, 0
+		}
+		u.Key, u.Appends = &store.Key{Text: d.IdempotencyKey, AnyPayload: true}, []store.Append{{Partition: to, Batch: b}}
+		if _, err = l.engine.Commit(ctx, u); store.CodeOf(err) != store.CodeTooLarge {
+			break
+		}
+	}
 	return err
 }

@@ -1,23 +1,30 @@
 package webhook
 
 import (
+	"cmp"
 	"errors"
 	"sync"
 
 	"github.com/oncelog/oncelog/store"
 )
 
-// recent keeps the last 20 of something.
+// recent keeps the last few of something.
 type recent[T any] struct {
+	keep int // how many; 0: 20
+
 	mu    sync.Mutex
-	ring  [20]T
+	ring  []T
 	added int
 }
 
 func (r *recent[T]) add(v T) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.ring[r.added%len(r.ring)] = v
+	if len(r.ring) < cmp.Or(r.keep, 20) {
+		r.ring = append(r.ring, v)
+	} else {
+		r.ring[r.added%len(r.ring)] = v
+	}
 	r.added++
 }
 
@@ -25,7 +32,7 @@ func (r *recent[T]) add(v T) {
 func (r *recent[T]) list() []T {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	out := make([]T, min(r.added, len(r.ring)))
+	out := make([]T, len(r.ring))
 	for i := range out {
 		out[i] = r.ring[(r.added-1-i)%len(r.ring)]
 	}

@@ -152,8 +152,8 @@ func TestRetryAfterIsAMinimum(t *testing.T) {
 func TestOnlyTheRecordsFaultMakesADeadLetter(t *testing.T) {
 	t.Parallel()
 	for answer, cause := range map[string]string{
-		"400": "400", "413": "413", "415": "415", "422": "422", "500": "500", "hangs": "timeout",
-		"302": "", "401": "", "404": "", "429": "", "503": "", "away": "",
+		"400": "400", "413": "413", "415": "415", "422": "422", "431": "431", "500": "500", "hangs": "timeout",
+		"302": "", "401": "", "404": "", "410": "", "429": "", "503": "", "away": "",
 	} {
 		t.Run(answer, func(t *testing.T) {
 			inWorld(t, 1, func(w *world) {
@@ -181,7 +181,7 @@ func TestOnlyTheRecordsFaultMakesADeadLetter(t *testing.T) {
 				}
 				w.sent("bad bad bad good")
 				bad.Timestamp = batch.NoTimestamp
-				bad.Headers = append(bad.Headers, batch.Header{Name: "oncelog-origin", Value: "t/0/0"}, batch.Header{Name: "oncelog-error", Value: cause})
+				bad.Headers = append(bad.Headers, headers("oncelog-origin", "t/0/0", "oncelog-error", cause, "oncelog-consumer", "c", "oncelog-id", idOf(w.requests()[0]))...)
 				if fmt.Sprint(dead) != fmt.Sprint([]batch.Record{bad}) {
 					w.t.Fatalf("dead letters %v, want %v", dead, bad)
 				}

@@ -21,6 +21,7 @@ type pushSetting struct {
 	stored store.Setting
 	shown  shownPush
 	target *push.Target // nil: the key does not open the secrets
+	url    string       // secret
 }
 
 type shownPush struct {
@@ -84,6 +85,7 @@ func (s *Service) openPush(setting *store.Setting) *pushSetting {
 	if opened {
 		whole := p.shown.Settings
 		whole.URL, whole.Secrets, whole.Headers = secret.URL, secret.Secrets, secret.Headers
+		p.url = secret.URL
 		p.target, _ = push.NewTarget(whole) // it was checked before it was stored
 	}
 	return p
@@ -280,6 +282,7 @@ func (s *Service) DescribePush(ctx context.Context, topic, consumer string) (ope
 	var failures map[int]push.Failure
 	if w := s.worker(id); w != nil {
 		failures, out.Attempts = w.Failures(), w.attempts.list()
+		out.Attempts = out.Attempts[:min(len(out.Attempts), attemptsShown)]
 	}
 	c, err := s.consumers.Consumer(ctx, topic, consumer)
 	if err != nil && store.CodeOf(err) != store.CodeUnknownConsumer { // the worker creates one that is lost

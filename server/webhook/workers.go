@@ -15,6 +15,12 @@ import (
 // memberPrefix begins the names under which servers claim partitions.
 const memberPrefix = "push"
 
+// How many of a push's last attempts are kept for stories, and how many of those its description has.
+const (
+	attemptsKept  = 200
+	attemptsShown = 20
+)
+
 // worker is the running part of a push, with what this server has seen of it.
 type worker struct {
 	*push.Worker
@@ -48,6 +54,7 @@ func (s *Service) sync(ctx context.Context) (*view, error) {
 	if err != nil || s.closed || s.consumers == nil {
 		return v, err
 	}
+	s.watchLetters(v)
 	for id := range v.takeUnsynced() {
 		if failed := s.syncWorker(ctx, v, id); failed != nil {
 			v.syncAgain(id)
@@ -114,13 +121,18 @@ func (s *Service) direct(id pushID, p *pushSetting, paused pause, t *store.Topic
 
 func (s *Service) startWorker(name push.Name, owner string, target *push.Target) *worker {
 	w := &worker{name: name, metrics: s.o.Metrics, log: s.o.Logger.With(slog.String("topic", name.Topic), slog.String("consumer", name.Consumer))}
-	log := &engineLog{Name: name, engine: s.engine, consumers: s.consumers}
+	w.attempts.keep = attemptsKept
+	log := &engineLog{Name: name, engine: s.engine, consumers: s.consumers, pages: s.pages, clustered: s.clustered}
 	log.owner.Store(&owner)
 	w.Worker = push.Start(push.Options{
 		Name: name, Log: log, Client: s.client, Gate: s.gate, Member: s.member,
 		// Other programs cannot commit any more. On a single server, a push's own lease is left from a crash.
-		Evict:     func(holder string) bool { return !s.clustered || !strings.HasPrefix(holder, memberPrefix+"-") },
-		OnAttempt: w.attempted,
+		Evict: func(holder string) bool { return !s.clustered || !strings.HasPrefix(holder, memberPrefix+"-") },
+		OnAttempt: func(a *push.Attempt) {
+			if w.attempted(a); a.GivenUp {
+				s.letters.readSoon()
+			}
+		},
 		OnError: func(err error) {
 			if code := store.CodeOf(err); err == nil || code == store.CodeUnknownTopic || code == store.CodeDraining {
 				w.stalled.clear()
@@ -140,10 +152,7 @@ func (s *Service) startWorker(name push.Name, owner string, target *push.Target)
 // attempted records an attempt. It logs only when a push begins to fail and when it works again.
 func (w *worker) attempted(a *push.Attempt) {
 	w.metrics.attempted(a)
-	w.attempts.add(openapi.PushAttempt{
-		At: formatTime(a.At), ID: a.ID, Partition: a.Partition, Offset: a.Offset,
-		Status: orNil(a.Status), Error: orNil(a.Error), DurationMs: a.Duration.Milliseconds(),
-	})
+	w.attempts.add(attemptBody(a))
 	w.mu.Lock()
 	was := w.failing
 	w.failing = !a.Delivered()
@@ -153,5 +162,12 @@ func (w *worker) attempted(a *push.Attempt) {
 		w.log.Warn("push fails", slog.Int("partition", a.Partition), slog.Int64("offset", a.Offset), slog.String("reason", a.Result()))
 	case was && a.Delivered():
 		w.log.Info("push delivers again")
+	}
+}
+
+func attemptBody(a *push.Attempt) openapi.PushAttempt {
+	return openapi.PushAttempt{
+		At: formatTime(a.At), ID: a.ID, Partition: a.Partition, Offset: a.Offset,
+		Status: orNil(a.Status), Error: orNil(a.Error), Answer: orNil(a.Answer), DurationMs: a.Duration.Milliseconds(),
 	}
 }

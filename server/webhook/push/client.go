@@ -2,6 +2,7 @@ package push
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -18,9 +19,11 @@ import (
 
 const (
 	connectTimeout = 10 * time.Second
-	// The body of an answer is read only to reuse the connection, so little time and few bytes are spent on it.
+	// The body of a success is read only to reuse the connection, so little time and few bytes are spent on it.
 	drainTime  = 100 * time.Millisecond
 	drainBytes = 64 << 10
+	// answerTime is how long the body of a failure may take, which people want to read.
+	answerTime = time.Second
 	// maxRetryAfter limits how long a target can make a push wait.
 	maxRetryAfter = time.Hour
 )
@@ -75,14 +78,22 @@ type Attempt struct {
 	// Error says why there was no answer, or why the record could not be stored as a dead letter. It contains
 	// no secret.
 	Error string
+	// Answer is the beginning of the body of a failure, without the push's secrets.
+	Answer string
 	// GivenUp says that the record has become a dead letter, or was skipped.
 	GivenUp bool
 	// RetryAt is when the record is sent again; zero if it is done.
 	RetryAt time.Time
 
-	late       bool // the request was sent, but no answer came in time
+	unanswered string // causeTimeout or causeClosed if the whole request was sent, but no answer came
 	retryAfter time.Duration
 }
+
+// Why a request that was sent has no answer, as a dead letter says it.
+const (
+	causeTimeout = "timeout"
+	causeClosed  = "closed"
+)
 
 // Delivered reports whether the target has accepted the record.
 func (a *Attempt) Delivered() bool { return a.Status/100 == 2 }
@@ -104,23 +115,18 @@ func (a *Attempt) Result() string {
 func (a *Attempt) counts() bool {
 	switch a.Status {
 	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType,
-		http.StatusUnprocessableEntity, http.StatusInternalServerError:
+		http.StatusUnprocessableEntity, http.StatusRequestHeaderFieldsTooLarge, http.StatusInternalServerError:
 		return true
 	}
-	return a.late
+	return a.unanswered != ""
 }
 
 // cause describes a failure that counts, for a dead letter.
-func (a *Attempt) cause() string {
-	if a.late {
-		return "timeout"
-	}
-	return strconv.Itoa(a.Status)
-}
+func (a *Attempt) cause() string { return cmp.Or(a.unanswered, strconv.Itoa(a.Status)) }
 
-// post makes one attempt.
-func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record) (a Attempt) {
-	a = Attempt{At: time.Now(), ID: n.id(r), Partition: r.Partition, Offset: r.Offset}
+// post makes one attempt to send a record under an id.
+func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id string) (a Attempt) {
+	a = Attempt{At: time.Now(), ID: id, Partition: r.Partition, Offset: r.Offset}
 	defer func() { a.Duration = time.Since(a.At) }()
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
@@ -141,24 +147,45 @@ func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record) (a Att
 	switch timedOut := errors.Is(ctx.Err(), context.DeadlineExceeded); {
 	case err == nil:
 		a.Status, a.retryAfter = resp.StatusCode, retryAfter(resp.Header.Get("Retry-After"), time.Now())
-		drain(resp, cancel)
+		defer resp.Body.Close()
+		if a.Delivered() {
+			readBody(io.Discard, resp, drainTime, cancel)
+		} else {
+			var body strings.Builder
+			whole := readBody(&body, resp, answerTime, cancel)
+			a.Answer = excerpt(body.String(), whole, t.secretPieces(req.Header))
+		}
 	case timedOut && sent.Load():
-		a.late, a.Error = true, fmt.Sprintf("timeout: no answer within %v", t.Timeout)
+		a.unanswered, a.Error = causeTimeout, fmt.Sprintf("timeout: no answer within %v", t.Timeout)
 	case timedOut:
 		a.Error = fmt.Sprintf("timeout: the request could not be sent within %v", t.Timeout)
+	case sent.Load() && ctx.Err() == nil && closedByPeer(err):
+		// This was a new connection, or an answer had begun. If an old one was closed as idle just then, the
+		// transport has sent the request again.
+		a.unanswered, a.Error = causeClosed, closedText
 	default:
 		a.Error = explain(err)
 	}
 	return a
 }
 
-func drain(resp *http.Response, abort func()) {
-	defer resp.Body.Close()
-	if resp.ContentLength != 0 && resp.StatusCode >= http.StatusOK {
-		timer := time.AfterFunc(drainTime, abort)
-		defer timer.Stop()
-		_, _ = io.CopyN(io.Discard, resp.Body, drainBytes)
+// readBody copies the beginning of an answer's body, and reports whether that was all of it.
+func readBody(to io.Writer, resp *http.Response, limit time.Duration, abort func()) (whole bool) {
+	if resp.ContentLength == 0 || resp.StatusCode < http.StatusOK {
+		return true
 	}
+	timer := time.AfterFunc(limit, abort)
+	defer timer.Stop()
+	_, err := io.CopyN(to, resp.Body, drainBytes)
+	return errors.Is(err, io.EOF)
+}
+
+const closedText = "the target closed the connection without an answer"
+
+// closedByPeer reports whether the other side has closed or reset the connection.
+func closedByPeer(err error) bool {
+	e, isNetwork := errors.AsType[*net.OpError](err)
+	return isNetwork && e.Op == "read" && !e.Timeout() || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // explain says why a request failed. It passes on only errors of known kinds: others may quote what the target
@@ -185,7 +212,7 @@ func explain(err error) string {
 	case errors.As(err, new(tls.RecordHeaderError)):
 		return "the target does not speak TLS; is its URL http?"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return "the target closed the connection without an answer"
+		return closedText
 	}
 	return "the connection ended without a valid HTTP answer"
 }

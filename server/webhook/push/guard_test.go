@@ -69,7 +69,7 @@ func TestDialerChecksEachAddressAgain(t *testing.T) {
 				return nil, errors.New("this dialer connects to nothing")
 			},
 		})
-		a := client.post(t.Context(), target(t, c.url), &Name{}, &Record{})
+		a := client.post(t.Context(), target(t, c.url), &Name{}, &Record{}, "")
 		if !slices.Equal(dialed, strings.Fields(c.dialed)) || strings.Contains(a.Error, "--push-allow") != (c.dialed == "") || a.counts() {
 			t.Errorf("%+v: dialed %q, attempt %+v", c, dialed, a)
 		}
@@ -85,7 +85,7 @@ func TestErrorsShowNoSecret(t *testing.T) {
 	}))
 	defer echo.Close()
 	client := NewClient(&Guard{Allow: prefixes("127.0.0.1/32")})
-	if a := client.post(t.Context(), target(t, echo.URL+"/hidden"), &Name{}, &Record{}); a.Error == "" || strings.Contains(a.Error, "hidden") {
+	if a := client.post(t.Context(), target(t, echo.URL+"/hidden"), &Name{}, &Record{}, ""); a.Error == "" || strings.Contains(a.Error, "hidden") {
 		t.Errorf("%+v", a)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/oncelog/oncelog/server/webhook/internal/pages"
 	"github.com/oncelog/oncelog/store"
 )
 
@@ -52,11 +53,7 @@ func (l *lane) run() {
 	for l.step() && (l.until.IsZero() || time.Now().Before(l.until)) {
 	}
 	stopRenewing()
-	if l.held.Err() != nil {
-		l.w.forgetUnlessAt(l.Partition, -1) // the partition may be anywhere now
-	}
-	l.lose()
-	_ = l.w.release(l.member) // otherwise the lease runs out
+	l.finish()
 
 	l.w.mu.Lock()
 	defer l.w.mu.Unlock()
@@ -65,6 +62,26 @@ func (l *lane) run() {
 		delete(l.w.lanes, l.Partition)
 	}
 	close(l.ended)
+}
+
+// finish commits what is left and gives the lease back. While the log is away it keeps trying: otherwise the push
+// would afterwards wait until its own lease has run out, and then send the last records again.
+func (l *lane) finish() {
+	for deadline := time.Now().Add(LeaseTime); ; {
+		if l.held.Err() == nil && l.next.Load() > l.committed {
+			_ = l.commit(nil) // otherwise the records are sent again
+		}
+		err := l.w.release(l.member)
+		p, closed := l.w.current()
+		if err == nil || closed || l.w.o.Serial || time.Now().After(deadline) { // a serial worker's next claim releases it
+			break
+		}
+		sleep(p.ctx, afterError)
+	}
+	if l.held.Err() != nil {
+		l.w.forgetUnlessAt(l.Partition, -1) // the partition may be anywhere now
+	}
+	l.lose()
 }
 
 // step sends some records or waits, and reports whether the lane goes on.
@@ -121,16 +138,18 @@ func (l *lane) turn(ctx context.Context, p *plan) (atEnd bool, err error) {
 	}
 	defer pass.Leave()
 	from := l.next.Load()
-	page, err := l.w.o.Log.Read(ctx, l.Partition, from)
+	page, release, err := l.read(ctx, p.target, from)
 	if err != nil {
 		return false, err
 	}
+	defer release()
 	if page.Bounds.TopicID != "" && page.Bounds.TopicID != l.w.o.TopicID {
 		return false, store.UnknownTopic(l.w.o.Topic) // it was deleted, and another one has its name
 	}
 	began := time.Now()
-	all, err := eachRecord(page.Batches, l.Partition, from, func(r *Record) bool {
-		l.advance(r.Offset) // in a cluster, not every offset has a record
+	all, err := pages.Each(&page, from, func(stored *pages.Record) bool {
+		r := NewRecord(stored.Record, l.Partition, stored.Offset, stored.AppendedAt)
+		l.advance(r.Offset) // not every offset has a record
 		if p.target.filter.matches(r) && (p.ctx.Err() != nil || l.held.Err() != nil || l.doubtful() || !l.send(p, r)) {
 			return false
 		}
@@ -143,10 +162,19 @@ func (l *lane) turn(ctx context.Context, p *plan) (atEnd bool, err error) {
 	return all && page.End(from) == from, err
 }
 
+// read returns a page of records, which counts against the log's memory until release is called.
+func (l *lane) read(ctx context.Context, t *Target, offset int64) (page store.Records, release func(), err error) {
+	if log, counts := l.w.o.Log.(CountingLog); counts {
+		return log.ReadCounted(ctx, t.url.String(), l.Partition, offset)
+	}
+	page, err = l.w.o.Log.Read(ctx, l.Partition, offset)
+	return page, func() {}, err
+}
+
 // send makes one attempt, and reports whether the record is done.
 func (l *lane) send(p *plan, r *Record) (done bool) {
 	w, t := l.w, p.target
-	a := w.o.Client.post(w.sending, t, &w.o.Name, r)
+	a := w.post(w.sending, t, r, w.o.id(r))
 	defer w.o.OnAttempt(&a)
 	if a.Delivered() {
 		return true
@@ -154,7 +182,7 @@ func (l *lane) send(p *plan, r *Record) (done bool) {
 	f := w.failure(r.Partition, r.Offset)
 	f.add(&a)
 	if a.counts() && f.counted >= t.MaxAttempts {
-		a.GivenUp = t.Skip || t.DeadLetterTopic != "" && l.bury(t.DeadLetterTopic, r, &a)
+		a.GivenUp = l.giveUp(t, r, &a)
 	}
 	if !a.GivenUp {
 		w.schedule(p, f, &a)
@@ -162,10 +190,26 @@ func (l *lane) send(p *plan, r *Record) (done bool) {
 	return a.GivenUp
 }
 
+// giveUp skips a record or makes it a dead letter, if the target says so, and reports whether it has.
+func (l *lane) giveUp(t *Target, r *Record, last *Attempt) bool {
+	if !t.Skip && t.DeadLetterTopic == "" {
+		return false
+	}
+	closed := last.unanswered == causeClosed
+	if closed && l.w.gaveUpOnClosed.Swap(true) {
+		return false
+	}
+	done := t.Skip || l.bury(t.DeadLetterTopic, r, last)
+	if closed && !done {
+		l.w.gaveUpOnClosed.Store(false)
+	}
+	return done
+}
+
 // bury stores a record as a dead letter and commits past it. If that fails, it notes the reason in the attempt.
 func (l *lane) bury(topic string, r *Record, a *Attempt) bool {
 	err := l.commit(&DeadLetter{
-		Topic: topic, Record: l.w.o.deadLetter(r, a.cause()),
+		Topic: topic, Record: l.w.o.deadLetter(r, a),
 		// With the generation, a record that is replayed and fails again is not taken for a retry.
 		IdempotencyKey: fmt.Sprintf("%s.%d", a.ID, l.Generation),
 	})

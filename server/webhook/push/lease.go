@@ -54,7 +54,7 @@ func (l *lease) progress(next int64) {
 // doubtful reports whether another worker may have the partition by now. No request may start then.
 func (l *lease) doubtful() bool { return time.Since(time.UnixMilli(l.renewed.Load())) > trustFor }
 
-// renew commits in the background, soon after any progress and regularly without it. stop commits what is left.
+// renew commits in the background, soon after any progress and regularly without it.
 func (l *lease) renew() (stop func()) {
 	ctx, cancel := context.WithCancel(l.held)
 	var running sync.WaitGroup
@@ -75,9 +75,6 @@ func (l *lease) renew() (stop func()) {
 	return func() {
 		cancel()
 		running.Wait()
-		if l.held.Err() == nil && l.next.Load() > l.committed {
-			_ = l.commit(nil) // otherwise the records are sent again
-		}
 	}
 }
 

@@ -4,10 +4,10 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"slices"
+	"time"
 
 	"github.com/oncelog/oncelog/server/internal/place"
-	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/server/webhook/internal/letters"
 	"github.com/oncelog/oncelog/store/batch"
 )
 
@@ -43,42 +43,19 @@ func (r *Record) contentType() string {
 	return place.MediaBytes
 }
 
-// eachRecord visits the records of a partition from an offset on, until visit returns false. It reports whether
-// it has visited all. The record is valid only during the call.
-func eachRecord(batches []store.StoredBatch, partition int, from int64, visit func(*Record) bool) (all bool, err error) {
-	var reader batch.Reader
-	r := Record{Partition: partition}
-	for i := range batches {
-		b := &batches[i]
-		if err := reader.ResetVerified(b.Bytes); err != nil {
-			return false, err
-		}
-		for r.Offset = b.BaseOffset; r.Offset < b.BaseOffset+int64(reader.Len()); r.Offset++ {
-			if _, err := reader.Next(&r.Record); err != nil {
-				return false, err
-			}
-			if r.Timestamp == batch.NoTimestamp {
-				r.Timestamp = b.AppendedAt.UnixMilli()
-			}
-			if r.Offset >= from && !visit(&r) {
-				return false, nil
-			}
-		}
+// NewRecord returns a stored record as a push sees it.
+func NewRecord(stored batch.Record, partition int, offset int64, appendedAt time.Time) *Record {
+	if stored.Timestamp == batch.NoTimestamp {
+		stored.Timestamp = appendedAt.UnixMilli()
 	}
-	return true, nil
+	return &Record{Record: stored, Partition: partition, Offset: offset}
 }
 
-// deadLetter returns the record as it is stored in a dead-letter topic: with its origin and the cause.
-func (n *Name) deadLetter(r *Record, cause string) batch.Record {
-	added := []batch.Header{
-		{Name: "oncelog-origin", Value: fmt.Sprintf("%s/%d/%d", n.Topic, r.Partition, r.Offset)},
-		{Name: "oncelog-error", Value: cause},
+// deadLetter returns the record as it is stored in a dead-letter topic after its last attempt.
+func (n *Name) deadLetter(r *Record, last *Attempt) batch.Record {
+	headers := letters.Headers{
+		Topic: n.Topic, Original: letters.Position{Partition: r.Partition, Offset: r.Offset}, Consumer: n.Consumer,
+		Error: last.cause(), ID: last.ID, Answer: last.Answer,
 	}
-	own := slices.DeleteFunc(slices.Clone(r.Headers), func(h batch.Header) bool {
-		return h.Name == added[0].Name || h.Name == added[1].Name // it has been a dead letter before
-	})
-	letter := r.Record
-	letter.Timestamp = batch.NoTimestamp
-	letter.Headers = append(own[:min(len(own), store.MaxHeaders-len(added))], added...)
-	return letter
+	return headers.Wrap(r.Record)
 }

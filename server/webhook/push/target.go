@@ -15,6 +15,7 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/webhook/signature"
+	"github.com/oncelog/oncelog/store/batch"
 )
 
 const maxHeaders = 16
@@ -30,6 +31,7 @@ type Target struct {
 
 	url     *url.URL
 	scheme  *signature.Scheme
+	secrets []string
 	headers http.Header
 	forward []string // in lower case
 	filter  filter
@@ -50,7 +52,7 @@ func NewTarget(p openapi.PushRequest) (t *Target, err error) {
 	p = WithDefaults(p)
 	t = &Target{
 		Timeout: time.Duration(*p.TimeoutMs) * time.Millisecond, MaxDelay: time.Duration(*p.MaxDelayMs) * time.Millisecond,
-		MaxAttempts: *p.MaxAttempts, DeadLetterTopic: p.DeadLetterTopic, forward: signature.KeptHeaders(),
+		MaxAttempts: *p.MaxAttempts, DeadLetterTopic: p.DeadLetterTopic, forward: signature.KeptHeaders(), secrets: p.Secrets,
 	}
 	if t.url, err = parseURL(p.URL); err != nil {
 		return nil, &signature.SettingError{Member: "url", Detail: err.Error()}
@@ -87,6 +89,9 @@ func parseURL(text string) (*url.URL, error) {
 
 // Origin returns the part of the URL that may be shown: scheme, host and port.
 func (t *Target) Origin() string { return t.url.Scheme + "://" + t.url.Host }
+
+// Matches reports whether the target's filter lets a record through.
+func (t *Target) Matches(r *batch.Record) bool { return t.filter.matches(&Record{Record: *r}) }
 
 func (t *Target) setHeaders(given map[string]string) error {
 	if len(given) > maxHeaders {
@@ -129,6 +134,10 @@ func validHeaderValue(v string) bool {
 
 const headerKey = "Oncelog-Key"
 
+// maxKeyHeader is the length above which the record key is left out. A key may have 32 KiB, and many servers
+// refuse a request with more than 8 or 16 KiB of headers.
+const maxKeyHeader = 1 << 10
+
 // header returns the headers of an attempt.
 func (t *Target) header(n *Name, r *Record, id string, now time.Time) http.Header {
 	h := http.Header{
@@ -139,8 +148,8 @@ func (t *Target) header(n *Name, r *Record, id string, now time.Time) http.Heade
 		"Oncelog-Partition": {strconv.Itoa(r.Partition)},
 		"Oncelog-Offset":    {strconv.FormatInt(r.Offset, 10)},
 	}
-	if r.Key != nil {
-		h[headerKey] = []string{strings.ReplaceAll(url.QueryEscape(string(r.Key)), "+", "%20")}
+	if key := strings.ReplaceAll(url.QueryEscape(string(r.Key)), "+", "%20"); r.Key != nil && len(key) <= maxKeyHeader {
+		h[headerKey] = []string{key}
 	}
 	t.scheme.Sign(h, id, r.Value, now)
 	maps.Copy(h, t.headers)

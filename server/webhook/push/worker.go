@@ -4,6 +4,7 @@ import (
 	"context"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/oncelog/oncelog/store"
@@ -36,6 +37,13 @@ type Log interface {
 	Wait(ctx context.Context, partition int, offset int64) error
 	// Commit commits a position, and renews the lease. With a dead letter, it stores that in the same step.
 	Commit(ctx context.Context, l store.Lease, next int64, d *DeadLetter) error
+}
+
+// CountingLog is a [Log] that limits the memory of the records that are being sent.
+type CountingLog interface {
+	Log
+	// ReadCounted is like Read, but waits for memory. The records count for the target's URL until release is called.
+	ReadCounted(ctx context.Context, url string, partition int, offset int64) (page store.Records, release func(), err error)
 }
 
 // Position is where a consumer is in a partition.
@@ -80,6 +88,10 @@ type Worker struct {
 	done    chan struct{} // closed when the worker and all its lanes have ended
 	running sync.WaitGroup
 
+	// gaveUpOnClosed is set from giving a record up for a closed connection until the next HTTP answer or plan. A
+	// proxy without its backend closes the connection for every record, and they would all become dead letters.
+	gaveUpOnClosed atomic.Bool
+
 	mu       sync.Mutex
 	plan     *plan
 	closed   bool
@@ -123,6 +135,7 @@ func (w *Worker) replace(t *Target) {
 	if w.plan != nil {
 		w.plan.end()
 	}
+	w.gaveUpOnClosed.Store(false)
 	w.plan = &plan{target: t}
 	w.plan.ctx, w.plan.end = context.WithCancel(context.Background())
 	for partition, f := range w.failures {

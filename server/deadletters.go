@@ -1,0 +1,145 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/server/internal/problem"
+	"github.com/oncelog/oncelog/server/internal/request"
+	"github.com/oncelog/oncelog/server/internal/status"
+	"github.com/oncelog/oncelog/server/webhook"
+	"github.com/oncelog/oncelog/store"
+)
+
+// letterTokens marks the page tokens of dead letters. Their key is PARTITION/OFFSET.
+const letterTokens = "d"
+
+// @Summary		List dead letters
+// @Tags			webhooks
+// @Description	Lists the records that a push or a worker has given up, and that nobody has resent or dismissed. Partitions and offsets are those of the original records.
+// @Param			limit		query		int						false	"Maximum number of items"	minimum(1)	maximum(1000)	default(100)
+// @Param			pageToken	query		string					false	"The nextPageToken of the previous page"
+// @Success		200			{object}	openapi.DeadLetterList	"A page of open letters"
+// @Failure	default	{object}	openapi.Problem	"unknown-consumer"
+// @Router			/topics/{topic}/consumers/{consumer}/dead-letters [get]
+func (s *Server) listDeadLetters(x *request.Exchange, r *http.Request, st store.Engine, _ store.Consumers) error {
+	q := parseQuery(r.URL.RawQuery)
+	limit, partition, offset := q.letterPage()
+	if err := q.done(); err != nil {
+		return err
+	}
+	list, err := s.webhooks().DeadLetters(r.Context(), x.Partition.Topic, request.PathParam(r, "consumer"), partition, offset, limit+1)
+	if err != nil {
+		return err
+	}
+	list.Items, list.NextPageToken = cutPage(list.Items, limit, letterTokens, func(l *openapi.DeadLetter) string {
+		return fmt.Sprintf("%d/%d", l.Partition, l.Offset)
+	})
+	return sendPeeked(r.Context(), x, st, list)
+}
+
+// letterPage is like page for dead letters. It returns the first position that the page may have.
+func (q *query) letterPage() (limit, partition int, offset int64) {
+	limit, key := q.page(letterTokens)
+	if key == "" {
+		return limit, 0, 0
+	}
+	partitionText, offsetText, _ := strings.Cut(key, "/")
+	number, isPartition := codec.ParseInteger(partitionText)
+	last, isOffset := codec.ParseInteger(offsetText)
+	if !isPartition || !isOffset || number >= store.MaxPartitions {
+		q.fault("pageToken", "is not a token of this list")
+	}
+	return limit, int(number), last + 1
+}
+
+// @Summary		Dismiss dead letters
+// @Tags			webhooks
+// @Description	Closes one open letter, or all, without sending anything. The letters stay in their topic. One that is not open counts 0, so a retry is safe.
+// @Param			body	body		openapi.DismissRequest	true	"The original record, or all"
+// @Success		200		{object}	openapi.DismissResponse	"The letters are closed"
+// @Failure	default	{object}	openapi.Problem	"unknown-consumer, too-large, overloaded, commit-timeout"
+// @Router			/topics/{topic}/consumers/{consumer}/dead-letters/dismiss [post]
+func (s *Server) dismissDeadLetters(x *request.Exchange, r *http.Request, st store.Engine, _ store.Consumers) error {
+	var body struct { // with a pointer, so that "all": false is noticed too
+		Partition *int   `json:"partition"`
+		Offset    *int64 `json:"offset"`
+		All       *bool  `json:"all"`
+	}
+	nulls, err := s.decode(x, r, &body, bodyRules{})
+	if err != nil {
+		return err
+	}
+	all := or(body.All, false) && body.Partition == nil && body.Offset == nil
+	one := body.All == nil && or(body.Partition, -1) >= 0 && or(body.Offset, -1) >= 0
+	if len(nulls) > 0 || !all && !one {
+		return problem.Malformed("", `must be {"partition": P, "offset": N} with numbers from 0, or {"all": true}`)
+	}
+	which := openapi.DismissRequest{Partition: body.Partition, Offset: body.Offset, All: all}
+	n, err := s.webhooks().Dismiss(r.Context(), x.Partition.Topic, request.PathParam(r, "consumer"), which)
+	if err != nil {
+		return err
+	}
+	return afterChange(sendPeeked(r.Context(), x, st, openapi.DismissResponse{Dismissed: n}))
+}
+
+// @Summary		Resend a record
+// @Tags			webhooks
+// @Description	Makes one attempt to send a record again, with the push's present settings and under its original id, and answers when that has ended. If the target accepts it, the record's dead letter is closed. It ignores the order of records, and moves no position.
+// @Param			body	body		openapi.ResendRequest	true	"The original record"
+// @Success		200		{object}	openapi.ResendResponse	"What came of it"
+// @Failure	default	{object}	openapi.Problem	"unknown-push, push-paused, unknown-partition, offset-out-of-range, records-damaged, too-large, overloaded, commit-timeout"
+// @Router			/topics/{topic}/consumers/{consumer}/push/resend [post]
+func (s *Server) resendRecord(x *request.Exchange, r *http.Request, st store.Engine, _ store.Consumers) error {
+	if s.draining.Err() != nil {
+		return problem.Draining()
+	}
+	var body openapi.ResendRequest
+	if _, err := s.decode(x, r, &body, bodyRules{required: []string{"partition", "offset"}}); err != nil {
+		return err
+	}
+	if body.Partition < 0 || body.Offset < 0 {
+		return problem.Malformed("", "must have a partition and an offset from 0")
+	}
+	x.Idle() // the target may take minutes
+	out, err := s.webhooks().Resend(r.Context(), x.Partition.Topic, request.PathParam(r, "consumer"), body)
+	if err == nil {
+		err = sendPeeked(r.Context(), x, st, out)
+	}
+	if out.Attempt != nil {
+		return afterChange(s.unconfirmed(r.Context(), err))
+	}
+	return err
+}
+
+// deadLetterStatus returns the findings and the gauge of open dead letters.
+func (s *Server) deadLetterStatus() status.Part {
+	open := func() []webhook.OpenLetters {
+		if s.serving.Load() == nil {
+			return nil
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second) // a cluster may be away
+		defer cancel()
+		return s.webhooks().OpenLetters(ctx)
+	}
+	return status.Part{
+		Metrics: func(e status.Exporter) {
+			for _, c := range open() {
+				e.Gauge("dead_letters_open", "Dead letters that nobody has resent or dismissed.", int64(c.Open), "topic", c.Topic, "consumer", c.Consumer)
+			}
+		},
+		Findings: func(time.Time) (all []openapi.Finding) {
+			for _, c := range open() {
+				if c.Finding != nil {
+					all = append(all, *c.Finding)
+				}
+			}
+			return all
+		},
+	}
+}

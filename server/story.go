@@ -1,0 +1,84 @@
+package server
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/oncelog/oncelog/server/access"
+	"github.com/oncelog/oncelog/server/internal/place"
+	"github.com/oncelog/oncelog/server/internal/problem"
+	"github.com/oncelog/oncelog/server/internal/request"
+	"github.com/oncelog/oncelog/server/webhook"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/sequence"
+)
+
+// @Summary		Tell the story of a record
+// @Tags			records
+// @Description	Says where a record is, and what each consumer has done with it. Name the record in exactly one way: by eventId, by idempotencyKey, or by partition and offset. A gateway supports only the last.
+// @Param			eventId			query		string			false	"The sender's id of a webhook"	minLength(1)
+// @Param			idempotencyKey	query		string			false	"One of your idempotency keys. That of a batch finds its first record."	minLength(1)
+// @Param			owner			query		string			false	"Whose idempotency key it is, if not yours; needs the scope admin"
+// @Param			partition		query		int				false	"The record's partition"	minimum(0)	maximum(1023)	example(0)
+// @Param			offset			query		int				false	"The record's offset"		minimum(0)	example(0)
+// @Success		200				{object}	openapi.Story	"The story"
+// @Failure	default	{object}	openapi.Problem	"unknown-key, unknown-partition, offset-out-of-range, records-damaged, overloaded"
+// @Router			/topics/{topic}/story [get]
+func (s *Server) tellStory(x *request.Exchange, r *http.Request, st store.Engine, _ store.Consumers) error {
+	ctx := r.Context()
+	in, err := findStoryRecord(ctx, x, st, r.URL.RawQuery)
+	if err != nil {
+		return err
+	}
+	in.Read = func(read store.Read) (store.Records, error) { return x.ReadRecords(ctx, st, read, false) }
+	in.MaySee = func(c *store.Consumer) bool { return maySee(x.Caller, c) }
+	in.Answers = x.Caller.MayTopic(access.Admin, x.Partition.Topic) == nil
+	story, err := s.webhooks().Story(ctx, &in)
+	if err != nil {
+		return err
+	}
+	x.Idle() // frees the record
+	return sendPeeked(ctx, x, st, story)
+}
+
+// findStoryRecord returns where the record is that a query names.
+func findStoryRecord(ctx context.Context, x *request.Exchange, st store.Engine, rawQuery string) (webhook.StoryRequest, error) {
+	q, topic := parseQuery(rawQuery), x.Partition.Topic
+	eventID, byEvent := q.text("eventId")
+	key, byKey := q.text("idempotencyKey")
+	owner, hasOwner := q.text("owner")
+	partition, offset := q.integer("partition", -1, 0, sequence.Max), q.integer("offset", -1, 0, sequence.Max)
+	if err := q.done(); err != nil {
+		return webhook.StoryRequest{}, err
+	}
+	noPosition := partition < 0 && offset < 0
+	switch {
+	case byEvent && !byKey && !hasOwner && noPosition:
+		return findStoryKey(ctx, st, topic, webhook.Principal(topic), "eventId", eventID)
+	case byKey && !byEvent && noPosition:
+		if !hasOwner {
+			owner = x.Caller.Name
+		} else if err := x.Caller.MayTopic(access.Admin, topic); err != nil {
+			return webhook.StoryRequest{}, err
+		}
+		return findStoryKey(ctx, st, topic, owner, "idempotencyKey", key)
+	case partition >= 0 && offset >= 0 && !byEvent && !byKey && !hasOwner:
+		return webhook.StoryRequest{Partition: store.Partition{Topic: topic, Number: int(partition)}, Offset: offset}, nil
+	}
+	return webhook.StoryRequest{}, problem.New(problem.CodeMalformed,
+		"name the record in exactly one way: eventId, or idempotencyKey with an optional owner, or partition and offset")
+}
+
+// findStoryKey returns where the first record is that an owner has stored with an idempotency key.
+func findStoryKey(ctx context.Context, st store.Engine, topic, owner, parameter, text string) (webhook.StoryRequest, error) {
+	key, err := parseKey(parameter, place.Shorten(place.Unquote(text)))
+	if err != nil {
+		return webhook.StoryRequest{}, err
+	}
+	keys, ok := store.As[store.Keys](st)
+	if _, clustered := store.As[store.Clustered](st); !ok || clustered {
+		return webhook.StoryRequest{}, store.Errorf(store.CodeUnsupported, "this server finds a record only by its partition and offset")
+	}
+	partition, ack, err := keys.Key(ctx, owner, topic, key.Text)
+	return webhook.StoryRequest{Partition: partition, Offset: ack.BaseOffset, AppendedAt: ack.AppendedAt}, err
+}

@@ -1,0 +1,177 @@
+package webhook
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/webhook/internal/letters"
+	"github.com/oncelog/oncelog/store"
+)
+
+// lettersPrefix, followed by a consumer's name, is the setting with the marks of its dead letters.
+const lettersPrefix = "letters/"
+
+// catchUpTime is how long a request waits for unread letters. After that, its list is not complete.
+const catchUpTime = 10 * time.Second
+
+// letterSetting is the stored marks of one consumer.
+type letterSetting struct {
+	topic string // of the consumer
+	marks *letters.Marks
+}
+
+func parseLetterSetting(setting *store.Setting) letterSetting {
+	return letterSetting{topic: setting.Topic, marks: letters.ParseMarks(setting.Value)}
+}
+
+// marks returns the marks of a consumer; nil if it has none.
+func (v *view) marks(id pushID) *letters.Marks {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return v.letters[id].marks
+}
+
+// deadLetterTopic returns the current dead-letter topic of a consumer; "" if it has none.
+func (v *view) deadLetterTopic(id pushID) string {
+	if p := v.push(id); p != nil {
+		return p.shown.Settings.DeadLetterTopic
+	}
+	if marks := v.marks(id); marks != nil && marks.Worker {
+		return marks.Topic
+	}
+	return ""
+}
+
+func letterOwner(t *store.Topic, consumer string) letters.Owner {
+	return letters.Owner{Topic: t.Name, Consumer: consumer, SinceMs: t.CreatedAt.UnixMilli()}
+}
+
+// readLetters catches up with a dead-letter topic, which may be "".
+func (s *Service) readLetters(ctx context.Context, topic string) *letters.Snapshot {
+	if topic == "" {
+		return &letters.Snapshot{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
+	defer cancel()
+	return s.letters.index(topic).CatchUp(ctx)
+}
+
+// findConsumer returns a topic and the settings. It fails unless the topic has the consumer.
+func (s *Service) findConsumer(ctx context.Context, topic, consumer string) (store.Topic, *view, error) {
+	t, v, err := s.find(ctx, topic)
+	if err == nil && v.push(pushID{t.ID, consumer}) == nil { // a push creates its consumer again if that is lost
+		_, err = s.consumers.Consumer(store.Peek(ctx), topic, consumer)
+	}
+	return t, v, err
+}
+
+// DeadLetters returns at most limit of a consumer's open letters, from a partition and an offset on. The caller
+// adds the page token, and calls [store.Confirm] before it shows them.
+func (s *Service) DeadLetters(ctx context.Context, topic, consumer string, partition int, offset int64, limit int) (openapi.DeadLetterList, error) {
+	t, v, err := s.findConsumer(ctx, topic, consumer)
+	if err != nil {
+		return openapi.DeadLetterList{}, err
+	}
+	id := pushID{t.ID, consumer}
+	box := s.readLetters(ctx, v.deadLetterTopic(id)).Mailbox(letterOwner(&t, consumer), v.marks(id))
+	list := openapi.DeadLetterList{DeadLetterTopic: orNil(box.Topic()), Complete: box.Complete(), Items: []openapi.DeadLetter{}}
+	list.Open, _ = box.Count()
+	for l := range box.Open(letters.Position{Partition: partition, Offset: offset}) {
+		if len(list.Items) == limit {
+			break
+		}
+		list.Items = append(list.Items, letterBody(l))
+	}
+	return list, nil
+}
+
+func letterBody(l *letters.Letter) openapi.DeadLetter {
+	return openapi.DeadLetter{
+		Partition: l.Original.Partition, Offset: l.Original.Offset, At: formatTime(time.UnixMilli(l.AtMs)),
+		Error: l.Error, ID: orNil(l.ID), Answer: orNil(l.Answer),
+	}
+}
+
+// Dismiss closes open letters without sending them, and returns how many. The caller has checked the request, and
+// calls [store.Confirm] before it shows the result.
+func (s *Service) Dismiss(ctx context.Context, topic, consumer string, which openapi.DismissRequest) (dismissed int, err error) {
+	t, v, err := s.findConsumer(ctx, topic, consumer)
+	if err != nil {
+		return 0, err
+	}
+	snapshot := s.readLetters(ctx, v.deadLetterTopic(pushID{t.ID, consumer}))
+	err = s.closeLetters(ctx, &t, consumer, snapshot, letters.Dismissed, func(box letters.Mailbox) (originals []letters.Position) {
+		if which.All {
+			for l := range box.Open(letters.Position{}) {
+				originals = append(originals, l.Original)
+			}
+		} else if l, mark := box.Find(letters.Position{Partition: *which.Partition, Offset: *which.Offset}); l != nil && mark == letters.Open {
+			originals = append(originals, l.Original)
+		}
+		dismissed = len(originals)
+		return originals
+	})
+	return dismissed, err
+}
+
+// closeLetters durably marks the letters of the records that choose returns.
+func (s *Service) closeLetters(
+	ctx context.Context, t *store.Topic, consumer string, snapshot *letters.Snapshot, mark letters.Mark, choose func(letters.Mailbox) []letters.Position,
+) error {
+	return s.changeMarks(ctx, t, consumer, func(v *view, id pushID) *letters.Marks {
+		old := v.marks(id)
+		box := snapshot.Mailbox(letterOwner(t, consumer), old)
+		if box.Topic() != v.deadLetterTopic(id) { // it has changed meanwhile, and the marks may be those of the new one
+			return nil
+		}
+		originals := choose(box)
+		if len(originals) == 0 {
+			return nil
+		}
+		marks := box.Close(originals, mark)
+		marks.Worker = old != nil && old.Worker && old.Topic == marks.Topic
+		return marks
+	})
+}
+
+// changeMarks stores the marks that change returns, unless they are nil. On this server, nothing else changes
+// the consumer's marks in between.
+func (s *Service) changeMarks(ctx context.Context, t *store.Topic, consumer string, change func(*view, pushID) *letters.Marks) error {
+	unlock, err := s.lock(ctx, t.Name, lettersPrefix+consumer)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	v, err := s.view(ctx)
+	if err != nil {
+		return err
+	}
+	marks := change(v, pushID{t.ID, consumer})
+	if marks == nil {
+		return nil
+	}
+	value, err := json.Marshal(marks)
+	if err != nil {
+		return err
+	}
+	setting := store.Setting{Topic: t.Name, TopicID: t.ID, Name: lettersPrefix + consumer, Value: value}
+	if store.CheckSetting(&setting) != nil {
+		return store.Errorf(store.CodeTooLarge, "the marks of consumer %q are full, because its open and closed letters alternate too often; "+
+			"dismiss all letters, or trim the topic %q", consumer, marks.Topic)
+	}
+	return s.settings.PutSetting(ctx, setting)
+}
+
+// ForgetConsumer deletes the marks of a consumer that has been deleted.
+func (s *Service) ForgetConsumer(ctx context.Context, topic, consumer string) error {
+	if s.settings == nil {
+		return nil
+	}
+	t, v, err := s.find(ctx, topic)
+	if err != nil || v.marks(pushID{t.ID, consumer}) == nil {
+		return err
+	}
+	return s.remove(ctx, &t, lettersPrefix+consumer)
+}

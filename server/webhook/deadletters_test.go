@@ -1,0 +1,319 @@
+package webhook_test
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/webhook"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+// headers returns headers from names and values in turn.
+func headers(texts ...string) (all []batch.Header) {
+	for pair := range slices.Chunk(texts, 2) {
+		all = append(all, batch.Header{Name: pair[0], Value: pair[1]})
+	}
+	return all
+}
+
+func idOf(r received) string { return r.Header.Get("Webhook-Id") }
+
+// oneAttempt is a push that gives a record up after its first failure.
+var oneAttempt = openapi.PushRequest{DeadLetterTopic: "dead", MaxAttempts: new(1)}
+
+// giveUp makes the push c turn records into dead letters. Afterwards its target accepts everything.
+func (w *world) giveUp(texts ...string) {
+	w.t.Helper()
+	w.topic("dead", 1)
+	w.answers(func(out http.ResponseWriter, _ *received) { out.WriteHeader(http.StatusInternalServerError) })
+	w.append(0, texts...)
+	w.push(oneAttempt)
+	w.after(time.Second)
+	w.answers(nil)
+}
+
+// storeLetters appends records with these headers to the topic dead.
+func (w *world) storeLetters(each ...[]batch.Header) {
+	w.t.Helper()
+	var b batch.Builder
+	for _, h := range each {
+		b.Add(&batch.Record{Value: []byte("copy"), Headers: h, Timestamp: batch.NoTimestamp})
+	}
+	_, err := w.engine.Commit(w.t.Context(), store.Unit{Appends: []store.Append{{Partition: store.Partition{Topic: "dead"}, Batch: b.Build()}}})
+	w.must(err)
+}
+
+// open expects the offsets of the open letters of c, separated by spaces.
+func (w *world) open(want string) openapi.DeadLetterList {
+	w.t.Helper()
+	synctest.Wait()
+	list, err := w.DeadLetters(w.t.Context(), "t", "c", 0, 0, 1000)
+	w.must(err)
+	var offsets []string
+	for _, l := range list.Items {
+		offsets = append(offsets, fmt.Sprint(l.Offset))
+	}
+	if got := strings.Join(offsets, " "); got != want || list.Open != len(offsets) || !list.Complete {
+		w.t.Fatalf("open letters %q in %+v, want %q", got, list, want)
+	}
+	return list
+}
+
+func (w *world) resend(offset int64, want string) *openapi.PushAttempt {
+	w.t.Helper()
+	got, err := w.Resend(w.t.Context(), "t", "c", openapi.ResendRequest{Offset: offset})
+	w.must(err)
+	if sends := want == "accepted" || want == "failed"; got.Result != want || (got.Attempt != nil) != sends {
+		w.t.Fatalf("offset %d: %+v, want %s", offset, got, want)
+	}
+	return got.Attempt
+}
+
+func (w *world) dismiss(offset int64) {
+	w.t.Helper()
+	_, err := w.Dismiss(w.t.Context(), "t", "c", openapi.DismissRequest{Partition: new(0), Offset: &offset})
+	w.must(err)
+}
+
+// state expects the state of a record for c.
+func (w *world) state(offset int64, want string) openapi.StoryConsumer {
+	w.t.Helper()
+	synctest.Wait()
+	story, err := w.Story(w.t.Context(), &webhook.StoryRequest{
+		Partition: store.Partition{Topic: "t"}, Offset: offset, Answers: true,
+		Read: func(r store.Read) (store.Records, error) { return w.engine.Read(w.t.Context(), r) },
+	})
+	w.must(err)
+	if story.Consumers[0].State != want {
+		w.t.Fatalf("offset %d: %+v, want %s", offset, story, want)
+	}
+	return story.Consumers[0]
+}
+
+func (w *world) trim(topic string, before int64) {
+	w.t.Helper()
+	_, err := w.engine.Trim(w.t.Context(), store.Partition{Topic: topic}, before)
+	w.must(err)
+}
+
+func TestLettersStayOpenUntilTheyAreClosed(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.giveUp("a", "b", "c", "d")
+		w.seek(0) // a replay closes nothing
+		w.after(time.Minute)
+		w.open("0 1 2 3")
+		if attempt := w.resend(1, "accepted"); attempt.ID != idOf(w.requests()[1]) {
+			w.t.Errorf("resent as %s", attempt.ID)
+		}
+		w.dismiss(2)
+		w.restart()
+		if f := w.OpenLetters(w.t.Context())[0].Finding; f.Code != "dead-letters" || f.Times != 2 || f.Topic != "t" || f.Consumer != "c" {
+			w.t.Errorf("after a restart: %+v", f)
+		}
+		w.open("0 3")
+		w.state(1, "resent")
+		w.state(2, "dismissed")
+		w.resend(2, "accepted")
+		w.state(2, "resent")
+
+		w.refuses("b", http.StatusBadRequest)
+		w.resend(1, "failed")
+		w.open("0 3")
+		w.seek(1) // its newest letter counts
+		w.after(time.Minute)
+		if list := w.open("0 1 3"); list.Items[1].Error != "400" {
+			w.t.Errorf("%+v", list.Items[1])
+		}
+		w.trim("dead", 1)
+		w.open("1 3")
+		w.must(w.engine.DeleteTopic(w.t.Context(), "dead"))
+		w.after(5 * time.Second)
+		if got := w.OpenLetters(w.t.Context())[0]; got.Open != 0 || got.Finding != nil {
+			w.t.Errorf("without the topic: %+v", got)
+		}
+		w.topic("dead", 1) // the marks of its namesake mean nothing
+		w.storeLetters(headers("oncelog-origin", "t/0/0"), headers("oncelog-origin", "t/0/1"), headers("oncelog-origin", "t/0/2"))
+		w.open("0 1 2")
+	})
+}
+
+func TestWhichLettersBelongToAConsumer(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.topic("dead", 1)
+		w.storeLetters(headers("oncelog-origin", "t/0/9"))
+		w.after(time.Second)
+		w.must(w.engine.DeleteTopic(w.t.Context(), "t"))
+		w.topic("t", 1)
+		w.append(0, "a", "b", "c")
+		w.push(oneAttempt)
+		w.storeLetters(
+			headers("oncelog-origin", "t/0/2", "oncelog-consumer", "c"),
+			headers("oncelog-origin", "t/0/0", "oncelog-error", "500"), // as release 0.3 stored it
+			headers("oncelog-origin", "t/0/1", "oncelog-consumer", "other"),
+			headers("oncelog-origin", "other/0/1"),
+			headers("oncelog-origin", "t/0/x"),
+			nil,
+		)
+		if l := w.open("0 2").Items[0]; l.ID != nil || l.Answer != nil {
+			w.t.Errorf("%+v", l)
+		}
+		if attempt := w.resend(0, "accepted"); attempt.ID != idOf(w.requests()[0]) {
+			w.t.Errorf("an old letter was resent as %s", attempt.ID)
+		}
+		w.sent("a b c a")
+		w.open("2")
+	})
+}
+
+func TestResendAfterATrimSendsTheCopy(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.appendRecords(0, batch.Record{Key: []byte("k"), Value: []byte("<a/>"), ValueForm: batch.FormRaw, ContentType: "text/xml", Headers: headers("X-GitHub-Event", "push")})
+		w.giveUp("b", "c", "d")
+		w.storeLetters(headers("oncelog-origin", "t/0/1"), headers("oncelog-origin", "t/0/2", "oncelog-id", "msg_1", "oncelog-omitted", "true"))
+		w.trim("t", 4)
+		w.resend(0, "accepted")
+		if all := w.requests(); all[4].body != "<a/>" || fmt.Sprint(all[4].Header) != fmt.Sprint(all[0].Header) {
+			w.t.Errorf("first %v, then %v", all[0].Header, all[4].Header)
+		}
+		w.resend(1, "gone")
+		w.resend(2, "gone")
+		w.trim("dead", 4)
+		w.resend(3, "gone")
+		w.open("1 2")
+	})
+}
+
+func TestStatesBeforeALetter(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.answers(func(out http.ResponseWriter, r *received) {
+			if r.body == "bad" {
+				http.Error(out, "not now", http.StatusServiceUnavailable)
+			}
+		})
+		key := []byte("yes")
+		w.appendRecords(0, batch.Record{Key: key}, batch.Record{}, batch.Record{Key: key, Value: []byte("bad")}, batch.Record{Key: key}, batch.Record{})
+		w.push(openapi.PushRequest{Filter: map[string][]string{"key": {"yes"}}})
+		w.after(time.Second)
+		if c := w.state(0, "passed"); *c.Attempt.Status != 200 || c.Filtered {
+			w.t.Errorf("%+v", c)
+		}
+		if c := w.state(1, "passed"); c.Attempt != nil || !c.Filtered {
+			w.t.Errorf("%+v", c)
+		}
+		if c := w.state(2, "failing"); *c.Attempt.Answer != "not now " {
+			w.t.Errorf("%+v", c.Attempt)
+		}
+		w.state(3, "waiting")
+		for offset, want := range []string{"accepted", "filtered", "waiting", "waiting", "filtered"} {
+			w.resend(int64(offset), want)
+		}
+		if next := w.position(0).NextOffset; next != 2 {
+			w.t.Errorf("resends have moved the position to %d", next)
+		}
+	})
+}
+
+func TestStoryKnowsMoreAttemptsThanThePushShows(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.append(0, strings.Fields(strings.Repeat("x ", 201))...)
+		w.push(openapi.PushRequest{})
+		w.after(time.Second)
+		if shown := w.shown().Attempts; len(shown) != 20 || shown[0].Offset != 200 || w.state(0, "passed").Attempt != nil || w.state(1, "passed").Attempt == nil {
+			w.t.Errorf("%+v", shown)
+		}
+	})
+}
+
+func TestListIsIncompleteWithoutMemory(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.options.Memory = 500 // two letters
+		w.restart()
+		w.giveUp("a", "b", "c")
+		dismissed, err := w.Dismiss(w.t.Context(), "t", "c", openapi.DismissRequest{All: true})
+		w.must(err)
+		if got := w.OpenLetters(w.t.Context())[0]; dismissed != 2 || got.Open != 0 || got.Finding == nil {
+			w.t.Fatalf("%d dismissed, and then %+v", dismissed, got)
+		}
+		w.state(2, "unknown")
+		w.trim("dead", 2)
+		w.open("2")
+	})
+}
+
+func TestLetterAlwaysFits(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		full := batch.Record{}
+		for i := range store.MaxHeaders {
+			full.Headers = append(full.Headers, batch.Header{Name: fmt.Sprint("h", i)})
+		}
+		full.Headers[0].Name = "oncelog-omitted"
+		full.Value = make([]byte, int(store.DefaultConfig().MaxBatchBytes)-full.PayloadBytes())
+		w.appendRecords(0, full)
+		w.giveUp("next")
+		w.open("0 1")
+		if got := w.records("dead")[0]; len(got.Value) != len(full.Value) || len(got.Headers) != store.MaxHeaders || got.Headers[0].Name != "h1" {
+			w.t.Errorf("%d bytes with %v", len(got.Value), got.Headers)
+		}
+	})
+}
+
+func TestAnswerShowsNoSecret(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.topic("dead", 1)
+		w.answers(func(out http.ResponseWriter, r *received) {
+			out.WriteHeader(http.StatusBadRequest)
+			fmt.Fprintf(out, "%s\n%s\t%s %s\x00%s", r.RequestURI, r.URL.Path, r.Header.Get("Authorization"), r.Header.Get("Webhook-Signature"), strings.Repeat("ü", 200))
+		})
+		settings := oneAttempt
+		settings.URL, settings.Secrets = "http://target.test/in/s%C3%A9cret-path?token=12345678", []string{secret}
+		settings.Headers = map[string]string{"Authorization": "Bearer " + strings.Repeat("x", 300)}
+		w.append(0, "a")
+		w.push(settings)
+		w.after(time.Second)
+		got := *w.open("0").Items[0].Answer
+		signature := w.requests()[0].Header.Get("Webhook-Signature")
+		if !strings.HasPrefix(got, "/in/…?token=… /in/… Bearer … v1,") || !strings.HasSuffix(got, "üü") || len(got) < 199 || len(got) > 200 ||
+			strings.Contains(got, signature[3:23]) || got != *w.shown().Attempts[0].Answer {
+			w.t.Errorf("%q", got)
+		}
+	})
+}
+
+func TestClosedConnectionsMakeOneLetterUntilTheTargetAnswers(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.topic("dead", 1)
+		w.answers(func(_ http.ResponseWriter, r *received) {
+			if r.body == "crash" {
+				panic(http.ErrAbortHandler)
+			}
+		})
+		w.append(0, "crash", "good", "crash", "crash", "crash")
+		w.push(oneAttempt)
+		w.after(time.Hour)
+		if l := w.open("0 2").Items[0]; l.Error != "closed" {
+			w.t.Errorf("%+v", l)
+		}
+		w.must(w.PausePush(w.t.Context(), "t", "c", false))
+		w.after(time.Hour)
+		w.open("0 2 3")
+		w.restart()
+		w.open("0 2 3 4")
+	})
+}
+
+func TestLongKeyIsLeftOutOfTheRequest(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.appendRecords(0, batch.Record{Key: []byte(strings.Repeat("k", 1024))}, batch.Record{Key: []byte(strings.Repeat("ü", 200))})
+		w.push(openapi.PushRequest{})
+		if got := w.requests(); len(got[0].Header.Get("Oncelog-Key")) != 1024 || got[1].Header["Oncelog-Key"] != nil {
+			w.t.Errorf("%v", got[1].Header)
+		}
+	})
+}

@@ -1,0 +1,147 @@
+// Package pages reads records for work that is no request, such as a push, within a limit on memory.
+package pages
+
+import (
+	"context"
+	"time"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/fair"
+)
+
+// Limits of one read. Its first batch may exceed them.
+const (
+	maxRecords = 256
+	maxBytes   = 256 << 10
+)
+
+// From returns the read of one page from an offset on.
+func From(p store.Partition, offset int64) store.Read {
+	return store.Read{Partition: p, Offset: offset, MaxRecords: maxRecords, MaxBytes: maxBytes}
+}
+
+// Reader reads pages of records, and counts them until they are released. It is safe for concurrent use.
+//
+// Large pages have memory of their own, so that ordinary ones never wait behind them. One account may have half of
+// each kind, so that a target that hangs leaves room for the others.
+type Reader struct {
+	engine       store.Engine
+	headers      store.Partitions // nil: they cost as much as the records
+	small, large pool
+}
+
+type pool struct {
+	gate  *fair.Gate
+	share int64 // of one account; a larger page counts as this much, or it could never be read
+}
+
+func newPool(size int64) pool {
+	share := max(size/2, 1)
+	return pool{gate: fair.NewGate(fair.Limits{Each: share, Anonymous: share, All: 2 * share}), share: share}
+}
+
+// NewReader returns a reader whose pages take about this many bytes at most.
+func NewReader(engine store.Engine, memory int64) *Reader {
+	r := &Reader{engine: engine, small: newPool(memory / 4), large: newPool(memory / 4 * 3)}
+	if _, clustered := store.As[store.Clustered](engine); !clustered {
+		r.headers, _ = store.As[store.Partitions](engine)
+	}
+	return r
+}
+
+func (r *Reader) poolFor(size int64) *pool {
+	if size > maxBytes {
+		return &r.large
+	}
+	return &r.small
+}
+
+// Read returns some batches from an offset on. It waits until there is memory for them. Unless it fails, the
+// caller must call release when it no longer needs them.
+func (r *Reader) Read(ctx context.Context, account string, p store.Partition, offset int64) (_ store.Records, release func(), err error) {
+	for reserved := r.largeFirstBatch(ctx, p, offset); ; {
+		var pass fair.Pass
+		if pool := r.poolFor(reserved); reserved > 0 {
+			if pass, err = pool.gate.Enter(ctx, account, min(reserved, pool.share)); err != nil {
+				return store.Records{}, nil, err
+			}
+		}
+		page, err := r.engine.Read(ctx, From(p, offset))
+		if err != nil {
+			pass.Leave()
+			return store.Records{}, nil, err
+		}
+		size := sizeOf(&page)
+		if size <= reserved {
+			return page, pass.Leave, nil
+		}
+		pass.Leave()
+		pool := r.poolFor(size)
+		if pass, ok := pool.gate.TryEnter(account, min(size, pool.share)); ok {
+			return page, pass.Leave, nil
+		}
+		reserved = max(size, maxBytes) // the page is dropped for the wait, and may have grown by its end
+	}
+}
+
+// largeFirstBatch returns the size of the batch at an offset if that is known to exceed a page, and otherwise 0.
+// Without this look ahead, all pushes could load a large batch at once, only to find no room for it.
+func (r *Reader) largeFirstBatch(ctx context.Context, p store.Partition, offset int64) int64 {
+	if r.headers == nil {
+		return 0
+	}
+	first, err := r.headers.Headers(ctx, p, offset, 1)
+	if err != nil || len(first) == 0 || first[0].Bytes <= maxBytes { // the read will have the same error
+		return 0
+	}
+	return first[0].Bytes
+}
+
+func sizeOf(page *store.Records) (bytes int64) {
+	for i := range page.Batches {
+		bytes += int64(len(page.Batches[i].Bytes))
+	}
+	return bytes
+}
+
+// Record is a stored record with its offset and its time of arrival.
+type Record struct {
+	batch.Record
+	Offset     int64
+	AppendedAt time.Time
+}
+
+// Each visits the records of a page from an offset on, until visit returns false. It reports whether it has visited
+// all. The next call of visit reuses the record.
+func Each(page *store.Records, from int64, visit func(*Record) bool) (all bool, err error) {
+	var reader batch.Reader
+	var r Record
+	for i := range page.Batches {
+		b := &page.Batches[i]
+		if err := reader.ResetVerified(b.Bytes); err != nil {
+			return false, err
+		}
+		r.AppendedAt = b.AppendedAt
+		for r.Offset = b.BaseOffset; r.Offset < b.BaseOffset+int64(reader.Len()); r.Offset++ {
+			if _, err := reader.Next(&r.Record); err != nil {
+				return false, err
+			}
+			if r.Offset >= from && !visit(&r) {
+				return false, nil
+			}
+		}
+	}
+	return true, nil
+}
+
+// Find returns the record at an offset. It is nil if the page has none there, as after an erasure.
+func Find(page *store.Records, offset int64) (found *Record, err error) {
+	_, err = Each(page, offset, func(r *Record) bool {
+		if r.Offset == offset {
+			found = r
+		}
+		return false
+	})
+	return found, err
+}

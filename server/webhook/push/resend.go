@@ -1,0 +1,27 @@
+package push
+
+import (
+	"cmp"
+	"context"
+)
+
+// Resend makes one attempt to send a record, out of order and without moving a position. An empty id stands for
+// the one that the record has in every attempt. OnAttempt is told of it too.
+func (w *Worker) Resend(ctx context.Context, t *Target, r *Record, id string) Attempt {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stop := context.AfterFunc(w.sending, cancel)
+	defer stop()
+	a := w.post(ctx, t, r, cmp.Or(id, w.o.id(r)))
+	w.o.OnAttempt(&a)
+	return a
+}
+
+// post makes one attempt, and notes if the target answers.
+func (w *Worker) post(ctx context.Context, t *Target, r *Record, id string) Attempt {
+	a := w.o.Client.post(ctx, t, &w.o.Name, r, id)
+	if a.Status != 0 {
+		w.gaveUpOnClosed.Store(false)
+	}
+	return a
+}
