@@ -38,8 +38,8 @@ func TestProblemTypes(t *testing.T) {
 	if !slices.IsSorted(codes) || len(slices.Compact(slices.Clone(codes))) != len(codes) {
 		t.Errorf("not sorted, or not unique: %v", codes)
 	}
-	if len(all) != 50 {
-		t.Errorf("%d codes; the contract's list is closed at 50", len(all))
+	if len(all) != 51 {
+		t.Errorf("%d codes; the contract's list is closed at 51", len(all))
 	}
 	if _, ok := openapi.LookupProblemType("no-such-code"); ok {
 		t.Error("found what is not there")

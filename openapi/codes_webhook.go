@@ -34,6 +34,12 @@ func webhookProblems() []ProblemType {
 			Example: about(atConsumer+"/claim", `the server pushes the records of consumer "shop"; use another consumer, or delete the push first`),
 		},
 		{
+			Code: "push-paused", Status: 409, Title: "The push is paused", Outcome: NotApplied,
+			Meaning: "A paused push sends nothing, so it resends nothing either. A restore from a backup pauses all pushes.",
+			Do:      "Run `oncelog push resume TOPIC CONSUMER`, and then resend again.",
+			Example: about(atConsumer+"/push/resend", `the push "shop" of topic "payments" is paused; oncelog push resume starts it`),
+		},
+		{
 			Code: "target-refused", Status: 422, Title: "The server does not push to this address", Outcome: NotApplied,
 			Meaning: "A push goes to public addresses only, and over https, so that it cannot be used to reach the server's own network.",
 			Do: "To allow a private address, or plain http, list its network when you start the server: `oncelog serve --push-allow 10.0.3.0/24`. " +

@@ -169,6 +169,8 @@ type PushAttempt struct {
 	Status *int `json:"status" validate:"required" extensions:"x-nullable" example:"503"`
 	// Why there was no answer, or why the record could not be stored as a dead letter; otherwise null.
 	Error *string `json:"error" validate:"required" extensions:"x-nullable" example:"connection refused"`
+	// The first 200 bytes of the answer to a failed attempt, without the push's secrets; null if there is none.
+	Answer *string `json:"answer" validate:"required" extensions:"x-nullable" example:"no such customer"`
 	// How long it took, in milliseconds.
 	DurationMs int64 `json:"durationMs" validate:"required" example:"12"`
 }

@@ -49,6 +49,7 @@ const (
 	CodeUnknownSource  Code = "unknown-source"
 	CodeUnknownPush    Code = "unknown-push"
 	CodeConsumerPushed Code = "consumer-pushed"
+	CodePushPaused     Code = "push-paused"
 	CodeTargetRefused  Code = "target-refused"
 
 	CodeIdempotenceRequired Code = "idempotence-required"

@@ -400,7 +400,7 @@ func TestCodesAreTheContracts(t *testing.T) {
 		CodeProducerFenced, CodeProducerExpired, CodeOverloaded, CodeStorageFull, CodeStorageFailed, CodeCommitTimeout,
 		CodeNotReady, CodeDraining, CodeInternal, CodeUnsupported,
 		CodeUnknownKey, CodeKeyReused, CodeOffsetMismatch, CodePositionLost, CodeUnknownConsumer, CodeConsumerFenced, CodeOffsetBehind,
-		CodeBadSignature, CodeUnknownSource, CodeUnknownPush, CodeConsumerPushed, CodeTargetRefused,
+		CodeBadSignature, CodeUnknownSource, CodeUnknownPush, CodeConsumerPushed, CodePushPaused, CodeTargetRefused,
 	}
 	var want []Code
 	for _, p := range openapi.ProblemTypes() {

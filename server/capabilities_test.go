@@ -59,7 +59,7 @@ func TestCapabilitiesOfTheEmbeddedEngine(t *testing.T) {
 	got := as[openapi.Limits](newBoltEnv(t).get("/limits").is(200)).Capabilities
 	want := []string{
 		"keys", "conditions", "transactions", "key-lookup", "names", "consumers", "roll", "snapshots", "backup", "expire-producer",
-		"hooks", "push", "streams",
+		"hooks", "push", "dead-letters", "streams",
 	}
 	slices.Sort(got)
 	slices.Sort(want)

@@ -76,7 +76,10 @@ func (s *Server) deleteConsumer(x *request.Exchange, r *http.Request, _ store.En
 	if err != nil {
 		return err
 	}
-	return noContent(x, consumers.DeleteConsumer(r.Context(), c.Topic, c.Name, c.Owner))
+	if err := consumers.DeleteConsumer(r.Context(), c.Topic, c.Name, c.Owner); err != nil {
+		return err
+	}
+	return noContent(x, afterChange(s.webhooks().ForgetConsumer(r.Context(), c.Topic, c.Name)))
 }
 
 // @Summary		Commit a position

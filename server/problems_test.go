@@ -23,7 +23,7 @@ import (
 // later are the codes of access control and of webhooks, which have their own tests.
 var later = []string{
 	"unauthenticated", "forbidden", "rate-limited",
-	"bad-signature", "unknown-source", "unknown-push", "consumer-pushed", "target-refused",
+	"bad-signature", "unknown-source", "unknown-push", "consumer-pushed", "push-paused", "target-refused",
 }
 
 // appendErr answers appends with err.

@@ -196,8 +196,9 @@ func (s *Server) table() []route {
 // webhookTable lists the routes of sources and pushes.
 func (s *Server) webhookTable() []route {
 	const (
-		source = " /topics/{topic}/source"
-		push   = " /topics/{topic}/consumers/{consumer}/push"
+		source  = " /topics/{topic}/source"
+		push    = " /topics/{topic}/consumers/{consumer}/push"
+		letters = " /topics/{topic}/consumers/{consumer}/dead-letters"
 	)
 	admin := rule{Scopes: access.Admin, About: request.PathTopic}
 	return []route{
@@ -214,6 +215,11 @@ func (s *Server) webhookTable() []route {
 		{"PATCH" + push, admin, with(s, s.pausePush)},
 		{"GET" + push, admin, with(s, s.describePush)},
 		{"DELETE" + push, admin, with(s, s.deletePush)},
+		{"POST" + push + "/resend", admin, with(s, s.resendRecord)},
+
+		{"GET" + letters, admin.WithQuery(), with(s, s.listDeadLetters)},
+		{"POST" + letters + "/dismiss", admin, with(s, s.dismissDeadLetters)},
+		{"GET /topics/{topic}/story", rule{Scopes: access.Consume, About: request.PathTopic, Query: true}, with(s, s.tellStory)},
 	}
 }
 

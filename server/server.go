@@ -43,6 +43,7 @@ type Options struct {
 	// answered. ReadMemory limits the memory for records that are being sent. Requests
 	// beyond the limit are refused as overloaded. In bytes; 0: 256 MiB. New raises limits
 	// that are too small for one body of MaxBodyBytes or one batch of 8 MiB.
+	// Pushes may take twice ReadMemory besides, and so may the headers of dead letters.
 	BodyMemory, ReadMemory int64
 	// MaxBodies limits the number of request bodies in memory: each counts as at least
 	// BodyMemory/MaxBodies bytes. 0: 4096.
@@ -175,7 +176,7 @@ func New(o Options) (*Server, error) {
 	}
 	s.monitor = status.New(status.Config{
 		Version: o.Version, Revision: o.Revision, Now: o.Now, State: s.state, Gateway: s.gateway, Draining: s.draining,
-		Replica: o.Replica, StuckAfter: o.StuckAfter, Parts: []status.Part{{Metrics: s.exportMetrics}, s.webhookStatus()},
+		Replica: o.Replica, StuckAfter: o.StuckAfter, Parts: []status.Part{{Metrics: s.exportMetrics}, s.webhookStatus(), s.deadLetterStatus()},
 	})
 	s.requests, err = request.New(request.Config{
 		Access: s.access, Logger: o.Logger, SuccessLines: o.SuccessLines, Traces: o.Traces, Now: o.Now,
@@ -204,6 +205,7 @@ func (s *Server) Serve(st store.Engine) {
 	o := &s.options
 	in := &serving{engine: st, webhooks: webhook.Start(st, webhook.Options{
 		Key: o.SecretKey, Guard: o.PushGuard, MaxBodyBytes: o.MaxBodyBytes, Logger: o.Logger, Metrics: s.hookMetrics, Now: o.Now,
+		Memory: 2 * o.ReadMemory,
 	})}
 	if c, ok := store.As[store.Clustered](st); ok {
 		in.gateway.Cluster = c.ClusterID()

@@ -35,6 +35,7 @@ func Capabilities(e Engine) []string {
 	_, ok = As[Settings](e)
 	has("hooks", ok && slices.Contains(out, "keys"))
 	has("push", ok && slices.Contains(out, "consumers"))
+	has("dead-letters", ok && slices.Contains(out, "consumers"))
 	_, ok = As[Streams](e)
 	has("streams", ok)
 	return out

@@ -58,6 +58,7 @@ const (
 	CodeUnknownSource  Code = "unknown-source"
 	CodeUnknownPush    Code = "unknown-push"
 	CodeConsumerPushed Code = "consumer-pushed"
+	CodePushPaused     Code = "push-paused"
 	CodeTargetRefused  Code = "target-refused"
 )
 

@@ -138,6 +138,9 @@ func patchSchemas(all openapi3.Schemas) error {
 	all["SnapshotRequest"].Value.DependentRequired = map[string][]string{"partition": {"topic"}}
 	// The validator's tag for a required member would refuse false and 0.
 	all["PausePushRequest"].Value.Required = []string{"paused"}
+	all["ResendRequest"].Value.Required = []string{"partition", "offset"}
+	allowNull(all["ResendResponse"], "attempt")
+	allowNull(all["StoryConsumer"], "attempt", "letter")
 	// Exactly one of three members, and at most one of two. Unions would say the same, but client
 	// generators would create a type for each case.
 	record.Not = without("value", "valueText", "valueBase64")
@@ -147,6 +150,17 @@ func patchSchemas(all openapi3.Schemas) error {
 		"key":       without("keyBase64"),
 	}
 	return nil
+}
+
+// allowNull lets members that refer to an object be null. They get a copy of its schema, because a reference can
+// allow null only in a union.
+func allowNull(object *openapi3.SchemaRef, members ...string) {
+	for _, name := range members {
+		member := object.Value.Properties[name].Value
+		inline := *member.AllOf[0].Value
+		inline.Type, inline.Description = &openapi3.Types{"object", "null"}, member.Description
+		*member = inline
+	}
 }
 
 // without matches objects that have none of the members.

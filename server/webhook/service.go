@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/server/internal/status"
+	"github.com/oncelog/oncelog/server/webhook/internal/pages"
 	"github.com/oncelog/oncelog/server/webhook/push"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/fair"
@@ -32,6 +33,9 @@ type Options struct {
 	Guard push.Guard
 	// MaxBodyBytes limits webhooks, besides their topic's MaxBatchBytes. 0: no further limit.
 	MaxBodyBytes int64
+	// Memory limits the bytes of the records that are being sent, and apart from that those of the headers of dead
+	// letters. 0: 256 MiB.
+	Memory int64
 	// Logger is told when a push fails and when it goes on; nil: nothing is logged.
 	Logger *slog.Logger
 	// Metrics count requests and attempts; nil: nobody looks at them.
@@ -57,6 +61,8 @@ type Service struct {
 	incidents status.Incidents
 	outages   outageTracker
 
+	letters *letterWatch
+	pages   *pages.Reader
 	client  *push.Client
 	gate    *fair.Gate
 	member  string
@@ -85,6 +91,8 @@ func Start(engine store.Engine, o Options) *Service {
 		gate:   fair.NewGate(fair.Limits{Each: maxRequestsOfAPush, All: maxRequests}),
 		loaded: newView(), changing: fair.NewGate(fair.Limits{Each: 1}),
 	}
+	memory := cmp.Or(o.Memory, 256<<20)
+	s.pages, s.letters = pages.NewReader(engine, memory), newLetterWatch(engine, memory)
 	s.settings, _ = store.As[store.Settings](engine)
 	s.consumers, _ = store.As[store.Consumers](engine)
 	if _, s.clustered = store.As[store.Clustered](engine); s.clustered {

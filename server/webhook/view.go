@@ -24,6 +24,7 @@ type view struct {
 	sources sourceSet
 	pushes  map[pushID]*pushSetting
 	pauses  map[pushID]pause
+	letters map[pushID]letterSetting
 	alive   map[string]aliveSetting // by topic id
 
 	locked    map[settingID]store.Setting // the sources and pushes that the key does not open
@@ -45,7 +46,7 @@ func newView() *view {
 	return &view{
 		stored: map[settingID]store.Setting{}, locked: map[settingID]store.Setting{},
 		sources: sourceSet{byTopicID: map[string]*Source{}}, alive: map[string]aliveSetting{},
-		pushes: map[pushID]*pushSetting{}, pauses: map[pushID]pause{},
+		pushes: map[pushID]*pushSetting{}, pauses: map[pushID]pause{}, letters: map[pushID]letterSetting{},
 		reserved: map[pushID]bool{}, unsynced: map[pushID]bool{}, updated: make(chan struct{}, 1),
 	}
 }
@@ -131,6 +132,8 @@ func (v *view) apply(s *Service, setting store.Setting) {
 		v.noteSeal(&setting, exists && p.target != nil)
 		delete(v.reserved, id)
 		v.unsynced[id] = true
+	case kind+"/" == lettersPrefix:
+		putOrDelete(v.letters, id, parseLetterSetting(&setting), exists)
 	case kind+"/" == pausePrefix:
 		var p pause
 		if json.Unmarshal(setting.Value, &p) != nil {
