@@ -3315,6 +3315,256 @@ paths:
         - consumers
       x-scopes:
         - consume
+  /topics/{topic}/consumers/{consumer}/dead-letters:
+    get:
+      description: |-
+        Lists the records that a push or a worker has given up, and that nobody has resent or dismissed. Partitions and offsets are those of the original records.
+
+        Scope: `admin`.
+      operationId: listDeadLetters
+      parameters:
+        - description: Topic
+          example: orders
+          in: path
+          name: topic
+          required: true
+          schema:
+            maxLength: 249
+            minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
+            type: string
+        - description: Consumer
+          example: billing
+          in: path
+          name: consumer
+          required: true
+          schema:
+            maxLength: 249
+            minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
+            type: string
+        - description: Maximum number of items
+          in: query
+          name: limit
+          schema:
+            default: 100
+            format: int32
+            maximum: 1000
+            minimum: 1
+            type: integer
+        - description: The nextPageToken of the previous page
+          in: query
+          name: pageToken
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              example:
+                complete: true
+                deadLetterTopic: payments-failed
+                items:
+                  - answer: no such customer
+                    at: "2026-01-02T03:04:05.678Z"
+                    error: "500"
+                    id: msg_5d41402abc4b2a76b9719d911017c592
+                    offset: 23
+                    partition: 0
+                nextPageToken: null
+                open: 1
+              schema:
+                $ref: '#/components/schemas/DeadLetterList'
+          description: A page of open letters
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "400":
+          $ref: '#/components/responses/MalformedRequest'
+        "401":
+          $ref: '#/components/responses/Unauthenticated'
+        "403":
+          $ref: '#/components/responses/Forbidden'
+        "404":
+          content:
+            application/problem+json:
+              examples:
+                unknown-consumer:
+                  $ref: '#/components/examples/unknown-consumer'
+                unknown-topic:
+                  $ref: '#/components/examples/unknown-topic'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`unknown-consumer`: The topic has no such consumer. `unknown-topic`:
+            There is no such topic.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "429":
+          $ref: '#/components/responses/RateLimited'
+        "431":
+          $ref: '#/components/responses/HeadersTooLarge'
+        "500":
+          $ref: '#/components/responses/Internal'
+        "501":
+          $ref: '#/components/responses/Unsupported'
+        "503":
+          content:
+            application/problem+json:
+              examples:
+                draining:
+                  $ref: '#/components/examples/draining'
+                not-ready:
+                  $ref: '#/components/examples/not-ready'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`draining`: The server is shutting down. `not-ready`: The
+            server is starting.'
+          headers:
+            Retry-After:
+              $ref: '#/components/headers/RetryAfter'
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "504":
+          $ref: '#/components/responses/CommitTimeout'
+      security:
+        - {}
+        - bearer: []
+      summary: List dead letters
+      tags:
+        - webhooks
+      x-scopes:
+        - admin
+  /topics/{topic}/consumers/{consumer}/dead-letters/dismiss:
+    post:
+      description: |-
+        Closes one open letter, or all, without sending anything. The letters stay in their topic. One that is not open counts 0, so a retry is safe.
+
+        Scope: `admin`.
+      operationId: dismissDeadLetters
+      parameters:
+        - description: Topic
+          example: orders
+          in: path
+          name: topic
+          required: true
+          schema:
+            maxLength: 249
+            minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
+            type: string
+        - description: Consumer
+          example: billing
+          in: path
+          name: consumer
+          required: true
+          schema:
+            maxLength: 249
+            minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
+            type: string
+      requestBody:
+        content:
+          application/json:
+            example:
+              offset: 23
+              partition: 0
+            schema:
+              $ref: '#/components/schemas/DismissRequest'
+        description: The original record, or all
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              example:
+                dismissed: 1
+              schema:
+                $ref: '#/components/schemas/DismissResponse'
+          description: The letters are closed
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "400":
+          $ref: '#/components/responses/MalformedRequest'
+        "401":
+          $ref: '#/components/responses/Unauthenticated'
+        "403":
+          content:
+            application/problem+json:
+              examples:
+                cross-origin:
+                  $ref: '#/components/examples/cross-origin'
+                forbidden:
+                  $ref: '#/components/examples/forbidden'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`cross-origin`: Pages of other origins may not change anything.
+            `forbidden`: The caller may not do this.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "404":
+          content:
+            application/problem+json:
+              examples:
+                unknown-consumer:
+                  $ref: '#/components/examples/unknown-consumer'
+                unknown-topic:
+                  $ref: '#/components/examples/unknown-topic'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`unknown-consumer`: The topic has no such consumer. `unknown-topic`:
+            There is no such topic.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/UnsupportedMediaType'
+        "429":
+          $ref: '#/components/responses/RateLimited'
+        "431":
+          $ref: '#/components/responses/HeadersTooLarge'
+        "500":
+          $ref: '#/components/responses/Internal'
+        "501":
+          $ref: '#/components/responses/Unsupported'
+        "503":
+          content:
+            application/problem+json:
+              examples:
+                draining:
+                  $ref: '#/components/examples/draining'
+                not-ready:
+                  $ref: '#/components/examples/not-ready'
+                overloaded:
+                  $ref: '#/components/examples/overloaded'
+                storage-failed:
+                  $ref: '#/components/examples/storage-failed'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`draining`: The server is shutting down. `not-ready`: The
+            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            The storage has failed.'
+          headers:
+            Retry-After:
+              $ref: '#/components/headers/RetryAfter'
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "504":
+          $ref: '#/components/responses/CommitTimeout'
+        "507":
+          $ref: '#/components/responses/StorageFull'
+      security:
+        - {}
+        - bearer: []
+      summary: Dismiss dead letters
+      tags:
+        - webhooks
+      x-scopes:
+        - admin
   /topics/{topic}/consumers/{consumer}/partitions/{partition}:
     put:
       description: |-
@@ -3628,7 +3878,8 @@ paths:
             application/json:
               example:
                 attempts:
-                  - at: "2026-01-02T03:04:05.678Z"
+                  - answer: no such customer
+                    at: "2026-01-02T03:04:05.678Z"
                     durationMs: 12
                     error: connection refused
                     id: msg_5d41402abc4b2a76b9719d911017c592
@@ -3759,7 +4010,8 @@ paths:
             application/json:
               example:
                 attempts:
-                  - at: "2026-01-02T03:04:05.678Z"
+                  - answer: no such customer
+                    at: "2026-01-02T03:04:05.678Z"
                     durationMs: 12
                     error: connection refused
                     id: msg_5d41402abc4b2a76b9719d911017c592
@@ -3914,7 +4166,8 @@ paths:
             application/json:
               example:
                 attempts:
-                  - at: "2026-01-02T03:04:05.678Z"
+                  - answer: no such customer
+                    at: "2026-01-02T03:04:05.678Z"
                     durationMs: 12
                     error: connection refused
                     id: msg_5d41402abc4b2a76b9719d911017c592
@@ -3952,7 +4205,8 @@ paths:
             application/json:
               example:
                 attempts:
-                  - at: "2026-01-02T03:04:05.678Z"
+                  - answer: no such customer
+                    at: "2026-01-02T03:04:05.678Z"
                     durationMs: 12
                     error: connection refused
                     id: msg_5d41402abc4b2a76b9719d911017c592
@@ -4065,6 +4319,156 @@ paths:
         - {}
         - bearer: []
       summary: Push a consumer's records to a URL
+      tags:
+        - webhooks
+      x-scopes:
+        - admin
+  /topics/{topic}/consumers/{consumer}/push/resend:
+    post:
+      description: |-
+        Makes one attempt to send a record again, with the push's present settings and under its original id, and answers when that has ended. If the target accepts it, the record's dead letter is closed. It ignores the order of records, and moves no position.
+
+        Scope: `admin`.
+      operationId: resendRecord
+      parameters:
+        - description: Topic
+          example: orders
+          in: path
+          name: topic
+          required: true
+          schema:
+            maxLength: 249
+            minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
+            type: string
+        - description: Consumer
+          example: billing
+          in: path
+          name: consumer
+          required: true
+          schema:
+            maxLength: 249
+            minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
+            type: string
+      requestBody:
+        content:
+          application/json:
+            example:
+              offset: 23
+              partition: 0
+            schema:
+              $ref: '#/components/schemas/ResendRequest'
+        description: The original record
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              example:
+                attempt: null
+                result: accepted
+              schema:
+                $ref: '#/components/schemas/ResendResponse'
+          description: What came of it
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "400":
+          $ref: '#/components/responses/MalformedRequest'
+        "401":
+          $ref: '#/components/responses/Unauthenticated'
+        "403":
+          content:
+            application/problem+json:
+              examples:
+                cross-origin:
+                  $ref: '#/components/examples/cross-origin'
+                forbidden:
+                  $ref: '#/components/examples/forbidden'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`cross-origin`: Pages of other origins may not change anything.
+            `forbidden`: The caller may not do this.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "404":
+          content:
+            application/problem+json:
+              examples:
+                unknown-partition:
+                  $ref: '#/components/examples/unknown-partition'
+                unknown-push:
+                  $ref: '#/components/examples/unknown-push'
+                unknown-topic:
+                  $ref: '#/components/examples/unknown-topic'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`unknown-partition`: The topic has no such partition. `unknown-push`:
+            The consumer has no push. `unknown-topic`: There is no such topic.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "409":
+          $ref: '#/components/responses/PushPaused'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/UnsupportedMediaType'
+        "416":
+          $ref: '#/components/responses/OffsetOutOfRange'
+        "429":
+          $ref: '#/components/responses/RateLimited'
+        "431":
+          $ref: '#/components/responses/HeadersTooLarge'
+        "500":
+          content:
+            application/problem+json:
+              examples:
+                internal:
+                  $ref: '#/components/examples/internal'
+                records-damaged:
+                  $ref: '#/components/examples/records-damaged'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`internal`: An internal error occurred. `records-damaged`:
+            A stored batch fails its checksum.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "501":
+          $ref: '#/components/responses/Unsupported'
+        "503":
+          content:
+            application/problem+json:
+              examples:
+                draining:
+                  $ref: '#/components/examples/draining'
+                not-ready:
+                  $ref: '#/components/examples/not-ready'
+                overloaded:
+                  $ref: '#/components/examples/overloaded'
+                storage-failed:
+                  $ref: '#/components/examples/storage-failed'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`draining`: The server is shutting down. `not-ready`: The
+            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            The storage has failed.'
+          headers:
+            Retry-After:
+              $ref: '#/components/headers/RetryAfter'
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "504":
+          $ref: '#/components/responses/CommitTimeout'
+        "507":
+          $ref: '#/components/responses/StorageFull'
+      security:
+        - {}
+        - bearer: []
+      summary: Resend a record
       tags:
         - webhooks
       x-scopes:
@@ -6748,6 +7152,162 @@ paths:
         - webhooks
       x-scopes:
         - consume
+  /topics/{topic}/story:
+    get:
+      description: |-
+        Says where a record is, and what each consumer has done with it. Name the record in exactly one way: by eventId, by idempotencyKey, or by partition and offset. A gateway supports only the last.
+
+        Scope: `consume`.
+      operationId: tellStory
+      parameters:
+        - description: Topic
+          example: orders
+          in: path
+          name: topic
+          required: true
+          schema:
+            maxLength: 249
+            minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
+            type: string
+        - description: The sender's id of a webhook
+          in: query
+          name: eventId
+          schema:
+            minLength: 1
+            type: string
+        - description: One of your idempotency keys. That of a batch finds its first
+            record.
+          in: query
+          name: idempotencyKey
+          schema:
+            minLength: 1
+            type: string
+        - description: Whose idempotency key it is, if not yours; needs the scope
+            admin
+          in: query
+          name: owner
+          schema:
+            type: string
+        - description: The record's partition
+          in: query
+          name: partition
+          schema:
+            examples:
+              - 0
+            format: int32
+            maximum: 1023
+            minimum: 0
+            type: integer
+        - description: The record's offset
+          in: query
+          name: offset
+          schema:
+            examples:
+              - 0
+            format: int64
+            maximum: 9007199254740991
+            minimum: 0
+            type: integer
+      responses:
+        "200":
+          content:
+            application/json:
+              example:
+                appendedAt: "2026-01-02T03:04:05.678Z"
+                consumers:
+                  - attempt: null
+                    filtered: false
+                    letter: null
+                    name: shop
+                    push: true
+                    state: dead-letter
+                offset: 23
+                partition: 0
+                stored: true
+                topic: payments
+              schema:
+                $ref: '#/components/schemas/Story'
+          description: The story
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "400":
+          $ref: '#/components/responses/MalformedRequest'
+        "401":
+          $ref: '#/components/responses/Unauthenticated'
+        "403":
+          $ref: '#/components/responses/Forbidden'
+        "404":
+          content:
+            application/problem+json:
+              examples:
+                unknown-key:
+                  $ref: '#/components/examples/unknown-key'
+                unknown-partition:
+                  $ref: '#/components/examples/unknown-partition'
+                unknown-topic:
+                  $ref: '#/components/examples/unknown-topic'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`unknown-key`: Nothing is stored with this idempotency key.
+            `unknown-partition`: The topic has no such partition. `unknown-topic`:
+            There is no such topic.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "416":
+          $ref: '#/components/responses/OffsetOutOfRange'
+        "429":
+          $ref: '#/components/responses/RateLimited'
+        "431":
+          $ref: '#/components/responses/HeadersTooLarge'
+        "500":
+          content:
+            application/problem+json:
+              examples:
+                internal:
+                  $ref: '#/components/examples/internal'
+                records-damaged:
+                  $ref: '#/components/examples/records-damaged'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`internal`: An internal error occurred. `records-damaged`:
+            A stored batch fails its checksum.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "501":
+          $ref: '#/components/responses/Unsupported'
+        "503":
+          content:
+            application/problem+json:
+              examples:
+                draining:
+                  $ref: '#/components/examples/draining'
+                not-ready:
+                  $ref: '#/components/examples/not-ready'
+                overloaded:
+                  $ref: '#/components/examples/overloaded'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`draining`: The server is shutting down. `not-ready`: The
+            server is starting. `overloaded`: The server is overloaded.'
+          headers:
+            Retry-After:
+              $ref: '#/components/headers/RetryAfter'
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "504":
+          $ref: '#/components/responses/CommitTimeout'
+      security:
+        - {}
+        - bearer: []
+      summary: Tell the story of a record
+      tags:
+        - records
+      x-scopes:
+        - consume
   /transactions:
     post:
       description: |-
@@ -7333,6 +7893,19 @@ components:
         retryable: false
         outcome: not-applied
         requestId: 0b5c1f2e9d7a4c33
+    push-paused:
+      summary: The push is paused
+      value:
+        type: /problems/push-paused
+        title: The push is paused
+        status: 409
+        detail: the push "shop" of topic "payments" is paused; oncelog push resume
+          starts it
+        instance: /topics/payments/consumers/shop/push/resend
+        code: push-paused
+        retryable: false
+        outcome: not-applied
+        requestId: 0b5c1f2e9d7a4c33
     rate-limited:
       summary: The caller's quota is used up
       value:
@@ -7834,6 +8407,18 @@ components:
           schema:
             $ref: '#/components/schemas/Problem'
       description: '`offset-out-of-range`: The offset is after the end of the partition.'
+      headers:
+        X-Request-Id:
+          $ref: '#/components/headers/RequestId'
+    PushPaused:
+      content:
+        application/problem+json:
+          examples:
+            push-paused:
+              $ref: '#/components/examples/push-paused'
+          schema:
+            $ref: '#/components/schemas/Problem'
+      description: '`push-paused`: The push is paused.'
       headers:
         X-Request-Id:
           $ref: '#/components/headers/RequestId'
@@ -8881,6 +9466,143 @@ components:
       required:
         - name
       type: object
+    DeadLetter:
+      description: DeadLetter describes a record that a consumer has given up.
+      properties:
+        answer:
+          description: The first 200 bytes of the target's last answer; null if there
+            was none.
+          examples:
+            - no such customer
+          type:
+            - string
+            - "null"
+        at:
+          description: When it was given up.
+          examples:
+            - "2026-01-02T03:04:05.678Z"
+          format: date-time
+          type: string
+        error:
+          description: 'Why. From a push: the status of the last answer, timeout or
+            closed. From a worker: its error.'
+          examples:
+            - "500"
+          type: string
+        id:
+          description: The id that the push has sent as webhook-id; null if the letter
+            does not have it.
+          examples:
+            - msg_5d41402abc4b2a76b9719d911017c592
+          type:
+            - string
+            - "null"
+        offset:
+          description: The offset of the original record.
+          examples:
+            - 23
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
+        partition:
+          description: The partition of the original record.
+          examples:
+            - 0
+          format: int32
+          maximum: 1023
+          minimum: 0
+          type: integer
+      required:
+        - answer
+        - at
+        - error
+        - id
+        - offset
+        - partition
+      type: object
+    DeadLetterList:
+      description: DeadLetterList is a page of a consumer's open dead letters, sorted
+        by partition and offset.
+      properties:
+        complete:
+          description: 'false: the server has not read all of that topic, so more
+            letters may be open.'
+          examples:
+            - true
+          type: boolean
+        deadLetterTopic:
+          description: The topic in which the letters are stored; null if the consumer
+            has none.
+          examples:
+            - payments-failed
+          type:
+            - string
+            - "null"
+        items:
+          description: The letters.
+          items:
+            $ref: '#/components/schemas/DeadLetter'
+          type: array
+        nextPageToken:
+          description: The pageToken of the next page; null on the last page.
+          type:
+            - string
+            - "null"
+        open:
+          description: The number of open letters, on all pages.
+          examples:
+            - 1
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
+      required:
+        - complete
+        - deadLetterTopic
+        - items
+        - nextPageToken
+        - open
+      type: object
+    DismissRequest:
+      additionalProperties: false
+      description: 'DismissRequest names the dead letters to close without sending
+        them: give either partition and offset, or all.'
+      properties:
+        all:
+          description: 'true: all open letters.'
+          type: boolean
+        offset:
+          description: The offset of the original record.
+          examples:
+            - 23
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
+        partition:
+          description: The partition of the original record.
+          examples:
+            - 0
+          format: int32
+          maximum: 1023
+          minimum: 0
+          type: integer
+      type: object
+    DismissResponse:
+      description: DismissResponse says what a dismissal has changed.
+      properties:
+        dismissed:
+          description: The number of letters that were open, and are now dismissed.
+          examples:
+            - 1
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
+      required:
+        - dismissed
+      type: object
     Header:
       description: Header is a name and a value that belong to a record.
       properties:
@@ -9798,6 +10520,7 @@ components:
         - producer-expired
         - producer-fenced
         - producers-exhausted
+        - push-paused
         - rate-limited
         - records-damaged
         - records-trimmed
@@ -10166,6 +10889,14 @@ components:
     PushAttempt:
       description: PushAttempt is one request of a push.
       properties:
+        answer:
+          description: The first 200 bytes of the answer to a failed attempt, without
+            the push's secrets; null if there is none.
+          examples:
+            - no such customer
+          type:
+            - string
+            - "null"
         at:
           description: When it began.
           examples:
@@ -10220,6 +10951,7 @@ components:
             - integer
             - "null"
       required:
+        - answer
         - at
         - durationMs
         - error
@@ -10655,6 +11387,127 @@ components:
         - baseOffset
         - baseSeq
         - lastSeq
+      type: object
+    ResendRequest:
+      additionalProperties: false
+      description: ResendRequest names the record that a push sends again.
+      properties:
+        offset:
+          description: The offset of the original record.
+          examples:
+            - 23
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
+        partition:
+          description: The partition of the original record.
+          examples:
+            - 0
+          format: int32
+          maximum: 1023
+          minimum: 0
+          type: integer
+      required:
+        - partition
+        - offset
+      type: object
+    ResendResponse:
+      description: ResendResponse says what came of a resend.
+      properties:
+        attempt:
+          description: The request; null if nothing was sent.
+          properties:
+            answer:
+              description: The first 200 bytes of the answer to a failed attempt,
+                without the push's secrets; null if there is none.
+              examples:
+                - no such customer
+              type:
+                - string
+                - "null"
+            at:
+              description: When it began.
+              examples:
+                - "2026-01-02T03:04:05.678Z"
+              format: date-time
+              type: string
+            durationMs:
+              description: How long it took, in milliseconds.
+              examples:
+                - 12
+              format: int64
+              maximum: 9007199254740991
+              minimum: 0
+              type: integer
+            error:
+              description: Why there was no answer, or why the record could not be
+                stored as a dead letter; otherwise null.
+              examples:
+                - connection refused
+              type:
+                - string
+                - "null"
+            id:
+              description: The record's id, which was sent as webhook-id and as Idempotency-Key.
+              examples:
+                - msg_5d41402abc4b2a76b9719d911017c592
+              type: string
+            offset:
+              description: The record's offset.
+              examples:
+                - 7
+              format: int64
+              maximum: 9007199254740991
+              minimum: 0
+              type: integer
+            partition:
+              description: The record's partition.
+              examples:
+                - 0
+              format: int32
+              maximum: 1023
+              minimum: 0
+              type: integer
+            status:
+              description: The status of the target's answer; null if there was none.
+              examples:
+                - 503
+              format: int64
+              maximum: 9007199254740991
+              minimum: 0
+              type:
+                - integer
+                - "null"
+          required:
+            - answer
+            - at
+            - durationMs
+            - error
+            - id
+            - offset
+            - partition
+            - status
+          type:
+            - object
+            - "null"
+        result:
+          description: 'accepted: the target has answered 2xx, and the record''s dead
+            letter is closed. failed: it has not, and nothing has changed. The others
+            have sent nothing. gone: the record is deleted. filtered: the push''s
+            filter excludes it. waiting: the push has yet to send it.'
+          enum:
+            - gone
+            - filtered
+            - waiting
+            - accepted
+            - failed
+          examples:
+            - accepted
+          type: string
+      required:
+        - attempt
+        - result
       type: object
     Segment:
       description: Segment is a part of a partition. Retention deletes whole segments.
@@ -11252,6 +12105,235 @@ components:
         - headers
         - offset
         - timestamp
+      type: object
+    Story:
+      description: Story says what has become of a record.
+      properties:
+        appendedAt:
+          description: When it was stored; null if that is no longer known.
+          examples:
+            - "2026-01-02T03:04:05.678Z"
+          format: date-time
+          type:
+            - string
+            - "null"
+        consumers:
+          description: All pushes, and the other consumers that you may see, sorted
+            by name.
+          items:
+            $ref: '#/components/schemas/StoryConsumer'
+          type: array
+        offset:
+          description: The record's offset.
+          examples:
+            - 23
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
+        partition:
+          description: The record's partition.
+          examples:
+            - 0
+          format: int32
+          maximum: 1023
+          minimum: 0
+          type: integer
+        stored:
+          description: 'false: it has been trimmed or erased.'
+          examples:
+            - true
+          type: boolean
+        topic:
+          description: The topic.
+          examples:
+            - payments
+          type: string
+      required:
+        - appendedAt
+        - consumers
+        - offset
+        - partition
+        - stored
+        - topic
+      type: object
+    StoryConsumer:
+      description: StoryConsumer says what one consumer has done with a record.
+      properties:
+        attempt:
+          description: The record's latest attempt among this server's last 200 of
+            the push, or null. Its answer needs the right admin.
+          properties:
+            answer:
+              description: The first 200 bytes of the answer to a failed attempt,
+                without the push's secrets; null if there is none.
+              examples:
+                - no such customer
+              type:
+                - string
+                - "null"
+            at:
+              description: When it began.
+              examples:
+                - "2026-01-02T03:04:05.678Z"
+              format: date-time
+              type: string
+            durationMs:
+              description: How long it took, in milliseconds.
+              examples:
+                - 12
+              format: int64
+              maximum: 9007199254740991
+              minimum: 0
+              type: integer
+            error:
+              description: Why there was no answer, or why the record could not be
+                stored as a dead letter; otherwise null.
+              examples:
+                - connection refused
+              type:
+                - string
+                - "null"
+            id:
+              description: The record's id, which was sent as webhook-id and as Idempotency-Key.
+              examples:
+                - msg_5d41402abc4b2a76b9719d911017c592
+              type: string
+            offset:
+              description: The record's offset.
+              examples:
+                - 7
+              format: int64
+              maximum: 9007199254740991
+              minimum: 0
+              type: integer
+            partition:
+              description: The record's partition.
+              examples:
+                - 0
+              format: int32
+              maximum: 1023
+              minimum: 0
+              type: integer
+            status:
+              description: The status of the target's answer; null if there was none.
+              examples:
+                - 503
+              format: int64
+              maximum: 9007199254740991
+              minimum: 0
+              type:
+                - integer
+                - "null"
+          required:
+            - answer
+            - at
+            - durationMs
+            - error
+            - id
+            - offset
+            - partition
+            - status
+          type:
+            - object
+            - "null"
+        filtered:
+          description: Whether the push's present filter excludes the record.
+          examples:
+            - false
+          type: boolean
+        letter:
+          description: The record's newest dead letter, open or closed; null if it
+            has none. Its answer needs the right admin.
+          properties:
+            answer:
+              description: The first 200 bytes of the target's last answer; null if
+                there was none.
+              examples:
+                - no such customer
+              type:
+                - string
+                - "null"
+            at:
+              description: When it was given up.
+              examples:
+                - "2026-01-02T03:04:05.678Z"
+              format: date-time
+              type: string
+            error:
+              description: 'Why. From a push: the status of the last answer, timeout
+                or closed. From a worker: its error.'
+              examples:
+                - "500"
+              type: string
+            id:
+              description: The id that the push has sent as webhook-id; null if the
+                letter does not have it.
+              examples:
+                - msg_5d41402abc4b2a76b9719d911017c592
+              type:
+                - string
+                - "null"
+            offset:
+              description: The offset of the original record.
+              examples:
+                - 23
+              format: int64
+              maximum: 9007199254740991
+              minimum: 0
+              type: integer
+            partition:
+              description: The partition of the original record.
+              examples:
+                - 0
+              format: int32
+              maximum: 1023
+              minimum: 0
+              type: integer
+          required:
+            - answer
+            - at
+            - error
+            - id
+            - offset
+            - partition
+          type:
+            - object
+            - "null"
+        name:
+          description: The consumer.
+          examples:
+            - shop
+          type: string
+        push:
+          description: Whether it has a push.
+          examples:
+            - true
+          type: boolean
+        state:
+          description: 'The first of these that fits. failing: this server''s push
+            is retrying the record. dead-letter: its dead letter is open. waiting:
+            the consumer has yet to pass it. unknown: the server has not read all
+            dead letters. resent, dismissed: its dead letter was closed that way.
+            passed: it was handled or skipped.'
+          enum:
+            - failing
+            - dead-letter
+            - waiting
+            - unknown
+            - resent
+            - dismissed
+            - passed
+          examples:
+            - dead-letter
+          type: string
+      required:
+        - attempt
+        - filtered
+        - letter
+        - name
+        - push
+        - state
       type: object
     StreamPrefix:
       description: StreamPrefix is the beginning of the names of short-lived topics.
