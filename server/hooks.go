@@ -67,7 +67,7 @@ func (s *Server) receiveWebhook(x *request.Exchange, r *http.Request, st store.E
 		return problem.Draining()
 	}
 	var d webhook.Delivery
-	err := x.DecodeUnverified(hook.MaxBytes, func(body []byte) (err error) { //nolint:contextcheck // it uses the request's context
+	err := x.DecodeUnverified(x.Partition.Topic, hook.MaxBytes, func(body []byte) (err error) { //nolint:contextcheck // it uses the request's context
 		d, err = hook.Receive(signature.Request{Header: r.Header, Query: r.URL.RawQuery, Body: body})
 		return err
 	})

@@ -78,31 +78,39 @@ groups:
           description: The status page names the topic and says what to do. A webhook sender or log shipper may not try again, so send its events again once the cause is gone.
 
       - alert: OncelogWebhooksRefused
-        # Scanners are refused too, but only a request with a sender's signature header makes a finding.
+        # Scanners are not in this metric. A server that is not ready has alerts of its own.
         expr: >-
-          increase(oncelog_hook_requests_total{outcome!~"stored|duplicate|handshake|not-ready"}[15m]) > 0
-          and on (instance) oncelog_findings{level="attention"} > 0
+          increase(oncelog_hooks_refused_total[15m]) > 0
+          unless on (instance) (oncelog_unready == 1 or oncelog_findings_open{code="secret-key"} > 0)
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: webhooks were refused with {{ $labels.outcome }}."
+          summary: "{{ $labels.instance }}: signed webhooks were refused."
           description: The status page names the topic, and oncelog source show lists the reasons. Mend the cause, then have the sender resend the events. GitHub never does so by itself.
 
       - alert: OncelogSourceLocked
-        # A server that is starting gives the same answer.
-        expr: >-
-          increase(oncelog_hook_requests_total{outcome="not-ready"}[15m]) > 0
-          and on (instance) oncelog_findings{level="attention"} > 0
-          unless on (instance) oncelog_unready == 1
+        expr: oncelog_findings_open{code="secret-key"} > 0
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }}: webhooks are refused because the server cannot open their source."
-          description: Most likely it has the wrong secret key; the status page says so. Restart it with the right --secret-key-file or secret.key, or set the sources and pushes again.
+          summary: "{{ $labels.instance }}: its secret key does not open some sources or pushes. They refuse webhooks and wait, on a standby after its takeover."
+          description: The status page names them. Restart it with the right --secret-key-file or secret.key, or set the sources and pushes again.
+
+      - alert: OncelogEventIDsReused
+        expr: oncelog_findings_open{code="hook-id-reused"} > 0
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }}: different webhooks have the same event id, so all but the first are dropped."
+          description: The status page names the topic. Set its source again with another --idempotency-key-from, then have the sender resend the events.
+
+      - alert: OncelogWebhookOutage
+        expr: oncelog_findings_open{code="hook-outage"} > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }}: webhooks may have been turned away while no server was ready."
+          description: oncelog source show prints the period. Have the senders redeliver it; GitHub allows that for three days.
 
       - alert: OncelogPushBlocked
         # A failure now and then is normal. Three in a row make a finding.
-        expr: >-
-          increase(oncelog_push_attempts_total{outcome="failed"}[15m]) > 0
-          and on (instance) oncelog_findings{level="attention"} > 0
+        expr: oncelog_findings_open{code="push-blocked"} > 0
         for: 15m
         labels: {severity: ticket}
         annotations:
@@ -115,6 +123,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: a push has given up on records, and moved them to its dead-letter topic."
           description: Read that topic. The header oncelog-origin says where each record came from, and oncelog-error what the target answered.
+
+      - alert: OncelogConsumerStuck
+        expr: oncelog_findings_open{code="consumer-stuck"} > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }}: the workers of a consumer take a partition, but get no further in it."
+          description: The status page names the consumer and the record. Mend the handler, give it a dead-letter topic, or skip the record with oncelog consumers seek.
 
       - alert: OncelogConsumerBehind
         # resets counts how often it fell. If it never does, nobody commits, perhaps in a topic with few records.

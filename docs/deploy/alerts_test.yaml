@@ -23,7 +23,8 @@ tests:
       - {series: 'oncelog_appends_refused_total{instance="a",code="too-large"}', values: '4x480'}
       - {series: 'oncelog_appends_refused_total{instance="a",code="rate-limited"}', values: '0+1x480'}
       - {series: 'oncelog_stranger_requests_total{instance="a"}', values: '0+1000x480'}
-      - {series: 'oncelog_findings{instance="a",level="attention"}', values: '0x480'}
+      - {series: 'oncelog_findings_open{instance="a",code="push-blocked"}', values: '0x480'}
+      - {series: 'oncelog_hooks_refused_total{instance="a"}', values: '2x480'}
       - {series: 'oncelog_hook_requests_total{instance="a",outcome="stored"}', values: '0+100x480'}
       - {series: 'oncelog_hook_requests_total{instance="a",outcome="unknown-source"}', values: '0+5x480'}
       - {series: 'oncelog_push_attempts_total{instance="a",outcome="failed"}', values: '0+1x480'}
@@ -208,34 +209,46 @@ tests:
           - {labels: '{alertname="OncelogConsumerBehind", consumer="behind"}', value: 1}
           - {labels: '{alertname="OncelogConsumerBehind", consumer="dead"}', value: 1}
 
-  - name: webhooks are refused for their signature on a, for the secret key on b, and while c starts
+  - name: webhooks are refused for their signature on a, for the secret key on b, and while the disk of c is full
     interval: 1m
     input_series:
       - {series: 'oncelog_build_info{instance="a"}', values: '1x30'}
-      - {series: 'oncelog_findings{instance="a",level="attention"}', values: '0 1x29'}
-      - {series: 'oncelog_hook_requests_total{instance="a",outcome="bad-signature"}', values: '0 1x29'}
-      - {series: 'oncelog_hook_requests_total{instance="a",outcome="duplicate"}', values: '0+1x30'}
-      - {series: 'oncelog_findings{instance="b",level="attention"}', values: '1x4 0x25'}
-      - {series: 'oncelog_hook_requests_total{instance="b",outcome="not-ready"}', values: '0+1x4 4x25'}
-      - {series: 'oncelog_findings{instance="c",level="attention"}', values: '1x3 0x26'}
-      - {series: 'oncelog_unready{instance="c",code="not-ready"}', values: '1x3 0x26'}
-      - {series: 'oncelog_hook_requests_total{instance="c",outcome="not-ready"}', values: '0+1x3 3x26'}
+      - {series: 'oncelog_hooks_refused_total{instance="a"}', values: '0 1x29'}
+      - {series: 'oncelog_findings_open{instance="b",code="secret-key"}', values: '1x4 0x25'}
+      - {series: 'oncelog_hooks_refused_total{instance="b"}', values: '0+1x4 4x25'}
+      - {series: 'oncelog_unready{instance="c",code="storage-full"}', values: '1x3 0x26'}
+      - {series: 'oncelog_hooks_refused_total{instance="c"}', values: '0+1x3 3x26'}
     promql_expr_test:
       - eval_time: 3m
-        expr: count by (alertname, instance, outcome) (ALERTS{alertstate="firing"})
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         exp_samples:
-          - {labels: '{alertname="OncelogWebhooksRefused", instance="a", outcome="bad-signature"}', value: 1}
-          - {labels: '{alertname="OncelogSourceLocked", instance="b", outcome="not-ready"}', value: 1}
+          - {labels: '{alertname="OncelogWebhooksRefused", instance="a"}', value: 1}
+          - {labels: '{alertname="OncelogSourceLocked", instance="b"}', value: 1}
+          - {labels: '{alertname="OncelogStorageFull", instance="c"}', value: 1}
       - {eval_time: 25m, expr: *firing, exp_samples: []}
+
+  - name: event ids are reused, webhooks have to be redelivered, and a consumer is stuck
+    interval: 1m
+    input_series:
+      - {series: 'oncelog_build_info{instance="a"}', values: '1x30'}
+      - {series: 'oncelog_findings_open{instance="a",code="hook-id-reused"}', values: '0 1x4 0x24'}
+      - {series: 'oncelog_findings_open{instance="a",code="hook-outage"}', values: '0 1x4 0x24'}
+      - {series: 'oncelog_findings_open{instance="a",code="consumer-stuck"}', values: '0 1x4 0x24'}
+    promql_expr_test:
+      - eval_time: 3m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="OncelogEventIDsReused"}', value: 1}
+          - {labels: '{alertname="OncelogWebhookOutage"}', value: 1}
+          - {labels: '{alertname="OncelogConsumerStuck"}', value: 1}
+      - {eval_time: 10m, expr: *firing, exp_samples: []}
 
   - name: a push stays blocked on a, recovers on b, and gives up on a record on c
     interval: 1m
     input_series:
       - {series: 'oncelog_build_info{instance="a"}', values: '1x30'}
-      - {series: 'oncelog_findings{instance="a",level="attention"}', values: '0 1x29'}
-      - {series: 'oncelog_push_attempts_total{instance="a",outcome="failed"}', values: '0 8x4 9x4 10x4 11x4 12x4'}
-      - {series: 'oncelog_findings{instance="b",level="attention"}', values: '0 1x9 0x19'}
-      - {series: 'oncelog_push_attempts_total{instance="b",outcome="failed"}', values: '0 8x4 9x4 10x19'}
+      - {series: 'oncelog_findings_open{instance="a",code="push-blocked"}', values: '0 1x29'}
+      - {series: 'oncelog_findings_open{instance="b",code="push-blocked"}', values: '0 1x9 0x19'}
       - {series: 'oncelog_push_attempts_total{instance="c",outcome="dead-letter"}', values: '0x14 1x15'}
     promql_expr_test:
       - eval_time: 20m

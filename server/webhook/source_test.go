@@ -2,6 +2,7 @@ package webhook_test
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"fmt"
 	"net/http"
@@ -45,7 +46,9 @@ func (w *world) deliver(preset, id, body string, headers ...string) (store.Ack, 
 		return store.Ack{}, err
 	}
 	acks, err := w.engine.Commit(w.t.Context(), d.Unit)
-	w.must(err)
+	if w.must(err); acks[0].Duplicate {
+		hook.Repeated(&d)
+	}
 	return acks[0], nil
 }
 
@@ -124,6 +127,94 @@ func TestSourceSettingsAreChecked(t *testing.T) {
 	}
 }
 
+func TestSettingsOfMoreSendersAreChecked(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		member string
+		openapi.SourceSettings
+	}{
+		{"signed", openapi.SourceSettings{Preset: "hmac", Signed: "{timestamp}", TimestampFrom: "part:t"}},
+		{"signed", openapi.SourceSettings{Preset: "hmac", Signed: "{body}{body}"}},
+		{"signed", openapi.SourceSettings{Preset: "hmac", Signed: "{timestamp}{body}{timestamp}", TimestampFrom: "part:t"}},
+		{"timestampFrom", openapi.SourceSettings{Preset: "hmac", Signed: "{timestamp}{body}"}},
+		{"timestampFrom", openapi.SourceSettings{Preset: "hmac", TimestampFrom: "part:t"}},
+		{"timestampFrom", openapi.SourceSettings{Preset: "hmac", Signed: "{timestamp}{body}", TimestampFrom: "body:/t"}},
+		{"timestampFrom", openapi.SourceSettings{Preset: "hmac", Signed: "{timestamp}{body}", TimestampFrom: "part:"}},
+		{"signed", openapi.SourceSettings{Preset: "token", Signed: "{body}"}},
+		{"verifyToken", openapi.SourceSettings{Preset: "token", VerifyToken: "v"}},
+		{"idempotencyKeyFrom", openapi.SourceSettings{Preset: "token", IdempotencyKeyFrom: "header:x-pass"}},
+		{"keyFrom", openapi.SourceSettings{Preset: "token", KeyFrom: "header:X-PASS"}},
+		{"keepHeaders/0", openapi.SourceSettings{Preset: "token", KeepHeaders: []string{"x-pass"}}},
+	} {
+		c.Header, c.IdempotencyKeyFrom = "X-Pass", cmp.Or(c.IdempotencyKeyFrom, "digest")
+		err := webhook.CheckSource(&openapi.SourceRequest{SourceSettings: c.SourceSettings, Secrets: []string{secret}})
+		if e, ok := err.(*store.Error); !ok || e.Code != store.CodeInvalidArgument || e.Pointer != "/"+c.member {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+func TestShopifyEventKeepsItsHeaders(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.source(openapi.SourceSettings{Preset: "shopify"})
+		_, err := w.deliver("shopify", "", `{}`, "Shopify-Webhook-Id", "w", "Shopify-Event-Id", "e", "Shopify-Triggered-At", "t",
+			"Shopify-Action", "a", "Shopify-Handle", "h", "Shopify-Resource-Id", "r")
+		w.must(err)
+		const want = "[{x-shopify-webhook-id w} {shopify-event-id e} {shopify-triggered-at t} {shopify-action a} {shopify-handle h} {shopify-resource-id r}]"
+		if got := fmt.Sprint(w.records("t")[0].Headers); got != want {
+			w.t.Error(got)
+		}
+	})
+}
+
+// over expects that all findings are over, and have exactly these codes.
+func (w *world) over(want string) {
+	w.t.Helper()
+	w.finds("")
+	var codes []string
+	for _, f := range w.AllFindings(w.t.Context()) {
+		codes = append(codes, f.Code)
+	}
+	if got := strings.Join(codes, " "); got != want {
+		w.t.Fatalf("%q are over, want %q", got, want)
+	}
+}
+
+func TestReusedEventIDIsFound(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		send := func(id string, bodies ...int) {
+			for _, n := range bodies {
+				_, err := w.deliver("stripe", "", fmt.Sprintf(`{"id":%q,"n":%d}`, id, n))
+				w.must(err)
+			}
+		}
+		w.source(openapi.SourceSettings{Preset: "stripe"})
+		send("of the preset", 1, 2, 3, 4)
+		w.over("")
+
+		w.source(openapi.SourceSettings{Preset: "stripe", IdempotencyKeyFrom: "body:/id"})
+		send("retried", 1, 1, 1, 2, 2, 1)
+		send("a", 1, 2, 3)
+		for i := range 99 { // they push out "retried"
+			send(fmt.Sprint(i), 1, 1)
+		}
+		w.over("")
+		send("a", 4, 4, 5)
+		send("retried", 3)
+		if f := w.finds("hook-id-reused")[0]; f.Topic != "t" || f.Times != 4 || !strings.Contains(f.Advice, "body:/id") {
+			w.t.Errorf("%+v", f)
+		}
+		w.after(time.Hour)
+		w.over("hook-id-reused")
+		send("a", 6)
+		w.finds("hook-id-reused")
+		w.source(openapi.SourceSettings{Preset: "stripe", IdempotencyKeyFrom: "body:/n"})
+		w.over("hook-id-reused")
+		w.after(25 * time.Hour)
+		w.over("")
+	})
+}
+
 func TestRefusalsAreFoundUntilMended(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		_, err := w.deliver("stripe", "", `{}`)
@@ -142,7 +233,7 @@ func TestRefusalsAreFoundUntilMended(t *testing.T) {
 			w.t.Errorf("%+v", f)
 		}
 		w.after(time.Hour)
-		w.finds("")
+		w.over("hook-refused hook-refused")
 		_, _ = w.deliver("stripe", "", `{}`)
 		w.source(openapi.SourceSettings{Preset: "stripe"})
 		w.finds("")
@@ -173,6 +264,16 @@ func TestSecretsAreSealed(t *testing.T) {
 		if found := webhook.StandbyFindings(w.options.Key, all); len(found) != 1 || found[0].Times != 2 {
 			w.t.Errorf("a standby with the wrong key finds %+v", found)
 		}
+		var standby webhook.Standby
+		followed := &store.ReplicaStatus{SettingsFeed: w.engine}
+		if found := standby.Findings(w.t.Context(), w.options.Key, followed); len(found) != 1 || found[0].Times != 2 {
+			w.t.Errorf("a standby that follows the changes finds %+v", found)
+		}
+		defer func() {
+			if found := standby.Findings(w.t.Context(), w.options.Key, followed); found != nil {
+				w.t.Errorf("after both were set again, a standby finds %+v", found)
+			}
+		}()
 		w.restart()
 		w.append(0, "a")
 		w.after(time.Minute)

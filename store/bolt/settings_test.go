@@ -49,3 +49,24 @@ func TestSettingsStayWithTheirTopic(t *testing.T) {
 	r.open()
 	expect("a compaction", r)
 }
+
+func TestSettingsShareAGroup(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	topic, err := r.CreateTopic(ctx, "t", 1, store.DefaultConfig())
+	if err != nil {
+		t.Fatal(err)
+	}
+	put := func(name, value string) func() error {
+		return func() error {
+			return r.PutSetting(ctx, store.Setting{Topic: "t", TopicID: topic.ID, Name: name, Value: []byte(value)})
+		}
+	}
+	r.inOneGroup(put("a", "1"), put("b", "1"), put("a", "2"), put("b", ""))
+	for range 2 {
+		if all, _, err := r.Settings(ctx); err != nil || len(all) != 1 || string(all[0].Value) != "2" {
+			t.Errorf("%+v, %v", all, err)
+		}
+		r.restart(r.crash)
+	}
+}

@@ -92,6 +92,10 @@ func positionsCommit(e *env) {
 	if at := e.at(p, "c", 0); !at.CommittedAt.IsZero() {
 		e.t.Errorf("nothing has been committed: %+v", at)
 	}
+	e.committed(done(p, "c", 0, l.Generation))
+	if at := e.at(p, "c", 0); !at.CommittedAt.IsZero() {
+		e.t.Errorf("the lease was only renewed: %+v", at)
+	}
 	e.committed(done(p, "c", 4, l.Generation))
 	e.committed(done(p, "c", 4, l.Generation))
 	if at := e.at(p, "c", 4); at.CommittedAt.IsZero() || at.Holder != "m" || at.Generation != l.Generation {

@@ -13,6 +13,7 @@ func testSettings(t *testing.T, f Factory) {
 		"refusals": settingsRefusals,
 		"topic":    settingsGoWithTopic,
 		"restart":  settingsRestart,
+		"changes":  settingsChanges,
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := newEnv(t, f)
@@ -99,6 +100,45 @@ func settingsReplace(e *env) {
 	if after, _ := e.Topic(e.ctx, a); after.Version != before.Version {
 		e.t.Errorf("the topic's version went from %d to %d", before.Version, after.Version)
 	}
+}
+
+// settingsChanges: a reader gets each setting that has changed once, and no other.
+func settingsChanges(e *env) {
+	feed, ok := store.As[store.SettingsFeed](e.engine)
+	if !ok {
+		e.t.Skip("the engine does not tell which settings have changed")
+	}
+	a, b := e.topic().Topic, e.topic().Topic
+	var last store.SettingsUpdate
+	expect := func(whole bool, want map[string]string) {
+		e.t.Helper()
+		u, err := feed.SettingsSince(e.ctx, last.Version)
+		got, count := map[string]string{}, 0
+		for _, s := range u.Settings {
+			if s.Topic == a || s.Topic == b { // a cluster has those of other tests too
+				got[s.Name] = string(s.Value)
+				count++
+			}
+		}
+		if err != nil || u.Whole != whole || count != len(want) || !maps.Equal(got, want) {
+			e.t.Fatalf("%+v, %v; want %q", u, err, want)
+		}
+		last = u
+	}
+	e.set(a, "kept", "1")
+	e.set(a, "deleted", "1")
+	e.set(b, "of b", "1")
+	expect(true, map[string]string{"kept": "1", "deleted": "1", "of b": "1"})
+	e.set(a, "new", "1")
+	e.outdated(last.Changed, "a new setting")
+	e.set(a, "new", "2")
+	e.set(a, "deleted", "")
+	expect(false, map[string]string{"new": "2", "deleted": ""})
+	if err := e.DeleteTopic(e.ctx, b); err != nil {
+		e.t.Fatal(err)
+	}
+	expect(false, map[string]string{"of b": ""})
+	expect(false, nil)
 }
 
 func settingsRefusals(e *env) {

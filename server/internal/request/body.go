@@ -32,11 +32,12 @@ type body struct {
 	io.ReadCloser // nil: the request has none
 	x             *Exchange
 	held          holding
-	limit         int64 // bytes after decompression
-	besides       int64 // bytes of memory for decompression
-	left          int64 // bytes that a handler may still read, before decompression
-	taken         int64 // bytes that have been read, or what they unpack to if that is more
-	err           error // from the network, not from decompression
+	arrival       *arrival // nil unless the body is unverified
+	limit         int64    // bytes after decompression
+	besides       int64    // bytes of memory for decompression
+	left          int64    // bytes that a handler may still read, before decompression
+	taken         int64    // bytes that have been read, or what they unpack to if that is more
+	err           error    // from the network, not from decompression
 }
 
 // expect sets the deadline by which the client must have sent the body.
@@ -122,7 +123,11 @@ func (x *Exchange) finishBody() {
 
 // reserve reserves n bytes of memory for the body.
 func (b *body) reserve(ctx context.Context, n int) error {
-	return b.held.grow(ctx, int64(n)+b.besides, false)
+	err := b.held.grow(ctx, int64(n)+b.besides, false)
+	if arriving := b.besides == 0; err == nil && b.arrival != nil && arriving && !b.x.pipeline.strangers.arrivals.grow(b.arrival, b.held.size) {
+		return b.held.refuse()
+	}
+	return err
 }
 
 // quickBody is the size in bytes up to which a body that is not compressed is decoded without a slot.
@@ -134,9 +139,13 @@ var smallBodies = sync.Pool{New: func() any { return new([]byte) }}
 // Decode reads and decompresses the body, and calls decode with it. The bytes are valid only during that call. Their
 // memory counts until the answer begins, for what was made of them.
 func (x *Exchange) Decode(decode func(body []byte) error) error {
+	return x.decodePooled(x.request.Context(), decode)
+}
+
+func (x *Exchange) decodePooled(ctx context.Context, decode func(body []byte) error) error {
 	buffer := smallBodies.Get().(*[]byte) //nolint:errcheck,forcetypeassert // nothing else is put there
 	defer smallBodies.Put(buffer)
-	return x.decodeIn(*buffer, func(body []byte) error {
+	return x.decodeIn(ctx, *buffer, func(body []byte) error {
 		if cap(body) <= firstRead {
 			*buffer = body[:0]
 		}
@@ -146,14 +155,13 @@ func (x *Exchange) Decode(decode func(body []byte) error) error {
 
 // DecodeInPlace is Decode for a result that keeps the bytes of the body.
 func (x *Exchange) DecodeInPlace(decode func(body []byte) error) error {
-	return x.decodeIn(nil, decode)
+	return x.decodeIn(x.request.Context(), nil, decode)
 }
 
-func (x *Exchange) decodeIn(buf []byte, decode func(body []byte) error) error {
+func (x *Exchange) decodeIn(ctx context.Context, buf []byte, decode func(body []byte) error) error {
 	if !x.hasSlot() {
 		defer x.releaseSlot() // what follows may wait for long
 	}
-	ctx := x.request.Context()
 	buf, err := x.readBody(ctx, buf)
 	if err == nil {
 		err = decode(buf)
@@ -181,7 +189,12 @@ func (x *Exchange) readBody(ctx context.Context, buf []byte) ([]byte, error) {
 	}
 	coded, err = readAll(ctx, in, r.Body, coded, r.ContentLength, limit)
 	if err == nil && !x.hasSlot() && (coding != "" || len(coded) > quickBody) { // not before: the client may be slow
-		if err := x.takeSlot(ctx); err != nil {
+		if in.arrival != nil {
+			err = x.takeTurn(ctx, coding != "")
+		} else {
+			err = x.takeSlot(ctx)
+		}
+		if err != nil {
 			return buf, err
 		}
 	}

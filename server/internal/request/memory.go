@@ -199,7 +199,8 @@ func (h *holding) grow(ctx context.Context, n int64, wait bool) error {
 		return nil
 	}
 	n = max(n, h.pool.minimum)
-	if h.pool.cutOffSlow(h.mayCutOff()) || wait {
+	// A webhook within its share waits as well: it may never come again, and bodies that were cut off for it are about to go.
+	if h.pool.cutOffSlow(h.mayCutOff()) || wait || h.unverified && !h.overShare(n) {
 		most, pause := roomWait, checkInterval
 		if wait { // few do that at once, because they have a slot
 			most, pause = most+time.Duration(h.pool.slowAfter.Load()), checkInterval/10

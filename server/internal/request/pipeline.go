@@ -60,11 +60,12 @@ type Pipeline struct {
 	// Bodies is the memory for the bodies of requests, and Answers that for records and other large answers.
 	Bodies, Answers *Pool
 
-	config   Config
-	usage    sync.Map   // the name of a caller → *usage
-	slots    *fair.Gate // see slotsPerCaller
-	waiting  waitList
-	unpacker *unpacker
+	config    Config
+	usage     sync.Map   // the name of a caller → *usage
+	slots     *fair.Gate // see slotsPerCaller
+	waiting   waitList
+	unpacker  *unpacker
+	strangers *strangers
 	// These limit the log lines of successful requests, of refused requests, and of refused
 	// requests without valid credentials.
 	successes, refusals, unauthenticated lineLimiter
@@ -73,11 +74,12 @@ type Pipeline struct {
 // New returns a pipeline.
 func New(c Config) (p *Pipeline, err error) {
 	p = &Pipeline{
-		Bodies:  newPool(c.BodyMemory, c.BodyMemory/int64(c.MaxBodies), c.SlowAfter, "too many requests are being received or wait to be written"),
-		Answers: newPool(c.ReadMemory, 0, c.SlowAfter, "there is no memory for the answer, because too many reads are in progress"),
-		config:  c,
-		slots:   fair.NewGate(fair.Limits{Each: slotsPerCaller}),
-		waiting: waitList{callers: map[string][]*Exchange{}},
+		Bodies:    newPool(c.BodyMemory, c.BodyMemory/int64(c.MaxBodies), c.SlowAfter, "too many requests are being received or wait to be written"),
+		Answers:   newPool(c.ReadMemory, 0, c.SlowAfter, "there is no memory for the answer, because too many reads are in progress"),
+		config:    c,
+		slots:     fair.NewGate(fair.Limits{Each: slotsPerCaller}),
+		strangers: newStrangers(c.BodyMemory),
+		waiting:   waitList{callers: map[string][]*Exchange{}},
 	}
 	lines := rate.Limit(c.SuccessLines)
 	if lines < 0 {

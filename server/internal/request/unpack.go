@@ -35,6 +35,8 @@ type unpacker struct {
 	limit int64
 	gzip  sync.Pool // *gzip.Reader
 	zstd  *zstd.Decoder
+	// zstdCapped stops at the end of its buffer. It is for unverified bodies, whose topic may allow much less than the server.
+	zstdCapped *zstd.Decoder
 }
 
 // zstdAtOnce is how many Zstandard bodies are decompressed at once. A decompressor may take several MiB.
@@ -42,9 +44,13 @@ type unpacker struct {
 const zstdAtOnce = 32
 
 func newUnpacker(limit int64) (*unpacker, error) {
-	z, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(zstdAtOnce), zstd.WithDecoderLowmem(true),
-		zstd.WithDecoderMaxWindow(zstdWindow), zstd.WithDecoderMaxMemory(uint64(max(limit, zstdWindow))))
-	return &unpacker{limit: limit, zstd: z}, err
+	decoder := func(atOnce int, capped bool) (*zstd.Decoder, error) {
+		return zstd.NewReader(nil, zstd.WithDecoderConcurrency(atOnce), zstd.WithDecodeAllCapLimit(capped), zstd.WithDecoderLowmem(true),
+			zstd.WithDecoderMaxWindow(zstdWindow), zstd.WithDecoderMaxMemory(uint64(max(limit, zstdWindow))))
+	}
+	usual, err := decoder(zstdAtOnce, false)
+	capped, errCapped := decoder(1, true)
+	return &unpacker{limit: limit, zstd: usual, zstdCapped: capped}, errors.Join(err, errCapped)
 }
 
 // gzipMemory is the size in bytes of a decompressor.
@@ -71,11 +77,15 @@ func (u *unpacker) unpackZstd(ctx context.Context, in *body, coded, buf []byte) 
 		return buf, io.ErrUnexpectedEOF
 	}
 	size := int(zstdBound(coded, max(u.limit, zstdWindow))) // a frame may have a larger window than content
+	decoder := u.zstd
+	if in.arrival != nil {
+		decoder, size = u.zstdCapped, min(size, int(in.limit))
+	}
 	in.besides = int64(len(coded))
 	if err := in.reserve(ctx, size); err != nil {
 		return buf, err
 	}
-	buf, err := u.zstd.DecodeAll(coded, slices.Grow(buf[:0], size))
+	buf, err := decoder.DecodeAll(coded, slices.Grow(buf[:0], size))
 	if errors.Is(err, zstd.ErrDecoderSizeExceeded) || int64(len(buf)) > in.limit {
 		err = errOverLimit
 	}

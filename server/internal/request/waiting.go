@@ -19,10 +19,6 @@ func (x *Exchange) hasSlot() bool { return x.slot != fair.Pass{} }
 
 // takeSlot waits for one of the caller's slots. The request keeps it until releaseSlot, or until its answer begins.
 func (x *Exchange) takeSlot(ctx context.Context) (err error) {
-	if x.body.held.unverified {
-		x.slot, err = x.pipeline.slots.Enter(ctx, unverified, 1)
-		return Gone(err)
-	}
 	if x.Caller == nil {
 		return nil
 	}

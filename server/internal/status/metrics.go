@@ -196,7 +196,7 @@ func (m *Monitor) export(e Exporter) {
 	e.Gauge("findings", findings, m.count(LevelAttention), "level", LevelAttention)
 	e.Gauge("findings", findings, m.count(LevelTrouble), "level", LevelTrouble)
 	for code, n := range m.openByCode() {
-		e.Gauge("findings_open", "Problems that the status page shows and that are not over, by code; absent while there are none.", n, "code", code)
+		e.Gauge("findings_open", "Problems that the status page shows and that are not over, by code; most codes are absent while they have none.", n, "code", code)
 	}
 	for code, n := range m.refused.byCode() {
 		e.Counter("appends_refused_total", "Appends refused for other reasons than their sequence or a condition, by problem code.", n, "code", code)

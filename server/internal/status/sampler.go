@@ -146,11 +146,12 @@ func (m *Monitor) askParts(now time.Time, totals *openapi.EventTotals) []openapi
 	return append(findings, m.stuck.besides(findings)...)
 }
 
-// openByCode returns how many of the current findings of each code are not over.
+// openByCode returns how many of the current findings of each code are not over. It always has the codes that the
+// alerts in docs/deploy ask for.
 func (m *Monitor) openByCode() map[string]int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	open := map[string]int64{}
+	open := map[string]int64{codeStuck: 0, CodePushBlocked: 0, "hook-id-reused": 0, "hook-outage": 0, "secret-key": 0}
 	for i := range m.findings {
 		if f := &m.findings[i]; f.Level != LevelOver {
 			open[f.Code]++

@@ -1,6 +1,12 @@
 package signature_test
 
 import (
+	"crypto/hmac"
+	"crypto/sha1"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"hash"
 	"net/http"
 	"strings"
 	"testing"
@@ -137,4 +143,128 @@ func FuzzVerify(f *testing.F) {
 			t.Errorf("%s accepts %q", preset, header)
 		}
 	})
+}
+
+func mac(h func() hash.Hash, text string) []byte {
+	m := hmac.New(h, []byte("key"))
+	m.Write([]byte(text))
+	return m.Sum(nil)
+}
+
+func inHex(text string) string    { return hex.EncodeToString(mac(sha256.New, text)) }
+func inBase64(text string) string { return base64.StdEncoding.EncodeToString(mac(sha256.New, text)) }
+
+// timedSenders sign a time beside the body. header returns what they send for a time as they write it.
+var timedSenders = map[string]struct {
+	options signature.Options
+	header  func(at string) string
+}{
+	"Paddle": {
+		signature.Options{Header: "Paddle-Signature", Prefix: "h1=", Signed: "{timestamp}:{body}", TimestampFrom: "part:ts"},
+		func(at string) string { return "Paddle-Signature: ts=" + at + ";h1=00; h1=" + inHex(at+":"+event) },
+	},
+	"Zendesk": {
+		signature.Options{Header: "X-Sig", Encoding: "base64", Signed: "{timestamp}{body}", TimestampFrom: "header:x-time"},
+		func(at string) string { return "X-Time: " + at + "\nX-Sig: " + inBase64(at+event) },
+	},
+	"HubSpot": {
+		signature.Options{Header: "X-Sig", Encoding: "base64", Signed: "POSThttps://log.example/hooks/crm{body}{timestamp}", TimestampFrom: "header:X-Time"},
+		func(at string) string {
+			return "X-Time: " + at + "\nX-Sig: " + inBase64("POSThttps://log.example/hooks/crm"+event+at)
+		},
+	},
+}
+
+func TestSignedTimes(t *testing.T) {
+	t.Parallel()
+	for name, sender := range timedSenders {
+		s, err := signature.New("hmac", sender.options, []string{"old", "key"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for at, valid := range map[string]bool{
+			"1000000000": true, "1000000300": true, "999999700": true, "1000000301": false, "999999699": false,
+			"1000000000123": true, "1000000301000": false, "10000000000": false, "01000000000": false, "+1000000000": false,
+			"2001-09-09T01:46:40Z": true, "2001-09-09t03:46:40.5+02:00": true, "2001-09-09T01:52:00Z": false, "now": false, "": false,
+		} {
+			if err := s.Verify(request(s, sender.header(at), "", event), signedAt); (err == nil) != valid {
+				t.Errorf("%s at %q: %v", name, at, err)
+			}
+		}
+		captured := sender.header("1000000000")
+		if s.Verify(request(s, captured, "", event+" "), signedAt) == nil ||
+			s.Verify(request(s, strings.Replace(captured, "1000000000", "1000000001", 1), "", event), signedAt) == nil {
+			t.Errorf("%s: another body or time is accepted", name)
+		}
+	}
+}
+
+// FuzzSignedTimes: nothing passes with another secret.
+func FuzzSignedTimes(f *testing.F) {
+	for _, sender := range timedSenders {
+		f.Add(sender.options.Signed, sender.options.TimestampFrom, strings.Replace(sender.header("1000000000"), "Paddle-Signature", "X-Sig", 1))
+	}
+	f.Fuzz(func(t *testing.T, signed, from, header string) {
+		s, err := signature.New("hmac", signature.Options{Header: "X-Sig", Signed: signed, TimestampFrom: from}, []string{"old"})
+		if err == nil && s.Verify(request(s, header, "", event), signedAt) == nil {
+			t.Errorf("%q is accepted", header)
+		}
+	})
+}
+
+func TestToken(t *testing.T) {
+	t.Parallel()
+	s, err := signature.New("token", signature.Options{Header: "x-gitlab-token"}, []string{"new", "old"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for value, valid := range map[string]bool{"new": true, "old": true, "ne": false, "newer": false, "NEW": false, "": false, "a\nX-Gitlab-Token: new": false} {
+		if err := s.Verify(request(s, "X-Gitlab-Token: "+value, "", event), signedAt); (err == nil) != valid {
+			t.Errorf("%q: %v", value, err)
+		}
+	}
+}
+
+func TestTwilioSignsWithOrWithoutThePort(t *testing.T) {
+	t.Parallel()
+	for public, signed := range map[string]map[string]bool{
+		"https://log.example:8443/t": {"https://log.example:8443/t": true, "https://log.example/t": true, "https://log.example:443/t": false},
+		"https://log.example:443/t":  {"https://log.example:443/t": true, "https://log.example/t": true},
+		"http://[::1]/t":             {"http://[::1]/t": true, "http://[::1]:80/t": true, "https://[::1]/t": false},
+	} {
+		s, err := signature.New("twilio", signature.Options{PublicURL: public}, []string{"key"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for url, valid := range signed {
+			header := form + "X-Twilio-Signature: " + base64.StdEncoding.EncodeToString(mac(sha1.New, url+"Ab"))
+			if err := s.Verify(request(s, header, "", "A=b"), signedAt); (err == nil) != valid {
+				t.Errorf("%s signed as %s: %v", public, url, err)
+			}
+		}
+	}
+}
+
+func TestSlackChecksTheCertificate(t *testing.T) {
+	t.Parallel()
+	s := scheme(t, "slack", "key")
+	for body, is := range map[string]bool{"ssl_check=1&token=t": true, "text=ssl_check%3D1": false, `{"text":"a&ssl_check=1&b"}`: false, "ssl_check=0": false} {
+		if r := request(s, form, "", body); (s.Greet(r) != nil) != is || (s.Confirm(r) != nil) != is {
+			t.Errorf("%s: want a handshake: %t", body, is)
+		}
+	}
+}
+
+func TestSpellingsOfAStandardSecret(t *testing.T) {
+	t.Parallel()
+	for _, secret := range []string{"a2V5", "v1,whsec_a2V5"} {
+		if s := scheme(t, "standard", secret); s.Verify(request(s, samples[0].header, "", event), signedAt) != nil {
+			t.Errorf("%s is another key", secret)
+		}
+	}
+	for _, secret := range []string{"hunter2", "whsec_", "whpk_a2V5", "two words"} {
+		if _, err := signature.New("standard", signature.Options{}, []string{secret}); err == nil {
+			t.Errorf("%s is accepted", secret)
+		}
+	}
 }

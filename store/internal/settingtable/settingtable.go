@@ -2,6 +2,7 @@
 package settingtable
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"math/rand/v2"
@@ -73,6 +74,7 @@ func (t *Table) put(s store.Setting) {
 		ofTopic = map[string]store.Setting{}
 		t.topics[s.TopicID] = ofTopic
 	}
+	s.Topic = cmp.Or(s.Topic, ofTopic[s.Name].Topic) // a cluster knows only the id of what it deletes
 	t.count -= len(ofTopic)
 	if len(s.Value) > 0 {
 		ofTopic[s.Name] = s

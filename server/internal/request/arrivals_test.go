@@ -1,0 +1,44 @@
+package request
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestArrivalsTakeRoomFromTheTopicWithTheMost(t *testing.T) {
+	t.Parallel()
+	a := arrivals{size: 100, bodies: map[*arrival]bool{}}
+	var cut []string
+	named := map[string]*arrival{}
+	for _, step := range []struct {
+		body string // its first letter is the topic
+		size int64
+		fits bool
+		cut  string // so far
+	}{
+		{"g", 90, true, ""}, // the largest does not count
+		{"a1", 30, true, ""},
+		{"a2", 30, true, ""},
+		{"b1", 40, true, ""},
+		{"a3", 10, false, ""},
+		{"c1", 10, true, "a1"},
+		{"a1", 31, false, "a1"},
+		{"c1", 35, true, "a1 b1"},
+		{"d1", 500, true, "a1 b1 g"},
+	} {
+		if named[step.body] == nil {
+			named[step.body] = a.enter(step.body[:1], func() { cut = append(cut, step.body) })
+		}
+		if fits := a.grow(named[step.body], step.size); fits != step.fits || strings.Join(cut, " ") != step.cut {
+			t.Fatalf("%+v: it fits: %t; cut off: %v", step, fits, cut)
+		}
+	}
+	for name, b := range named {
+		if a.leave(b) != strings.Contains("a1 b1 g", name) {
+			t.Errorf("%s is wrong about being cut off", name)
+		}
+	}
+	if a.held != 0 || len(a.bodies) != 0 {
+		t.Errorf("%d bytes and %d bodies are left", a.held, len(a.bodies))
+	}
+}

@@ -1,0 +1,88 @@
+package server_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/memory"
+)
+
+const stuckAfter = 10 * time.Second
+
+// failingWorker is a member of the consumer c of the topic t.
+type failingWorker struct {
+	t  *testing.T
+	st *memory.Store
+}
+
+func (w failingWorker) claim(partitions int) []store.Lease {
+	w.t.Helper()
+	leases, err := w.st.Claim(w.t.Context(), store.Claim{Topic: "t", Consumer: "c", Member: "m", MaxPartitions: partitions, TTL: 3 * time.Second})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return leases
+}
+
+// failsFor takes the partition each second, and gives it back at once.
+func (w failingWorker) failsFor(d time.Duration) {
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
+		w.claim(1)
+		w.claim(0)
+	}
+}
+
+// holdsFor renews a lease each second, at an offset.
+func (w failingWorker) holdsFor(d time.Duration, s *server.Server, l store.Lease, offset int) {
+	w.t.Helper()
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
+		commit := fmt.Sprintf(`{"nextOffset":%d,"generation":%d}`, offset, l.Generation)
+		if a := send(s, http.MethodPut, "/topics/t/consumers/c/partitions/1", commit); a.Code != http.StatusOK {
+			w.t.Fatal(a.Body)
+		}
+	}
+}
+
+func TestStuckConsumer(t *testing.T) {
+	t.Parallel()
+	const stuck = "attention consumer-stuck The consumer c is stuck at offset "
+	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
+		w := failingWorker{t, st}
+		appendTo(t, s, 1, newPID(t, s), 0, 0, 3, http.StatusOK)
+		w.claim(1) // and dies
+		for range 2 * stuckAfter / time.Second {
+			says(t, diagnosis(t, s), "ok")
+		}
+
+		w.failsFor(stuckAfter - 2*time.Second)
+		says(t, diagnosis(t, s), "ok")
+		w.failsFor(stuckAfter / 2)
+		d := diagnosis(t, s)
+		if says(t, d, "attention", stuck+"0 of t/1"); d.Findings[0].Consumer != "c" || *d.Findings[0].Partition != 1 {
+			t.Errorf("%+v", d.Findings)
+		}
+		time.Sleep(stuckAfter / 2)
+		says(t, diagnosis(t, s), "attention", stuck)
+		time.Sleep(stuckAfter)
+		says(t, diagnosis(t, s), "ok")
+
+		l, moved := w.claim(1)[0], time.Now()
+		w.holdsFor(stuckAfter*3/2, s, l, 1)
+		says(t, diagnosis(t, s), "attention", stuck+"1")
+		var c openapi.Consumer
+		err := json.Unmarshal(send(s, http.MethodGet, "/topics/t/consumers/c", "").Body.Bytes(), &c)
+		if want := moved.UTC().Format("2006-01-02T15:04:05.000Z"); err != nil || *c.CommittedAt != want {
+			t.Errorf("the last commit is at %s, but the position moved at %s; %v", *c.CommittedAt, want, err)
+		}
+		w.holdsFor(stuckAfter/2, s, l, 2)
+		says(t, diagnosis(t, s), "ok")
+		w.holdsFor(2*stuckAfter, s, l, 3) // the end
+		says(t, diagnosis(t, s), "ok")
+	}, func(o *server.Options) { o.StuckAfter = stuckAfter })
+}
