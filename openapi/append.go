@@ -60,16 +60,21 @@ type AppendRecordResponse struct {
 	// The partition.
 	Partition int `json:"partition" validate:"required" maximum:"1023" example:"0"`
 	// The offset of the first record; null if there is none, or if the storage engine no longer
-	// knows it.
+	// knows it. With an idempotency key for each record, that of the first one stored now, or null.
 	Offset *int64 `json:"offset" validate:"required" extensions:"x-nullable" example:"0"`
-	// Whether the record was already stored. It was not stored again.
+	// Whether the record was already stored. It was not stored again. With an idempotency key for
+	// each record: whether there were records, and all were left out.
 	Duplicate bool `json:"duplicate" validate:"required" example:"false"`
 	// When the record was stored; null if Offset is null.
 	AppendedAt *string `json:"appendedAt" validate:"required" extensions:"x-nullable" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
 	// When the Idempotency-Key expires. Retries with it are recognised until then.
 	KeyExpiresAt *string `json:"keyExpiresAt,omitzero" format:"date-time"`
-	// The number of records: 1, or for NDJSON the number of lines that are not blank.
+	// The number of records: 1, or for NDJSON the number of lines that are not blank. With an
+	// idempotency key for each record, the number of those that were stored now.
 	Count int64 `json:"count" validate:"required" example:"1"`
+	// The number of records that were left out because their idempotency keys were known. Only
+	// with an idempotency key for each record.
+	Duplicates *int64 `json:"duplicates,omitzero" example:"0"`
 }
 
 // AppendResponse says where a batch is stored. For a duplicate, this is where the batch was

@@ -52,12 +52,7 @@ func (c *Client) AppendKeyed(ctx context.Context, topic string, partition int, k
 func (c *Client) appendBatch(ctx context.Context, topic string, partition int, r call, s *Sequence, data []byte) (a openapi.AppendResponse, err error) {
 	r.method, r.path, r.body = http.MethodPost, partitionPath(topic, partition, "batches"), data
 	r.header.Set("Content-Type", batch.ContentType)
-	if c.zstd != nil {
-		if small := c.zstd.EncodeAll(data, nil); len(small) < len(data) {
-			r.body = small
-			r.header.Set("Content-Encoding", "zstd")
-		}
-	}
+	c.compress(&r)
 	// An answer may be well formed and belong to another request, as from a cache that should not be
 	// there.
 	r.fits = func() error {
@@ -75,6 +70,17 @@ func (c *Client) appendBatch(ctx context.Context, topic string, partition int, r
 	}
 	_, err = c.do(ctx, r, &a)
 	return a, err
+}
+
+// compress compresses the body of an append, if the client does that and it helps.
+func (c *Client) compress(r *call) {
+	if c.zstd == nil {
+		return
+	}
+	if small := c.zstd.EncodeAll(r.body, nil); len(small) < len(r.body) {
+		r.body = small
+		r.header.Set("Content-Encoding", "zstd")
+	}
 }
 
 // Transaction commits appends and positions of consumers, all or none. The same request may be

@@ -21,6 +21,7 @@ import (
 // @ID				appendOneRecord
 // @Description	Appends the body as the value of one record: `curl localhost:8080/topics/orders/records -d '{"order":17}'`. JSON is stored as JSON. If the body has no media type, or the default one of curl, it is stored as JSON if it is valid JSON, else as text if it is UTF-8, else as bytes. Any other media type is stored with the record, and so is application/json for JSON that strict parsers refuse. The bytes never change, and the body may be empty.
 // @Description	NDJSON (application/x-ndjson, application/jsonl and the like) is stored as one record for each line that is not blank, in one atomic batch under one idempotency key.
+// @Description	With idempotencyKeyFrom=each:/id or each:digest, each record has an idempotency key of its own. The records are the lines of NDJSON or the elements of a JSON array; any other JSON is one record. Those whose key is known are left out, and the others are stored as one atomic batch. This needs the capability record-keys.
 // @Description	With idempotencyKeyFrom, parameters that the sender adds are ignored, and a GET or HEAD of the same URL is answered with 200 and no records.
 // @Description	The partition is that in the query. If there is none, it is chosen by the record's key, or else by the Idempotency-Key; records with neither are distributed round-robin.
 // @Description	Clients that cannot set an Authorization header, such as webhooks, can send the token as the password of HTTP Basic.
@@ -28,23 +29,23 @@ import (
 // @Param			partition	query		int								false	"The partition. Default: chosen by the key as in Kafka, or round-robin"	minimum(0)	maximum(1023)
 // @Param			key			query		string							false	"The record's key"
 // @Param			headers		query		string							false	"Names of request headers to store with the record, separated by commas. A name that ends in * is a prefix, which never matches credentials"
-// @Param			idempotencyKeyFrom	query	string						false	"Where to find the idempotency key: header:{name}, body:{JSON pointer}, form:{field}, or digest, with which two equal bodies are one. Repeat it for an idempotency key of several parts"
+// @Param			idempotencyKeyFrom	query	string						false	"Where to find the idempotency key: header:{name}, body:{JSON pointer}, form:{field}, or digest, with which two equal bodies are one. For each record: each:{JSON pointer} or each:digest. Repeat it for an idempotency key of several parts"
 // @Param			close		query		bool	false	"true: also close the topic, in the same step. This needs the scope admin, except under a stream prefix. Ignored beside idempotencyKeyFrom"	default(false)
 // @Param			Idempotency-Key	header	string							false	"Any text; makes retries safe"	minLength(1)	maxLength(257)
 // @Param			body		body		object							false	"The value"
 // @Success		200			{object}	openapi.AppendRecordResponse	"The append is stored, now or before"
 // @Header			200			{string}	Idempotent-Replayed				"true for a duplicate"
-// @Failure	default	{object}	openapi.Problem	"idempotence-required, unknown-partition, topic-deleting, topic-closed, invalid-argument, key-reused, overloaded, commit-timeout"
+// @Failure	default	{object}	openapi.Problem	"idempotence-required, unknown-partition, topic-deleting, topic-closed, invalid-argument, key-reused, unsupported, overloaded, commit-timeout"
 // @Router			/topics/{topic}/records [post]
 func (s *Server) appendRecord(x *request.Exchange, r *http.Request, st store.Engine) error {
 	if s.draining.Err() != nil {
 		return problem.Draining()
 	}
-	q, err := parseRecordQuery(r)
+	q, err := parseRecordQuery(r, st)
 	if err != nil {
 		return err
 	}
-	b, key, err := decodeRecord(x, r, &q)
+	u, err := s.decodeRecord(x, r, &q)
 	if err != nil && problem.CodeOf(err) != store.CodeTooLarge { // which comes after topic and partition
 		return err
 	}
@@ -56,23 +57,19 @@ func (s *Server) appendRecord(x *request.Exchange, r *http.Request, st store.Eng
 	if err := cmp.Or(unknown, err); err != nil {
 		return err
 	}
-	if b.Count == 0 { // NDJSON without lines, with which shippers test a URL
+	if u.Appends[0].Batch.Count == 0 { // NDJSON without lines, with which shippers test a URL
 		if q.close {
 			if err := s.closeWithoutRecords(r.Context(), x, st, p); err != nil {
 				return err
 			}
 		}
-		return x.JSON(http.StatusOK, openapi.AppendRecordResponse{Topic: p.Topic, Partition: max(p.Number, 0)})
+		return x.JSON(http.StatusOK, noRecords(p, q.keyForEach()))
 	}
 	if p.Number < 0 {
-		if q.key == nil && key != nil {
-			q.key = []byte(key.Text)
-		}
-		p.Number = s.choosePartition(p.Topic, partitions, q.key)
+		p.Number = s.choosePartition(p.Topic, partitions, q.partitionKey(&u))
 	}
-	ack, err := s.commitAppend(r.Context(), x, st, store.Unit{
-		Principal: x.Caller.Name, Key: key, Appends: []store.Append{{Partition: p, Batch: b, Close: q.close}},
-	})
+	u.Principal, u.Appends[0].Partition, u.Appends[0].Close = x.Caller.Name, p, q.close
+	ack, err := s.commitAppend(r.Context(), x, st, u)
 	if err != nil {
 		if _, missing := st.Topic(r.Context(), p.Topic); missing != nil { // it was not created after all, or has just gone
 			s.roundRobin.Delete(p.Topic)
@@ -82,14 +79,7 @@ func (s *Server) appendRecord(x *request.Exchange, r *http.Request, st store.Eng
 	if ack.Duplicate {
 		x.Header()["Idempotent-Replayed"] = valueTrue
 	}
-	out, count := appendBody(p, &ack), int64(b.Count)
-	if ack.BaseOffset >= 0 { // the first attempt may have had other lines
-		count = ack.LastOffset - ack.BaseOffset + 1
-	}
-	return x.JSON(http.StatusOK, openapi.AppendRecordResponse{
-		Topic: out.Topic, Partition: out.Partition, Offset: out.BaseOffset, Count: count,
-		Duplicate: out.Duplicate, AppendedAt: out.AppendedAt, KeyExpiresAt: out.KeyExpiresAt,
-	})
+	return x.JSON(http.StatusOK, recordAnswer(&u, &ack))
 }
 
 // recordQuery holds the query parameters of an append of one record.
@@ -101,7 +91,7 @@ type recordQuery struct {
 	close     bool
 }
 
-func parseRecordQuery(r *http.Request) (recordQuery, error) {
+func parseRecordQuery(r *http.Request, st store.Engine) (recordQuery, error) {
 	raw := r.URL.RawQuery
 	if hasKeySource(r) { // senders add parameters of their own
 		raw = onlyParams(raw, keySourceName, "partition", "key", "headers")
@@ -116,7 +106,24 @@ func parseRecordQuery(r *http.Request) (recordQuery, error) {
 	if _, ok := r.Header[codec.HeaderRecordKey]; ok {
 		q.fault(codec.HeaderRecordKey, "is the query parameter key here")
 	}
-	return out, q.done()
+	err := q.done()
+	if err == nil && out.keyForEach() {
+		err = needsRecordKeys(st)
+	}
+	return out, err
+}
+
+// partitionKey returns what chooses the partition of a unit: the record key, or else the first idempotency key. nil: none.
+func (q *recordQuery) partitionKey(u *store.Unit) []byte {
+	switch {
+	case q.key != nil:
+		return q.key
+	case u.Key != nil:
+		return []byte(u.Key.Text)
+	case u.RecordKeys != nil:
+		return []byte(u.RecordKeys.Texts[0])
+	}
+	return nil
 }
 
 // headerPatterns takes the parameter headers.
@@ -131,16 +138,22 @@ func (q *query) headerPatterns() []string {
 	return patterns
 }
 
-// decodeRecord turns the body into a batch, and finds the idempotency key. NDJSON may give an empty batch.
-func decodeRecord(x *request.Exchange, r *http.Request, q *recordQuery) (b batch.Batch, key *store.Key, err error) {
+// decodeRecord turns the body into a unit of one append, with its idempotency keys. The batch may be empty.
+func (s *Server) decodeRecord(x *request.Exchange, r *http.Request, q *recordQuery) (store.Unit, error) {
+	u := store.Unit{Appends: make([]store.Append, 1)}
+	b := &u.Appends[0].Batch
 	t, err := bodyType(r.Header)
 	if err != nil {
-		return b, nil, err
+		return u, err
 	}
 	if t.Media == batch.ContentType {
-		return b, nil, problem.New(problem.CodeUnsupportedMediaType, t.Media+" holds several records; send it to /topics/{topic}/partitions/{partition}/batches")
+		return u, problem.New(problem.CodeUnsupportedMediaType, t.Media+" holds several records; send it to /topics/{topic}/partitions/{partition}/batches")
 	}
 	rec := batch.Record{Timestamp: batch.NoTimestamp, Key: q.key, KeyForm: batch.FormText, Headers: q.headers}
+	if q.keyForEach() {
+		*b, u.RecordKeys, err = s.decodeEach(x, r, q.keyFrom, t, &rec)
+		return u, err
+	}
 	err = x.Decode(func(body []byte) (err error) {
 		if each := rec.PayloadBytes(); each > 0 && t.Media == codec.MediaNDJSON {
 			size := int64(len(body)) + int64(each)*codec.CountLines(body)
@@ -149,13 +162,13 @@ func decodeRecord(x *request.Exchange, r *http.Request, q *recordQuery) (b batch
 			}
 		}
 		var refusal error
-		if b, refusal = codec.BodyBatch(body, t, rec); b.Count == 0 {
+		if *b, refusal = codec.BodyBatch(body, t, rec); b.Count == 0 {
 			return refusal
 		}
-		key, err = q.idempotencyKey(r, body, b.Count > 1)
+		u.Key, err = q.idempotencyKey(r, body, b.Count > 1)
 		return cmp.Or(err, refusal)
 	})
-	return b, key, err
+	return u, err
 }
 
 // idempotencyKey returns the idempotency key of the request; nil: none.
@@ -164,14 +177,14 @@ func (q *recordQuery) idempotencyKey(r *http.Request, body []byte, severalLines 
 	case len(q.keyFrom) == 0:
 		return requestKey(r)
 	case severalLines && slices.ContainsFunc(q.keyFrom, func(p place.Place) bool { return p.Kind == place.Body }):
-		return nil, problem.Malformed(keySourceName, "cannot be in the body if that has several lines, which share one idempotency key; use digest or a header")
+		return nil, problem.Malformed(keySourceName, "cannot be in the body if that has several lines, which share one idempotency key; use each: for a key in each line, or digest or a header for all")
 	}
 	return keyAt(q.keyFrom, r.Header, body)
 }
 
 // handshake answers the GET or HEAD with which a sender tests the URL that it is going to post to.
 func (s *Server) handshake(x *request.Exchange, r *http.Request, st store.Engine) error {
-	if _, err := parseRecordQuery(r); err != nil {
+	if _, err := parseRecordQuery(r, st); err != nil {
 		return err
 	}
 	if _, err := s.partitionsFor(r.Context(), st, x.Partition.Topic); err != nil {

@@ -25,7 +25,7 @@ func (r *remote) UnitParts() []string { return asked[store.Units](r).UnitParts()
 func (r *remote) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
 	t, key, ok := transactionOf(&u)
 	switch {
-	case u.Principal != "" || r.ownedBySomebody(&u) || u.Key != nil && u.Key.AtLeast > 0:
+	case u.Principal != "" || r.ownedBySomebody(&u) || u.Key != nil && u.Key.AtLeast > 0 || u.RecordKeys != nil:
 	case len(u.Appends) == 1 && len(u.Positions) == 0 && u.Key == nil && u.Appends[0].ExpectedOffset == nil:
 		return r.append(ctx, u.Appends[0])
 	case len(u.Appends) == 0 && len(u.Positions) == 1:

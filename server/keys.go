@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/codec"
@@ -84,6 +85,11 @@ func (q *query) keySource() (places []place.Place) {
 			q.fault(keySourceName, err.Error())
 		}
 		places = append(places, p)
+	}
+	ofEach := func(p place.Place) bool { return p.Kind == place.Each }
+	ofBody := func(p place.Place) bool { return p.Kind != place.Each && p.Kind != place.Header }
+	if slices.ContainsFunc(places, ofEach) && slices.ContainsFunc(places, ofBody) {
+		q.fault(keySourceName, "cannot be in each record and in the whole body at once; combine each: only with each: and header:")
 	}
 	return places
 }

@@ -22,6 +22,9 @@ type Unit struct {
 	// Key is an idempotency key, for clients that do not number their records; nil: none.
 	// Appends in a unit with a key have no Producer.
 	Key *Key
+	// RecordKeys gives each record an idempotency key of its own; nil: none. Such a unit is one append,
+	// without a Producer, a Key or positions.
+	RecordKeys *RecordKeys
 	// Appends must be to different partitions.
 	Appends []Append
 	// Positions are committed together with the appends. In a unit with appends, they must move
@@ -131,6 +134,34 @@ type Key struct {
 // LifetimeMs returns how long the key is remembered in a topic with these settings.
 func (k *Key) LifetimeMs(c *Config) int64 { return max(c.IdempotencyMs, k.AtLeast.Milliseconds()) }
 
+// RecordKeys are the idempotency keys of the records of a batch. The engine leaves out each record whose key is
+// known, from an earlier unit or from an earlier record of this one, and stores the others as one batch. Payloads are
+// not compared.
+//
+// They are the same keys as those of [Key]. A later unit with such a Key is a retry if it is a single record, whatever
+// its payload, or has AnyPayload.
+type RecordKeys struct {
+	// Texts has a key for each record, in their order.
+	Texts []string
+	// AtLeast is as in [Key].
+	AtLeast time.Duration
+}
+
+// LifetimeMs returns how long the keys are remembered in a topic with these settings.
+func (k *RecordKeys) LifetimeMs(c *Config) int64 { return (&Key{AtLeast: k.AtLeast}).LifetimeMs(c) }
+
+// checkRecordKeys fails with CodeInvalidArgument if a unit has keys for its records that do not fit it.
+func checkRecordKeys(u *Unit) *Error {
+	switch {
+	case u.RecordKeys == nil:
+	case len(u.Appends) != 1 || u.Appends[0].Producer != nil || u.Key != nil || len(u.Positions) > 0:
+		return Errorf(CodeInvalidArgument, "a unit with an idempotency key for each record must be one append, without a producer, a key of its own or positions")
+	case len(u.RecordKeys.Texts) != int(u.Appends[0].Batch.Count):
+		return Errorf(CodeInvalidArgument, "there are %d idempotency keys for %d records", len(u.RecordKeys.Texts), u.Appends[0].Batch.Count)
+	}
+	return nil
+}
+
 // PositionCommit says that a consumer has processed all records of a partition before
 // NextOffset.
 type PositionCommit struct {
@@ -147,7 +178,7 @@ type PositionCommit struct {
 // Ack says where a batch is stored. The batch is durable.
 type Ack struct {
 	// BaseOffset and LastOffset are −1, and AppendedAt is zero, for a duplicate that is so old
-	// that the engine no longer knows them.
+	// that the engine no longer knows them, and for one with [RecordKeys].
 	BaseOffset int64
 	LastOffset int64
 	// NextSeq is the sequence after the batch; −1 for an append without a producer.
@@ -155,6 +186,10 @@ type Ack struct {
 	AppendedAt time.Time
 	// Duplicate says that the batch was already stored, and was not stored again.
 	Duplicate bool
+	// DuplicateRecords is how many records were left out because their [RecordKeys] were known, and
+	// DuplicateBytes how much shorter that made the encoded batch. If it is all of them, Duplicate is set.
+	DuplicateRecords int32
+	DuplicateBytes   int
 	// Partition is set only if the batch is stored in another partition than that of the
 	// append. This can happen for a retry with a key.
 	Partition *int

@@ -58,7 +58,7 @@ func (l *lineReader) lookAhead() (lines []line) {
 	const maxBlank = 1000
 	for {
 		r, err := l.record()
-		lines = append(lines, line{r, err})
+		lines = append(lines, line{Record: r, err: err})
 		value := bytes.TrimSpace(r.Value)
 		switch {
 		case err != nil && (l.kind == jsonLines || l.grows):
@@ -181,7 +181,8 @@ func (l *lineReader) upToLineFeed() (text []byte, ended bool, err error) {
 // line is a record, or what ended the input.
 type line struct {
 	producer.Record
-	err error
+	err    error
+	number int // in the input; that of a later line for blank ones at the start of plain text
 }
 
 // large reports whether many lines like this one would take much memory.
@@ -197,7 +198,7 @@ func (l *lineReader) pump(lines chan<- line, taken, done <-chan struct{}) {
 			l.skip--
 			continue
 		}
-		next := line{r, err}
+		next := line{Record: r, err: err, number: l.number}
 		select {
 		case lines <- next:
 		case <-done:

@@ -18,14 +18,15 @@ import (
 )
 
 type produceCmd struct {
-	Topic        string        `arg:"" help:"The topic."`
-	Input        string        `short:"i" default:"lines" enum:"lines,json" placeholder:"FORMAT" help:"lines: each line is a value; JSON stays JSON. json: each line is a whole record, as printed by consume --output json. Default ${default}."`
-	KeySeparator string        `short:"k" placeholder:"S" help:"Each line is a record key, S, and a value. It is cut at the first S; quotes have no meaning."`
-	Raw          bool          `help:"Keep the bytes of each line as they are. Default: read the input as text, which unpacks gzip, decodes UTF-16, and drops byte order marks and the CR of CRLF."`
-	Partition    *int          `placeholder:"P" help:"The partition. Default: chosen by the key. Lines without a key go to any partition, so their order may change. With --name: 0."`
-	Name         string        `placeholder:"NAME" help:"Continue where the last run with this name stopped, so that no line is stored twice. The input must be the same, except that it may have grown. A last line without a line feed is not stored yet. All lines go to one partition."`
-	BatchBytes   byteSize      `default:"256KiB" placeholder:"BYTES" help:"Largest batch to send. Default ${default}."`
-	GiveUpAfter  time.Duration `default:"2m" placeholder:"TIME" help:"How long to retry if the server does not answer. Default ${default}."`
+	Topic              string        `arg:"" help:"The topic."`
+	Input              string        `short:"i" default:"lines" enum:"lines,json" placeholder:"FORMAT" help:"lines: each line is a value; JSON stays JSON. json: each line is a whole record, as printed by consume --output json. Default ${default}."`
+	KeySeparator       string        `short:"k" placeholder:"S" help:"Each line is a record key, S, and a value. It is cut at the first S; quotes have no meaning."`
+	Raw                bool          `help:"Keep the bytes of each line as they are. Default: read the input as text, which unpacks gzip, decodes UTF-16, and drops byte order marks and the CR of CRLF."`
+	Partition          *int          `placeholder:"P" help:"The partition. Default: chosen by the key. Lines without a key go to any partition, so their order may change. With --name: 0."`
+	Name               string        `placeholder:"NAME" help:"Continue where the last run with this name stopped, so that no line is stored twice. The input must be the same, except that it may have grown. A last line without a line feed is not stored yet. All lines go to one partition."`
+	IdempotencyKeyFrom string        `placeholder:"PLACE" help:"Give each line an idempotency key, and leave out those that the topic knows: each:/id for a JSON pointer into the line, or each:digest for its bytes. The lines must be JSON. The next run may have lines added, removed or in another order."`
+	BatchBytes         byteSize      `default:"256KiB" placeholder:"BYTES" help:"Largest batch to send. Default ${default}."`
+	GiveUpAfter        time.Duration `default:"2m" placeholder:"TIME" help:"How long to retry if the server does not answer. Default ${default}."`
 	remote
 	oldProduceFlags
 }
@@ -50,7 +51,7 @@ func (c *produceCmd) Validate() error {
 	case c.Name != "" && c.Partition == nil && (c.KeySeparator != "" || c.Input == outputJSON):
 		return errors.New("--name with keys needs --partition: otherwise keys could move to another partition between runs")
 	}
-	return nil
+	return c.validateEach()
 }
 
 // Run reads lines until the input ends, and returns when each has an outcome. When ctx ends, it
@@ -64,11 +65,6 @@ func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 	if c.Partition == nil && (c.Name != "" || topic.Partitions == 1) {
 		c.Partition = new(int) // also saves the producer a look at the topic for each line
 	}
-	d, err := c.newDelivery() //nolint:contextcheck // it bounds itself
-	if err != nil {
-		return err
-	}
-	start := time.Now()
 	in := &countingReader{in: std.in}
 	text := io.Reader(in)
 	if !c.Raw {
@@ -78,11 +74,24 @@ func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 		in: bufio.NewReaderSize(text, 256<<10), records: c.Input == outputJSON, separator: c.KeySeparator,
 		raw: c.Raw, asText: c.AsText, most: int(topic.MaxBatchBytes), grows: c.Name != "",
 	}
+	if c.IdempotencyKeyFrom != "" {
+		lines.kind = plainText // it skips blank lines itself
+		return c.importKeyed(ctx, std, client, lines, &in.bytes)
+	}
+	d, err := c.newDelivery() //nolint:contextcheck // it bounds itself
+	if err != nil {
+		return err
+	}
+	start := time.Now()
 	if c.Name != "" {
 		lines.skip = d.producer.Next(c.Topic, *c.Partition)
 	}
 	skip := lines.skip
-	err = c.feed(ctx, std, lines, &in.bytes, d)
+	err = feed(ctx, std, lines, &in.bytes, sink{failed: d.ctx.Done(), take: func(l line) error {
+		l.Topic, l.Partition = c.Topic, c.Partition
+		d.send(l.Record)
+		return nil
+	}})
 	if ended := d.finish(); ended != nil {
 		err = ended // rather than that reading has ended early
 	}
@@ -124,8 +133,20 @@ func (c *produceCmd) describe(ctx context.Context, std *stdio, client *producer.
 	return topic, err
 }
 
-// feed sends the lines of the input. consumed is how many of its bytes have been read.
-func (c *produceCmd) feed(ctx context.Context, std *stdio, in *lineReader, consumed *atomic.Int64, d *delivery) error {
+// sink takes the lines of the input.
+type sink struct {
+	take func(l line) error
+	// idle is called when a line has waited for linger and no other is ready. It may be nil.
+	idle func() error
+	// failed is closed when a line that was taken earlier has failed. It may be nil.
+	failed <-chan struct{}
+}
+
+// linger is how long a line waits for others to share its batch.
+const linger = 20 * time.Millisecond
+
+// feed hands the lines of the input to a sink. consumed is how many of its bytes have been read.
+func feed(ctx context.Context, std *stdio, in *lineReader, consumed *atomic.Int64, to sink) error {
 	lines, taken, done := make(chan line, 1024), make(chan struct{}), make(chan struct{})
 	defer close(done)
 	go in.pump(lines, taken, done)
@@ -137,7 +158,8 @@ func (c *produceCmd) feed(ctx context.Context, std *stdio, in *lineReader, consu
 		bar = newProgress(std, "reading", total)
 	}
 	defer bar.end()
-	for {
+	var lingered <-chan time.Time
+	for count := 1; ; count++ {
 		select {
 		case l := <-lines:
 			if errors.Is(l.err, io.EOF) {
@@ -149,13 +171,24 @@ func (c *produceCmd) feed(ctx context.Context, std *stdio, in *lineReader, consu
 			if l.large() {
 				taken <- struct{}{}
 			}
-			l.Topic, l.Partition = c.Topic, c.Partition
-			d.send(l.Record)
-			if d.read%1000 == 0 || len(lines) == 0 {
+			if err := to.take(l); err != nil {
+				return err
+			}
+			if count%1000 == 0 || len(lines) == 0 {
 				bar.set(consumed.Load(), total)
 			}
-		case <-d.ctx.Done():
-			return nil // a record has failed, and finish says why
+			if lingered == nil && to.idle != nil && len(lines) == 0 {
+				lingered = time.After(linger)
+			}
+		case <-lingered:
+			if lingered = nil; len(lines) > 0 {
+				continue
+			}
+			if err := to.idle(); err != nil {
+				return err
+			}
+		case <-to.failed:
+			return nil // the sink says why
 		case <-ctx.Done():
 			return errors.New("interrupted before the end of the input")
 		}
@@ -205,7 +238,7 @@ func (c *produceCmd) newDelivery() (*delivery, error) {
 	d.ctx, d.fail = context.WithCancelCause(context.Background())
 	options := []producer.Option{
 		producer.WithBatchBytes(int(c.BatchBytes)),
-		producer.WithLinger(min(20*time.Millisecond, c.GiveUpAfter/4)),
+		producer.WithLinger(min(linger, c.GiveUpAfter/4)),
 		producer.WithRequestTimeout(min(most, c.GiveUpAfter*3/4)),
 		producer.WithDeliveryTimeout(c.GiveUpAfter),
 		// What fills the buffer leaves it within the delivery timeout.

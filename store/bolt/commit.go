@@ -19,7 +19,10 @@ func (s *Store) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
 	r := &request{ctx: ctx, unit: u, done: make(chan struct{})}
 	err := s.admit(r)
 	if err == nil && r.key != nil {
-		err = s.searchKey(r.key)
+		err = r.key.search(s)
+	}
+	if err == nil && r.recordKeys != nil {
+		err = r.recordKeys.prepare(s, u.RecordKeys.Texts)
 	}
 	if err == nil {
 		err = s.submit(ctx, r)
@@ -44,9 +47,11 @@ type request struct {
 	unit  store.Unit // if fn is set, only Principal and Caller are used
 	parts []appendPart
 	acks  []store.Ack
-	bytes int64       // of the batches
+	bytes int64       // of the batches, and of the keys of their records
 	rows  int64       // appends, positions and other rows that it writes
 	key   *keyRequest // nil without a key
+
+	recordKeys *recordKeys // nil unless each record has a key
 }
 
 // finish tells the caller that the outcome of the request is durable, or why it is not. A retry is

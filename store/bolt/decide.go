@@ -45,7 +45,11 @@ func (s *Store) admit(r *request) error {
 		r.parts[i].attempt.Digest = r.parts[i].attempt.Digest.Plus(committed)
 	}
 	if u.Key != nil && len(u.Appends) > 0 {
-		r.key = s.newKeyRequest(r)
+		r.key = newKeyRequest(r)
+	}
+	if u.RecordKeys != nil {
+		r.recordKeys = &recordKeys{scope: newKeyScope(u.Principal, r.parts[0].p.topic.ID), batchLen: len(u.Appends[0].Batch.Bytes)}
+		r.bytes += int64(hashLen * len(u.RecordKeys.Texts))
 	}
 	return nil
 }
@@ -53,7 +57,7 @@ func (s *Store) admit(r *request) error {
 func (s *Store) admitAppend(r *request, i int) error {
 	a, p := &r.unit.Appends[i], r.parts[i].p
 	r.bytes += int64(len(a.Batch.Bytes))
-	if a.Producer == nil && r.unit.Key == nil && p.topic.Config.RequireIdempotence {
+	if a.Producer == nil && r.unit.Key == nil && r.unit.RecordKeys == nil && p.topic.Config.RequireIdempotence {
 		return store.Errorf(store.CodeIdempotenceRequired, "topic %q takes only appends with pid, epoch and baseSeq, or with an Idempotency-Key", a.Partition.Topic)
 	}
 	if err := store.CheckSize(p.topic.Config, &a.Batch); err != nil {
@@ -93,6 +97,9 @@ func (r *request) decide(s *Store, g *group) error {
 	if r.key != nil {
 		g.storeKey(s, r)
 	}
+	if r.recordKeys != nil {
+		g.storeRecordKeys(s, r)
+	}
 	for i := range r.unit.Positions {
 		s.commitPosition(g, &r.unit, &r.unit.Positions[i])
 	}
@@ -108,6 +115,9 @@ func (s *Store) judge(g *group, r *request) (stored bool, err error) {
 	}
 	if r.key != nil {
 		return s.judgeKey(g, r)
+	}
+	if r.recordKeys != nil {
+		return s.judgeRecords(g, r)
 	}
 	repeats := 0
 	for i := range r.parts {

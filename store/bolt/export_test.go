@@ -93,11 +93,11 @@ func (s *Store) OpenTx() int { return s.db.Stats().OpenTxN }
 func (s *Store) KeysInMemory() (keys, slices int) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	keys = len(s.keys.recent)
-	if s.keys.full != nil {
-		keys += len(s.keys.full.keys)
+	keys = len(s.keys.recent.keys)
+	if s.keys.flushing != nil {
+		keys += len(s.keys.flushing.keys.keys)
 	}
-	return keys, len(s.keys.slices)
+	return keys, len(s.keys.trie.Load().all)
 }
 
 // Garbage returns how many ranges of keys wait to be deleted.

@@ -13,12 +13,12 @@ type group struct {
 	now      int64 // arrival time of all of it (ms)
 	requests []*request
 	records  []record
-	bytes    int64 // of the batches
+	bytes    int64 // of the batches, and of the keys of their records
 
 	parts  []*partition                   // those with a plan
 	states map[producerIn]*sequence.State // new states of producers
 
-	keys        map[keyHash]string         // new idempotency keys
+	keys        keyTable                   // new idempotency keys
 	positions   map[positionOf]positionRow // changed positions of consumers
 	topics      map[string]bool            // new topics
 	topicRows   map[*topic]topicRow        // of topics that are closed or renewed
@@ -35,7 +35,7 @@ type producerIn struct {
 
 func newGroup() *group {
 	return &group{
-		states: map[producerIn]*sequence.State{}, keys: map[keyHash]string{},
+		states:    map[producerIn]*sequence.State{},
 		positions: map[positionOf]positionRow{}, topics: map[string]bool{}, topicRows: map[*topic]topicRow{},
 	}
 }
@@ -47,7 +47,7 @@ func (g *group) begin(s *Store) *group {
 	}
 	clear(g.records)
 	clear(g.states)
-	clear(g.keys)
+	g.keys.reset()
 	clear(g.positions)
 	clear(g.topics)
 	clear(g.topicRows)

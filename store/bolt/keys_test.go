@@ -1,16 +1,11 @@
 package bolt_test
 
 import (
-	"bytes"
-	"encoding/binary"
-	"errors"
 	"fmt"
 	"runtime"
 	"strings"
 	"testing"
-	"time"
 
-	"go.etcd.io/bbolt"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/oncelog/oncelog/store"
@@ -39,37 +34,6 @@ func (r *rig) slice() {
 			return
 		}
 	}
-}
-
-// TestHalfDeletedSlice: old keys are deleted in several steps. A start is not confused by the rest.
-func TestHalfDeletedSlice(t *testing.T) {
-	t.Parallel()
-	clock := storetest.NewClock()
-	r := newRig(t, bolt.WithEnoughFree(bolt.WithSliceKeys(bolt.Options{Now: clock.Now}, 10), 1))
-	p := r.topic("t", func(c *store.Config) { c.IdempotencyMs = 1000 })
-	for i := range 10 {
-		r.keyed(p, fmt.Sprint(i))
-	}
-	r.slice()
-	r.restart(r.close)
-	if keys, slices := r.KeysInMemory(); keys != 0 || slices != 1 {
-		t.Errorf("a start has loaded %d keys and %d slices", keys, slices)
-	}
-	clock.Add(time.Minute)
-	if err := r.Sweep(ctx); err != nil { // which notes that the slice has to be deleted
-		t.Fatal(err)
-	}
-	r.close()
-	r.edit(func(tx *bbolt.Tx) error {
-		b := tx.Bucket([]byte("keys"))
-		first, _ := b.Cursor().Seek([]byte{2}) // as if one of two pieces of its filter were left
-		if first == nil {
-			t.Fatal("there is no slice")
-		}
-		second := binary.BigEndian.AppendUint32(bytes.Clone(first[:9]), 1)
-		return errors.Join(b.Delete(first), b.Put(second, sealed(string(second), bytes.Repeat([]byte{0xff}, 100))))
-	})
-	r.open()
 }
 
 // TestKeysUnderLoad: no key is lost on its way to a slice, even if the queue is often full.

@@ -3,100 +3,208 @@ package bolt
 import (
 	"bytes"
 	"encoding/binary"
-	"maps"
+	"math/bits"
 	"slices"
+	"sync/atomic"
+
+	"go.etcd.io/bbolt"
 )
 
-// rotate turns the recent keys into a slice if there are enough. The checkpoint writes it, and deletes
-// the rows that have the same keys in the order of arrival.
-func (k *keys) rotate(c *pending, enough int) *slice {
-	if k.full != nil || k.bytes < enough {
-		return nil
-	}
-	for ; k.first < k.next; k.first++ {
-		c.note(inKeys, keysKey(keysRecent, k.first), nil)
-	}
-	k.full = &slice{number: c.group, keys: k.recent}
-	k.recent, k.bytes = map[keyHash]string{}, 0
-	return k.full
+// slice is a set of keys that the file has sorted by hash. It is written in one transaction, and deleted in one.
+type slice struct {
+	flush     uint64 // the newest one that it has keys from
+	filter    filter
+	oldFilter oldFilter // instead of filter, if the slice is of format 1 or 2
+
+	number uint64
+	prefix hashPrefix
+	latest int64 // when its newest key was stored (ms)
+	ttl    int64 // the longest time that one of its keys is remembered (ms)
+	bytes  int64 // of its keys
+
+	retired    atomic.Bool // whether its rows may have been deleted
+	unreadable bool        // whether a merge has failed to read it; only the merger uses this
 }
 
-// addTo adds the rows of a slice to a checkpoint.
-func (sl *slice) addTo(rows map[rowKey][]byte) {
-	put := func(key, value []byte) { rows[rowKey{inKeys, string(key)}] = value }
-	sl.filter = newFilter(len(sl.keys))
-	var key, row []byte
-	for _, h := range slices.SortedFunc(maps.Keys(sl.keys), func(a, b keyHash) int { return bytes.Compare(a[:], b[:]) }) {
-		var e keyEntry
-		if err := e.decode(sl.keys[h]); err != nil {
+// The byte after the number in the key of a slice's row says what the row contains.
+const (
+	sliceHeader = 0 // → the description of the slice
+	sliceFilter = 1 // position in the filter (4) → a piece of it
+	sliceKeys   = 2 // first hash → keys sorted by hash
+
+	sliceRowKeyLen = 1 + 8 + 1 + hashLen // the longest
+)
+
+// mayHave reports whether the filter has a key. p is its probe.
+func (sl *slice) mayHave(h *keyHash, p *probe) bool {
+	if sl.oldFilter != nil {
+		return sl.oldFilter.has(h)
+	}
+	return sl.filter.has(p)
+}
+
+// keyRows returns what precedes the first hash in the rows that have the slice's keys.
+func (sl *slice) keyRows() []byte {
+	if sl.oldFilter != nil {
+		return keysKey(keysOldSlice, sl.number)
+	}
+	return keysKey(keysSlice, sl.number, sliceKeys)
+}
+
+// delete deletes the rows of a slice.
+func (sl *slice) delete(tx *bbolt.Tx) error {
+	kinds := []byte{keysSlice}
+	if sl.oldFilter != nil {
+		kinds = []byte{keysOldSlice, keysOldFilter}
+	}
+	rows := inKeys.of(tx)
+	var doomed [][]byte
+	for _, kind := range kinds {
+		c, prefix := rows.Cursor(), keysKey(kind, sl.number)
+		for k, _ := c.Seek(prefix); bytes.HasPrefix(k, prefix); k, _ = c.Next() {
+			doomed = append(doomed, k)
+		}
+	}
+	for _, k := range doomed {
+		if err := rows.Delete(k); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lifetimeClass says which lifetimes (ms) may share a slice: those within the same power of two, and all below nine
+// minutes. So no key is kept much more than twice as long as it must be.
+func lifetimeClass(ttl int64) int { return bits.Len64(uint64(ttl) >> 19) }
+
+// sliceWriter turns keys into rows, with a slice for each class of lifetimes. It drops keys that have expired.
+type sliceWriter struct {
+	index *keyIndex
+	clock *clock
+	now   int64
+
+	prefix  hashPrefix // of the first key; all must have the same
+	bytes   int        // of all keys
+	byClass [64]*sliceDraft
+}
+
+// sliceDraft is a slice that is not complete.
+type sliceDraft struct {
+	*slice
+	hashes []keyHash
+	rows   []row
+}
+
+// newSliceWriter returns a writer of slices for a level of the trie.
+func (s *Store) newSliceWriter(depth int) *sliceWriter {
+	return &sliceWriter{index: &s.keys, clock: &s.clock, now: s.keys.now.Load(), prefix: hashPrefix{depth: depth}}
+}
+
+// add adds a key, whose hash must be above all earlier ones.
+func (w *sliceWriter) add(h *keyHash, entry []byte) {
+	var e keyEntry
+	if e.decodeTimes(&reader{rest: entry}); e.expired(w.clock, w.now) {
+		return
+	}
+	d := w.byClass[lifetimeClass(e.ttl)]
+	if d == nil {
+		w.prefix = prefixOf(h, w.prefix.depth)
+		d = &sliceDraft{slice: &slice{number: w.index.lastSlice.Add(1), prefix: w.prefix}}
+		w.byClass[lifetimeClass(e.ttl)] = d
+	}
+	if n := len(d.rows); n == 0 || !fitsRow(d.rows[n-1].value, entry) {
+		d.rows = append(d.rows, row{inKeys, append(d.keyRows(), h[:]...), make([]byte, 0, keyRowLen+sumLen)})
+	}
+	last := &d.rows[len(d.rows)-1]
+	last.value = appendKey(last.value, *h, entry)
+	d.hashes = append(d.hashes, *h)
+	d.latest, d.ttl = max(d.latest, e.at), max(d.ttl, e.ttl)
+	d.bytes += int64(hashLen + len(entry))
+	w.bytes += hashLen + len(entry)
+}
+
+// finish returns the slices and their rows.
+func (w *sliceWriter) finish() (made []*slice, rows []row) {
+	var p probe
+	for _, d := range w.byClass {
+		if d == nil {
 			continue
 		}
-		sl.latest, sl.ttl = max(sl.latest, e.at), max(sl.ttl, e.ttl)
-		sl.filter.add(h)
-		if len(row) == 0 {
-			key = keysKey(keysSlice, sl.number, h[:]...)
+		d.filter = newFilter(len(d.hashes))
+		for i := range d.hashes {
+			p.set(&d.hashes[i])
+			d.filter.add(&p)
 		}
-		if row = appendKey(row, h, sl.keys[h]); len(row) >= keyRow {
-			put(key, row)
-			row = nil
-		}
+		made, rows = append(made, d.slice), slices.Concat(rows, d.description(), d.rows)
 	}
-	if len(row) > 0 {
-		put(key, row)
-	}
-	known := binary.AppendUvarint(nil, uint64(sl.latest))
-	known = binary.AppendUvarint(known, uint64(sl.ttl))
-	put(keysKey(keysFilter, sl.number), append(known, sl.filter...))
+	return made, rows
 }
 
-// release drops from memory the keys that the last checkpoint has written as a slice.
-func (k *keys) release() {
-	if k.full != nil {
-		k.full.keys = nil
-		k.slices, k.full = append(slices.Clip(k.slices), k.full), nil
+// description returns the rows that a start loads: the header and the filter.
+func (sl *slice) description() []row {
+	var header []byte
+	for _, n := range []int64{sl.latest, sl.ttl, sl.bytes, int64(sl.prefix.depth), int64(sl.prefix.bits), int64(len(sl.filter) / blockLen)} {
+		header = binary.AppendUvarint(header, uint64(n))
 	}
+	rows := []row{{inKeys, keysKey(keysSlice, sl.number, sliceHeader), header}}
+	at := 0
+	for piece := range slices.Chunk(sl.filter, keyRowLen) {
+		rows = append(rows, row{inKeys, sl.filterKey(at), piece})
+		at += len(piece)
+	}
+	return rows
 }
 
-// dropSlices deletes the slices whose last key has expired. Only the committer calls it.
-func (s *Store) dropSlices(now int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	k := &s.keys
-	for len(k.slices) > 0 && s.clock.age(k.slices[0].latest, now) >= k.slices[0].ttl {
-		number := k.slices[0].number
-		for _, kind := range []byte{keysSlice, keysFilter} {
-			s.discard(garbageRow{Buckets: []bucket{inKeys}, From: keysKey(kind, number), To: keysKey(kind, number+1)})
-		}
-		k.slices = slices.Clone(k.slices[1:])
-	}
+func (sl *slice) filterKey(at int) []byte {
+	return binary.BigEndian.AppendUint32(keysKey(keysSlice, sl.number, sliceFilter), uint32(at))
 }
 
-// filter is a Bloom filter: if it does not have a key, the slice does not either. With twelve bits for
-// each key, one in three hundred other keys passes.
-type filter []byte
+// sliceCursor reads the keys of a slice in order. What it shows is valid as long as the transaction.
+type sliceCursor struct {
+	hash  *keyHash
+	entry []byte // nil after the last key
 
-const filterBits, filterProbes = 12, 8
-
-func newFilter(keys int) filter { return make(filter, keys*filterBits/8+1) }
-
-// probe returns the n-th bit of a hash. It uses the halves of the hash as two independent hashes.
-func (f filter) probe(h keyHash, n uint64) (i int, bit byte) {
-	at := (binary.BigEndian.Uint64(h[:]) + n*(binary.BigEndian.Uint64(h[8:])|1)) % uint64(len(f)*8)
-	return int(at / 8), 1 << (at % 8)
+	rows   *bbolt.Cursor
+	prefix []byte // of the slice's rows
+	rest   reader // of the current row
 }
 
-func (f filter) add(h keyHash) {
-	for n := range uint64(filterProbes) {
-		i, bit := f.probe(h, n)
-		f[i] |= bit
+// seek moves to the first key of a slice whose hash is not below h.
+func (c *sliceCursor) seek(sl *slice, h *keyHash) error {
+	c.prefix = sl.keyRows()
+	k, v := seekBefore(c.rows, slices.Concat(c.prefix, h[:], []byte{0}))
+	if !bytes.HasPrefix(k, c.prefix) { // the first hash of the slice is above h
+		k, v = c.rows.Seek(c.prefix)
 	}
+	err := c.enter(k, v)
+	for err == nil && c.entry != nil && compareHashes(c.hash, h) < 0 {
+		err = c.next()
+	}
+	return err
 }
 
-func (f filter) has(h keyHash) bool {
-	for n := range uint64(filterProbes) {
-		if i, bit := f.probe(h, n); f[i]&bit == 0 {
-			return false
-		}
+// enter moves to the first key of a row.
+func (c *sliceCursor) enter(k, v []byte) error {
+	c.entry = nil
+	if !bytes.HasPrefix(k, c.prefix) {
+		return nil
 	}
-	return true
+	keys, err := unseal(k, v)
+	if err != nil {
+		return err
+	}
+	c.rest = reader{rest: keys}
+	return c.next()
+}
+
+func (c *sliceCursor) next() error {
+	if len(c.rest.rest) == 0 {
+		return c.enter(c.rows.Next())
+	}
+	h, entry := c.rest.bytes(hashLen), c.rest.text()
+	if c.rest.failed {
+		return errRow
+	}
+	c.hash, c.entry = (*keyHash)(h), entry
+	return nil
 }

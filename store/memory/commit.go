@@ -13,7 +13,9 @@ import (
 )
 
 // UnitParts says what else than single appends a unit may have.
-func (s *Store) UnitParts() []string { return []string{"keys", "conditions", "transactions"} }
+func (s *Store) UnitParts() []string {
+	return []string{"keys", "conditions", "transactions", "record-keys"}
+}
 
 // Commit judges all parts of a unit, and carries them out if all are in order.
 func (s *Store) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
@@ -33,6 +35,13 @@ func (s *Store) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
 		if err := s.admit(&u, &u.Appends[i]); err != nil {
 			return nil, u.Fault("appends", i, err)
 		}
+	}
+	leftOut, err := s.leaveOutKnown(&u)
+	if err != nil {
+		return nil, err
+	}
+	if leftOut.Duplicate {
+		return []store.Ack{leftOut}, nil
 	}
 	repeats, err := s.repeated(&u)
 	if err == nil && repeats == nil || store.CodeOf(err) == store.CodeOutOfOrderSequence {
@@ -56,6 +65,9 @@ func (s *Store) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
 		acks[i] = s.write(&u.Appends[i], s.attempt(&u, i))
 	}
 	s.useKey(&u, acks)
+	if u.RecordKeys != nil {
+		s.useRecordKeys(&u, &acks[0], leftOut)
+	}
 	for i := range u.Positions {
 		s.commitPosition(&u, &u.Positions[i])
 	}
@@ -69,7 +81,7 @@ func (s *Store) admit(u *store.Unit, a *store.Append) error {
 	if err != nil {
 		return err
 	}
-	if a.Producer == nil && u.Key == nil && p.topic.Config.RequireIdempotence {
+	if a.Producer == nil && u.Key == nil && u.RecordKeys == nil && p.topic.Config.RequireIdempotence {
 		return store.Errorf(store.CodeIdempotenceRequired, "topic %q takes no appends without a producer id or a key", p.topic.Name)
 	}
 	if err := store.CheckSize(p.topic.Config, &a.Batch); err != nil {

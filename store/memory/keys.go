@@ -12,8 +12,9 @@ type keyOf struct{ principal, text string }
 
 // used is what was stored with a key in a topic.
 type used struct {
-	payload sequence.Digest
-	places  []place // of the appends to the topic
+	payload  sequence.Digest
+	places   []place // of the appends to the topic
+	ofRecord bool    // the key is that of one record of a batch, and has no payload
 }
 
 // place is where an append went, and what a repeat hears.
@@ -37,6 +38,14 @@ func (s *Store) payload(u *store.Unit) sequence.Digest {
 	return digest(parts...)
 }
 
+// samePayload reports whether a unit can be a repeat of what was stored with its key.
+func (s *Store) samePayload(k *used, u *store.Unit) bool {
+	if k.ofRecord {
+		return len(u.Appends) == 1 && u.Appends[0].Batch.Count == 1 && len(u.Positions) == 0
+	}
+	return k.payload == s.payload(u)
+}
+
 // repeatedKey gives the answers to a unit whose key has been used for the same payload, in all
 // topics that it appends to.
 func (s *Store) repeatedKey(u *store.Unit) ([]store.Ack, error) {
@@ -53,7 +62,7 @@ func (s *Store) repeatedKey(u *store.Unit) ([]store.Ack, error) {
 		if ok && first == nil {
 			first, part = &k.places[0], i
 		}
-		if !ok || n >= len(k.places) || !u.Key.AnyPayload && k.payload != s.payload(u) {
+		if !ok || n >= len(k.places) || !u.Key.AnyPayload && !s.samePayload(&k, u) {
 			same = false
 			continue
 		}
@@ -83,7 +92,7 @@ func (s *Store) useKey(u *store.Unit, acks []store.Ack) {
 		acks[i].KeyExpiresAt = fromMillis(min(s.clock+u.Key.LifetimeMs(&t.Config), sequence.Max))
 		again := acks[i]
 		again.Duplicate = true
-		entries[t] = used{s.payload(u), append(entries[t].places, place{u.Appends[i].Partition, again})}
+		entries[t] = used{payload: s.payload(u), places: append(entries[t].places, place{u.Appends[i].Partition, again})}
 	}
 	for t, entry := range entries {
 		t.keys[keyOf{u.Principal, u.Key.Text}] = entry

@@ -107,8 +107,8 @@ func (e *Engine) stored(u *store.Unit, acks []store.Ack, took time.Duration) {
 			waited = min(int64(ack.Held), 1)
 			e.counts.Accepted++
 			e.counts.Held += waited
-			e.counts.Records += int64(a.Batch.Count)
-			e.counts.Bytes += int64(len(a.Batch.Bytes))
+			e.counts.Records += int64(a.Batch.Count - ack.DuplicateRecords)
+			e.counts.Bytes += int64(len(a.Batch.Bytes) - ack.DuplicateBytes)
 		}
 		held, duplicate = max(held, ack.Held), duplicate || ack.Duplicate
 		if a.Producer == nil {

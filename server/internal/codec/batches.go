@@ -122,6 +122,9 @@ func BinaryBatch(body []byte) (batch.Batch, error) {
 	}
 	var l limiter
 	b, err := batch.ParseEach(body, func(i int, rec *batch.Record) error {
+		if err := roomForRecord(i); err != nil {
+			return err
+		}
 		at := func(member string) string { return "/records/" + strconv.Itoa(i) + member }
 		// The codec knows JSON less strictly: a value such as {"a":1,"a":2} could be stored, and then no
 		// strict reader could read the page that holds it.
@@ -136,6 +139,9 @@ func BinaryBatch(body []byte) (batch.Batch, error) {
 	}
 	return b, cmp.Or(err, l.err())
 }
+
+// typeJSON is the type of a line of NDJSON, and of an element of an array.
+var typeJSON = place.Type{Field: MediaJSON, Media: MediaJSON}
 
 // BodyBatch makes a batch of a body that a sender has written, which is empty for NDJSON without lines. Each record is rec
 // with a value. The digest leaves out the headers, which may change between attempts. If a record is only beyond a
@@ -160,8 +166,8 @@ func BodyBatch(body []byte, t place.Type, rec batch.Record) (batch.Batch, error)
 	if t.Media == MediaNDJSON {
 		err = byLine(d.eachLine(func() error {
 			_, err := d.raw()
-			if err == nil {
-				place.SetValue(&rec, place.Type{Field: MediaJSON, Media: MediaJSON}, d.text)
+			if err = cmp.Or(roomForRecord(d.builder.Len()), err); err == nil {
+				place.SetValue(&rec, typeJSON, d.text)
 				add()
 			}
 			return err

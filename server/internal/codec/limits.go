@@ -16,6 +16,8 @@ type limiter struct{ errs []openapi.MemberError }
 
 const maxRefusals = 10
 
+var tooManyHeaders = "must have at most " + strconv.Itoa(store.MaxHeaders) + " elements"
+
 func (l *limiter) refuse(pointer, detail string) {
 	if len(l.errs) < maxRefusals {
 		l.errs = append(l.errs, openapi.MemberError{Pointer: pointer, Detail: detail})
@@ -48,7 +50,7 @@ func (l *limiter) record(r *batch.Record, at func(member string) string) {
 		l.refuse(at("/contentType"), "must be at most "+strconv.Itoa(store.MaxContentType)+" bytes")
 	}
 	if len(r.Headers) > store.MaxHeaders {
-		l.refuse(at("/headers"), "must have at most "+strconv.Itoa(store.MaxHeaders)+" elements")
+		l.refuse(at("/headers"), tooManyHeaders)
 	}
 	for i, h := range r.Headers {
 		if len(h.Name) < 1 || len(h.Name) > store.MaxHeaderName {
@@ -57,6 +59,18 @@ func (l *limiter) record(r *batch.Record, at func(member string) string) {
 		if len(h.Value) > store.MaxHeaderValue {
 			l.refuse(at("/headers/"+strconv.Itoa(i)+"/value"), "must be at most "+strconv.Itoa(store.MaxHeaderValue)+" bytes")
 		}
+	}
+}
+
+// roomForRecord fails if a batch with so many records cannot have another. That ends the decoding, unlike other limits:
+// a small compressed body can have millions of records, and reading them would take seconds.
+func roomForRecord(records int) error {
+	if records < store.MaxBatchRecords {
+		return nil
+	}
+	return &store.Error{
+		Code: store.CodeTooLarge, Limit: store.MaxBatchRecords, Actual: int64(records) + 1, // that many at least
+		Detail: "the batch has more than the " + strconv.Itoa(store.MaxBatchRecords) + " records that are allowed",
 	}
 }
 

@@ -3,11 +3,13 @@ package codec
 import (
 	"bytes"
 	"errors"
+	"iter"
 	"strconv"
 	"strings"
 
 	"github.com/oncelog/oncelog/server/internal/place"
 	"github.com/oncelog/oncelog/server/internal/problem"
+	"github.com/oncelog/oncelog/store"
 )
 
 const notUTF8 = "is not valid JSON: it is not UTF-8"
@@ -28,22 +30,47 @@ func JSONText(body []byte) ([]byte, error) {
 	return body, nil
 }
 
-func blank(text []byte) bool { return len(bytes.TrimLeft(text, " \t\r\n")) == 0 }
+// space is the white space of JSON.
+const space = " \t\r\n"
 
-// eachLine opens each line of an NDJSON body that is not blank, and calls read for its value. Any line may begin with
-// a byte order mark, as in files that were joined.
+func blank(text []byte) bool { return spaceLen(text) == len(text) }
+
+// spaceLen returns the length of the white space with which a text begins.
+func spaceLen(text []byte) int {
+	for i, c := range text {
+		if c != ' ' && c != '\n' && c != '\r' && c != '\t' {
+			return i
+		}
+	}
+	return len(text)
+}
+
+// lines returns the lines of NDJSON that are not blank, without their ends, and their numbers from 0. Any line may
+// begin with a byte order mark, as in files that were joined.
+func lines(text []byte) iter.Seq2[int, []byte] {
+	return func(yield func(int, []byte) bool) {
+		for number := 0; len(text) > 0; number++ {
+			if n := bytes.LastIndexByte(text[:spaceLen(text)], '\n') + 1; n > 0 { // all at once: there may be millions
+				number += bytes.Count(text[:n], []byte("\n"))
+				text = text[n:]
+			}
+			var line []byte
+			line, text, _ = bytes.Cut(text, []byte("\n"))
+			if line = bytes.TrimRight(place.TrimBOM(line), "\r"); !blank(line) && !yield(number, line) {
+				return
+			}
+		}
+	}
+}
+
+// eachLine opens each line of an NDJSON body that is not blank, and calls read for its value.
 func (d *decoder) eachLine(read func() error) error {
 	text, err := JSONText(d.body)
 	if err != nil {
 		return err
 	}
-	number := int64(-1)
-	for line := range bytes.Lines(text) {
-		number++
-		if line = bytes.TrimRight(place.TrimBOM(line), "\r\n"); blank(line) {
-			continue
-		}
-		d.prefix = strconv.AppendInt(append(d.prefix[:0], "/records/"...), number, 10)
+	for number, line := range lines(text) {
+		d.prefix = strconv.AppendInt(append(d.prefix[:0], "/records/"...), int64(number), 10)
 		d.open(line)
 		if err := read(); err != nil {
 			return err
@@ -67,11 +94,11 @@ func (d *decoder) atEnd() error {
 	return problem.Malformed(string(d.prefix), "something follows the JSON value; "+advice)
 }
 
-// CountLines returns the number of lines that are not blank.
+// CountLines returns the number of lines that are not blank, but at most as many as a batch may have.
 func CountLines(body []byte) (n int64) {
-	for line := range bytes.Lines(body) {
-		if !blank(line) {
-			n++
+	for range lines(body) {
+		if n++; n == store.MaxBatchRecords {
+			break
 		}
 	}
 	return n

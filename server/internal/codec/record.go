@@ -3,10 +3,13 @@ package codec
 import (
 	"cmp"
 	"math/bits"
+	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/oncelog/oncelog/server/internal/place"
 	"github.com/oncelog/oncelog/server/internal/problem"
+	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
 )
 
@@ -37,6 +40,9 @@ func (d *decoder) recordMembers() []member {
 
 // record reads one record and adds it to the batch.
 func (d *decoder) record() error {
+	if err := roomForRecord(d.builder.Len()); err != nil {
+		return err
+	}
 	d.scratch, d.json = d.scratch[:0], nil
 	d.rec = batch.Record{Headers: d.rec.Headers[:0], Timestamp: batch.NoTimestamp, ValueForm: batch.FormJSON}
 	given, err := d.object(d.members)
@@ -107,6 +113,9 @@ func (d *decoder) bytes(form batch.Form, as *batch.Form, to *[]byte) func() erro
 }
 
 func (d *decoder) header() error {
+	if len(d.rec.Headers) > store.MaxHeaders { // there may be millions more
+		return problem.Invalid(strings.TrimSuffix(d.at(""), "/"+strconv.Itoa(store.MaxHeaders)), tooManyHeaders)
+	}
 	var h batch.Header
 	given, err := d.object([]member{{name: "name", to: &h.Name}, {name: "value", to: &h.Value}})
 	if err == nil && given != 0b11 {

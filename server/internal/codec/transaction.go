@@ -66,6 +66,8 @@ func (t *transaction) append() error {
 		{name: "expectedOffset", to: &id[3]},
 	})
 	switch {
+	case problem.CodeOf(err) == store.CodeTooLarge:
+		return problem.PointAt(err, "/appends/"+strconv.Itoa(len(t.unit.Appends)))
 	case err != nil:
 		return err
 	case d.builder.Len() == 0:

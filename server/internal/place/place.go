@@ -29,6 +29,7 @@ const (
 	Body   Kind = "body"   // body:/data/id, a JSON pointer
 	Form   Kind = "form"   // form:MessageSid, in a URL-encoded or multipart form
 	Digest Kind = "digest" // the SHA-256 of the body, in hex
+	Each   Kind = "each"   // each:/id or each:digest, which are body:/id and digest for each record of the body
 )
 
 // Place says where in a request a text is.
@@ -45,10 +46,11 @@ func Parse(text string) (Place, error) {
 	case p.Kind == Header && Credential(name):
 		return Place{}, errors.New("must not be the header " + name + ", which holds credentials")
 	case p.Kind == Header && name != "", p.Kind == Form && name != "", p.Kind == Digest && !named,
-		p.Kind == Body && jsontext.Pointer(name).IsValid():
+		p.Kind == Body && jsontext.Pointer(name).IsValid(),
+		p.Kind == Each && named && (name == string(Digest) || jsontext.Pointer(name).IsValid()):
 		return p, nil
 	}
-	return Place{}, errors.New("must be header:NAME, body: and a JSON pointer such as body:/id, form:FIELD, or digest")
+	return Place{}, errors.New("must be header:NAME, body: and a JSON pointer such as body:/id, form:FIELD, or digest; for each record, each:/id or each:digest")
 }
 
 // String returns what [Parse] takes.
@@ -84,8 +86,12 @@ func (p Place) find(h http.Header, body []byte) (text string, kind jsontext.Kind
 	var found []string
 	switch p.Kind {
 	case Digest:
-		sum := sha256.Sum256(body)
-		return hex.EncodeToString(sum[:]), '"', nil
+		return digest(body), '"', nil
+	case Each: // the body is one record
+		if p.Name == string(Digest) {
+			return digest(body), '"', nil
+		}
+		return p.inJSON(body)
 	case Header:
 		found = h.Values(p.Name)
 	case Form:
@@ -105,6 +111,11 @@ func (p Place) find(h http.Header, body []byte) (text string, kind jsontext.Kind
 		return found[0], '"', nil
 	}
 	return "", 0, &Error{p, repeated}
+}
+
+func digest(body []byte) string {
+	sum := sha256.Sum256(body)
+	return hex.EncodeToString(sum[:])
 }
 
 func (p Place) inJSON(text []byte) (string, jsontext.Kind, error) {
@@ -236,6 +247,5 @@ func Shorten(text string) string {
 	if len(text) <= store.MaxKey {
 		return text
 	}
-	sum := sha256.Sum256([]byte(text))
-	return "sha256:" + hex.EncodeToString(sum[:])
+	return "sha256:" + digest([]byte(text))
 }

@@ -1,0 +1,173 @@
+package bolt
+
+import (
+	"bytes"
+	"errors"
+	"math"
+	"slices"
+
+	"go.etcd.io/bbolt"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/oncelog/oncelog/store/sequence"
+)
+
+// loadKeys loads the recent keys and the filters of the slices. If a row is damaged, it returns an error.
+func (s *Store) loadKeys(tx *bbolt.Tx) error {
+	k := &s.keys
+	errRecent := k.loadRecent(tx)
+	old, errOld := s.loadOldSlices(tx)
+	current, err := s.loadSlices(tx)
+	k.trie.Store(new(sliceTrie).withFlush(slices.Concat(old, current)))
+	err = errors.Join(errRecent, errOld, err)
+	k.damaged = err != nil
+	return err
+}
+
+func (k *keyIndex) loadRecent(tx *bbolt.Tx) error {
+	c := inKeys.of(tx).Cursor()
+	for key, v := c.First(); key != nil && key[0] == keysRecent; key, v = c.Next() {
+		row, err := unseal(key, v)
+		if err == nil {
+			err = eachKey(row, k.recent.add)
+		}
+		if err != nil {
+			return err
+		}
+		if k.next == 0 {
+			k.first = numberOfKeys(key)
+		}
+		k.next = numberOfKeys(key) + 1
+	}
+	return nil
+}
+
+// loadOldSlices loads the slices of formats 1 and 2. They serve as they are until they are merged.
+func (s *Store) loadOldSlices(tx *bbolt.Tx) (all []*slice, err error) {
+	const keyLen = 50 // usually
+	c := inKeys.of(tx).Cursor()
+	for key, v := c.Seek([]byte{keysOldFilter}); key != nil && key[0] == keysOldFilter; key, v = c.Next() {
+		if discarded(s.garbage, inKeys, key) {
+			continue
+		}
+		row, err := unseal(key, v)
+		if err != nil {
+			return nil, err
+		}
+		b := reader{rest: row}
+		sl := &slice{number: numberOfKeys(key), latest: b.number(sequence.Max), ttl: b.number(sequence.Max)}
+		if len(b.rest) == 0 {
+			return nil, errRow
+		}
+		sl.oldFilter, sl.bytes = bytes.Clone(b.rest), int64(len(b.rest))*8/oldFilterBits*keyLen
+		all = append(all, sl)
+	}
+	return all, nil
+}
+
+// loadSlices loads the slices of the current format. It loads several at a time, because after a reboot each page has to
+// come from the disk.
+func (s *Store) loadSlices(tx *bbolt.Tx) ([]*slice, error) {
+	const atOnce = 16
+	all, err := listSlices(tx)
+	if err != nil {
+		return nil, err
+	}
+	var loaders errgroup.Group
+	loaders.SetLimit(atOnce)
+	for _, sl := range all {
+		s.keys.lastSlice.Store(sl.number)
+		loaders.Go(func() error { return s.view(sl.load) })
+	}
+	if err := loaders.Wait(); err != nil {
+		return nil, err
+	}
+	return all, nil
+}
+
+// listSlices returns the slices of the current format that have rows, with nothing but their numbers.
+func listSlices(tx *bbolt.Tx) (all []*slice, err error) {
+	c, from := inKeys.of(tx).Cursor(), keysKey(keysSlice, 0)
+	for key, _ := c.Seek(from); key != nil; key, _ = c.Seek(from) {
+		// Only damage puts a row here that is out of order, and the loop would never end.
+		if len(key) < len(from) || key[0] != keysSlice || bytes.Compare(key, from) < 0 || numberOfKeys(key) == math.MaxUint64 {
+			return nil, errRow
+		}
+		all = append(all, &slice{number: numberOfKeys(key)})
+		from = keysKey(keysSlice, numberOfKeys(key)+1)
+	}
+	return all, nil
+}
+
+// load reads what description has written.
+func (sl *slice) load(tx *bbolt.Tx) error {
+	const mostBlocks = 1 << 24
+	c, key := inKeys.of(tx).Cursor(), keysKey(keysSlice, sl.number, sliceHeader)
+	found, v := c.Seek(key)
+	header, err := unseal(key, v)
+	if err != nil || !bytes.Equal(found, key) {
+		return errRow
+	}
+	b := reader{rest: header}
+	sl.latest, sl.ttl, sl.bytes = b.number(sequence.Max), b.number(sequence.Max), b.number(sequence.Max)
+	sl.prefix.depth = int(b.number(mostDepth))
+	sl.prefix.bits = int(b.number(1<<(sl.prefix.depth*fanOutBits) - 1))
+	length := int(b.number(mostBlocks)) * blockLen
+	if b.failed || length == 0 {
+		return errRow
+	}
+	for sl.filter = make(filter, 0, length); len(sl.filter) < length; {
+		_, v := c.Next()
+		piece, err := unseal(sl.filterKey(len(sl.filter)), v)
+		if err != nil || len(piece) == 0 || len(sl.filter)+len(piece) > length {
+			return errRow
+		}
+		sl.filter = append(sl.filter, piece...)
+	}
+	return nil
+}
+
+// mendKeys deletes the damaged rows of idempotency keys in a restored copy. With them, the store would refuse every key
+// for ever, because it might be one of theirs. A slice that so loses its header or a part of its filter is written anew.
+func mendKeys(db *bbolt.DB) error {
+	err := db.Update(func(tx *bbolt.Tx) error {
+		var damaged [][]byte
+		err := inKeys.of(tx).ForEach(func(k, v []byte) error {
+			if _, err := unseal(k, v); err != nil {
+				damaged = append(damaged, k)
+			}
+			return nil
+		})
+		for _, k := range damaged {
+			err = errors.Join(err, inKeys.of(tx).Delete(k))
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return db.Update(func(tx *bbolt.Tx) error {
+		all, err := listSlices(tx)
+		if len(all) == 0 {
+			return err
+		}
+		var index keyIndex
+		index.lastSlice.Store(all[len(all)-1].number)
+		for _, sl := range all {
+			if sl.load(tx) != nil {
+				err = errors.Join(err, sl.rewrite(tx, &sliceWriter{index: &index, clock: &clock{}}))
+			}
+		}
+		return err
+	})
+}
+
+// rewrite replaces a slice by what a writer makes of its keys.
+func (sl *slice) rewrite(tx *bbolt.Tx, w *sliceWriter) error {
+	m := merge{inputs: []*slice{sl}}
+	if _, err := m.read(tx, new(keyHash), w, math.MaxInt64); err != nil {
+		return err
+	}
+	_, rows := w.finish()
+	return errors.Join(sl.delete(tx), putRows(tx, rows))
+}

@@ -1,0 +1,251 @@
+package bolt
+
+import (
+	"cmp"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+
+	"go.etcd.io/bbolt"
+
+	"github.com/oncelog/oncelog/store/bolt/boltfile"
+)
+
+// The merger deletes the slices that have expired, and merges the others. It changes nothing that a client can see, so it
+// needs neither the journal nor the committer, and a follower has one of its own. Each of its transactions writes or
+// deletes whole slices, so a checkpoint waits for it only briefly. It writes the new slices first. After a crash, some
+// keys are therefore in two slices, until they meet in a later merge.
+
+// merger is the state of the goroutine that tends the slices.
+type merger struct {
+	running atomic.Bool
+	// Only that goroutine uses these.
+	retired   []*slice // that are in the file, but no longer in the trie
+	notBefore int64    // the arrival time until which merges pause because the disk was full
+}
+
+// mergePause is how long merges pause after the disk had no room for one (ms).
+const mergePause = 60 * 1000
+
+// tendKeys has expired keys dropped and slices merged, in the background. Only the committer calls it.
+func (s *Store) tendKeys(now int64) {
+	k := &s.keys
+	if k.damaged || s.failed() != nil {
+		return
+	}
+	k.now.Store(now)
+	if k.flushing != nil && s.saving.Load() == nil {
+		s.mu.Lock()
+		k.release()
+		s.mu.Unlock()
+	}
+	if k.stale() {
+		s.checkpoint()
+	}
+	if !k.merger.running.CompareAndSwap(false, true) {
+		return
+	}
+	s.upkeep.Go(func() {
+		defer k.merger.running.Store(false)
+		for more := true; s.dropSlices() == nil && more && s.closing.Err() == nil; {
+			more = s.mergeNext()
+		}
+	})
+}
+
+// dropSlices retires the slices whose last key has expired, and deletes all retired ones.
+func (s *Store) dropSlices() error {
+	k, now := &s.keys, s.keys.now.Load()
+	var expired []*slice
+	for _, sl := range k.trie.Load().all {
+		if last := (keyEntry{at: sl.latest, ttl: sl.ttl}); last.expired(&s.clock, now) {
+			expired = append(expired, sl)
+		}
+	}
+	if len(expired) > 0 {
+		k.replace(expired, nil)
+	}
+	for m := &k.merger; len(m.retired) > 0; {
+		some := m.retired[:min(len(m.retired), fanOut)]
+		if err := s.deleteSlices(some); err != nil {
+			return err
+		}
+		m.retired = slices.Delete(m.retired, 0, len(some))
+		if err := s.closing.Err(); err != nil { // not before: what a merge has left would be in the file twice
+			return err
+		}
+	}
+	return nil
+}
+
+// replace puts slices that the file has into the trie, and retires others.
+func (k *keyIndex) replace(old, fresh []*slice) {
+	k.changeTrie(func(t *sliceTrie) *sliceTrie { return t.withReplaced(old, fresh) })
+	for _, sl := range old {
+		sl.retired.Store(true)
+	}
+	k.merger.retired = append(k.merger.retired, old...)
+}
+
+func (s *Store) deleteSlices(all []*slice) error {
+	return s.update(func(tx *bbolt.Tx) error {
+		for _, sl := range all {
+			if err := sl.delete(tx); err != nil {
+				return err
+			}
+		}
+		boltfile.Release(tx) // or the process would seem to hold all keys that it has ever merged
+		return nil
+	})
+}
+
+// mergeNext does the most urgent merge, and reports whether it is worth looking for another.
+func (s *Store) mergeNext() bool {
+	k, now := &s.keys, s.keys.now.Load()
+	m := s.planMerge(now)
+	if m == nil || now < k.merger.notBefore || s.lookAtDisk() < 2*m.bytes { // the rest of the space is for records
+		return false
+	}
+	made, err := s.writeMerged(m)
+	if err == nil {
+		k.replace(m.inputs, made)
+	} else {
+		k.merger.retired = append(k.merger.retired, made...)
+	}
+	switch {
+	case errors.Is(err, errNoRoom):
+		k.merger.notBefore = now + mergePause
+	case err != nil && s.closing.Err() == nil && s.failed() == nil:
+		s.log.Error("stored idempotency keys cannot be read, so they are not merged; oncelog check tells more", slog.Any("error", err))
+		for _, sl := range m.inputs {
+			sl.unreadable = true
+		}
+	}
+	return err == nil
+}
+
+// merge is slices of one node that become others.
+type merge struct {
+	inputs []*slice
+	bytes  int64 // of their keys
+	depth  int   // of the new slices
+}
+
+// planMerge finds the node with the most slices of one class of lifetimes, if they are enough, and takes the oldest.
+// Slices of formats 1 and 2 have all lifetimes, and are always merged.
+func (s *Store) planMerge(now int64) *merge {
+	type kind struct {
+		prefix hashPrefix
+		class  int
+	}
+	const oldFormat = -1
+	alike := map[kind][]*slice{}
+	var most []*slice
+	for _, sl := range s.keys.trie.Load().all {
+		of, enough := kind{sl.prefix, lifetimeClass(sl.ttl)}, fanOut
+		switch {
+		case sl.unreadable || sl.prefix.depth == mostDepth:
+			continue
+		case sl.oldFilter != nil:
+			of.class, enough = oldFormat, 1
+		case s.clock.age(sl.latest, now) > sl.ttl/2:
+			continue // merged with newer keys, it would stay much longer
+		}
+		if alike[of] = append(alike[of], sl); len(alike[of]) >= enough && len(alike[of]) > len(most) {
+			most = alike[of]
+		}
+	}
+	if most == nil {
+		return nil
+	}
+	slices.SortFunc(most, func(a, b *slice) int { return cmp.Compare(a.latest, b.latest) })
+	m := &merge{inputs: most[:min(len(most), fanOut)], depth: most[0].prefix.depth}
+	for _, sl := range m.inputs {
+		m.bytes += sl.bytes
+	}
+	if m.bytes > s.mostSliceBytes() { // small ones become one slice in the same node
+		m.depth++
+	}
+	return m
+}
+
+// mostSliceBytes limits the slices that a merge writes.
+func (s *Store) mostSliceBytes() int64 { return 2 * int64(s.opts.sliceBytes) }
+
+// writeMerged writes the new slices of a merge, those of one node at a time. It returns those that it has written, even
+// with an error.
+func (s *Store) writeMerged(m *merge) (written []*slice, err error) {
+	for from := new(keyHash); from != nil; {
+		w := s.newSliceWriter(m.depth)
+		err := s.view(func(tx *bbolt.Tx) (err error) {
+			from, err = m.read(tx, from, w, s.mostSliceBytes())
+			return err
+		})
+		if err = cmp.Or(s.closing.Err(), err); err != nil {
+			return written, err
+		}
+		made, rows := w.finish()
+		err = s.update(func(tx *bbolt.Tx) error {
+			inKeys.of(tx).FillPercent = full
+			return putRows(tx, rows)
+		})
+		if err != nil {
+			return written, err
+		}
+		written = append(written, made...)
+	}
+	return written, nil
+}
+
+// read gives the keys of the inputs to a writer, from a hash on, until they belong to another node or are more than
+// mostBytes. It returns the hash to go on with, or nil at the end.
+func (m *merge) read(tx *bbolt.Tx, from *keyHash, w *sliceWriter, mostBytes int64) (*keyHash, error) {
+	cursors := make([]sliceCursor, len(m.inputs))
+	for i, sl := range m.inputs {
+		cursors[i].rows = inKeys.of(tx).Cursor()
+		if err := cursors[i].seek(sl, from); err != nil {
+			return nil, err
+		}
+	}
+	var last *keyHash
+	for {
+		c := lowest(cursors)
+		switch {
+		case c == nil:
+			return nil, nil //nolint:nilnil // the end
+		case last != nil && *last == *c.hash: // an older entry of the same key
+		case w.bytes > 0 && prefixOf(c.hash, m.depth) != w.prefix, int64(w.bytes) > mostBytes:
+			return new(*c.hash), nil
+		default:
+			w.add(c.hash, c.entry)
+			last = c.hash
+		}
+		if err := c.next(); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// lowest returns the cursor with the lowest hash, and among those the one with the newest entry. It returns nil if all
+// are at their ends.
+func lowest(cursors []sliceCursor) (best *sliceCursor) {
+	for i := range cursors {
+		c := &cursors[i]
+		if c.entry == nil {
+			continue
+		}
+		if best == nil {
+			best = c
+		} else if order := compareHashes(c.hash, best.hash); order < 0 || order == 0 && storedAt(c.entry) > storedAt(best.entry) {
+			best = c
+		}
+	}
+	return best
+}
+
+func storedAt(entry []byte) int64 {
+	var e keyEntry
+	e.decodeTimes(&reader{rest: entry})
+	return e.at
+}
