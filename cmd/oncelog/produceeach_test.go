@@ -39,20 +39,12 @@ func TestProduceEach(t *testing.T) {
 
 	running := g.run("produce", "t", "--idempotency-key-from", "each:digest")
 	fmt.Fprintln(running.in, `"a line of a pipe that stays open"`)
-	if err := until(t.Context(), func() error { return g.endsAt("t", 5) }); err != nil {
-		t.Error(err)
+	stored, err := g.client.Records(t.Context(), "t", 0, producer.Read{Offset: "4", Wait: 30 * time.Second})
+	if err != nil || len(stored.Records) != 1 {
+		t.Errorf("while the input is open: %+v, %v", stored, err)
 	}
 	running.in.Close()
 	running.wait(exitOK)
-}
-
-// endsAt fails unless the first partition of a topic has so many records.
-func (g *gateway) endsAt(topic string, want int64) error {
-	p, err := g.client.Partition(g.tb.Context(), topic, 0)
-	if err == nil && p.NextOffset != want {
-		err = fmt.Errorf("the topic has %d records, want %d", p.NextOffset, want)
-	}
-	return err
 }
 
 func TestAppendEach(t *testing.T) {

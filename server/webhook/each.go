@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"hash/maphash"
 	"unicode/utf8"
 
 	"github.com/oncelog/oncelog/server/internal/codec"
@@ -32,7 +33,9 @@ func (h *Hook) receiveEach(req *signature.Request) (Delivery, error) {
 	first := r.record(&signature.Request{Header: req.Header, Body: events.Values[0]}, events.Keys[0])
 	headersOnly := batch.Record{Headers: first.Headers}
 	repeatHeaders := headersOnly.PayloadBytes()*len(events.Keys) <= mostRepeatedHeaders
+	hashes := make([]uint64, len(events.Keys))
 	b, err := events.Batch(func(i int, rec *batch.Record) {
+		hashes[i] = maphash.Bytes(bodySeed, events.Values[i])
 		rec.Key, rec.KeyForm, rec.Headers = r.recordKey(req.Header, events.Values[i], events.Keys[i]), batch.FormBytes, nil
 		if utf8.Valid(rec.Key) {
 			rec.KeyForm = batch.FormText
@@ -43,7 +46,7 @@ func (h *Hook) receiveEach(req *signature.Request) (Delivery, error) {
 	})
 	b.PayloadBytes, b.LargestRecord = len(req.Body), len(req.Body) // the limit is about the body, as for a single event
 	partition := store.Partition{Topic: h.topic.Name, Number: batch.KeyPartition(first.Key, h.topic.Partitions)}
-	return Delivery{Reply: r.Receipt, Unit: store.Unit{
+	return Delivery{Reply: r.Receipt, eventHashes: hashes, Unit: store.Unit{
 		Principal:  Principal(h.topic.Name),
 		RecordKeys: &store.RecordKeys{Texts: events.Keys, AtLeast: keepIDs},
 		Appends:    []store.Append{{Partition: partition, Batch: b}},
