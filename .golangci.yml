@@ -304,6 +304,7 @@ linters:
             - github.com/oncelog/oncelog/store/fair$
             - github.com/oncelog/oncelog/store/sequence$
             - github.com/oncelog/oncelog/server/access$
+            - github.com/oncelog/oncelog/server/internal/codec$
             - github.com/oncelog/oncelog/server/internal/place$
             - github.com/oncelog/oncelog/server/internal/problem$
             - github.com/oncelog/oncelog/server/internal/status$

@@ -42,7 +42,7 @@ type Limits struct {
 	ProducerWindow int64 `json:"producerWindow" validate:"required" example:"5"`
 	// The highest sequence, offset and producer id.
 	MaxSequence int64 `json:"maxSequence" validate:"required" example:"9007199254740991"`
-	// The optional features that the storage engine supports: keys, key-lookup, names,
+	// The optional features that the storage engine supports: keys, record-keys, key-lookup, names,
 	// conditions, transactions, consumers, roll, snapshots, backup, expire-producer, hooks, push, streams.
 	Capabilities []string `json:"capabilities" validate:"required" example:"roll,snapshots,backup,expire-producer"`
 	// The prefixes of short-lived topics.

@@ -11,7 +11,8 @@ type SourceRequest struct {
 type SourceSettings struct {
 	// The sender, which decides how the signature and the event id are found.
 	Preset string `json:"preset" validate:"required" enums:"standard,stripe,github,shopify,slack,twilio,hmac,token" example:"stripe"`
-	// Where the event id is: header:{name} or body:{JSON pointer}. Default: that of the preset; hmac and token have none.
+	// Where the event id is: header:{name} or body:{JSON pointer}. With each:{JSON pointer}, a body that is an array
+	// becomes a record for each element. Default: that of the preset; hmac and token have none.
 	IdempotencyKeyFrom string `json:"idempotencyKeyFrom,omitzero"`
 	// Where the record key is, in the same notation. Default: it is the event id.
 	KeyFrom string `json:"keyFrom,omitzero"`

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/request"
 	"github.com/oncelog/oncelog/server/webhook"
@@ -74,6 +73,9 @@ func (s *Server) receiveWebhook(x *request.Exchange, r *http.Request, st store.E
 	if err != nil {
 		return err
 	}
+	if len(d.Unit.Appends) == 0 && d.Reply == nil { // an empty list of events
+		return x.JSON(http.StatusOK, noRecords(store.Partition{Topic: x.Partition.Topic}, true))
+	}
 	if len(d.Unit.Appends) == 0 {
 		return s.handshakeWith(x, d.Reply)
 	}
@@ -91,11 +93,7 @@ func (s *Server) receiveWebhook(x *request.Exchange, r *http.Request, st store.E
 	if d.Reply != nil {
 		return writeReply(x, d.Reply)
 	}
-	out := appendBody(d.Unit.Appends[0].Partition, &acks[0])
-	return x.JSON(http.StatusOK, openapi.AppendRecordResponse{
-		Topic: out.Topic, Partition: out.Partition, Offset: out.BaseOffset, Count: 1,
-		Duplicate: out.Duplicate, AppendedAt: out.AppendedAt, KeyExpiresAt: out.KeyExpiresAt,
-	})
+	return x.JSON(http.StatusOK, recordAnswer(&d.Unit, &acks[0]))
 }
 
 // @Summary		Test a webhook's URL

@@ -43,7 +43,7 @@ func Capabilities(e Engine) []string {
 
 // Units is implemented by engines whose Commit supports more than single appends.
 type Units interface {
-	// UnitParts returns those of "keys", "conditions" and "transactions" that Commit supports.
+	// UnitParts returns those of "keys", "conditions", "transactions" and "record-keys" that Commit supports.
 	UnitParts() []string
 }
 

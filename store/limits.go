@@ -114,6 +114,9 @@ func TooDeep(value []byte) bool {
 
 // CheckUnit fails with CodeInvalidArgument if a unit is too large or its parts conflict.
 func CheckUnit(u *Unit) *Error {
+	if err := checkRecordKeys(u); err != nil {
+		return err
+	}
 	switch {
 	case len(u.Appends) > MaxAppends:
 		return &Error{Code: CodeInvalidArgument, Pointer: "/appends", Detail: fmt.Sprintf("at most %d appends can be one unit", MaxAppends)}

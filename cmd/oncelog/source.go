@@ -23,7 +23,7 @@ type sourceSetCmd struct {
 	Topic              string   `arg:"" help:"The topic."`
 	Preset             string   `required:"" enum:"standard,stripe,github,shopify,slack,twilio,hmac,token" placeholder:"SENDER" help:"One of ${enum}."`
 	SecretFile         string   `required:"" placeholder:"FILE" help:"File with the sender's secret, or with two lines while you change it. - is standard input."`
-	IdempotencyKeyFrom string   `placeholder:"PLACE" help:"Where the event id is, such as header:X-Event-Id or body:/id. Default: that of the preset."`
+	IdempotencyKeyFrom string   `placeholder:"PLACE" help:"Where the event id is, such as header:X-Event-Id or body:/id, or each:/id for an array of events. Default: that of the preset."`
 	KeyFrom            string   `placeholder:"PLACE" help:"Where the record key is, which chooses the partition. Default: it is the event id."`
 	KeepHeaders        []string `placeholder:"NAME" help:"More headers to store with the record."`
 	PublicURL          string   `name:"public-url" placeholder:"URL" help:"For twilio: the URL that Twilio calls, without a query."`

@@ -70,12 +70,14 @@ func (h *Hook) ProbeRequest(method string, req signature.Request) (*signature.Re
 
 // Delivery is a POST that was found in order.
 type Delivery struct {
-	// Unit stores the event once. It has no appends if the request is a handshake.
+	// Unit stores the event once. It has no appends if the request is a handshake, or an empty list of events.
 	Unit store.Unit
 	// Reply is the answer, after the unit is committed. Nil: the sender takes the usual answer to an append.
 	Reply *signature.Reply
 
-	bodyHash uint64 // for [Hook.Repeated]
+	// For [Hook.Repeated]: the hash of the body, or of each event in it.
+	bodyHash    uint64
+	eventHashes []uint64
 }
 
 // Receive verifies a POST, and says what to store and what to answer. It stores nothing itself.
@@ -90,6 +92,9 @@ func (h *Hook) Receive(req signature.Request) (Delivery, error) {
 	}
 	if reply := r.Confirm(&req); reply != nil {
 		return Delivery{Reply: reply}, nil
+	}
+	if r.splits() {
+		return h.receiveEach(&req)
 	}
 	id, err := r.eventID(&req)
 	if err != nil {
@@ -118,15 +123,20 @@ func (r *reader) eventID(req *signature.Request) (id string, err error) {
 	return id, err
 }
 
+// recordKey returns the record key of an event: what is at keyFrom, or else its id.
+func (r *reader) recordKey(header http.Header, event []byte, id string) []byte {
+	if r.keyFrom != nil {
+		if key, err := r.keyFrom.Text(header, event); err == nil && key != "" && len(key) <= store.MaxKeyBytes {
+			return []byte(key)
+		}
+	}
+	return []byte(id)
+}
+
 // record returns the record of an event. Whatever would make it invalid is left out, because a sender cannot
 // mend its request.
 func (r *reader) record(req *signature.Request, id string) batch.Record {
-	rec := batch.Record{Key: []byte(id), Value: req.Body, Timestamp: batch.NoTimestamp}
-	if r.keyFrom != nil {
-		if key, err := r.keyFrom.Text(req.Header, req.Body); err == nil && key != "" && len(key) <= store.MaxKeyBytes {
-			rec.Key = []byte(key)
-		}
-	}
+	rec := batch.Record{Key: r.recordKey(req.Header, req.Body, id), Value: req.Body, Timestamp: batch.NoTimestamp}
 	if utf8.Valid(rec.Key) {
 		rec.KeyForm = batch.FormText
 	}

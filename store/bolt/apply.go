@@ -98,7 +98,7 @@ func (s *Store) applyRecord(r *record) error {
 	case stepSnapshot:
 		s.takeSnapshot(r.p, r.reason, r.at)
 	case stepKey:
-		s.keys.add(s.pending, keyHash(r.key), string(r.value))
+		s.keys.add(s.pending, keyHash(r.key), r.value)
 	default:
 		s.pending.note(r.bucket, r.key, r.value)
 		return s.applyRow(r.bucket, r.key, r.value)

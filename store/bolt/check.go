@@ -143,7 +143,7 @@ func (c *checker) journal(meta *metaRow) {
 // judge checks that a record of the journal fits the current state.
 func (c *checker) judge(r *record) error {
 	if r.step == stepKey {
-		return c.key(nil, string(r.value))
+		return c.key(nil, r.value)
 	}
 	if r.step != stepEvent || r.kind != eventBatch || r.p == nil || r.p.damaged != nil {
 		return nil //nolint:nilerr // the damage has been reported

@@ -49,7 +49,7 @@ type saving struct {
 	chunks    []row // of the snapshots, as far as they are not written yet
 	garbage   []garbage
 	stored    int           // how many entries of garbage the file has already
-	slice     *slice        // idempotency keys to write as a slice, or nil
+	keyFlush  *keyFlush     // idempotency keys to write as slices, or nil
 	place     *Place        // in the log of an attached store, else nil
 	done      chan struct{} // closed at the end
 	err       error         // set before done is closed
@@ -109,10 +109,7 @@ func (s *Store) checkpoint() *saving {
 		}
 		c.note(inSegments, offsetKey(p.uid, p.active().base), encodeRow(p.active().segmentRow))
 	}
-	s.keys.flush(c.pending)
-	if !s.hasLost(inKeys) {
-		c.slice = s.keys.rotate(c.pending, s.opts.sliceBytes)
-	}
+	c.keyFlush = s.flushKeys(c.pending)
 	c.note(inMeta, keyClock, encodeRow(s.clock.row()))
 	c.note(inMeta, keyGroup, encodeRow(c.group))
 	c.garbage = slices.Clone(s.garbage)
@@ -136,8 +133,8 @@ func (s *Store) save(c *saving) {
 	if c.err = s.hold(c); c.err != nil {
 		return
 	}
-	if c.slice != nil {
-		c.slice.addTo(c.rows)
+	if c.keyFlush != nil {
+		c.keyFlush.addTo(c.rows)
 	}
 	var left []garbage
 	write := func(tx *bbolt.Tx) (err error) { left, err = s.writeAll(tx, c); return err }
@@ -251,6 +248,7 @@ func putBatch(batches *bbolt.Bucket, key, b []byte) error {
 
 // putRows writes rows in the order of their keys.
 func (c *saving) putRows(tx *bbolt.Tx) error {
+	inKeys.of(tx).FillPercent = full
 	keys := make([]rowKey, 0, len(c.rows))
 	for k := range c.rows {
 		keys = append(keys, k)

@@ -21,7 +21,7 @@
 //
 //   - A group has happened when its frame is synced. Before that, none of it is visible.
 //   - The committer waits for the file only if too much is pending. It reads the file only for an
-//     idempotency key that was written there a moment ago (keys.go).
+//     idempotency key that was written there a moment ago (keyindex.go).
 //   - apply makes no decisions and reads no clock. A start applies the same records (recover.go).
 //   - After each checkpoint, the file has everything up to some group, and nothing of later ones. Only
 //     snapshots may be missing, if the disk has no room for them.

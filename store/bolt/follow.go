@@ -89,7 +89,7 @@ func (f *Follower) Follow(at Place, groups []Group, saveTokens func(content []by
 	}
 	if now := s.opts.Steady(); now-f.saved >= checkpointAge*time.Millisecond {
 		f.saved = now
-		s.dropSlices(s.time.Last)
+		s.tendKeys(s.time.Last)
 		s.checkpoint()
 	}
 	if c := s.saving.Load(); c != nil && c.failed() {
@@ -143,5 +143,6 @@ func (f *Follower) Close() error {
 	s := f.s
 	err := s.flush()
 	s.close()
+	s.upkeep.Wait()
 	return errors.Join(err, s.failed(), s.closeFiles())
 }

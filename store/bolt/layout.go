@@ -31,7 +31,7 @@ const (
 	inGarbage                  // number → garbageRow
 	inNames                    // name → nameRow
 	inConsumers                // uid, name → positionRow
-	inKeys                     // see keys.go
+	inKeys                     // see keyindex.go
 	inSettings                 // uid, hash of the name → name and value
 	inErased                   // uid, first offset → end of a range of erased records
 	inUpkeep                   // uid → upkeepRow

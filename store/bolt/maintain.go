@@ -59,7 +59,7 @@ func (s *Store) sweep(ctx context.Context) error {
 		if g.now-s.time.Last >= writeTimeEvery { // so that the next start knows how long the server was down
 			g.put(inMeta, keyClock, s.clock.row())
 		}
-		s.dropSlices(g.now)
+		s.tendKeys(g.now)
 		old := s.pending.since != 0 && s.clock.age(s.pending.since, g.now) >= checkpointAge
 		if old || s.saving.Load() != nil || s.full.Load() && len(s.garbage) > 0 {
 			s.checkpoint() // there was no room for the last one, or this one makes some

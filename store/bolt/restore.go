@@ -88,7 +88,7 @@ func Restore(ctx context.Context, dir string, from io.Reader, o RestoreOptions) 
 		if !o.Damaged {
 			return report, nil
 		}
-		if err := change(path, forgetKeys); err != nil {
+		if err := change(path, mendKeys); err != nil {
 			return nil, err
 		}
 	}
@@ -224,24 +224,6 @@ func renewCounters(tx *bbolt.Tx) error {
 		}
 	}
 	return putRows(tx, damaged)
-}
-
-// forgetKeys deletes the damaged rows of idempotency keys. With them, the store would refuse every key for
-// ever, because it might be one of theirs.
-func forgetKeys(db *bbolt.DB) error {
-	return db.Update(func(tx *bbolt.Tx) error {
-		var damaged [][]byte
-		err := inKeys.of(tx).ForEach(func(k, v []byte) error {
-			if _, err := unseal(k, v); err != nil {
-				damaged = append(damaged, k)
-			}
-			return nil
-		})
-		for _, k := range damaged {
-			err = errors.Join(err, inKeys.of(tx).Delete(k))
-		}
-		return err
-	})
 }
 
 // edit changes all rows of a bucket. Damaged ones stay as they are, and Check finds them.

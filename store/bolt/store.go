@@ -80,7 +80,7 @@ type Store struct {
 	namesOf     map[string]int // how many each owner has
 	positions   int            // of all consumers; see countPositions
 	positionsOf map[string]int // by owner
-	keys        keys
+	keys        keyIndex
 	settings    settings
 	generation  int64 // of the newest lease
 	nextUID     uint64
@@ -120,8 +120,7 @@ func newStore(dir string, db *bbolt.DB, o Options) *Store {
 		group:  newGroup(), pending: newPending(0),
 		topics: map[string]*topic{}, lost: map[rowKey]*store.Error{}, partitions: map[uint64]*partition{},
 		names: map[string]*name{}, namedIDs: map[int64]*name{}, namesOf: map[string]int{}, positionsOf: map[string]int{},
-		keys: keys{recent: map[keyHash]string{}}, ids: ids{open: map[string]*block{}},
-		settings: newSettings(),
+		ids: ids{open: map[string]*block{}}, settings: newSettings(),
 	}
 	closing, cancel := context.WithCancel(context.Background())
 	s.closing, s.close = closing, func() { cancel(); s.settings.table.Close() }
@@ -130,7 +129,9 @@ func newStore(dir string, db *bbolt.DB, o Options) *Store {
 }
 
 // UnitParts lists the optional parts of units that Commit supports; see [store.Units].
-func (s *Store) UnitParts() []string { return []string{"keys", "conditions", "transactions"} }
+func (s *Store) UnitParts() []string {
+	return []string{"keys", "conditions", "transactions", "record-keys"}
+}
 
 // usable fails once the store is closing.
 func (s *Store) usable() error {

@@ -37,6 +37,9 @@ func (s *Store) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
 	if len(u.Appends) > 0 && u.Appends[0].Close {
 		return nil, store.Errorf(store.CodeUnsupported, "the topics of a Kafka cluster cannot be closed")
 	}
+	if u.RecordKeys != nil {
+		return nil, store.Errorf(store.CodeUnsupported, "a Kafka cluster has no idempotency keys for single records")
+	}
 	do := s.appendOne
 	switch byName := len(u.Appends) > 0 && u.Appends[0].Producer != nil && isNamed(u.Appends[0].Producer.ID); {
 	case byName && len(u.Positions) == 0:

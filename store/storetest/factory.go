@@ -99,6 +99,7 @@ func Run(t *testing.T, f Factory) {
 		{"Limits", testLimits},
 		{"Units", testUnits},
 		{"Keys", testKeys},
+		{"RecordKeys", testRecordKeys},
 		{"Names", testNames},
 		{"Positions", testPositions},
 		{"Claims", testClaims},
