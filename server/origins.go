@@ -68,15 +68,15 @@ func (s *Server) cors() func(http.Handler) http.Handler {
 		AllowedOrigins:  s.options.CORSOrigins, // only decides whether answers name the origin or *
 		AllowOriginFunc: func(_ *http.Request, origin string) bool { return allowsOrigin(s.options.CORSOrigins, origin) },
 		AllowedMethods:  []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"},
-		AllowedHeaders: []string{
+		AllowedHeaders: append([]string{
 			"Accept", "Authorization", "Content-Type", "Content-Encoding", "If-Match", "If-None-Match", "Last-Event-ID",
 			"Prefer", request.HeaderRequestID, headerProducerID, headerProducerEpoch, headerProducerSeq, codec.HeaderRecordKey, codec.HeaderIdempotencyKey,
 			"Traceparent", "Tracestate", "Baggage", // OpenTelemetry adds these to a page's requests
-		},
-		ExposedHeaders: []string{
+		}, s.durableHeaders()...),
+		ExposedHeaders: append([]string{
 			"Allow", "ETag", "Idempotent-Replayed", "Location", "Preference-Applied", "Retry-After", request.HeaderRequestID,
 			"Next-Offset", "Next-Cursor", "High-Watermark", "Earliest-Offset", headerTopicClosed, "WWW-Authenticate",
-		},
+		}, s.durableHeaders()...),
 		MaxAge: 600, // seconds for which a browser may cache a preflight
 	})
 }

@@ -190,7 +190,7 @@ func (s *Server) table() []route {
 		{"GET" + snapshot, consume.WithQuery(), with(s, s.describeSnapshot)},
 		{"DELETE" + snapshot, admin, with(s, s.deleteSnapshot)},
 		{"POST" + snapshot + "/verify", rule{Scopes: access.Admin, About: request.PathTopic, Light: true}, with(s, s.verifySnapshot)},
-	}, s.webhookTable(), s.serviceTable())
+	}, s.webhookTable(), s.serviceTable(), s.durableTable())
 }
 
 // webhookTable lists the routes of sources and pushes.

@@ -69,6 +69,9 @@ type Options struct {
 	// StreamPrefixes name short-lived topics: their first append creates them, the scope produce may
 	// create, close and delete them, and reads may wait for them. The engine needs [store.Streams].
 	StreamPrefixes []openapi.StreamPrefix
+	// DurableStreams also offers topics through the Durable Streams protocol, below /v1/stream/. The engine must be
+	// able to close topics.
+	DurableStreams bool
 	// CORSOrigins are the origins whose pages may use the API: "https://host", or "*" for
 	// all. Empty: the server sends no CORS headers and refuses cross-origin requests that
 	// change something.

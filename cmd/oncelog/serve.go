@@ -41,6 +41,7 @@ type serveCmd struct {
 	MaxBodyBytes     byteSize       `group:"Limits:" default:"0" placeholder:"BYTES" help:"Largest request body, after decompression. Default: 16MiB, or less with under 512MiB of memory. Raise it, and the topic's maxBatchBytes, for records of up to 32MiB."`
 	AutoCreateTopics int            `default:"0" placeholder:"N" help:"Create a missing topic with N partitions on its first append. Default 0: do not."`
 	StreamPrefix     []streamPrefix `placeholder:"PREFIX[=TIME]" help:"Treat topics whose names begin like this as short-lived streams: the first append creates one, the scope produce may create, close and delete it, and it expires TIME after its last append. TIME defaults to 24h; 0s: never. Can be repeated."`
+	DurableStreams   bool           `help:"Also offer topics through the Durable Streams protocol, at /v1/stream/."`
 	CORSOrigin       []string       `name:"cors-origin" placeholder:"ORIGIN" help:"Allow web pages from this origin to use the API; * allows all. Can be repeated."`
 
 	MaxStoreBytes     byteSize      `group:"Limits:" default:"0" placeholder:"BYTES" help:"Refuse appends when the store reaches this size. Default 0: no limit."`
@@ -78,6 +79,8 @@ func (c *serveCmd) Validate() error {
 		return fmt.Errorf("--auto-create-topics must be from 0 to %d", store.MaxPartitions)
 	case len(c.StreamPrefix) > 0 && len(c.Kafka) > 0:
 		return errors.New("--stream-prefix does not work with --kafka: a cluster's topics can neither close nor expire")
+	case c.DurableStreams && len(c.Kafka) > 0:
+		return errors.New("--durable-streams does not work with --kafka: a cluster's topics can neither close nor expire")
 	case c.MaxAutoPartitions < 0:
 		return errors.New("--max-auto-partitions is negative")
 	case c.RetentionInterval <= 0:
@@ -325,6 +328,7 @@ func (c *serveCmd) serverOptions(log *slog.Logger, control *access.Control, trac
 		AutoCreateTopics:  c.AutoCreateTopics,
 		MaxAutoPartitions: maxAutoPartitions(c.MaxAutoPartitions),
 		StreamPrefixes:    c.streamPrefixes(),
+		DurableStreams:    c.DurableStreams,
 		CORSOrigins:       c.CORSOrigin,
 		Access:            control,
 		PushGuard:         push.Guard{Allow: c.allowed()},

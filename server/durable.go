@@ -1,0 +1,33 @@
+package server
+
+import (
+	"github.com/oncelog/oncelog/server/access"
+	"github.com/oncelog/oncelog/server/internal/durable"
+	"github.com/oncelog/oncelog/server/internal/request"
+)
+
+// durableTable lists the routes of the Durable Streams protocol, if it is offered. They are not operations of the API.
+func (s *Server) durableTable() []route {
+	if !s.options.DurableStreams {
+		return nil
+	}
+	front := durable.New(durable.Config{
+		Commit: s.commit, Create: s.createLimited, Remove: s.removeTopic, Prefix: s.streamPrefix, Wait: s.wait, MatchesTag: matchesTag,
+		Draining: s.draining, Now: s.options.Now, Heartbeat: s.options.Heartbeat, Followers: &s.monitor.Streams,
+		WriterMemory: int(s.options.BodyMemory / 16),
+	})
+	const path = " " + durable.Root + "*"
+	// The front checks the scope of each method against the name of the stream's topic.
+	write := rule{Scopes: access.Produce, About: request.Anything, Query: true}
+	read := rule{Scopes: access.Produce | access.Consume, About: request.Anything, Query: true, Stream: true}
+	serve := with(s, front.Serve)
+	return []route{{"PUT" + path, write, serve}, {"POST" + path, write, serve}, {"DELETE" + path, write, serve}, {"GET" + path, read, serve}}
+}
+
+// durableHeaders returns the header fields that CORS has to cover for the protocol, if it is offered.
+func (s *Server) durableHeaders() []string {
+	if !s.options.DurableStreams {
+		return nil
+	}
+	return durable.Headers()
+}

@@ -1,0 +1,172 @@
+package durable
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"github.com/oncelog/oncelog/server/internal/place"
+	"github.com/oncelog/oncelog/server/internal/problem"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+// write is a POST.
+type write struct {
+	writer
+	content
+	media  string // "": none was given, or it is not valid
+	closes bool
+}
+
+// append answers a POST.
+func (c *call) append(ctx context.Context) error {
+	if c.config.Draining.Err() != nil {
+		return problem.Draining()
+	}
+	if _, err := c.find(ctx); err != nil {
+		return err
+	}
+	w, err := c.parseWrite()
+	if err != nil {
+		return err
+	}
+	mode := shared // such appends depend on no other, and can share a write to the disk
+	if w.numbered() {
+		mode = exclusive
+	}
+	unlock, err := c.locks.lock(ctx, c.name, mode)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	for {
+		// Each attempt reads on to the end. So it sees what has got in between: an append through the server's own
+		// routes, the closing of the stream, or an earlier attempt of this write whose client had given up.
+		err := c.tryWrite(ctx, &w)
+		if code := store.CodeOf(err); code != store.CodeOffsetMismatch && code != store.CodeTopicClosed {
+			return err
+		}
+	}
+}
+
+// parseWrite reads the header and the body of a POST.
+func (c *call) parseWrite() (w write, err error) {
+	if w.writer, err = parseWriter(c.r.Header); err != nil {
+		return w, err
+	}
+	t, _ := place.ParseType(c.r.Header.Get("Content-Type"))
+	if len(t.Field) > store.MaxContentType {
+		t = place.Type{}
+	}
+	w.media, w.closes, w.content = t.Media, closes(c.r.Header), c.decode(t, w.headers())
+	switch {
+	case w.empty && !w.closes:
+		w.fault = problem.Malformed("", "is empty; only a request with "+headerClosed+": true needs none")
+	case !w.empty && w.media == "":
+		return w, problem.Malformed("Content-Type", "must be the media type of the stream")
+	case !w.empty && w.fault == nil && w.batch.Count == 0:
+		w.fault = problem.Malformed("", "is an array without elements")
+	}
+	return w, nil
+}
+
+// tryWrite decides a POST, stores it, and answers it.
+func (c *call) tryWrite(ctx context.Context, w *write) error {
+	s, err := c.find(ctx)
+	if err != nil {
+		return err
+	}
+	var last history
+	var expected *int64
+	if w.numbered() {
+		if last, err = c.historyOf(ctx, s, w.producer); err != nil {
+			return err
+		}
+		expected = new(s.bounds.HighWatermark)
+	}
+	done, err := w.decide(s, last)
+	switch {
+	case err != nil:
+		return err
+	case done:
+		c.renew(ctx, s)
+		err = store.Confirm(ctx, c.engine)
+	default:
+		err = c.store(ctx, s, w.batch, w.closes, expected)
+	}
+	if err != nil {
+		return err
+	}
+	status := http.StatusNoContent
+	if w.producer != "" {
+		seq := w.seq
+		if last.known && last.epoch == w.epoch {
+			seq = max(seq, last.seq)
+		}
+		c.x.Header().Set(headerProducerEpoch, decimal(w.epoch))
+		c.x.Header().Set(headerProducerSeq, decimal(seq))
+		if !done && !w.empty {
+			status = http.StatusOK
+		}
+	}
+	if w.numbered() && !done {
+		c.stored(s, *expected, &w.writer)
+	}
+	return c.answer(status, s)
+}
+
+// decide applies the protocol's rules to a write, in their order. done means that there is nothing left to do.
+func (w *write) decide(s *stream, last history) (done bool, err error) {
+	next := int64(0) // the sequence that the producer has to send
+	if last.known && last.epoch == w.epoch {
+		next = last.seq + 1
+	}
+	switch {
+	case last.known && w.epoch < last.epoch:
+		return false, &refusal{
+			Status: http.StatusForbidden, header: map[string]string{headerProducerEpoch: decimal(last.epoch)},
+			Detail: fmt.Sprintf("the producer has been fenced: it has epoch %d now", last.epoch),
+		}
+	case w.seq < next, s.bounds.Closed && w.empty && w.closes:
+		return true, nil
+	case s.bounds.Closed:
+		return false, &refusal{
+			Status: http.StatusConflict, header: map[string]string{headerClosed: "true", headerOffset: s.end().String()},
+			Detail: "the stream is closed",
+		}
+	case !w.empty && w.media != s.media():
+		return false, conflict("the stream has the media type " + s.media() + ", not " + w.media)
+	case last.known && w.epoch > last.epoch && w.seq != 0:
+		return false, problem.Malformed(headerProducerSeq, "must be 0 in a new epoch")
+	case w.seq > next:
+		return false, &refusal{
+			Status: http.StatusConflict, header: map[string]string{headerExpectedSeq: decimal(next), headerReceivedSeq: decimal(w.seq)},
+			Detail: fmt.Sprintf("the producer's next sequence is %d, not %d", next, w.seq),
+		}
+	case w.streamSeq != "" && w.streamSeq <= last.streamSeq:
+		return false, conflict(headerSeq + " must sort after that of the last append")
+	}
+	return false, w.fault
+}
+
+// store appends a batch, if it has records, and closes the stream if asked to. It moves the end of s.
+func (c *call) store(ctx context.Context, s *stream, b batch.Batch, closes bool, expected *int64) error {
+	if b.Count == 0 {
+		if _, err := c.streams.CloseTopic(ctx, c.name); err != nil {
+			return err
+		}
+		return c.refresh(ctx, s)
+	}
+	acks, err := c.config.Commit(ctx, c.x, c.engine, store.Unit{
+		Principal: c.x.Caller.Name,
+		Appends:   []store.Append{{Partition: s.partition(), Batch: b, ExpectedOffset: expected, Close: closes}},
+	})
+	if err == nil {
+		s.bounds.HighWatermark, s.bounds.Closed = acks[0].LastOffset+1, closes
+	}
+	return err
+}
+
+func decimal(n int64) string { return strconv.FormatInt(n, 10) }

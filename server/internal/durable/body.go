@@ -1,0 +1,88 @@
+package durable
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/server/internal/place"
+	"github.com/oncelog/oncelog/server/internal/problem"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+// content is the body of a PUT or POST.
+type content struct {
+	empty bool        // it has no bytes
+	batch batch.Batch // without records if it is empty, [] or faulty
+	// fault is why it cannot be stored. A POST reports that last, because a retry succeeds whatever its body is.
+	fault error
+}
+
+// decode reads the request's body. Its last record gets the headers.
+func (c *call) decode(t place.Type, headers []batch.Header) (out content) {
+	out.fault = c.x.Decode(func(body []byte) (err error) {
+		if out.empty = len(body) == 0; !out.empty {
+			out.batch, err = toBatch(body, t, headers)
+		}
+		return err
+	})
+	return out
+}
+
+// toBatch turns a body that is not empty into records.
+func toBatch(body []byte, t place.Type, headers []batch.Header) (batch.Batch, error) {
+	values := [][]byte{body}
+	if t.Media == place.MediaJSON {
+		var err error
+		if values, err = messages(body); len(values) == 0 {
+			return batch.Batch{}, err
+		}
+	}
+	var b batch.Builder
+	for i, value := range values {
+		rec := batch.Record{Timestamp: batch.NoTimestamp, Value: value, ValueForm: batch.FormRaw, ContentType: t.Field}
+		if t.Media == place.MediaJSON {
+			place.SetValue(&rec, t, value)
+		}
+		if i == len(values)-1 {
+			rec.Headers = headers
+		}
+		b.Add(&rec)
+	}
+	return b.Build(), nil
+}
+
+// messages returns the elements of an outer JSON array, or else the one value of the body. They are parts of body.
+func messages(body []byte) ([][]byte, error) {
+	text, err := codec.JSONText(body)
+	if err != nil {
+		return nil, err
+	}
+	if !jsontext.Value(text).IsValid(place.Lenient) {
+		return nil, problem.Malformed("", "is not valid JSON")
+	}
+	d := jsontext.NewDecoder(bytes.NewBuffer(text), place.Lenient)
+	if d.PeekKind() != '[' {
+		return [][]byte{body}, nil
+	}
+	var all [][]byte
+	for _, err = d.ReadToken(); err == nil && d.PeekKind() != ']'; {
+		if len(all) == store.MaxBatchRecords {
+			return nil, &problem.Error{
+				Code: store.CodeTooLarge, Limit: store.MaxBatchRecords, Actual: store.MaxBatchRecords + 1,
+				Detail: fmt.Sprintf("the array has more than %d elements", store.MaxBatchRecords),
+			}
+		}
+		var value jsontext.Value
+		value, err = d.ReadValue()
+		end := int(d.InputOffset())
+		all = append(all, text[end-len(value):end])
+	}
+	if err != nil {
+		return nil, err
+	}
+	return all, nil
+}

@@ -1,0 +1,177 @@
+package durable
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/oncelog/oncelog/server/access"
+	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/server/internal/place"
+	"github.com/oncelog/oncelog/server/internal/problem"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/web"
+)
+
+// maxTTL is a hundred years, in seconds.
+const maxTTL = 100 * 365 * 24 * 60 * 60
+
+// create answers a PUT.
+func (c *call) create(ctx context.Context) error {
+	if c.config.Draining.Err() != nil {
+		return problem.Draining()
+	}
+	wanted, err := parseLabel(c.r.Header)
+	if err != nil {
+		return err
+	}
+	t, _ := place.ParseType(wanted.ContentType)
+	content := c.decode(t, nil)
+	if content.fault != nil {
+		return content.fault
+	}
+	closed := closes(c.r.Header)
+	wanted.Filled = closed || content.batch.Count > 0
+
+	unlock, err := c.locks.lock(ctx, c.name, exclusive)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	s, err := c.lookUp(ctx)
+	switch {
+	case err == nil && !s.unfinished():
+		return c.createdBefore(ctx, s, &wanted, closed)
+	case err != nil && store.CodeOf(err) != store.CodeUnknownTopic:
+		return err
+	}
+	if s, err = c.createEmpty(ctx, s, &wanted, &content.batch); err != nil {
+		return err
+	}
+	if wanted.Filled {
+		if err := c.store(ctx, s, content.batch, closed, new(int64(0))); err != nil {
+			return err
+		}
+	}
+	c.x.Header().Set("Location", absoluteURL(c.r))
+	c.x.Header().Set("Content-Type", s.ContentType)
+	return c.answer(http.StatusCreated, s)
+}
+
+// createdBefore answers a PUT for a stream that exists.
+func (c *call) createdBefore(ctx context.Context, s *stream, wanted *label, closed bool) error {
+	differs := s.difference(wanted)
+	if differs == "" && closed != s.bounds.Closed {
+		differs = headerClosed
+	}
+	if differs != "" {
+		return conflict("the stream exists, with another " + differs)
+	}
+	if err := store.Confirm(ctx, c.engine); err != nil {
+		return err
+	}
+	c.x.Header().Set("Content-Type", s.ContentType)
+	return c.answer(http.StatusOK, s)
+}
+
+// createEmpty creates the topic of a stream. If an earlier PUT has left an unfinished one, it keeps or replaces that.
+func (c *call) createEmpty(ctx context.Context, left *stream, wanted *label, b *batch.Batch) (*stream, error) {
+	config, err := c.topicConfig(wanted)
+	if err != nil {
+		return nil, err
+	}
+	if b.Count > 0 { // checked now, because a refused PUT must not leave its topic behind
+		if err := store.CheckSize(config, b); err != nil {
+			return nil, err
+		}
+	}
+	if left != nil && wanted.Filled && left.difference(wanted) == "" {
+		return left, nil
+	}
+	if left != nil {
+		if err := c.remove(ctx, left); err != nil {
+			return nil, err
+		}
+	}
+	s := &stream{label: *wanted}
+	if s.topic, err = c.config.Create(ctx, c.x.Caller, c.engine, c.name, config); err != nil {
+		return nil, err
+	}
+	return s, c.refresh(ctx, s)
+}
+
+// parseLabel reads what a PUT asks for.
+func parseLabel(h http.Header) (label, error) {
+	l := label{ContentType: cmp.Or(h.Get("Content-Type"), place.MediaBytes)}
+	if l.media() == "" || len(l.ContentType) > store.MaxContentType {
+		return l, problem.Malformed("Content-Type", fmt.Sprintf("must be a media type of at most %d bytes", store.MaxContentType))
+	}
+	ttl, expiry := h.Values(headerTTL), h.Values(headerExpiresAt)
+	switch {
+	case len(ttl)+len(expiry) > 1:
+		return l, problem.Malformed(headerTTL, "and "+headerExpiresAt+" are alternatives; send only one, once")
+	case len(ttl) == 1:
+		seconds, ok := parseNumber(ttl[0])
+		if !ok || seconds > maxTTL {
+			return l, problem.Malformed(headerTTL, fmt.Sprintf("must be a number of seconds from 0 to %d, without a sign or leading zeros", int64(maxTTL)))
+		}
+		l.TTL = &seconds
+	case len(expiry) == 1:
+		at, err := time.Parse(time.RFC3339, expiry[0])
+		if l.ExpiresAt = at.UTC(); err != nil || at.Unix() < 0 {
+			return l, problem.Malformed(headerExpiresAt, "must be a time as in RFC 3339, such as 2027-01-02T03:04:05Z")
+		}
+	}
+	return l, nil
+}
+
+// parseNumber parses an integer from 0 to 2^53 − 1 in its shortest decimal form.
+func parseNumber(text string) (int64, bool) {
+	n, ok := codec.ParseInteger(text)
+	return n, ok && text == decimal(n)
+}
+
+// topicConfig returns the settings of a new stream's topic. A stream prefix gives the default life, and the longest one
+// for callers other than admins.
+func (c *call) topicConfig(l *label) (store.Config, error) {
+	config := store.DefaultsOf(c.engine)
+	text, err := json.Marshal(l)
+	if err != nil || len(text) > store.MaxLabel {
+		return config, problem.Malformed("", "the content type or the time of expiry is too long")
+	}
+	config.Label = string(text)
+	prefix, _ := c.config.Prefix(c.name)
+	var life, margin int64 // ms
+	switch {
+	case l.TTL != nil:
+		life, margin = *l.TTL*1000, *l.TTL*100 // see renew
+	case !l.ExpiresAt.IsZero():
+		life = l.ExpiresAt.Sub(c.config.Now()).Milliseconds()
+	default:
+		config.ExpireAfterMs = prefix.ExpireAfterMs
+		return config, nil
+	}
+	config.ExpireAfterMs = max(life+margin, 1)
+	if longest := prefix.ExpireAfterMs; longest > 0 && c.x.Caller.MayTopic(access.Admin, c.name) != nil {
+		if life > longest {
+			return config, problem.New(access.CodeForbidden, fmt.Sprintf(
+				"streams under the prefix %s live for at most %s; ask for less", prefix.Prefix, time.Duration(longest)*time.Millisecond))
+		}
+		config.ExpireAfterMs = min(config.ExpireAfterMs, longest)
+	}
+	return config, nil
+}
+
+// absoluteURL returns the URL of a request as its client has written it, also through a proxy.
+func absoluteURL(r *http.Request) string {
+	scheme := "http://"
+	if r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" {
+		scheme = "https://"
+	}
+	return scheme + r.Host + web.Prefix(r) + r.URL.EscapedPath()
+}

@@ -1,0 +1,96 @@
+package durable
+
+import (
+	"bytes"
+	"net/http"
+	"strconv"
+	"testing"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/oncelog/oncelog/server/internal/place"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+func TestCacheKeepsItsLimit(t *testing.T) {
+	cache := writerCache{limit: 16 << 10}
+	for topic := range 100 {
+		ws := cache.take(strconv.Itoa(topic))
+		for producer := range 1000 {
+			ws.note(&writer{producer: strconv.Itoa(producer)}, cache.limit/2)
+		}
+		if cache.put(ws); !ws.partial || cache.bytes > cache.limit {
+			t.Fatalf("%d bytes; partial: %t", cache.bytes, ws.partial)
+		}
+	}
+	if len(cache.take("99").producers) == 0 || len(cache.take("0").producers) > 0 {
+		t.Error("the cache must keep the newest stream, and forget the oldest")
+	}
+}
+
+func FuzzTopicName(f *testing.F) {
+	f.Add("chat/a_1", "chat.a_1")
+	f.Add("a_2e", "a.")
+	f.Fuzz(func(t *testing.T, a, b string) {
+		first, err := topicName(a)
+		if err != nil {
+			return
+		}
+		if second, _ := topicName(b); !store.ValidTopicName(first) || (a == b) != (first == second) {
+			t.Errorf("the names are %q and %q", first, second)
+		}
+	})
+}
+
+func FuzzReadQuery(f *testing.F) {
+	f.Add("offset=0000000000000017-0a1b-0000000f&live=sse")
+	f.Add("offset=now&offset=-1")
+	f.Fuzz(func(t *testing.T, raw string) {
+		if q, err := parseReadQuery(raw); err == nil && q.offset != offsetStart && q.offset != offsetNow && q.offset != q.at.String() {
+			t.Errorf("%q was read as %q", q.offset, q.at)
+		}
+	})
+}
+
+// What a request says of its writer comes back from the record's headers.
+func FuzzWriter(f *testing.F) {
+	f.Add("a b", "3", "0", "001")
+	f.Add("", "-1", "1e3", "")
+	f.Fuzz(func(t *testing.T, id, epoch, seq, streamSeq string) {
+		h := http.Header{}
+		for name, value := range map[string]string{headerProducerID: id, headerProducerEpoch: epoch, headerProducerSeq: seq, headerSeq: streamSeq} {
+			h.Set(name, value)
+		}
+		if w, err := parseWriter(h); err == nil && w != writerOf(w.headers()) {
+			t.Errorf("%+v came back as %+v", w, writerOf(w.headers()))
+		}
+	})
+}
+
+// Whatever body a JSON stream takes, a read returns JSON with one element for each record.
+func FuzzJSONBody(f *testing.F) {
+	for _, body := range []string{`[1, {"a":[]} ,null]`, `"\ud83d"`, "\xef\xbb\xbf{}", "[\"\xff\"]", "[]", " ", "[1,"} {
+		f.Add([]byte(body))
+	}
+	f.Fuzz(func(t *testing.T, body []byte) {
+		b, err := toBatch(body, place.Type{Field: place.MediaJSON, Media: place.MediaJSON}, nil)
+		if err != nil || b.Count == 0 || store.TooDeep(body) {
+			return
+		}
+		if _, err = batch.Parse(b.Bytes); err != nil {
+			t.Fatal(err)
+		}
+		stored := store.StoredBatch{BatchHeader: store.BatchHeader{LastOffset: int64(b.Count) - 1}, Bytes: b.Bytes}
+		var out bytes.Buffer
+		p := page{records: store.Records{Batches: []store.StoredBatch{stored}}, end: int64(b.Count)}
+		if err := writeContent(&out, place.MediaJSON, &p); err != nil {
+			t.Fatal(err)
+		}
+		var elements []jsontext.Value
+		if err := json.Unmarshal(out.Bytes(), &elements, place.Lenient); err != nil || len(elements) != int(b.Count) {
+			t.Errorf("%d records were read as %q: %v", b.Count, out.Bytes(), err)
+		}
+	})
+}

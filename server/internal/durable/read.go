@@ -1,0 +1,192 @@
+package durable
+
+import (
+	"context"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"math"
+	"math/rand/v2"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/server/internal/problem"
+	"github.com/oncelog/oncelog/store"
+)
+
+const (
+	readBytes    = 1 << 20
+	longPollTime = 20 * time.Second
+)
+
+// The offsets that are not positions, and the values of the parameter live.
+const (
+	offsetStart  = "-1"
+	offsetNow    = "now"
+	liveLongPoll = "long-poll"
+	liveEvents   = "sse"
+)
+
+// readQuery has the parameters of a GET.
+type readQuery struct {
+	offset, live, cursor string
+	at                   offset // if offset is a position
+}
+
+// parseReadQuery ignores unknown parameters, as the protocol demands.
+func parseReadQuery(raw string) (q readQuery, err error) {
+	values, err := url.ParseQuery(raw)
+	if err != nil { // a parameter that it has dropped may be the offset
+		return q, problem.Malformed("", "the query is not valid: "+err.Error())
+	}
+	q = readQuery{offset: offsetStart, live: values.Get("live"), cursor: values.Get("cursor")}
+	given := values["offset"]
+	switch {
+	case q.live != "" && q.live != liveLongPoll && q.live != liveEvents:
+		return q, problem.Malformed("live", "must be "+liveLongPoll+" or "+liveEvents)
+	case len(given) > 1, len(given) == 0 && q.live != "":
+		return q, problem.Malformed("offset", "must be given once")
+	case len(given) == 1:
+		q.offset = given[0]
+	}
+	if q.offset != offsetStart && q.offset != offsetNow {
+		q.at, err = parseOffset(q.offset)
+	}
+	return q, err
+}
+
+// nextCursor returns the cursor for a live answer: the number of 20-second periods since the protocol's epoch, or more
+// than the client has sent. It makes each request's URL new, so that no cache answers it for ever.
+func nextCursor(now time.Time, sent string) string {
+	const epoch, period, mostJitter = 1728432000, 20, 3600 // seconds
+	cursor := (now.Unix() - epoch) / period
+	if last, ok := parseNumber(sent); ok && last >= cursor {
+		cursor = last + 1 + rand.Int64N(mostJitter/period)
+	}
+	return decimal(cursor)
+}
+
+// read answers a GET.
+func (c *call) read(ctx context.Context) error {
+	q, err := parseReadQuery(c.r.URL.RawQuery)
+	if err != nil {
+		return err
+	}
+	s, err := c.find(ctx)
+	if err != nil {
+		return err
+	}
+	c.renew(ctx, s)
+	switch q.offset {
+	case offsetStart:
+		q.at = offsetIn(&s.bounds, s.bounds.Earliest)
+	case offsetNow:
+		q.at = s.end()
+	}
+	if q.live == liveEvents {
+		return c.follow(ctx, s, &q)
+	}
+	size := c.x.Meter.Answer(readBytes)
+	if q.offset == offsetNow && q.live == "" { // it has no records, even if one has just arrived
+		return c.sendEnd(ctx, s, &q)
+	}
+	p, err := c.readPage(ctx, s, q.at, size)
+	if err == nil && q.live == liveLongPoll && p.from == p.end && !p.closed() {
+		if err = c.wait(ctx, s, &p, longPollTime); err == nil {
+			p, err = c.readPage(ctx, s, q.at, size)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return c.sendPage(s, &q, &p)
+}
+
+// page is the records that one answer or event has.
+type page struct {
+	records   store.Records
+	from, end int64
+	count     int // there are fewer records than offsets if some were erased
+}
+
+func (p *page) next() offset   { return offsetIn(&p.records.Bounds, p.end) }
+func (p *page) upToDate() bool { return p.end >= p.records.Bounds.HighWatermark }
+func (p *page) closed() bool   { return p.upToDate() && p.records.Bounds.Closed }
+
+// readPage reads about maxBytes from an offset on.
+func (c *call) readPage(ctx context.Context, s *stream, at offset, maxBytes int) (p page, err error) {
+	if err := c.refresh(ctx, s); err != nil {
+		return p, err
+	}
+	if err := at.check(&s.bounds); err != nil {
+		return p, err
+	}
+	read := store.Read{Partition: s.partition(), Offset: at.record, MaxRecords: store.MaxReadRecords, MaxBytes: maxBytes}
+	if p.records, err = c.x.ReadRecords(ctx, c.engine, read, false); err != nil {
+		return p, err
+	}
+	if p.records.Bounds.TopicID != s.topic.ID {
+		return p, c.missing()
+	}
+	cut, err := codec.CutRecords(&p.records, at.record, codec.Selection{Limit: math.MaxInt, MaxBytes: maxBytes}, math.MaxInt)
+	p.from, p.end, p.count = at.record, cut.End, cut.Records
+	return p, err
+}
+
+// wait frees the records of a page, and waits for what follows them.
+func (c *call) wait(ctx context.Context, s *stream, p *page, most time.Duration) error {
+	p.records.Batches = nil
+	c.x.Idle()
+	return c.config.Wait(ctx, c.engine, most, true, s.partition(), p.end)
+}
+
+// sendEnd answers with an empty page at the end of the stream.
+func (c *call) sendEnd(ctx context.Context, s *stream, q *readQuery) error {
+	if err := store.Confirm(ctx, c.engine); err != nil {
+		return err
+	}
+	return c.sendPage(s, q, &page{records: store.Records{Bounds: s.bounds}, from: q.at.record, end: q.at.record})
+}
+
+// sendPage answers a read or a long poll.
+func (c *call) sendPage(s *stream, q *readQuery, p *page) error {
+	// The content is produced twice instead of being kept, because escapes can make it six times as long as the records.
+	sum, length := crc32.NewIEEE(), &counter{}
+	if err := writeContent(io.MultiWriter(sum, length), s.media(), p); err != nil {
+		return err
+	}
+	h := c.x.Header()
+	h.Set(headerOffset, p.next().String())
+	if p.upToDate() {
+		h.Set(headerUpToDate, "true")
+	}
+	if p.closed() {
+		h.Set(headerClosed, "true")
+	} else if q.live != "" {
+		h.Set(headerCursor, nextCursor(c.config.Now(), q.cursor))
+	}
+	if q.live != "" && p.count == 0 {
+		c.x.WriteHeader(http.StatusNoContent)
+		return nil
+	}
+	if q.offset != offsetNow {
+		// The checksum makes the tag change when a record is erased.
+		tag := fmt.Sprintf(`"%d:%s:%08x:%t:%t"`, p.from, p.next(), sum.Sum32(), p.upToDate(), p.closed())
+		h.Set("Etag", tag)
+		h.Set("Cache-Control", "private, no-cache")
+		if c.config.MatchesTag(c.r.Header["If-None-Match"], tag) {
+			c.x.WriteHeader(http.StatusNotModified)
+			return nil
+		}
+	}
+	h.Set("Content-Type", s.ContentType)
+	h.Set("Content-Length", decimal(length.bytes))
+	c.x.WriteHeader(http.StatusOK)
+	out := c.sender()
+	if err := writeContent(out, s.media(), p); err != nil {
+		return err
+	}
+	return out.Flush()
+}
