@@ -380,7 +380,7 @@ func recordsOf(resp *http.Response, body []byte) [][]byte {
 	media := resp.Header.Get("Content-Type")
 	position := false // the line belongs to an event without records
 	for line := range bytes.Lines(body) {
-		position = string(line) == "event: position\n" || position && len(line) > 1
+		position = bytes.HasPrefix(line, []byte("event: ")) || position && len(line) > 1
 		switch {
 		case strings.HasPrefix(media, "application/x-ndjson"):
 			records = append(records, line)

@@ -85,3 +85,10 @@ func (s *Server) Turns() int {
 
 // Waiting returns the number of requests that wait for records or for a slot.
 func (s *Server) Waiting() int { return s.requests.Waiting() }
+
+// Awaiting returns the number of reads that wait for a topic to be created.
+func (s *Server) Awaiting(topic string) int {
+	s.awaited.mu.Lock()
+	defer s.awaited.mu.Unlock()
+	return len(s.awaited.waiting[topic])
+}

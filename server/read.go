@@ -60,7 +60,7 @@ func (q *readRequest) writer(x *request.Exchange) *codec.Writer {
 // @Param			waitMs			query		int					false	"How long to wait for a new record if there is none yet, in milliseconds"	minimum(0)	maximum(60000)	default(0)
 // @Param			untilClosed		query		bool				false	"true: do not wait at the end of a closed topic"	default(false)
 // @Param			values			query		string				false	"base64: return every value as valueBase64. both: return valueBase64 beside value or valueText"	Enums(base64,both)
-// @Param			Last-Event-ID	header		string				false	"Event streams only: the id of the last event received, or just the offset of its record; overrides offset and cursor"
+// @Param			Last-Event-ID	header		string				false	"Event streams only: the id of the last event received, or just the offset of its record; overrides offset and cursor. The id end is answered with 204, which stops an EventSource"
 // @Param			If-None-Match	header		string				false	"The ETag of your copy"
 // @Success		200				{object}	openapi.RecordList	"Records"
 // @Header			200				{string}	ETag				"Only if the read ended before the high watermark"
@@ -69,7 +69,6 @@ func (q *readRequest) writer(x *request.Exchange) *codec.Writer {
 // @Header			200				{integer}	High-Watermark		"Offset of the next record that will be appended"
 // @Header			200				{integer}	Earliest-Offset		"Offset of the oldest record that is still stored"
 // @Header			200				{string}	Topic-Closed		"true if the topic is closed and the read has reached the end"
-// @Success		204				"The answer to Last-Event-ID: end, which stops an EventSource"
 // @Success		304				"Your copy is still current"
 // @Failure	default	{object}	openapi.Problem	"not-acceptable, records-trimmed, position-lost, offset-out-of-range, records-damaged"
 // @Router			/topics/{topic}/partitions/{partition}/records [get]

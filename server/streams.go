@@ -106,6 +106,7 @@ func (s *Server) follow(x *request.Exchange, r *http.Request, st store.Engine, q
 func hasSeenEnd(r *http.Request) bool { return r.Header.Get("Last-Event-Id") == codec.EndID }
 
 // noMoreEvents answers with the only status that makes an EventSource stop without counting as a failure.
+// The OpenAPI document only mentions it: if it were listed, generated clients would take the body of every read for optional.
 func noMoreEvents(x *request.Exchange) error {
 	x.Header()["Cache-Control"] = request.NoStore // other requests for the same URL get records
 	return noContent(x, nil)

@@ -27,11 +27,10 @@ import (
 // @Param			waitMs			query		int						false	"How long to wait for a new record if there is none yet, in milliseconds"	minimum(0)	maximum(60000)	default(0)
 // @Param			untilClosed		query		bool				false	"true: do not wait at the end of a closed topic"	default(false)
 // @Param			values			query		string					false	"base64: return every value as valueBase64. both: return valueBase64 beside value or valueText"	Enums(base64,both)
-// @Param			Last-Event-ID	header		string					false	"Event streams only: the id of the last event received; overrides from and cursor"
+// @Param			Last-Event-ID	header		string					false	"Event streams only: the id of the last event received; overrides from and cursor. The id end is answered with 204, which stops an EventSource"
 // @Success		200				{object}	openapi.TopicRecordList	"Records"
 // @Header			200				{string}	Next-Cursor				"With NDJSON: the cursor"
 // @Header			200				{string}	Topic-Closed		"true if the topic is closed and the read has reached the end"
-// @Success		204				"The answer to Last-Event-ID: end, which stops an EventSource"
 // @Failure	default	{object}	openapi.Problem	"not-acceptable, records-trimmed, position-lost, records-damaged, overloaded"
 // @Router			/topics/{topic}/records [get]
 func (s *Server) readTopic(x *request.Exchange, r *http.Request, st store.Engine) error {

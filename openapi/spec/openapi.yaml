@@ -5934,7 +5934,8 @@ paths:
               - both
             type: string
         - description: 'Event streams only: the id of the last event received, or
-            just the offset of its record; overrides offset and cursor'
+            just the offset of its record; overrides offset and cursor. The id end
+            is answered with 204, which stops an EventSource'
           in: header
           name: Last-Event-ID
           schema:
@@ -6028,11 +6029,6 @@ paths:
                 end
               schema:
                 type: string
-            X-Request-Id:
-              $ref: '#/components/headers/RequestId'
-        "204":
-          description: 'The answer to Last-Event-ID: end, which stops an EventSource'
-          headers:
             X-Request-Id:
               $ref: '#/components/headers/RequestId'
         "304":
@@ -6339,7 +6335,7 @@ paths:
               - both
             type: string
         - description: 'Event streams only: the id of the last event received; overrides
-            from and cursor'
+            from and cursor. The id end is answered with 204, which stops an EventSource'
           in: header
           name: Last-Event-ID
           schema:
@@ -6397,11 +6393,6 @@ paths:
                 end
               schema:
                 type: string
-            X-Request-Id:
-              $ref: '#/components/headers/RequestId'
-        "204":
-          description: 'The answer to Last-Event-ID: end, which stops an EventSource'
-          headers:
             X-Request-Id:
               $ref: '#/components/headers/RequestId'
         "400":

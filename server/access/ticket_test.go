@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/server/access"
+	"github.com/oncelog/oncelog/server/access/certtest"
 )
 
 func (e *env) ticket(c *access.Caller, path string) string {
@@ -90,4 +91,22 @@ func TestTicketOnlyWhereItIsTaken(t *testing.T) {
 	if r.URL.RawQuery == "" {
 		t.Error("the query was touched")
 	}
+}
+
+// TestTicketOfADroppedAuthority: the browser sends no certificate that could be verified again.
+func TestTicketOfADroppedAuthority(t *testing.T) {
+	s := newSecured(t, access.TLSOptions{})
+	s.allow("CN=x")
+	caller, err := s.Authenticate(s.requestWith(t, s.users.Issue(certtest.Template{CommonName: "x"})), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	target := "/events?ticket=" + s.ticket(caller, "/events")
+	s.caller(ask(target))
+	certtest.Replace(t, s.ca, certtest.NewCA(t, "second").PEM())
+	if _, err := s.tls.Reload(); err != nil {
+		t.Fatal(err)
+	}
+	s.Distrust()
+	s.refused(ask(target), access.CodeUnauthenticated)
 }

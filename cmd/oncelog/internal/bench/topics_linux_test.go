@@ -25,16 +25,23 @@ import (
 
 var program = flag.String("program", "", "the oncelog to measure; default: build it")
 
+// programPath returns the program to measure.
+func programPath(b *testing.B) string {
+	b.Helper()
+	if *program != "" {
+		return *program
+	}
+	path := filepath.Join(b.TempDir(), "oncelog")
+	if out, err := exec.Command("go", "build", "-o", path, "../..").CombinedOutput(); err != nil {
+		b.Fatalf("%v: %s", err, out)
+	}
+	return path
+}
+
 // BenchmarkManyTopics compares a server that has 100,000 idle topics to one that has none. Both are processes of
 // their own. Run it with -benchtime 1x.
 func BenchmarkManyTopics(b *testing.B) {
-	path := *program
-	if path == "" {
-		path = filepath.Join(b.TempDir(), "oncelog")
-		if out, err := exec.Command("go", "build", "-o", path, "../..").CombinedOutput(); err != nil {
-			b.Fatalf("%v: %s", err, out)
-		}
-	}
+	path := programPath(b)
 	b.Run("empty", func(b *testing.B) { benchmarkManyTopics(b, path, false) })
 	b.Run("written", func(b *testing.B) { benchmarkManyTopics(b, path, true) })
 }
@@ -106,13 +113,14 @@ type process struct {
 	Target
 	b         *testing.B
 	path, dir string
+	flags     []string // of serve
 	cmd       *exec.Cmd
 	started   time.Duration // how long the last start took
 }
 
-func newProcess(b *testing.B, path, dir string) *process {
+func newProcess(b *testing.B, path, dir string, flags ...string) *process {
 	b.Helper()
-	p := &process{Target: Target{Topic: "appends", Partitions: 1}, b: b, path: path, dir: dir}
+	p := &process{Target: Target{Topic: "appends", Partitions: 1}, b: b, path: path, dir: dir, flags: flags}
 	b.Cleanup(p.kill)
 	p.start()
 	_, err := p.Client.CreateTopic(b.Context(), openapi.CreateTopicRequest{Name: p.Topic})
@@ -124,6 +132,7 @@ func newProcess(b *testing.B, path, dir string) *process {
 func (p *process) start() {
 	file := filepath.Join(p.b.TempDir(), "url")
 	p.cmd = exec.Command(p.path, "serve", "--data", p.dir, "--listen", "127.0.0.1:0", "--listen-file", file, "--log-level", "error")
+	p.cmd.Args = append(p.cmd.Args, p.flags...)
 	p.cmd.Stderr, p.cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	began := time.Now()
 	must(p.b, p.cmd.Start())

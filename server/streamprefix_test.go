@@ -1,0 +1,216 @@
+package server_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/memory"
+	"github.com/oncelog/oncelog/store/storetest"
+)
+
+var streamPrefixes = []openapi.StreamPrefix{{Prefix: "chat.", ExpireAfterMs: 60_000}, {Prefix: "chat.kept."}, {Prefix: "c", ExpireAfterMs: 5}}
+
+func withStreams(o *server.Options) { o.StreamPrefixes = streamPrefixes }
+
+func TestStreamPrefixesAreChecked(t *testing.T) {
+	t.Parallel()
+	for _, wrong := range [][]openapi.StreamPrefix{{{}}, {{Prefix: "chat.*"}}, {{Prefix: "a", ExpireAfterMs: -1}}, {{Prefix: "a"}, {Prefix: "a"}}} {
+		if _, err := server.New(server.Options{StreamPrefixes: wrong}); err == nil {
+			t.Errorf("%+v is accepted", wrong)
+		}
+	}
+}
+
+func TestStreamPrefixGivesTheDefaults(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t, withStreams, func(o *server.Options) { o.AutoCreateTopics = 3 })
+	if limits := as[openapi.Limits](e.get("/limits").is(200)); !slices.Equal(limits.StreamPrefixes, streamPrefixes) {
+		t.Errorf("limits: %+v", limits.StreamPrefixes)
+	}
+	e.do("POST", "/topics/chat.append/records", "1").is(200)
+	e.json("POST", "/topics/chat.kept.batch/partitions/0/batches", `{"records":[{"value":1}]}`).is(200)
+	e.unchecked().do("POST", "/topics/chat.empty/records?close=true", "", "Content-Type: application/x-ndjson").is(200)
+	e.do("POST", "/topics/other/records", "1").is(200)
+	e.do("PUT", "/topics/chat.put", "").is(201)
+	e.json("POST", "/topics", `{"name":"chat.post","partitions":2}`).is(201)
+	e.json("PUT", "/topics/chat.never", `{"expireAfterMs":0}`).is(201)
+	e.json("PUT", "/topics/chat.reset", `{"expireAfterMs":7,"label":"x"}`).is(201)
+	e.json("PATCH", "/topics/chat.reset", `{"expireAfterMs":null,"label":null}`).is(200)
+	e.json("PUT", "/topics/chat.wrong", `{"label":"`+strings.Repeat("x", 513)+`"}`).problem("invalid-argument")
+	var got []string
+	for _, topic := range as[openapi.TopicList](e.get("/topics").is(200)).Items {
+		got = append(got, fmt.Sprint(topic.Name, topic.Label, " ", topic.Partitions, topic.ExpireAfterMs, topic.ExpiresAt != ""))
+	}
+	if want := []string{
+		"chat.append 1 60000 true", "chat.empty 1 60000 true", "chat.kept.batch 1 0 false", "chat.never 1 0 false",
+		"chat.post 2 60000 true", "chat.put 1 60000 true", "chat.reset 1 60000 true", "other 3 0 false",
+	}; !slices.Equal(got, want) {
+		t.Errorf("topics: %q", got)
+	}
+}
+
+// TestStreamComesBack: an append creates a stream again after its expiry, but not soon after a DELETE.
+func TestStreamComesBack(t *testing.T) {
+	t.Parallel()
+	clock := storetest.NewClock()
+	st := memory.Open(memory.Options{Now: clock.Now})
+	e := newEnvOver(t, st, withStreams, func(o *server.Options) { o.Now = clock.Now })
+	appendOne := func() *answer { return e.do("POST", "/topics/chat.a/records", "1") }
+	expire := func() {
+		clock.Add(time.Minute)
+		st.Sweep()
+		e.get("/topics/chat.a").problem("unknown-topic")
+	}
+	appendOne().is(200)
+	expire()
+	appendOne().is(200)
+	e.do("DELETE", "/topics/chat.a", "").is(204)
+	appendOne().problem("unknown-topic")
+	e.do("PUT", "/topics/chat.a", "").is(201)
+	expire()
+	appendOne().is(200)
+	e.do("DELETE", "/topics/chat.a", "").is(204)
+	clock.Add(9*time.Minute + time.Second) // more than ten minutes after the first DELETE
+	appendOne().problem("unknown-topic")
+	clock.Add(time.Minute)
+	appendOne().is(200)
+}
+
+func TestProducerManagesOnlyItsStreams(t *testing.T) {
+	t.Parallel()
+	l := newLockedEnv(t, withStreams)
+	producer, reader := l.token(t, "p", "produce", "chat.a", "chat.kept.", "orders"), l.token(t, "r", "consume")
+	l.topic("orders")
+	l.topic("chat.b")
+	for _, c := range []struct{ topic, token string }{{"orders", producer}, {"chat.b", producer}, {"chat.b", reader}} {
+		path := "/topics/" + c.topic
+		l.do("PUT", path, "", c.token).problem("forbidden")
+		l.do("POST", path+"/close", "", c.token).problem("forbidden")
+		l.do("POST", path+"/records?close=true", "1", c.token).problem("forbidden")
+		l.unchecked().do("POST", path+"/records?close=true", "", c.token, "Content-Type: application/x-ndjson").problem("forbidden")
+		l.json("POST", path+"/partitions/0/batches?close=true", `{"records":[{"value":1}]}`, c.token).problem("forbidden")
+		l.do("DELETE", path, "", c.token).problem("forbidden")
+		if l.isClosed(c.topic, l.root) || as[openapi.Partition](l.get(path+"/partitions/0", l.root).is(200)).NextOffset != 0 {
+			t.Errorf("%s has changed", c.topic)
+		}
+	}
+	for _, body := range []string{`{"expireAfterMs":0}`, `{"expireAfterMs":60001}`, `{"partitions":2}`, `{"retentionMs":1}`, `{"label":"x"}`} {
+		l.json("PUT", "/topics/chat.a", body, producer).problem("forbidden")
+	}
+	l.json("POST", "/topics", `{"name":"chat.a"}`, producer).problem("forbidden")
+	l.json("PUT", "/topics/chat.a", `{"expireAfterMs":59999}`, producer).is(201)
+	l.json("PUT", "/topics/chat.kept.a", `{"expireAfterMs":600000}`, producer).is(201)
+	l.json("PATCH", "/topics/chat.a", `{"expireAfterMs":5}`, producer).problem("forbidden")
+	l.do("POST", "/topics/chat.a/close", "", producer).is(200)
+	l.do("POST", "/topics/chat.a2/records?close=true", "1", producer).is(200)
+	l.do("DELETE", "/topics/chat.a", "", producer).is(204)
+}
+
+// TestStreamsAreLimited: however many requests come at once, exactly as many topics are created as there is room for.
+func TestStreamsAreLimited(t *testing.T) {
+	t.Parallel()
+	l := newLockedEnv(t, withStreams, func(o *server.Options) { o.MaxAutoPartitions = 10 })
+	producer := l.token(t, "p", "produce")
+	l.do("PUT", "/topics/chat.first", "", producer).is(201)
+	var all sync.WaitGroup
+	for i := range 15 {
+		all.Go(func() { l.do("PUT", fmt.Sprint("/topics/chat.put", i), "", producer) })
+		all.Go(func() { l.do("POST", fmt.Sprint("/topics/chat.append", i, "/records"), "1", producer) })
+	}
+	all.Wait()
+	if got := as[openapi.TopicList](l.get("/topics", l.root).is(200)).Items; len(got) != 10 {
+		t.Errorf("there are %d topics", len(got))
+	}
+	l.do("PUT", "/topics/chat.more", "", producer).is(422).mentions("--max-auto-partitions is 10")
+	l.do("POST", "/topics/chat.more/records", "1", producer).problem("unknown-topic")
+	l.do("PUT", "/topics/chat.first", "", producer).is(200)
+	l.do("PUT", "/topics/chat.more", "", l.root).is(201)
+}
+
+// slowCreation finishes no creation of a topic before several have begun.
+type slowCreation struct {
+	*memory.Store
+	missing atomic.Int64
+	all     chan struct{}
+}
+
+func (s *slowCreation) CreateTopic(ctx context.Context, name string, partitions int, c store.Config) (store.Topic, error) {
+	if s.missing.Add(-1) == 0 {
+		close(s.all)
+	}
+	select {
+	case <-s.all:
+		return s.Store.CreateTopic(ctx, name, partitions, c)
+	case <-time.After(20 * time.Second):
+		return store.Topic{}, store.Errorf(store.CodeInternal, "the other creations wait for this one")
+	}
+}
+
+// TestStreamsAreCreatedSideBySide: otherwise each would need a sync of its own.
+func TestStreamsAreCreatedSideBySide(t *testing.T) {
+	t.Parallel()
+	st := &slowCreation{Store: memory.Open(memory.Options{}), all: make(chan struct{})}
+	st.missing.Store(3)
+	e := newEnvOver(t, st, withStreams)
+	answers := make(chan *answer)
+	for i := range 3 {
+		go func() { answers <- e.do("POST", fmt.Sprint("/topics/chat.", i, "/records"), "1") }()
+	}
+	for range 3 {
+		(<-answers).is(200)
+	}
+}
+
+func TestFollowerComesFirst(t *testing.T) {
+	t.Parallel()
+	e := newBoltEnv(t, withStreams)
+	const topic, partition = "/topics/chat.a/records?", "/topics/chat.a/partitions/0/records?"
+	followers := map[<-chan *answer]string{}
+	for path, want := range map[string]string{
+		topic: "abc", topic + "from=latest&": "abc", partition + "offset=latest&": "abc", partition + "offset=-1&": "abc",
+		partition + "from=2999-01-01T00:00:00Z&": "abc", partition + "offset=2&": "c",
+	} {
+		followers[e.waitsFor(path+"waitMs=60000")] = want
+	}
+	followers[e.unchecked().waitsFor(topic+"from=latest&waitMs=60000", "Accept: text/event-stream")] = "abc"
+	followers[e.unchecked().waitsFor(partition+"waitMs=60000", "Accept: text/event-stream")] = "abc"
+	e.until("all wait for the topic", func() bool { return e.server.Awaiting("chat.a") == len(followers) })
+	e.get("/topics/chat.a").problem("unknown-topic")
+	e.unchecked().do("POST", topic+"close=true", "\"a\"\n\"b\"\n\"c\"", "Content-Type: application/x-ndjson").is(200)
+	for answered, want := range followers {
+		got, body := "", string((<-answered).is(200).body)
+		for _, after := range strings.Split(body, `"value":"`)[1:] {
+			got += after[:1]
+		}
+		if got != want {
+			t.Errorf("got %s, want the records %s", body, want)
+		}
+	}
+
+	cursor := as[openapi.TopicRecordList](e.get(topic).is(200)).Cursor
+	e.do("DELETE", "/topics/chat.a", "").is(204)
+	began := time.Now()
+	if e.get(topic + "waitMs=50").problem("unknown-topic"); time.Since(began) < 50*time.Millisecond {
+		t.Error("the read has not waited")
+	}
+	for _, path := range []string{topic, partition} {
+		e.get(path + "waitMs=60000&cursor=" + cursor).problem("unknown-topic")
+		e.get(path+"waitMs=60000", "Accept: text/event-stream", "Last-Event-ID: "+cursor).problem("unknown-topic")
+	}
+	e.get("/topics/orders/records?waitMs=60000").problem("unknown-topic")
+	if time.Since(began) >= time.Minute {
+		t.Error("a read has waited for a topic that cannot come")
+	}
+	interrupted := e.waitsFor(topic + "waitMs=60000")
+	e.server.Drain()
+	(<-interrupted).problem("draining")
+}
