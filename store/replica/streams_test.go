@@ -1,0 +1,70 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/storetest"
+)
+
+func sendLast(ctx context.Context, e store.Engine) error {
+	last := store.Append{Partition: events, Batch: storetest.Texts("last"), Close: true}
+	_, err := e.Commit(ctx, store.Unit{Key: &store.Key{Text: "last"}, Appends: []store.Append{last}})
+	return err
+}
+
+// TestEndIsHiddenUntilItIsCopied: a reader that was told of an end that a takeover undoes would miss the records after it.
+func TestEndIsHiddenUntilItIsCopied(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, w *world) {
+		ctx, first := t.Context(), w.writer()
+		first.add("a")
+		first.freeze()
+		calls := []*pending{
+			begin(func() error { return first.Wait(ctx, events, 2) }),
+			begin(func() error { return sendLast(ctx, first) }),
+			begin(func() error { _, err := first.Bounds(ctx, events); return err }),
+			begin(func() error { _, err := first.Topic(ctx, events.Topic); return err }),
+			begin(func() error { _, err := values(ctx, first, 0); return err }),
+		}
+		first.kill()
+		for _, call := range calls {
+			wantCode(t, call.result(), store.CodeCommitTimeout)
+		}
+
+		second := w.lead()
+		second.add("b")
+		check(t, sendLast(ctx, second))
+		second.kill()
+		third := w.lead()
+		check(t, sendLast(ctx, third))
+		_, err := send(ctx, third, "late")
+		wantCode(t, err, store.CodeTopicClosed)
+		wantCode(t, third.Wait(ctx, events, 3), store.CodeTopicClosed)
+		wantValues(t, third, "a", "b", "last")
+	})
+}
+
+// TestExpiryAfterATakeover: the new writer knows the last use, and a takeover is none.
+func TestExpiryAfterATakeover(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, w *world) {
+		ctx, first := t.Context(), w.lead()
+		config := store.DefaultConfig()
+		config.ExpireAfterMs = time.Minute.Milliseconds()
+		_, err := first.CreateTopic(ctx, events.Topic, 1, config)
+		time.Sleep(30 * time.Second)
+		ack, errSend := send(ctx, first, "a")
+		check(t, errors.Join(err, errSend))
+		time.Sleep(20 * time.Second)
+		first.kill()
+		second := w.lead()
+		wantCode(t, second.Wait(ctx, events, 1), store.CodeUnknownTopic)
+		if life := time.Since(ack.AppendedAt); life < time.Minute || life > time.Minute+2*time.Second {
+			t.Errorf("the topic went %v after its last append", life)
+		}
+	})
+}
