@@ -1,12 +1,24 @@
-// Topics, sources and pushes.
+// Topics, sources, pushes and dead letters.
 import { OncelogError } from "./errors.js";
 import { type Start, startText } from "./reader.js";
 import { path, type Schemas, type Server } from "./server.js";
 import type { Topics } from "./topics.js";
+import { sendableKey } from "./transaction.js";
 
 export type TopicSettings = Schemas["PutTopicRequest"];
 export type SourceSettings = Schemas["SourceRequest"];
 export type PushSettings = Partial<Omit<Schemas["PushRequest"], "from">> & { url: string; from?: Start };
+
+/** Where a record is stored. A dead letter is named by the position of its original. */
+export interface RecordPosition {
+  partition: number;
+  offset: number;
+}
+
+/** A webhook's event id, an idempotency key, or a position. An admin may add the owner of the idempotency key. */
+export type StoryQuery = { eventId: string } | { idempotencyKey: string; owner?: string } | RecordPosition;
+
+const maxPushTimeoutMs = 300_000;
 
 /** The calls of `Client` that manage things. Settings and answers are those of the HTTP API. */
 export class Admin {
@@ -32,20 +44,21 @@ export class Admin {
 
   /** Returns all topics, or those whose names contain `search`, sorted by name. */
   async listTopics({ search }: { search?: string } = {}): Promise<Schemas["Topic"][]> {
-    const topics: Schemas["Topic"][] = [];
-    const query = new URLSearchParams({ limit: "1000", ...(search ? { search } : {}) });
-    for (;;) {
-      const page = await this.#call<Schemas["TopicList"]>("GET", `/topics?${query}`, "items");
-      topics.push(...page.items);
-      if (!page.nextPageToken) return topics;
-      query.set("pageToken", page.nextPageToken);
-    }
+    return (await this.#allPages<Schemas["TopicList"]>("/topics", search ? { search } : {})).items;
   }
 
   /** Deletes a topic with its records and consumers. */
   async deleteTopic(topic: string): Promise<void> {
     await this.#delete(path("topics", topic), "unknown-topic");
     await this.#topics.forget(topic);
+  }
+
+  /**
+   * Erases up to 10,000 records for good. `erased` counts those that were readable until now. With the `Next-Cursor`
+   * of a read of the partition, it fails if the topic was replaced or restored since.
+   */
+  async erase(topic: string, partition: number, offsets: Iterable<number>, { cursor }: { cursor?: string } = {}): Promise<{ erased: number }> {
+    return this.#call("POST", path("topics", topic, "partitions", partition, "erase"), "erased", { offsets: [...offsets], cursor });
   }
 
   /** Makes a topic accept a sender's signed webhooks at /hooks/TOPIC. It replaces all earlier settings. */
@@ -93,8 +106,52 @@ export class Admin {
     await this.#delete(pushPath(topic, consumer), "unknown-push");
   }
 
-  #call<T>(method: string, url: string, member: string | null, body?: object): Promise<T> {
-    return this.#server.call(method, url, { member, deadline: this.#server.deadline(), body: body && JSON.stringify(body) });
+  /** Returns a consumer's open dead letters, in `items`. `topic` is the one that it reads. */
+  async listDeadLetters(topic: string, consumer: string): Promise<Schemas["DeadLetterList"]> {
+    return this.#allPages(deadLettersPath(topic, consumer));
+  }
+
+  /** Makes a push post a record once more, under its first id. If `result` is "accepted", its letter is closed. */
+  async resend(topic: string, consumer: string, { partition, offset }: RecordPosition): Promise<Schemas["ResendResponse"]> {
+    return this.#call("POST", `${pushPath(topic, consumer)}/resend`, "result", { partition, offset }, maxPushTimeoutMs);
+  }
+
+  /** Closes the letter of a record. */
+  async dismissDeadLetter(topic: string, consumer: string, { partition, offset }: RecordPosition): Promise<Schemas["DismissResponse"]> {
+    return this.#call("POST", `${deadLettersPath(topic, consumer)}/dismiss`, "dismissed", { partition, offset });
+  }
+
+  /** Closes all open letters of a consumer. They stay in the dead-letter topic. */
+  async dismissAllDeadLetters(topic: string, consumer: string): Promise<Schemas["DismissResponse"]> {
+    return this.#call("POST", `${deadLettersPath(topic, consumer)}/dismiss`, "dismissed", { all: true });
+  }
+
+  /** Tells what each consumer has done with a record. */
+  async story(topic: string, record: StoryQuery): Promise<Schemas["Story"]> {
+    const query = new URLSearchParams();
+    for (const name of ["eventId", "idempotencyKey", "owner", "partition", "offset"]) {
+      const value = (record as Record<string, unknown>)[name];
+      if (value !== undefined) query.set(name, String(value));
+    }
+    const key = query.get("idempotencyKey");
+    if (key !== null) query.set("idempotencyKey", new TextDecoder("utf-8", { ignoreBOM: true }).decode(await sendableKey(key)));
+    return this.#call("GET", `${path("topics", topic, "story")}?${query}`, "consumers");
+  }
+
+  /** Returns the last page of a list, with the items of all pages. */
+  async #allPages<P extends { items: unknown[]; nextPageToken: string | null }>(url: string, filter = {}): Promise<P> {
+    const items: unknown[] = [];
+    const query = new URLSearchParams({ limit: "1000", ...filter });
+    for (;;) {
+      const page = await this.#call<P>("GET", `${url}?${query}`, "items");
+      items.push(...page.items);
+      if (!page.nextPageToken) return { ...page, items };
+      query.set("pageToken", page.nextPageToken);
+    }
+  }
+
+  #call<T>(method: string, url: string, member: string | null, body?: object, waitMs = 0): Promise<T> {
+    return this.#server.call(method, url, { member, deadline: this.#server.deadline(), body: body && JSON.stringify(body), waitMs });
   }
 
   async #delete(url: string, gone: string): Promise<void> {
@@ -108,3 +165,4 @@ export class Admin {
 }
 
 const pushPath = (topic: string, consumer: string) => path("topics", topic, "consumers", consumer, "push");
+const deadLettersPath = (topic: string, consumer: string) => path("topics", topic, "consumers", consumer, "dead-letters");

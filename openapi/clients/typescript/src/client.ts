@@ -5,7 +5,7 @@ import { type ReadOptions, type ReadTopicOptions, readPartition, readTopic, type
 import { type Ack, encode, type SendOptions, type StoredRecord } from "./record.js";
 import { Server, type ServerOptions } from "./server.js";
 import { Topics } from "./topics.js";
-import { type AppendOptions, collect, type Transaction, Writer } from "./transaction.js";
+import { type AppendEachOptions, type AppendOptions, collect, type EachAck, type Transaction, Writer } from "./transaction.js";
 import { runWorkers, type WorkOptions } from "./worker.js";
 
 export interface ClientOptions extends ServerOptions {
@@ -51,6 +51,11 @@ export class Client extends Admin {
    */
   async append(topic: string, value: unknown, options: AppendOptions = {}): Promise<Ack> {
     return this.#writer.append(encode(topic, value, options), options.idempotencyKey);
+  }
+
+  /** Stores JSON values in one batch, without those whose idempotency keys the topic knows. */
+  async appendEach(topic: string, values: Iterable<unknown>, options: AppendEachOptions): Promise<EachAck> {
+    return this.#writer.appendEach(topic, values, options);
   }
 
   /** Stores what `fill` sends, all or nothing, unless it throws. Returns where the records are, in their order. */

@@ -30,6 +30,9 @@ export class OncelogError extends Error {
   }
 }
 
+/** Tells whether records were refused as malformed or too large, so that others may be taken. */
+export const blamesContent = (error: unknown): boolean => error instanceof OncelogError && [400, 413, 422].includes(error.status);
+
 /** Returns an error for input that cannot be sent, with the code that the server would give. */
 export function invalid(detail: string): TypeError {
   return Object.assign(new TypeError(detail), { code: "malformed-request", outcome: "not-applied", retryable: false });

@@ -40,7 +40,7 @@ const lastCommitTime = 5_000;
 const isFenced = (error: unknown): boolean => error instanceof OncelogError && ["consumer-fenced", "unknown-consumer"].includes(error.code);
 
 /** Returns the offset to commit when so many of the records are done. */
-export const position = (lease: Lease, done: number): number => lease.records[done]?.offset ?? lease.end;
+const position = (lease: Lease, done: number): number => lease.records[done]?.offset ?? lease.end;
 
 /**
  * The partitions of one worker. A claim gives back all that its member holds. So a partition that waits for a retry
@@ -120,6 +120,16 @@ export class Leases {
     } finally {
       clearInterval(timer);
     }
+  }
+
+  /** Forgets the record that waits for a retry if it has been erased: no handler or dead letter may get it. */
+  async skipErased(lease: Lease): Promise<void> {
+    const { server, topic, stop } = this.#of;
+    const offset = position(lease, 0);
+    const url = `${path("topics", topic, "partitions", lease.partition, "records")}?offset=${offset}&limit=1`;
+    const request = { member: "records", deadline: 0, signal: stop };
+    const page = await server.call<Schemas["RecordList"]>("GET", url, request).catch(() => {}); // then it is tried as usual
+    if (page && page.nextOffset > offset && page.records[0]?.offset !== offset) lease.records = [];
   }
 
   /** Stops renewing a lease. If it was lost before all was committed, says so: that may happen again and again. */

@@ -1,5 +1,5 @@
 // The producer: numbered batches, sent in the background.
-import { OncelogError } from "./errors.js";
+import { blamesContent, OncelogError } from "./errors.js";
 import { type Ack, type Outgoing, route } from "./record.js";
 import { path, type Schemas, type Server } from "./server.js";
 import type { Shape, Topics } from "./topics.js";
@@ -144,7 +144,7 @@ export class Producer {
         this.#renumber(lane);
         return this.#store(lane, batch, true);
       }
-      const badRecord = refused && [400, 413, 422].includes(error.status);
+      const badRecord = refused && blamesContent(error);
       if (badRecord && batch.length > 1) {
         // Store the others without it.
         const half = batch.length >> 1;

@@ -55,6 +55,8 @@ interface Request {
   /** With one character for each byte. */
   idempotencyKey?: string;
   signal?: AbortSignal | undefined;
+  /** How much longer than usual the server may take to answer. */
+  waitMs?: number;
 }
 
 /** Sends requests, with retries. */
@@ -99,11 +101,11 @@ export class Server {
     }
   }
 
-  async #fetch(method: string, path: string, { body, idempotencyKey, signal }: Request): Promise<{ answer: Response; text: string }> {
+  async #fetch(method: string, path: string, { body, idempotencyKey, signal, waitMs = 0 }: Request): Promise<{ answer: Response; text: string }> {
     const late = new AbortController();
     const unlisten = onAbort(signal, () => late.abort(signal?.reason));
     const giveUp = () => late.abort(new Error("no answer in time"));
-    let timer = setTimeout(giveUp, 30_000 + (body?.length ?? 0) / 100); // a large body may go at 100 kB/s
+    let timer = setTimeout(giveUp, 30_000 + waitMs + (body?.length ?? 0) / 100); // a large body may go at 100 kB/s
     const arriving = new TransformStream<Uint8Array, Uint8Array>({
       transform(part, answer) {
         answer.enqueue(part);

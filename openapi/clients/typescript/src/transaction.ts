@@ -1,6 +1,6 @@
-// Writes that an idempotency key makes safe to retry: single records and transactions.
+// Writes that an idempotency key makes safe to retry: single records, lists and transactions.
 import { invalid } from "./errors.js";
-import { randomName } from "./json.js";
+import { randomName, stringify } from "./json.js";
 import { type Ack, byteString, encode, type Outgoing, partitionOf, route, type SendOptions } from "./record.js";
 import { path, type Schemas, type Server } from "./server.js";
 import type { Topics } from "./topics.js";
@@ -8,6 +8,25 @@ import type { Topics } from "./topics.js";
 export interface AppendOptions extends SendOptions {
   /** Any text that names the event. Default: a random one, so that only the retries of this call are recognised. */
   idempotencyKey?: string;
+}
+
+export interface AppendEachOptions {
+  /** A JSON pointer into each value, such as "/id", or "digest" for its bytes. */
+  idempotencyKeyFrom: string;
+  /** The record key of all values. */
+  key?: string;
+  partition?: number;
+}
+
+/** What has become of a list of values with an idempotency key in each. */
+export interface EachAck {
+  partition: number;
+  /** Of the first that was stored now; null if there is none. */
+  offset: number | null;
+  /** How many were stored now. */
+  count: number;
+  /** How many were left out, because their idempotency keys were known. */
+  duplicates: number;
 }
 
 /** Collects records that are stored together or not at all. */
@@ -63,6 +82,17 @@ export class Writer {
     return { partition, offset: baseOffset, duplicate };
   }
 
+  async appendEach(topic: string, values: Iterable<unknown>, options: AppendEachOptions): Promise<EachAck> {
+    if (typeof values === "string" || ArrayBuffer.isView(values)) throw invalid("the values must be a list, not a string or bytes");
+    const query = new URLSearchParams({ idempotencyKeyFrom: `each:${options.idempotencyKeyFrom.replace(/^each:/, "")}` });
+    if (options.key !== undefined) query.set("key", options.key);
+    if (options.partition !== undefined) query.set("partition", String(options.partition));
+    const request = { member: "duplicates", deadline: this.#server.deadline(), body: `[${[...values].map(stringify).join()}]` };
+    const url = `${path("topics", topic, "records")}?${query}`;
+    const { partition, offset, count, duplicates } = await this.#server.call<EachAck>("POST", url, request);
+    return { partition, offset, count, duplicates };
+  }
+
   /**
    * Stores records, and a consumer's commit if there is one. Records without a record key follow the commit's
    * partition, which keeps their order. Without a commit they follow the idempotency key, so that a repeat by another
@@ -99,7 +129,7 @@ export class Writer {
 const maxKeyBytes = 255;
 
 /** Returns an idempotency key as it is, or as a digest if it is too long or cannot be in a header. */
-async function sendableKey(key: string = randomName()): Promise<Uint8Array> {
+export async function sendableKey(key: string = randomName()): Promise<Uint8Array> {
   if (typeof key !== "string") throw invalid(`the idempotency key must be a string, not ${key === null ? key : typeof key}`);
   const bytes = Uint8Array.from([...key].flatMap(utf8));
   if (bytes.length <= maxKeyBytes && !/\p{Surrogate}/u.test(key) && bytes.every((b) => b >= 0x20 && b !== 0x7f)) return bytes;

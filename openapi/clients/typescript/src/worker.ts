@@ -1,12 +1,13 @@
 // Workers: they call a handler for each record of a consumer, and commit what is done.
 import { onAbort } from "./abort.js";
-import { invalid, OncelogError } from "./errors.js";
+import { blamesContent, invalid } from "./errors.js";
 import { onInterrupt } from "./interrupt.js";
 import { randomName } from "./json.js";
-import { type Lease, Leases, position, type Subscription } from "./leases.js";
+import { type Lease, Leases, type Subscription } from "./leases.js";
+import { deadLetters } from "./letters.js";
 import { longPollMs, type Start, startText } from "./reader.js";
-import { decode, encode, fromBase64, jsonType, type Outgoing, type StoredRecord } from "./record.js";
-import { path, type Schemas, type Server } from "./server.js";
+import { decode, type Outgoing, type StoredRecord } from "./record.js";
+import { path, type Server } from "./server.js";
 import type { Writer } from "./transaction.js";
 
 export interface WorkOptions {
@@ -107,7 +108,10 @@ class Worker {
     let limit = maxRecords;
     try {
       while (!this.#of.stop.aborted) {
-        for (const lease of [...held]) if (lease.lost || lease.retryAt <= performance.now()) await this.#takeTurn(lease);
+        for (const lease of [...held].filter(({ lost, retryAt }) => lost || retryAt <= performance.now())) {
+          await this.#leases.skipErased(lease);
+          await this.#takeTurn(lease);
+        }
         const due = Math.min(longPollMs, ...Array.from(held, ({ retryAt }) => retryAt - performance.now()));
         const lease = await this.#leases.claim(limit, Math.max(0, Math.round(due)));
         if (!lease) continue;
@@ -156,7 +160,7 @@ class Worker {
     } catch (error) {
       const half = results.length >> 1;
       if (half > 0) return (await this.#store(lease, results.slice(0, half))) ?? this.#store(lease, results.slice(half));
-      const badResult = records.length > 0 && error instanceof OncelogError && [400, 413, 422].includes(error.status);
+      const badResult = records.length > 0 && blamesContent(error);
       if (badResult && this.#options.deadLetterTopic) return { error };
       throw error;
     }
@@ -173,36 +177,25 @@ class Worker {
     const origin = `${this.#of.topic}/${lease.partition}/${record.offset}`;
     if (onError) onError(error, decode(lease.partition, record, raw), attempt);
     else console.warn("%s: attempt %d has failed:", origin, attempt, error);
+    lease.records = [record];
+    lease.end = record.offset + 1;
     if (deadLetterTopic && attempt >= maxAttempts) {
-      await this.#leases.commit(lease, 1, [deadLetter(deadLetterTopic, record, origin, error)]);
+      await this.#giveUp(lease, deadLetters(deadLetterTopic, record, origin, this.#of.consumer, error));
       return false;
     }
     const delay = Math.min(retryDelayMs * 2 ** Math.min(attempt - 1, 30), Math.max(maxDelayMs, retryDelayMs));
     lease.retryAt = performance.now() + delay * (0.8 + 0.4 * Math.random());
-    lease.end = position(lease, 1);
-    lease.records = [record];
     return true;
   }
-}
 
-/** Anything can be thrown, even an object that cannot be a string. */
-function textOf(error: unknown): string {
-  try {
-    return String(error);
-  } catch {
-    return typeof error;
+  /** Commits past the first record, together with the first form of its letter that the server takes. */
+  async #giveUp(lease: Lease, letters: Outgoing[]): Promise<void> {
+    for (const letter of letters) {
+      try {
+        return await this.#leases.commit(lease, 1, [letter]);
+      } catch (error) {
+        if (!blamesContent(error) || letter === letters.at(-1)) throw error;
+      }
+    }
   }
-}
-
-/** Returns a copy of a record, byte for byte, with headers that say where it is from and why. */
-function deadLetter(topic: string, record: Schemas["StoredRecord"], origin: string, error: unknown): Outgoing {
-  const { key, keyBase64, value, valueText, valueBase64, contentType } = record;
-  const reason = textOf(error).slice(0, 1000).replace(/\p{Surrogate}/gu, "?");
-  const added = new Map([["oncelog-origin", origin], ["oncelog-error", reason]]);
-  const kept = record.headers.filter(({ name }) => !added.has(name)).map(({ name, value }) => [name, value] as const);
-  return encode(topic, valueText ?? (valueBase64 === undefined ? null : fromBase64(valueBase64)), {
-    key: keyBase64 === undefined ? key : fromBase64(keyBase64),
-    headers: [...kept, ...added],
-    contentType: contentType ?? (value === undefined || value === null ? undefined : jsonType),
-  });
 }

@@ -10,8 +10,19 @@ from ._asyncio import AsyncClient, AsyncTopicReader
 from ._client import Client
 from ._producer import Place
 from ._reader import TopicReader
-from ._record import Ack, Record
+from ._record import Ack, EachAck, Record
 from ._server import Error
 from ._transaction import Transaction
 
-__all__ = ["Ack", "AsyncClient", "AsyncTopicReader", "Client", "Error", "Place", "Record", "TopicReader", "Transaction"]
+__all__ = [
+    "Ack",
+    "AsyncClient",
+    "AsyncTopicReader",
+    "Client",
+    "EachAck",
+    "Error",
+    "Place",
+    "Record",
+    "TopicReader",
+    "Transaction",
+]

@@ -1,17 +1,19 @@
-"""Topics, sources and pushes."""
+"""Topics, sources, pushes and dead letters."""
 
 from __future__ import annotations
 
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 from ._reader import Start, start_text
-from ._server import Error, Server, path
+from ._server import Error, Server, path, sendable_key
 from ._topics import Topics
 
 Json = dict[str, Any]
+
+_MAX_PUSH_TIMEOUT = 300  # seconds
 
 
 class Admin(ABC):
@@ -41,17 +43,21 @@ class Admin(ABC):
 
     def list_topics(self, search: str | None = None) -> list[Json]:
         """Returns all topics, or those whose names contain `search`, sorted by name."""
-        topics, token = [], None
-        while True:
-            page = self._call("GET", "/topics", "items", params=_members(limit=1000, search=search, page_token=token))
-            topics += page["items"]
-            if not (token := page["nextPageToken"]):
-                return topics
+        topics: list[Json] = self._all_pages("/topics", search=search)["items"]
+        return topics
 
     def delete_topic(self, topic: str) -> None:
         """Deletes a topic with its records and consumers."""
         self._delete(path("topics", topic), "unknown-topic")
         self._topics.forget(topic)
+
+    def erase(self, topic: str, partition: int, offsets: Iterable[int], *, cursor: str | None = None) -> Json:
+        """Erases up to 10,000 records for good. `erased` in the answer counts those that were readable until now.
+
+        With the `Next-Cursor` of a read of the partition, it fails if the topic was replaced or restored since.
+        """
+        body = _members(offsets=list(offsets), cursor=cursor)
+        return self._call("POST", path("topics", topic, "partitions", partition, "erase"), "erased", json=body)
 
     def set_source(self, /, topic: str, preset: str, secrets: str | Sequence[str], **settings: Any) -> Json:
         """Makes a topic accept a sender's signed webhooks at /hooks/TOPIC. It replaces all earlier settings."""
@@ -101,6 +107,52 @@ class Admin(ABC):
         """Ends a push. The consumer keeps its positions."""
         self._delete(_push(topic, consumer), "unknown-push")
 
+    def list_dead_letters(self, topic: str, consumer: str) -> Json:
+        """Returns a consumer's open dead letters, in `items`. `topic` is the one that it reads."""
+        return self._all_pages(_dead_letters(topic, consumer))
+
+    def resend(self, topic: str, consumer: str, partition: int, offset: int) -> Json:
+        """Makes a push post a record once more, under its first id. If `result` is "accepted", its letter is closed."""
+        body, timeout = {"partition": partition, "offset": offset}, self._server.timeout(_MAX_PUSH_TIMEOUT)
+        return self._call("POST", f"{_push(topic, consumer)}/resend", "result", json=body, timeout=timeout)
+
+    def dismiss_dead_letter(self, topic: str, consumer: str, partition: int, offset: int) -> Json:
+        """Closes the letter of a record. The partition and the offset are those of the original."""
+        body = {"partition": partition, "offset": offset}
+        return self._call("POST", f"{_dead_letters(topic, consumer)}/dismiss", "dismissed", json=body)
+
+    def dismiss_all_dead_letters(self, topic: str, consumer: str) -> Json:
+        """Closes all open letters of a consumer. They stay in the dead-letter topic."""
+        return self._call("POST", f"{_dead_letters(topic, consumer)}/dismiss", "dismissed", json={"all": True})
+
+    def story(
+        self,
+        topic: str,
+        *,
+        event_id: str | None = None,
+        idempotency_key: str | None = None,
+        owner: str | None = None,
+        partition: int | None = None,
+        offset: int | None = None,
+    ) -> Json:
+        """Tells what each consumer has done with a record.
+
+        Name it by a webhook's event id, by an idempotency key, or by partition and offset. An admin may add the
+        `owner` of the idempotency key.
+        """
+        key = None if idempotency_key is None else sendable_key(idempotency_key).decode()
+        query = _members(event_id=event_id, idempotency_key=key, owner=owner, partition=partition, offset=offset)
+        return self._call("GET", path("topics", topic, "story"), "consumers", params=query)
+
+    def _all_pages(self, url: str, **query: Any) -> Json:
+        """Returns the last page of a list, with the items of all pages."""
+        items, token = [], None
+        while True:
+            page = self._call("GET", url, "items", params=_members(limit=1000, page_token=token, **query))
+            items += page["items"]
+            if not (token := page["nextPageToken"]):
+                return {**page, "items": items}
+
     def _call(self, method: str, url: str, member: str | None, **request: Any) -> Json:
         answer: Json = self._server.call(method, url, member, self._server.deadline(), **request)
         return answer
@@ -115,6 +167,10 @@ class Admin(ABC):
 
 def _push(topic: str, consumer: str) -> str:
     return path("topics", topic, "consumers", consumer, "push")
+
+
+def _dead_letters(topic: str, consumer: str) -> str:
+    return path("topics", topic, "consumers", consumer, "dead-letters")
 
 
 def _several(secrets: str | Sequence[str] | None) -> Sequence[str] | None:

@@ -80,10 +80,12 @@ class AsyncClient:
         self._in_order = Pool("oncelog-asyncio", 1)
 
     append = _in_pool(Client.append)
+    append_each = _in_pool(Client.append_each)
     create_topic = _in_pool(Client.create_topic)
     describe_topic = _in_pool(Client.describe_topic)
     list_topics = _in_pool(Client.list_topics)
     delete_topic = _in_pool(Client.delete_topic)
+    erase = _in_pool(Client.erase)
     set_source = _in_pool(Client.set_source)
     describe_source = _in_pool(Client.describe_source)
     delete_source = _in_pool(Client.delete_source)
@@ -93,6 +95,11 @@ class AsyncClient:
     pause_push = _in_pool(Client.pause_push)
     resume_push = _in_pool(Client.resume_push)
     delete_push = _in_pool(Client.delete_push)
+    list_dead_letters = _in_pool(Client.list_dead_letters)
+    resend = _in_pool(Client.resend)
+    dismiss_dead_letter = _in_pool(Client.dismiss_dead_letter)
+    dismiss_all_dead_letters = _in_pool(Client.dismiss_all_dead_letters)
+    story = _in_pool(Client.story)
 
     async def send(self, topic: str, value: Any, **options: Any) -> Ack:
         """Like `Client.send`, but returns when the record is on disk. Many at the same time are sent in batches."""

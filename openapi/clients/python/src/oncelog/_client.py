@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager
 from datetime import datetime
@@ -14,7 +14,7 @@ from ._admin import Admin
 from ._connect import Token, connect, read_token
 from ._producer import Place, Producer
 from ._reader import Pages, Start, TopicReader
-from ._record import Ack, Headers, Record, encode
+from ._record import Ack, EachAck, Headers, Record, encode
 from ._server import Error, Server, logger
 from ._topics import Topics
 from ._transaction import Transaction, Writer
@@ -130,6 +130,21 @@ class Client(Admin):
         """
         record = encode(topic, value, key, partition, headers, timestamp, content_type)
         return self._parts.writer.append(record, idempotency_key)
+
+    def append_each(
+        self,
+        topic: str,
+        values: Iterable[Any],
+        *,
+        idempotency_key_from: str,
+        key: str | None = None,
+        partition: int | None = None,
+    ) -> EachAck:
+        """Stores JSON values in one batch, without those whose idempotency keys the topic knows.
+
+        `idempotency_key_from` is a JSON pointer into each value, such as "/id", or "digest" for its bytes.
+        """
+        return self._parts.writer.append_each(topic, values, idempotency_key_from, key, partition)
 
     @contextmanager
     def transaction(self, idempotency_key: str | None = None) -> Iterator[Transaction]:

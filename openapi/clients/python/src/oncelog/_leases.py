@@ -125,6 +125,14 @@ class Leases:
         else:
             lease.records, lease.renewed = lease.records[done:], time.monotonic()
 
+    def skip_erased(self, lease: Lease) -> None:
+        """Forgets the record that waits for a retry if it has been erased: no handler or dead letter may get it."""
+        url, offset = path("topics", self._topic, "partitions", lease.partition, "records"), lease.position()
+        with suppress(Error):  # then the record is tried as usual
+            page = self._server.call("GET", url, "records", 0, params={"offset": offset, "limit": 1})
+            if page["nextOffset"] > offset and all(record["offset"] != offset for record in page["records"]):
+                lease.records = []
+
     def drop(self, lease: Lease) -> None:
         """Stops renewing a lease. If it was lost before all was committed, says so: that may happen again and again."""
         self.held.remove(lease)

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 from ._exit import drain_at_exit, is_too_late
 from ._record import Ack, Outgoing
-from ._server import Error, Server, logger, path
+from ._server import Error, Server, blames_content, logger, path
 from ._threads import Pool
 from ._topics import Topics
 
@@ -237,7 +237,7 @@ class Producer:
             if refused and lost and not self._name and not renumbered:
                 self._renumber(lane)
                 return self._store(lane, batch, renumbered=True)
-            bad_record = refused and error.problem.get("status") in (400, 413, 422)
+            bad_record = refused and blames_content(error)
             if bad_record and len(batch) > 1:  # store the others without it
                 half = len(batch) // 2
                 self._store(lane, batch[:half])

@@ -7,6 +7,7 @@ import re
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
+from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, NamedTuple
 
@@ -46,6 +47,16 @@ class Ack(NamedTuple):
     partition: int
     offset: int | None  #: None for a duplicate that is so old that the server no longer knows its offset
     duplicate: bool  #: an earlier attempt had already stored it
+
+
+@dataclass(frozen=True)
+class EachAck:
+    """What has become of a list of values with an idempotency key in each."""
+
+    partition: int
+    offset: int | None  #: of the first that was stored now; None if there is none
+    count: int  #: how many were stored now
+    duplicates: int  #: how many were left out, because their idempotency keys were known
 
 
 class Outgoing(NamedTuple):
@@ -93,8 +104,14 @@ def encode(
     if content_type:
         record["contentType"] = content_type
     try:
-        data = _to_json(record).encode(errors="backslashreplace")  # which writes a surrogate as JSON does
-        return Outgoing(topic, partition, key.encode() if isinstance(key, str) else key, data)
+        return Outgoing(topic, partition, key.encode() if isinstance(key, str) else key, json_bytes(record))
+    except UnicodeError as error:
+        raise invalid(f"the record cannot be stored: {error}") from error
+
+
+def json_bytes(value: Any) -> bytes:
+    try:
+        return _to_json(value).encode(errors="backslashreplace")  # which writes a surrogate as JSON does
     except (TypeError, ValueError, RecursionError) as error:
         raise invalid(f"the record cannot be stored: {error}") from error
 

@@ -47,6 +47,11 @@ def invalid(detail: str) -> Invalid:
     return Invalid("malformed-request", detail, "not-applied", status=400)
 
 
+def blames_content(error: Error) -> bool:
+    """The records are malformed or too large, so others may be taken."""
+    return error.problem.get("status") in (400, 413, 422)
+
+
 def _blames_a_record(error: Error) -> bool:
     """The server refuses such a body every time, so no earlier attempt can have been stored either."""
     return any("/records/" in member["pointer"] for member in error.problem.get("errors", ()))

@@ -1,15 +1,16 @@
-"""Writes that an idempotency key makes safe to retry: single records and transactions."""
+"""Writes that an idempotency key makes safe to retry: single records, lists and transactions."""
 
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Any
+from urllib.parse import urlencode
 from uuid import uuid4
 
-from ._record import Ack, Headers, Outgoing, encode, partition_of
-from ._server import Server, Stopped, path, sendable_key
+from ._record import Ack, EachAck, Headers, Outgoing, encode, json_bytes, partition_of
+from ._server import Server, Stopped, invalid, path, sendable_key
 from ._topics import Topics
 
 
@@ -54,6 +55,17 @@ class Writer:
         url = path("topics", record.topic, "partitions", partition, "batches")
         answer = self._server.post(url, "baseOffset", b'{"records":[%b]}' % record.json, self._server.deadline(), key)
         return Ack(answer["partition"], answer["baseOffset"], answer["duplicate"])
+
+    def append_each(
+        self, topic: str, values: Iterable[Any], key_from: str, key: str | None, partition: int | None
+    ) -> EachAck:
+        if isinstance(values, (str, bytes, Mapping)):  # its characters or its keys would become the records
+            raise invalid(f"the values must be a list, not {type(values).__name__}")
+        query = {"idempotencyKeyFrom": f"each:{key_from.removeprefix('each:')}", "key": key, "partition": partition}
+        given = urlencode({name: value for name, value in query.items() if value is not None})
+        url = f"{path('topics', topic, 'records')}?{given}"
+        answer = self._server.post(url, "duplicates", json_bytes(list(values)), self._server.deadline())
+        return EachAck(answer["partition"], answer["offset"], answer["count"], answer["duplicates"])
 
     def transact(
         self,

@@ -5,8 +5,7 @@ from __future__ import annotations
 import random
 import time
 from asyncio import CancelledError
-from base64 import b64decode
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterable
 from concurrent.futures import FIRST_COMPLETED, wait
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -16,9 +15,10 @@ from typing import Any, Protocol
 from uuid import uuid4
 
 from ._leases import Lease, Leases
+from ._letters import dead_letters
 from ._reader import LONG_POLL_MS, Start, start_text
-from ._record import JSON, Outgoing, decode, encode
-from ._server import Error, Server, invalid, logger, path
+from ._record import Outgoing, decode
+from ._server import Error, Server, blames_content, invalid, logger, path
 from ._threads import Pool
 from ._transaction import Transaction, Writer
 
@@ -122,6 +122,7 @@ class Job:
         with Leases(self.server, self.writer, self.topic, self.consumer, name, claim, self.stopped) as leases:
             while not self.stopped():
                 for waiting in [lease for lease in leases.held if lease.lost or lease.retry_at <= time.monotonic()]:
+                    leases.skip_erased(waiting)
                     self._take_turn(leases, waiting)
                 due_ms = [round((lease.retry_at - time.monotonic()) * 1000) for lease in leases.held]
                 if not self.stopped() and (lease := leases.claim(limit, max(0, min([LONG_POLL_MS, *due_ms])))):
@@ -182,7 +183,7 @@ class Job:
         except Error as error:
             if half := len(results) // 2:
                 return self._store(leases, lease, results[:half]) or self._store(leases, lease, results[half:])
-            if self.options.dead_letter_topic and any(results) and error.problem.get("status") in (400, 413, 422):
+            if self.options.dead_letter_topic and any(results) and blames_content(error):
                 return error
             raise
         lease.failures = 0
@@ -194,21 +195,22 @@ class Job:
         lease.failures += 1
         origin = f"{self.topic}/{lease.partition}/{record['offset']}"
         logger.warning("%s: attempt %d has failed", origin, lease.failures, exc_info=failure)
+        lease.records, lease.end = [record], record["offset"] + 1
         if options.dead_letter_topic and lease.failures >= options.max_attempts:
-            leases.commit(lease, 1, [_dead_letter(options.dead_letter_topic, record, origin, failure)])
+            letters = dead_letters(options.dead_letter_topic, record, origin, self.consumer, failure)
+            self._give_up(leases, lease, letters)
             return False
         delay = min(options.retry_delay * 2 ** min(lease.failures - 1, 30), max(_MAX_DELAY, options.retry_delay))
         lease.retry_at = time.monotonic() + delay * random.uniform(0.8, 1.2)
-        lease.records, lease.end = [record], lease.position(1)
         return True
 
-
-def _dead_letter(topic: str, record: dict[str, Any], origin: str, failure: BaseException) -> Outgoing:
-    """Returns a copy of a record, byte for byte, with headers that say where it is from and why."""
-    reason = f"{type(failure).__name__}: {failure}"[:1000].encode(errors="replace").decode()
-    added = {"oncelog-origin": origin, "oncelog-error": reason}
-    headers = [(h["name"], h["value"]) for h in record["headers"] if h["name"] not in added] + list(added.items())
-    key = b64decode(record["keyBase64"]) if "keyBase64" in record else record.get("key")
-    value = record.get("valueText", b64decode(record["valueBase64"]) if "valueBase64" in record else None)
-    content_type = record.get("contentType", JSON if "value" in record and value is not None else None)
-    return encode(topic, value, key, None, headers, None, content_type)
+    def _give_up(self, leases: Leases, lease: Lease, letters: Iterable[Outgoing]) -> None:
+        """Commits past the first record, together with the first form of its letter that the server takes."""
+        *larger, shortest = letters
+        for letter in larger:
+            try:
+                return leases.commit(lease, 1, [letter])
+            except Error as error:
+                if not blames_content(error):
+                    raise
+        leases.commit(lease, 1, [shortest])
