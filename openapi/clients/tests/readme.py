@@ -87,7 +87,7 @@ try:
     for example in examples:
         run(*example)
     counts = [len(call("GET", f"/topics/{name}/records")["records"]) for name in ("invoices", "events")]
-    assert counts == [5, 2], counts  # the transaction's invoice and one for each of four orders; the lines of the file
+    assert counts == [6, 2], counts  # the transaction's invoice and one for each of five orders; the lines of the file
 finally:
     server.close()
 print(f"{readme}: {len(examples)} examples")

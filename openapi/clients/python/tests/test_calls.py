@@ -10,7 +10,7 @@ from pathlib import Path
 import httpx
 from faults import Line, Server
 
-from oncelog import Ack, Client, Error
+from oncelog import Ack, Client, EachAck, Error
 
 logging.getLogger("oncelog").setLevel(logging.ERROR)
 
@@ -96,6 +96,19 @@ class WriteTest(Case):
             )
         with self.assertCode("malformed-request"):
             self.log.append(topic, 1, idempotency_key="")
+
+    def test_idempotency_key_in_each_value(self):
+        topic, values = self.topic(partitions=2), [{"id": n, "name": "müller"} for n in range(4)]
+        self.assertEqual(self.log.append_each(topic, values[:2], idempotency_key_from="/id", partition=1).count, 2)
+        again = self.log.append_each(topic, reversed(values), idempotency_key_from="each:/id", partition=1, key="a&b")
+        self.assertEqual(again, EachAck(1, 2, 2, 2))
+        self.assertEqual([(r.key, r.value["id"]) for r in self.log.read(topic, 1, 2)], [("a&b", 3), ("a&b", 2)])
+        self.assertEqual(self.log.append_each(topic, ["a", [1], "a"], idempotency_key_from="digest").duplicates, 1)
+        self.assertEqual(self.log.append_each(topic, [], idempotency_key_from="/id").count, 0)
+        for wrong in ([{"id": 9}, {"name": "no id"}], [b"bytes"], {"id": 9}):
+            with self.assertCode("malformed-request"):
+                self.log.append_each(topic, wrong, idempotency_key_from="/id")
+        self.assertEqual(len(self.values(topic)), 6)
 
     def test_transaction(self):
         a, b = self.topic("a"), self.topic("b")

@@ -92,7 +92,7 @@ class WorkerTest(Case):
         self.log.transform(topic, "c", handle, dead_letter_topic=dead, max_attempts=2, retry_delay=0, stop=self.stop)
         originals, letters = (list(self.log.read(name, raw=True)) for name in (topic, dead))
         self.assertEqual(*([(r.key, r.value, r.raw, r.content_type) for r in rs] for rs in (letters, originals[:5])))
-        added = [("oncelog-origin", f"{topic}/0/2"), ("oncelog-error", "RuntimeError: no?")]
+        added = [("oncelog-origin", f"{topic}/0/2"), ("oncelog-error", "RuntimeError: no?"), ("oncelog-consumer", "c")]
         self.assertEqual(letters[2].headers, [("trace", "1"), *added])
         self.assertEqual(([attempts.count(n) for n in range(5)], self.values(out)), ([2] * 5, [5]))
 

@@ -1,6 +1,7 @@
 // Topics, sources, pushes and dead letters.
 import { OncelogError } from "./errors.js";
-import { type Start, startText } from "./reader.js";
+import type { Producer } from "./producer.js";
+import { recordsPath, type Start, startText } from "./reader.js";
 import { path, type Schemas, type Server } from "./server.js";
 import type { Topics } from "./topics.js";
 import { sendableKey } from "./transaction.js";
@@ -24,10 +25,12 @@ const maxPushTimeoutMs = 300_000;
 export class Admin {
   readonly #server: Server;
   readonly #topics: Topics;
+  readonly #producer: Producer;
 
-  constructor(server: Server, topics: Topics) {
+  constructor(server: Server, topics: Topics, producer: Producer) {
     this.#server = server;
     this.#topics = topics;
+    this.#producer = producer;
   }
 
   /** Creates a topic, or confirms that it exists. Throws "topic-exists" if it has other settings than these. */
@@ -47,10 +50,29 @@ export class Admin {
     return (await this.#allPages<Schemas["TopicList"]>("/topics", search ? { search } : {})).items;
   }
 
+  /**
+   * Waits for the records that were sent to a topic, and then closes it for good. Its followers and workers return at
+   * the end. If one of those records fails, it throws that error and leaves the topic open, or readers would take it
+   * for complete.
+   */
+  async closeTopic(topic: string): Promise<Schemas["Topic"]> {
+    const errors = await this.#producer.settle(topic);
+    if (errors.length > 0) throw errors[0];
+    return this.#producer.ending(topic, () => this.#call("POST", path("topics", topic, "close"), "partitions"));
+  }
+
   /** Deletes a topic with its records and consumers. */
   async deleteTopic(topic: string): Promise<void> {
-    await this.#delete(path("topics", topic), "unknown-topic");
-    await this.#topics.forget(topic);
+    await this.#producer.settle(topic);
+    await this.#producer.ending(topic, () => this.#delete(path("topics", topic), "unknown-topic"));
+  }
+
+  /**
+   * Returns a `ticket` with which a browser can follow a topic, or one partition, without a token. It lasts for an
+   * hour, or for `ttlMs`, up to a week. The topic need not exist yet.
+   */
+  async createTicket(topic: string, { partition, ttlMs }: { partition?: number; ttlMs?: number } = {}): Promise<Schemas["Ticket"]> {
+    return this.#call("POST", "/tickets", "ticket", { path: recordsPath(topic, partition), ttlMs });
   }
 
   /**

@@ -22,9 +22,10 @@ export class Client extends Admin {
   constructor(url: string, options: ClientOptions = {}) {
     const server = new Server(url, options);
     const topics = new Topics(server);
-    super(server, topics);
+    const producer = new Producer(server, topics, options.producer);
+    super(server, topics, producer);
     this.#server = server;
-    this.#producer = new Producer(server, topics, options.producer);
+    this.#producer = producer;
     this.#writer = new Writer(server, topics);
   }
 
@@ -34,7 +35,7 @@ export class Client extends Admin {
    * producer has a name, all go to partition 0. The records of each partition are stored in the order of the calls.
    */
   send(topic: string, value: unknown, options: SendOptions = {}): Promise<Ack> {
-    return this.#producer.send(() => encode(topic, value, options));
+    return this.#producer.send(topic, () => encode(topic, value, options));
   }
 
   /**
@@ -71,15 +72,15 @@ export class Client extends Admin {
     return readPartition(this.#server, topic, options);
   }
 
-  /** Reads all partitions, each in order, up to the end, or for ever if `follow` is set. */
+  /** Reads all partitions, each in order, up to the end. With `follow`, it waits for more until the topic is closed. */
   readTopic<T = unknown>(topic: string, options: ReadTopicOptions = {}): TopicReader<T> {
     return readTopic(this.#server, topic, options);
   }
 
   /**
-   * Calls `handler` for each record that the consumer has not done yet, until Ctrl-C or the `signal`. A record is done
-   * when the handler returns. If it throws, it is called again later, and the partition waits. After a crash, the last
-   * records may come again.
+   * Calls `handler` for each record that the consumer has not done yet, until Ctrl-C, the `signal`, or the end of a
+   * closed topic. A record is done when the handler returns. If it throws, it is called again later, and the partition
+   * waits. After a crash, the last records may come again.
    */
   work<T = unknown>(
     topic: string,

@@ -30,6 +30,8 @@ export class OncelogError extends Error {
   }
 }
 
+export const hasCode = (error: unknown, code: string): boolean => error instanceof OncelogError && error.code === code;
+
 /** Tells whether records were refused as malformed or too large, so that others may be taken. */
 export const blamesContent = (error: unknown): boolean => error instanceof OncelogError && [400, 413, 422].includes(error.status);
 

@@ -1,5 +1,6 @@
 // A worker's claims and commits, and the renewal of its leases.
 import { OncelogError } from "./errors.js";
+import { recordsPath } from "./reader.js";
 import type { Outgoing } from "./record.js";
 import { path, pause, type Schemas, type Server } from "./server.js";
 import type { Writer } from "./transaction.js";
@@ -26,7 +27,7 @@ export interface Subscription {
   writer: Writer;
   topic: string;
   consumer: string;
-  claim: { from: string; ttlMs: number; values?: "both" };
+  claim: { from: string; ttlMs: number; values?: "both"; untilClosed?: true };
   stop: AbortSignal;
   onTrimmed: (partition: number, records: number) => void;
   onLeaseLost: (partition: number, error: Error) => void;
@@ -48,6 +49,8 @@ const position = (lease: Lease, done: number): number => lease.records[done]?.of
  */
 export class Leases {
   readonly held = new Set<Lease>();
+  /** The topic is closed, and the consumer has committed all of it. */
+  finished = false;
   readonly #of: Subscription;
   readonly #name: string;
   readonly #url: string;
@@ -89,7 +92,9 @@ export class Leases {
     let got: Schemas["ConsumerClaim"] | undefined;
     try {
       const request = { member: "claims", deadline: Infinity, body, signal: stop };
-      [got] = (await server.call<Schemas["ClaimResponse"]>("POST", `${this.#url}/claim`, request)).claims;
+      const { claims, finished } = await server.call<Schemas["ClaimResponse"]>("POST", `${this.#url}/claim`, request);
+      [got] = claims;
+      this.finished = finished ?? false;
     } catch (error) {
       if (stop.aborted) return undefined;
       throw error;
@@ -126,7 +131,7 @@ export class Leases {
   async skipErased(lease: Lease): Promise<void> {
     const { server, topic, stop } = this.#of;
     const offset = position(lease, 0);
-    const url = `${path("topics", topic, "partitions", lease.partition, "records")}?offset=${offset}&limit=1`;
+    const url = `${recordsPath(topic, lease.partition)}?offset=${offset}&limit=1`;
     const request = { member: "records", deadline: 0, signal: stop };
     const page = await server.call<Schemas["RecordList"]>("GET", url, request).catch(() => {}); // then it is tried as usual
     if (page && page.nextOffset > offset && page.records[0]?.offset !== offset) lease.records = [];

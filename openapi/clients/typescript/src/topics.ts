@@ -1,10 +1,12 @@
 // What a writer knows of its topics.
-import { OncelogError } from "./errors.js";
+import { hasCode } from "./errors.js";
+import { askLimits } from "./limits.js";
 import { path, type Schemas, type Server } from "./server.js";
 
 export interface Shape {
   partitions: number;
   maxBatchBytes: number;
+  closedAt?: string;
 }
 
 interface Entry {
@@ -16,7 +18,7 @@ interface Entry {
 const forecastAge = 1_000;
 const defaultBatchBytes = 1 << 20;
 
-/** Asks the server once for each topic that exists. */
+/** Asks the server once for each topic that exists and is open. */
 export class Topics {
   readonly #server: Server;
   readonly #known = new Map<string, Entry>();
@@ -35,7 +37,8 @@ export class Topics {
         entry.validUntil = performance.now() + forecastAge;
       }),
     };
-    entry.shape.catch(() => this.#known.delete(topic));
+    const drop = () => this.#known.delete(topic);
+    entry.shape.then(({ closedAt }) => closedAt && drop(), drop);
     this.#known.set(topic, entry);
     return entry.shape;
   }
@@ -51,11 +54,11 @@ export class Topics {
     try {
       return await this.#server.call<Schemas["Topic"]>("GET", path("topics", topic), { member: "partitions", deadline });
     } catch (error) {
-      if (!(error instanceof OncelogError && error.code === "unknown-topic")) throw error;
-      const limits = await this.#server.call<Schemas["Limits"]>("GET", "/limits", { member: "maxBodyBytes", deadline });
-      if (!limits.autoCreateTopics) throw error;
+      if (!hasCode(error, "unknown-topic")) throw error;
+      const partitions = (await askLimits(this.#server, deadline)).newPartitions(topic);
+      if (partitions === 0) throw error;
       onForecast();
-      return { partitions: limits.autoCreateTopics, maxBatchBytes: defaultBatchBytes };
+      return { partitions, maxBatchBytes: defaultBatchBytes };
     }
   }
 }

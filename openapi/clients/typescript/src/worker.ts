@@ -5,7 +5,8 @@ import { onInterrupt } from "./interrupt.js";
 import { randomName } from "./json.js";
 import { type Lease, Leases, type Subscription } from "./leases.js";
 import { deadLetters } from "./letters.js";
-import { longPollMs, type Start, startText } from "./reader.js";
+import { askLimits } from "./limits.js";
+import { type Start, startText } from "./reader.js";
 import { decode, type Outgoing, type StoredRecord } from "./record.js";
 import { path, type Server } from "./server.js";
 import type { Writer } from "./transaction.js";
@@ -48,16 +49,18 @@ type Failure = { error: unknown } | undefined;
 /** A turn ends after so much time, or so many results. Then its work is committed, and other partitions get theirs. */
 const turnMs = 1_000;
 const turnChars = 256 << 10;
+/** Closing a topic wakes no claim, so this is how late a worker may learn of it. */
+const claimWaitMs = 5_000;
 const maxDelayMs = 60_000;
 
-/** Runs workers until they are stopped, or something fails for good. */
+/** Runs workers until they are stopped, have done all of a closed topic, or something fails for good. */
 export async function runWorkers(
   target: { server: Server; writer: Writer; topic: string; consumer: string },
   handle: Handle,
   options: WorkOptions,
 ): Promise<void> {
   const { workers = 1, maxAttempts = 10, member = randomName(), leaseMs = 30_000, deadLetterTopic, signal } = options;
-  const { server, topic, consumer } = target;
+  const { topic, consumer } = target;
   if (!(workers >= 1 && maxAttempts >= 1)) throw invalid("workers and maxAttempts must be at least 1");
   if (deadLetterTopic === topic) throw invalid("the dead-letter topic must be another topic");
   const halt = new AbortController();
@@ -74,18 +77,25 @@ export async function runWorkers(
   };
   const listening = [onInterrupt(() => halt.abort()), onAbort(signal, () => halt.abort())];
   try {
-    if (deadLetterTopic !== undefined) {
-      // A wrong name should not wait for the first dead letter.
-      const request = { member: "partitions", deadline: Infinity, signal: stop };
-      await server.call("GET", path("topics", deadLetterTopic), request).catch((error) => {
-        if (!stop.aborted) throw error;
-      });
-    }
+    await prepare(subscription, deadLetterTopic);
     const running = Array.from({ length: workers }, (_, n) => new Worker(subscription, `${member}-${n}`, handle, options).run());
     await Promise.allSettled(running.map((worker) => worker.finally(() => halt.abort())));
     await Promise.all(running);
   } finally {
     for (const unlisten of listening) unlisten();
+  }
+}
+
+/** Asks the server what the workers have to know before their first claim. */
+async function prepare({ server, claim, stop }: Subscription, deadLetterTopic: string | undefined): Promise<void> {
+  try {
+    if (deadLetterTopic !== undefined) {
+      // A wrong name should not wait for the first dead letter.
+      await server.call("GET", path("topics", deadLetterTopic), { member: "partitions", deadline: Infinity, signal: stop });
+    }
+    if ((await askLimits(server, Infinity, stop)).closesTopics) claim.untilClosed = true;
+  } catch (error) {
+    if (!stop.aborted) throw error;
   }
 }
 
@@ -107,12 +117,12 @@ class Worker {
     const { maxRecords = 1_000 } = this.#options;
     let limit = maxRecords;
     try {
-      while (!this.#of.stop.aborted) {
+      while (!this.#of.stop.aborted && !this.#leases.finished) {
         for (const lease of [...held].filter(({ lost, retryAt }) => lost || retryAt <= performance.now())) {
           await this.#leases.skipErased(lease);
           await this.#takeTurn(lease);
         }
-        const due = Math.min(longPollMs, ...Array.from(held, ({ retryAt }) => retryAt - performance.now()));
+        const due = Math.min(claimWaitMs, ...Array.from(held, ({ retryAt }) => retryAt - performance.now()));
         const lease = await this.#leases.claim(limit, Math.max(0, Math.round(due)));
         if (!lease) continue;
         const got = lease.records.length;

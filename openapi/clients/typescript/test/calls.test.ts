@@ -32,6 +32,22 @@ test("an idempotency key is any text", async () => {
   }
 });
 
+test("each value has an idempotency key of its own", async () => {
+  const [log, name] = [client(), await topic("each", [], { partitions: 2 })];
+  const list = upTo(4).map((id) => ({ id, large: 2n ** 64n }));
+  assert.equal((await log.appendEach(name, list.slice(0, 2), { idempotencyKeyFrom: "/id", partition: 1 })).count, 2);
+  const again = await log.appendEach(name, new Set(list), { idempotencyKeyFrom: "each:/id", partition: 1, key: "a&b" });
+  assert.deepEqual(again, { partition: 1, offset: 2, count: 2, duplicates: 2 });
+  const stored = await all(log.read(name, { partition: 1, offset: 2 }));
+  assert.deepEqual(stored.map(({ key, value }) => [key, value]), [["a&b", list[2]], ["a&b", list[3]]]);
+  assert.equal((await log.appendEach(name, ["a", [1], "a"], { idempotencyKeyFrom: "digest" })).duplicates, 1);
+  assert.equal((await log.appendEach(name, [], { idempotencyKeyFrom: "/id" })).count, 0);
+  for (const wrong of [[{ id: 9 }, { name: "no id" }], [bytes("bytes")], "text"]) {
+    await assert.rejects(log.appendEach(name, wrong, { idempotencyKeyFrom: "/id" }), { code: "malformed-request" });
+  }
+  assert.equal((await values(name)).length, 6);
+});
+
 test("a transaction stores all or nothing, once", async (t) => {
   const [a, b] = [await topic("tx-a"), await topic("tx-b")];
   let ended: Transaction | undefined;

@@ -13,6 +13,13 @@ export async function all<T>(records: AsyncIterable<T>): Promise<T[]> {
   return list;
 }
 
+/** Returns the options of a worker that ends with `stop`, or else after a minute. */
+export function stoppable() {
+  const controller = new AbortController();
+  setTimeout(() => controller.abort(), 60_000).unref();
+  return { signal: controller.signal, stop: () => controller.abort(), onError: () => {} };
+}
+
 /** A server for all tests of a file. */
 export function harness(...flags: string[]) {
   const server = new Server(...flags);

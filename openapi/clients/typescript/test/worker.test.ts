@@ -4,7 +4,7 @@ import { getEventListeners, once } from "node:events";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { components, StoredRecord, Transaction } from "oncelog";
-import { all, harness, upTo } from "./harness.js";
+import { all, harness, stoppable, upTo } from "./harness.js";
 
 const { server, client, request, values, topic, faulty } = harness();
 
@@ -12,13 +12,6 @@ const { server, client, request, values, topic, faulty } = harness();
 async function positions(name: string) {
   const consumer: Partial<components["schemas"]["Consumer"]> = await (await fetch(`${server.url}/topics/${name}/consumers/c`)).json();
   return (consumer.partitions ?? []).map(({ nextOffset, holder }) => [nextOffset, holder]);
-}
-
-/** Returns the options of a worker that ends with `stop`, or else after a minute. */
-function stoppable() {
-  const controller = new AbortController();
-  setTimeout(() => controller.abort(), 60_000).unref();
-  return { signal: controller.signal, stop: () => controller.abort(), onError: () => {} };
 }
 
 test("a stopped worker commits and releases", async () => {
@@ -86,7 +79,7 @@ test("dead letters are copies, byte for byte", async () => {
   const [originals, letters] = [await all(log.read(name, { raw: true })), await all(log.read(dead, { raw: true }))];
   const content = ({ key, value, raw, contentType }: StoredRecord) => [key, value, raw, contentType];
   assert.deepEqual(letters.map(content), originals.slice(0, 5).map(content));
-  assert.deepEqual(letters[2]?.headers, [["trace", "1"], ["oncelog-origin", `${name}/0/2`], ["oncelog-error", "Error: no?"]]);
+  assert.deepEqual(letters[2]?.headers, [["trace", "1"], ["oncelog-origin", `${name}/0/2`], ["oncelog-error", "Error: no?"], ["oncelog-consumer", "c"]]);
   assert.deepEqual([attempts.slice(0, 5), await values(out)], [[2, 2, 2, 2, 2], [5]]);
 });
 

@@ -7,7 +7,8 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from ._reader import Start, start_text
+from ._producer import Producer
+from ._reader import Start, records_path, start_text
 from ._server import Error, Server, path, sendable_key
 from ._topics import Topics
 
@@ -30,6 +31,10 @@ class Admin(ABC):
     @abstractmethod
     def _topics(self) -> Topics: ...
 
+    @property
+    @abstractmethod
+    def _producer(self) -> Producer: ...
+
     def create_topic(self, /, topic: str, partitions: int | None = None, **settings: Any) -> Json:
         """Creates a topic, or confirms that it exists. Raises "topic-exists" if it has other settings than these."""
         body = _members(partitions=partitions, **settings) or None
@@ -46,10 +51,27 @@ class Admin(ABC):
         topics: list[Json] = self._all_pages("/topics", search=search)["items"]
         return topics
 
+    def close_topic(self, topic: str) -> Json:
+        """Flushes the records of a topic, and then closes it for good. Its followers and workers return at the end.
+
+        If a record has failed, it raises that error and leaves the topic open, or readers would take it for complete.
+        """
+        self._producer.flush(topic)
+        with self._producer.ending(topic):
+            return self._call("POST", path("topics", topic, "close"), "partitions")
+
     def delete_topic(self, topic: str) -> None:
         """Deletes a topic with its records and consumers."""
-        self._delete(path("topics", topic), "unknown-topic")
-        self._topics.forget(topic)
+        with self._producer.ending(topic):
+            self._delete(path("topics", topic), "unknown-topic")
+
+    def create_ticket(self, topic: str, partition: int | None = None, *, ttl_ms: int | None = None) -> Json:
+        """Returns a `ticket` with which a browser can follow a topic, or one partition, without a token.
+
+        It lasts for an hour, or for `ttl_ms`, up to a week. The topic need not exist yet.
+        """
+        body = _members(path=records_path(topic, partition), ttl_ms=ttl_ms)
+        return self._call("POST", "/tickets", "ticket", json=body)
 
     def erase(self, topic: str, partition: int, offsets: Iterable[int], *, cursor: str | None = None) -> Json:
         """Erases up to 10,000 records for good. `erased` in the answer counts those that were readable until now.

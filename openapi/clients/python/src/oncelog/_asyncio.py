@@ -12,6 +12,7 @@ from functools import partial, wraps
 from inspect import isawaitable, iscoroutinefunction
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
+from ._admin import Json
 from ._client import Client
 from ._producer import Outcome, Place, log_failure
 from ._reader import Page, Pages, Start, TopicPosition
@@ -84,7 +85,7 @@ class AsyncClient:
     create_topic = _in_pool(Client.create_topic)
     describe_topic = _in_pool(Client.describe_topic)
     list_topics = _in_pool(Client.list_topics)
-    delete_topic = _in_pool(Client.delete_topic)
+    create_ticket = _in_pool(Client.create_ticket)
     erase = _in_pool(Client.erase)
     set_source = _in_pool(Client.set_source)
     describe_source = _in_pool(Client.describe_source)
@@ -115,7 +116,7 @@ class AsyncClient:
             try:
                 return await asyncio.wrap_future(outcome)
             except Error:
-                self._client._parts.producer.forget(outcome)  # the caller has the error, so `close` need not raise it
+                self._client._producer.forget(outcome)  # the caller has the error, so `close` need not raise it
                 raise
         except asyncio.CancelledError:
             queued.add_done_callback(partial(_log_if_failed, topic))
@@ -134,6 +135,14 @@ class AsyncClient:
     async def place(self, topic: str, partition: int = 0) -> Place:
         """See `Client.place`."""
         return await self._after_sends(partial(self._client.place, topic, partition))
+
+    async def close_topic(self, topic: str) -> Json:
+        """See `Client.close_topic`."""
+        return await self._after_sends(partial(self._client.close_topic, topic))
+
+    async def delete_topic(self, topic: str) -> None:
+        """See `Client.delete_topic`."""
+        await self._after_sends(partial(self._client.delete_topic, topic))
 
     @asynccontextmanager
     async def transaction(self, idempotency_key: str | None = None) -> AsyncIterator[Transaction]:
@@ -155,7 +164,7 @@ class AsyncClient:
         raw: bool = False,
     ) -> AsyncIterator[Record]:
         """See `Client.read`."""
-        pages = await _in_thread(partial(self._client._pages, topic, partition, offset, follow, raw))
+        pages = self._client._pages(topic, partition, offset, follow, raw)
         while not pages.done:
             for record in pages.accept(await _fetch(pages)):
                 yield record

@@ -80,6 +80,10 @@ class Client(Admin):
     def _topics(self) -> Topics:
         return self._parts.topics
 
+    @property
+    def _producer(self) -> Producer:
+        return self._parts.producer
+
     def send(
         self,
         topic: str,
@@ -97,11 +101,11 @@ class Client(Admin):
         the producer has a name, all go to partition 0. Each partition stores its records in the order of the calls.
         An error that nobody waits for is logged.
         """
-        return self._parts.producer.send(lambda: encode(topic, value, key, partition, headers, timestamp, content_type))
+        return self._producer.send(lambda: encode(topic, value, key, partition, headers, timestamp, content_type))
 
     def flush(self) -> None:
         """Waits until all records sent so far are on disk. Raises the first error since the last flush."""
-        self._parts.producer.flush()
+        self._producer.flush()
 
     def place(self, topic: str, partition: int = 0) -> Place:
         """Returns the position of the named producer in a partition, after all records sent so far.
@@ -109,7 +113,7 @@ class Client(Admin):
         The client claims the name with the first call or the first record. Earlier clients with that name can no
         longer write.
         """
-        return self._parts.producer.place(topic, partition)
+        return self._producer.place(topic, partition)
 
     def append(
         self,
@@ -168,7 +172,7 @@ class Client(Admin):
         follow: bool = False,
         raw: bool = False,
     ) -> Iterator[Record]:
-        """Reads a partition up to its end, or for ever if `follow` is set.
+        """Reads a partition up to its end. With `follow`, it waits for more until the topic is closed.
 
         `partition` is optional if the topic has only one. `offset` is where to start: a number, "earliest",
         "latest", or -N for the last N records. Raises `Error` with the code "position-lost" if the topic is created
@@ -179,10 +183,9 @@ class Client(Admin):
             yield from pages.accept(pages.fetch())
 
     def _pages(self, topic: str, partition: int | None, offset: int | str, follow: bool, raw: bool) -> Pages:
-        if partition is None and (count := self.describe_topic(topic)["partitions"]) > 1:
-            advice = f"say which one to read, 0 to {count - 1}, or use read_topic"
-            raise ValueError(f"{topic} has {count} partitions; {advice}")
-        return Pages(lambda: self._server, topic, partition or 0, {"offset": offset}, follow, raw)
+        pages = Pages(lambda: self._server, topic, partition or 0, {"offset": offset}, follow, raw)
+        pages.expects_one_partition = partition is None
+        return pages
 
     def read_topic(
         self,
@@ -194,7 +197,7 @@ class Client(Admin):
         follow: bool = False,
         raw: bool = False,
     ) -> TopicReader:
-        """Reads all partitions, each in order, up to the end, or for ever if `follow` is set.
+        """Reads all partitions, each in order, up to the end. With `follow`, it waits for more until the topic is closed.
 
         It begins at the `cursor` of an earlier reader, or else at `start`: "earliest", "latest", -N for the last N
         records of each partition, or a datetime. With `key`, it returns only the records with that record key.
@@ -202,8 +205,9 @@ class Client(Admin):
         return TopicReader(lambda: self._server, topic, start, cursor, key, follow, raw)
 
     def work(self, topic: str, consumer: str, handler: Callable[[Record], object], **options: Any) -> None:
-        """Calls `handler` for each record that the consumer has not done yet, until Ctrl-C or `stop` is set.
+        """Calls `handler` for each record that the consumer has not done yet.
 
+        It returns when `stop` is set, or the topic is closed and all of it is done. Ctrl-C ends it too.
         A record is done when the handler returns. If it raises, it is called again later, and the partition waits.
         After a crash, the last records may come again. The options are `start`, `workers`, `member`, `lease`,
         `max_records`, `retry_delay`, `dead_letter_topic`, `max_attempts`, `raw` and `stop`.
@@ -222,7 +226,7 @@ class Client(Admin):
     def close(self) -> None:
         """Flushes and closes the client."""
         try:
-            self._parts.producer.close()
+            self._producer.close()
         finally:
             self._server.http.close()
 

@@ -11,6 +11,7 @@ from datetime import datetime, timezone
 from itertools import count
 from typing import Any
 
+from ._reader import records_path
 from ._record import Outgoing
 from ._server import Error, Server, Stopped, logger, path
 from ._threads import start_thread
@@ -52,6 +53,7 @@ class Leases:
         self, server: Server, writer: Writer, topic: str, consumer: str, name: str, claim: dict[str, Any], stop: Stopped
     ) -> None:
         self.held: list[Lease] = []
+        self.finished = False  # the topic is closed, and the consumer has committed all of it
         self._server, self._writer, self._topic, self._consumer = server, writer, topic, consumer
         self._name, self._claim, self._stopped = name, claim, stop
         self._url = path("topics", topic, "consumers", consumer)
@@ -97,7 +99,7 @@ class Leases:
             raise
         finally:
             self._claiming = None
-        self._claim = {**self._claim, "from": start}
+        self._claim, self.finished = {**self._claim, "from": start}, answer.get("finished", False)
         if not answer["claims"] or self._stopped():
             return None
         [got] = answer["claims"]
@@ -127,7 +129,7 @@ class Leases:
 
     def skip_erased(self, lease: Lease) -> None:
         """Forgets the record that waits for a retry if it has been erased: no handler or dead letter may get it."""
-        url, offset = path("topics", self._topic, "partitions", lease.partition, "records"), lease.position()
+        url, offset = records_path(self._topic, lease.partition), lease.position()
         with suppress(Error):  # then the record is tried as usual
             page = self._server.call("GET", url, "records", 0, params={"offset": offset, "limit": 1})
             if page["nextOffset"] > offset and all(record["offset"] != offset for record in page["records"]):

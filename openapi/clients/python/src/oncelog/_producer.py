@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import threading
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import Future, wait
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import count
@@ -69,11 +69,11 @@ class _Lane:
     partition: int
     max_bytes: int  # of a batch
     waiting: deque[_Sent] = field(default_factory=deque)
-    busy: bool = False
     turn: threading.Lock = field(default_factory=threading.Lock)  # of a worker: after Ctrl-C there may be two
     producer: dict[str, Any] | None = None
     place: Place = Place()  # of the producer
     failure: Error | None = None  # a named producer stores nothing more here after it
+    closed: bool = False  # its topic has refused the last batch for that reason
 
 
 class Producer:
@@ -86,7 +86,9 @@ class Producer:
         self._failure: Exception | None = None  # no more records are taken after it
         self._claiming = threading.Lock()
         self._turn = count()
-        self._lanes: dict[tuple[str, int], _Lane] = {}
+        self._lanes: dict[str, dict[int, _Lane]] = {}  # by topic and partition
+        self._busy: set[_Lane] = set()
+        self._dropped = False  # a lane has gone, so the places from the claim may be out of date
         self._lock = threading.RLock()  # of the lanes and the room
         self._more_room = threading.Condition(self._lock)  # not for `with`: Ctrl-C could leave it locked
         self._room = _MAX_UNSETTLED
@@ -117,10 +119,10 @@ class Producer:
             if self._closed:
                 raise RuntimeError("the client is closed, so this record would not be stored")
             max_bytes = min(_MAX_BATCH_BYTES, about.max_batch_bytes)
-            lane = self._lanes.setdefault((topic, partition), _Lane(topic, partition, max_bytes))
-            if not lane.busy:
+            lane = self._lanes.setdefault(topic, {}).setdefault(partition, _Lane(topic, partition, max_bytes))
+            if lane not in self._busy:
                 self._workers.submit(partial(self._work, lane))
-                lane.busy = True
+                self._busy.add(lane)
             lane.waiting.append(sent)
             self._unsettled[sent.outcome] = topic
             self._room -= 1  # last: after Ctrl-C there may be too much room, but never too little
@@ -161,7 +163,7 @@ class Producer:
         with self._lock:
             self._draining.append(threading.get_ident())
             try:
-                self._more_room.wait_for(lambda: not any(lane.busy for lane in self._lanes.values()))
+                self._more_room.wait_for(lambda: not self._busy)
             finally:
                 self._draining.remove(threading.get_ident())
                 self._more_room.notify_all()
@@ -176,17 +178,45 @@ class Producer:
             self._closed = True
         self.flush()
 
+    @contextmanager
+    def ending(self, topic: str) -> Iterator[None]:
+        """Waits for the records of a topic, and forgets the topic once the block has closed or deleted it."""
+        if not _thread.is_worker:
+            wait(self._outcomes(topic))
+        with self._lock:
+            before = [(lane, lane.place) for lane in self._lanes.get(topic, {}).values()]
+        yield
+        self._topics.forget(topic)
+        with self._lock:
+            if all(outcome.done() for outcome in self._outcomes(topic)):
+                for lane, place in before:
+                    # A lane that has stored more may have done so in a new topic, so its numbers have to go on.
+                    if lane.place is place:
+                        self._drop(lane)
+
+    def _drop(self, lane: _Lane) -> None:
+        self._topics.forget(lane.topic)
+        lanes = self._lanes.get(lane.topic, {})
+        if lanes.get(lane.partition) is lane:
+            del lanes[lane.partition]
+            self._dropped = True
+        if not lanes:
+            self._lanes.pop(lane.topic, None)
+
     def place(self, topic: str, partition: int) -> Place:
         if not self._name:
             raise ValueError('only a named producer has a place: Client(url, producer="…")')
         self._counted = True
         if not _thread.is_worker:
             wait(list(self._unsettled))  # or the program would send their lines again
-        lane = self._lanes.get((topic, partition))
+        lane = self._lanes.get(topic, {}).get(partition)
         return lane.place if lane and lane.producer else self._place(topic, partition)
 
     def _place(self, topic: str, partition: int) -> Place:
-        for state in self._claim()["partitions"]:
+        producer = self._claim()
+        if self._dropped:
+            producer = self._server.call("GET", path("producers", str(self._name)), "pid", self._server.deadline())
+        for state in producer["partitions"]:
             if (state["topic"], state["partition"]) == (topic, partition):
                 return Place(state["nextSeq"], state["lastOffset"])
         return Place()
@@ -221,8 +251,12 @@ class Producer:
                 if batch and size > lane.max_bytes:
                     break
                 batch.append(lane.waiting.popleft())
-            lane.busy = bool(batch)
-            if not batch:
+            if batch:
+                self._busy.add(lane)
+            else:
+                self._busy.discard(lane)
+                if lane.closed:
+                    self._drop(lane)
                 self._more_room.notify_all()  # for `drain`
         return batch
 
@@ -232,7 +266,7 @@ class Producer:
             answer = self._append(lane, batch)
         except Exception as raised:
             error = raised if isinstance(raised, Error) else Error("internal", repr(raised), "unknown")
-            refused = error.outcome == "not-applied"
+            refused, lane.closed = error.outcome == "not-applied", error.code == "topic-closed"
             lost = error.code in ("out-of-order-sequence", "unknown-producer-id", "producer-expired")
             if refused and lost and not self._name and not renumbered:
                 self._renumber(lane)
@@ -244,11 +278,11 @@ class Producer:
                 return self._store(lane, batch[half:])
             if self._name:
                 lane.failure = lane.failure or error  # later records must not get its sequence
-            elif not bad_record:
+            elif not bad_record and not lane.closed:
                 self._renumber(lane)
             _fail(lane, batch, error)
         else:
-            first = answer["baseOffset"]
+            first, lane.closed = answer["baseOffset"], False
             offsets = [None if first is None else first + i for i in range(len(batch))]
             lane.place = Place(lane.place.next_seq + len(batch), offsets[-1])
             for sent, offset in zip(batch, offsets, strict=True):
@@ -263,6 +297,8 @@ class Producer:
         if lane.failure:
             raise _stopped(lane.failure)
         if not lane.producer:
+            if self._topics.get(lane.topic).closed:  # the server could take the numbers of a new lane for a retry
+                raise Error("topic-closed", f"the topic {lane.topic} is closed", "not-applied", status=409)
             lane.producer = self._claim()
             lane.place = self._place(lane.topic, lane.partition) if self._name else Place()
         number = (lane.producer["pid"], lane.producer["epoch"], lane.place.next_seq)

@@ -1,20 +1,23 @@
 """Reading a partition or a whole topic, page by page.
 
-`fetch` makes the request and changes nothing, so that asyncio can run it in a thread and abandon it. `accept` moves on.
+`fetch` makes the requests and passes no record, so that asyncio can run it in a thread and abandon it. `accept` moves
+on.
 """
 
 from __future__ import annotations
 
 import math
 import re
+import time
 from collections import deque
 from collections.abc import Callable
 from datetime import datetime, timezone
 from typing import Any, NamedTuple
 from urllib.parse import urlencode
 
+from ._limits import Limits
 from ._record import Record, decode
-from ._server import Server, Stopped, invalid, path, pause
+from ._server import Error, Server, Stopped, invalid, path, pause
 
 Start = str | int | datetime
 
@@ -27,10 +30,14 @@ def start_text(start: Start) -> str:
     return start.astimezone(timezone.utc).isoformat() if isinstance(start, datetime) else str(start)
 
 
+def records_path(topic: str, partition: int | None) -> str:
+    return path("topics", topic, *(() if partition is None else ("partitions", partition)), "records")
+
+
 class Page(NamedTuple):
     records: list[Record]
     after: dict[str, Any]  # the query parameter that continues after it
-    at_end: bool
+    last: bool
 
 
 class Pages:
@@ -47,26 +54,70 @@ class Pages:
         key: str | None = None,
     ) -> None:
         self._server, self._partition, self._follow, self._raw = server, partition, follow, raw
-        self._url = path("topics", topic, *(() if partition is None else ("partitions", partition)), "records")
+        self._topic, self._url = topic, records_path(topic, partition)
+        self._limits: Limits | None = None  # of a follower's server
         self._query = {name: v for name, v in (("key", key), ("values", "both" if raw else None)) if v is not None}
         self._wait = 0  # at first, or "latest" would mean another place if the answer is lost after a long wait
         self.place = place
         self.done = False
+        self.expects_one_partition = False  # the caller has named none, and must not miss the others
 
     def fetch(self, stop: Stopped | None = None) -> Page:
         server = self._server()
+        if self._follow and not self._limits:
+            self._limits = Limits.ask(server, math.inf, stop)
+        try:
+            return self._read(server, stop)
+        except Error as error:
+            may_come = self._limits and self._limits.is_stream(self._topic) and "cursor" not in self.place
+            if error.code != "unknown-topic" or not may_come:
+                raise
+        self._await_topic(server, stop)
+        return self._read(server, stop)
+
+    def _await_topic(self, server: Server, stop: Stopped | None) -> None:
+        """Waits for the first append to create a stream, but not for ever: it may have expired instead."""
+        [(parameter, start)] = self.place.items()
+        if not str(start).isdigit():  # all its records will be newer than this reader
+            self.place = {parameter: "earliest"}
+        url, deadline = records_path(self._topic, None), server.deadline()
+        while (left := deadline - time.monotonic()) > 0 and not (stop and stop()):
+            wait = min(left, LONG_POLL_MS / 1000)
+            query = {"limit": 1, "waitMs": round(wait * 1000), "untilClosed": "true"}
+            try:
+                server.call("GET", url, "records", math.inf, stop, params=query, timeout=server.timeout(wait))
+                return
+            except Error as error:
+                if error.code != "unknown-topic":
+                    raise
+            pause(0.1, stop)  # a server that is shutting down answers at once
+
+    def _check_partitions(self, server: Server, stop: Stopped | None) -> None:
+        count = server.call("GET", path("topics", self._topic), "partitions", server.deadline(), stop)["partitions"]
+        if count > 1:
+            advice = f"say which one to read, 0 to {count - 1}, or use read_topic"
+            raise ValueError(f"{self._topic} has {count} partitions; {advice}")
+
+    def _read(self, server: Server, stop: Stopped | None) -> Page:
+        if self.expects_one_partition:
+            self._check_partitions(server, stop)
         limit = 1 if "from" in self.place else _PAGE  # so that there is a cursor from the first record on
-        url = f"{self._url}?{urlencode({**self.place, **self._query, 'limit': limit, 'waitMs': self._wait})}"
+        query = {**self.place, **self._query, "limit": limit, "waitMs": self._wait}
+        if self._limits and self._limits.closes_topics:
+            query["untilClosed"] = "true"
+        url = f"{self._url}?{urlencode(query)}"
         deadline = math.inf if self._follow else server.deadline()
         answer = server.call("GET", url, "records", deadline, stop, timeout=server.timeout(self._wait / 1000))
         at_end = answer["endOfTopic"] if self._partition is None else answer["nextOffset"] >= answer["highWatermark"]
-        if at_end and self._wait and not answer["records"]:
+        last = answer.get("closed", False) if self._follow else at_end
+        if at_end and self._wait and not answer["records"] and not last:
             pause(0.1, stop)  # a server that is shutting down answers at once
         after = {"cursor": answer["cursor"]} if "cursor" in answer else {"offset": answer["nextOffset"]}
-        return Page(decode(answer["records"], self._partition, self._raw), after, at_end)
+        return Page(decode(answer["records"], self._partition, self._raw), after, last)
 
     def accept(self, page: Page) -> list[Record]:
-        self.place, self.done = page.after, page.at_end and not self._follow
+        self.place, self.done = page.after, page.last
+        self.expects_one_partition = False
         self._wait = LONG_POLL_MS if self._follow else 0
         return page.records
 

@@ -6,6 +6,7 @@ import math
 import time
 from typing import NamedTuple
 
+from ._limits import Limits
 from ._server import Error, Server, Stopped, path
 
 _FORECAST_AGE = 1.0  # seconds; somebody may create the topic with another number of partitions
@@ -16,10 +17,11 @@ class Shape(NamedTuple):
     partitions: int
     max_batch_bytes: int
     valid_until: float = math.inf
+    closed: bool = False
 
 
 class Topics:
-    """Asks the server once for each topic that exists."""
+    """Asks the server once for each topic that exists and is open."""
 
     def __init__(self, server: Server) -> None:
         self._server = server
@@ -30,6 +32,8 @@ class Topics:
         shape = self._known.get(topic)
         if not shape or time.monotonic() > shape.valid_until:
             shape = self._known[topic] = self._ask(topic, deadline or self._server.deadline(), stop)
+            if shape.closed:
+                self.forget(topic)
         return shape
 
     def forget(self, topic: str) -> None:
@@ -41,8 +45,8 @@ class Topics:
         except Error as error:
             if error.code != "unknown-topic":
                 raise
-            partitions = self._server.call("GET", "/limits", "maxBodyBytes", deadline, stop).get("autoCreateTopics")
+            partitions = Limits.ask(self._server, deadline, stop).new_partitions(topic)
             if not partitions:
                 raise
             return Shape(partitions, _DEFAULT_BATCH_BYTES, time.monotonic() + _FORECAST_AGE)
-        return Shape(about["partitions"], about["maxBatchBytes"])
+        return Shape(about["partitions"], about["maxBatchBytes"], closed=bool(about.get("closedAt")))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import random
 import time
 from asyncio import CancelledError
@@ -16,7 +17,8 @@ from uuid import uuid4
 
 from ._leases import Lease, Leases
 from ._letters import dead_letters
-from ._reader import LONG_POLL_MS, Start, start_text
+from ._limits import Limits
+from ._reader import Start, start_text
 from ._record import Outgoing, decode
 from ._server import Error, Server, blames_content, invalid, logger, path
 from ._threads import Pool
@@ -24,6 +26,7 @@ from ._transaction import Transaction, Writer
 
 # A turn ends after so many seconds, or bytes of results. Then its work is committed, and other partitions get theirs.
 _TURN_TIME, _TURN_BYTES = 1.0, 256 << 10
+_CLAIM_WAIT_MS = 5_000  # closing a topic wakes no claim, so this is how late a worker may learn of it
 _MAX_DELAY = 60.0  # seconds between two attempts, unless retry_delay is longer
 
 
@@ -85,20 +88,24 @@ class Job:
         return self.halted or (self.options.stop is not None and self.options.stop.is_set())
 
     def run(self) -> None:
-        """Works until it is stopped, or something fails for good."""
+        """Works until it is stopped, has done all of a closed topic, or something fails for good."""
         options = self.options
         if min(options.workers, options.max_attempts) < 1:
             raise invalid("workers and max_attempts must be at least 1")
         if options.dead_letter_topic == self.topic:
             raise invalid("the dead-letter topic must be another topic")
-        if options.dead_letter_topic is not None:  # a wrong name should not wait for the first dead letter
-            self._check(options.dead_letter_topic)
+        try:
+            claim = self._prepare()
+        except Error as error:
+            if error.retryable:  # then it was stopped while it waited for the server
+                return
+            raise
         name = options.member or uuid4().hex
         if options.workers == 1:
-            return self._work(f"{name}-0")
+            return self._work(f"{name}-0", claim)
         pool = Pool("oncelog-worker", options.workers)
         try:
-            running = [pool.submit(partial(self._work, f"{name}-{n}")) for n in range(options.workers)]
+            running = [pool.submit(partial(self._work, f"{name}-{n}", claim)) for n in range(options.workers)]
             pool.stand_in()
             wait(running, return_when=FIRST_COMPLETED)
         finally:
@@ -107,25 +114,27 @@ class Job:
         for worker in running:
             worker.result()
 
-    def _check(self, topic: str) -> None:
-        try:
-            self.server.call("GET", path("topics", topic), "partitions", float("inf"), self.stopped)
-        except Error as error:
-            if not error.retryable:
-                raise
-
-    def _work(self, name: str) -> None:
-        options, limit = self.options, self.options.max_records
+    def _prepare(self) -> dict[str, Any]:
+        """Returns what all claims have in common."""
+        options = self.options
         claim: dict[str, Any] = {"from": start_text(options.start), "ttlMs": round(options.lease * 1000)}
         if options.raw or options.dead_letter_topic:
             claim["values"] = "both"
+        if options.dead_letter_topic is not None:  # a wrong name should not wait for the first dead letter
+            self.server.call("GET", path("topics", options.dead_letter_topic), "partitions", math.inf, self.stopped)
+        if Limits.ask(self.server, math.inf, self.stopped).closes_topics:
+            claim["untilClosed"] = True
+        return claim
+
+    def _work(self, name: str, claim: dict[str, Any]) -> None:
+        options, limit = self.options, self.options.max_records
         with Leases(self.server, self.writer, self.topic, self.consumer, name, claim, self.stopped) as leases:
-            while not self.stopped():
+            while not self.stopped() and not leases.finished:
                 for waiting in [lease for lease in leases.held if lease.lost or lease.retry_at <= time.monotonic()]:
                     leases.skip_erased(waiting)
                     self._take_turn(leases, waiting)
                 due_ms = [round((lease.retry_at - time.monotonic()) * 1000) for lease in leases.held]
-                if not self.stopped() and (lease := leases.claim(limit, max(0, min([LONG_POLL_MS, *due_ms])))):
+                if not self.stopped() and (lease := leases.claim(limit, max(0, min([_CLAIM_WAIT_MS, *due_ms])))):
                     got = len(lease.records)
                     done = self._take_turn(leases, lease)
                     # A slow handler should not fetch records that it will not get to.

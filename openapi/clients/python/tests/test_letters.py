@@ -1,0 +1,93 @@
+"""Dead letters, the story of a record, and erasing."""
+
+import time
+
+from test_worker import Case
+
+SECRET = "whsec_c2VjcmV0IG9mIGFuIGV4YW1wbGUgb2YgYSB0ZXN0"
+
+
+class LetterTest(Case):
+    flags = ("--push-allow", "127.0.0.1/32")
+
+    def bury(self, topic, dead):
+        """Gives up every record before "last"."""
+
+        def handle(record):
+            if record.value != "last":
+                raise RuntimeError("no")
+            self.stop.set()
+
+        self.log.append(topic, "last")
+        self.log.work(topic, "c", handle, dead_letter_topic=dead, max_attempts=1, stop=self.stop)
+
+    def open_offsets(self, topic):
+        return [letter["offset"] for letter in self.log.list_dead_letters(topic, "c")["items"]]
+
+    def test_list_and_dismiss(self):
+        topic, key = self.topic(values=[0, 1]), "müller\n" * 50
+        self.log.append(topic, 2, idempotency_key=key)
+        self.bury(topic, self.topic("dead"))
+        self.assertEqual(self.open_offsets(topic), [0, 1, 2])
+        story = self.log.story(topic, idempotency_key=key)
+        self.assertEqual((story["offset"], story["consumers"][0]["state"]), (2, "dead-letter"))
+        self.assertEqual(self.log.dismiss_dead_letter(topic, "c", 0, 0), {"dismissed": 1})
+        self.assertEqual(self.log.story(topic, partition=0, offset=0)["consumers"][0]["state"], "dismissed")
+        self.assertEqual(self.log.dismiss_all_dead_letters(topic, "c"), {"dismissed": 2})
+        self.assertEqual(self.open_offsets(topic), [])
+
+    def test_letter_always_fits(self):
+        topic, dead = self.topic(), self.topic("dead", max_batch_bytes=500)
+        self.log.append(topic, "x" * 490, key="anna", headers={"trace": "1"})
+        self.log.append(topic, "small", key="ben", headers={f"h{n}": "" for n in range(64)})
+        self.log.append(topic, "small", key="x" * 490)
+        self.bury(topic, dead)
+        letters = list(self.log.read(dead))
+        self.assertEqual([(letter.key, letter.value) for letter in letters], [("anna", b""), ("ben", b""), (None, b"")])
+        added = {"oncelog-origin": f"{topic}/0/0", "oncelog-error": "RuntimeError: no", "oncelog-consumer": "c"}
+        self.assertEqual(dict(letters[0].headers), {**added, "oncelog-omitted": "true"})
+        self.assertEqual(self.open_offsets(topic), [0, 1, 2])
+
+    def test_resend(self):
+        outbox, inbox, dead = self.topic("out", values=[{"n": 1}]), self.topic("in"), self.topic("dead")
+        self.log.set_source(inbox, "standard", SECRET)
+        self.patch(inbox, maxBatchBytes=1)  # its 413 is a failure that counts
+        url = f"{self.server.url}/hooks/{inbox}"
+        self.log.set_push(outbox, "c", url, SECRET, dead_letter_topic=dead, max_attempts=1)
+        while not self.open_offsets(outbox) and not self.stop.is_set():
+            time.sleep(0.05)
+        [letter] = self.log.list_dead_letters(outbox, "c")["items"]
+        self.assertEqual(self.log.resend(outbox, "c", 0, 0)["result"], "failed")
+        self.patch(inbox, maxBatchBytes=1000)
+        self.assertEqual(self.log.resend(outbox, "c", 0, 0)["result"], "accepted")
+        self.assertEqual((self.open_offsets(outbox), self.log.story(inbox, event_id=letter["id"])["offset"]), ([], 0))
+
+    def patch(self, topic, **settings):
+        self.log._server.http.patch(f"/topics/{topic}", json=settings).raise_for_status()
+
+
+class EraseTest(Case):
+    def test_readers_and_workers_skip_holes(self):
+        topic, seen = self.topic(values=range(10)), []
+        reader = self.log.read_topic(topic)
+        self.assertEqual([next(reader).value for _ in range(3)], [0, 1, 2])
+        self.assertEqual(self.log.erase(topic, 0, {0, 2, 3, 5, 8, 9}), {"erased": 6})
+        self.assertEqual(self.log.erase(topic, 0, range(2, 4)), {"erased": 0})
+        self.assertEqual([record.value for record in self.log.read(topic)], [1, 4, 6, 7])
+        self.assertEqual([record.value for record in self.log.read_topic(topic, cursor=reader.cursor)], [4, 6, 7])
+        self.log.close_topic(topic)
+        self.log.work(topic, "c", lambda record: seen.append(record.value), max_records=2, stop=self.stop)
+        self.assertEqual((seen, self.positions(topic)), ([1, 4, 6, 7], [(10, None)]))
+
+    def test_erased_record_is_not_tried_again(self):
+        topic, dead, seen = self.topic(values=["bad", "good"]), self.topic("dead"), []
+
+        def handle(record):
+            seen.append(record.value)
+            if record.value == "bad":
+                self.log.erase(topic, 0, [0])
+                raise RuntimeError
+
+        options = {"dead_letter_topic": dead, "max_attempts": 2, "retry_delay": 0, "stop": self.stop}
+        self.log.work(topic, "c", self.until("good", handle), **options)
+        self.assertEqual((seen, self.values(dead)), (["bad", "good"], []))

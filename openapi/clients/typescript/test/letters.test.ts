@@ -1,0 +1,87 @@
+// Dead letters, the story of a record, and erasing.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { StoredRecord } from "oncelog";
+import { all, harness, stoppable, upTo } from "./harness.js";
+
+const { server, client, request, values, topic } = harness("--push-allow", "127.0.0.1/32");
+
+/** Gives up every record before "last". */
+async function bury(name: string, deadLetterTopic: string): Promise<void> {
+  const options = { ...stoppable(), deadLetterTopic, maxAttempts: 1 };
+  await client().append(name, "last");
+  await client().work(name, "c", ({ value }) => (value === "last" ? options.stop() : Promise.reject(new Error("no"))), options);
+}
+
+const openOffsets = async (name: string) => (await client().listDeadLetters(name, "c")).items.map(({ offset }) => offset);
+
+test("dead letters are listed and dismissed", async () => {
+  const [log, name, idempotencyKey] = [client(), await topic("listed", [0, 1]), "müller\n".repeat(50)];
+  await log.append(name, 2, { idempotencyKey });
+  await bury(name, await topic("listed-dead"));
+  assert.deepEqual(await openOffsets(name), [0, 1, 2]);
+  const story = await log.story(name, { idempotencyKey });
+  assert.deepEqual([story.offset, story.consumers[0]?.state], [2, "dead-letter"]);
+  const [letter] = (await log.listDeadLetters(name, "c")).items;
+  assert.ok(letter);
+  assert.deepEqual(await log.dismissDeadLetter(name, "c", letter), { dismissed: 1 });
+  assert.equal((await log.story(name, letter)).consumers[0]?.state, "dismissed");
+  assert.deepEqual(await log.dismissAllDeadLetters(name, "c"), { dismissed: 2 });
+  assert.deepEqual(await openOffsets(name), []);
+});
+
+test("a letter always fits", async () => {
+  const [log, name, dead] = [client(), await topic("fits"), await topic("fits-dead", [], { maxBatchBytes: 500 })];
+  await log.append(name, "x".repeat(490), { key: "anna", headers: { trace: "1" } });
+  await log.append(name, "small", { key: "ben", headers: upTo(64).map((n) => [`h${n}`, ""] as const) });
+  await log.append(name, "small", { key: "x".repeat(490) });
+  await bury(name, dead);
+  const letters = await all(log.read<Uint8Array>(dead));
+  assert.deepEqual(letters.map(({ key, value }) => [key, value.length]), [["anna", 0], ["ben", 0], [null, 0]]);
+  const added = { "oncelog-origin": `${name}/0/0`, "oncelog-error": "Error: no", "oncelog-consumer": "c", "oncelog-omitted": "true" };
+  assert.deepEqual(letters[0]?.headers, Object.entries(added));
+  assert.deepEqual(await openOffsets(name), [0, 1, 2]);
+});
+
+test("a push's letter is resent under its first id", { timeout: 60_000 }, async () => {
+  const [log, outbox, deadLetterTopic] = [client(), await topic("outbox", [{ n: 1 }]), await topic("outbox-dead")];
+  const inbox = await topic("inbox", [], { maxBatchBytes: 1 }); // its 413 is a failure that counts
+  const secrets = ["whsec_c2VjcmV0IG9mIGFuIGV4YW1wbGUgb2YgYSB0ZXN0"];
+  await log.setSource(inbox, { preset: "standard", secrets });
+  await log.setPush(outbox, "c", { url: `${server.url}/hooks/${inbox}`, secrets, deadLetterTopic, maxAttempts: 1 });
+  while ((await openOffsets(outbox)).length === 0) await sleep(50);
+  const [letter] = (await log.listDeadLetters(outbox, "c")).items;
+  assert.ok(letter?.id);
+  assert.equal((await log.resend(outbox, "c", letter)).result, "failed");
+  await request("PATCH", `/topics/${inbox}`, '{"maxBatchBytes":1000}');
+  assert.equal((await log.resend(outbox, "c", letter)).result, "accepted");
+  assert.deepEqual([await openOffsets(outbox), (await log.story(inbox, { eventId: letter.id })).offset], [[], 0]);
+});
+
+test("readers and workers skip holes", async () => {
+  const [log, name] = [client(), await topic("holes", upTo(10))];
+  const reader = log.readTopic(name);
+  for await (const { value } of reader) if (value === 2) break;
+  assert.deepEqual(await log.erase(name, 0, new Set([0, 2, 3, 5, 8, 9])), { erased: 6 });
+  assert.deepEqual(await log.erase(name, 0, [2, 3]), { erased: 0 });
+  assert.deepEqual((await all(log.read(name))).map(({ value }) => value), [1, 4, 6, 7]);
+  assert.deepEqual((await all(log.readTopic(name, { cursor: reader.cursor }))).map(({ value }) => value), [4, 6, 7]);
+  await log.closeTopic(name);
+  const [seen, options] = [[] as unknown[], { ...stoppable(), maxRecords: 2 }];
+  await log.work(name, "c", ({ value }) => seen.push(value), options);
+  assert.deepEqual([seen, options.signal.aborted], [[1, 4, 6, 7], false]);
+});
+
+test("an erased record is not tried again", async () => {
+  const [log, name, deadLetterTopic] = [client(), await topic("erased", ["bad", "good"]), await topic("erased-dead")];
+  const [seen, options] = [[] as unknown[], { ...stoppable(), deadLetterTopic, maxAttempts: 2, retryDelayMs: 0 }];
+  const handle = async ({ value }: StoredRecord) => {
+    seen.push(value);
+    if (value === "good") return options.stop();
+    await log.erase(name, 0, [0]);
+    throw new Error("no");
+  };
+  await log.work(name, "c", handle, options);
+  assert.deepEqual([seen, await values(deadLetterTopic)], [["bad", "good"], []]);
+});
