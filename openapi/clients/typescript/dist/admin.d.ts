@@ -1,3 +1,4 @@
+import type { Producer } from "./producer.js";
 import { type Start } from "./reader.js";
 import { type Schemas, type Server } from "./server.js";
 import type { Topics } from "./topics.js";
@@ -7,10 +8,22 @@ export type PushSettings = Partial<Omit<Schemas["PushRequest"], "from">> & {
     url: string;
     from?: Start;
 };
+/** Where a record is stored. A dead letter is named by the position of its original. */
+export interface RecordPosition {
+    partition: number;
+    offset: number;
+}
+/** A webhook's event id, an idempotency key, or a position. An admin may add the owner of the idempotency key. */
+export type StoryQuery = {
+    eventId: string;
+} | {
+    idempotencyKey: string;
+    owner?: string;
+} | RecordPosition;
 /** The calls of `Client` that manage things. Settings and answers are those of the HTTP API. */
 export declare class Admin {
     #private;
-    constructor(server: Server, topics: Topics);
+    constructor(server: Server, topics: Topics, producer: Producer);
     /** Creates a topic, or confirms that it exists. Throws "topic-exists" if it has other settings than these. */
     createTopic(topic: string, settings?: TopicSettings): Promise<Schemas["Topic"]>;
     /** Returns the partitions and the settings of a topic. */
@@ -19,8 +32,31 @@ export declare class Admin {
     listTopics({ search }?: {
         search?: string;
     }): Promise<Schemas["Topic"][]>;
+    /**
+     * Waits for the records that were sent to a topic, and then closes it for good. Its followers and workers return at
+     * the end. If one of those records fails, it throws that error and leaves the topic open, or readers would take it
+     * for complete.
+     */
+    closeTopic(topic: string): Promise<Schemas["Topic"]>;
     /** Deletes a topic with its records and consumers. */
     deleteTopic(topic: string): Promise<void>;
+    /**
+     * Returns a `ticket` with which a browser can follow a topic, or one partition, without a token. It lasts for an
+     * hour, or for `ttlMs`, up to a week. The topic need not exist yet.
+     */
+    createTicket(topic: string, { partition, ttlMs }?: {
+        partition?: number;
+        ttlMs?: number;
+    }): Promise<Schemas["Ticket"]>;
+    /**
+     * Erases up to 10,000 records for good. `erased` counts those that were readable until now. With the `Next-Cursor`
+     * of a read of the partition, it fails if the topic was replaced or restored since.
+     */
+    erase(topic: string, partition: number, offsets: Iterable<number>, { cursor }?: {
+        cursor?: string;
+    }): Promise<{
+        erased: number;
+    }>;
     /** Makes a topic accept a sender's signed webhooks at /hooks/TOPIC. It replaces all earlier settings. */
     setSource(topic: string, settings: SourceSettings): Promise<Schemas["Source"]>;
     /** Returns the settings of a topic's source, and its last refusals. */
@@ -39,4 +75,14 @@ export declare class Admin {
     resumePush(topic: string, consumer: string): Promise<Schemas["Push"]>;
     /** Ends a push. The consumer keeps its positions. */
     deletePush(topic: string, consumer: string): Promise<void>;
+    /** Returns a consumer's open dead letters, in `items`. `topic` is the one that it reads. */
+    listDeadLetters(topic: string, consumer: string): Promise<Schemas["DeadLetterList"]>;
+    /** Makes a push post a record once more, under its first id. If `result` is "accepted", its letter is closed. */
+    resend(topic: string, consumer: string, { partition, offset }: RecordPosition): Promise<Schemas["ResendResponse"]>;
+    /** Closes the letter of a record. */
+    dismissDeadLetter(topic: string, consumer: string, { partition, offset }: RecordPosition): Promise<Schemas["DismissResponse"]>;
+    /** Closes all open letters of a consumer. They stay in the dead-letter topic. */
+    dismissAllDeadLetters(topic: string, consumer: string): Promise<Schemas["DismissResponse"]>;
+    /** Tells what each consumer has done with a record. */
+    story(topic: string, record: StoryQuery): Promise<Schemas["Story"]>;
 }

@@ -1,14 +1,18 @@
-// Topics, sources and pushes.
+// Topics, sources, pushes and dead letters.
 import { OncelogError } from "./errors.js";
-import { startText } from "./reader.js";
+import { recordsPath, startText } from "./reader.js";
 import { path } from "./server.js";
+import { sendableKey } from "./transaction.js";
+const maxPushTimeoutMs = 300_000;
 /** The calls of `Client` that manage things. Settings and answers are those of the HTTP API. */
 export class Admin {
     #server;
     #topics;
-    constructor(server, topics) {
+    #producer;
+    constructor(server, topics, producer) {
         this.#server = server;
         this.#topics = topics;
+        this.#producer = producer;
     }
     /** Creates a topic, or confirms that it exists. Throws "topic-exists" if it has other settings than these. */
     async createTopic(topic, settings) {
@@ -22,20 +26,37 @@ export class Admin {
     }
     /** Returns all topics, or those whose names contain `search`, sorted by name. */
     async listTopics({ search } = {}) {
-        const topics = [];
-        const query = new URLSearchParams({ limit: "1000", ...(search ? { search } : {}) });
-        for (;;) {
-            const page = await this.#call("GET", `/topics?${query}`, "items");
-            topics.push(...page.items);
-            if (!page.nextPageToken)
-                return topics;
-            query.set("pageToken", page.nextPageToken);
-        }
+        return (await this.#allPages("/topics", search ? { search } : {})).items;
+    }
+    /**
+     * Waits for the records that were sent to a topic, and then closes it for good. Its followers and workers return at
+     * the end. If one of those records fails, it throws that error and leaves the topic open, or readers would take it
+     * for complete.
+     */
+    async closeTopic(topic) {
+        const errors = await this.#producer.settle(topic);
+        if (errors.length > 0)
+            throw errors[0];
+        return this.#producer.ending(topic, () => this.#call("POST", path("topics", topic, "close"), "partitions"));
     }
     /** Deletes a topic with its records and consumers. */
     async deleteTopic(topic) {
-        await this.#delete(path("topics", topic), "unknown-topic");
-        await this.#topics.forget(topic);
+        await this.#producer.settle(topic);
+        await this.#producer.ending(topic, () => this.#delete(path("topics", topic), "unknown-topic"));
+    }
+    /**
+     * Returns a `ticket` with which a browser can follow a topic, or one partition, without a token. It lasts for an
+     * hour, or for `ttlMs`, up to a week. The topic need not exist yet.
+     */
+    async createTicket(topic, { partition, ttlMs } = {}) {
+        return this.#call("POST", "/tickets", "ticket", { path: recordsPath(topic, partition), ttlMs });
+    }
+    /**
+     * Erases up to 10,000 records for good. `erased` counts those that were readable until now. With the `Next-Cursor`
+     * of a read of the partition, it fails if the topic was replaced or restored since.
+     */
+    async erase(topic, partition, offsets, { cursor } = {}) {
+        return this.#call("POST", path("topics", topic, "partitions", partition, "erase"), "erased", { offsets: [...offsets], cursor });
     }
     /** Makes a topic accept a sender's signed webhooks at /hooks/TOPIC. It replaces all earlier settings. */
     async setSource(topic, settings) {
@@ -73,8 +94,49 @@ export class Admin {
     async deletePush(topic, consumer) {
         await this.#delete(pushPath(topic, consumer), "unknown-push");
     }
-    #call(method, url, member, body) {
-        return this.#server.call(method, url, { member, deadline: this.#server.deadline(), body: body && JSON.stringify(body) });
+    /** Returns a consumer's open dead letters, in `items`. `topic` is the one that it reads. */
+    async listDeadLetters(topic, consumer) {
+        return this.#allPages(deadLettersPath(topic, consumer));
+    }
+    /** Makes a push post a record once more, under its first id. If `result` is "accepted", its letter is closed. */
+    async resend(topic, consumer, { partition, offset }) {
+        return this.#call("POST", `${pushPath(topic, consumer)}/resend`, "result", { partition, offset }, maxPushTimeoutMs);
+    }
+    /** Closes the letter of a record. */
+    async dismissDeadLetter(topic, consumer, { partition, offset }) {
+        return this.#call("POST", `${deadLettersPath(topic, consumer)}/dismiss`, "dismissed", { partition, offset });
+    }
+    /** Closes all open letters of a consumer. They stay in the dead-letter topic. */
+    async dismissAllDeadLetters(topic, consumer) {
+        return this.#call("POST", `${deadLettersPath(topic, consumer)}/dismiss`, "dismissed", { all: true });
+    }
+    /** Tells what each consumer has done with a record. */
+    async story(topic, record) {
+        const query = new URLSearchParams();
+        for (const name of ["eventId", "idempotencyKey", "owner", "partition", "offset"]) {
+            const value = record[name];
+            if (value !== undefined)
+                query.set(name, String(value));
+        }
+        const key = query.get("idempotencyKey");
+        if (key !== null)
+            query.set("idempotencyKey", new TextDecoder("utf-8", { ignoreBOM: true }).decode(await sendableKey(key)));
+        return this.#call("GET", `${path("topics", topic, "story")}?${query}`, "consumers");
+    }
+    /** Returns the last page of a list, with the items of all pages. */
+    async #allPages(url, filter = {}) {
+        const items = [];
+        const query = new URLSearchParams({ limit: "1000", ...filter });
+        for (;;) {
+            const page = await this.#call("GET", `${url}?${query}`, "items");
+            items.push(...page.items);
+            if (!page.nextPageToken)
+                return { ...page, items };
+            query.set("pageToken", page.nextPageToken);
+        }
+    }
+    #call(method, url, member, body, waitMs = 0) {
+        return this.#server.call(method, url, { member, deadline: this.#server.deadline(), body: body && JSON.stringify(body), waitMs });
     }
     async #delete(url, gone) {
         try {
@@ -88,3 +150,4 @@ export class Admin {
     }
 }
 const pushPath = (topic, consumer) => path("topics", topic, "consumers", consumer, "push");
+const deadLettersPath = (topic, consumer) => path("topics", topic, "consumers", consumer, "dead-letters");

@@ -57,7 +57,7 @@ export interface paths {
         };
         /**
          * Test a webhook's URL
-         * @description Answers the GET or HEAD with which some senders test a URL. It stores nothing. A GET with the sender's signature is refused, because it is an event that a success would lose.
+         * @description Answers the GET or HEAD with which some senders test a URL. It stores nothing. A GET with the sender's signature is refused, because it is an event that a success would lose. If the source has a verifyToken, a request with that token in the query parameter hub.verify_token gets its hub.challenge back as text/plain.
          */
         get: operations["testWebhook"];
         put?: never;
@@ -305,7 +305,7 @@ export interface paths {
         put?: never;
         /**
          * Get a ticket for an event stream
-         * @description Creates a ticket for GET requests to one path. Browsers need it because their EventSource cannot send an Authorization header, and a token must not be in a URL. Send the ticket as the query parameter ticket. It has the same rights as the caller and can be used repeatedly, so the browser can reconnect. It expires after an hour, when the caller's token ends, or when the server restarts.
+         * @description Creates a ticket for GET requests to one path. Browsers need it because their EventSource cannot send an Authorization header, and a token must not be in a URL. Send the ticket as the query parameter ticket. It has the same rights as the caller and can be used repeatedly, so the browser can reconnect. It expires after ttlMs, or when the caller's token is revoked, expires or changes. It survives restarts, and works on all servers with the same secret key and tokens. A server that shares its store and has no --secret-key-file gives tickets for an hour at most, which only it accepts, until it stops.
          */
         post: operations["createTicket"];
         delete?: never;
@@ -357,6 +357,7 @@ export interface paths {
         /**
          * Create or confirm a topic
          * @description Creates a topic, or confirms that it exists with the same partitions and configuration. Absent members mean their default values. If the topic exists with other settings, the request fails; use PATCH to change them. Without a body, a new topic gets the defaults, and an existing topic is confirmed whatever its settings.
+         *     Under a stream prefix, the scope produce is enough, but it may only shorten expireAfterMs.
          *
          *     Scope: `admin`.
          */
@@ -364,7 +365,7 @@ export interface paths {
         post?: never;
         /**
          * Delete a topic
-         * @description Deletes a topic with its records, producer state and snapshots. A new topic with the same name starts empty.
+         * @description Deletes a topic with its records, producer state and snapshots. A new topic with the same name starts empty. Under a stream prefix, the scope produce is enough.
          *
          *     Scope: `admin`.
          */
@@ -378,6 +379,28 @@ export interface paths {
          *     Scope: `admin`.
          */
         patch: operations["updateTopic"];
+        trace?: never;
+    };
+    "/topics/{topic}/close": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Close a topic
+         * @description Closes all partitions of a topic for good: it takes no more records, and readers learn when they have reached its end. It can still be read, changed, trimmed and deleted. Closing it again changes nothing. Under a stream prefix, the scope produce is enough.
+         *
+         *     Scope: `admin`.
+         */
+        post: operations["closeTopic"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
         trace?: never;
     };
     "/topics/{topic}/consumers": {
@@ -441,11 +464,55 @@ export interface paths {
         put?: never;
         /**
          * Claim partitions
-         * @description Leases partitions that no other member holds, and returns their records from the committed position on. A claim first releases the partitions that the member still holds, so simply claim again after each piece of work, and after a lost answer. The first claim creates the consumer.
+         * @description Leases partitions that no other member holds, and returns their records from the committed position on. A claim first releases the partitions that the member still holds, so simply claim again after each piece of work, and after a lost answer. The first claim creates the consumer. Once the topic is closed and the consumer has committed all of its records, the answer says finished.
          *
          *     Scope: `consume`.
          */
         post: operations["claimPartitions"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/topics/{topic}/consumers/{consumer}/dead-letters": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List dead letters
+         * @description Lists the records that a push or a worker has given up, and that nobody has resent or dismissed. Partitions and offsets are those of the original records.
+         *
+         *     Scope: `admin`.
+         */
+        get: operations["listDeadLetters"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/topics/{topic}/consumers/{consumer}/dead-letters/dismiss": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Dismiss dead letters
+         * @description Closes one open letter, or all, without sending anything. The letters stay in their topic. One that is not open counts 0, so a retry is safe.
+         *
+         *     Scope: `admin`.
+         */
+        post: operations["dismissDeadLetters"];
         delete?: never;
         options?: never;
         head?: never;
@@ -512,6 +579,28 @@ export interface paths {
          *     Scope: `admin`.
          */
         patch: operations["pausePush"];
+        trace?: never;
+    };
+    "/topics/{topic}/consumers/{consumer}/push/resend": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Resend a record
+         * @description Makes one attempt to send a record again, with the push's present settings and under its original id, and answers when that has ended. If the target accepts it, the record's dead letter is closed. It ignores the order of records, and moves no position.
+         *
+         *     Scope: `admin`.
+         */
+        post: operations["resendRecord"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
         trace?: never;
     };
     "/topics/{topic}/keys/{key}": {
@@ -669,9 +758,10 @@ export interface paths {
         /**
          * Read records
          * @description Reads records from an offset on, as a JSON list, as NDJSON (one record per line), or as an event stream. Each value is returned in the form in which it was stored. The value of a raw body is returned as valueText if it is UTF-8 and its media type is text/*, application/json, another +json type or application/x-www-form-urlencoded, and as valueBase64 otherwise; JSON after a byte order mark is returned as value.
-         *     An event stream follows the partition for ever; limit, maxBytes and waitMs do not apply. The id of an event is the position after its record, so a client that reconnects with Last-Event-ID continues with the next record.
+         *     An event stream follows the partition until the topic is closed, and then sends an event named end; limit and maxBytes do not apply. The id of an event is the position after its record, so a client that reconnects with Last-Event-ID continues with the next record.
          *     The media type application/vnd.oncelog.batch is the fastest: it returns the stored batches without decoding them (docs/BATCH.md, section Reading). This answer contains only whole batches, so it may begin before offset and may exceed limit.
          *     All answers except event streams have the headers Next-Offset, High-Watermark and Earliest-Offset, with the same meaning as the members of the JSON list. To continue, send the header Next-Cursor back as cursor: unlike an offset, it is refused if the topic was created again or a restore has undone the records before it.
+         *     Under a stream prefix, a read or event stream with waitMs and without cursor or Last-Event-ID also waits for a missing topic. It then begins at the first record, unless offset names another by number.
          *
          *     Scope: `consume`.
          */
@@ -721,7 +811,8 @@ export interface paths {
         };
         /**
          * Read a topic
-         * @description Reads from all partitions. The records of each partition are in order. To continue, send the cursor of the answer with the next request; endOfTopic says that there are no more records. With NDJSON, the cursor is in the header Next-Cursor. An event stream follows the topic for ever: the data of each event is a JSON answer, and its id is the cursor.
+         * @description Reads from all partitions. The records of each partition are in order. To continue, send the cursor of the answer with the next request; endOfTopic says that there are no more records. With NDJSON, the cursor is in the header Next-Cursor. An event stream follows the topic: the data of each event is a JSON answer, and its id is the cursor. At the end of a closed topic, it sends an event named end.
+         *     Under a stream prefix, a read or event stream with waitMs and without cursor or Last-Event-ID also waits for a missing topic. It then begins at the first record.
          *     With the parameter idempotencyKeyFrom, the request is a webhook sender's test of its URL. It needs only the credentials of an append, and the answer has no records.
          *
          *     Scope: `consume`.
@@ -754,7 +845,7 @@ export interface paths {
         };
         /**
          * Describe a topic's source
-         * @description Returns the settings of the source without its secrets, and the last requests that this server has refused.
+         * @description Returns the settings of the source without its secrets, the last requests that this server has refused, and the last periods in which no server was ready.
          *
          *     Scope: `admin`.
          */
@@ -793,6 +884,28 @@ export interface paths {
          *     Scope: `consume`.
          */
         get: operations["describeEvent"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/topics/{topic}/story": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Tell the story of a record
+         * @description Says where a record is, and what each consumer has done with it. Name the record in exactly one way: by eventId, by idempotencyKey, or by partition and offset. A gateway supports only the last.
+         *
+         *     Scope: `consume`.
+         */
+        get: operations["tellStory"];
         put?: never;
         post?: never;
         delete?: never;
@@ -1161,7 +1274,7 @@ export interface components {
         Consumer: {
             /**
              * Format: date-time
-             * @description When the last commit was; null if there was none.
+             * @description When a commit last moved one of its positions, or first set it; null if none has.
              * @example 2026-01-02T03:04:05.678Z
              */
             committedAt: string | null;
@@ -1245,7 +1358,7 @@ export interface components {
         ConsumerPosition: {
             /**
              * Format: date-time
-             * @description When the last commit was; null if there was none.
+             * @description When a commit last moved the position, or first set it; null if none has.
              * @example 2026-01-02T03:04:05.678Z
              */
             committedAt: string | null;
@@ -1289,7 +1402,7 @@ export interface components {
         ConsumerSummary: {
             /**
              * Format: date-time
-             * @description When the last commit was; null if there was none.
+             * @description When a commit last moved one of its positions, or first set it; null if none has.
              * @example 2026-01-02T03:04:05.678Z
              */
             committedAt: string | null;
@@ -1400,6 +1513,91 @@ export interface components {
              */
             segmentMs?: number;
         };
+        /** @description DeadLetter describes a record that a consumer has given up. */
+        DeadLetter: {
+            /**
+             * @description The first 200 bytes of the target's last answer; null if there was none.
+             * @example no such customer
+             */
+            answer: string | null;
+            /**
+             * Format: date-time
+             * @description When it was given up.
+             * @example 2026-01-02T03:04:05.678Z
+             */
+            at: string;
+            /**
+             * @description Why. From a push: the status of the last answer, timeout or closed. From a worker: its error.
+             * @example 500
+             */
+            error: string;
+            /**
+             * @description The id that the push has sent as webhook-id; null if the letter does not have it.
+             * @example msg_5d41402abc4b2a76b9719d911017c592
+             */
+            id: string | null;
+            /**
+             * Format: int64
+             * @description The offset of the original record.
+             * @example 23
+             */
+            offset: number;
+            /**
+             * Format: int32
+             * @description The partition of the original record.
+             * @example 0
+             */
+            partition: number;
+        };
+        /** @description DeadLetterList is a page of a consumer's open dead letters, sorted by partition and offset. */
+        DeadLetterList: {
+            /**
+             * @description false: the server has not read all of that topic, so more letters may be open.
+             * @example true
+             */
+            complete: boolean;
+            /**
+             * @description The topic in which the letters are stored; null if the consumer has none.
+             * @example payments-failed
+             */
+            deadLetterTopic: string | null;
+            /** @description The letters. */
+            items: components["schemas"]["DeadLetter"][];
+            /** @description The pageToken of the next page; null on the last page. */
+            nextPageToken: string | null;
+            /**
+             * Format: int64
+             * @description The number of open letters, on all pages.
+             * @example 1
+             */
+            open: number;
+        };
+        /** @description DismissRequest names the dead letters to close without sending them: give either partition and offset, or all. */
+        DismissRequest: {
+            /** @description true: all open letters. */
+            all?: boolean;
+            /**
+             * Format: int64
+             * @description The offset of the original record.
+             * @example 23
+             */
+            offset?: number;
+            /**
+             * Format: int32
+             * @description The partition of the original record.
+             * @example 0
+             */
+            partition?: number;
+        };
+        /** @description DismissResponse says what a dismissal has changed. */
+        DismissResponse: {
+            /**
+             * Format: int64
+             * @description The number of letters that were open, and are now dismissed.
+             * @example 1
+             */
+            dismissed: number;
+        };
         /** @description Header is a name and a value that belong to a record. */
         Header: {
             /**
@@ -1458,6 +1656,21 @@ export interface components {
              * @example 2026-01-02T03:04:05.678Z
              */
             since: string;
+        };
+        /** @description HookOutage is a period in which webhooks may have been turned away. */
+        HookOutage: {
+            /**
+             * Format: date-time
+             * @description When a server was last known to be ready. It can be a minute early, but is never late.
+             * @example 2026-01-02T03:04:05.678Z
+             */
+            from: string;
+            /**
+             * Format: date-time
+             * @description When a server was ready again.
+             * @example 2026-01-02T03:05:06.789Z
+             */
+            to: string;
         };
         /** @description HookRefusal is a webhook that was not stored. */
         HookRefusal: {
@@ -1974,7 +2187,7 @@ export interface components {
          * @description ProblemCode says what went wrong. The list is complete; /problems explains each code.
          * @enum {string}
          */
-        ProblemCode: "bad-signature" | "commit-timeout" | "consumer-fenced" | "consumer-pushed" | "cross-origin" | "draining" | "forbidden" | "headers-too-large" | "idempotence-required" | "internal" | "invalid-argument" | "key-reused" | "malformed-request" | "method-not-allowed" | "not-acceptable" | "not-found" | "not-ready" | "offset-behind" | "offset-mismatch" | "offset-out-of-range" | "out-of-order-sequence" | "overloaded" | "position-lost" | "producer-expired" | "producer-fenced" | "producers-exhausted" | "rate-limited" | "records-damaged" | "records-trimmed" | "sequence-overlap" | "sequence-reused" | "storage-failed" | "storage-full" | "target-refused" | "too-large" | "topic-closed" | "topic-deleting" | "topic-exists" | "unauthenticated" | "unknown-consumer" | "unknown-key" | "unknown-partition" | "unknown-producer-id" | "unknown-push" | "unknown-snapshot" | "unknown-source" | "unknown-topic" | "unsupported" | "unsupported-media-type" | "version-mismatch";
+        ProblemCode: "bad-signature" | "commit-timeout" | "consumer-fenced" | "consumer-pushed" | "cross-origin" | "draining" | "forbidden" | "headers-too-large" | "idempotence-required" | "internal" | "invalid-argument" | "key-reused" | "malformed-request" | "method-not-allowed" | "not-acceptable" | "not-found" | "not-ready" | "offset-behind" | "offset-mismatch" | "offset-out-of-range" | "out-of-order-sequence" | "overloaded" | "position-lost" | "producer-expired" | "producer-fenced" | "producers-exhausted" | "push-paused" | "rate-limited" | "records-damaged" | "records-trimmed" | "sequence-overlap" | "sequence-reused" | "storage-failed" | "storage-full" | "target-refused" | "too-large" | "topic-closed" | "topic-deleting" | "topic-exists" | "unauthenticated" | "unknown-consumer" | "unknown-key" | "unknown-partition" | "unknown-producer-id" | "unknown-push" | "unknown-snapshot" | "unknown-source" | "unknown-topic" | "unsupported" | "unsupported-media-type" | "version-mismatch";
         /** @description Producer is one producer and its state in each partition. */
         Producer: {
             /**
@@ -2179,6 +2392,11 @@ export interface components {
         };
         /** @description PushAttempt is one request of a push. */
         PushAttempt: {
+            /**
+             * @description The first 200 bytes of the answer to a failed attempt, without the push's secrets; null if there is none.
+             * @example no such customer
+             */
+            answer: string | null;
             /**
              * Format: date-time
              * @description When it began.
@@ -2504,6 +2722,78 @@ export interface components {
              */
             lastSeq: number;
         };
+        /** @description ResendRequest names the record that a push sends again. */
+        ResendRequest: {
+            /**
+             * Format: int64
+             * @description The offset of the original record.
+             * @example 23
+             */
+            offset: number;
+            /**
+             * Format: int32
+             * @description The partition of the original record.
+             * @example 0
+             */
+            partition: number;
+        };
+        /** @description ResendResponse says what came of a resend. */
+        ResendResponse: {
+            /** @description The request; null if nothing was sent. */
+            attempt: {
+                /**
+                 * @description The first 200 bytes of the answer to a failed attempt, without the push's secrets; null if there is none.
+                 * @example no such customer
+                 */
+                answer: string | null;
+                /**
+                 * Format: date-time
+                 * @description When it began.
+                 * @example 2026-01-02T03:04:05.678Z
+                 */
+                at: string;
+                /**
+                 * Format: int64
+                 * @description How long it took, in milliseconds.
+                 * @example 12
+                 */
+                durationMs: number;
+                /**
+                 * @description Why there was no answer, or why the record could not be stored as a dead letter; otherwise null.
+                 * @example connection refused
+                 */
+                error: string | null;
+                /**
+                 * @description The record's id, which was sent as webhook-id and as Idempotency-Key.
+                 * @example msg_5d41402abc4b2a76b9719d911017c592
+                 */
+                id: string;
+                /**
+                 * Format: int64
+                 * @description The record's offset.
+                 * @example 7
+                 */
+                offset: number;
+                /**
+                 * Format: int32
+                 * @description The record's partition.
+                 * @example 0
+                 */
+                partition: number;
+                /**
+                 * Format: int64
+                 * @description The status of the target's answer; null if there was none.
+                 * @example 503
+                 */
+                status: number | null;
+            } | null;
+            /**
+             * @description accepted: the target has answered 2xx, and the record's dead letter is closed. failed: it has not, and nothing has changed. The others have sent nothing. gone: the record is deleted. filtered: the push's filter excludes it. waiting: the push has yet to send it.
+             * @example accepted
+             * @enum {string}
+             */
+            result: "gone" | "filtered" | "waiting" | "accepted" | "failed";
+        };
         /** @description Segment is a part of a partition. Retention deletes whole segments. */
         Segment: {
             /**
@@ -2727,13 +3017,19 @@ export interface components {
              */
             encoding?: "hex" | "base64";
             /**
+             * Format: int64
+             * @description For how long a repeat of an event is recognised, in milliseconds. It can be longer than the topic's idempotencyMs.
+             * @example 2678400000
+             */
+            eventIdsKeptMs: number;
+            /**
              * @description For hmac: the hash function. Default: sha256.
              * @enum {string}
              */
             hash?: "sha256" | "sha1" | "sha512";
-            /** @description For hmac: the header with the signature. */
+            /** @description For hmac: the header with the signature. For token: the header with the secret itself. */
             header?: string;
-            /** @description Where the event id is: header:{name} or body:{JSON pointer}. Default: that of the preset; hmac has none. */
+            /** @description Where the event id is: header:{name} or body:{JSON pointer}. Default: that of the preset; hmac and token have none. */
             idempotencyKeyFrom?: string;
             /** @description More request headers to store with the record. Credentials and signatures are refused. */
             keepHeaders?: string[];
@@ -2745,6 +3041,8 @@ export interface components {
              * @example 1048576
              */
             maxBytes: number;
+            /** @description The last ten periods in which no server was ready, newest first; null on a gateway. Have the sender redeliver them. */
+            outages: components["schemas"]["HookOutage"][] | null;
             /** @description For hmac: the text before the signature, such as sha256=. */
             prefix?: string;
             /**
@@ -2752,7 +3050,7 @@ export interface components {
              * @example stripe
              * @enum {string}
              */
-            preset: "standard" | "stripe" | "github" | "shopify" | "slack" | "twilio" | "hmac";
+            preset: "standard" | "stripe" | "github" | "shopify" | "slack" | "twilio" | "hmac" | "token";
             /** @description For twilio: the URL that Twilio calls, without a query. */
             publicUrl?: string;
             /** @description The last 20 requests that this server has refused, newest first. */
@@ -2763,11 +3061,17 @@ export interface components {
              * @example 1
              */
             secretCount: number;
+            /** @description For hmac: the text that is signed, with {body} once and {timestamp} at most once. Default: the body alone. */
+            signed?: string;
+            /** @description For hmac, if signed has {timestamp}: where the time is. header:{name}, or part:{name} for name=… in the header with the signature. It is in seconds, in milliseconds or as in RFC 3339, and may be five minutes off. */
+            timestampFrom?: string;
             /**
              * @description The topic.
              * @example payments
              */
             topic: string;
+            /** @description For hmac: the hub.verify_token with which the sender tests the URL, as Meta does. */
+            verifyToken?: string;
         };
         /** @description SourceRequest sets the sender of a topic's webhooks. */
         SourceRequest: {
@@ -2781,9 +3085,9 @@ export interface components {
              * @enum {string}
              */
             hash?: "sha256" | "sha1" | "sha512";
-            /** @description For hmac: the header with the signature. */
+            /** @description For hmac: the header with the signature. For token: the header with the secret itself. */
             header?: string;
-            /** @description Where the event id is: header:{name} or body:{JSON pointer}. Default: that of the preset; hmac has none. */
+            /** @description Where the event id is: header:{name} or body:{JSON pointer}. Default: that of the preset; hmac and token have none. */
             idempotencyKeyFrom?: string;
             /** @description More request headers to store with the record. Credentials and signatures are refused. */
             keepHeaders?: string[];
@@ -2796,7 +3100,7 @@ export interface components {
              * @example stripe
              * @enum {string}
              */
-            preset: "standard" | "stripe" | "github" | "shopify" | "slack" | "twilio" | "hmac";
+            preset: "standard" | "stripe" | "github" | "shopify" | "slack" | "twilio" | "hmac" | "token";
             /** @description For twilio: the URL that Twilio calls, without a query. */
             publicUrl?: string;
             /**
@@ -2806,6 +3110,12 @@ export interface components {
              *     ]
              */
             secrets: string[];
+            /** @description For hmac: the text that is signed, with {body} once and {timestamp} at most once. Default: the body alone. */
+            signed?: string;
+            /** @description For hmac, if signed has {timestamp}: where the time is. header:{name}, or part:{name} for name=… in the header with the signature. It is in seconds, in milliseconds or as in RFC 3339, and may be five minutes off. */
+            timestampFrom?: string;
+            /** @description For hmac: the hub.verify_token with which the sender tests the URL, as Meta does. */
+            verifyToken?: string;
         };
         /** @description StoredRecord is one record. Its key and value are returned in the form in which they were stored; ?values=base64 forces valueBase64, and ?values=both adds it. */
         StoredRecord: {
@@ -2853,6 +3163,147 @@ export interface components {
             valueBase64?: string;
             /** @description The value, if it was stored as text. */
             valueText?: string;
+        };
+        /** @description Story says what has become of a record. */
+        Story: {
+            /**
+             * Format: date-time
+             * @description When it was stored; null if that is no longer known.
+             * @example 2026-01-02T03:04:05.678Z
+             */
+            appendedAt: string | null;
+            /** @description All pushes, and the other consumers that you may see, sorted by name. */
+            consumers: components["schemas"]["StoryConsumer"][];
+            /**
+             * Format: int64
+             * @description The record's offset.
+             * @example 23
+             */
+            offset: number;
+            /**
+             * Format: int32
+             * @description The record's partition.
+             * @example 0
+             */
+            partition: number;
+            /**
+             * @description false: it has been trimmed or erased.
+             * @example true
+             */
+            stored: boolean;
+            /**
+             * @description The topic.
+             * @example payments
+             */
+            topic: string;
+        };
+        /** @description StoryConsumer says what one consumer has done with a record. */
+        StoryConsumer: {
+            /** @description The record's latest attempt among this server's last 200 of the push, or null. Its answer needs the right admin. */
+            attempt: {
+                /**
+                 * @description The first 200 bytes of the answer to a failed attempt, without the push's secrets; null if there is none.
+                 * @example no such customer
+                 */
+                answer: string | null;
+                /**
+                 * Format: date-time
+                 * @description When it began.
+                 * @example 2026-01-02T03:04:05.678Z
+                 */
+                at: string;
+                /**
+                 * Format: int64
+                 * @description How long it took, in milliseconds.
+                 * @example 12
+                 */
+                durationMs: number;
+                /**
+                 * @description Why there was no answer, or why the record could not be stored as a dead letter; otherwise null.
+                 * @example connection refused
+                 */
+                error: string | null;
+                /**
+                 * @description The record's id, which was sent as webhook-id and as Idempotency-Key.
+                 * @example msg_5d41402abc4b2a76b9719d911017c592
+                 */
+                id: string;
+                /**
+                 * Format: int64
+                 * @description The record's offset.
+                 * @example 7
+                 */
+                offset: number;
+                /**
+                 * Format: int32
+                 * @description The record's partition.
+                 * @example 0
+                 */
+                partition: number;
+                /**
+                 * Format: int64
+                 * @description The status of the target's answer; null if there was none.
+                 * @example 503
+                 */
+                status: number | null;
+            } | null;
+            /**
+             * @description Whether the push's present filter excludes the record.
+             * @example false
+             */
+            filtered: boolean;
+            /** @description The record's newest dead letter, open or closed; null if it has none. Its answer needs the right admin. */
+            letter: {
+                /**
+                 * @description The first 200 bytes of the target's last answer; null if there was none.
+                 * @example no such customer
+                 */
+                answer: string | null;
+                /**
+                 * Format: date-time
+                 * @description When it was given up.
+                 * @example 2026-01-02T03:04:05.678Z
+                 */
+                at: string;
+                /**
+                 * @description Why. From a push: the status of the last answer, timeout or closed. From a worker: its error.
+                 * @example 500
+                 */
+                error: string;
+                /**
+                 * @description The id that the push has sent as webhook-id; null if the letter does not have it.
+                 * @example msg_5d41402abc4b2a76b9719d911017c592
+                 */
+                id: string | null;
+                /**
+                 * Format: int64
+                 * @description The offset of the original record.
+                 * @example 23
+                 */
+                offset: number;
+                /**
+                 * Format: int32
+                 * @description The partition of the original record.
+                 * @example 0
+                 */
+                partition: number;
+            } | null;
+            /**
+             * @description The consumer.
+             * @example shop
+             */
+            name: string;
+            /**
+             * @description Whether it has a push.
+             * @example true
+             */
+            push: boolean;
+            /**
+             * @description The first of these that fits. failing: this server's push is retrying the record. dead-letter: its dead letter is open. waiting: the consumer has yet to pass it. unknown: the server has not read all dead letters. resent, dismissed: its dead letter was closed that way. passed: it was handled or skipped.
+             * @example dead-letter
+             * @enum {string}
+             */
+            state: "failing" | "dead-letter" | "waiting" | "unknown" | "resent" | "dismissed" | "passed";
         };
         /** @description StreamPrefix is the beginning of the names of short-lived topics. Their first append creates them, and the scope produce may create, close and delete them. */
         StreamPrefix: {
@@ -3459,6 +3910,16 @@ export interface components {
                 "application/problem+json": components["schemas"]["Problem"];
             };
         };
+        /** @description `push-paused`: The push is paused. */
+        PushPaused: {
+            headers: {
+                "X-Request-Id": components["headers"]["RequestId"];
+                [name: string]: unknown;
+            };
+            content: {
+                "application/problem+json": components["schemas"]["Problem"];
+            };
+        };
         /** @description `rate-limited`: The caller's quota is used up. */
         RateLimited: {
             headers: {
@@ -3677,7 +4138,7 @@ export interface operations {
                 content: {
                     /**
                      * @example id: 0
-                     *     data: {"at":"2026-01-02T03:04:05.678Z","bucket":{"baseAt":"2026-01-02T03:04:05.678Z","reachable":true,"restoreFrom":"2026-01-02T03:04:05.678Z","role":"writer","silenceMs":0,"slot":1042,"uncopiedMs":40,"url":"s3://backups/orders","writer":"node-1:8080"},"commits":{"count":1,"meanMicros":812,"p99Micros":1400},"instance":"5f0c1b2a9c3e4d58","parked":0,"startedAt":"2026-01-02T03:04:05.678Z","store":{"bytes":16777216,"diskFreeBytes":1073741824,"freeBytes":16384000},"streams":1,"totals":{"appends":1,"bytes":312,"duplicates":1,"fenced":0,"gaps":0,"held":0,"records":3,"refused":0,"reused":0}}
+                     *     data: {"at":"2026-01-02T03:04:05.678Z","bucket":{"baseAt":"2026-01-02T03:04:05.678Z","reachable":true,"restoreFrom":"2026-01-02T03:04:05.678Z","role":"writer","silenceMs":0,"slot":1042,"uncopiedMs":40,"url":"s3://backups/orders","writer":"node-1:8080"},"commits":{"count":1,"meanMicros":812,"p99Micros":1400},"instance":"5f0c1b2a9c3e4d58","parked":0,"startedAt":"2026-01-02T03:04:05.678Z","store":{"bytes":16777216,"diskFreeBytes":1073741824,"freeBytes":16384000},"streams":1,"totals":{"appends":1,"bytes":312,"deadLetters":0,"delivered":3,"duplicates":1,"failed":0,"fenced":0,"gaps":0,"held":0,"hooksRefused":0,"records":3,"refused":0,"reused":0}}
                      */
                     "text/event-stream": string;
                 };
@@ -3722,6 +4183,7 @@ export interface operations {
                 };
                 content?: never;
             };
+            401: components["responses"]["BadSignature"];
             403: components["responses"]["Forbidden"];
             404: components["responses"]["UnknownSource"];
             405: components["responses"]["MethodNotAllowed"];
@@ -4982,6 +5444,7 @@ export interface operations {
             429: components["responses"]["RateLimited"];
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
+            501: components["responses"]["Unsupported"];
         };
     };
     listTopics: {
@@ -5575,6 +6038,97 @@ export interface operations {
             507: components["responses"]["StorageFull"];
         };
     };
+    closeTopic: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Make the change only if the topic has this ETag */
+                "If-Match"?: string;
+            };
+            path: {
+                /**
+                 * @description Topic
+                 * @example orders
+                 */
+                topic: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The closed topic */
+            200: {
+                headers: {
+                    /** @description For If-Match */
+                    ETag?: string;
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    /**
+                     * @example {
+                     *       "createdAt": "2026-01-02T03:04:05.678Z",
+                     *       "expireAfterMs": 0,
+                     *       "id": "6f1d0b2a9c3e4d58",
+                     *       "idempotencyMs": 604800000,
+                     *       "maxBatchBytes": 1048576,
+                     *       "maxProducers": 1000000,
+                     *       "name": "orders",
+                     *       "partitions": 1,
+                     *       "producerExpiryMs": 604800000,
+                     *       "requireIdempotence": false,
+                     *       "retentionBytes": -1,
+                     *       "retentionMs": -1,
+                     *       "segmentBytes": 67108864,
+                     *       "segmentMs": 604800000,
+                     *       "totals": {
+                     *         "appended": 3,
+                     *         "bytes": 312,
+                     *         "consumers": 0,
+                     *         "parked": 0,
+                     *         "records": 3
+                     *       },
+                     *       "version": 1
+                     *     }
+                     */
+                    "application/json": components["schemas"]["Topic"];
+                };
+            };
+            400: components["responses"]["MalformedRequest"];
+            401: components["responses"]["Unauthenticated"];
+            /** @description `cross-origin`: Pages of other origins may not change anything. `forbidden`: The caller may not do this. */
+            403: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            404: components["responses"]["UnknownTopic"];
+            412: components["responses"]["VersionMismatch"];
+            413: components["responses"]["TooLarge"];
+            415: components["responses"]["UnsupportedMediaType"];
+            429: components["responses"]["RateLimited"];
+            431: components["responses"]["HeadersTooLarge"];
+            500: components["responses"]["Internal"];
+            501: components["responses"]["Unsupported"];
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            503: {
+                headers: {
+                    "Retry-After": components["headers"]["RetryAfter"];
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            504: components["responses"]["CommitTimeout"];
+            507: components["responses"]["StorageFull"];
+        };
+    };
     listConsumers: {
         parameters: {
             query?: {
@@ -5923,6 +6477,179 @@ export interface operations {
             507: components["responses"]["StorageFull"];
         };
     };
+    listDeadLetters: {
+        parameters: {
+            query?: {
+                /** @description Maximum number of items */
+                limit?: number;
+                /** @description The nextPageToken of the previous page */
+                pageToken?: string;
+            };
+            header?: never;
+            path: {
+                /**
+                 * @description Topic
+                 * @example orders
+                 */
+                topic: string;
+                /**
+                 * @description Consumer
+                 * @example billing
+                 */
+                consumer: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description A page of open letters */
+            200: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    /**
+                     * @example {
+                     *       "complete": true,
+                     *       "deadLetterTopic": "payments-failed",
+                     *       "items": [
+                     *         {
+                     *           "answer": "no such customer",
+                     *           "at": "2026-01-02T03:04:05.678Z",
+                     *           "error": "500",
+                     *           "id": "msg_5d41402abc4b2a76b9719d911017c592",
+                     *           "offset": 23,
+                     *           "partition": 0
+                     *         }
+                     *       ],
+                     *       "nextPageToken": null,
+                     *       "open": 1
+                     *     }
+                     */
+                    "application/json": components["schemas"]["DeadLetterList"];
+                };
+            };
+            400: components["responses"]["MalformedRequest"];
+            401: components["responses"]["Unauthenticated"];
+            403: components["responses"]["Forbidden"];
+            /** @description `unknown-consumer`: The topic has no such consumer. `unknown-topic`: There is no such topic. */
+            404: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            429: components["responses"]["RateLimited"];
+            431: components["responses"]["HeadersTooLarge"];
+            500: components["responses"]["Internal"];
+            501: components["responses"]["Unsupported"];
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            503: {
+                headers: {
+                    "Retry-After": components["headers"]["RetryAfter"];
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            504: components["responses"]["CommitTimeout"];
+        };
+    };
+    dismissDeadLetters: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /**
+                 * @description Topic
+                 * @example orders
+                 */
+                topic: string;
+                /**
+                 * @description Consumer
+                 * @example billing
+                 */
+                consumer: string;
+            };
+            cookie?: never;
+        };
+        /** @description The original record, or all */
+        requestBody: {
+            content: {
+                /**
+                 * @example {
+                 *       "offset": 23,
+                 *       "partition": 0
+                 *     }
+                 */
+                "application/json": components["schemas"]["DismissRequest"];
+            };
+        };
+        responses: {
+            /** @description The letters are closed */
+            200: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    /**
+                     * @example {
+                     *       "dismissed": 1
+                     *     }
+                     */
+                    "application/json": components["schemas"]["DismissResponse"];
+                };
+            };
+            400: components["responses"]["MalformedRequest"];
+            401: components["responses"]["Unauthenticated"];
+            /** @description `cross-origin`: Pages of other origins may not change anything. `forbidden`: The caller may not do this. */
+            403: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unknown-consumer`: The topic has no such consumer. `unknown-topic`: There is no such topic. */
+            404: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            413: components["responses"]["TooLarge"];
+            415: components["responses"]["UnsupportedMediaType"];
+            429: components["responses"]["RateLimited"];
+            431: components["responses"]["HeadersTooLarge"];
+            500: components["responses"]["Internal"];
+            501: components["responses"]["Unsupported"];
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            503: {
+                headers: {
+                    "Retry-After": components["headers"]["RetryAfter"];
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            504: components["responses"]["CommitTimeout"];
+            507: components["responses"]["StorageFull"];
+        };
+    };
     commitPosition: {
         parameters: {
             query?: never;
@@ -6066,6 +6793,7 @@ export interface operations {
                      * @example {
                      *       "attempts": [
                      *         {
+                     *           "answer": "no such customer",
                      *           "at": "2026-01-02T03:04:05.678Z",
                      *           "durationMs": 12,
                      *           "error": "connection refused",
@@ -6175,6 +6903,7 @@ export interface operations {
                      * @example {
                      *       "attempts": [
                      *         {
+                     *           "answer": "no such customer",
                      *           "at": "2026-01-02T03:04:05.678Z",
                      *           "durationMs": 12,
                      *           "error": "connection refused",
@@ -6223,6 +6952,7 @@ export interface operations {
                      * @example {
                      *       "attempts": [
                      *         {
+                     *           "answer": "no such customer",
                      *           "at": "2026-01-02T03:04:05.678Z",
                      *           "durationMs": 12,
                      *           "error": "connection refused",
@@ -6415,6 +7145,7 @@ export interface operations {
                      * @example {
                      *       "attempts": [
                      *         {
+                     *           "answer": "no such customer",
                      *           "at": "2026-01-02T03:04:05.678Z",
                      *           "durationMs": 12,
                      *           "error": "connection refused",
@@ -6479,6 +7210,107 @@ export interface operations {
             429: components["responses"]["RateLimited"];
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
+            501: components["responses"]["Unsupported"];
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            503: {
+                headers: {
+                    "Retry-After": components["headers"]["RetryAfter"];
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            504: components["responses"]["CommitTimeout"];
+            507: components["responses"]["StorageFull"];
+        };
+    };
+    resendRecord: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /**
+                 * @description Topic
+                 * @example orders
+                 */
+                topic: string;
+                /**
+                 * @description Consumer
+                 * @example billing
+                 */
+                consumer: string;
+            };
+            cookie?: never;
+        };
+        /** @description The original record */
+        requestBody: {
+            content: {
+                /**
+                 * @example {
+                 *       "offset": 23,
+                 *       "partition": 0
+                 *     }
+                 */
+                "application/json": components["schemas"]["ResendRequest"];
+            };
+        };
+        responses: {
+            /** @description What came of it */
+            200: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    /**
+                     * @example {
+                     *       "attempt": null,
+                     *       "result": "accepted"
+                     *     }
+                     */
+                    "application/json": components["schemas"]["ResendResponse"];
+                };
+            };
+            400: components["responses"]["MalformedRequest"];
+            401: components["responses"]["Unauthenticated"];
+            /** @description `cross-origin`: Pages of other origins may not change anything. `forbidden`: The caller may not do this. */
+            403: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unknown-partition`: The topic has no such partition. `unknown-push`: The consumer has no push. `unknown-topic`: There is no such topic. */
+            404: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            409: components["responses"]["PushPaused"];
+            413: components["responses"]["TooLarge"];
+            415: components["responses"]["UnsupportedMediaType"];
+            416: components["responses"]["OffsetOutOfRange"];
+            429: components["responses"]["RateLimited"];
+            431: components["responses"]["HeadersTooLarge"];
+            /** @description `internal`: An internal error occurred. `records-damaged`: A stored batch fails its checksum. */
+            500: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
             501: components["responses"]["Unsupported"];
             /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
             503: {
@@ -6845,6 +7677,8 @@ export interface operations {
                 baseSeq?: number;
                 /** @description Append only if this is the partition's next offset; for bodies that are not JSON */
                 expectedOffset?: number;
+                /** @description true: also close the topic, in the same step. This needs the scope admin, except under a stream prefix */
+                close?: boolean;
             };
             header?: {
                 /** @description Like the query parameter pid */
@@ -7320,6 +8154,8 @@ export interface operations {
                 maxBytes?: number;
                 /** @description How long to wait for a new record if there is none yet, in milliseconds */
                 waitMs?: number;
+                /** @description true: do not wait at the end of a closed topic */
+                untilClosed?: boolean;
                 /** @description base64: return every value as valueBase64. both: return valueBase64 beside value or valueText */
                 values?: "base64" | "both";
             };
@@ -7358,6 +8194,8 @@ export interface operations {
                     "Next-Cursor"?: string;
                     /** @description Offset at which to continue */
                     "Next-Offset"?: number;
+                    /** @description true if the topic is closed and the read has reached the end */
+                    "Topic-Closed"?: string;
                     "X-Request-Id": components["headers"]["RequestId"];
                     [name: string]: unknown;
                 };
@@ -7397,6 +8235,14 @@ export interface operations {
                      */
                     "text/event-stream": string;
                 };
+            };
+            /** @description The answer to Last-Event-ID: end, which stops an EventSource */
+            204: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content?: never;
             };
             /** @description Your copy is still current */
             304: {
@@ -7648,6 +8494,8 @@ export interface operations {
                 maxBytes?: number;
                 /** @description How long to wait for a new record if there is none yet, in milliseconds */
                 waitMs?: number;
+                /** @description true: do not wait at the end of a closed topic */
+                untilClosed?: boolean;
                 /** @description base64: return every value as valueBase64. both: return valueBase64 beside value or valueText */
                 values?: "base64" | "both";
             };
@@ -7671,6 +8519,8 @@ export interface operations {
                 headers: {
                     /** @description With NDJSON: the cursor */
                     "Next-Cursor"?: string;
+                    /** @description true if the topic is closed and the read has reached the end */
+                    "Topic-Closed"?: string;
                     "X-Request-Id": components["headers"]["RequestId"];
                     [name: string]: unknown;
                 };
@@ -7709,6 +8559,14 @@ export interface operations {
                      */
                     "text/event-stream": string;
                 };
+            };
+            /** @description The answer to Last-Event-ID: end, which stops an EventSource */
+            204: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content?: never;
             };
             400: components["responses"]["MalformedRequest"];
             401: components["responses"]["Unauthenticated"];
@@ -7762,6 +8620,8 @@ export interface operations {
                 headers?: string;
                 /** @description Where to find the idempotency key: header:{name}, body:{JSON pointer}, form:{field}, or digest, with which two equal bodies are one. Repeat it for an idempotency key of several parts */
                 idempotencyKeyFrom?: string;
+                /** @description true: also close the topic, in the same step. This needs the scope admin, except under a stream prefix. Ignored beside idempotencyKeyFrom */
+                close?: boolean;
             };
             header?: {
                 /** @description Any text; makes retries safe */
@@ -7908,7 +8768,9 @@ export interface operations {
                 content: {
                     /**
                      * @example {
+                     *       "eventIdsKeptMs": 2678400000,
                      *       "maxBytes": 1048576,
+                     *       "outages": null,
                      *       "preset": "stripe",
                      *       "refusals": [
                      *         {
@@ -7992,7 +8854,9 @@ export interface operations {
                 content: {
                     /**
                      * @example {
+                     *       "eventIdsKeptMs": 2678400000,
                      *       "maxBytes": 1048576,
+                     *       "outages": null,
                      *       "preset": "stripe",
                      *       "refusals": [
                      *         {
@@ -8017,7 +8881,9 @@ export interface operations {
                 content: {
                     /**
                      * @example {
+                     *       "eventIdsKeptMs": 2678400000,
                      *       "maxBytes": 1048576,
+                     *       "outages": null,
                      *       "preset": "stripe",
                      *       "refusals": [
                      *         {
@@ -8204,6 +9070,102 @@ export interface operations {
             };
             501: components["responses"]["Unsupported"];
             /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            503: {
+                headers: {
+                    "Retry-After": components["headers"]["RetryAfter"];
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            504: components["responses"]["CommitTimeout"];
+        };
+    };
+    tellStory: {
+        parameters: {
+            query?: {
+                /** @description The sender's id of a webhook */
+                eventId?: string;
+                /** @description One of your idempotency keys. That of a batch finds its first record. */
+                idempotencyKey?: string;
+                /** @description Whose idempotency key it is, if not yours; needs the scope admin */
+                owner?: string;
+                /** @description The record's partition */
+                partition?: number;
+                /** @description The record's offset */
+                offset?: number;
+            };
+            header?: never;
+            path: {
+                /**
+                 * @description Topic
+                 * @example orders
+                 */
+                topic: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The story */
+            200: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    /**
+                     * @example {
+                     *       "appendedAt": "2026-01-02T03:04:05.678Z",
+                     *       "consumers": [
+                     *         {
+                     *           "attempt": null,
+                     *           "filtered": false,
+                     *           "letter": null,
+                     *           "name": "shop",
+                     *           "push": true,
+                     *           "state": "dead-letter"
+                     *         }
+                     *       ],
+                     *       "offset": 23,
+                     *       "partition": 0,
+                     *       "stored": true,
+                     *       "topic": "payments"
+                     *     }
+                     */
+                    "application/json": components["schemas"]["Story"];
+                };
+            };
+            400: components["responses"]["MalformedRequest"];
+            401: components["responses"]["Unauthenticated"];
+            403: components["responses"]["Forbidden"];
+            /** @description `unknown-key`: Nothing is stored with this idempotency key. `unknown-partition`: The topic has no such partition. `unknown-topic`: There is no such topic. */
+            404: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            416: components["responses"]["OffsetOutOfRange"];
+            429: components["responses"]["RateLimited"];
+            431: components["responses"]["HeadersTooLarge"];
+            /** @description `internal`: An internal error occurred. `records-damaged`: A stored batch fails its checksum. */
+            500: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            501: components["responses"]["Unsupported"];
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];

@@ -3,7 +3,7 @@ import { type Place } from "./producer.js";
 import { type ReadOptions, type ReadTopicOptions, type TopicReader } from "./reader.js";
 import { type Ack, type SendOptions, type StoredRecord } from "./record.js";
 import { type ServerOptions } from "./server.js";
-import { type AppendOptions, type Transaction } from "./transaction.js";
+import { type AppendEachOptions, type AppendOptions, type EachAck, type Transaction } from "./transaction.js";
 import { type WorkOptions } from "./worker.js";
 export interface ClientOptions extends ServerOptions {
     /** A name that no other running program uses. `place` then tells you what earlier runs have stored. */
@@ -29,6 +29,8 @@ export declare class Client extends Admin {
      * a duplicate.
      */
     append(topic: string, value: unknown, options?: AppendOptions): Promise<Ack>;
+    /** Stores JSON values in one batch, without those whose idempotency keys the topic knows. */
+    appendEach(topic: string, values: Iterable<unknown>, options: AppendEachOptions): Promise<EachAck>;
     /** Stores what `fill` sends, all or nothing, unless it throws. Returns where the records are, in their order. */
     transaction(fill: (tx: Transaction) => unknown, { idempotencyKey }?: {
         idempotencyKey?: string;
@@ -38,12 +40,12 @@ export declare class Client extends Admin {
      * records that were read.
      */
     read<T = unknown>(topic: string, options?: ReadOptions): AsyncGenerator<StoredRecord<T>, void, undefined>;
-    /** Reads all partitions, each in order, up to the end, or for ever if `follow` is set. */
+    /** Reads all partitions, each in order, up to the end. With `follow`, it waits for more until the topic is closed. */
     readTopic<T = unknown>(topic: string, options?: ReadTopicOptions): TopicReader<T>;
     /**
-     * Calls `handler` for each record that the consumer has not done yet, until Ctrl-C or the `signal`. A record is done
-     * when the handler returns. If it throws, it is called again later, and the partition waits. After a crash, the last
-     * records may come again.
+     * Calls `handler` for each record that the consumer has not done yet, until Ctrl-C, the `signal`, or the end of a
+     * closed topic. A record is done when the handler returns. If it throws, it is called again later, and the partition
+     * waits. After a crash, the last records may come again.
      */
     work<T = unknown>(topic: string, consumer: string, handler: (record: StoredRecord<T>) => unknown, options?: WorkOptions): Promise<void>;
     /** Like `work`, but what the handler sends with its transaction is stored with the commit: exactly once. */

@@ -15,9 +15,10 @@ export class Client extends Admin {
     constructor(url, options = {}) {
         const server = new Server(url, options);
         const topics = new Topics(server);
-        super(server, topics);
+        const producer = new Producer(server, topics, options.producer);
+        super(server, topics, producer);
         this.#server = server;
-        this.#producer = new Producer(server, topics, options.producer);
+        this.#producer = producer;
         this.#writer = new Writer(server, topics);
     }
     /**
@@ -26,7 +27,7 @@ export class Client extends Admin {
      * producer has a name, all go to partition 0. The records of each partition are stored in the order of the calls.
      */
     send(topic, value, options = {}) {
-        return this.#producer.send(() => encode(topic, value, options));
+        return this.#producer.send(topic, () => encode(topic, value, options));
     }
     /**
      * Returns the position of the named producer in a partition, after all records sent so far. The client claims the
@@ -42,6 +43,10 @@ export class Client extends Admin {
     async append(topic, value, options = {}) {
         return this.#writer.append(encode(topic, value, options), options.idempotencyKey);
     }
+    /** Stores JSON values in one batch, without those whose idempotency keys the topic knows. */
+    async appendEach(topic, values, options) {
+        return this.#writer.appendEach(topic, values, options);
+    }
     /** Stores what `fill` sends, all or nothing, unless it throws. Returns where the records are, in their order. */
     async transaction(fill, { idempotencyKey } = {}) {
         return this.#writer.transact(await collect(fill), { deadline: this.#server.deadline(), idempotencyKey });
@@ -53,14 +58,14 @@ export class Client extends Admin {
     read(topic, options = {}) {
         return readPartition(this.#server, topic, options);
     }
-    /** Reads all partitions, each in order, up to the end, or for ever if `follow` is set. */
+    /** Reads all partitions, each in order, up to the end. With `follow`, it waits for more until the topic is closed. */
     readTopic(topic, options = {}) {
         return readTopic(this.#server, topic, options);
     }
     /**
-     * Calls `handler` for each record that the consumer has not done yet, until Ctrl-C or the `signal`. A record is done
-     * when the handler returns. If it throws, it is called again later, and the partition waits. After a crash, the last
-     * records may come again.
+     * Calls `handler` for each record that the consumer has not done yet, until Ctrl-C, the `signal`, or the end of a
+     * closed topic. A record is done when the handler returns. If it throws, it is called again later, and the partition
+     * waits. After a crash, the last records may come again.
      */
     work(topic, consumer, handler, options = {}) {
         const handle = async (record) => {

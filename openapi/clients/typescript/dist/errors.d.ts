@@ -20,6 +20,9 @@ export declare class OncelogError extends Error {
     /** All members of the server's answer, such as `earliestOffset`. */
     problem?: Problem | undefined);
 }
+export declare const hasCode: (error: unknown, code: string) => boolean;
+/** Tells whether records were refused as malformed or too large, so that others may be taken. */
+export declare const blamesContent: (error: unknown) => boolean;
 /** Returns an error for input that cannot be sent, with the code that the server would give. */
 export declare function invalid(detail: string): TypeError;
 export {};

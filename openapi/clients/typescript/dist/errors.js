@@ -21,6 +21,9 @@ export class OncelogError extends Error {
         this.retryable = failure.retryable;
     }
 }
+export const hasCode = (error, code) => error instanceof OncelogError && error.code === code;
+/** Tells whether records were refused as malformed or too large, so that others may be taken. */
+export const blamesContent = (error) => error instanceof OncelogError && [400, 413, 422].includes(error.status);
 /** Returns an error for input that cannot be sent, with the code that the server would give. */
 export function invalid(detail) {
     return Object.assign(new TypeError(detail), { code: "malformed-request", outcome: "not-applied", retryable: false });

@@ -2,7 +2,7 @@
  * Write to and read from oncelog, a log that never stores a record twice, even after retries.
  * A value is a string, a Uint8Array, or anything that can be JSON. When you read it, it has the same type.
  */
-export type { PushSettings, SourceSettings, TopicSettings } from "./admin.js";
+export type { PushSettings, RecordPosition, SourceSettings, StoryQuery, TopicSettings } from "./admin.js";
 /** The types of the whole HTTP API, for example for `createClient<paths>()` of openapi-fetch. */
 export type { components, paths } from "./api.js";
 export { Client, type ClientOptions } from "./client.js";
@@ -11,5 +11,5 @@ export type { Place } from "./producer.js";
 export type { ReadOptions, ReadTopicOptions, Start, TopicReader } from "./reader.js";
 export type { Ack, SendOptions, StoredRecord } from "./record.js";
 export type { ServerOptions } from "./server.js";
-export type { AppendOptions, Transaction } from "./transaction.js";
+export type { AppendEachOptions, AppendOptions, EachAck, Transaction } from "./transaction.js";
 export type { WorkOptions } from "./worker.js";

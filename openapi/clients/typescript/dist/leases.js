@@ -1,5 +1,6 @@
 // A worker's claims and commits, and the renewal of its leases.
 import { OncelogError } from "./errors.js";
+import { recordsPath } from "./reader.js";
 import { path, pause } from "./server.js";
 /** For how many milliseconds a worker that stops tries to say so. */
 const leaveTime = 2_000;
@@ -7,13 +8,15 @@ const leaveTime = 2_000;
 const lastCommitTime = 5_000;
 const isFenced = (error) => error instanceof OncelogError && ["consumer-fenced", "unknown-consumer"].includes(error.code);
 /** Returns the offset to commit when so many of the records are done. */
-export const position = (lease, done) => lease.records[done]?.offset ?? lease.end;
+const position = (lease, done) => lease.records[done]?.offset ?? lease.end;
 /**
  * The partitions of one worker. A claim gives back all that its member holds. So a partition that waits for a retry
  * keeps its member name, and the worker claims the next one under another.
  */
 export class Leases {
     held = new Set();
+    /** The topic is closed, and the consumer has committed all of it. */
+    finished = false;
     #of;
     #name;
     #url;
@@ -55,7 +58,9 @@ export class Leases {
         let got;
         try {
             const request = { member: "claims", deadline: Infinity, body, signal: stop };
-            [got] = (await server.call("POST", `${this.#url}/claim`, request)).claims;
+            const { claims, finished } = await server.call("POST", `${this.#url}/claim`, request);
+            [got] = claims;
+            this.finished = finished ?? false;
         }
         catch (error) {
             if (stop.aborted)
@@ -94,6 +99,16 @@ export class Leases {
         finally {
             clearInterval(timer);
         }
+    }
+    /** Forgets the record that waits for a retry if it has been erased: no handler or dead letter may get it. */
+    async skipErased(lease) {
+        const { server, topic, stop } = this.#of;
+        const offset = position(lease, 0);
+        const url = `${recordsPath(topic, lease.partition)}?offset=${offset}&limit=1`;
+        const request = { member: "records", deadline: 0, signal: stop };
+        const page = await server.call("GET", url, request).catch(() => { }); // then it is tried as usual
+        if (page && page.nextOffset > offset && page.records[0]?.offset !== offset)
+            lease.records = [];
     }
     /** Stops renewing a lease. If it was lost before all was committed, says so: that may happen again and again. */
     drop(lease) {

@@ -13,6 +13,10 @@ export declare class Producer {
     #private;
     constructor(server: Server, topics: Topics, name: string | undefined);
     /** Sends the record that `encode` returns. If that fails, a counted producer stops, as after a refusal. */
-    send(encode: () => Outgoing): Promise<Ack>;
+    send(topic: string, encode: () => Outgoing): Promise<Ack>;
+    /** Waits for the records that were sent to a topic so far, and returns their errors. */
+    settle(topic: string): Promise<unknown[]>;
+    /** Forgets a topic once `end` has closed or deleted it. */
+    ending<T>(topic: string, end: () => Promise<T>): Promise<T>;
     place(topic: string, partition: number): Promise<Place>;
 }

@@ -3,7 +3,7 @@ import { type Server } from "./server.js";
 /** The oldest record, the end, -N for the last N records of each partition, or a time. */
 export type Start = "earliest" | "latest" | number | Date;
 interface CommonOptions {
-    /** Wait for new records instead of stopping at the end. */
+    /** Wait for new records instead of stopping at the end, until the topic is closed. */
     follow?: boolean;
     /** Also return each value's bytes, in `raw`. */
     raw?: boolean;
@@ -29,9 +29,8 @@ export interface TopicReader<T = unknown> extends AsyncGenerator<StoredRecord<T>
     /** The position after the last record that was returned; undefined before the server's first answer. */
     readonly cursor: string | undefined;
 }
-/** It is below the idle limits that proxies commonly have. */
-export declare const longPollMs = 20000;
 export declare const startText: (from?: Start) => string;
+export declare const recordsPath: (topic: string, partition?: number) => string;
 export declare function readPartition<T>(server: Server, topic: string, options: ReadOptions): AsyncGenerator<StoredRecord<T>, void, undefined>;
 /**
  * The server has cursors only between pages. Within a page, ours is the one before it, followed by ~PARTITION.OFFSET

@@ -1,39 +1,73 @@
 // Reading a partition or a whole topic, page by page.
-import { invalid } from "./errors.js";
+import { hasCode, invalid } from "./errors.js";
+import { askLimits } from "./limits.js";
 import { decode } from "./record.js";
 import { path, pause } from "./server.js";
 /** It is below the idle limits that proxies commonly have. */
-export const longPollMs = 20_000;
+const longPollMs = 20_000;
 export const startText = (from = "earliest") => (from instanceof Date ? from.toISOString() : String(from));
-/** Returns one answer after the other. `url` ends in ? or &, and `first` is the parameter that says where to start. */
-async function* pages(server, url, first, options) {
+export const recordsPath = (topic, partition) => path("topics", topic, ...(partition === undefined ? [] : ["partitions", partition]), "records");
+/** Returns one answer after the other. */
+async function* pages(server, source, options) {
     const { follow = false, raw, signal } = options;
-    let place = first;
-    let wait = 0; // at first, or "latest" would mean another place if the answer is lost after a long wait
-    for (;;) {
+    const limits = follow ? await askLimits(server, Infinity, signal) : undefined;
+    const query = `${raw ? "&values=both" : ""}${limits?.closesTopics ? "&untilClosed=true" : ""}`;
+    function read(place, waitMs) {
         const limit = place.startsWith("from=") ? 1 : 1000; // so that there is a cursor from the first record on
-        const page = await server.call("GET", `${url}${place}&limit=${limit}&waitMs=${wait}${raw ? "&values=both" : ""}`, { member: "records", deadline: follow ? Infinity : server.deadline(), signal });
+        const request = { member: "records", deadline: follow ? Infinity : server.deadline(), signal };
+        return server.call("GET", `${source.url}${place}&limit=${limit}&waitMs=${waitMs}${query}`, request);
+    }
+    async function begin(place) {
+        if (source.expectsOnePartition)
+            await checkPartitions(server, source.topic, signal);
+        return read(place, 0); // without a wait, or "latest" would mean another place if the answer is lost after it
+    }
+    let page = await begin(source.first).catch(async (error) => {
+        const mayCome = limits?.isStream(source.topic) && !source.first.startsWith("cursor=");
+        if (!hasCode(error, "unknown-topic") || !mayCome)
+            throw error;
+        await awaitTopic(server, source.topic, signal);
+        return begin(source.first.replace(/=(?!\d+$).*/, "=earliest")); // all its records are newer than this reader
+    });
+    for (let waited = false;; waited = follow) {
         yield page;
         const atEnd = "endOfTopic" in page ? page.endOfTopic : page.nextOffset >= page.highWatermark;
-        if (atEnd && !follow)
+        if (follow ? page.closed : atEnd)
             return;
-        if (atEnd && wait > 0 && page.records.length === 0)
+        if (atEnd && waited && page.records.length === 0)
             await pause(100); // a server that is shutting down answers at once
-        place = "nextOffset" in page && !page.cursor ? `offset=${page.nextOffset}` : `cursor=${page.cursor}`;
-        wait = follow ? longPollMs : 0;
+        page = await read("nextOffset" in page && !page.cursor ? `offset=${page.nextOffset}` : `cursor=${page.cursor}`, follow ? longPollMs : 0);
+    }
+}
+/** Waits for the first append to create a stream, but not for ever: it may have expired instead. */
+async function awaitTopic(server, topic, signal) {
+    const deadline = server.deadline();
+    while (performance.now() < deadline) {
+        const waitMs = Math.max(0, Math.round(Math.min(longPollMs, deadline - performance.now())));
+        const url = `${recordsPath(topic)}?limit=1&waitMs=${waitMs}&untilClosed=true`;
+        try {
+            await server.call("GET", url, { member: "records", deadline: Infinity, signal });
+            return;
+        }
+        catch (error) {
+            if (!hasCode(error, "unknown-topic"))
+                throw error;
+        }
+        await pause(100); // a server that is shutting down answers at once
+    }
+}
+async function checkPartitions(server, topic, signal) {
+    const request = { member: "partitions", deadline: server.deadline(), signal };
+    const { partitions } = await server.call("GET", path("topics", topic), request);
+    if (partitions > 1) {
+        throw new RangeError(`${topic} has ${partitions} partitions; say which one to read, 0 to ${partitions - 1}, or use readTopic`);
     }
 }
 export async function* readPartition(server, topic, options) {
-    const { partition = 0, offset = "earliest", raw, signal } = options;
-    if (options.partition === undefined) {
-        const request = { member: "partitions", deadline: server.deadline(), signal };
-        const { partitions } = await server.call("GET", path("topics", topic), request);
-        if (partitions > 1) {
-            throw new RangeError(`${topic} has ${partitions} partitions; say which one to read, 0 to ${partitions - 1}, or use readTopic`);
-        }
-    }
-    const url = `${path("topics", topic, "partitions", partition, "records")}?`;
-    for await (const page of pages(server, url, `offset=${offset}`, options)) {
+    const { partition = 0, offset = "earliest", raw } = options;
+    const url = `${recordsPath(topic, partition)}?`;
+    const source = { topic, url, first: `offset=${offset}`, expectsOnePartition: options.partition === undefined };
+    for await (const page of pages(server, source, options)) {
         for (const record of page.records)
             yield decode(partition, record, raw);
     }
@@ -55,9 +89,9 @@ export function readTopic(server, topic, options) {
                 further.delete(partition);
     }
     async function* records() {
-        const url = `${path("topics", topic, "records")}?${key === undefined ? "" : `key=${encodeURIComponent(key)}&`}`;
+        const url = `${recordsPath(topic)}?${key === undefined ? "" : `key=${encodeURIComponent(key)}&`}`;
         const first = cursor ? `cursor=${encodeURIComponent(base)}` : `from=${encodeURIComponent(startText(options.from))}`;
-        for await (const page of pages(server, url, first, options)) {
+        for await (const page of pages(server, { topic, url, first }, options)) {
             const unread = page.records.filter(({ partition, offset }) => offset >= (further.get(partition) ?? 0));
             if (unread.length === 0)
                 leave(page);

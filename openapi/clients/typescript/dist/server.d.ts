@@ -22,6 +22,8 @@ interface Request {
     /** With one character for each byte. */
     idempotencyKey?: string;
     signal?: AbortSignal | undefined;
+    /** How much longer than usual the server may take to answer. */
+    waitMs?: number;
 }
 /** Sends requests, with retries. */
 export declare class Server {

@@ -71,11 +71,11 @@ export class Server {
             }
         }
     }
-    async #fetch(method, path, { body, idempotencyKey, signal }) {
+    async #fetch(method, path, { body, idempotencyKey, signal, waitMs = 0 }) {
         const late = new AbortController();
         const unlisten = onAbort(signal, () => late.abort(signal?.reason));
         const giveUp = () => late.abort(new Error("no answer in time"));
-        let timer = setTimeout(giveUp, 30_000 + (body?.length ?? 0) / 100); // a large body may go at 100 kB/s
+        let timer = setTimeout(giveUp, 30_000 + waitMs + (body?.length ?? 0) / 100); // a large body may go at 100 kB/s
         const arriving = new TransformStream({
             transform(part, answer) {
                 answer.enqueue(part);

@@ -2,8 +2,9 @@ import { type Server } from "./server.js";
 export interface Shape {
     partitions: number;
     maxBatchBytes: number;
+    closedAt?: string;
 }
-/** Asks the server once for each topic that exists. */
+/** Asks the server once for each topic that exists and is open. */
 export declare class Topics {
     #private;
     constructor(server: Server);

@@ -1,10 +1,11 @@
 // What a writer knows of its topics.
-import { OncelogError } from "./errors.js";
+import { hasCode } from "./errors.js";
+import { askLimits } from "./limits.js";
 import { path } from "./server.js";
 /** How long, in milliseconds, a topic counts as missing. Somebody may create it with another number of partitions. */
 const forecastAge = 1_000;
 const defaultBatchBytes = 1 << 20;
-/** Asks the server once for each topic that exists. */
+/** Asks the server once for each topic that exists and is open. */
 export class Topics {
     #server;
     #known = new Map();
@@ -22,7 +23,8 @@ export class Topics {
                 entry.validUntil = performance.now() + forecastAge;
             }),
         };
-        entry.shape.catch(() => this.#known.delete(topic));
+        const drop = () => this.#known.delete(topic);
+        entry.shape.then(({ closedAt }) => closedAt && drop(), drop);
         this.#known.set(topic, entry);
         return entry.shape;
     }
@@ -37,13 +39,13 @@ export class Topics {
             return await this.#server.call("GET", path("topics", topic), { member: "partitions", deadline });
         }
         catch (error) {
-            if (!(error instanceof OncelogError && error.code === "unknown-topic"))
+            if (!hasCode(error, "unknown-topic"))
                 throw error;
-            const limits = await this.#server.call("GET", "/limits", { member: "maxBodyBytes", deadline });
-            if (!limits.autoCreateTopics)
+            const partitions = (await askLimits(this.#server, deadline)).newPartitions(topic);
+            if (partitions === 0)
                 throw error;
             onForecast();
-            return { partitions: limits.autoCreateTopics, maxBatchBytes: defaultBatchBytes };
+            return { partitions, maxBatchBytes: defaultBatchBytes };
         }
     }
 }

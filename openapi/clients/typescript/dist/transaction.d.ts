@@ -5,6 +5,23 @@ export interface AppendOptions extends SendOptions {
     /** Any text that names the event. Default: a random one, so that only the retries of this call are recognised. */
     idempotencyKey?: string;
 }
+export interface AppendEachOptions {
+    /** A JSON pointer into each value, such as "/id", or "digest" for its bytes. */
+    idempotencyKeyFrom: string;
+    /** The record key of all values. */
+    key?: string;
+    partition?: number;
+}
+/** What has become of a list of values with an idempotency key in each. */
+export interface EachAck {
+    partition: number;
+    /** Of the first that was stored now; null if there is none. */
+    offset: number | null;
+    /** How many were stored now. */
+    count: number;
+    /** How many were left out, because their idempotency keys were known. */
+    duplicates: number;
+}
 /** Collects records that are stored together or not at all. */
 export interface Transaction {
     /** Adds a record. It makes no request, so there is nothing to await. */
@@ -23,6 +40,7 @@ export declare class Writer {
     #private;
     constructor(server: Server, topics: Topics);
     append(record: Outgoing, idempotencyKey: string | undefined): Promise<Ack>;
+    appendEach(topic: string, values: Iterable<unknown>, options: AppendEachOptions): Promise<EachAck>;
     /**
      * Stores records, and a consumer's commit if there is one. Records without a record key follow the commit's
      * partition, which keeps their order. Without a commit they follow the idempotency key, so that a repeat by another
@@ -30,4 +48,6 @@ export declare class Writer {
      */
     transact(records: Outgoing[], { deadline, idempotencyKey, commit, signal }: TransactOptions): Promise<Ack[]>;
 }
+/** Returns an idempotency key as it is, or as a digest if it is too long or cannot be in a header. */
+export declare function sendableKey(key?: string): Promise<Uint8Array>;
 export {};

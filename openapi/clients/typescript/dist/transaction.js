@@ -1,6 +1,6 @@
-// Writes that an idempotency key makes safe to retry: single records and transactions.
+// Writes that an idempotency key makes safe to retry: single records, lists and transactions.
 import { invalid } from "./errors.js";
-import { randomName } from "./json.js";
+import { randomName, stringify } from "./json.js";
 import { byteString, encode, partitionOf, route } from "./record.js";
 import { path } from "./server.js";
 /** Returns what a function sends with its transaction. */
@@ -37,6 +37,19 @@ export class Writer {
         const { partition, baseOffset, duplicate } = await this.#server.call("POST", path("topics", record.topic, "partitions", chosen, "batches"), { member: "baseOffset", deadline, body: `{"records":[${record.json}]}`, idempotencyKey: byteString(key) });
         return { partition, offset: baseOffset, duplicate };
     }
+    async appendEach(topic, values, options) {
+        if (typeof values === "string" || ArrayBuffer.isView(values))
+            throw invalid("the values must be a list, not a string or bytes");
+        const query = new URLSearchParams({ idempotencyKeyFrom: `each:${options.idempotencyKeyFrom.replace(/^each:/, "")}` });
+        if (options.key !== undefined)
+            query.set("key", options.key);
+        if (options.partition !== undefined)
+            query.set("partition", String(options.partition));
+        const request = { member: "duplicates", deadline: this.#server.deadline(), body: `[${[...values].map(stringify).join()}]` };
+        const url = `${path("topics", topic, "records")}?${query}`;
+        const { partition, offset, count, duplicates } = await this.#server.call("POST", url, request);
+        return { partition, offset, count, duplicates };
+    }
     /**
      * Stores records, and a consumer's commit if there is one. Records without a record key follow the commit's
      * partition, which keeps their order. Without a commit they follow the idempotency key, so that a repeat by another
@@ -72,7 +85,7 @@ export class Writer {
 }
 const maxKeyBytes = 255;
 /** Returns an idempotency key as it is, or as a digest if it is too long or cannot be in a header. */
-async function sendableKey(key = randomName()) {
+export async function sendableKey(key = randomName()) {
     if (typeof key !== "string")
         throw invalid(`the idempotency key must be a string, not ${key === null ? key : typeof key}`);
     const bytes = Uint8Array.from([...key].flatMap(utf8));

@@ -32,7 +32,7 @@ export interface WorkOptions {
 }
 /** Handles a record, and returns the records to store with its commit. */
 type Handle = (record: StoredRecord) => Promise<Outgoing[]>;
-/** Runs workers until they are stopped, or something fails for good. */
+/** Runs workers until they are stopped, have done all of a closed topic, or something fails for good. */
 export declare function runWorkers(target: {
     server: Server;
     writer: Writer;

@@ -1,20 +1,24 @@
 // Workers: they call a handler for each record of a consumer, and commit what is done.
 import { onAbort } from "./abort.js";
-import { invalid, OncelogError } from "./errors.js";
+import { blamesContent, invalid } from "./errors.js";
 import { onInterrupt } from "./interrupt.js";
 import { randomName } from "./json.js";
-import { Leases, position } from "./leases.js";
-import { longPollMs, startText } from "./reader.js";
-import { decode, encode, fromBase64, jsonType } from "./record.js";
+import { Leases } from "./leases.js";
+import { deadLetters } from "./letters.js";
+import { askLimits } from "./limits.js";
+import { startText } from "./reader.js";
+import { decode } from "./record.js";
 import { path } from "./server.js";
 /** A turn ends after so much time, or so many results. Then its work is committed, and other partitions get theirs. */
 const turnMs = 1_000;
 const turnChars = 256 << 10;
+/** Closing a topic wakes no claim, so this is how late a worker may learn of it. */
+const claimWaitMs = 5_000;
 const maxDelayMs = 60_000;
-/** Runs workers until they are stopped, or something fails for good. */
+/** Runs workers until they are stopped, have done all of a closed topic, or something fails for good. */
 export async function runWorkers(target, handle, options) {
     const { workers = 1, maxAttempts = 10, member = randomName(), leaseMs = 30_000, deadLetterTopic, signal } = options;
-    const { server, topic, consumer } = target;
+    const { topic, consumer } = target;
     if (!(workers >= 1 && maxAttempts >= 1))
         throw invalid("workers and maxAttempts must be at least 1");
     if (deadLetterTopic === topic)
@@ -31,14 +35,7 @@ export async function runWorkers(target, handle, options) {
     };
     const listening = [onInterrupt(() => halt.abort()), onAbort(signal, () => halt.abort())];
     try {
-        if (deadLetterTopic !== undefined) {
-            // A wrong name should not wait for the first dead letter.
-            const request = { member: "partitions", deadline: Infinity, signal: stop };
-            await server.call("GET", path("topics", deadLetterTopic), request).catch((error) => {
-                if (!stop.aborted)
-                    throw error;
-            });
-        }
+        await prepare(subscription, deadLetterTopic);
         const running = Array.from({ length: workers }, (_, n) => new Worker(subscription, `${member}-${n}`, handle, options).run());
         await Promise.allSettled(running.map((worker) => worker.finally(() => halt.abort())));
         await Promise.all(running);
@@ -46,6 +43,21 @@ export async function runWorkers(target, handle, options) {
     finally {
         for (const unlisten of listening)
             unlisten();
+    }
+}
+/** Asks the server what the workers have to know before their first claim. */
+async function prepare({ server, claim, stop }, deadLetterTopic) {
+    try {
+        if (deadLetterTopic !== undefined) {
+            // A wrong name should not wait for the first dead letter.
+            await server.call("GET", path("topics", deadLetterTopic), { member: "partitions", deadline: Infinity, signal: stop });
+        }
+        if ((await askLimits(server, Infinity, stop)).closesTopics)
+            claim.untilClosed = true;
+    }
+    catch (error) {
+        if (!stop.aborted)
+            throw error;
     }
 }
 class Worker {
@@ -64,11 +76,12 @@ class Worker {
         const { maxRecords = 1_000 } = this.#options;
         let limit = maxRecords;
         try {
-            while (!this.#of.stop.aborted) {
-                for (const lease of [...held])
-                    if (lease.lost || lease.retryAt <= performance.now())
-                        await this.#takeTurn(lease);
-                const due = Math.min(longPollMs, ...Array.from(held, ({ retryAt }) => retryAt - performance.now()));
+            while (!this.#of.stop.aborted && !this.#leases.finished) {
+                for (const lease of [...held].filter(({ lost, retryAt }) => lost || retryAt <= performance.now())) {
+                    await this.#leases.skipErased(lease);
+                    await this.#takeTurn(lease);
+                }
+                const due = Math.min(claimWaitMs, ...Array.from(held, ({ retryAt }) => retryAt - performance.now()));
                 const lease = await this.#leases.claim(limit, Math.max(0, Math.round(due)));
                 if (!lease)
                     continue;
@@ -124,7 +137,7 @@ class Worker {
             const half = results.length >> 1;
             if (half > 0)
                 return (await this.#store(lease, results.slice(0, half))) ?? this.#store(lease, results.slice(half));
-            const badResult = records.length > 0 && error instanceof OncelogError && [400, 413, 422].includes(error.status);
+            const badResult = records.length > 0 && blamesContent(error);
             if (badResult && this.#options.deadLetterTopic)
                 return { error };
             throw error;
@@ -144,35 +157,26 @@ class Worker {
             onError(error, decode(lease.partition, record, raw), attempt);
         else
             console.warn("%s: attempt %d has failed:", origin, attempt, error);
+        lease.records = [record];
+        lease.end = record.offset + 1;
         if (deadLetterTopic && attempt >= maxAttempts) {
-            await this.#leases.commit(lease, 1, [deadLetter(deadLetterTopic, record, origin, error)]);
+            await this.#giveUp(lease, deadLetters(deadLetterTopic, record, origin, this.#of.consumer, error));
             return false;
         }
         const delay = Math.min(retryDelayMs * 2 ** Math.min(attempt - 1, 30), Math.max(maxDelayMs, retryDelayMs));
         lease.retryAt = performance.now() + delay * (0.8 + 0.4 * Math.random());
-        lease.end = position(lease, 1);
-        lease.records = [record];
         return true;
     }
-}
-/** Anything can be thrown, even an object that cannot be a string. */
-function textOf(error) {
-    try {
-        return String(error);
+    /** Commits past the first record, together with the first form of its letter that the server takes. */
+    async #giveUp(lease, letters) {
+        for (const letter of letters) {
+            try {
+                return await this.#leases.commit(lease, 1, [letter]);
+            }
+            catch (error) {
+                if (!blamesContent(error) || letter === letters.at(-1))
+                    throw error;
+            }
+        }
     }
-    catch {
-        return typeof error;
-    }
-}
-/** Returns a copy of a record, byte for byte, with headers that say where it is from and why. */
-function deadLetter(topic, record, origin, error) {
-    const { key, keyBase64, value, valueText, valueBase64, contentType } = record;
-    const reason = textOf(error).slice(0, 1000).replace(/\p{Surrogate}/gu, "?");
-    const added = new Map([["oncelog-origin", origin], ["oncelog-error", reason]]);
-    const kept = record.headers.filter(({ name }) => !added.has(name)).map(({ name, value }) => [name, value]);
-    return encode(topic, valueText ?? (valueBase64 === undefined ? null : fromBase64(valueBase64)), {
-        key: keyBase64 === undefined ? key : fromBase64(keyBase64),
-        headers: [...kept, ...added],
-        contentType: contentType ?? (value === undefined || value === null ? undefined : jsonType),
-    });
 }

@@ -197,7 +197,7 @@ class Client(Admin):
         follow: bool = False,
         raw: bool = False,
     ) -> TopicReader:
-        """Reads all partitions, each in order, up to the end. With `follow`, it waits for more until the topic is closed.
+        """Reads all partitions, each in order, up to the end. With `follow`, it goes on until the topic is closed.
 
         It begins at the `cursor` of an earlier reader, or else at `start`: "earliest", "latest", -N for the last N
         records of each partition, or a datetime. With `key`, it returns only the records with that record key.
