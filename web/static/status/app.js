@@ -9,6 +9,7 @@ import { aboutServer, attention, headlines, overview } from "./overview.js";
 import { partition, topic, topics } from "./topics.js";
 import { producer, producers } from "./producers.js";
 import { consumer, consumers } from "./consumers.js";
+import { storyView } from "./story.js";
 import { tryIt } from "./tryit.js";
 import { view } from "./view.js";
 
@@ -26,6 +27,7 @@ const views = {
   topics: (name, number) => (name === undefined ? topics() : number === undefined ? topic(name) : partition(name, number)),
   producers: (pid) => (pid === undefined ? producers() : producer(pid)),
   consumers: (topic, name) => (name === undefined ? consumers() : consumer(topic, name)),
+  story: (topic, partition, offset) => (offset === undefined ? nowhere() : storyView(topic, partition, offset)),
   try: tryIt,
 };
 
@@ -80,7 +82,7 @@ function verdictOn(open, says) {
   return says.level === "ok" ? says : { level: "ok", sentence: "Nothing new needs attention.", advice: "The refused appends have been marked as seen." };
 }
 
-// Returns the server's own verdict, with a headline if it is about webhooks.
+// Returns the server's own verdict, with a headline if it is about webhooks or consumers.
 function shortened(says) {
   const sentence = headlines[says.findings.find((f) => f.sentence === says.sentence)?.code];
   return sentence === undefined ? says : { level: says.level, sentence, advice: "The list below says where, and what to do." };

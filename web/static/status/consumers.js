@@ -1,27 +1,67 @@
-// Consumers: their lag, who holds their partitions, and when they committed last.
+// Consumers: their lag, who holds their partitions, and when their positions last moved.
 
+import { action } from "./actions.js";
 import { get, path, query } from "./api.js";
-import { h } from "./dom.js";
-import { ago, count, until } from "./format.js";
+import { h, keyed, replace, setAttribute, setText } from "./dom.js";
+import { ago, count, counted, until } from "./format.js";
+import { letters } from "./letters.js";
+import { move } from "./move.js";
 import { push } from "./push.js";
-import { link, table, view } from "./view.js";
+import { link, panel, table, view } from "./view.js";
 
 const since = (time) => (time === null ? "never" : ago(time));
 
-export const consumerColumns = [
-  { id: "name", name: "Consumer", text: (c) => c.name, to: (c) => ["consumers", c.topic, c.name] },
-  { id: "topic", name: "Topic", text: (c) => c.topic, to: (c) => ["topics", c.topic] },
-  { id: "holders", name: "Read by", text: (c) => c.holders.join(", ") || "nobody", wide: true },
-  { id: "lag", name: "Lag", by: (c) => c.lag, text: (c) => count(c.lag) },
-  { id: "committed", name: "Last commit", by: (c) => Date.parse(c.committedAt ?? 0), text: (c) => since(c.committedAt) },
-];
+// A push holds a partition only while it has records to send.
+const readBy = (holders, pushed) => (pushed ? "its push" : holders.join(", ") || "nobody");
+
+const openFindings = (status, topic, name) => status?.findings.filter((f) => f.topic === topic && f.consumer === name && f.level !== "over") ?? [];
+
+// Returns the tag of a consumer: what is wrong with it, or that it has read a closed topic to its end.
+function standing(c, status) {
+  const found = (code) => openFindings(status, c.topic, c.name).find((f) => f.code === code);
+  const open = found("dead-letters");
+  const text = [
+    found("push-blocked") && "blocked", found("consumer-stuck") && "stuck", open && (open.times ? counted(open.times, "dead letter") : "dead letters"),
+  ].filter(Boolean).join(", ");
+  return text ? { text, tone: "wait" } : c.finished ? { text: "finished", tone: "" } : null;
+}
+
+/** Returns a table of consumers: {element, show(consumers), mark(status)}. With topics, it has a column for them. */
+export function consumerTable({ topics, ...options }) {
+  let status = null;
+  let shown = null;
+  const list = table({
+    name: "consumers", key: (c) => `${c.topic} ${c.name}`, ...options,
+    columns: [
+      { id: "name", name: "Consumer", text: (c) => c.name, to: (c) => ["consumers", c.topic, c.name], tag: (c) => standing(c, status) },
+      topics && { id: "topic", name: "Topic", text: (c) => c.topic, to: (c) => ["topics", c.topic] },
+      { id: "holders", name: "Read by", text: (c) => readBy(c.holders, c.push), wide: true },
+      { id: "lag", name: "Lag", by: (c) => c.lag, text: (c) => count(c.lag) },
+      { id: "committed", name: "Last commit", by: (c) => Date.parse(c.committedAt ?? 0), text: (c) => since(c.committedAt) },
+    ].filter(Boolean),
+  });
+  return {
+    element: list.element,
+    show(items) {
+      shown = items;
+      list.show(items);
+    },
+    mark(now) {
+      const changed = now !== status;
+      status = now;
+      if (changed && shown !== null) {
+        list.show(shown);
+      }
+    },
+  };
+}
 
 export function consumers() {
-  const list = table({
-    name: "consumers", key: (c) => `${c.topic} ${c.name}`, sort: "lag", columns: consumerColumns,
+  const list = consumerTable({
+    topics: true, sort: "lag",
     empty: "There is no consumer yet. One begins with its first claim: oncelog consume TOPIC --consumer NAME.",
   });
-  return view({
+  const v = view({
     title: "Consumers",
     async load(signal) {
       const { items } = await get(`/topics${query({ limit: 1000, totals: true })}`, signal);
@@ -30,27 +70,64 @@ export function consumers() {
       list.show(pages.flatMap((p) => p.items));
     },
   }, h("section", { class: "panel" }, list.element));
+  return { ...v, show: list.mark };
 }
 
 export function consumer(topic, name) {
+  let pushed = false;
+  let admin = true;
+  const refresh = () => v.refresh();
+  const report = h("div", { class: "part" });
+  const moveButton = (p) => action("Move…", report, async () => {
+    replace(report);
+    await move(topic, name, p.partition);
+    refresh();
+  });
   const list = table({
-    name: "partitions", key: (p) => p.partition, empty: "It has no position yet.",
+    name: "partitions", key: (p) => p.partition, empty: "It has no position yet.", cards: true,
     columns: [
       { id: "partition", name: "Partition", text: (p) => `${p.partition}`, to: (p) => ["topics", topic, p.partition] },
-      { id: "holder", name: "Read by", text: (p) => p.holder ?? "nobody", wide: true },
+      { id: "holder", name: "Read by", text: (p) => readBy(p.holder === null ? [] : [p.holder], pushed) },
       { id: "expires", name: "Lease ends", text: (p) => (p.expiresAt === null ? "–" : until(p.expiresAt)), wide: true },
-      { id: "next", name: "Next offset", by: (p) => p.nextOffset, text: (p) => count(p.nextOffset), wide: true },
+      { id: "next", name: "Next offset", by: (p) => p.nextOffset, text: (p) => count(p.nextOffset) },
       { id: "lag", name: "Lag", by: (p) => p.lag, text: (p) => count(p.lag) },
       { id: "committed", name: "Last commit", by: (p) => Date.parse(p.committedAt ?? 0), text: (p) => since(p.committedAt) },
+      { id: "move", name: "Position", node: moveButton, fixed: true },
     ],
   });
-  const sender = push(topic, name, () => v.refresh());
+  const finished = h("p", { class: "note", hidden: true }, "It has finished: the topic is closed, and every record is committed.");
+  const notes = h("div", { class: "part", id: "consumer-findings" });
+  const showNotes = keyed(notes, () => {
+    const element = h("p", { class: "note wait" });
+    return { element, update: (f) => setText(element, `${f.sentence} ${f.advice}`) };
+  });
+  const given = letters(topic, name, refresh);
+  const sender = push(topic, name, refresh);
   const v = view({
     title: name, above: [link("Consumers", "consumers"), link(topic, "topics", topic)],
     async load(signal) {
-      list.show((await get(path`/topics/${topic}/consumers/${name}`, signal)).partitions);
-      await sender.load(signal);
+      const [about, open] = await Promise.all([get(path`/topics/${topic}/consumers/${name}`, signal), given.read(signal)]);
+      pushed = about.push === true;
+      admin = open !== "forbidden";
+      finished.hidden = !about.finished;
+      setAttribute(list.element, "data-readonly", !admin);
+      list.show(about.partitions);
+      if (typeof open !== "string") {
+        given.show(open, pushed);
+      }
+      await sender.load(signal, typeof open === "string" ? null : open);
     },
-  }, sender.element, h("section", { class: "panel" }, list.element));
-  return { ...v, show: (status) => sender.show(status.findings) };
+  }, notes, finished, given.element, sender.element, panel("Positions", report, list.element));
+  return {
+    ...v,
+    show(status) {
+      const findings = openFindings(status, topic, name);
+      sender.show(findings.filter((f) => f.code.startsWith("push-")));
+      showNotes(findings.filter((f) => !admin || f.code === "consumer-stuck"), (f) => `${f.code} ${f.partition}`); // an admin has panels for the others
+    },
+    close() {
+      v.close();
+      given.close();
+    },
+  };
 }

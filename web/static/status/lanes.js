@@ -7,14 +7,18 @@ import { bytes, clock, count, micros, rate } from "./format.js";
 const seconds = 5; // of a bar
 const bars = 60;
 
+// A rare row appears once its counter has left 0.
 const lanes = [
   { id: "records", name: "Records", tall: true },
   { id: "duplicates", name: "Duplicates", odd: true },
   { id: "refused", name: "Refused", odd: true },
-  { id: "held", name: "Held", odd: true },
-  { id: "gaps", name: "Gaps", odd: true },
-  { id: "fenced", name: "Fenced", odd: true },
-  { id: "reused", name: "Reused", odd: true },
+  { id: "held", name: "Held", odd: true, rare: true },
+  { id: "gaps", name: "Gaps", odd: true, rare: true },
+  { id: "fenced", name: "Fenced", odd: true, rare: true },
+  { id: "reused", name: "Reused", odd: true, rare: true },
+  { id: "delivered", name: "Delivered", rare: true },
+  { id: "failed", name: "Failed", odd: true, rare: true },
+  { id: "deadLetters", name: "Dead letters", odd: true, rare: true },
   { id: "latency", name: "Commit time", text: micros, most: true },
 ];
 
@@ -24,7 +28,8 @@ export class History {
   #bins = new Map(); // by time
 
   /** Adds an event. After a restart of the server the history starts anew. */
-  add(event) {
+  add(sample) {
+    const event = { ...sample, totals: { ...sample.totals, refused: sample.totals.refused + sample.totals.hooksRefused } };
     const before = this.last?.instance === event.instance ? this.last : null;
     if (before === null) {
       this.#bins.clear();
@@ -94,7 +99,7 @@ export function chart() {
   function read() {
     const bin = shown[pointed];
     setText(reading, bin === undefined ? rates : [clock(bin.at * seconds * 1000), `${rate(bin.records / Math.max(bin.seconds, 1))} records a second`,
-      ...lanes.filter((l) => l.odd && bin[l.id] > 0).map((l) => `${count(bin[l.id])} ${l.name.toLowerCase()}`),
+      ...lanes.filter((l) => (l.odd || l.rare) && bin[l.id] > 0).map((l) => `${count(bin[l.id])} ${l.name.toLowerCase()}`),
       bin.latency > 0 && `commits took up to ${micros(bin.latency)}`].filter(Boolean).join(" · "));
   }
 
@@ -104,7 +109,8 @@ export function chart() {
       shown = history.bins();
       const first = Math.floor(Date.parse(history.last.at) / 1000 / seconds) - bars + 1;
       const minutes = shown.map((_, i) => i).filter((i) => (first + i) * seconds % 60 === 0);
-      for (const { lane, total, picture } of rows) {
+      for (const { lane, total, picture, element } of rows) {
+        element.hidden = lane.rare === true && history.last.totals[lane.id] === 0;
         // Records are a rate, because the last bin is not complete.
         const values = shown.map((bin) => (bin === undefined ? 0 : lane.tall ? bin[lane.id] / Math.max(bin.seconds, 1) : bin[lane.id]));
         const most = Math.max(...values, lane.tall ? 1 : 0);

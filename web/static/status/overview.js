@@ -11,12 +11,15 @@ export const words = {
   duplicate: "duplicate", held: "held", strangers: "strangers",
   "out-of-order-sequence": "gap", "producer-fenced": "fenced", "sequence-reused": "reused", "sequence-overlap": "overlap", "producer-expired": "expired",
   "hook-refused": "webhook", "push-blocked": "push", "push-trimmed": "push", "secret-key": "secret key",
+  "dead-letters": "dead letters", "consumer-stuck": "consumer", "hook-id-reused": "webhook", "hook-outage": "outage",
 };
 
-/** The verdicts for findings about webhooks, by code. Their own sentences are too long for one, and stay in the list. */
+/** The verdicts for findings about webhooks and consumers, by code. Their own sentences are too long for one, and stay in the list. */
 export const headlines = {
   "hook-refused": "Webhooks were refused.", "push-blocked": "A push is blocked.",
   "push-trimmed": "A push has missed records.", "secret-key": "The secret key does not fit.",
+  "dead-letters": "Dead letters are waiting.", "consumer-stuck": "A consumer is stuck.",
+  "hook-id-reused": "An event id was reused.", "hook-outage": "Webhooks may have been missed.",
 };
 
 // Findings that were marked as seen, in this browser. If the trouble comes back later, it is a new one.
@@ -38,7 +41,7 @@ function places(f) {
     return [link(`Producer ${producerName(f)}`, "producers", f.pid), link(`${f.topic}/${f.partition}`, "topics", f.topic, f.partition)];
   }
   if (f.consumer !== undefined) {
-    return [link(`Push ${f.consumer}`, "consumers", f.topic, f.consumer), link(f.topic, "topics", f.topic)];
+    return [link(`${f.code.startsWith("push-") ? "Push" : "Consumer"} ${f.consumer}`, "consumers", f.topic, f.consumer), link(f.topic, "topics", f.topic)];
   }
   return f.topic !== undefined && f.code !== "unknown-topic" && link(f.topic, "topics", f.topic);
 }
@@ -103,7 +106,7 @@ export function overview({ refresh }) {
   let limit = 12; // findings
   const more = h("button", { type: "button", onclick: () => { limit = Infinity; refresh(); } });
   const odd = panel("Out of the ordinary", others.element, calm, more);
-  const state = facts(["In use", "Free on the disk", "Held now", "Open streams", "Running for"]);
+  const state = facts(["Records amount to", "Taken on the disk", "Free on the disk", "Held now", "Open streams", "Running for"]);
   const first = firstRun();
   const v = view({ title: "Overview" }, first, needed, lanes.element, odd, h("section", { class: "panel", "aria-label": "The server" }, state.element));
   return {
@@ -126,7 +129,8 @@ export function overview({ refresh }) {
       calm.hidden = all.length > 0;
       lanes.show(history);
       state.set({
-        "In use": bytes(e.store.bytes - e.store.freeBytes),
+        "Records amount to": e.store.recordBytes === undefined ? "unknown" : bytes(e.store.recordBytes),
+        "Taken on the disk": bytes(e.store.allocatedBytes ?? e.store.bytes),
         "Free on the disk": e.store.diskFreeBytes === undefined ? "unknown" : bytes(e.store.diskFreeBytes),
         "Held now": count(e.parked), "Open streams": count(e.streams), "Running for": duration(Date.parse(e.at) - Date.parse(e.startedAt)),
       });

@@ -3,12 +3,14 @@
 /** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
 /** @typedef {components["schemas"]["Push"]} Push */
 /** @typedef {components["schemas"]["PushAttempt"]} Attempt */
+/** @typedef {{open: number, complete: boolean}} Letters */
 /** @typedef {{code: string, sentence: string, advice: string, topic?: string, consumer?: string, partition?: number}} Finding */
 /** @typedef {{id: string, text: string}} Obstacle */
 
 import { call, path } from "./api.js";
 import { facts, h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { clock, count, counted, duration, until } from "./format.js";
+import { outcome } from "./resend.js";
 import { needsAdmin, setting } from "./settings.js";
 import { failure, table } from "./view.js";
 
@@ -19,7 +21,7 @@ const shownPartitions = 5; // of those that fail
  * @param {string} topic
  * @param {string} consumer
  * @param {() => void} refresh loads the view again, and drops the answers that are under way
- * @returns {{element: HTMLElement, load: (signal: AbortSignal) => Promise<void>, show: (findings: Finding[]) => void}}
+ * @returns {{element: HTMLElement, load: (signal: AbortSignal, letters: Letters | null) => Promise<void>, show: (findings: Finding[]) => void}}
  */
 export function push(topic, consumer, refresh) {
   const at = path`/topics/${topic}/consumers/${consumer}/push`;
@@ -40,8 +42,8 @@ export function push(topic, consumer, refresh) {
     const element = h("p", { class: "note wait" });
     return { element, update: (/** @type {Obstacle} */ o) => setText(element, o.text) };
   });
-  const attempts = attemptTable();
-  const hint = needsAdmin("To see whether this consumer has a push, the page");
+  const attempts = attemptTable(topic);
+  const hint = needsAdmin("To show a push and dead letters, and to move positions, the page");
   const section = h("section", { class: "panel", "aria-label": "Push" },
     h("div", { class: "links panel-head" }, h("h2", null, "Push ", state), h("div", { class: "links" }, retry, pause)), trouble, notes,
     h("p", null, "The server posts each record to ", target, "."), filter, about.element, h("h3", null, "Last attempts"), attempts.element);
@@ -59,10 +61,10 @@ export function push(topic, consumer, refresh) {
 
   return {
     element,
-    show(all) {
-      findings = all.filter((f) => f.topic === topic && f.consumer === consumer);
+    show(own) {
+      findings = own;
     },
-    async load(signal) {
+    async load(signal, letters) {
       const now = await read(signal);
       element.hidden = now === "none";
       hint.hidden = now !== "forbidden";
@@ -73,8 +75,10 @@ export function push(topic, consumer, refresh) {
       paused = now.paused;
       const failing = now.partitions.some((p) => p.failures > 0);
       const blocked = failing || findings.some((f) => f.code === "push-blocked");
-      setText(state, paused ? "paused" : blocked ? "blocked" : now.partitions.some((p) => p.lag > 0) ? "behind" : "up to date");
-      setAttribute(state, "class", `tag ${paused || blocked ? "wait" : "good"}`);
+      const unsettled = letters !== null && (letters.open > 0 || !letters.complete);
+      const concern = (paused && "paused") || (blocked && "blocked") || (unsettled && "has dead letters");
+      setText(state, concern || (now.partitions.some((p) => p.lag > 0) ? "behind" : "up to date"));
+      setAttribute(state, "class", `tag ${concern ? "wait" : "good"}`);
       setText(pause, paused ? "Resume" : "Pause");
       retry.hidden = paused || !failing;
       showNotes(obstacles(now, findings), (/** @type {Obstacle} */ o) => o.id);
@@ -91,24 +95,20 @@ export function push(topic, consumer, refresh) {
 }
 
 /**
- * Returns the target's answer, or why there was none.
- * @param {Attempt} a
- * @returns {string}
+ * @param {string} topic
+ * @returns {{element: HTMLElement, show: (attempts: Attempt[]) => void}}
  */
-const outcome = (a) => [a.status, a.error].filter((part) => part !== null).join(": ");
-
-/** @returns {{element: HTMLElement, show: (attempts: Attempt[]) => void}} */
-function attemptTable() {
-  /** @type {{id: string, name: string, text: (a: Attempt) => string, by?: (a: Attempt) => number, wide?: boolean}[]} */
+function attemptTable(topic) {
+  /** @type {{id: string, name: string, text: (a: Attempt) => string, by?: (a: Attempt) => number, to?: (a: Attempt) => unknown[], wide?: boolean}[]} */
   const columns = [
     { id: "at", name: "Time", by: (a) => Date.parse(a.at), text: (a) => clock(a.at) },
-    { id: "position", name: "Position", text: (a) => `${a.partition}:${a.offset}` },
-    { id: "answer", name: "Answer", text: outcome },
+    { id: "position", name: "Position", text: (a) => `${a.partition}:${a.offset}`, to: (a) => ["story", topic, a.partition, a.offset] },
+    { id: "answer", name: "Answer", text: (a) => [outcome(a), a.answer].filter(Boolean).join(" · ") },
     { id: "id", name: "Id", text: (a) => a.id, wide: true },
     { id: "took", name: "Took", by: (a) => a.durationMs, text: (a) => `${count(a.durationMs)} ms`, wide: true },
   ];
   return table({
-    name: "attempts", columns, key: (/** @type {Attempt} */ a) => `${a.at} ${a.id}`, sort: "at", ask: undefined, search: undefined,
+    name: "attempts", columns, key: (/** @type {Attempt} */ a) => `${a.at} ${a.id}`, sort: "at", ask: undefined, search: undefined, cards: true,
     empty: "This server has made none since it started.",
   });
 }

@@ -1,6 +1,6 @@
 // The records of a topic or partition: one line each, and details on a click.
 
-import { get, query } from "./api.js";
+import { get, path, query } from "./api.js";
 import { copy, h, inUse, keyed, replace, setText } from "./dom.js";
 import { bytes, clock, count, counted, dateTime, parseTime, range } from "./format.js";
 import { failure, link } from "./view.js";
@@ -9,11 +9,12 @@ import { bytesOf, layOut, textOf } from "./values.js";
 const pageSize = 20;
 
 /**
- * Returns the records of the topic or partition at an API path: {element, close()}. It shows the
+ * Returns the records of a topic, or of one of its partitions: {element, restart(), close()}. It shows the
  * newest ones, or what a search finds.
  */
-export function records(at) {
-  const whole = !at.includes("/partitions/");
+export function records(topic, partition) {
+  const whole = partition === undefined;
+  const at = whole ? path`/topics/${topic}` : path`/topics/${topic}/partitions/${partition}`;
   let size = pageSize;
   let found = [];
   let next = {}; // parameters of the next request
@@ -25,7 +26,7 @@ export function records(at) {
   const list = h("ol", { class: "records" });
   const heads = h("div", { class: "record-heads", hidden: true }, h("span", { title: whole && "Partition and offset" }, whole ? "Position" : "Offset"),
     h("span", { class: "faint" }, "Time"), h("span", { class: "key-head" }, "Record key"), h("span", null, "Value"));
-  const show = keyed(list, (r) => ({ element: record(r, whole, at) }));
+  const show = keyed(list, (r) => ({ element: record(r, whole, at, link("Story", "story", topic, partition ?? r.partition, r.offset)) }));
   const more = h("button", { type: "button", hidden: true, onclick: () => (searching() ? run() : restart(2 * size)) });
   const searching = () => from.value.trim() !== "" || key.value !== "";
 
@@ -83,6 +84,7 @@ export function records(at) {
         timer = setTimeout(restart, 300);
       },
     }, h("h2", null, "Records"), h("label", null, "From", from), h("label", null, "Record key", key)), h("div", { class: "record-table" }, heads, list), note, more),
+    restart,
     close() {
       clearTimeout(timer);
       abort.abort();
@@ -90,8 +92,8 @@ export function records(at) {
   };
 }
 
-/** Returns the line of a record. whole: it names the partition, too. at is the API path that it was read from. */
-export function record(r, whole, at) {
+/** Returns the line of a record. whole: it names the partition, too. at is the API path that it was read from. story is a link, or null. */
+export function record(r, whole, at, story = null) {
   const data = r.valueBase64 === undefined ? null : bytesOf(r.valueBase64);
   const text = data === null ? "deleted (null)" : textOf(data);
   const key = r.key ?? (r.keyBase64 === undefined ? "" : textOf(bytesOf(r.keyBase64)) ?? r.keyBase64);
@@ -112,5 +114,5 @@ export function record(r, whole, at) {
     },
   }, h("summary", null, h("span", { class: "record-place" }, place), h("span", { class: "faint" }, clock(r.timestamp)),
     h("span", { class: "record-key" }, key), h("span", { class: "record-value" }, (text ?? `${bytes(data.length)} of binary data`).slice(0, 300))));
-  return h("li", null, row);
+  return h("li", null, row, story);
 }

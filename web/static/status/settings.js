@@ -1,7 +1,7 @@
-// What the panels of a source and of a push share. Both show a setting that most topics and consumers
-// do not have, and that only an admin may read.
+// What only an admin may read and do. Sources, pushes and dead letters are settings that most topics
+// and consumers do not have.
 
-import { get, Problem, useToken } from "./api.js";
+import { get, Problem, path, useToken } from "./api.js";
 import { h } from "./dom.js";
 
 const absentFor = 15_000; // ms until a missing setting is asked for again
@@ -34,6 +34,34 @@ export function setting(at) {
       return answer;
     }
   };
+}
+
+/** @type {Map<string, boolean>} by topic; another token loads the page again */
+const administers = new Map();
+
+/**
+ * Returns whether the token has the scope admin for a topic. No route tells, so it tries one that needs it.
+ * @param {string} topic
+ * @param {AbortSignal} signal
+ * @returns {Promise<boolean>}
+ */
+export async function isAdmin(topic, signal) {
+  const known = administers.get(topic) ?? await setting(path`/topics/${topic}/source`)(signal) !== "forbidden";
+  administers.set(topic, known);
+  return known;
+}
+
+/** @type {string[] | undefined} */
+let capabilities;
+
+/**
+ * Returns whether the server has a capability.
+ * @param {string} capability
+ * @returns {Promise<boolean>}
+ */
+export async function serverCan(capability) {
+  capabilities ??= (await get("/limits")).capabilities;
+  return capabilities?.includes(capability) ?? false;
 }
 
 /**

@@ -1,35 +1,39 @@
-// The source of a topic's webhooks: its settings, a search by event id, and the last refusals.
+// The source of a topic's webhooks: its settings, a search by event id, outages, and the last refusals.
 
 /** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
 /** @typedef {components["schemas"]["Source"]} Source */
 /** @typedef {components["schemas"]["HookRefusal"] & {times: number}} Refusal */
+/** @typedef {{from: string, to: string}} Outage */
 
-import { get, Problem, path, query, root } from "./api.js";
+import { get, Problem, path, root } from "./api.js";
 import { facts, h, keyed, replace, setText } from "./dom.js";
-import { ago, bytes, count, dateTime } from "./format.js";
-import { record } from "./records.js";
+import { ago, bytes, count, dateTime, duration } from "./format.js";
 import { needsAdmin, setting } from "./settings.js";
-import { failure, link, panel } from "./view.js";
+import { story } from "./story.js";
+import { failure, panel } from "./view.js";
 
 /**
  * Returns the panel of a topic's source. It is hidden while there is none.
  * @param {string} topic
+ * @param {(erased: boolean) => void} changed loads the view again, after a record was resent or erased
  * @returns {{element: HTMLElement, load: (signal: AbortSignal) => Promise<void>}}
  */
-export function source(topic) {
+export function source(topic, changed) {
   /** @type {ReturnType<typeof setting<Source>>} */
   const read = setting(path`/topics/${topic}/source`);
-  const about = facts(["Preset", "Secrets", "Largest body", "Event id", "Record key"]);
+  const about = facts(["Preset", "Secrets", "Largest body", "Event id", "Event ids are kept", "Record key"]);
   const address = h("code");
   const settings = h("div", { class: "part" }, about.element, h("p", { class: "muted small" }, "The sender posts to ", address, "."));
   const refused = refusals();
   const hint = needsAdmin("To see whether this topic has a source, the page");
-  const element = panel("Source", settings, hint, eventSearch(topic), refused.element);
+  const search = eventSearch(topic, changed);
+  const away = outages();
+  const element = panel("Source", settings, hint, search.element, away.element, refused.element);
   element.hidden = true;
   return {
     element,
     async load(signal) {
-      const now = await read(signal);
+      const [now] = await Promise.all([read(signal), search.load(signal)]);
       element.hidden = now === "none";
       hint.hidden = now !== "forbidden";
       settings.hidden = refused.element.hidden = typeof now === "string";
@@ -39,8 +43,10 @@ export function source(topic) {
       about.set({
         Preset: now.preset, Secrets: count(now.secretCount), "Largest body": bytes(now.maxBytes),
         "Event id": now.idempotencyKeyFrom ?? "the sender's", "Record key": now.keyFrom ?? "the event id",
+        "Event ids are kept": duration(now.eventIdsKeptMs),
       });
       setText(address, now.publicUrl ?? root + path`/hooks/${topic}`);
+      away.show(now.outages ?? []);
       refused.show(now.refusals);
     },
   };
@@ -77,64 +83,79 @@ function refusals() {
 }
 
 /**
- * Returns a form that tells whether an event has arrived.
- * @param {string} topic
- * @returns {HTMLElement}
+ * Returns the periods in which no server took webhooks.
+ * @returns {{element: HTMLElement, show: (newestFirst: Outage[]) => void}}
  */
-function eventSearch(topic) {
+function outages() {
+  const list = h("ol", { class: "outages" });
+  const rows = keyed(list, (/** @type {Outage} */ o) => ({
+    element: h("li", null, h("span", { title: `${o.from} to ${o.to}` }, `${dateTime(o.from)} to ${dateTime(o.to)}`), " ",
+      h("span", { class: "faint small" }, duration(Date.parse(o.to) - Date.parse(o.from)))),
+  }));
+  const element = h("div", { class: "part", hidden: true }, h("h3", null, "Outages"),
+    h("p", { class: "muted small" }, "No server took webhooks in these periods, given in your local time. Have the sender redeliver its events; those that are stored already are not stored again."), list);
+  return {
+    element,
+    show(newestFirst) {
+      rows(newestFirst, (/** @type {Outage} */ o) => o.to);
+      element.hidden = newestFirst.length === 0;
+    },
+  };
+}
+
+/**
+ * Returns a form that finds an event by its id, and tells its story. load keeps that story up to date.
+ * @param {string} topic
+ * @param {(erased: boolean) => void} changed
+ * @returns {{element: HTMLElement, load: (signal: AbortSignal) => Promise<void>}}
+ */
+function eventSearch(topic, changed) {
   const id = h("input", { id: "event-id", autocomplete: "off", spellcheck: "false", required: true });
-  const result = h("div", { class: "part", id: "event-found", role: "status" });
+  const result = h("div", { class: "part", id: "event-found", "aria-live": "polite" });
   let abort = new AbortController();
+  /** @type {ReturnType<typeof story> | null} */
+  let told = null;
   async function onsubmit(/** @type {Event} */ event) {
     event.preventDefault();
     abort.abort();
     abort = new AbortController();
     const { signal } = abort;
+    const wanted = id.value.trim();
+    const name = h("code", null, wanted);
+    told = null;
     try {
-      replace(result, await findEvent(topic, id.value.trim(), signal));
+      /** @type {components["schemas"]["KeyResponse"]} */
+      const found = await get(path`/topics/${topic}/source/keys/${wanted}`, signal);
+      const fresh = story(topic, { partition: found.partition, offset: found.baseOffset }, name, changed);
+      await fresh.load(signal);
+      told = fresh;
+      replace(result, fresh.element);
     } catch (error) {
       if (!signal.aborted) {
-        replace(result, failure(error));
+        replace(result, notFound(name, error));
       }
     }
   }
-  return h("div", { class: "part" },
-    h("form", { class: "filters", role: "search", "aria-label": "Events", onsubmit }, h("label", null, "Event id", id), h("button", null, "Find")), result);
+  return {
+    element: h("div", { class: "part" },
+      h("form", { class: "filters", role: "search", "aria-label": "Events", onsubmit }, h("label", null, "Event id", id), h("button", null, "Find")), result),
+    load: async (signal) => told?.load(signal),
+  };
 }
 
 /**
- * Looks up an event, and returns what to show: where it is stored and its record, or why that is unknown.
- * @param {string} topic
- * @param {string} id
- * @param {AbortSignal} signal
- * @returns {Promise<HTMLElement[]>}
+ * Returns a note that says why an event has no story.
+ * @param {HTMLElement} name
+ * @param {unknown} error
+ * @returns {HTMLElement}
  */
-async function findEvent(topic, id, signal) {
-  const says = (/** @type {string} */ tone, /** @type {(string | Node)[]} */ ...words) => h("p", { class: `note ${tone}` }, h("code", null, id), words);
-  /** @type {components["schemas"]["KeyResponse"]} */
-  let found;
-  try {
-    found = await get(path`/topics/${topic}/source/keys/${id}`, signal);
-  } catch (error) {
-    switch (error instanceof Problem && error.code) {
-      case "unknown-key":
-        return [says("wait", " has not arrived, or so long ago that its id is forgotten. Ids are kept for at least 31 days.")];
-      case "unsupported":
-        return [says("", " cannot be looked up in a Kafka cluster. Search the records below: unless the source says otherwise, the record key is the event id.")];
-      default:
-        throw error;
-    }
+function notFound(name, error) {
+  switch (error instanceof Problem && error.code) {
+    case "unknown-key":
+      return h("p", { class: "note wait" }, name, " has not arrived, or so long ago that its id is forgotten.");
+    case "unsupported":
+      return h("p", { class: "note" }, name, " cannot be looked up in a Kafka cluster. Search the records below: unless the source says otherwise, the record key is the event id.");
+    default:
+      return failure(error);
   }
-  const { partition, baseOffset: offset, appendedAt } = found;
-  const at = path`/topics/${topic}/partitions/${partition}`;
-  const page = await get(`${at}/records${query({ offset, limit: 1, values: "base64" })}`, signal).catch((error) => {
-    if (error.code !== "offset-out-of-range") {
-      throw error;
-    }
-    return { records: [] };
-  });
-  const kept = page.records[0]?.offset === offset;
-  const arrived = says("good", ` arrived on ${dateTime(appendedAt)}, at offset ${count(offset)} of `,
-    link(`${topic}/${partition}`, "topics", topic, partition), kept ? "." : ". Its record has been deleted since.");
-  return kept ? [arrived, h("div", { class: "record-table" }, h("ol", { class: "records" }, record(page.records[0], false, at)))] : [arrived];
 }

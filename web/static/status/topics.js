@@ -1,14 +1,17 @@
 // The list of topics, a single topic, a single partition.
 
 import { call, get, ifSupported, path, query } from "./api.js";
-import { facts, h } from "./dom.js";
-import { ago, bytes, count, dateTime, duration, rate } from "./format.js";
-import { consumerColumns } from "./consumers.js";
+import { facts, h, setText } from "./dom.js";
+import { ago, bytes, count, dateTime, duration, rate, until } from "./format.js";
+import { consumerTable } from "./consumers.js";
 import { records } from "./records.js";
 import { source } from "./source.js";
 import { link, panel, producerName, rates, table, view } from "./view.js";
 
 const all = { limit: 1000 };
+
+// Says whether a topic is closed, and when it expires.
+const ending = (t) => [t.closedAt && "closed", t.expiresAt && `expires ${until(t.expiresAt)}`].filter(Boolean).join(", ");
 
 export function topics() {
   const perSecond = rates();
@@ -22,7 +25,7 @@ export function topics() {
       typing = setTimeout(v.refresh, 200);
     },
     columns: [
-      { id: "name", name: "Topic", text: (t) => t.name, to: (t) => ["topics", t.name] },
+      { id: "name", name: "Topic", text: (t) => t.name, to: (t) => ["topics", t.name], tag: (t) => (ending(t) ? { text: ending(t), tone: "" } : null) },
       { id: "rate", name: "Records/s", by: (t) => t.rate ?? 0, text: (t) => rate(t.rate) },
       { id: "records", name: "Records", by: (t) => t.totals.records, text: (t) => count(t.totals.records) },
       { id: "bytes", name: "Size", by: (t) => t.totals.bytes, text: (t) => bytes(t.totals.bytes) },
@@ -58,9 +61,15 @@ export function topic(name) {
       { id: "held", name: "Held", by: (p) => p.parked, text: (p) => count(p.parked), wide: true },
     ],
   });
-  const consumers = table({ name: "consumers", key: (c) => c.name, empty: "Nobody reads this topic as a consumer.", columns: consumerColumns.filter((c) => c.id !== "topic") });
-  const log = records(path`/topics/${name}`);
-  const sender = source(name);
+  const consumers = consumerTable({ empty: "Nobody reads this topic as a consumer." });
+  const end = h("p", { class: "note", id: "topic-end", hidden: true });
+  const log = records(name);
+  const sender = source(name, (erased) => {
+    v.refresh();
+    if (erased) {
+      log.restart();
+    }
+  });
   const v = view({
     title: name, above: [link("Topics", "topics")],
     async load(signal) {
@@ -68,6 +77,11 @@ export function topic(name) {
         get(path`/topics/${name}`, signal), get(path`/topics/${name}/partitions` + query(all), signal), ifSupported(get(path`/topics/${name}/consumers` + query(all), signal)),
       ]);
       const kept = [about.retentionMs >= 0 && `for ${duration(about.retentionMs)}`, about.retentionBytes >= 0 && `up to ${bytes(about.retentionBytes)} a partition`].filter(Boolean);
+      end.hidden = ending(about) === "";
+      setText(end, [
+        about.closedAt && `This topic was closed on ${dateTime(about.closedAt)}. It takes no more records.`,
+        about.expiresAt && `It expires ${until(about.expiresAt)}, on ${dateTime(about.expiresAt)}, and is then deleted${about.closedAt ? "" : " unless it is written to before"}.`,
+      ].filter(Boolean).join(" "));
       config.set({
         "Records are kept": kept.join(", ") || "for ever", "Largest batch": bytes(about.maxBatchBytes), "Idempotency keys are kept": duration(about.idempotencyMs),
         "Idle producers are kept": duration(about.producerExpiryMs), "Appends that are not idempotent": about.requireIdempotence ? "refused" : "stored each time",
@@ -76,8 +90,8 @@ export function topic(name) {
       consumers.show(readers.items);
       await sender.load(signal);
     },
-  }, h("section", { class: "panel", "aria-label": "Configuration" }, config.element), sender.element, panel("Partitions", partitions.element), log.element, panel("Consumers", consumers.element));
-  return { ...v, close: () => { v.close(); log.close(); } };
+  }, end, h("section", { class: "panel", "aria-label": "Configuration" }, config.element), sender.element, panel("Partitions", partitions.element), log.element, panel("Consumers", consumers.element));
+  return { ...v, show: consumers.mark, close: () => { v.close(); log.close(); } };
 }
 
 export function partition(topic, number) {
@@ -116,7 +130,7 @@ export function partition(topic, number) {
     ],
   });
   const take = h("button", { type: "button", class: "small-button", onclick: () => call("POST", "/snapshots", { topic, partition: Number(number) }).then(() => v.refresh()) }, "Take a snapshot");
-  const log = records(at);
+  const log = records(topic, number);
   const v = view({
     title: `${topic}/${number}`, above: [link("Topics", "topics"), link(topic, "topics", topic)],
     async load(signal) {

@@ -106,7 +106,8 @@ const pageSize = 100; // rows
  *
  * Each column has an id and a name, and either text(row) or node(row), which is called once per
  * row. Numeric columns have by(row) for sorting. to(row) makes the text a link to a view. wide
- * columns are hidden on small screens, fixed ones cannot be sorted.
+ * columns are hidden on small screens, fixed ones cannot be sorted. tag(row) gives {text, tone} for
+ * a tag after a link, or null. With cards, small screens show each row as a card instead.
  *
  * key(row) identifies a row. With ask the server sorts: ask() is called when the order changes, and
  * more tells that there are further rows. With search the server searches: search(text) is called
@@ -114,7 +115,7 @@ const pageSize = 100; // rows
  *
  * While the pointer or the focus is in the table, its texts change but its rows do not move.
  */
-export function table({ name, columns, key, empty, sort, ask, search }) {
+export function table({ name, columns, key, empty, sort, ask, search, cards = false }) {
   let all = [];
   let last = []; // the visible rows
   let limit = pageSize;
@@ -124,7 +125,7 @@ export function table({ name, columns, key, empty, sort, ask, search }) {
   const heads = columns.map((c, i) => h("th", { scope: "col", class: classOf(c, i) },
     c.fixed ? c.name : h("button", { type: "button", class: "sort", onclick: () => sortBy(c) }, c.name)));
   const body = h("tbody");
-  const grid = h("table", { "aria-label": name }, h("thead", null, h("tr", null, heads)), body);
+  const grid = h("table", { "aria-label": name, class: cards && "cards" }, h("thead", null, h("tr", null, heads)), body);
   const words = h("input", { type: "search", placeholder: "Search", "aria-label": `Search ${name}`, autocomplete: "off", spellcheck: "false", oninput: typed });
   const note = h("p", { class: "muted small" });
   const next = h("button", { type: "button", onclick: () => { limit += pageSize; render(true); } }, "Show more");
@@ -132,13 +133,18 @@ export function table({ name, columns, key, empty, sort, ask, search }) {
   const rows = keyed(body, (row) => {
     const cells = columns.map((c, i) => {
       const content = c.node?.(row) ?? (c.to && h("a"));
-      return h(i === 0 ? "th" : "td", { scope: i === 0 && "row", class: classOf(c, i), "data-column": c.id }, content);
+      return h(i === 0 ? "th" : "td", { scope: i === 0 && "row", class: classOf(c, i), "data-column": c.id, "data-label": c.name }, content, c.tag && h("span"));
     });
     return {
       element: h("tr", null, cells),
       update: (now) => columns.forEach((c, i) => {
         if (c.to) {
           setAttribute(cells[i].firstChild, "href", address(...c.to(now)));
+        }
+        if (c.tag) {
+          const tag = c.tag(now);
+          setText(cells[i].lastChild, tag?.text ?? "");
+          setAttribute(cells[i].lastChild, "class", tag && `tag ${tag.tone}`);
         }
         if (c.text) {
           setText(c.to ? cells[i].firstChild : cells[i], c.text(now));

@@ -1,0 +1,154 @@
+// The open dead letters of a consumer, with buttons that resend and dismiss them.
+
+/** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
+/** @typedef {components["schemas"]["DeadLetter"]} Letter */
+/** @typedef {components["schemas"]["DeadLetterList"]} Letters */
+
+import { action, ask } from "./actions.js";
+import { call, get, path, query } from "./api.js";
+import { h, keyed, replace, setText } from "./dom.js";
+import { ago, count, counted, dateTime } from "./format.js";
+import { resend, resendNote } from "./resend.js";
+import { setting } from "./settings.js";
+import { link } from "./view.js";
+
+const shownLetters = 50;
+
+/**
+ * Returns the panel of a consumer's dead letters. It is hidden while none is open and it has nothing to report.
+ * read gives what show takes: the first letters, or why there are none.
+ * @param {string} topic
+ * @param {string} consumer
+ * @param {() => void} refresh loads the view again
+ * @returns {{
+ *   element: HTMLElement, read: (signal: AbortSignal) => Promise<Letters | "none" | "forbidden">,
+ *   show: (letters: Letters, pushed: boolean) => void, close: () => void,
+ * }}
+ */
+export function letters(topic, consumer, refresh) {
+  const at = path`/topics/${topic}/consumers/${consumer}/dead-letters`;
+  let open = 0;
+  let pushed = false;
+  let stopped = false; // by the user, while all are resent
+  const report = h("div", { class: "part", id: "letters-report", role: "status" });
+  const total = h("span", { class: "tag wait", id: "letters-open" });
+  const about = h("p", { class: "muted" });
+  const place = h("span");
+  const list = h("ol", { class: "cases", "aria-label": "Open dead letters" });
+  const rest = h("p", { class: "muted small" });
+  const rows = keyed(list, row);
+  const stop = h("button", { type: "button", class: "small-button", hidden: true, onclick: close }, "Stop");
+  const all = action("Resend all", report, resendAll);
+  const buttons = h("div", { class: "buttons" }, stop, all, action("Dismiss all…", report, dismissAll));
+  const element = h("section", { class: "panel", "aria-label": "Dead letters", hidden: true },
+    h("div", { class: "links panel-head" }, h("h2", null, "Dead letters ", total), buttons), about, report, list, rest);
+
+  function close() {
+    stopped = true;
+  }
+
+  function row(/** @type {Letter} */ letter) {
+    const { partition, offset } = letter;
+    const when = h("span", { class: "faint small", title: dateTime(letter.at) });
+    const again = action("Resend", report, async () => {
+      replace(report, resendNote(letter, await resend(topic, consumer, letter)));
+      refresh();
+    });
+    return {
+      element: h("li", null, link(`${partition}:${offset}`, "story", topic, partition, offset), when,
+        h("p", null, h("span", null, /^\d+$/.test(letter.error) ? `Answered ${letter.error}` : letter.error), letter.answer && h("samp", null, letter.answer)),
+        h("div", { class: "buttons" }, again, action("Dismiss", report, () => dismiss({ partition, offset })))),
+      update() {
+        setText(when, ago(letter.at));
+        again.hidden = !pushed;
+      },
+    };
+  }
+
+  async function dismiss(/** @type {components["schemas"]["DismissRequest"]} */ which) {
+    const { dismissed } = await call("POST", `${at}/dismiss`, which);
+    replace(report, h("p", { class: "note" }, `${counted(dismissed, "dead letter was", "dead letters were")} dismissed.`));
+    refresh();
+  }
+
+  async function dismissAll() {
+    const consequence = h("p", null, "This closes them without sending them again. Their copies stay in the dead-letter topic.");
+    if (await ask(`Dismiss ${counted(open, "dead letter")} of ${consumer}?`, "Dismiss all", consequence)) {
+      await dismiss({ all: true });
+    }
+  }
+
+  // Tries each open letter once, in order.
+  async function resendAll() {
+    const progress = h("p", { class: "note" }, "Resending…");
+    const wanted = open;
+    let [tried, accepted] = [0, 0];
+    /** @type {HTMLElement | null} */
+    let lastFailure = null;
+    replace(report, progress);
+    stopped = stop.hidden = false;
+    try {
+      for await (const letter of everyLetter(at)) {
+        if (stopped) {
+          break;
+        }
+        const resent = await resend(topic, consumer, letter);
+        if (resent.result === "accepted") {
+          accepted++;
+        } else {
+          lastFailure = resendNote(letter, resent);
+        }
+        tried++;
+        setText(progress, `Resending: ${count(tried)} of ${count(Math.max(tried, wanted))} tried. Leaving this page stops it.`);
+      }
+    } finally {
+      stop.hidden = true;
+    }
+    const summary = `${count(accepted)} of ${counted(Math.max(tried, wanted), "dead letter")} ${accepted === 1 ? "was" : "were"} delivered.`;
+    replace(report, h("p", { class: `note ${lastFailure === null && !stopped ? "good" : "wait"}` }, summary), lastFailure);
+    if (element.isConnected) {
+      refresh();
+    }
+  }
+
+  return {
+    element, close, read: setting(at + query({ limit: shownLetters })),
+    show(now, hasPush) {
+      [open, pushed] = [now.open, hasPush];
+      const none = open === 0 && now.complete;
+      element.hidden = none && report.childElementCount === 0;
+      total.hidden = about.hidden = none;
+      buttons.hidden = list.hidden = open === 0;
+      all.hidden = !pushed;
+      setText(total, `${now.complete ? "" : "at least "}${count(open)} open`);
+      if (now.deadLetterTopic !== null && place.textContent !== now.deadLetterTopic) {
+        replace(place, link(now.deadLetterTopic, "topics", now.deadLetterTopic));
+      }
+      const advice = pushed ? "Resend sends a record again, under its original id." : "To handle them, run the worker on that topic, then dismiss them.";
+      if (about.lastChild?.textContent !== advice) {
+        replace(about, "These records were given up, and copied to ", place, ". ", advice);
+      }
+      rows(now.items, (/** @type {Letter} */ letter) => `${letter.partition} ${letter.offset} ${letter.at}`);
+      setText(rest, [
+        open > now.items.length && `The first ${count(now.items.length)} of ${count(open)}.`,
+        !now.complete && "The server has not read all of the dead-letter topic, so more may be open.",
+      ].filter(Boolean).join(" "));
+    },
+  };
+}
+
+/**
+ * Yields the open letters of all pages.
+ * @param {string} at the API path of the list
+ * @returns {AsyncGenerator<Letter>}
+ */
+async function* everyLetter(at) {
+  /** @type {string | null} */
+  let pageToken = "";
+  while (pageToken !== null) {
+    /** @type {Letters} */
+    const page = await get(at + query({ limit: 100, pageToken }));
+    yield* page.items;
+    pageToken = page.nextPageToken;
+  }
+}

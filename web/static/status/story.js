@@ -1,0 +1,149 @@
+// The story of a record: when it arrived, and what each consumer has done with it.
+
+/** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
+/** @typedef {components["schemas"]["Story"]} Story */
+/** @typedef {components["schemas"]["StoryConsumer"]} Reader */
+
+import { action, ask } from "./actions.js";
+import { call, get, path, query } from "./api.js";
+import { h, keyed, replace, setAttribute, setText } from "./dom.js";
+import { count, dateTime } from "./format.js";
+import { record } from "./records.js";
+import { outcome, resend, resendNote } from "./resend.js";
+import { isAdmin, needsAdmin, serverCan } from "./settings.js";
+import { link, view } from "./view.js";
+
+/**
+ * Returns the view of a record's story.
+ * @param {string} topic
+ * @param {string} partition
+ * @param {string} offset
+ * @returns {ReturnType<typeof view>}
+ */
+export function storyView(topic, partition, offset) {
+  const told = story(topic, { partition: Number(partition), offset: Number(offset) }, "This record", () => v.refresh());
+  const v = view({
+    title: `Story of offset ${offset}`, load: told.load,
+    above: [link("Topics", "topics"), link(topic, "topics", topic), link(`partition ${partition}`, "topics", topic, partition)],
+  }, h("div", { class: "panel" }, told.element));
+  return v;
+}
+
+/**
+ * Returns the story of the record at a position. It is empty until load has been called.
+ * @param {string} topic
+ * @param {{partition: number, offset: number}} position
+ * @param {string | Node} name what to call the record
+ * @param {(erased: boolean) => void} changed is called after a resend or an erasure, and has to call load
+ * @returns {{element: HTMLElement, load: (signal: AbortSignal) => Promise<void>}}
+ */
+export function story(topic, position, name, changed) {
+  const { partition, offset } = position;
+  const at = path`/topics/${topic}/partitions/${partition}`;
+  let admin = false;
+  let hasLetter = false;
+  /** @type {string | undefined} of the read that gave the record */
+  let cursor;
+  const arrival = h("span");
+  const deleted = h("span");
+  const content = h("ol", { class: "records" });
+  const report = h("div", { class: "part", role: "status" });
+  const list = h("ul", { class: "cases", "aria-label": "Consumers of this record" });
+  const rows = keyed(list, row);
+  const nobody = h("p", { class: "muted" }, "No push or consumer reads this topic.");
+  const hint = needsAdmin("To show answers and buttons, the page");
+  const foot = h("div", { class: "story-foot" },
+    h("p", { class: "muted small" }, "Erasing removes this record's key, value and headers for good."), action("Erase…", report, erase));
+  const element = h("section", { class: "part story", "aria-label": "Story", hidden: true },
+    h("p", { class: "story-head" }, name, arrival, link(`${topic}/${partition}`, "topics", topic, partition), ". ", deleted),
+    h("div", { class: "record-table" }, content), list, nobody, report, hint, foot);
+
+  function row(/** @type {Reader} */ { name: consumer }) {
+    const [state, sentence, answer] = [h("span"), h("span"), h("samp")];
+    const again = action("Resend", report, async () => {
+      replace(report, resendNote(position, await resend(topic, consumer, position)));
+      changed(false);
+    });
+    return {
+      element: h("li", { "data-consumer": consumer },
+        link(consumer, "consumers", topic, consumer), state, h("p", null, sentence, answer), h("div", { class: "buttons" }, again)),
+      update(/** @type {Reader & {stored: boolean}} */ now) {
+        const says = describe(now);
+        setText(state, says.word);
+        setAttribute(state, "class", `tag ${says.tone}`);
+        setText(sentence, says.sentence);
+        setText(answer, (now.attempt ? now.attempt.answer : now.letter?.answer) ?? "");
+        // The server can send a trimmed record from its dead letter.
+        again.hidden = !admin || !now.push || now.filtered || ["waiting", "failing"].includes(now.state) || (!now.stored && now.letter === null);
+      },
+    };
+  }
+
+  async function erase() {
+    const agreed = await ask(`Erase offset ${count(offset)} of ${topic}/${partition}?`, "Erase",
+      h("p", null, "Nobody can read or resend this record afterwards. This cannot be undone."),
+      h("p", { class: hasLetter ? "note wait" : "muted" }, hasLetter
+        ? "Its dead letter has a copy, which stays until you erase it in the dead-letter topic. So do copies in older backups."
+        : "Copies in other topics and in older backups stay."));
+    if (agreed) {
+      // With the cursor, the server refuses if the offset has come to mean another record, as after a restore.
+      await call("POST", `${at}/erase`, { offsets: [offset], cursor });
+      replace(report, h("p", { class: "note" }, "The record is erased."));
+      changed(true);
+    }
+  }
+
+  async function load(/** @type {AbortSignal} */ signal) {
+    /** @type {Story} */
+    const now = await get(path`/topics/${topic}/story` + query(position), signal);
+    admin = await isAdmin(topic, signal);
+    if (!now.stored) {
+      replace(content);
+    } else if (content.childElementCount === 0) {
+      // JSON.parse would round large numbers in values, so they come in base64.
+      const page = await get(`${at}/records${query({ offset, limit: 1, values: "base64" })}`, signal);
+      cursor = page.cursor;
+      replace(content, page.records[0]?.offset === offset && record(page.records[0], false, at));
+    }
+    foot.hidden = !(admin && now.stored && await serverCan("erase"));
+    setText(arrival, `${now.appendedAt === null ? " was stored" : ` arrived on ${dateTime(now.appendedAt)},`} at offset ${count(offset)} of `);
+    setText(deleted, now.stored ? "" : "It has been deleted since.");
+    rows(now.consumers.map((c) => ({ ...c, stored: now.stored })), (/** @type {Reader} */ c) => c.name);
+    hasLetter = now.consumers.some((c) => c.letter !== null);
+    list.hidden = now.consumers.length === 0;
+    nobody.hidden = now.consumers.length > 0;
+    hint.hidden = admin;
+    element.hidden = false;
+  }
+
+  return { element, load };
+}
+
+/**
+ * Says what a consumer has done with a record. Only an attempt with 2xx proves a delivery: a position that has
+ * passed the record may have been moved there.
+ * @param {Reader} reader
+ * @returns {{word: string, tone: string, sentence: string}}
+ */
+function describe({ state, push, filtered, attempt, letter }) {
+  const delivered = attempt !== null && attempt.status !== null && attempt.status >= 200 && attempt.status < 300;
+  const last = attempt === null ? "" : ` ${delivered ? "Delivered" : "Last attempt"} on ${dateTime(attempt.at)} (${outcome(attempt)}).`;
+  const givenUp = letter === null ? "" : `Given up on ${dateTime(letter.at)} (${letter.error}).`;
+  const says = (/** @type {string} */ tone, /** @type {string} */ sentence) => ({ word: state.replace("-", " "), tone, sentence: sentence.trim() });
+  switch (state) {
+    case "failing":
+      return says("wait", `The push keeps trying.${last}`);
+    case "dead-letter":
+      return says("wait", attempt !== null && letter !== null && attempt.at > letter.at ? givenUp + last : givenUp);
+    case "waiting":
+      return says("", filtered ? "The push will skip it, because of its filter." : `The ${push ? "push" : "consumer"} has yet to pass it.`);
+    case "unknown":
+      return says("", "The server has not read all dead letters, so it cannot tell.");
+    case "resent":
+      return says("good", givenUp + (last || " The target has accepted it since."));
+    case "dismissed":
+      return says("", `${givenUp} Closed without a resend.${delivered ? last : ""}`);
+    default:
+      return says("", last || (filtered ? "The push's filter excludes it." : "Handled or skipped."));
+  }
+}
