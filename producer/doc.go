@@ -42,6 +42,9 @@
 // [Producer.Transact] stores records in several partitions, all or none. Package consumer
 // reads, and writes what comes of it exactly once.
 //
+// [Producer.CloseTopic] ends a topic after its last record. [Client.Read] and the workers of
+// package consumer return when they get there.
+//
 // # Failures
 //
 // What may pass is tried again, with growing pauses and the same sequence and bytes:

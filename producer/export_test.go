@@ -15,3 +15,10 @@ const MaxEpoch = sequence.Max
 
 // HoldsNothing takes all room for records, and reports whether it was there.
 func (p *Producer) HoldsNothing() bool { return p.room.TryAcquire(int64(p.cfg.bufferBytes)) }
+
+// Remembered is the number of entries that p keeps for topics and partitions.
+func (p *Producer) Remembered() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.topics) + len(p.partitions) + len(p.starts) + len(p.sources)
+}

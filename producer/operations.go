@@ -119,7 +119,7 @@ func (c *Client) UpdateTopic(ctx context.Context, name string, change openapi.Pu
 
 // DeleteTopic deletes a topic with all its records and producer state.
 func (c *Client) DeleteTopic(ctx context.Context, name string) error {
-	return c.remove(ctx, path("topics", name))
+	return c.endTopic(name, false, func() error { return c.remove(ctx, path("topics", name)) })
 }
 
 // Partition describes a partition: its ends, size and segments.
@@ -252,15 +252,22 @@ type Claim struct {
 }
 
 // Claim gives back what the member holds and claims partitions that nobody has. After a lost answer,
-// claim again. Package consumer makes a loop of it.
+// claim again. Package consumer makes a loop of it. With q.UntilClosed, it fails with [CodeTopicClosed] when the
+// topic is closed and the consumer has committed all of it.
 func (c *Client) Claim(ctx context.Context, topic, consumer string, q openapi.ClaimRequest) ([]Claim, error) {
-	r := call{method: http.MethodPost, path: path("topics", topic, "consumers", consumer, "claim"), json: q}
+	r := call{method: http.MethodPost, path: path("topics", topic, "consumers", consumer, "claim"), json: &q}
 	if q.WaitMs != nil {
 		r.extra = time.Duration(*q.WaitMs) * time.Millisecond
 	}
 	var answer openapi.ClaimResponse
-	if _, err := c.doRecords(ctx, r, &answer); err != nil {
+	if err := c.withUntilClosed(&q.UntilClosed, func() error {
+		_, err := c.doRecords(ctx, r, &answer)
+		return err
+	}); err != nil {
 		return nil, err
+	}
+	if q.UntilClosed && answer.Finished {
+		return nil, topicClosed(topic)
 	}
 	out := make([]Claim, len(answer.Claims))
 	for i, claim := range answer.Claims {

@@ -32,6 +32,7 @@ type Producer struct {
 	partitions map[place]*partition
 	starts     map[place]start // of a named producer
 	sources    map[string]int  // by topic: the partition that Next was asked about
+	hasClosed  bool            // it has closed a topic, and forgotten its sequences there
 }
 
 // place names a partition.
@@ -63,6 +64,7 @@ func New(rawURL string, opts ...Option) (*Producer, error) {
 		starts:     map[place]start{},
 		sources:    map[string]int{},
 	}
+	client.producer = p
 	p.ctx, p.cancel = context.WithCancelCause(context.Background())
 	if cfg.name != "" {
 		if err := p.claim(); err != nil {
@@ -87,17 +89,25 @@ func (p *Producer) everyPartition() []*partition {
 // has its outcome. It returns the error of ctx if that ends first, and the reason when the producer
 // has had to stop; failures of single records are for their futures to tell.
 func (p *Producer) Flush(ctx context.Context) error {
+	if err := flush(ctx, p.everyPartition()); err != nil {
+		return err
+	}
+	if e := p.refusing(); e != nil && e.Code != CodeClosed {
+		return e
+	}
+	return nil
+}
+
+// flush returns when all records that some partitions have taken have their outcomes, or when ctx ends.
+func flush(ctx context.Context, partitions []*partition) error {
 	var all []*delivery
-	for _, w := range p.everyPartition() {
+	for _, w := range partitions {
 		all = append(all, w.flush()...)
 	}
 	for _, d := range all {
 		if err := d.wait(ctx); err != nil {
 			return err
 		}
-	}
-	if e := p.refusing(); e != nil && e.Code != CodeClosed {
-		return e
 	}
 	return nil
 }

@@ -42,6 +42,8 @@ type Read struct {
 	Wait     time.Duration // how long to wait for records at the end; at most a minute
 	// Base64 gives every value as valueBase64, whatever it was stored as.
 	Base64 bool
+	// UntilClosed ends the wait at the end of a closed topic. The answer says Closed there in any case.
+	UntilClosed bool
 }
 
 // query returns the parameters of the read. offset names the one for r.Offset, unless that is a time.
@@ -67,34 +69,43 @@ func (r Read) query(offset string) url.Values {
 	if r.Base64 {
 		q.Set("values", "base64")
 	}
+	if r.UntilClosed && r.Wait != 0 {
+		q.Set("untilClosed", "true")
+	}
 	return q
 }
 
 // Records reads records of a partition. At the end it returns none, after r.Wait.
 func (c *Client) Records(ctx context.Context, topic string, partition int, r Read) (openapi.RecordList, error) {
 	var out openapi.RecordList
-	a, err := c.doRecords(ctx, call{
-		method: http.MethodGet, path: partitionPath(topic, partition, "records"),
-		query: r.query("offset"), extra: r.Wait,
-		fits: func() error { return r.fits(&out) },
-	}, &out)
-	if err == nil {
-		out.Cursor = a.header.Get("Next-Cursor")
-	}
+	err := c.withUntilClosed(&r.UntilClosed, func() error {
+		a, err := c.doRecords(ctx, call{
+			method: http.MethodGet, path: partitionPath(topic, partition, "records"),
+			query: r.query("offset"), extra: r.Wait,
+			fits: func() error { return r.fits(&out) },
+		}, &out)
+		if err == nil {
+			out.Cursor = a.header.Get("Next-Cursor")
+		}
+		return err
+	})
 	return out, err
 }
 
 // TopicRecords reads records of all partitions. r.Offset can be anything but an offset, which belongs to one partition.
 func (c *Client) TopicRecords(ctx context.Context, topic string, r Read) (out openapi.TopicRecordList, err error) {
-	_, err = c.doRecords(ctx, call{
-		method: http.MethodGet, path: path("topics", topic, "records"), query: r.query("from"), extra: r.Wait,
-		fits: func() error {
-			if out.Records == nil || out.Cursor == "" {
-				return errors.New("no list of records with a cursor")
-			}
-			return nil
-		},
-	}, &out)
+	fits := func() error {
+		if out.Records == nil || out.Cursor == "" {
+			return errors.New("no list of records with a cursor")
+		}
+		return nil
+	}
+	err = c.withUntilClosed(&r.UntilClosed, func() error {
+		_, err := c.doRecords(ctx, call{
+			method: http.MethodGet, path: path("topics", topic, "records"), query: r.query("from"), extra: r.Wait, fits: fits,
+		}, &out)
+		return err
+	})
 	return out, err
 }
 
@@ -189,18 +200,28 @@ func ParseRecord(topic string, partition int, r *openapi.StoredRecord) (Stored, 
 // emptyPause is how long Read waits after an empty answer that came at once.
 const emptyPause = 200 * time.Millisecond
 
-// Read yields the records from r.Offset up to the end of a partition. With r.Wait it never ends: at the
-// end of the partition it waits for new records. What may pass by itself is tried again until ctx ends;
-// any other error, such as [CodePositionLost], is yielded once and ends the sequence, as does the end of ctx.
+// Read yields the records from r.Offset up to the end of a partition. With r.Wait it follows the
+// partition until the topic is closed, and waits for a missing topic as [Client.AwaitTopic] does. What
+// may pass by itself is tried again until ctx ends; any other error, such as [CodePositionLost], is yielded
+// once and ends the sequence, as does the end of ctx.
 func (c *Client) Read(ctx context.Context, topic string, partition int, r Read) iter.Seq2[Stored, error] {
 	return func(yield func(Stored, error) bool) {
 		q := r
+		q.UntilClosed = true
 		q.Wait = 0 // at first, or Latest would mean another place if the answer is lost after a long wait
 		for {
 			asked := time.Now()
 			var list openapi.RecordList
 			if err := Retry(ctx, func() (err error) {
 				list, err = c.Records(ctx, topic, partition, q)
+				if early := r.Wait != 0 && q.Cursor == ""; early && errors.Is(err, CodeUnknownTopic) {
+					if n, err := strconv.ParseInt(q.Offset, 10, 64); err != nil || n < 0 {
+						q.Offset = Earliest // all its records come after this read has begun
+					}
+					if _, err = c.AwaitTopic(ctx, topic); err == nil {
+						list, err = c.Records(ctx, topic, partition, q)
+					}
+				}
 				return err
 			}); err != nil {
 				yield(Stored{}, cmp.Or(ctx.Err(), err))
@@ -212,7 +233,7 @@ func (c *Client) Read(ctx context.Context, topic string, partition int, r Read) 
 					return
 				}
 			}
-			if r.Wait == 0 && list.NextOffset >= list.HighWatermark {
+			if list.Closed || r.Wait == 0 && list.NextOffset >= list.HighWatermark {
 				return
 			}
 			q.Offset, q.Cursor = strconv.FormatInt(list.NextOffset, 10), list.Cursor
@@ -253,28 +274,33 @@ type BatchList struct {
 	NextOffset    int64         // where to go on
 	HighWatermark int64         // the offset of the next record that will be appended
 	Cursor        string        // for the next [Read]
+	Closed        bool          // the topic is closed, and this is its end
 }
 
 // ReadBatches is [Client.StoredBatches] with the cursor and the end of the partition. It is the fastest
 // way to read, because the server does not decode the records.
 func (c *Client) ReadBatches(ctx context.Context, topic string, partition int, r Read) (list BatchList, err error) {
 	var body []byte
-	a, err := c.do(ctx, call{
-		method: http.MethodGet, path: partitionPath(topic, partition, "records"),
-		header: http.Header{"Accept": {batch.ContentType + ", application/problem+json"}},
-		query:  r.query("offset"), extra: r.Wait,
-		fits: func() (err error) {
-			list.Batches, err = splitStored(body)
-			return err
-		},
-	}, &body)
+	var a answer
+	err = c.withUntilClosed(&r.UntilClosed, func() (err error) {
+		a, err = c.do(ctx, call{
+			method: http.MethodGet, path: partitionPath(topic, partition, "records"),
+			header: http.Header{"Accept": {batch.ContentType + ", application/problem+json"}},
+			query:  r.query("offset"), extra: r.Wait,
+			fits: func() (err error) {
+				list.Batches, err = splitStored(body)
+				return err
+			},
+		}, &body)
+		return err
+	})
 	if err != nil {
 		return list, err
 	}
 	var errs [3]error
 	list.NextOffset, errs[0] = strconv.ParseInt(a.header.Get("Next-Offset"), 10, 64)
 	list.HighWatermark, errs[1] = strconv.ParseInt(a.header.Get("High-Watermark"), 10, 64)
-	list.Cursor = a.header.Get("Next-Cursor")
+	list.Cursor, list.Closed = a.header.Get("Next-Cursor"), a.header.Get("Topic-Closed") == "true"
 	if from, err := strconv.ParseInt(r.Offset, 10, 64); err == nil && list.NextOffset < from { // as from a cache
 		errs[2] = fmt.Errorf("it ends before offset %d", from)
 	}

@@ -122,7 +122,9 @@ func (p *Producer) describe(name string, t *topic) {
 		d, err := p.client.Topic(p.ctx, name)
 		missing := errors.Is(err, CodeUnknownTopic)
 		if missing {
-			d.Partitions, err = p.autoCreated(err)
+			d.Partitions, err = p.autoCreated(name, err)
+		} else if err == nil && d.ClosedAt != "" {
+			d.Partitions, err = 0, topicClosed(name)
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -148,9 +150,12 @@ func (p *Producer) describe(name string, t *topic) {
 
 // autoCreated returns how many partitions a topic gets from its first append. If appends create no topics, it
 // returns unknown, the error of the topic's look-up.
-func (p *Producer) autoCreated(unknown error) (int, error) {
+func (p *Producer) autoCreated(name string, unknown error) (int, error) {
 	limits, err := p.client.Limits(p.ctx)
-	if err == nil && limits.AutoCreateTopics <= 0 {
+	switch {
+	case err == nil && isStream(&limits, name):
+		return 1, nil
+	case err == nil && limits.AutoCreateTopics <= 0:
 		err = unknown
 	}
 	return int(limits.AutoCreateTopics), err

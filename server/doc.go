@@ -26,9 +26,11 @@ package server
 
 //	@title			oncelog
 //	@version		1
-//	@description	An append-only, partitioned log over HTTP, where a retry never adds a record twice.
+//	@description	Kafka's idempotent producer, over plain HTTP: an append-only, partitioned log where a retry never adds a record twice.
 //	@description
-//	@description	**Start with an `Idempotency-Key`.** Create a topic with `PUT /topics/orders`. Send any body to `POST /topics/orders/records`, with a header such as `Idempotency-Key: order-17`. If you get no answer, send the same request again: it is stored only once, and the repeat is answered with `"duplicate": true`. Read with `GET /topics/orders/records`. For a webhook or a log shipper, `idempotencyKeyFrom` says where the idempotency key is.
+//	@description	**Start with an `Idempotency-Key`.** Create a topic with `PUT /topics/orders`. Send any body to `POST /topics/orders/records`, with a header such as `Idempotency-Key: order-17`. If you get no answer, send the same request again: it is stored only once, and the repeat is answered with `"duplicate": true`. Read with `GET /topics/orders/records`. For a log shipper, `idempotencyKeyFrom` says where the idempotency key is.
+//	@description
+//	@description	**Webhooks go to `/hooks/{topic}`.** Set the sender's preset and secret with `PUT /topics/{topic}/source`. Each event is then verified, and stored once under the sender's event id. A push delivers the records to your application, in order and with retries.
 //	@description
 //	@description	**For a stream of records, number them instead.** Get a producer id with `POST /producers`, and number your records in each partition from 0. Send the number of a batch's first record as `baseSeq`; the answer has the `baseSeq` of the next batch as `nextSeq`. Send a batch, wait for its answer, and only then number the next one.
 //	@description
@@ -41,16 +43,16 @@ package server
 //	@description	Every error is a problem (RFC 9457) with a `code`; `/problems` has a page for each code. A successful append means that the records are on disk. Integers are at most 2^53 − 1.
 //	@accept			json
 //	@BasePath		/
-//	@tag.name		topics
-//	@tag.description	Topics and their configuration
-//	@tag.name		producers
-//	@tag.description	Producer ids and the state of producers
 //	@tag.name		records
 //	@tag.description	Appending and reading records
-//	@tag.name		consumers
-//	@tag.description	Consumers: workers that share a topic, and their positions
+//	@tag.name		topics
+//	@tag.description	Topics and their configuration
 //	@tag.name		webhooks
 //	@tag.description	Signed webhooks into a topic, and pushes of its records to a URL
+//	@tag.name		consumers
+//	@tag.description	Consumers: workers that share a topic, and their positions
+//	@tag.name		producers
+//	@tag.description	Producer ids and the state of producers
 //	@tag.name		partitions
 //	@tag.description	Partitions, their segments and batches
 //	@tag.name		snapshots

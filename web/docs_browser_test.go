@@ -249,7 +249,10 @@ func (p *docsPage) tryOut(operation string) answer {
 }
 
 // tour are the operations that the page tells a newcomer to click.
-var tour = []string{"createTopic", "allocateProducer", "appendBatch", "appendBatch", "readRecords"}
+var tour = []string{"putTopic", "appendOneRecord", "appendOneRecord", "readTopic"}
+
+// numbered are those that store numbered records, which the other examples expect.
+var numbered = []string{"createTopic", "allocateProducer", "appendBatch", "appendBatch", "readRecords"}
 
 // some of the others are always tried: the first needs the producer id that the page has
 // allocated, the second makes what deleteSnapshot deletes.
@@ -268,7 +271,7 @@ var hooks = []string{
 // docsAll is for .ci/run: Swagger UI takes its time for each operation.
 var docsAll = flag.Bool("docs.all", false, "whether TestDocsExamplesWork tries every operation")
 
-// TestDocsExamplesWork clicks the tour and then other operations, in the order of the page, with
+// TestDocsExamplesWork stores numbered records and then clicks other operations, in the order of the page, with
 // nothing but the examples that are filled in, on a small screen. The server has been used
 // before: a topic has the name that the document gives, and somebody has producer 0.
 func TestDocsExamplesWork(t *testing.T) {
@@ -283,7 +286,7 @@ func TestDocsExamplesWork(t *testing.T) {
 		t.Errorf("shown are %v, not %v", shown, want)
 	}
 	var answers []answer
-	for _, operation := range tour {
+	for _, operation := range numbered {
 		a := p.tryOut(operation)
 		a.check(t, operation)
 		answers = append(answers, a)
@@ -298,7 +301,7 @@ func TestDocsExamplesWork(t *testing.T) {
 		t.Errorf("read: %s", read)
 	}
 	rest := slices.DeleteFunc(shown, func(operation string) bool {
-		return operation == "events" || slices.Contains(slices.Concat(tour, hooks, last), operation) ||
+		return operation == "events" || slices.Contains(slices.Concat(numbered, hooks, last), operation) ||
 			!*docsAll && !slices.Contains(some, operation)
 	})
 	topic := eval[string](p, `document.querySelector("#topic").textContent`)
@@ -307,8 +310,6 @@ func TestDocsExamplesWork(t *testing.T) {
 	}
 	for _, operation := range rest {
 		switch operation {
-		case "describeKey":
-			p.send(http.MethodPost, "/topics/"+topic+"/records", "{}", http.Header{"Idempotency-Key": {"order-17"}})
 		case "receiveWebhook":
 			p.mu.Lock()
 			p.refused = "401 (Unauthorized)"
@@ -378,15 +379,37 @@ func operations(t *testing.T) []string {
 	return all
 }
 
+// TestDocsOnAPhone: appending one record is the first operation, it is on the first two screens, and the tour works.
+func TestDocsOnAPhone(t *testing.T) {
+	testrun.Long(t)
+	p := openDocs(t)
+	const height = 664 // what a browser leaves of a phone's screen
+	p.screen(390, height)
+	p.open()
+	first := eval[struct {
+		ID     string
+		Bottom float64
+	}](p, `({ID: document.querySelector(".opblock").id, Bottom: document.querySelector(".opblock").getBoundingClientRect().bottom})`)
+	if !strings.HasSuffix(first.ID, "-appendOneRecord") || first.Bottom > 2*height {
+		t.Errorf("the first operation is %+v", first)
+	}
+	for i, want := range []string{`"partitions"`, `"duplicate": false`, `"duplicate": true`, `"order": 17`} {
+		a := p.tryOut(tour[i])
+		if a.check(t, tour[i]); !strings.Contains(a.Body, want) {
+			t.Errorf("%s lacks %s: %s", tour[i], want, a.Body)
+		}
+	}
+}
+
 // TestDocsTour follows the links of the page with the mouse.
 func TestDocsTour(t *testing.T) {
 	testrun.Long(t)
 	p := openDocs(t)
 	p.screen(1280, 900)
 	p.open()
-	for _, operation := range []string{"createTopic", "readRecords"} {
+	for _, operation := range []string{"putTopic", "readTopic", "receiveWebhook"} {
 		p.do(
-			chromedp.ScrollIntoView(chromedp.ID("tour")),
+			chromedp.ScrollIntoView(chromedp.CSS("h1")),
 			chromedp.Click(chromedp.CSS(`a[href$="/`+operation+`"]`), chromedp.NodeVisible),
 		)
 		p.until(`document.querySelector('.opblock.is-open[id$="-` + operation + `"] .try-out__btn')`)

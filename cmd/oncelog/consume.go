@@ -19,7 +19,7 @@ type consumeCmd struct {
 	partitionsOf
 	From         string `default:"earliest" placeholder:"OFFSET" help:"Where to start: earliest, latest, an offset, -N for the last N records of each partition, or a time such as 2026-01-02T03:04:05Z. Default ${default}. A new --consumer cannot start at an offset."`
 	Limit        int    `short:"n" placeholder:"N" help:"Stop after N records."`
-	Follow       bool   `short:"f" help:"At the end, wait for new records."`
+	Follow       bool   `short:"f" help:"At the end, wait for new records, until the topic is closed."`
 	Output       string `short:"o" default:"value" enum:"value,json" placeholder:"FORMAT" help:"value: only the values, one per line. json: whole records, which produce --input json can read. Default ${default}."`
 	KeySeparator string `short:"k" placeholder:"S" help:"Print the key and S before each value."`
 	Offsets      bool   `help:"Print partition and offset before each record, separated by tabs."`
@@ -56,11 +56,28 @@ func (c *consumeCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 	case c.Follow && c.Partition == nil:
 		read = c.follow
 	}
-	err := read(ctx, client, p)
+	err := c.awaitTopic(ctx, client)
+	if err == nil {
+		err = read(ctx, client, p)
+	}
 	if errors.Is(err, errEnough) || c.Follow && errors.Is(err, context.Canceled) {
 		return nil // being interrupted is how following ends
 	}
 	return err
+}
+
+// awaitTopic lets a follower come before the writer of a topic under a stream prefix. All records are then new to it.
+func (c *consumeCmd) awaitTopic(ctx context.Context, client *producer.Client) error {
+	if !c.Follow {
+		return nil
+	}
+	return c.retry(ctx, func() error {
+		waited, err := client.AwaitTopic(ctx, c.Topic)
+		if offset, errOffset := strconv.ParseInt(c.From, 10, 64); waited && (errOffset != nil || offset < 0) {
+			c.From = producer.Earliest
+		}
+		return err
+	})
 }
 
 // share reads as one of the workers of a consumer.
@@ -79,10 +96,10 @@ func (c *consumeCmd) share(ctx context.Context, client *producer.Client, p *prin
 	})
 }
 
-// follow prints the records of all partitions, and then new ones.
+// follow prints the records of all partitions, and then new ones until the topic is closed.
 func (c *consumeCmd) follow(ctx context.Context, client *producer.Client, p *printer) error {
 	const longPoll = 5 * time.Second // a longer one would notice new partitions late
-	read := producer.Read{Offset: c.From, Limit: 10_000, Base64: c.Output != outputJSON}
+	read := producer.Read{Offset: c.From, Limit: 10_000, Base64: c.Output != outputJSON, UntilClosed: true}
 	if c.Limit > 0 {
 		read.Limit = min(read.Limit, c.Limit)
 	}
@@ -107,7 +124,7 @@ func (c *consumeCmd) follow(ctx context.Context, client *producer.Client, p *pri
 		if err == nil {
 			err = p.print(records)
 		}
-		if err != nil {
+		if err != nil || list.Closed {
 			return err
 		}
 		if len(records) == 0 && time.Since(asked) < read.Wait/2 {
@@ -144,6 +161,9 @@ func (c *consumeCmd) partitions(ctx context.Context, client *producer.Client, p 
 			return err
 		}
 	}
+	if c.Follow {
+		return nil // it has seen the end of the closed topic, which may have expired since
+	}
 	return c.retry(ctx, func() error {
 		now, err := client.Topic(ctx, c.Topic)
 		if err == nil && now.ID != topic.ID {
@@ -153,10 +173,10 @@ func (c *consumeCmd) partitions(ctx context.Context, client *producer.Client, p 
 	})
 }
 
-// partition prints one partition: up to its end at the start, or for ever.
+// partition prints one partition: up to its end at the start, or until the topic is closed.
 func (c *consumeCmd) partition(ctx context.Context, client *producer.Client, at *openapi.Partition, offset int64, p *printer) error {
 	const longPoll = 25 * time.Second
-	read := producer.Read{Limit: 10_000}
+	read := producer.Read{Limit: 10_000, UntilClosed: true}
 	next := readValues
 	if c.Output == outputJSON {
 		next = readRecords
@@ -182,6 +202,9 @@ func (c *consumeCmd) partition(ctx context.Context, client *producer.Client, at 
 		if err != nil {
 			return fmt.Errorf("partition %d at offset %d: %w", at.Partition, offset, err)
 		}
+		if page.closed {
+			return nil
+		}
 		if page.next == offset && time.Since(asked) < read.Wait/2 {
 			pause(ctx, 200*time.Millisecond) // a stopping server or a proxy has ended the long poll early
 		}
@@ -198,6 +221,7 @@ type readPage struct {
 	records             []producer.Stored
 	next, highWatermark int64
 	cursor              string
+	closed              bool // this is the end of a closed topic
 }
 
 // between returns the records with offsets from first to end − 1.
@@ -211,7 +235,7 @@ func (p *readPage) between(first, end int64) []producer.Stored {
 // readRecords fills a page with whole records, as the server writes them in JSON.
 func readRecords(ctx context.Context, client *producer.Client, at *openapi.Partition, read producer.Read, p *readPage) error {
 	list, err := client.Records(ctx, at.Topic, at.Partition, read)
-	*p = readPage{p.records[:0], list.NextOffset, list.HighWatermark, list.Cursor}
+	*p = readPage{p.records[:0], list.NextOffset, list.HighWatermark, list.Cursor, list.Closed}
 	for i := 0; i < len(list.Records) && err == nil; i++ {
 		var r producer.Stored
 		r, err = producer.ParseRecord(at.Topic, at.Partition, &list.Records[i])
@@ -227,7 +251,7 @@ func readValues(ctx context.Context, client *producer.Client, at *openapi.Partit
 	if err != nil {
 		return err
 	}
-	*p = readPage{p.records[:0], list.NextOffset, list.HighWatermark, list.Cursor}
+	*p = readPage{p.records[:0], list.NextOffset, list.HighWatermark, list.Cursor, list.Closed}
 	for _, b := range list.Batches {
 		records, err := batch.NewReader(b.Bytes)
 		if err != nil {

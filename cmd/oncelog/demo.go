@@ -23,7 +23,7 @@ type demoCmd struct {
 }
 
 func (demoCmd) Help() string {
-	return `Starts a server in a temporary directory, with clients that do everything that happens in real life: they send batches twice or in the wrong order, leave gaps and fill them, use a name that another one has taken, write to several topics at once, and read too slowly. Signed webhooks arrive, some of them twice, and are pushed to a program that is down now and then. Open the status page to watch. Ctrl-C stops the demo and deletes its data.`
+	return `Starts a server in a temporary directory, with clients that do everything that happens in real life: they send batches twice or in the wrong order, leave gaps and fill them, use a name that another one has taken, write to several topics at once, and read too slowly. Signed webhooks arrive, some of them twice, and are pushed to a program that is down now and then. It refuses one of them, which becomes a dead letter that you can resend. Open the status page to watch. Ctrl-C stops the demo and deletes its data.`
 }
 
 func (c *demoCmd) Run(ctx context.Context, std *stdio) (err error) {
@@ -76,11 +76,11 @@ func visit(ctx context.Context, std *stdio, url string) error {
 
     oncelog consume orders --url %[1]s --follow
     curl %[1]s/topics/orders/records -d '{"order":"mine"}'
-    oncelog source find invoices evt_1 --url %[1]s
-    oncelog push show invoices accounting --url %[1]s
+    oncelog story invoices %[2]s --url %[1]s
+    oncelog push resend invoices accounting --all --url %[1]s
 
 Ctrl-C stops the demo and deletes its data.
-`, url)
+`, url, refusedEvent)
 	return traffic(ctx, client, url)
 }
 
@@ -100,7 +100,7 @@ func freeAddress(ctx context.Context, address string) (string, error) {
 
 // traffic runs the clients until ctx ends.
 func traffic(ctx context.Context, client *producer.Client, url string) error {
-	for topic, partitions := range map[string]int{"orders": 3, "payments": 1, "sensors": 1, "invoices": 1} {
+	for topic, partitions := range map[string]int{"orders": 3, "payments": 1, "sensors": 1, "invoices": 1, "invoices-failed": 1} {
 		if _, _, err := client.PutTopic(ctx, topic, openapi.PutTopicRequest{Partitions: &partitions}); err != nil {
 			return err
 		}

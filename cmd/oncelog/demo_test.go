@@ -9,13 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // TestDemo: the demo shows duplicates, held batches, a gap, a fenced producer, transactions, a consumer
-// that lags, a repeated webhook, and a push that fails and recovers. It takes another port if its own is
-// taken, and leaves nothing behind.
+// that lags, a repeated webhook, a push that fails and recovers, and a dead letter that can be resent. It takes
+// another port if its own is taken, and leaves nothing behind.
 func TestDemo(t *testing.T) {
 	testrun.Long(t)
 	g := newGateway(t) // has the port
@@ -61,6 +62,13 @@ func TestDemo(t *testing.T) {
 	billing, err2 := client.Consumer(ctx, "orders", "billing")
 	if err != nil || err2 != nil || payments.NextOffset == 0 || billing.Lag == 0 {
 		t.Errorf("%+v, %v, %+v, %v", payments, err, billing, err2)
+	}
+	letters, err := client.DeadLetters(ctx, "invoices", "accounting", producer.Page{})
+	if err != nil || letters.Open != 1 || letters.Items[0].Answer == nil {
+		t.Fatalf("%+v, %v", letters, err)
+	}
+	if resent, err := client.Resend(ctx, "invoices", "accounting", 0, letters.Items[0].Offset); err != nil || resent.Result != openapi.ResendAccepted {
+		t.Errorf("%+v, %v", resent, err)
 	}
 	if err := cmd.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)

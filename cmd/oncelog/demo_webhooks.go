@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -23,6 +24,8 @@ const (
 	demoTarget = "127.0.0.1"
 	// That program is down from downFrom to downUntil of every downEvery.
 	downFrom, downUntil, downEvery = 5 * time.Second, 30 * time.Second, 4 * time.Minute
+	// It refuses refusedEvent demoAttempts times, after which the push gives the event up.
+	refusedEvent, demoAttempts = "evt_0", 2
 )
 
 // webhookTraffic adds two clients to a group: one that sends signed webhooks to the topic invoices, and one that the
@@ -50,6 +53,7 @@ func webhookTraffic(ctx context.Context, group *errgroup.Group, client *producer
 	group.Go(every(ctx, time.Second, func(n int) error { return invoicePaid(ctx, stripe, url+"/hooks/invoices", n) }))
 	_, err = client.PutPush(ctx, "invoices", "accounting", openapi.PushRequest{
 		URL: "http://" + socket.Addr().String() + "/events", Secrets: secrets, MaxDelayMs: new(int64(8000)),
+		DeadLetterTopic: "invoices-failed", MaxAttempts: new(demoAttempts),
 	})
 	return err
 }
@@ -77,15 +81,21 @@ func invoicePaid(ctx context.Context, stripe *signature.Scheme, hook string, n i
 	return send()
 }
 
-// oftenDown returns a receiver that checks signatures, and regularly answers 503 for a while.
+// oftenDown returns a receiver that checks signatures, and regularly answers 503 for a while. It accepts
+// refusedEvent only when that is resent, and then at any time.
 func oftenDown(scheme *signature.Scheme, began time.Time) http.HandlerFunc {
+	var refusals atomic.Int64
 	return func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 1<<20))
 		switch at := time.Since(began) % downEvery; {
-		case at >= downFrom && at < downUntil:
-			w.WriteHeader(http.StatusServiceUnavailable)
 		case err != nil || scheme.Verify(&signature.Request{Header: r.Header, Body: body}, time.Now()) != nil:
 			w.WriteHeader(http.StatusUnauthorized)
+		case bytes.Contains(body, []byte(`"`+refusedEvent+`"`)):
+			if refusals.Add(1) <= demoAttempts {
+				http.Error(w, "invoice 1000 is not in the books yet", http.StatusUnprocessableEntity)
+			}
+		case at >= downFrom && at < downUntil:
+			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	}
 }

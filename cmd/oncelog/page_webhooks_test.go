@@ -149,18 +149,11 @@ func TestPageFindsEventsWithoutAdmin(t *testing.T) {
 	newHookSender(t, "standard").expect(http.StatusOK, g.url+"/hooks/payments", "evt_1", paid, time.Now())
 	p := openPage(t, g)
 	p.refusals.Store(true)
-	useToken := func(scope string) {
-		token := g.token("--scope", scope, "--name", scope)
-		p.untilText("#sentence", "This server wants a token.")
-		eval[string](p, `document.querySelector("#token").value = "`+token+`"`)
-		p.click("main form button")
-		p.untilText("#live", "live")
-	}
-	useToken("consume")
+	p.useToken(g.token("--scope", "consume", "--name", "consume"))
 	p.visit("#/topics/payments", "payments – oncelog")
 	p.until(`document.querySelector(".needs-admin").checkVisibility()`)
 	p.findEvent("evt_1", " arrived on ")
 	p.click(".needs-admin button")
-	useToken("admin")
+	p.useToken(g.token("--scope", "admin", "--name", "admin"))
 	p.untilText(`[data-fact="Preset"]`, "standard")
 }

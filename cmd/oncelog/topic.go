@@ -21,6 +21,7 @@ type topicCmd struct {
 	List     topicListCmd     `cmd:"" help:"List topics."`
 	Describe topicDescribeCmd `cmd:"" help:"Show a topic and its partitions."`
 	Trim     topicTrimCmd     `cmd:"" help:"Delete the oldest records of a topic."`
+	Close    topicCloseCmd    `cmd:"" help:"End a topic for good: it takes no more records, and its followers stop at its end."`
 	Delete   topicDeleteCmd   `cmd:"" help:"Delete a topic with all its records and producer state."`
 }
 
@@ -73,14 +74,20 @@ func writeTopics(std *stdio, o output, topics ...openapi.Topic) error {
 		return writeItems(std, o, topics, "")
 	}
 	rows := make([]described, len(topics))
-	members := "name partitions createdAt settings"
+	var totals, closed, expires string // columns that only some topics have
 	for i, t := range topics {
 		rows[i] = described{t, settings(t.TopicSettings)}
 		if t.Totals != nil {
-			members = "name partitions totals.records totals.bytes createdAt settings"
+			totals = " totals.records totals.bytes"
+		}
+		if t.ClosedAt != "" {
+			closed = " closedAt"
+		}
+		if t.ExpiresAt != "" {
+			expires = " expiresAt"
 		}
 	}
-	return writeItems(std, o, rows, members)
+	return writeItems(std, o, rows, "name partitions"+totals+" createdAt"+closed+expires+" settings")
 }
 
 type topicCreateCmd struct {
@@ -263,6 +270,20 @@ func (c *topicTrimCmd) Run(ctx context.Context, std *stdio, client *producer.Cli
 		p.EarliestOffset = trimmed.EarliestOffset
 	}
 	return writeItems(std, c.output, partitions, "partition earliestOffset nextOffset")
+}
+
+type topicCloseCmd struct {
+	Topic string `arg:"" help:"The topic."`
+	output
+	remote
+}
+
+func (c *topicCloseCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+	topic, err := client.CloseTopic(ctx, c.Topic)
+	if err != nil {
+		return err
+	}
+	return writeTopics(std, c.output, topic)
 }
 
 type topicDeleteCmd struct {

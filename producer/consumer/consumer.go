@@ -65,8 +65,8 @@ type Consumer struct {
 }
 
 const (
-	// longPoll is below the idle limits that proxies commonly have.
-	longPoll = 25 * time.Second
+	// longPoll is how late an idle worker may notice that its topic was closed, which does not end a claim's wait.
+	longPoll = 5 * time.Second
 	// maxBytes limits the records of a claim. If many workers share a slow line, their leases would otherwise end
 	// before the records have arrived.
 	maxBytes = 256 << 10
@@ -79,9 +79,13 @@ type fencedError struct{ error }
 
 func (e fencedError) Unwrap() error { return e.error }
 
+// errFinished ends all workers when one learns that the consumer has committed all of a closed topic.
+var errFinished = errors.New("consumer: finished")
+
 // Run calls handle with records of one partition at a time, and commits them when it returns
 // nil. It stops when handle or the commit fails, with that error, or when ctx ends. The context of
-// handle also ends when the partition is lost to another worker.
+// handle also ends when the partition is lost to another worker. Run returns nil when the topic is
+// closed and all of it is committed. It waits for a missing topic as [producer.Client.AwaitTopic] does.
 func (c Consumer) Run(ctx context.Context, client *producer.Client, handle func(ctx context.Context, records []producer.Stored) error) error {
 	return c.run(ctx, client, func(ctx context.Context, w *worker, claim *producer.Claim) error {
 		if err := w.hold(ctx, claim, handle); err != nil {
@@ -202,14 +206,18 @@ func (c Consumer) run(ctx context.Context, client *producer.Client, do func(cont
 		w := &worker{Consumer: c, client: client}
 		group.Go(func() error { return w.loop(working, do) })
 	}
-	return cmp.Or(group.Wait(), ctx.Err())
+	err := group.Wait()
+	if errors.Is(err, errFinished) {
+		return nil
+	}
+	return cmp.Or(err, ctx.Err())
 }
 
 // loop claims and works until ctx ends or something fails for good.
 func (w *worker) loop(ctx context.Context, do func(context.Context, *worker, *producer.Claim) error) error {
 	defer w.leave(ctx)
 	q := openapi.ClaimRequest{
-		Member: w.Member, From: w.From,
+		Member: w.Member, From: w.From, UntilClosed: true,
 		WaitMs: new(longPoll.Milliseconds()), TTLMs: new(w.Lease.Milliseconds()), MaxBytes: new(maxBytes),
 	}
 	// If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end has
@@ -221,14 +229,22 @@ func (w *worker) loop(ctx context.Context, do func(context.Context, *worker, *pr
 	if w.MaxRecords != 0 {
 		q.Limit = &w.MaxRecords
 	}
-	for ctx.Err() == nil {
+	for first := true; ctx.Err() == nil; first = false {
 		var claims []producer.Claim
 		if err := w.Retry(ctx, func() (err error) {
-			claims, err = w.claim(ctx, q)
+			if claims, err = w.claim(ctx, q); first && errors.Is(err, producer.CodeUnknownTopic) {
+				w.From, q.From = producer.Earliest, producer.Earliest // all its records come after this worker's start
+				if _, err = w.client.AwaitTopic(ctx, w.Topic); err == nil {
+					claims, err = w.claim(ctx, q)
+				}
+			}
 			return err
 		}); err != nil {
 			if ctx.Err() != nil {
 				break
+			}
+			if errors.Is(err, producer.CodeTopicClosed) {
+				return errFinished
 			}
 			return err
 		}

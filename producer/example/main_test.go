@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -15,39 +16,60 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestExample runs the program as written, but for the address.
-func TestExample(t *testing.T) {
+// run runs a program as written, but for the address, and returns a client of its server.
+func run(t *testing.T, source, want string) *producer.Client {
+	t.Helper()
 	testrun.Long(t)
-	s, err := server.New(server.Options{})
+	s, err := server.New(server.Options{AutoCreateTopics: 1, StreamPrefixes: []openapi.StreamPrefix{{Prefix: "chat."}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.Serve(memory.Open(memory.Options{}))
 	ts := httptest.NewServer(s)
-	defer ts.Close()
+	t.Cleanup(ts.Close)
 	c, err := producer.NewClient(ts.URL)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.CloseIdleConnections()
-	if _, _, err := c.PutTopic(t.Context(), "orders", openapi.PutTopicRequest{}); err != nil {
+	t.Cleanup(c.CloseIdleConnections)
+	program := filepath.Join(t.TempDir(), "main.go")
+	if err := os.WriteFile(program, []byte(strings.Replace(source, "http://127.0.0.1:8080", ts.URL, 1)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	source, err := os.ReadFile("main.go")
+	if out, err := exec.CommandContext(t.Context(), "go", "run", program).CombinedOutput(); err != nil || string(out) != want {
+		t.Fatalf("%v, printed %q, want %q", err, out, want)
+	}
+	return c
+}
+
+func read(t *testing.T, file string) string {
+	t.Helper()
+	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	program := filepath.Join(t.TempDir(), "main.go")
-	text := strings.Replace(string(source), "http://127.0.0.1:8080", ts.URL, 1)
-	if err := os.WriteFile(program, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	out, err := exec.CommandContext(t.Context(), "go", "run", program).CombinedOutput()
-	if want := "0 anna {\"order\":17}\n"; err != nil || string(out) != want {
-		t.Errorf("%v, printed %q, want %q", err, out, want)
-	}
+	return string(text)
+}
+
+func TestExample(t *testing.T) {
+	c := run(t, read(t, "main.go"), "0 anna {\"order\":17}\n")
 	list, err := c.Records(t.Context(), "orders", 0, producer.Read{})
 	if err != nil || len(list.Records) != 1 || string(list.Records[0].Value) != `{"order":17}` {
 		t.Errorf("other clients do not read the value as JSON: %+v, %v", list.Records, err)
 	}
+}
+
+// TestGuide runs the code of the guide to the Go client, from top to bottom.
+func TestGuide(t *testing.T) {
+	var program strings.Builder
+	program.WriteString(`package main
+import ("context"; "fmt"; "github.com/oncelog/oncelog/producer"; "github.com/oncelog/oncelog/producer/consumer")
+func check(err error) { if err != nil { panic(err) } }
+func main() {
+ctx := context.Background()
+`)
+	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read(t, "../../docs/go.md"), -1) {
+		program.WriteString(block[1])
+	}
+	run(t, program.String()+"}", "stored at 0\n{\"order\":17}\narchived 1\n")
 }

@@ -7,8 +7,16 @@ const root = new URL(".", location.href).pathname.slice(0, -1);
 // Create first and delete last, so that the examples work from top to bottom.
 const methodOrder = ["post", "get", "put", "patch", "delete"];
 
-function byMethod(a, b) {
-  return methodOrder.indexOf(a.get("method")) - methodOrder.indexOf(b.get("method"));
+// These come before all others of their section: they are what a newcomer looks for.
+const mainPath = ["appendOneRecord", "readTopic", "putTopic", "putSource", "receiveWebhook", "putPush"];
+
+function rank(operation) {
+  const at = mainPath.indexOf(operation.getIn(["operation", "operationId"]));
+  return at < 0 ? mainPath.length : at;
+}
+
+function byUse(a, b) {
+  return rank(a) - rank(b) || methodOrder.indexOf(a.get("method")) - methodOrder.indexOf(b.get("method"));
 }
 
 // Swagger UI shows an answer when it has ended. The event stream never ends.
@@ -59,6 +67,8 @@ function use(pid, part = spec) {
 async function show() {
   spec = JSON.parse((await (await fetch(`${root}/openapi-3.0.json`)).text()).replaceAll('"orders"', JSON.stringify(topic)));
   spec.servers[0].url = root || "/"; // even if the proxy does not tell the server its prefix
+  // Swagger UI fills in only the examples of parameters, and the document gives optional ones none.
+  spec.paths["/topics/{topic}/records"].post.parameters.find((p) => p.name === "Idempotency-Key").example = "order-17";
   document.getElementById("topic").textContent = topic;
   const ui = SwaggerUIBundle({
     spec,
@@ -70,7 +80,7 @@ async function show() {
     queryConfigEnabled: false, // a link must not make this page show another document
     deepLinking: true,
     docExpansion: "list",
-    operationsSorter: byMethod,
+    operationsSorter: byUse,
     defaultModelsExpandDepth: -1, // the schemas are shown with the operations
     syntaxHighlight: { activated: false },
     displayRequestDuration: true,

@@ -6,13 +6,14 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt"
 )
 
 // Topics makes topics of some partitions in a new directory, and serves them by HTTP/1.1 and
-// HTTP/2 until the test ends.
+// HTTP/2 until the test ends. The server has the stream prefix "chat.".
 func Topics(tb testing.TB, partitions int, names ...string) (url string) {
 	tb.Helper()
 	st, err := bolt.Open(tb.TempDir(), bolt.Options{DiskReserve: -1})
@@ -29,7 +30,7 @@ func Topics(tb testing.TB, partitions int, names ...string) (url string) {
 			tb.Fatal(err)
 		}
 	}
-	s, err := server.New(server.Options{})
+	s, err := server.New(server.Options{StreamPrefixes: []openapi.StreamPrefix{{Prefix: "chat."}}})
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -1,0 +1,159 @@
+package producer
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+// This file is about topics that end: they are created by their first append, closed, and deleted.
+
+// CloseTopic closes a topic for good: it takes no more records, and its followers stop at its end. Repeating it
+// changes nothing. [Producer.CloseTopic] first sends what is waiting.
+func (c *Client) CloseTopic(ctx context.Context, name string) (topic openapi.Topic, err error) {
+	err = c.endTopic(name, true, func() (err error) {
+		topic, err = send[openapi.Topic](ctx, c, http.MethodPost, path("topics", name, "close"), nil)
+		return err
+	})
+	return topic, err
+}
+
+// endTopic runs a request that closes or deletes a topic. If it succeeds, the client's producer forgets the topic.
+func (c *Client) endTopic(name string, closing bool, request func() error) error {
+	if c.producer == nil {
+		return request()
+	}
+	idle := c.producer.idleSenders(name)
+	err := request()
+	if err == nil {
+		c.producer.forget(name, closing, idle)
+	}
+	return err
+}
+
+// Ticket returns a ticket with which a browser can follow a topic at /topics/NAME/records without a token. It lasts
+// for ttl, from a second to a week; 0 means an hour.
+func (c *Client) Ticket(ctx context.Context, topic string, ttl time.Duration) (openapi.Ticket, error) {
+	r := openapi.TicketRequest{Path: path("topics", topic, "records")}
+	if ttl != 0 {
+		r.TTLMs = new(ttl.Milliseconds())
+	}
+	return send[openapi.Ticket](ctx, c, http.MethodPost, path("tickets"), r)
+}
+
+// AwaitTopic returns when a topic exists. It waits only for a topic under one of the server's stream prefixes, whose
+// followers may come before its writer; any other missing topic is [CodeUnknownTopic]. waited is also valid with an error.
+func (c *Client) AwaitTopic(ctx context.Context, topic string) (waited bool, err error) {
+	const longPoll = 25 * time.Second
+	if _, err = c.Topic(ctx, topic); !errors.Is(err, CodeUnknownTopic) {
+		return false, err
+	}
+	limits, errLimits := c.Limits(ctx)
+	if errLimits != nil {
+		return false, errLimits
+	}
+	if !isStream(&limits, topic) {
+		return false, err
+	}
+	for {
+		asked := time.Now()
+		_, err = c.TopicRecords(ctx, topic, Read{Limit: 1, Wait: longPoll, UntilClosed: true})
+		if !errors.Is(err, CodeUnknownTopic) {
+			return true, err
+		}
+		if time.Since(asked) < longPoll/2 && !sleep(ctx, emptyPause) { // a stopping server ends the wait early
+			return true, ctx.Err()
+		}
+	}
+}
+
+// isStream reports whether a topic's name has one of the server's stream prefixes.
+func isStream(limits *openapi.Limits, topic string) bool {
+	return slices.ContainsFunc(limits.StreamPrefixes, func(s openapi.StreamPrefix) bool { return strings.HasPrefix(topic, s.Prefix) })
+}
+
+// withUntilClosed runs a request that may have the parameter untilClosed. Release 0.3 and older ones refuse it, and
+// have no closed topics, so they are asked again without it.
+func (c *Client) withUntilClosed(untilClosed *bool, request func() error) error {
+	*untilClosed = *untilClosed && !c.lacksClosing.Load()
+	err := request()
+	if *untilClosed && errors.Is(err, CodeMalformedRequest) && strings.Contains(err.Error(), "untilClosed") {
+		c.lacksClosing.Store(true)
+		*untilClosed = false
+		return request()
+	}
+	return err
+}
+
+// CloseTopic waits until the records that were sent to a topic have their outcomes, and then closes it, with
+// retries until ctx ends. The producer keeps nothing for the topic afterwards.
+//
+// If one of the topic's records has failed, it returns that error and leaves the topic open, because followers
+// would take what is stored for the whole stream. Calling it again closes the topic all the same.
+func (p *Producer) CloseTopic(ctx context.Context, name string) error {
+	senders := p.sendersOf(name)
+	if err := flush(ctx, senders); err != nil {
+		return err
+	}
+	var failure error
+	for _, w := range senders {
+		if e := w.failure.Swap(nil); e != nil {
+			failure = e
+		}
+	}
+	if failure != nil {
+		return failure
+	}
+	return retry(ctx, p.cfg.backoff, func() error {
+		_, err := p.client.CloseTopic(ctx, name)
+		return err
+	})
+}
+
+// sendersOf returns the senders of a topic's partitions.
+func (p *Producer) sendersOf(topic string) []*partition {
+	return slices.DeleteFunc(p.everyPartition(), func(w *partition) bool { return w.topic != topic })
+}
+
+// idleSenders returns the senders of a topic whose records all have an outcome, with the number of those records.
+func (p *Producer) idleSenders(topic string) map[*partition]int64 {
+	idle := map[*partition]int64{}
+	for _, w := range p.sendersOf(topic) {
+		w.mu.Lock()
+		if len(w.pending) == 0 {
+			idle[w] = w.taken
+		}
+		w.mu.Unlock()
+	}
+	return idle
+}
+
+// forget drops what the producer keeps for a topic that was closed or deleted. A sender that has worked meanwhile
+// stays: it may have written to a new topic of the same name, where its sequences must go on.
+func (p *Producer) forget(topic string, closed bool, idle map[*partition]int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for w, taken := range idle {
+		w.mu.Lock()
+		if w.taken == taken && p.partitions[w.place] == w {
+			w.retired.Store(true)
+			w.nudge()
+			delete(p.partitions, w.place)
+		}
+		w.mu.Unlock()
+	}
+	maps.DeleteFunc(p.starts, func(at place, _ start) bool { return at.topic == topic && p.partitions[at] == nil })
+	delete(p.topics, topic)
+	delete(p.sources, topic)
+	p.hasClosed = p.hasClosed || closed
+}
+
+func topicClosed(name string) *Error {
+	return &Error{Code: CodeTopicClosed, Outcome: openapi.NotApplied, Detail: "the topic " + name + " is closed"}
+}

@@ -1,0 +1,147 @@
+package producer_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/producer/internal/served"
+)
+
+// streamProducer returns a producer for a server with the stream prefix "chat.", and a context with a deadline.
+func streamProducer(t *testing.T, options ...producer.Option) (context.Context, *producer.Producer) {
+	t.Helper()
+	p, err := producer.New(served.Topics(t, 1), options...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = p.Close(context.Background()) })
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	t.Cleanup(cancel)
+	return ctx, p
+}
+
+func TestFollowerComesEarlyAndSeesTheEnd(t *testing.T) {
+	t.Parallel()
+	waiting := make(chan struct{})
+	announce := sync.OnceFunc(func() { close(waiting) })
+	transport := new(http.Transport)
+	defer transport.CloseIdleConnections()
+	ctx, p := streamProducer(t, producer.WithLinger(time.Minute), producer.WithTransport(roundTrip(func(r *http.Request) (*http.Response, error) {
+		if r.URL.Query().Has("waitMs") {
+			announce()
+		}
+		return transport.RoundTrip(r)
+	})))
+	var got []string
+	var follower sync.WaitGroup
+	follower.Go(func() {
+		for r, err := range p.Client().Read(ctx, "chat.1", 0, producer.Read{Offset: producer.Latest, Wait: time.Minute}) {
+			if got = append(got, string(r.Value)); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+	<-waiting
+	want := []string{"Hel", "lo"}
+	for _, piece := range want {
+		p.Send(ctx, producer.Record{Topic: "chat.1", Value: []byte(piece)})
+	}
+	if err := p.CloseTopic(ctx, "chat.1"); err != nil {
+		t.Fatal(err)
+	}
+	if follower.Wait(); !slices.Equal(got, want) {
+		t.Errorf("the follower got %q", got)
+	}
+	if _, err := p.Client().AwaitTopic(ctx, "other"); !errors.Is(err, producer.CodeUnknownTopic) {
+		t.Errorf("a topic without the prefix: %v", err)
+	}
+}
+
+// The producer has forgotten its sequences, so the server would take the same record for a retry of the first.
+func TestSendAfterCloseIsRefused(t *testing.T) {
+	t.Parallel()
+	ctx, p := streamProducer(t)
+	record := producer.Record{Topic: "chat.1", Partition: new(0), Value: []byte("same")}
+	p.Send(ctx, record)
+	if err := p.CloseTopic(ctx, "chat.1"); err != nil {
+		t.Fatal(err)
+	}
+	for _, record.Partition = range []*int{new(0), nil} {
+		if ack, err := p.Send(ctx, record).Wait(ctx); !errors.Is(err, producer.CodeTopicClosed) {
+			t.Errorf("got %+v, %v", ack, err)
+		}
+	}
+	if n := p.Remembered(); n != 0 {
+		t.Errorf("it keeps %d things", n)
+	}
+}
+
+func TestDeletedTopicIsForgotten(t *testing.T) {
+	t.Parallel()
+	ctx, p := streamProducer(t)
+	for range 2 {
+		if _, _, err := p.Client().PutTopic(ctx, "jobs", openapi.PutTopicRequest{}); err != nil {
+			t.Fatal(err)
+		}
+		if ack, err := p.Send(ctx, producer.Record{Topic: "jobs", Value: []byte("same")}).Wait(ctx); err != nil || ack.Offset != 0 || ack.Duplicate {
+			t.Fatalf("got %+v, %v", ack, err)
+		}
+		if err := p.Client().DeleteTopic(ctx, "jobs"); err != nil || p.Remembered() != 0 {
+			t.Fatalf("%v; it keeps %d things", err, p.Remembered())
+		}
+	}
+}
+
+func TestStreamWithAFailedRecordStaysOpen(t *testing.T) {
+	t.Parallel()
+	ctx, p := streamProducer(t)
+	p.Send(ctx, producer.Record{Topic: "chat.1", Value: []byte("fits")})
+	p.Send(ctx, producer.Record{Topic: "chat.1", Value: make([]byte, 2<<20)})
+	if err := p.CloseTopic(ctx, "chat.1"); !errors.Is(err, producer.CodeTooLarge) {
+		t.Fatalf("got %v", err)
+	}
+	if topic, err := p.Client().Topic(ctx, "chat.1"); err != nil || topic.ClosedAt != "" {
+		t.Fatalf("got %+v, %v", topic, err)
+	}
+	if err := p.CloseTopic(ctx, "chat.1"); err != nil {
+		t.Errorf("the second time: %v", err)
+	}
+}
+
+func TestTicketLastsAsAsked(t *testing.T) {
+	t.Parallel()
+	ctx, p := streamProducer(t)
+	ticket, err := p.Client().Ticket(ctx, "chat.1", 10*time.Minute)
+	ends, _ := time.Parse(time.RFC3339, ticket.ExpiresAt)
+	if left := time.Until(ends); err != nil || ticket.Ticket == "" || left < 5*time.Minute || left > 11*time.Minute {
+		t.Errorf("got %+v, %v", ticket, err)
+	}
+}
+
+func TestOldServerIsAskedWithoutUntilClosed(t *testing.T) {
+	t.Parallel()
+	var sent []bool
+	c, err := producer.NewClient("http://127.0.0.1:1", producer.WithTransport(roundTrip(func(r *http.Request) (*http.Response, error) {
+		status, media, body := http.StatusOK, "application/json", `{"records":[],"cursor":"c"}`
+		if sent = append(sent, r.URL.Query().Has("untilClosed")); sent[len(sent)-1] {
+			status, media = http.StatusBadRequest, openapi.ProblemContentType
+			body = `{"code":"malformed-request","outcome":"not-applied","detail":"untilClosed is not a known parameter"}`
+		}
+		return &http.Response{StatusCode: status, Header: http.Header{"Content-Type": {media}}, Body: io.NopCloser(strings.NewReader(body))}, nil
+	})))
+	for i := 0; i < 2 && err == nil; i++ {
+		_, err = c.TopicRecords(t.Context(), "t", producer.Read{Wait: time.Second, UntilClosed: true})
+	}
+	if err != nil || !slices.Equal(sent, []bool{true, false, false}) {
+		t.Errorf("%v; the requests had the parameter: %v", err, sent)
+	}
+}
