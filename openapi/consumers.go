@@ -95,6 +95,8 @@ type ConsumerSummary struct {
 	Held int `json:"held" validate:"required" example:"1"`
 	// The members that hold them, by name.
 	Holders []string `json:"holders" validate:"required" example:"worker-1"`
+	// True if the server pushes its records, which holds a partition only while there is something to send; otherwise absent.
+	Push bool `json:"push,omitzero"`
 	// When a commit last moved one of its positions, or first set it; null if none has.
 	CommittedAt *string `json:"committedAt" validate:"required" extensions:"x-nullable" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
 	// True if the topic is closed and the consumer has committed all of its records; otherwise absent.

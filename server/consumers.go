@@ -47,6 +47,9 @@ func (s *Server) listConsumers(x *request.Exchange, r *http.Request, st store.En
 		return err
 	}
 	list.Items, list.NextPageToken = cutPage(list.Items, limit, consumerTokens, func(c *openapi.ConsumerSummary) string { return c.Name })
+	for i := range list.Items {
+		s.markPush(store.Peek(r.Context()), &list.Items[i])
+	}
 	return sendPeeked(r.Context(), x, st, list)
 }
 
@@ -60,7 +63,14 @@ func (s *Server) describeConsumer(x *request.Exchange, r *http.Request, _ store.
 	if err != nil {
 		return err
 	}
-	return x.JSON(http.StatusOK, openapi.Consumer{ConsumerSummary: consumerSummary(&c), Partitions: convert(c.Partitions, positionBody)})
+	summary := consumerSummary(&c)
+	s.markPush(r.Context(), &summary)
+	return x.JSON(http.StatusOK, openapi.Consumer{ConsumerSummary: summary, Partitions: convert(c.Partitions, positionBody)})
+}
+
+// markPush notes in a consumer's summary whether it has a push.
+func (s *Server) markPush(ctx context.Context, c *openapi.ConsumerSummary) {
+	c.Push = store.CodeOf(s.webhooks().CheckUnpushed(ctx, c.Topic, c.Name)) == store.CodeConsumerPushed
 }
 
 // @Summary		Delete a consumer

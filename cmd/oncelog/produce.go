@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -124,6 +126,9 @@ func (c *produceCmd) describe(ctx context.Context, std *stdio, client *producer.
 			return err
 		}
 		limits, errLimits := client.Limits(ctx)
+		if slices.ContainsFunc(limits.StreamPrefixes, func(s openapi.StreamPrefix) bool { return strings.HasPrefix(c.Topic, s.Prefix) }) {
+			limits.AutoCreateTopics = 1
+		}
 		if errLimits != nil || limits.AutoCreateTopics <= 0 {
 			return cmp.Or(errLimits, err)
 		}

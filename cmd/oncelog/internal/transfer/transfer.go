@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"reflect"
+	"slices"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -186,9 +187,7 @@ func (c *Copier) topic(ctx context.Context, name string) (from, to openapi.Topic
 	}
 	to, err = c.Target.Topic(ctx, name)
 	if errors.Is(err, producer.CodeUnknownTopic) {
-		to, err = c.Target.CreateTopic(ctx, openapi.CreateTopicRequest{
-			Name: name, Partitions: &from.Partitions, TopicConfig: changedSettings(from.TopicSettings),
-		})
+		to, err = c.create(ctx, &from)
 	}
 	switch {
 	case err != nil:
@@ -198,6 +197,20 @@ func (c *Copier) topic(ctx context.Context, name string) (from, to openapi.Topic
 		err = fmt.Errorf("topic %s has %d partitions, and only %d in %s; add some there first", name, from.Partitions, to.Partitions, c.To)
 	}
 	return from, to, err
+}
+
+// create creates a topic in the target, with those of its settings that the target has.
+func (c *Copier) create(ctx context.Context, from *openapi.Topic) (openapi.Topic, error) {
+	limits, err := c.Target.Limits(ctx)
+	if err != nil {
+		return openapi.Topic{}, err
+	}
+	config := changedSettings(from.TopicSettings)
+	config.ExpireAfterMs = &from.ExpireAfterMs // also 0: under a stream prefix, the default would delete the copy
+	if !slices.Contains(limits.Capabilities, "streams") {
+		config.ExpireAfterMs, config.Label = nil, nil
+	}
+	return c.Target.CreateTopic(ctx, openapi.CreateTopicRequest{Name: from.Name, Partitions: &from.Partitions, TopicConfig: config})
 }
 
 // changedSettings gives the settings that are not the defaults, which may differ between servers.
