@@ -22,7 +22,7 @@ import (
 )
 
 // TestSyslogNG runs the recipe of docs/shippers.md through a proxy that drops answers. More lines arrive while the
-// shipper waits to try again, and some lines are equal.
+// shipper waits to try again, so it repeats its lines in other batches. Some lines are equal.
 func TestSyslogNG(t *testing.T) {
 	t.Parallel()
 	program, err := exec.LookPath("syslog-ng")
@@ -35,18 +35,18 @@ func TestSyslogNG(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const rounds, last = 4, "the last line"
-	var firsts, repeats atomic.Int64
-	dropped, finished := make(chan struct{}, rounds), make(chan struct{}, 1)
+	const enough, mostRounds, last = 2, 30, "the last line"
+	var regrouped atomic.Int64 // requests with old and new lines
+	dropped, finished := make(chan struct{}, 2*mostRounds), make(chan struct{}, 1)
 	forward := httputil.NewSingleHostReverseProxy(target)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		answer := httptest.NewRecorder()
 		forward.ServeHTTP(answer, r)
-		if answer.Header().Get("Idempotent-Replayed") == "true" {
-			repeats.Add(1)
-		} else if firsts.Add(1) <= rounds {
+		var got openapi.AppendRecordResponse
+		if json.Unmarshal(answer.Body.Bytes(), &got) == nil && got.Count > 0 && regrouped.Load() < enough {
+			regrouped.Add(min(*got.Duplicates, 1))
 			dropped <- struct{}{}
 			panic(http.ErrAbortHandler)
 		}
@@ -71,9 +71,9 @@ func TestSyslogNG(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	write(slices.Repeat([]string{"a full batch and a half"}, 150)...)
+	write(slices.Repeat([]string{"a full batch and a half"}, 750)...)
 	wait := startSyslogNG(t, program, dir, strings.NewReplacer("/var/log/app.log", file.Name(), "http://localhost:8080", proxy.URL))
-	for round := range rounds {
+	for round := 0; round < mostRounds && regrouped.Load() < enough; round++ {
 		wait(dropped)
 		write("the same line", "the same line", fmt.Sprintf(`round %d: "Malmö" \ 🚲`, round))
 	}
@@ -90,8 +90,8 @@ func TestSyslogNG(t *testing.T) {
 		}
 		got = append(got, value.Message)
 	}
-	if !slices.Equal(got, want) || repeats.Load() < rounds {
-		t.Errorf("after %d repeats, the topic has %d lines, want %d:\n%q", repeats.Load(), len(got), len(want), got)
+	if !slices.Equal(got, want) || regrouped.Load() == 0 {
+		t.Errorf("after %d requests with old and new lines, the topic has %d lines, want %d:\n%q", regrouped.Load(), len(got), len(want), got)
 	}
 }
 

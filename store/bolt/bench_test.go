@@ -1,49 +1,13 @@
 package bolt_test
 
 import (
-	"fmt"
 	"runtime"
-	"sync"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
 	"github.com/oncelog/oncelog/store/bolt"
-	"github.com/oncelog/oncelog/store/storetest"
 )
-
-// BenchmarkManyKeys uses b.N idempotency keys, a hundred at a time, and reports how much memory they
-// take, and how long the next start does.
-func BenchmarkManyKeys(b *testing.B) {
-	r := rigIn(b, b.TempDir(), bolt.Options{})
-	defer r.close()
-	var appends []store.Append
-	for n := range store.MaxAppends {
-		appends = append(appends, store.Append{Partition: r.topic(fmt.Sprint("t", n), nil), Batch: storetest.Texts("x")})
-	}
-	var used atomic.Int64
-	var all sync.WaitGroup
-	for range 64 {
-		all.Go(func() {
-			for n := used.Add(store.MaxAppends); n < int64(b.N)+store.MaxAppends; n = used.Add(store.MaxAppends) {
-				if _, err := r.Commit(ctx, store.Unit{Key: &store.Key{Text: fmt.Sprint("order-", n)}, Appends: appends}); err != nil {
-					b.Error(err)
-					return
-				}
-			}
-		})
-	}
-	all.Wait()
-	b.StopTimer()
-	r.close()
-	r.Store = nil
-	before, start := heap(), time.Now()
-	r.open()
-	b.ReportMetric(time.Since(start).Seconds(), "s/start")
-	b.ReportMetric(float64(heap()-before)/(1<<20), "MiB")
-}
 
 // heap returns how much memory is in use.
 func heap() int64 {

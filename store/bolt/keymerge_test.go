@@ -1,0 +1,309 @@
+package bolt_test
+
+import (
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"go.etcd.io/bbolt"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/bolt"
+	"github.com/oncelog/oncelog/store/storetest"
+)
+
+// numberedRecords returns a unit of records whose keys are the numbers from one up to another.
+func numberedRecords(p store.Partition, from, to int) store.Unit {
+	keys := &store.RecordKeys{Texts: make([]string, 0, to-from)}
+	var b batch.Builder
+	for n := from; n < to; n++ {
+		keys.Texts = append(keys.Texts, strconv.Itoa(n))
+		b.Add(&batch.Record{Timestamp: batch.NoTimestamp, Value: []byte("x")})
+	}
+	return store.Unit{RecordKeys: keys, Appends: []store.Append{{Partition: p, Batch: b.Encode()}}}
+}
+
+// numbered commits numberedRecords, and returns how many were left out.
+func (r *rig) numbered(p store.Partition, from, to int) (known int) {
+	r.t.Helper()
+	acks, err := r.Commit(ctx, numberedRecords(p, from, to))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return int(acks[0].DuplicateRecords)
+}
+
+// knows expects the keys from one number up to another to be known.
+func (r *rig) knows(p store.Partition, from, to int) {
+	r.t.Helper()
+	if known := r.numbered(p, from, to); known != to-from {
+		r.t.Errorf("%d of the keys from %d to %d of %s are known", known, from, to, p.Topic)
+	}
+}
+
+func (r *rig) tend() {
+	r.t.Helper()
+	if err := r.TendKeys(); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// perSlice is how many keys of records become a slice in these tests.
+const perSlice = 50
+
+func smallSlices(o bolt.Options) bolt.Options { return bolt.WithSliceKeys(o, perSlice/2) }
+
+// flushes stores the keys of some slices, numbered from that of the first, and has each flushed. Nothing is merged.
+func (r *rig) flushes(p store.Partition, first, count int) {
+	r.t.Helper()
+	for n := first; n < first+count; n++ {
+		r.numbered(p, n*perSlice, (n+1)*perSlice)
+		r.slice()
+	}
+}
+
+// TestLookUpsStayShort: merges keep the filters that a look-up tries few, and lose no key while others look for it.
+func TestLookUpsStayShort(t *testing.T) {
+	t.Parallel()
+	const slices = 80
+	r := newRig(t, smallSlices(bolt.Options{}))
+	p := r.topic("t", nil)
+	var stored atomic.Int64
+	var looking errgroup.Group
+	looking.Go(func() error {
+		for n := stored.Load(); n < slices*perSlice; n = stored.Load() {
+			key := rand.Int64N(n + 1)
+			if _, ack, err := r.Key(ctx, "", p.Topic, fmt.Sprint(key)); key < n && (err != nil || ack.BaseOffset != key) {
+				return fmt.Errorf("key %d: %+v, %w", key, ack, err)
+			}
+			time.Sleep(10 * time.Microsecond)
+		}
+		return nil
+	})
+	for n := range slices {
+		r.flushes(p, n, 1)
+		stored.Add(perSlice)
+		if err := r.Sweep(ctx); err != nil {
+			t.Error(err)
+		}
+	}
+	if err := looking.Wait(); err != nil {
+		t.Error(err)
+	}
+	r.tend()
+	if st := r.Slices(); st.Depth != 2 || st.MostFilters > 3*7 {
+		t.Errorf("%+v", st)
+	}
+	r.knows(p, 0, slices*perSlice)
+	r.restart(r.crash)
+	r.knows(p, 0, slices*perSlice)
+	r.restored(r.copied()).knows(p, 0, slices*perSlice)
+}
+
+// TestKeysAgainstAModel uses keys of three lifetimes again and again, while time passes and the store is restarted, also
+// in the middle of merges.
+func TestKeysAgainstAModel(t *testing.T) {
+	t.Parallel()
+	rnd, clock := rand.New(rand.NewPCG(40, 1)), storetest.NewClock()
+	r := newRig(t, smallSlices(bolt.Options{Now: clock.Now}))
+	p := r.topic("t", func(c *store.Config) { c.IdempotencyMs = 1000 })
+	expires := map[int]time.Time{}
+	for step := range 400 {
+		from, lifetime := rnd.IntN(3000), []time.Duration{time.Minute, time.Hour, 5 * time.Hour}[rnd.IntN(3)]
+		u, want := numberedRecords(p, from, from+1+rnd.IntN(perSlice)), 0
+		for n := range len(u.RecordKeys.Texts) {
+			if clock.Now().Before(expires[from+n]) {
+				want++
+			} else {
+				expires[from+n] = clock.Now().Add(lifetime)
+			}
+		}
+		u.RecordKeys.AtLeast = lifetime
+		if acks, err := r.Commit(ctx, u); err != nil || int(acks[0].DuplicateRecords) != want {
+			t.Fatalf("step %d: %+v, %v; want %d left out", step, acks, err, want)
+		}
+		clock.Add(time.Duration(rnd.IntN(90)) * time.Second)
+		if err := errors.Join(r.Checkpoint(), r.Sweep(ctx)); err != nil {
+			t.Fatal(err)
+		}
+		if step%50 == 49 {
+			r.restart([]func(){r.crash, r.close}[rnd.IntN(2)])
+		}
+	}
+	if st := r.Slices(); st.Depth == 0 {
+		t.Errorf("nothing was merged: %+v", st)
+	}
+}
+
+// TestShortKeysBesideLongOnes: keys that have expired do not stay because of others, in slices or among the recent ones.
+func TestShortKeysBesideLongOnes(t *testing.T) {
+	t.Parallel()
+	const rounds, short, longKey = 10, 1000, 100 // bytes at most
+	clock := storetest.NewClock()
+	r := newRig(t, bolt.WithSliceKeys(bolt.Options{Now: clock.Now}, 2*short))
+	p := r.topic("short", func(c *store.Config) { c.IdempotencyMs = 1000 })
+	hooks := r.topic("hooks", func(c *store.Config) { c.IdempotencyMs = 31 * 24 * time.Hour.Milliseconds() })
+	for n := range rounds {
+		r.numbered(p, n*short, (n+1)*short)
+		r.numbered(hooks, n, n+1)
+		r.tend()
+	}
+	if recent, slices := r.KeysInMemory(); recent < short || slices == 0 {
+		t.Fatalf("%d recent keys and %d slices; the test needs both", recent, slices)
+	}
+	clock.Add(11 * time.Minute)
+	r.tend()
+	if rows, _ := r.KeyBytes(); rows > 3*rounds*longKey {
+		t.Errorf("%d keys take %d bytes", rounds, rows)
+	}
+	if recent, _ := r.KeysInMemory(); recent > 0 {
+		t.Errorf("%d keys are in memory", recent)
+	}
+	r.knows(hooks, 0, rounds)
+}
+
+// TestSlicesOfFormat2: they are searched as they are, and then merged into slices that keep lifetimes apart.
+//
+// Release 0.3 wrote the file with slices of ten keys, at the time of storetest.NewClock. The topics "short" and "long"
+// have the keys 0 to 52, for a minute and for a week. An expired slice waits to be deleted.
+func TestSlicesOfFormat2(t *testing.T) {
+	t.Parallel()
+	const keys = 53
+	dir, clock := t.TempDir(), storetest.NewClock()
+	packed, err := os.ReadFile("testdata/slices-0072404.db.gz")
+	if err != nil {
+		t.Fatal(err)
+	}
+	unpacker, err := gzip.NewReader(bytes.NewReader(packed))
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, err := io.ReadAll(unpacker)
+	if err = errors.Join(err, os.WriteFile(filepath.Join(dir, "oncelog.db"), file, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	clock.Add(3 * time.Second)
+	r := rigIn(t, dir, bolt.WithSliceKeys(bolt.Options{Now: clock.Now}, 10))
+	short, long := store.Partition{Topic: "short"}, store.Partition{Topic: "long"}
+	for _, old := range []int{10, 0} {
+		if st := r.Slices(); st.Old != old {
+			t.Errorf("%+v, want %d old ones", st, old)
+		}
+		r.knows(short, 0, keys)
+		r.knows(long, 0, keys)
+		if !r.keyed(long, "7") { // which compares the payload
+			t.Error("a retry is stored again")
+		}
+		r.tend()
+		r.restart(r.crash)
+	}
+	before, _ := r.KeyBytes()
+	clock.Add(time.Minute)
+	r.tend()
+	if after, _ := r.KeyBytes(); after > before*2/3 {
+		t.Errorf("the keys took %d bytes, and take %d after half of them have expired", before, after)
+	}
+	r.knows(long, 0, keys)
+	r.close()
+	r.check()
+}
+
+// TestFollowerMerges: a standby does not take over with more filters than its leader had.
+func TestFollowerMerges(t *testing.T) {
+	t.Parallel()
+	o := smallSlices(bolt.Options{DiskReserve: -1})
+	leader, log := newLeader(t, o)
+	p := leader.topic("t", nil)
+	leader.flushes(p, 0, 30)
+	leader.close()
+	dir, ticks := t.TempDir(), time.Duration(0)
+	if err := log.base.load(dir); err != nil {
+		t.Fatal(err)
+	}
+	hurried := o
+	hurried.Steady = func() time.Duration { ticks += time.Minute; return ticks } // so that each slot is followed by maintenance
+	f, err := bolt.OpenFollower(dir, hurried)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for n := range log.groups {
+		for _, groups := range [][]bolt.Group{log.groups[n : n+1], nil} {
+			if err := f.Follow(bolt.Place{Slot: uint64(n + 1)}, groups, nil); err != nil {
+				t.Fatal(err)
+			}
+			f.Slices()
+		}
+	}
+	if st := f.Slices(); st.Depth == 0 {
+		t.Errorf("%+v", st)
+	}
+	if err := f.Close(); err != nil {
+		t.Fatal(err)
+	}
+	log.lead(t, dir, o).knows(p, 0, 30*perSlice)
+}
+
+// damageSlice flips a bit in the first row of a kind of the first slice: 0 is its header, 1 its filter, and 2 its keys.
+func (r *rig) damageSlice(kind byte) {
+	r.t.Helper()
+	r.edit(func(tx *bbolt.Tx) error {
+		b := tx.Bucket([]byte("keys"))
+		first, _ := b.Cursor().Seek([]byte{3})
+		k, v := b.Cursor().Seek(append(bytes.Clone(first[:9]), kind))
+		v = bytes.Clone(v)
+		v[len(v)/2] ^= 4
+		return b.Put(bytes.Clone(k), v)
+	})
+}
+
+// TestMergeMeetsDamage: a merge does not make keys that cannot be read look unknown, and the others go on.
+func TestMergeMeetsDamage(t *testing.T) {
+	t.Parallel()
+	r := rigIn(t, t.TempDir(), smallSlices(bolt.Options{}))
+	p := r.topic("t", nil)
+	r.flushes(p, 0, 16)
+	r.close()
+	r.damageSlice(2)
+	r.open()
+	defer r.close()
+	r.tend()
+	if _, err := r.Commit(ctx, numberedRecords(p, 0, 1)); store.CodeOf(err) != store.CodeRecordsDamaged {
+		t.Errorf("a key of the damaged row: %v", err)
+	}
+	if st := r.Slices(); st.Depth != 1 || !strings.Contains(r.log.String(), "cannot be read") {
+		t.Errorf("%+v, and the log has: %s", st, r.log.String())
+	}
+	r.must(plain(p, 1))
+}
+
+// TestRestoreRewritesASlice: no key is lost with the header or the filter of its slice.
+func TestRestoreRewritesASlice(t *testing.T) {
+	t.Parallel()
+	for kind := range byte(2) {
+		r := rigIn(t, t.TempDir(), smallSlices(bolt.Options{}))
+		p := r.topic("t", nil)
+		r.flushes(p, 0, 2)
+		r.close()
+		r.damageSlice(kind)
+		dir := filepath.Join(t.TempDir(), "data")
+		if rep, err := bolt.Restore(ctx, dir, bytes.NewReader(r.files()["oncelog.db"]), bolt.RestoreOptions{Damaged: true}); err != nil || len(rep.Problems) == 0 {
+			t.Fatalf("restore: %+v, %v", rep, err)
+		}
+		next := rigIn(t, dir, r.opts)
+		next.knows(p, 0, 2*perSlice)
+		next.close()
+		next.check()
+	}
+}
