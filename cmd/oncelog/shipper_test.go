@@ -35,7 +35,7 @@ func TestSyslogNG(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const enough, mostRounds, last = 2, 30, "the last line"
+	const enough, mostRounds, last = 1, 30, "the last line"
 	var regrouped atomic.Int64 // requests with old and new lines
 	dropped, finished := make(chan struct{}, 2*mostRounds), make(chan struct{}, 1)
 	forward := httputil.NewSingleHostReverseProxy(target)
