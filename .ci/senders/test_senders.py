@@ -116,6 +116,11 @@ class Standard(Case):
         with self.assertRaises(standardwebhooks.WebhookVerificationError):
             standardwebhooks.Webhook(WRONG).verify(body, headers)
 
+    def test_secret_without_its_prefix(self):
+        bare = NEW.removeprefix("whsec_")
+        self.put("/source", {"preset": "standard", "secrets": [bare]})
+        self.post(200, "{}", self.sign(bare, "evt_1", "{}", int(time.time())))
+
     def test_handshake(self):
         self.source("standard")
         answer = self.post(204, "", {"webhook-challenge": "a-challenge"})
@@ -200,6 +205,17 @@ class Twilio(Case):
         self.post(200, self.BODY, self.sign("1", "https://log.example:443/hooks/sms"))
         self.post(200, self.BODY, self.sign("2", self.URL + "?b=1&a=%C3%AB", OLD), "?b=1&a=%C3%AB")
         self.assert_stored(self.BODY, self.BODY)
+
+    def test_other_port_without_the_token(self):
+        url = "https://log.example:8443/hooks/sms"
+        source = {"preset": "twilio", "secrets": [NEW], "publicUrl": url}
+        self.assertEqual(call("PUT", f"/topics/{self.topic}/source", json.dumps(source)).status, 200)
+        for signed in url, self.URL:
+            headers = self.sign("", signed)
+            del headers["I-Twilio-Idempotency-Token"]
+            self.assertTrue(RequestValidator(NEW).validate(url, self.FIELDS, headers["X-Twilio-Signature"]))
+            self.post(200, self.BODY, headers)
+        self.assert_stored(self.BODY)
 
     def test_sha256(self):
         settings = {"X-Twilio-Webhooks-Signature-Settings": "key=webhooks_sharedkey_1,algorithm=HMAC_SHA256"}

@@ -118,11 +118,11 @@ groups:
           description: The status page names the push, and oncelog push show lists the target's answers. Mend the target, or skip the record with oncelog consumers seek. Retention does not wait for a push.
 
       - alert: OncelogDeadLetters
-        expr: increase(oncelog_push_attempts_total{outcome="dead-letter"}[15m]) > 0
+        expr: oncelog_dead_letters_open > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: a push has given up on records, and moved them to its dead-letter topic."
-          description: Read that topic. The header oncelog-origin says where each record came from, and oncelog-error what the target answered.
+          summary: "{{ $labels.instance }}: the consumer {{ $labels.consumer }} of {{ $labels.topic }} has {{ $value }} open dead letters."
+          description: oncelog dead-letters list shows them, with the handler's answers. Mend the handler and run oncelog push resend --all, or dismiss them.
 
       - alert: OncelogConsumerStuck
         expr: oncelog_findings_open{code="consumer-stuck"} > 0

@@ -28,7 +28,7 @@ tests:
       - {series: 'oncelog_hook_requests_total{instance="a",outcome="stored"}', values: '0+100x480'}
       - {series: 'oncelog_hook_requests_total{instance="a",outcome="unknown-source"}', values: '0+5x480'}
       - {series: 'oncelog_push_attempts_total{instance="a",outcome="failed"}', values: '0+1x480'}
-      - {series: 'oncelog_push_attempts_total{instance="a",outcome="dead-letter"}', values: '2x480'}
+      - {series: 'oncelog_dead_letters_open{instance="a",topic="t",consumer="c"}', values: '0x480'}
       - {series: 'oncelog_http_requests_total{instance="a",code="200"}', values: '0+1000x480'}
       - {series: 'oncelog_http_requests_total{instance="a",code="503"}', values: '0+5x480'}
       - {series: 'oncelog_commit_duration_seconds_bucket{instance="a",le="0.01"}', values: '0+100x480'}
@@ -249,7 +249,7 @@ tests:
       - {series: 'oncelog_build_info{instance="a"}', values: '1x30'}
       - {series: 'oncelog_findings_open{instance="a",code="push-blocked"}', values: '0 1x29'}
       - {series: 'oncelog_findings_open{instance="b",code="push-blocked"}', values: '0 1x9 0x19'}
-      - {series: 'oncelog_push_attempts_total{instance="c",outcome="dead-letter"}', values: '0x14 1x15'}
+      - {series: 'oncelog_dead_letters_open{instance="c",topic="t",consumer="shop"}', values: '0x14 1x15'}
     promql_expr_test:
       - eval_time: 20m
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})

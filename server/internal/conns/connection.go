@@ -5,7 +5,6 @@ import (
 	"container/list"
 	"io"
 	"net"
-	"net/netip"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -31,7 +30,7 @@ func (l listener) Accept() (net.Conn, error) {
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		limitBuffers(tcp, SocketBuffer)
 		client := tcp.RemoteAddr().(*net.TCPAddr).AddrPort().Addr() //nolint:errcheck,forcetypeassert // a TCPConn has no other
-		return &connection{TCPConn: tcp, refuse: l.refuse, network: networkOf(client)}, nil
+		return &connection{TCPConn: tcp, refuse: l.refuse, origin: origin{network: networkOf(client)}}, nil
 	}
 	return conn, err
 }
@@ -40,13 +39,13 @@ func (l listener) Accept() (net.Conn, error) {
 // not valid HTTP or has too large a header; there is no other way to change those answers. With TLS they stay.
 type connection struct {
 	*net.TCPConn
-	refuse  refuser
-	network netip.Prefix  // of the client
-	next    atomic.Uint32 // what the next write is
-	closed  atomic.Bool
-	large   atomic.Bool // it has large buffers
+	refuse refuser
+	next   atomic.Uint32 // what the next write is
+	closed atomic.Bool
+	large  atomic.Bool // it has large buffers
 
-	table    *table        // its lock guards what follows
+	table *table // its lock guards what follows
+	origin
 	at       *list.Element // in the table's order
 	requests int           // in progress, with valid credentials
 	caller   string        // for whom it counts meanwhile

@@ -70,7 +70,7 @@ func (t *table) add(c *connection) (room bool) {
 	return room
 }
 
-// victim returns the connection that a new one replaces: among the first 64, the first of the network that has
+// victim returns the connection that a new one replaces: among the first 64, the first of the origin that has
 // the most. So a flood of connections replaces its own, not those of distant clients whose first request is
 // still on its way.
 func (t *table) victim() *list.Element {
@@ -78,21 +78,36 @@ func (t *table) victim() *list.Element {
 		first *list.Element
 		size  int
 	}
-	shares, largest := map[netip.Prefix]share{}, share{}
+	shares, largest := map[origin]share{}, share{}
 	at := t.order.Front()
 	for range 64 {
 		if at == t.mark {
 			break
 		}
-		network := at.Value.(*connection).network //nolint:errcheck,forcetypeassert // only the mark is none
-		own := shares[network]
+		from := at.Value.(*connection).origin //nolint:errcheck,forcetypeassert // only the mark is none
+		own := shares[from]
 		own.first, own.size = cmp.Or(own.first, at), own.size+1
-		if shares[network] = own; own.size > largest.size {
+		if shares[from] = own; own.size > largest.size {
 			largest = own
 		}
 		at = at.Next()
 	}
 	return largest.first
+}
+
+// origin tells apart the clients of connections that are not busy.
+type origin struct {
+	network netip.Prefix
+	// hook is the topic of the last webhook. Behind a proxy, it is all that sets a sender apart from a stranger who floods
+	// another topic.
+	hook string
+}
+
+// CarriesHook notes the topic of a webhook whose signature is not checked yet.
+func (c *connection) CarriesHook(topic string) {
+	c.table.mu.Lock()
+	defer c.table.mu.Unlock()
+	c.hook = topic
 }
 
 // networkOf returns what may belong to one client: an address, or 48 bits of one of IPv6, because providers give

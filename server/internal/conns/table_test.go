@@ -49,6 +49,20 @@ func TestFloodOfConnections(t *testing.T) {
 	expect(far, true)
 }
 
+// TestFloodOfOneHook: behind a proxy, all connections come from one network.
+func TestFloodOfOneHook(t *testing.T) {
+	t.Parallel()
+	connect, expect := connecting(t, 10)
+	sender := connect()
+	sender.CarriesHook("b")
+	for i := range 100 {
+		if stranger := connect(); i%2 == 0 {
+			stranger.CarriesHook("a")
+		}
+	}
+	expect(sender, true)
+}
+
 // TestNetworkOfClient: all addresses of one customer count as one client.
 func TestNetworkOfClient(t *testing.T) {
 	t.Parallel()

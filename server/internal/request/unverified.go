@@ -16,6 +16,7 @@ import (
 //   - While they arrive, at the client's pace, those of all topics share the room of [arrivals]. If that is full, the
 //     topic that holds the most loses a body.
 //   - Once they have arrived, the server sets the pace, and the topics take turns; see [strangers].
+//   - When connections run out, those of the flooded topic are replaced first.
 
 // strangers is what limits the requests whose signature is not checked yet.
 type strangers struct {
@@ -40,6 +41,9 @@ func (x *Exchange) DecodeUnverified(topic string, limit int64, decode func(body 
 	x.body.limit = min(x.body.limit, limit)
 	x.body.held.moveTo(&x.pipeline.usageOf(access.HookPrefix + "/" + topic).bodies) // no principal has a slash there
 	x.body.held.unverified = true
+	if conn, ok := x.request.Context().Value(connectionKey{}).(interface{ CarriesHook(topic string) }); ok {
+		conn.CarriesHook(topic)
+	}
 	ctx, cancel := context.WithCancel(x.request.Context())
 	defer cancel()
 	arrivals := &x.pipeline.strangers.arrivals
