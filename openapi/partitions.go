@@ -61,8 +61,10 @@ type BatchHeader struct {
 	BaseSeq *int64 `json:"baseSeq" validate:"required" extensions:"x-nullable" example:"0"`
 	// When it was stored.
 	AppendedAt string `json:"appendedAt" validate:"required" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
-	// The CRC32C of the encoded batch, as eight hexadecimal digits.
+	// The CRC32C of the encoded batch, as eight hexadecimal digits; 00000000 if records of it have been erased.
 	CRC string `json:"crc" validate:"required" example:"1f2e3d4c"`
+	// How many of its records have been erased; absent if none have.
+	Erased int32 `json:"erased,omitzero" minimum:"1" maximum:"65536" example:"1"`
 }
 
 // BatchHeaderList is a list of batch headers, sorted by offset.
@@ -79,6 +81,21 @@ type BatchHeaderList struct {
 type TrimResponse struct {
 	// The offset of the oldest record that is still stored.
 	EarliestOffset int64 `json:"earliestOffset" validate:"required" example:"3"`
+}
+
+// EraseRequest names the records to erase.
+type EraseRequest struct {
+	// Their offsets, in any order; repeats are allowed. Offsets below the earliest one are erased if they are still stored.
+	Offsets []int64 `json:"offsets" validate:"required,min=1,max=10000" example:"0,2"`
+	// A Next-Cursor of this partition, from the read that found the offsets. With it, the request is refused if the topic
+	// has been created again since, or a restore has put other records there.
+	Cursor string `json:"cursor,omitzero"`
+}
+
+// EraseResponse is the answer to an erasure.
+type EraseResponse struct {
+	// How many different records could be read until now. A retry gets 0.
+	Erased int `json:"erased" validate:"required" maximum:"10000" example:"2"`
 }
 
 // SnapshotRequest selects the partitions to take snapshots of; if it is empty, all partitions.

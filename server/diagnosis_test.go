@@ -195,6 +195,7 @@ func TestDiagnosisOfResources(t *testing.T) {
 	t.Parallel()
 	for code, change := range map[string]func(*store.Stats){
 		"producers-many": func(s *store.Stats) { s.NearMaxProducers = 2 },
+		"store-sparse":   func(s *store.Stats) { s.DiskFree, s.FreeBytes = 100<<30, 33<<30 },
 		"disk-low":       func(s *store.Stats) { s.DiskFree, s.FreeBytes = 100<<20, 50<<20 },
 		"commits-slow": func(s *store.Stats) {
 			n := time.Now().Unix() // grows from event to event

@@ -135,7 +135,7 @@ func partitionBody(st store.Engine, info *store.PartitionInfo) openapi.Partition
 func headerBody(h *store.BatchHeader) openapi.BatchHeader {
 	b := openapi.BatchHeader{
 		BaseOffset: h.BaseOffset, LastOffset: h.LastOffset, Count: h.Count(), Bytes: h.Bytes,
-		AppendedAt: codec.FormatTime(h.AppendedAt), CRC: formatCRC(h.CRC),
+		AppendedAt: codec.FormatTime(h.AppendedAt), CRC: formatCRC(h.CRC), Erased: h.Erased,
 	}
 	if p := h.Producer; p != nil {
 		b.PID, b.Epoch, b.BaseSeq = &p.ID, &p.Epoch, &p.BaseSeq

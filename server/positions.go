@@ -104,14 +104,14 @@ func (s *Server) locate(ctx context.Context, x *request.Exchange, st store.Engin
 		return b.Earliest, err
 	}
 	_, gaps := store.As[store.Clustered](st)
-	if err == nil && gaps && 0 < p.offset && p.offset <= store.MaxReadRecords {
+	if err == nil && (gaps || b.Holes) && 0 < p.offset && p.offset <= store.MaxReadRecords {
 		return s.lastRecords(ctx, x, st, part, &b, int(p.offset))
 	}
 	return max(b.Earliest, b.HighWatermark-p.offset), err
 }
 
-// lastRecords returns the offset of the n-th record before the end of a partition in a cluster, where
-// transactions take offsets, too.
+// lastRecords returns the offset of the n-th record before the end of a partition in which not every
+// offset has a record: in a cluster, transactions take offsets, too, and elsewhere erased records leave holes.
 func (s *Server) lastRecords(ctx context.Context, x *request.Exchange, st store.Engine, p store.Partition, b *store.Bounds, n int) (int64, error) {
 	var found []int64 // from end on
 	for back, end := int64(n), b.HighWatermark; ; back *= 2 {

@@ -9,6 +9,13 @@ type Stats struct {
 	FreeBytes   int64 // part of StoreBytes that new data can use
 	DiskFree    int64 // free space of the store's file system in bytes; −1: unknown
 
+	// AllocatedBytes is what the files really take on the disk, which is less than StoreBytes once free space has been
+	// given back. RecordBytes is the size of all segments, uncompressed. Both are 0 if they are not known.
+	AllocatedBytes int64
+	RecordBytes    int64
+	// ReturnedBytes is the part of FreeBytes that has been given back, and so is part of DiskFree, too.
+	ReturnedBytes int64
+
 	// OutOfService is the number of partitions that are out of service because their stored
 	// data is damaged. A topic whose partitions are unknown counts as one.
 	OutOfService int64

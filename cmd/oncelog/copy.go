@@ -46,7 +46,7 @@ func (c *copyCmd) Run(ctx context.Context, std *stdio) (err error) {
 	}); err != nil {
 		return err
 	}
-	bar := newCounter(std, "records")
+	bar := newCounter(std, "offsets")
 	copied, err := copier.Run(ctx, work, bar.set)
 	bar.end()
 	fmt.Fprintln(std.err, counted(copied, "record", "records"), "copied")

@@ -101,6 +101,9 @@ func (c *verifyCmd) print(std *stdio, name string, r *verify.Result) error {
 	case r.Batches > 0:
 		says = []string{fmt.Sprintf("offsets %d to %d without a gap, %s with right checksums, no sequence missing or twice; %s",
 			r.EarliestOffset, r.NextOffset-1, counted(r.Batches, "batch", "batches"), counted(r.Snapshots, "snapshot agrees", "snapshots agree"))}
+		if r.Erased > 0 {
+			says[0] += "; " + counted(r.Erased, "record", "records") + " erased"
+		}
 	default:
 		says = []string{"empty"}
 	}

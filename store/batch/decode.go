@@ -80,6 +80,9 @@ func Verify(data []byte, count int32) error {
 // CRC is the CRC32C in the frame of an encoded batch.
 func CRC(data []byte) uint32 { return binary.BigEndian.Uint32(data[16:]) }
 
+// Count is the number of records in the frame of an encoded batch.
+func Count(data []byte) int32 { return int32(binary.BigEndian.Uint32(data[4:])) }
+
 // split checks the frame, but for its checksum, and gives its two sections.
 func split(data []byte) (forms, records []byte, err error) {
 	if len(data) < HeaderLen || data[0] != magic0 || data[1] != magic1 {

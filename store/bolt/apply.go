@@ -17,6 +17,7 @@ type pending struct {
 	since int64 // arrival time of its first group (ms), 0 if it is empty
 	// urgent means that the journal has no room until the next checkpoint.
 	urgent bool
+	chores *chores // from tidying, or nil
 }
 
 type rowKey struct {
@@ -120,6 +121,8 @@ func (s *Store) applyEvent(p *partition, e *event) {
 		s.ids.abandon(p.producers.cut.Below)
 	}
 	p.active().grow(e)
+	s.recordBytes += e.length
+	s.backlog.appended(p, e.length)
 	p.recent = append(p.recent, *e)
 	s.pending.change(p, e.length)
 	if p.snapshotDue() {
@@ -141,11 +144,14 @@ func (s *Store) applyRow(b bucket, key, value []byte) error {
 		}
 		s.due.changed(p)
 		if b == inSegments {
+			defer s.backlog.rolled(p)
 			return p.applySegment(offsetOf(key), value)
 		}
 		return s.applyPartition(p, value)
 	case inSnapshots:
 		return s.applySnapshot(key, value)
+	case inErased:
+		return s.applyErased(key, value)
 	case inOwners:
 		return s.ids.apply(key, value)
 	case inNames:
@@ -172,6 +178,8 @@ func (s *Store) applyMeta(key, value []byte) error {
 		return decodeRow(value, &s.nextUID)
 	case string(keyGeneration):
 		return decodeRow(value, &s.generation)
+	case string(keyErased):
+		return decodeRow(value, &s.erasedAt)
 	case string(keyTokens):
 		s.tokens = slices.Clone(value)
 		return nil
@@ -234,7 +242,9 @@ func (s *Store) forget(p *partition) {
 	delete(s.partitions, p.uid)
 	delete(s.pending.parts, p)
 	s.pending.note(inPartitions, uidKey(p.uid), nil)
-	s.discard(garbageRow{Buckets: ofPartition, From: uidKey(p.uid), To: uidKey(p.uid + 1), Bytes: p.bytes()})
+	s.discard(garbageRow{Buckets: ofPartition, From: uidKey(p.uid), To: uidKey(p.uid + 1), Bytes: p.storedBytes(p.segments)})
+	s.recordBytes -= p.bytes()
+	s.backlog.deleted(p)
 }
 
 // applySegment adds a segment, or changes the last one.
@@ -256,19 +266,21 @@ func (s *Store) applyPartition(p *partition, value []byte) error {
 	if err := decodeRow(value, &row); err != nil {
 		return err
 	}
+	trimmed := len(p.segments) > 0 && row.Earliest > p.earliest // a new partition gets its segment later
 	p.earliest, p.ended = row.Earliest, row.Ended
-	drop, bytes := 0, int64(0)
+	drop := 0
 	for drop < len(p.segments)-1 && p.segments[drop].Next <= p.earliest {
 		s.pending.note(inSegments, offsetKey(p.uid, p.segments[drop].base), nil)
-		bytes += p.segments[drop].Bytes
+		s.recordBytes -= p.segments[drop].Bytes
 		drop++
 	}
 	if drop > 0 {
 		s.discard(garbageRow{
-			Buckets: []bucket{inBatches}, Bytes: bytes,
+			Buckets: []bucket{inBatches, inErased}, Bytes: p.storedBytes(p.segments[:drop]),
 			From: offsetKey(p.uid, p.segments[0].base), To: offsetKey(p.uid, p.segments[drop].base),
 		})
 		p.segments = slices.Clone(p.segments[drop:])
+		p.erased = p.erased.from(p.segments[0].base)
 		p.recent = slices.Clone(p.recent) // readers may have the old list
 		for i := range p.recent {
 			if e := &p.recent[i]; e.offset < p.segments[0].base {
@@ -276,6 +288,9 @@ func (s *Store) applyPartition(p *partition, value []byte) error {
 			}
 		}
 		s.pending.change(p, 0) // or the next checkpoint would not prune it
+	}
+	if trimmed {
+		s.backlog.startMoved(p)
 	}
 	return nil
 }

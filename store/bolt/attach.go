@@ -98,7 +98,7 @@ type Base struct {
 
 // Base copies a store that leads. It fails like [Store.Backup], and with [ErrDamaged].
 func (s *Store) Base(ctx context.Context) (*Base, error) {
-	return s.copy(ctx, true, s.upToDate)
+	return s.copy(ctx, true, s.purgeForCopy)
 }
 
 // Attach begins a log with the store in dir, which no process may have open. If there is none, it makes an empty
@@ -110,7 +110,7 @@ func Attach(ctx context.Context, dir string, o Options, id string, tokens []byte
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.PutTokens(ctx, tokens), s.Close()); err != nil {
+	if err := errors.Join(s.PutTokens(ctx, tokens), s.purgeAlone(ctx), s.Close()); err != nil {
 		return err
 	}
 	// Without a committer, so that the directory stays equal to the base.
@@ -119,7 +119,7 @@ func Attach(ctx context.Context, dir string, o Options, id string, tokens []byte
 		return err
 	}
 	defer func() { err = errors.Join(err, s.closeFiles()) }()
-	base, err := s.copy(ctx, true, func(context.Context) error { return s.failed() })
+	base, err := s.copy(ctx, true, func(context.Context) (func(), error) { return func() {}, s.failed() })
 	if err != nil {
 		return err
 	}

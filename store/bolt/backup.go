@@ -10,11 +10,13 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"go.etcd.io/bbolt"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/boltfile"
 )
 
 // A backup is a copy of all rows in use after a checkpoint. The client downloads a copy on disk, not the
@@ -23,15 +25,57 @@ import (
 
 // Backup copies the store; see [store.Backups].
 func (s *Store) Backup(ctx context.Context) (*store.Backup, error) {
-	b, err := s.copy(ctx, false, s.upToDate)
+	b, err := s.copy(ctx, false, s.purgeForCopy)
 	if err != nil {
 		return nil, err
 	}
 	return &b.Backup, nil
 }
 
-// copy makes a backup or a base, after update has brought the file up to date.
-func (s *Store) copy(ctx context.Context, isBase bool, update func(context.Context) error) (_ *Base, err error) {
+// purgeForCopy brings the file up to date, and removes the records that were erased or trimmed. Further erasures wait
+// until resume is called. A base that had one of them together with its records would keep those in the bucket, because
+// nobody would see a reason to replace it.
+func (s *Store) purgeForCopy(ctx context.Context) (resume func(), err error) {
+	if err := s.purgeAlone(ctx); err != nil { // most of the work, while erasures go on
+		return nil, err
+	}
+	if err := s.tidier.rows.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer s.tidier.rows.Release(1)
+	if err := s.erasing.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	resume = sync.OnceFunc(func() { s.erasing.Release(1) })
+	if _, err := s.purge(ctx); err != nil && !isDamage(err) {
+		resume()
+		return nil, err
+	}
+	return resume, nil
+}
+
+// purgeAlone takes steps 1 and 2 of a round. Damage does not fail it: a damaged store needs its backups most.
+func (s *Store) purgeAlone(ctx context.Context) error {
+	if err := s.tidier.rows.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer s.tidier.rows.Release(1)
+	_, err := s.purge(ctx)
+	if isDamage(err) {
+		s.log.WarnContext(ctx, "the copy may contain erased or trimmed records, because they are stored together with damaged ones", slog.Any("error", err))
+		return nil
+	}
+	return err
+}
+
+func isDamage(err error) bool {
+	code := store.CodeOf(err)
+	return code == store.CodeRecordsDamaged || code != store.CodeStorageFailed && errors.Is(err, boltfile.ErrUnreadable)
+}
+
+// copy makes a backup or a base, after prepare has brought the file up to date. It calls resume when its transaction
+// has begun.
+func (s *Store) copy(ctx context.Context, isBase bool, prepare func(context.Context) (resume func(), err error)) (_ *Base, err error) {
 	if !s.backup.TryLock() {
 		return nil, store.Errorf(store.CodeOverloaded, "another backup is being taken")
 	}
@@ -41,9 +85,12 @@ func (s *Store) copy(ctx context.Context, isBase bool, update func(context.Conte
 		}
 	}()
 	start := time.Now()
-	if err := update(ctx); err != nil {
+	resume, err := prepare(ctx)
+	if err != nil {
 		return nil, err
 	}
+	defer resume()
+	defer s.readers.leave(s.readers.enter()) // so that no round ends while the copy is a file of the data directory
 	work, err := os.MkdirTemp(s.path, workPattern)
 	if err != nil {
 		return nil, backupError(err)
@@ -60,6 +107,7 @@ func (s *Store) copy(ctx context.Context, isBase bool, update func(context.Conte
 	path := filepath.Join(work, fileName)
 	out := &Base{}
 	err = s.view(func(tx *bbolt.Tx) error {
+		resume()
 		_, err := copyStore(ctx, tx, path, copyOptions{withoutTokens: !isBase, edit: out.describe})
 		return err
 	})

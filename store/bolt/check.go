@@ -1,6 +1,7 @@
 package bolt
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -18,8 +19,8 @@ import (
 // Report is what [Check] found.
 type Report struct {
 	// Problems has a sentence for each fault. If there is none, the pages of the file are consistent.
-	// The batches of each partition follow each other without a gap and pass their checksums. The
-	// sequences of each producer have no gap within an epoch. Rows, totals, snapshots, idempotency keys,
+	// The batches of each partition follow each other without a gap and pass their checksums, and no
+	// record is missing unless it was erased or trimmed. The sequences of each producer have no gap within an epoch. Rows, totals, snapshots, idempotency keys,
 	// named producers and consumers agree with the log, and the journal continues from there.
 	Problems []string
 
@@ -84,7 +85,9 @@ func (c *checker) file() {
 		c.report.problem("the store: %v", err)
 		return
 	}
-	c.total = s.stats.fileBytes.Load()
+	for _, p := range s.partitions {
+		c.total += p.bytes() // packs count with what they contain
+	}
 	s.loadProducers()
 	for _, d := range s.damages {
 		c.report.problem("%s", d)
@@ -107,6 +110,9 @@ func (c *checker) file() {
 // strays finds data of partitions that are in no topic, unless it is waiting to be deleted.
 func (c *checker) strays(tx *bbolt.Tx) error {
 	for _, b := range ofPartition {
+		if b.of(tx) == nil {
+			continue // the store has an older format
+		}
 		cur := b.of(tx).Cursor()
 		for k, _ := cur.First(); len(k) >= 8; {
 			uid := uidOf(k)
@@ -175,7 +181,8 @@ func inOrder(ps *known, e *event) error {
 // partitionCheck examines a partition in the file.
 type partitionCheck struct {
 	*checker
-	p *partition
+	p        *partition
+	reported *packError // the last one, which stands for all batches of its run
 }
 
 func (c *partitionCheck) bad(format string, args ...any) {
@@ -195,7 +202,7 @@ func (c *partitionCheck) run(tx *bbolt.Tx) error {
 		return fmt.Errorf("the snapshot at offset %d: %w", from.offset, err)
 	}
 	sums := make([]segment, len(p.segments))
-	next, rows := from.offset, rowCursor{}
+	next, rows := from.offset, newRowCursor(tx, p.uid, nil)
 	err = replayHistory(tx, p.uid, from, p.events(), func(e *event) {
 		if e.offset != next {
 			c.bad("an event is at offset %d, the one before ends at %d", e.offset, next)
@@ -205,7 +212,7 @@ func (c *partitionCheck) run(tx *bbolt.Tx) error {
 			if err := inOrder(known, e); err != nil {
 				c.bad("%v", err)
 			}
-			c.batch(tx, &rows, e, sums)
+			c.batch(tx, rows, e, sums)
 		}
 		known.apply(e)
 	})
@@ -243,18 +250,31 @@ func (c *partitionCheck) batch(tx *bbolt.Tx, rows *rowCursor, e *event, sums []s
 	}
 	sums[i].grow(e)
 	c.report.Batches++
-	c.report.Records += int64(e.count)
-	b, err := rows.batch(tx, c.p.uid, e)
-	if err == nil {
-		err = batch.Verify(b, e.count)
-	}
-	if err != nil {
-		c.bad("the batch at offset %d: %v", e.offset, err)
+	records := c.p.erased.records(e.span())
+	c.report.Records += records
+	if records > 0 && e.next() > c.p.earliest { // tidying removes the others
+		c.body(rows, e)
 	}
 	if (c.done+e.length)/releaseEvery > c.done/releaseEvery {
 		boltfile.Release(tx)
 	}
 	if c.done += e.length; c.progress != nil {
 		c.progress(c.done, c.total)
+	}
+}
+
+// body examines the records of a batch that are not erased.
+func (c *partitionCheck) body(rows *rowCursor, e *event) {
+	parts, err := rows.parts(e, c.p.erased)
+	for _, p := range parts {
+		err = cmp.Or(err, batch.Verify(p.bytes, int32(p.To-p.From)))
+	}
+	if pack, ok := errors.AsType[*packError](err); ok {
+		if pack != c.reported {
+			c.reported = pack
+			c.bad("%v", pack)
+		}
+	} else if err != nil {
+		c.bad("the batch at offset %d: %v", e.offset, err)
 	}
 }

@@ -53,6 +53,8 @@ type saving struct {
 	place     *Place        // in the log of an attached store, else nil
 	done      chan struct{} // closed at the end
 	err       error         // set before done is closed
+
+	wipeJournal func() error // call it when the file is written
 }
 
 // failed reports whether a checkpoint has ended without being written.
@@ -89,7 +91,7 @@ func (s *Store) checkpoint() *saving {
 			return c
 		}
 	}
-	c := &saving{pending: s.pending, place: s.place, done: make(chan struct{})}
+	c := &saving{pending: s.pending, place: s.place, wipeJournal: s.journal.Wiper(), done: make(chan struct{})}
 	s.mu.Lock()
 	if last != nil { // the disk had no room for it
 		c.include(last.pending)
@@ -110,6 +112,8 @@ func (s *Store) checkpoint() *saving {
 		c.note(inSegments, offsetKey(p.uid, p.active().base), encodeRow(p.active().segmentRow))
 	}
 	c.keyFlush = s.flushKeys(c.pending)
+	s.backlog.save(c.pending)
+	c.takeChores()
 	c.note(inMeta, keyClock, encodeRow(s.clock.row()))
 	c.note(inMeta, keyGroup, encodeRow(c.group))
 	c.garbage = slices.Clone(s.garbage)
@@ -140,7 +144,12 @@ func (s *Store) save(c *saving) {
 	write := func(tx *bbolt.Tx) (err error) { left, err = s.writeAll(tx, c); return err }
 	err := s.saveSnapshots(c)
 	if err == nil {
-		err = s.updateFor(c, write)
+		var written bool
+		if left, written = s.saveWithChores(c); !written {
+			err = s.updateFor(c, write)
+		}
+	} else if c.chores.any() {
+		c.chores.err = errNoRoomToTidy(err) // unless the checkpoint fails, too
 	}
 	if errors.Is(err, errNoRoom) && len(c.snapshots) > 0 {
 		if err = s.dropSnapshots(c); err == nil {
@@ -148,6 +157,7 @@ func (s *Store) save(c *saving) {
 		}
 	}
 	if err == nil {
+		s.wipe(c) // before the next checkpoint can turn the journal
 		s.saved(c, left)
 		s.lookAtDisk()
 		return
@@ -161,13 +171,18 @@ func (s *Store) save(c *saving) {
 // updateFor runs a transaction of a checkpoint. If the disk has no room for it, it deletes garbage and
 // tries again.
 func (s *Store) updateFor(c *saving, fn func(tx *bbolt.Tx) error) error {
-	s.savingSince.Store(time.Now().UnixNano())
-	defer s.savingSince.Store(0)
+	defer s.watchSaving()()
 	err := s.update(fn)
 	for errors.Is(err, errNoRoom) && s.makeFree(c) {
 		err = s.update(fn)
 	}
 	return err
+}
+
+// watchSaving lets Ready notice a disk that does not answer, until the returned function is called.
+func (s *Store) watchSaving() (end func()) {
+	s.savingSince.Store(time.Now().UnixNano())
+	return func() { s.savingSince.Store(0) }
 }
 
 // writeAll writes a checkpoint, and returns the garbage that is left.
@@ -230,7 +245,7 @@ func (c *saving) putEvents(tx *bbolt.Tx) error {
 // page empty.
 const full = 1
 
-// putBatch writes a batch. A long one is split into pieces: the first has the key of the batch, the
+// putBatch writes a batch or a pack. A long one is split into pieces: the first has the key of the batch, the
 // others have that key followed by their number.
 func putBatch(batches *bbolt.Bucket, key, b []byte) error {
 	if err := batches.Put(key, b[:min(len(b), pieceLen)]); err != nil {
@@ -271,24 +286,39 @@ func (c *saving) putRows(tx *bbolt.Tx) error {
 
 // update runs a write transaction. After a write has failed, it runs none.
 func (s *Store) update(fn func(tx *bbolt.Tx) error) error {
+	err := s.transact(fn)
+	if errors.Is(err, boltfile.ErrUnreadable) {
+		return s.fail(err)
+	}
+	return err
+}
+
+// transact is like update, for changes that the store can do without: a damaged page only fails the transaction.
+func (s *Store) transact(fn func(tx *bbolt.Tx) error) error {
+	s.writer.Lock()
+	defer s.writer.Unlock()
 	if err := s.failed(); err != nil {
 		return err
 	}
 	var size int64
+	var id int
 	err := boltfile.Read(func() error {
 		return s.db.Update(func(tx *bbolt.Tx) error {
 			limitGrowth(tx)
 			err := fn(tx)
-			size = tx.Size()
+			size, id = tx.Size(), tx.ID()
 			return err
 		})
 	})
 	switch {
 	case err == nil:
 		s.stats.fileBytes.Store(size)
+		s.readers.commit(id)
 		return nil
 	case noSpace(err):
 		return errors.Join(errNoRoom, err)
+	case errors.Is(err, boltfile.ErrUnreadable):
+		return err
 	}
 	return s.fail(err)
 }
@@ -298,21 +328,4 @@ var errNoRoom = journal.ErrNoSpace
 
 // upToDate writes everything that was acknowledged before the call to the file. With a [Replica], that takes as long as
 // the log is out of reach, so it gives up when ctx ends.
-func (s *Store) upToDate(ctx context.Context) error {
-	// A checkpoint that is already running may lack the newest changes.
-	for range 2 {
-		var c *saving
-		if err := s.control(ctx, func(*group) error { c = s.checkpoint(); return nil }); err != nil {
-			return err
-		}
-		select {
-		case <-c.done:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-		if c.err != nil {
-			return c.err
-		}
-	}
-	return nil
-}
+func (s *Store) upToDate(ctx context.Context) error { return s.handOver(ctx, &chores{}) }

@@ -2,7 +2,18 @@
 
 package bolt
 
-import "syscall"
+import (
+	"io/fs"
+	"syscall"
+)
+
+// allocatedBytes returns how much space a file takes, as du counts it.
+func allocatedBytes(info fs.FileInfo) int64 {
+	if st, ok := info.Sys().(*syscall.Stat_t); ok {
+		return st.Blocks * 512
+	}
+	return info.Size()
+}
 
 // diskFree returns how many bytes this process can use on the file system of a path, or -1 if that is unknown.
 func diskFree(path string) int64 {

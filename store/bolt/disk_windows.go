@@ -1,6 +1,12 @@
 package bolt
 
-import "golang.org/x/sys/windows"
+import (
+	"io/fs"
+
+	"golang.org/x/sys/windows"
+)
+
+func allocatedBytes(info fs.FileInfo) int64 { return info.Size() }
 
 // diskFree returns how many bytes this process can use on the volume of a directory, or -1 if that is unknown.
 func diskFree(dir string) int64 {

@@ -53,6 +53,9 @@ func (e *event) lastOffset() int64 { return e.offset + int64(e.count) - 1 }
 // next is the end of the partition after the event.
 func (e *event) next() int64 { return e.offset + int64(e.count) }
 
+// span returns the offsets of its records.
+func (e *event) span() span { return span{e.offset, e.next()} }
+
 func (e *event) attempt() sequence.Attempt {
 	return sequence.Attempt{
 		Epoch: e.producer.Epoch, BaseSeq: e.producer.BaseSeq, Count: e.count, Digest: e.digest,

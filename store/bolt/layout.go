@@ -23,7 +23,7 @@ const (
 	inTopics                   // name → topicRow
 	inPartitions               // uid → partitionRow
 	inSegments                 // uid, base offset → segmentRow
-	inBatches                  // uid, base offset → encoded batch, or the first piece of a long one
+	inBatches                  // uid, base offset → encoded batch or pack, or the first piece of a long one
 	inHistory                  // uid, offset, number → event
 	inSnapshots                // uid, offset → snapshotRow
 	inChunks                   // uid, offset, number → encoded producers
@@ -45,7 +45,7 @@ var bucketNames = [buckets][]byte{
 	[]byte("upkeep"),
 }
 
-var ofPartition = []bucket{inSegments, inBatches, inHistory, inSnapshots, inChunks, inConsumers}
+var ofPartition = []bucket{inSegments, inBatches, inHistory, inSnapshots, inChunks, inConsumers, inErased, inUpkeep}
 
 // of returns the bucket, or nil if the file has a format without it.
 func (b bucket) of(tx *bbolt.Tx) *bbolt.Bucket { return tx.Bucket(bucketNames[b]) }
@@ -66,6 +66,7 @@ var (
 	keyClock      = []byte("clock")      // clockRow
 	keyGeneration = []byte("generation") // the generation of the newest lease
 	keyTokens     = []byte("tokens")     // the file with the access tokens; see PutTokens
+	keyErased     = []byte("erased")     // arrival time of the last erasure
 )
 
 // metaRow describes the store.

@@ -51,7 +51,9 @@ func Open(dir string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.committing = true
 	go s.run()
+	s.upkeep.Go(s.keepTidy)
 	s.upkeep.Go(s.maintain)
 	s.log.Info("recovered", slog.Int("partitions", len(s.partitions)), slog.Duration("duration", time.Since(start)))
 	return s, nil

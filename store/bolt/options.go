@@ -43,6 +43,10 @@ type Options struct {
 	sliceBytes int
 	// allTombstones limits the expired producers of all partitions together. 0: see MaxTombstones.
 	allTombstones int64
+	// roundEvery is the time from one round of tidying to the next. 0: roundEvery.
+	roundEvery time.Duration
+	// noRounds means that no round starts by itself, and noHoles that the file system is treated as one without holes.
+	noRounds, noHoles bool
 }
 
 func (o Options) withDefaults() Options {
@@ -56,6 +60,7 @@ func (o Options) withDefaults() Options {
 	o.MaxTombstones = cmp.Or(o.MaxTombstones, 1_000_000)
 	o.enoughFree = cmp.Or(o.enoughFree, enoughFree)
 	o.sliceBytes = cmp.Or(o.sliceBytes, sliceBytes)
+	o.roundEvery = cmp.Or(o.roundEvery, roundEvery)
 	if o.MaxProducers > 0 {
 		o.allTombstones = cmp.Or(o.allTombstones, max(4*o.MaxProducers, 1_000_000))
 	}

@@ -49,8 +49,8 @@ func (t *topic) public() store.Topic {
 	}
 }
 
-// partition is a partition in memory. Store.mu guards all of it. Only apply changes it, and a finished
-// checkpoint.
+// partition is a partition in memory. Store.mu guards all of it. Only apply changes it, a finished
+// checkpoint, and tidying.
 type partition struct {
 	uid   uint64
 	topic *topic
@@ -62,6 +62,10 @@ type partition struct {
 	producers producers
 	snapshots []snapshot
 	floor     uint64 // the first event that the history still has
+
+	erased   holes
+	packed   int64 // no batch below this offset waits to be packed
+	unpacked int64 // about how many bytes of batches do
 
 	// recent are the events that the file does not have yet, in order. Readers may use an old list, so
 	// it is appended to or replaced, never changed.
@@ -107,7 +111,7 @@ func (p *partition) bytes() (n int64) {
 }
 
 func (p *partition) bounds(history uint32) store.Bounds {
-	return store.Bounds{Earliest: p.earliest, HighWatermark: p.next(), TopicID: p.topic.ID, History: history, Ended: p.ended, Closed: p.topic.closed()}
+	return store.Bounds{Earliest: p.earliest, HighWatermark: p.next(), TopicID: p.topic.ID, History: history, Ended: p.ended, Holes: p.erased.nextHole(p.earliest) < p.next(), Closed: p.topic.closed()}
 }
 
 // wake wakes everyone who waits for the partition.

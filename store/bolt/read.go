@@ -1,9 +1,8 @@
 package bolt
 
 import (
-	"bytes"
+	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -23,42 +22,72 @@ import (
 // Read returns batches from an offset on; see [store.Engine]. It copies the bytes in a short transaction
 // and verifies them afterwards.
 func (s *Store) Read(_ context.Context, r store.Read) (store.Records, error) {
-	w, err := s.walk(r.Partition, r.Offset)
-	if err != nil {
-		return store.Records{}, err
-	}
-	if r.Offset == w.bounds.HighWatermark {
-		return store.Records{Bounds: w.bounds}, nil
-	}
-	out := store.Records{Bounds: w.bounds, Buffer: r.Buffer[:0]}
-	records := 0
-	err = w.each(true, func(e *event, b []byte) bool {
-		if len(out.Batches) > 0 && (records >= r.MaxRecords || len(out.Buffer)+len(b) > r.MaxBytes) {
-			return false
+	for {
+		w, err := s.walk(r.Partition, r.Offset)
+		if err != nil {
+			return store.Records{}, err
 		}
-		out.Buffer = append(out.Buffer, b...)
-		out.Batches = append(out.Batches, store.StoredBatch{BatchHeader: e.header()})
-		records += int(e.next() - max(e.offset, r.Offset))
-		return true
-	})
-	if err != nil && len(out.Batches) == 0 {
-		return store.Records{}, err
+		out, err := w.read(&r)
+		if store.CodeOf(err) != store.CodeRecordsDamaged || !w.outdated() {
+			return out, err
+		}
 	}
-	at := 0 // not earlier, because the buffer may have moved
+}
+
+func (w *walk) read(r *store.Read) (store.Records, error) {
+	out := store.Records{Bounds: w.bounds}
+	w.next = w.erased.nextRecord(r.Offset)
+	if w.next < w.bounds.HighWatermark {
+		out.Buffer = r.Buffer[:0]
+		err := w.collect(r, &out)
+		if err = cmp.Or(w.verify(&out), err); err != nil && len(out.Batches) == 0 {
+			return store.Records{}, err // otherwise the next read starts with it and fails
+		}
+	}
+	if end := out.End(r.Offset); w.bounds.Holes && w.erased.nextRecord(end) > end {
+		out.Next = w.erased.nextRecord(end)
+	}
+	return out, nil
+}
+
+// collect adds batches to a result until it reaches the limits of a read. Their bytes go to its buffer.
+func (w *walk) collect(r *store.Read, out *store.Records) error {
+	records := 0
+	return w.each(true, func(e *event, parts []part) bool {
+		erased := e.count - int32(recordsIn(parts))
+		for _, p := range parts {
+			if p.To <= r.Offset {
+				continue
+			}
+			if len(out.Batches) > 0 && (records >= r.MaxRecords || len(out.Buffer)+len(p.bytes) > r.MaxBytes) {
+				return false
+			}
+			h := e.header()
+			if erased > 0 {
+				h = h.Part(p.From, p.bytes, erased)
+			}
+			out.Buffer = append(out.Buffer, p.bytes...)
+			out.Batches = append(out.Batches, store.StoredBatch{BatchHeader: h})
+			records += int(p.To - max(p.From, r.Offset))
+		}
+		return records < r.MaxRecords // so that the next pack is not unpacked in vain
+	})
+}
+
+// verify gives the batches of a result their bytes. It ends the result before the first one that is damaged.
+func (w *walk) verify(out *store.Records) error {
+	at := 0
 	for i := range out.Batches {
 		b := &out.Batches[i]
 		end := at + int(b.BatchHeader.Bytes)
 		b.Bytes = out.Buffer[at:end:end]
 		at = end
 		if err := batch.Verify(b.Bytes, b.Count()); err != nil {
-			if i == 0 {
-				return store.Records{}, w.damaged(fmt.Errorf("batch at offset %d: %w", b.BaseOffset, err))
-			}
-			out.Batches = out.Batches[:i] // the next read starts with it and fails
-			break
+			out.Batches = out.Batches[:i]
+			return w.damaged(fmt.Errorf("batch at offset %d: %w", b.BaseOffset, err))
 		}
 	}
-	return out, nil
+	return nil
 }
 
 // Headers returns batch headers; see [store.Partitions].
@@ -68,8 +97,12 @@ func (s *Store) Headers(_ context.Context, p store.Partition, offset int64, limi
 		return nil, err
 	}
 	var out []store.BatchHeader
-	err = w.each(false, func(e *event, _ []byte) bool {
-		out = append(out, e.header())
+	err = w.each(false, func(e *event, _ []part) bool {
+		h := e.header()
+		if h.Erased = e.count - int32(w.erased.records(e.span())); h.Erased > 0 {
+			h.CRC = 0
+		}
+		out = append(out, h)
 		return len(out) < limit
 	})
 	if err != nil {
@@ -85,6 +118,8 @@ type walk struct {
 	offset int64
 	bounds store.Bounds
 	recent []event
+	erased holes
+	next   int64 // the offset that comes next
 }
 
 func (s *Store) walk(name store.Partition, offset int64) (*walk, error) {
@@ -93,7 +128,7 @@ func (s *Store) walk(name store.Partition, offset int64) (*walk, error) {
 		return nil, err
 	}
 	defer s.mu.RUnlock()
-	w := &walk{s: s, p: p, offset: offset, bounds: p.bounds(s.history), recent: p.recent}
+	w := &walk{s: s, p: p, offset: offset, bounds: p.bounds(s.history), recent: p.recent, erased: p.erased, next: offset}
 	if p.damaged != nil && offset >= w.bounds.HighWatermark {
 		return nil, p.damaged
 	}
@@ -103,15 +138,17 @@ func (s *Store) walk(name store.Partition, offset int64) (*walk, error) {
 	return w, nil
 }
 
-// each calls visit for each batch until it returns false. The bytes are valid until visit returns. They
-// are nil if bodies is false.
-func (w *walk) each(bodies bool, visit func(e *event, b []byte) (more bool)) error {
-	next := w.offset
-	show := func(e *event, b []byte) error {
-		if e.offset > next || e.lastOffset() < next {
+// each calls visit for each batch until it returns false. If bodies is true, it skips holes, and visit gets what is left
+// of the batch, which is valid until it returns.
+func (w *walk) each(bodies bool, visit func(e *event, parts []part) (more bool)) error {
+	show := func(e *event, parts []part) error {
+		if e.offset > w.next || e.lastOffset() < w.next {
 			return fmt.Errorf("batch at offset %d: the one before it is missing", e.offset)
 		}
-		if next = e.next(); !visit(e, b) {
+		if w.next = e.next(); bodies {
+			w.next = w.erased.nextRecord(w.next)
+		}
+		if !visit(e, parts) {
 			return errEnough
 		}
 		return nil
@@ -121,14 +158,11 @@ func (w *walk) each(bodies bool, visit func(e *event, b []byte) (more bool)) err
 		first = w.recent[i].offset
 	}
 	var err error
-	if w.offset < first {
+	if w.next < first {
 		err = w.s.view(func(tx *bbolt.Tx) error { return w.eachStored(tx, first, bodies, show) })
 	}
-	from := sort.Search(len(w.recent), func(i int) bool { return w.recent[i].offset+int64(w.recent[i].count) > w.offset })
-	for i := from; i < len(w.recent) && err == nil; i++ {
-		if e := &w.recent[i]; e.kind == eventBatch {
-			err = show(e, e.batch)
-		}
+	if err == nil {
+		err = w.eachRecent(bodies, show)
 	}
 	switch {
 	case err == nil || errors.Is(err, errEnough):
@@ -143,31 +177,56 @@ func (w *walk) each(bodies bool, visit func(e *event, b []byte) (more bool)) err
 var errEnough = errors.New("enough")
 
 // eachStored is like each, for the batches in the file that are below an offset.
-func (w *walk) eachStored(tx *bbolt.Tx, below int64, bodies bool, show func(e *event, b []byte) error) error {
-	history, rows := inHistory.of(tx).Cursor(), rowCursor{}
-	k, v := seekBatch(history, w.p.uid, w.offset)
-	if k == nil {
-		return fmt.Errorf("the batch of offset %d is missing", w.offset)
-	}
-	for ; hasUID(k, w.p.uid) && offsetOf(k) < below; k, v = history.Next() {
-		e, err := decodeEvent(k, v)
-		if err != nil {
+func (w *walk) eachStored(tx *bbolt.Tx, below int64, bodies bool, show func(e *event, parts []part) error) error {
+	history, rows := inHistory.of(tx).Cursor(), newRowCursor(tx, w.p.uid, &w.s.packs)
+	var e event // one for all
+	for k, v := seekBatch(history, w.p.uid, w.next); w.next < below; {
+		if !hasUID(k, w.p.uid) {
+			return fmt.Errorf("the batch of offset %d is missing", w.next)
+		}
+		var err error
+		if e, err = decodeEvent(k, v); err != nil {
 			return fmt.Errorf("batch at offset %d: %w", offsetOf(k), err)
 		}
-		if e.kind != eventBatch {
-			continue
-		}
-		var b []byte
-		if bodies {
-			if b, err = rows.batch(tx, w.p.uid, &e); err != nil {
-				return fmt.Errorf("batch at offset %d: %w", e.offset, err)
+		if e.kind == eventBatch {
+			var parts []part
+			if bodies {
+				if parts, err = rows.parts(&e, w.erased); err != nil {
+					return fmt.Errorf("batch at offset %d: %w", e.offset, err)
+				}
+			}
+			if err := show(&e, parts); err != nil {
+				return err
 			}
 		}
-		if err := show(&e, b); err != nil {
-			return err
+		if e.kind == eventBatch && w.next > e.next() { // holes follow, and there may be millions
+			k, v = seekBatch(history, w.p.uid, w.next)
+		} else {
+			k, v = history.Next()
 		}
 	}
 	return nil
+}
+
+// eachRecent is like each, for the batches in memory.
+func (w *walk) eachRecent(bodies bool, show func(e *event, parts []part) error) (err error) {
+	var whole [1]part
+	from := sort.Search(len(w.recent), func(i int) bool { return w.recent[i].next() > w.next })
+	for i := from; i < len(w.recent) && err == nil; i++ {
+		e := &w.recent[i]
+		if e.kind != eventBatch || e.next() <= w.next {
+			continue
+		}
+		var parts []part
+		if bodies {
+			whole[0] = part{e.span(), e.batch}
+			parts, err = w.erased.cut(whole[:])
+		}
+		if err == nil {
+			err = show(e, parts)
+		}
+	}
+	return err
 }
 
 // seekBatch finds the event of the batch that contains an offset: the last one that starts at or below it.
@@ -189,43 +248,12 @@ func seekBefore(c *bbolt.Cursor, key []byte) (k, v []byte) {
 	return c.Prev()
 }
 
-// errPieces means that the rows of a batch are incomplete or do not match its event.
-var errPieces = errors.New("its rows are missing or do not belong together")
-
-// rowCursor reads the batches of a partition.
-type rowCursor struct {
-	cursor *bbolt.Cursor
-	k, v   []byte // the row that comes next
-	joined []byte // the last batch that had several pieces
-}
-
-// batch returns the bytes of a batch. They are valid until the next call.
-func (r *rowCursor) batch(tx *bbolt.Tx, uid uint64, e *event) ([]byte, error) {
-	key := offsetKey(uid, e.offset)
-	if r.cursor == nil || !bytes.Equal(r.k, key) {
-		r.cursor = inBatches.of(tx).Cursor()
-		r.k, r.v = r.cursor.Seek(key)
-	}
-	if !bytes.Equal(r.k, key) {
-		return nil, errPieces
-	}
-	b := r.v
-	r.k, r.v = r.cursor.Next()
-	if int64(len(b)) < e.length {
-		r.joined = append(r.joined[:0], b...)
-		for n := uint32(1); len(r.k) == pieceKeyLen && bytes.HasPrefix(r.k, key); n++ {
-			if binary.BigEndian.Uint32(r.k[offsetKeyLen:]) != n || int64(len(r.joined)+len(r.v)) > e.length {
-				return nil, errPieces
-			}
-			r.joined = append(r.joined, r.v...)
-			r.k, r.v = r.cursor.Next()
-		}
-		b = r.joined
-	}
-	if !e.describes(b) {
-		return nil, errPieces
-	}
-	return b, nil
+// outdated reports whether records have been erased since the walk began. If the file lacks one that the walk expects,
+// tidying may then have removed it. Otherwise that is damage, and must not pass for a hole.
+func (w *walk) outdated() bool {
+	w.s.mu.RLock()
+	defer w.s.mu.RUnlock()
+	return w.p.erased != w.erased
 }
 
 // damaged returns the error for records that cannot be read. They may also have been trimmed or deleted
@@ -239,11 +267,13 @@ func (w *walk) damaged(err error) error {
 	if err := w.p.bounds(w.s.history).Check(w.offset); err != nil {
 		return err
 	}
+	return damageIn(w.p, err)
+}
+
+// damageIn returns the error for something in a partition that cannot be read.
+func damageIn(p *partition, err error) error {
 	if _, ok := errors.AsType[*store.Error](err); ok {
 		return err
 	}
-	return &store.Error{
-		Code:   store.CodeRecordsDamaged,
-		Detail: fmt.Sprintf("topic %q partition %d: %v", w.p.name.Topic, w.p.name.Number, err),
-	}
+	return store.Errorf(store.CodeRecordsDamaged, "topic %q partition %d: %v", p.name.Topic, p.name.Number, err)
 }

@@ -67,8 +67,9 @@ func (s *Store) recover(meta *metaRow) error {
 // survey works out what apply keeps up to date from then on: the totals, the partitions of each name, and the
 // schedule. Only now is it known which partitions are in service.
 func (s *Store) survey() {
-	s.totals = totals{}
+	s.totals, s.recordBytes, s.tidier.tried = totals{}, 0, s.backlog.removals
 	for _, p := range s.all() {
+		s.recordBytes += p.bytes()
 		s.totals.add(p, +1)
 		s.eachName(p, (*name).join)
 	}
@@ -116,11 +117,12 @@ func (s *Store) replayGroup(payload []byte, check func(r *record) error) error {
 // load applies the rows of the file.
 func (s *Store) load(tx *bbolt.Tx) error {
 	s.stats.fileBytes.Store(tx.Size())
+	s.readers.commit(tx.ID())
 	s.loadGarbage(tx)
 	if err := s.loadKeys(tx); err != nil {
 		s.lose(inKeys, nil, err)
 	}
-	for _, b := range []bucket{inMeta, inTopics, inPartitions, inSegments, inSnapshots, inOwners, inNames, inConsumers, inSettings} {
+	for _, b := range []bucket{inMeta, inTopics, inPartitions, inSegments, inSnapshots, inOwners, inNames, inConsumers, inSettings, inErased} {
 		err := b.each(tx, func(k, v []byte) error {
 			row, err := unseal(k, v)
 			if err == nil {
@@ -146,6 +148,7 @@ func (s *Store) load(tx *bbolt.Tx) error {
 			s.takeOutOfService(p, err)
 		}
 	}
+	s.loadBacklog(tx)
 	return nil
 }
 
@@ -354,6 +357,7 @@ func describe(err error) string {
 // view runs a read transaction. If it panics, a page cannot be read: either it is damaged, or the disk
 // has failed to read it, which may be temporary.
 func (s *Store) view(fn func(tx *bbolt.Tx) error) error {
+	defer s.readers.leave(s.readers.enter())
 	err := boltfile.Read(func() error { return s.db.View(fn) })
 	if fault, ok := errors.AsType[*boltfile.FaultError](err); ok {
 		if at := int64(fault.Addr - s.db.Info().Data); at >= 0 && at < s.stats.fileBytes.Load() {

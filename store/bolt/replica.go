@@ -36,7 +36,7 @@ type Group struct {
 	Payload []byte // the arrival time and the records
 	// Grown has the partitions that get records.
 	Grown []Growth
-	// Reshapes says that a topic is created, changed or deleted, or that records are trimmed.
+	// Reshapes says that a topic is created, changed or deleted, or that records are trimmed or erased.
 	Reshapes bool
 }
 
@@ -62,7 +62,7 @@ func (s *Store) tap(g *group, number uint64, payload []byte) {
 		}
 	}
 	out.Reshapes = slices.ContainsFunc(g.records, func(r record) bool {
-		return (r.step == stepPut || r.step == stepDelete) && (r.bucket == inTopics || r.bucket == inPartitions)
+		return (r.step == stepPut || r.step == stepDelete) && (r.bucket == inTopics || r.bucket == inPartitions || r.bucket == inErased)
 	})
 	s.opts.Replica.Tap(out)
 }

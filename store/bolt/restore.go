@@ -216,6 +216,7 @@ func renewCounters(tx *bbolt.Tx) error {
 		{inMeta, keyNextUID, encodeRow(unreached)},
 		{inMeta, keyGeneration, encodeRow(unreached)},
 		{inMeta, keyClock, encodeRow(clockRow{})},
+		{inMeta, keyErased, encodeRow(time.Now().UnixMilli())},
 	} {
 		if v := inMeta.of(tx).Get(r.key); v != nil {
 			if _, err := unseal(r.key, v); err != nil {

@@ -46,7 +46,7 @@ type stored struct {
 	base int64
 }
 
-// newRig starts an engine in memory. Maintenance runs only when the test calls Sweep. At the end of the
+// newRig starts an engine in memory. Maintenance runs only when the test calls Sweep or Tidy. At the end of the
 // test, the directory must pass Check.
 func newRig(t testing.TB, o bolt.Options) *rig {
 	t.Helper()
@@ -66,7 +66,7 @@ func rigIn(t testing.TB, dir string, o bolt.Options) *rig {
 	if o.RetentionInterval == 0 {
 		o.RetentionInterval = time.Hour
 	}
-	r := &rig{t: t, dir: dir, opts: o, stored: map[store.Partition][]stored{}}
+	r := &rig{t: t, dir: dir, opts: bolt.WithoutRounds(o), stored: map[store.Partition][]stored{}}
 	r.opts.Logger = slog.New(slog.NewTextHandler(&r.log, nil))
 	r.open()
 	return r
@@ -233,8 +233,8 @@ func batches(s *bolt.Store, p store.Partition) (map[int64][]byte, error) {
 		got, err = s.Read(ctx, store.Read{Partition: p, Offset: offset, MaxRecords: 1 << 20, MaxBytes: 1 << 20})
 		for _, sb := range got.Batches {
 			out[sb.BaseOffset] = sb.Bytes
-			offset = sb.LastOffset + 1
 		}
+		offset = got.End(offset)
 	}
 	return out, err
 }

@@ -3,6 +3,8 @@ package bolt
 import (
 	"log/slog"
 	"math"
+	"os"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +16,8 @@ type stats struct {
 	commitTimes               [len(store.Durations{})]atomic.Int64
 	fileBytes, diskFree       atomic.Int64
 	expired, evicted, dropped atomic.Int64 // producers
+	erased                    atomic.Int64 // records
+	allocated                 atomic.Int64 // bytes of the file on the disk
 }
 
 func (s *stats) commit(took time.Duration) {
@@ -66,9 +70,11 @@ func (s *Store) Stats() store.Stats {
 	defer s.mu.RUnlock()
 	out.ProducerIDMark, out.OutOfService = s.ids.mark(), int64(len(s.damages))
 	out.Producers, out.Tombstones, out.NearMaxProducers = s.totals.live, s.totals.dead, s.totals.nearLimit
-	_, used := s.space()
+	free, used := s.space()
+	out.ReturnedBytes = free - s.unpunched(free)
 	out.FreeBytes = c.fileBytes.Load() - used
 	out.StoreBytes = c.fileBytes.Load() + s.journal.Size()
+	out.AllocatedBytes, out.RecordBytes = c.allocated.Load()+s.journal.Size(), s.recordBytes
 	return out
 }
 
@@ -84,10 +90,19 @@ func (s *Store) space() (free, used int64) {
 	return free, used
 }
 
+// unpunched returns how many of the file's free bytes still have their place on the disk.
+func (s *Store) unpunched(free int64) int64 {
+	notFree := s.stats.fileBytes.Load() - free
+	return min(max(s.stats.allocated.Load()-notFree, 0), free)
+}
+
 // lookAtDisk checks whether there is space for records, and returns how much.
 func (s *Store) lookAtDisk() (left int64) {
 	disk := diskFree(s.path)
 	s.stats.diskFree.Store(disk)
+	if info, err := os.Stat(filepath.Join(s.path, fileName)); err == nil {
+		s.stats.allocated.Store(allocatedBytes(info))
+	}
 	s.mu.RLock()
 	free, used := s.space()
 	s.mu.RUnlock()
@@ -95,8 +110,8 @@ func (s *Store) lookAtDisk() (left int64) {
 	if s.opts.MaxBytes > 0 {
 		left = s.opts.MaxBytes - used
 	}
-	if disk >= 0 { // the file never shrinks, so free space in it counts as free
-		left = min(left, disk+free-s.opts.DiskReserve)
+	if disk >= 0 { // free pages that have been punched are part of disk already
+		left = min(left, disk+s.unpunched(free)-s.opts.DiskReserve)
 	}
 	full := left <= 0
 	if s.full.CompareAndSwap(!full, full) {
@@ -109,10 +124,13 @@ func (s *Store) lookAtDisk() (left int64) {
 	return left
 }
 
-// Measures returns figures of bbolt; see [store.Measured].
+// Measures returns figures of tidying and of bbolt; see [store.Measured].
 func (s *Store) Measures() []store.Measure {
 	st := s.db.Stats()
 	return append([]store.Measure{
+		{Name: "erased_records_total", Help: "Records that have been erased.", Value: s.stats.erased.Load(), Counter: true},
+		{Name: "store_allocated_bytes", Help: "Space that oncelog.db takes on the disk.", Value: s.stats.allocated.Load()},
+		{Name: "tidy_timestamp_seconds", Help: "When the last successful round of tidying ended; 0 before the first.", Value: s.tidier.endedAt.Load(), Nanos: true},
 		{Name: "bbolt_free_pages", Help: "Pages of the file that are free.", Value: int64(st.FreePageN)},
 		{Name: "bbolt_pending_pages", Help: "Pages that will be free when no transaction reads them any more.", Value: int64(st.PendingPageN)},
 		{Name: "bbolt_open_read_transactions", Help: "Read transactions that are open; one that stays open keeps pages from becoming free.", Value: int64(st.OpenTxN)},

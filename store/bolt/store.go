@@ -33,6 +33,8 @@ var (
 	_ store.Names      = (*Store)(nil)
 	_ store.Consumers  = (*Store)(nil)
 	_ store.Settings   = (*Store)(nil)
+	_ store.Eraser     = (*Store)(nil)
+	_ store.Tidier     = (*Store)(nil)
 	_ store.Backups    = (*Store)(nil)
 	_ store.Statistics = (*Store)(nil)
 	_ store.Measured   = (*Store)(nil)
@@ -88,6 +90,13 @@ type Store struct {
 	garbage     []garbage
 	time        clockRow // as last written
 	tokens      []byte
+	backlog     backlog
+	erasedAt    int64 // see keyErased
+	recordBytes int64 // of all segments
+
+	// committing means that there is a committer. Without one, as in a follower, whoever holds following takes its place.
+	committing bool
+	following  sync.Mutex
 
 	// Only the committer uses these.
 	group   *group
@@ -106,6 +115,12 @@ type Store struct {
 	verifying *semaphore.Weighted
 	stats     stats
 
+	tidier  tidier
+	erasing *semaphore.Weighted // held by an erasure, and by a backup while it makes sure that it misses none
+	writer  sync.Mutex          // held during each write transaction, and while pages are punched
+	readers readers
+	packs   packCache
+
 	// When the running write to the journal and the one to the file began (ns), 0 if there is none.
 	writing, savingSince atomic.Int64
 }
@@ -114,10 +129,12 @@ func newStore(dir string, db *bbolt.DB, o Options) *Store {
 	s := &Store{
 		opts: o, log: o.Logger, path: dir, db: db, pageSize: db.Info().PageSize, clock: clock{wall: o.Now, steady: o.Steady},
 		queue: make(chan *request, o.QueueLength), verifying: semaphore.NewWeighted(1), finished: make(chan struct{}),
-		slow:   fair.NewGate(fair.Limits{Each: maxSlowPerPrincipal, All: maxSlow}),
-		quick:  fair.NewGate(fair.Limits{Each: maxWorkPerPrincipal}),
-		shared: fair.NewGate(fair.Limits{Each: maxSharedWork / 2, All: maxSharedWork}),
-		group:  newGroup(), pending: newPending(0),
+		slow:    fair.NewGate(fair.Limits{Each: maxSlowPerPrincipal, All: maxSlow}),
+		quick:   fair.NewGate(fair.Limits{Each: maxWorkPerPrincipal}),
+		shared:  fair.NewGate(fair.Limits{Each: maxSharedWork / 2, All: maxSharedWork}),
+		backlog: newBacklog(), tidier: tidier{rows: semaphore.NewWeighted(1), wake: make(chan struct{}, 1)},
+		erasing: semaphore.NewWeighted(1), readers: readers{open: map[int64]int{}},
+		group: newGroup(), pending: newPending(0),
 		topics: map[string]*topic{}, lost: map[rowKey]*store.Error{}, partitions: map[uint64]*partition{},
 		names: map[string]*name{}, namedIDs: map[int64]*name{}, namesOf: map[string]int{}, positionsOf: map[string]int{},
 		ids: ids{open: map[string]*block{}}, settings: newSettings(),

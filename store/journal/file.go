@@ -20,6 +20,8 @@ type file struct {
 	*os.File
 	size atomic.Int64 // in whole pages. All are written in advance, so that syncing a frame changes no metadata
 	last uint64       // the highest group in it
+
+	unwiped atomic.Bool // see StartWiping
 }
 
 func openFile(path string, flag int) (*file, error) {

@@ -44,7 +44,7 @@ var (
 	errClosed      = fmt.Errorf("journal: %w", os.ErrClosed)
 )
 
-// Journal is an open journal. Only Size may be called while another method runs.
+// Journal is an open journal. Only Size, StartWiping and Wiping may be called while another method runs.
 type Journal struct {
 	id       ID
 	files    [len(Files)]*file

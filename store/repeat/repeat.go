@@ -142,8 +142,8 @@ func (e *Engine) digestAt(ctx context.Context, principal string, mine *batch.Bat
 	default:
 		return mine.Digest, err
 	}
-	if len(r.Batches) == 0 || r.Batches[0].BaseOffset > at.Offset || r.Batches[0].Count() != mine.Count {
-		return mine.Digest, nil // it is another
+	if len(r.Batches) == 0 || r.Batches[0].BaseOffset > at.Offset || r.Batches[0].Count() != mine.Count || r.Batches[0].Erased > 0 {
+		return mine.Digest, nil // it is another, or only a part
 	}
 	stored, err := batch.Parse(r.Batches[0].Bytes)
 	if err != nil {

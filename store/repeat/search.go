@@ -221,14 +221,16 @@ func (c *comparison) compareNext(ctx context.Context, last int64) (same bool, er
 	if err := c.mayRead(ctx); err != nil {
 		return false, err
 	}
-	r, err := c.engine.Read(ctx, store.Read{
-		Partition: c.append.Partition, Offset: max(b.BaseOffset, c.earliest), MaxRecords: 1, MaxBytes: 1,
-	})
-	if err != nil {
-		return false, trimmed(err)
+	offset := max(b.BaseOffset, c.earliest)
+	r, err := c.engine.Read(ctx, store.Read{Partition: c.append.Partition, Offset: offset, MaxRecords: 1, MaxBytes: 1})
+	if err != nil || len(r.Batches) == 0 {
+		return err == nil, trimmed(err) // only holes are left
 	}
 	stored := r.Batches[0].Bytes
 	*c.work -= len(stored)
+	if r.Batches[0].BaseOffset > offset || r.Batches[0].Erased > 0 {
+		return true, nil // a batch with a hole counts as gone, too
+	}
 	whole, err := batch.Parse(stored)
 	if err != nil {
 		return false, err

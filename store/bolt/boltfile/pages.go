@@ -49,7 +49,10 @@ type pageWalk struct {
 // noFreelist stands for the list of free pages in a file that was written without one.
 const noFreelist = 1<<64 - 1
 
-const listOfBuckets = "the list of buckets"
+const (
+	listOfBuckets   = "the list of buckets"
+	listOfFreePages = "the list of free pages"
+)
 
 func (w *pageWalk) bad(page uint64, tree, format string, args ...any) {
 	if len(w.problems) < mostPageProblems {
@@ -296,13 +299,18 @@ func (w *pageWalk) bucket(p *page, tree string, key []byte, from, size int64) {
 	w.leaf(&inline, branchTo{}, name, false)
 }
 
-// free examines the list of free pages.
-func (w *pageWalk) free() {
-	const tree = "the list of free pages"
-	p, ok := w.read(w.freelist, tree)
-	if !ok || !w.take(p.id, p.overflow, tree) {
-		return
+// free examines the list of free pages, and returns the page that it is on.
+func (w *pageWalk) free() page {
+	p, ok := w.read(w.freelist, listOfFreePages)
+	if ok && w.take(p.id, p.overflow, listOfFreePages) {
+		w.listed(p)
 	}
+	return p
+}
+
+// listed notes the pages in the list of free pages.
+func (w *pageWalk) listed(p page) {
+	const tree = listOfFreePages
 	if p.flags != pageFreelist {
 		w.bad(p.id, tree, "it is not a list of free pages (type %#x)", p.flags)
 		return

@@ -1,7 +1,6 @@
 package transfer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,13 +26,13 @@ func (c *Copier) Next(ctx context.Context, p *Partition) (copied int64, err erro
 	if _, err := c.Source.CommitPosition(ctx, p.Topic, p.Consumer, p.Number, openapi.CommitRequest{NextOffset: p.uncommitted}); err != nil {
 		return 0, err
 	}
-	copied = p.uncommitted - p.Offset
 	p.Offset, p.committed, p.uncommitted = p.uncommitted, p.uncommitted, 0
-	return copied, nil
+	return p.records, nil
 }
 
 // send appends the next records to the target, or skips those that were trimmed.
 func (c *Copier) send(ctx context.Context, p *Partition) error {
+	p.records = 0
 	stored, next, err := c.read(ctx, p, p.Offset)
 	if e, ok := errors.AsType[*producer.Error](err); ok && e.Code == producer.CodeRecordsTrimmed && e.Problem.EarliestOffset != nil {
 		p.Offset, p.Trimmed = *e.Problem.EarliestOffset, true
@@ -45,7 +44,7 @@ func (c *Copier) send(ctx context.Context, p *Partition) error {
 	if err == nil {
 		err = c.checkTopics(ctx, p) // a target that has lost earlier batches would get a gap
 	}
-	if err == nil && len(stored) > 0 { // a cluster has offsets without records
+	if err == nil && len(stored) > 0 { // or only offsets without records are left
 		next, err = c.append(ctx, p, stored, next)
 	}
 	if err == nil {
@@ -63,7 +62,7 @@ func (c *Copier) checkSource(ctx context.Context, p *Partition) error {
 	return err
 }
 
-// read returns the next batches. It skips a cluster's offsets without records and does not commit behind them,
+// read returns the next batches. It skips offsets without records and does not commit behind them,
 // because that would change the idempotency key of the next batch.
 func (c *Copier) read(ctx context.Context, p *Partition, offset int64) (stored []producer.StoredBatch, next int64, err error) {
 	for ; ; offset = next {
@@ -106,58 +105,44 @@ func (c *Copier) append(ctx context.Context, p *Partition, stored []producer.Sto
 		return 0, fmt.Errorf("the last records of the partition are no longer in %s", c.To)
 	}
 	if trimmed { // what is left of that batch has been copied
-		from, err := c.Source.Version(ctx)
-		if err == nil && from.Cluster != "" { // it has offsets without records, so counting would not find the end
-			err = c.unknownStart(p, "the cluster has deleted some records of the last batch that was copied to "+c.To)
-		}
-		return max(p.Offset, p.committed+int64(last.Items[0].Count)), err
+		return c.overlap(ctx, p, &last.Items[0])
 	}
 	for {
 		if body, next, err = p.join(stored, end, int(last.Items[0].Count)); err != nil {
 			return 0, err
 		}
 		_, err = c.Target.AppendKeyed(ctx, p.Topic, p.Number, key, body)
-		if next < end || !errors.Is(err, producer.CodeKeyReused) {
+		if !errors.Is(err, producer.CodeKeyReused) {
 			return next, err
 		}
 		more, after, failed := c.read(ctx, p, end)
-		if failed != nil || len(more) == 0 {
-			return 0, cmp.Or(failed, err)
+		if failed != nil {
+			return 0, failed
+		}
+		if next < end || len(more) == 0 {
+			return 0, fmt.Errorf("%w; %w", err, c.unknownStart(p, "records of the last batch that was copied may have been erased since"))
 		}
 		stored, end = append(stored, more...), after
 	}
 }
 
-// join makes a batch of at most count records, and returns the offset behind them. A record
-// without a timestamp gets the time at which it first arrived.
+// join makes a batch of at most count records, notes how many it has, and returns the offset behind them.
 func (p *Partition) join(stored []producer.StoredBatch, end int64, count int) (body []byte, next int64, err error) {
 	const framing = 104 // what a record may take besides its payload and media type, in a Kafka cluster too
 	var out batch.Builder
-	size := 0
-	for _, b := range stored {
-		records, err := batch.NewReader(b.Bytes)
-		if err != nil {
-			return nil, 0, err
+	size, next := 0, end
+	err = eachRecord(stored, p.Offset, func(offset int64, r *batch.Record) bool {
+		size += r.PayloadBytes() + 5*len(r.Headers) + len(r.ContentType) + framing
+		if out.Len() == count || out.Len() > 0 && size > p.maxBytes {
+			next = offset
+			return false
 		}
-		var r batch.Record
-		for offset := b.BaseOffset; ; offset++ {
-			if ok, err := records.Next(&r); err != nil {
-				return nil, 0, err
-			} else if !ok {
-				break
-			}
-			if offset < p.Offset {
-				continue
-			}
-			size += r.PayloadBytes() + 5*len(r.Headers) + len(r.ContentType) + framing
-			switch {
-			case out.Len() == count || out.Len() > 0 && size > p.maxBytes:
-				return out.Encode().Bytes, offset, nil
-			case r.Timestamp == batch.NoTimestamp:
-				r.Timestamp = b.AppendedAt.UnixMilli()
-			}
-			out.Add(&r)
-		}
+		out.Add(r)
+		return true
+	})
+	if err != nil {
+		return nil, 0, err
 	}
-	return out.Encode().Bytes, end, nil
+	p.records = int64(out.Len())
+	return out.Encode().Bytes, next, nil
 }

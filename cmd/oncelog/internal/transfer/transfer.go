@@ -43,18 +43,20 @@ type Partition struct {
 	keyPrefix   string // of the idempotency keys of batches
 	cursor      string // at End; it stays valid for as long as the records before it stay the same
 	uncommitted int64  // end of a batch that is in the target but not committed yet; 0: there is none
+	records     int64  // in that batch, which may be fewer than its offsets
 	committed   int64  // position of the consumer; below Offset if records between them were trimmed
 	maxBytes    int    // of a batch
 }
 
-// Run copies the partitions of a plan, and returns the number of records copied, also if it fails.
-func (c *Copier) Run(ctx context.Context, work []Partition, progress func(copied, total int64)) (int64, error) {
+// Run copies the partitions of a plan, and returns the number of records copied, also if it fails. progress counts
+// offsets, because nobody knows in advance how many have no record.
+func (c *Copier) Run(ctx context.Context, work []Partition, progress func(done, total int64)) (int64, error) {
 	const parallel = 16
 	var total int64
 	for _, p := range work {
 		total += p.End - p.Offset
 	}
-	var copied atomic.Int64
+	var copied, done atomic.Int64
 	group, copying := errgroup.WithContext(ctx)
 	group.SetLimit(parallel)
 	for i := range work {
@@ -62,10 +64,12 @@ func (c *Copier) Run(ctx context.Context, work []Partition, progress func(copied
 		group.Go(func() error {
 			for p.Offset < p.End {
 				var n int64
+				from := p.Offset
 				if err := c.Retry(copying, func() (err error) { n, err = c.Next(copying, p); return err }); err != nil {
 					return fmt.Errorf("%s/%d at offset %d: %w", p.Topic, p.Number, p.Offset, err)
 				}
-				progress(copied.Add(n), total)
+				copied.Add(n)
+				progress(done.Add(min(p.Offset, p.End)-from), total)
 			}
 			return c.Retry(copying, func() error { return c.checkTopics(copying, p) })
 		})

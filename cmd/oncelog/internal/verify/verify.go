@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/paging"
 	"github.com/oncelog/oncelog/openapi"
@@ -23,6 +24,7 @@ type Result struct {
 	NextOffset     int64 `json:"nextOffset"`
 	Batches        int64 `json:"batches"`
 	Records        int64 `json:"records"`
+	Erased         int64 `json:"erased,omitzero"` // records of those batches
 	Bytes          int64 `json:"bytes"`
 	Segments       int64 `json:"segments"` // closed ones
 	// Producers have state in the server and batches in the log. Older ones have state, but their
@@ -44,7 +46,7 @@ const maxAttempts = 5
 // Partition reads the batches of a partition over the network. It does not rely on the server: it
 // computes each checksum and applies package sequence again. Only the comparison of snapshots runs in
 // the server. Appends can continue in the meantime. An error means that the partition could not be read;
-// problems with its data are in the result. progress gets numbers of records.
+// problems with its data are in the result. progress gets numbers of offsets.
 func Partition(ctx context.Context, c *producer.Client, topic string, partition int, progress func(done, total int64)) (*Result, error) {
 	var v *verifier
 	var err error
@@ -69,6 +71,15 @@ type verifier struct {
 	client    *producer.Client
 	progress  func(done, total int64)
 	producers map[int64]*sequence.State // by id, from the part of the log that was read
+
+	parts   parts                // of a batch with holes, which may take several reads
+	doubted *openapi.BatchHeader // the last one that its parts did not match
+}
+
+// parts is what has been read of a batch with holes.
+type parts struct {
+	records int64
+	trimmed int64 // those of them below the earliest offset
 }
 
 func (v *verifier) problem(format string, args ...any) {
@@ -93,7 +104,7 @@ func (v *verifier) run(ctx context.Context) error {
 		if err := v.batches(ctx); err != nil {
 			return err
 		}
-		v.progress(v.Records, max(info.NextOffset-v.EarliestOffset, v.Records))
+		v.progress(v.NextOffset-v.EarliestOffset, max(info.NextOffset, v.NextOffset)-v.EarliestOffset)
 	}
 	if err := v.countProducers(ctx); err != nil {
 		return err
@@ -105,14 +116,18 @@ func (v *verifier) run(ctx context.Context) error {
 // both and compares them.
 func (v *verifier) batches(ctx context.Context) error {
 	const page = 1000 // headers per request, the server's maximum
-	batches, _, err := v.client.StoredBatches(ctx, v.Topic, v.Partition, producer.Read{
+	batches, next, err := v.client.StoredBatches(ctx, v.Topic, v.Partition, producer.Read{
 		Offset: strconv.FormatInt(v.NextOffset, 10), Limit: page, MaxBytes: 16 << 20,
 	})
 	damaged := errors.Is(err, producer.CodeRecordsDamaged)
 	if err != nil && !damaged {
 		return err
 	}
-	headers, errHeaders := v.client.Batches(ctx, v.Topic, v.Partition, v.NextOffset, max(len(batches), 1))
+	mostHeaders := next - v.NextOffset // each offset without a record may have one
+	for _, b := range batches {
+		mostHeaders -= b.BaseOffset + int64(batch.Count(b.Bytes)) - max(b.BaseOffset, v.NextOffset) - 1
+	}
+	headers, errHeaders := v.client.Batches(ctx, v.Topic, v.Partition, v.NextOffset, int(min(max(mostHeaders, 1), page)))
 	switch {
 	case errHeaders != nil:
 		return errHeaders
@@ -120,45 +135,109 @@ func (v *verifier) batches(ctx context.Context) error {
 		v.problem("there is no batch at offset %d, although the partition does not end there", v.NextOffset)
 		v.NextOffset = max(headers.HighWatermark, v.NextOffset+1) // the topic may have been replaced
 		return nil
+	case headers.Items[0].Erased == headers.Items[0].Count: // it has no records to read
+		next = max(next, headers.Items[0].LastOffset+1)
 	case damaged:
 		v.problem("%s", detail(err))
-		v.NextOffset = headers.Items[0].LastOffset + 1
-		return nil
-	case len(batches) == 0:
-		v.problem("the batch at offset %d cannot be read", headers.Items[0].BaseOffset)
-		v.NextOffset = headers.Items[0].LastOffset + 1
+		v.skip(&headers.Items[0])
 		return nil
 	}
-	for i := range min(len(batches), len(headers.Items)) {
-		v.batch(&headers.Items[i], &batches[i])
+	for i := range headers.Items {
+		h := &headers.Items[i]
+		if i > 0 && h.BaseOffset >= next {
+			break
+		}
+		n := 0
+		for n < len(batches) && batches[n].BaseOffset <= h.LastOffset {
+			n++
+		}
+		if !v.compare(h, batches[:n], next) {
+			break
+		}
+		batches = batches[n:]
 	}
 	return nil
 }
 
-// batch verifies one batch and its header.
-func (v *verifier) batch(h *openapi.BatchHeader, b *producer.StoredBatch) {
-	first := v.Batches == 0 && v.NextOffset == v.EarliestOffset && h.BaseOffset <= v.NextOffset && h.LastOffset >= v.NextOffset
-	if h.BaseOffset != v.NextOffset && !first {
-		v.problem("a batch starts at offset %d, but offset %d comes next", h.BaseOffset, v.NextOffset)
+func (v *verifier) skip(h *openapi.BatchHeader) { v.NextOffset, v.parts = h.LastOffset+1, parts{} }
+
+// compare verifies a header and what a read that ended at an offset has of its batch. It reports whether the next header
+// can follow without another read.
+func (v *verifier) compare(h *openapi.BatchHeader, read []producer.StoredBatch, end int64) bool {
+	switch {
+	case h.Erased > 0:
+		return v.withHoles(h, read, end)
+	case len(read) == 0:
+		v.problem("the batch at offset %d cannot be read", h.BaseOffset)
+		v.skip(h)
+		return false
 	}
+	b := &read[0]
 	parsed, err := batch.Parse(b.Bytes)
+	intact := false
 	switch {
 	case err != nil:
 		v.problem("the batch at offset %d: %v", b.BaseOffset, err)
 	case b.BaseOffset != h.BaseOffset || int64(parsed.Count) != h.LastOffset-h.BaseOffset+1 || parsed.Count != h.Count ||
 		int64(len(b.Bytes)) != h.Bytes || fmt.Sprintf("%08x", batch.CRC(b.Bytes)) != h.CRC:
 		v.problem("the batch at offset %d does not match its header", h.BaseOffset)
-	case h.PID != nil && h.Epoch != nil && h.BaseSeq != nil:
-		v.sequence(h, sequence.Attempt{Epoch: *h.Epoch, BaseSeq: *h.BaseSeq, Count: parsed.Count, Digest: parsed.Digest}, b.AppendedAt.UnixMilli())
+	default:
+		intact = true
+	}
+	v.count(h, h.LastOffset-max(h.BaseOffset, v.EarliestOffset)+1)
+	if intact {
+		v.sequence(h, parsed.Digest, b.AppendedAt.UnixMilli())
+	}
+	return true
+}
+
+// withHoles is compare for a batch with erased records. Its parts and its holes have to add up.
+func (v *verifier) withHoles(h *openapi.BatchHeader, read []producer.StoredBatch, end int64) bool {
+	for _, b := range read {
+		if _, err := batch.Parse(b.Bytes); err != nil {
+			v.problem("the batch at offset %d: %v", b.BaseOffset, err)
+		}
+		v.parts.records += int64(batch.Count(b.Bytes))
+		v.parts.trimmed += max(v.EarliestOffset-b.BaseOffset, 0)
+	}
+	if v.NextOffset < end && end <= h.LastOffset {
+		v.NextOffset = end
+		return false
+	}
+	unseen := int64(h.Count-h.Erased) - v.parts.records // parts that lie wholly below the earliest offset cannot be read
+	if unseen < 0 || unseen > max(v.EarliestOffset-h.BaseOffset, 0) {
+		if v.doubted == nil || v.doubted.BaseOffset != h.BaseOffset || v.doubted.Erased != h.Erased {
+			// Records may have been erased between the read and the list of headers, so read it again.
+			v.doubted, v.parts, v.NextOffset = h, parts{}, max(h.BaseOffset, v.EarliestOffset)
+			return false
+		}
+		v.problem("the batch at offset %d has %d records, of which %d are erased and %d can be read", h.BaseOffset, h.Count, h.Erased, v.parts.records)
+	}
+	v.count(h, v.parts.records-v.parts.trimmed)
+	at, _ := time.Parse(time.RFC3339, h.AppendedAt)
+	v.sequence(h, sequence.Digest{}, at.UnixMilli())
+	return true
+}
+
+// count adds a batch to the result, and checks that it follows the one before.
+func (v *verifier) count(h *openapi.BatchHeader, records int64) {
+	begun := (v.Batches == 0 && v.NextOffset == v.EarliestOffset || h.Erased > 0) && h.BaseOffset <= v.NextOffset && h.LastOffset >= v.NextOffset
+	if h.BaseOffset != v.NextOffset && !begun {
+		v.problem("a batch starts at offset %d, but offset %d comes next", h.BaseOffset, v.NextOffset)
 	}
 	v.Batches++
 	v.Bytes += h.Bytes
-	v.Records += h.LastOffset - max(h.BaseOffset, v.EarliestOffset) + 1
-	v.NextOffset = h.LastOffset + 1
+	v.Records += records
+	v.Erased += int64(h.Erased)
+	v.skip(h)
 }
 
 // sequence checks with package sequence that a batch follows the one before it of the same producer.
-func (v *verifier) sequence(h *openapi.BatchHeader, a sequence.Attempt, at int64) {
+func (v *verifier) sequence(h *openapi.BatchHeader, digest sequence.Digest, at int64) {
+	if h.PID == nil || h.Epoch == nil || h.BaseSeq == nil {
+		return
+	}
+	a := sequence.Attempt{Epoch: *h.Epoch, BaseSeq: *h.BaseSeq, Count: h.Count, Digest: digest}
 	state := v.producers[*h.PID]
 	if state == nil {
 		state = &sequence.State{}

@@ -1,0 +1,92 @@
+package transfer
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/sequence"
+)
+
+// overlap returns where to go on if a killed run has copied a batch, and the source has trimmed its first records since.
+// Counting says how many are left of it, but only if each trimmed offset had a record. Nobody can tell any more whether
+// some were erased, so the records themselves have to confirm the count.
+func (c *Copier) overlap(ctx context.Context, p *Partition, last *openapi.BatchHeader) (next int64, err error) {
+	from, err := c.Source.Version(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if from.Cluster != "" {
+		return 0, c.unknownStart(p, "the cluster has deleted some records of the last batch that was copied to "+c.To)
+	}
+	copied, _, err := digests(ctx, c.Target, p, last.BaseOffset, int(last.Count))
+	if err != nil {
+		return 0, err
+	}
+	rest := copied[min(p.Offset-p.committed, int64(len(copied))):]
+	first, offsets, err := digests(ctx, c.Source, p, p.Offset, max(len(rest), 1))
+	p.records = int64(len(rest))
+	switch {
+	case err != nil:
+		return 0, err
+	case len(rest) == 0 && (len(first) == 0 || !slices.Contains(copied, first[0])):
+		return p.Offset, nil
+	case slices.Equal(first, rest):
+		return offsets[len(rest)-1] + 1, nil
+	}
+	return 0, c.unknownStart(p, "records have been erased and trimmed around the last batch that was copied to "+c.To)
+}
+
+// digests identifies up to n records of a partition from an offset on. A record and its copy have the same digest.
+func digests(ctx context.Context, server *producer.Client, p *Partition, offset int64, n int) (out []sequence.Digest, offsets []int64, err error) {
+	var single batch.Builder
+	for len(out) < n {
+		stored, next, err := server.StoredBatches(ctx, p.Topic, p.Number, producer.Read{
+			Offset: strconv.FormatInt(offset, 10), Limit: min(n, store.MaxReadRecords),
+		})
+		if err != nil || next <= offset {
+			return out, offsets, err
+		}
+		err = eachRecord(stored, offset, func(at int64, r *batch.Record) bool {
+			single.Reset()
+			single.Add(r)
+			out, offsets = append(out, single.Build().Digest), append(offsets, at)
+			return len(out) < n
+		})
+		if err != nil {
+			return nil, nil, err
+		}
+		offset = next
+	}
+	return out, offsets, nil
+}
+
+// eachRecord visits the records from an offset on, until visit returns false. A record without a timestamp gets the time
+// at which it first arrived.
+func eachRecord(stored []producer.StoredBatch, from int64, visit func(offset int64, r *batch.Record) bool) error {
+	for _, b := range stored {
+		records, err := batch.NewReader(b.Bytes)
+		if err != nil {
+			return err
+		}
+		var r batch.Record
+		for offset := b.BaseOffset; ; offset++ {
+			if ok, err := records.Next(&r); err != nil {
+				return err
+			} else if !ok {
+				break
+			}
+			if r.Timestamp == batch.NoTimestamp {
+				r.Timestamp = b.AppendedAt.UnixMilli()
+			}
+			if offset >= from && !visit(offset, &r) {
+				return nil
+			}
+		}
+	}
+	return nil
+}

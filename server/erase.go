@@ -1,0 +1,106 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"net/http"
+	"strconv"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/server/internal/problem"
+	"github.com/oncelog/oncelog/server/internal/request"
+	"github.com/oncelog/oncelog/store"
+)
+
+// @Summary		Erase records
+// @Description	Erases single records. No read that begins after the answer returns them. All other records keep their offsets, and a retry of the append is still a duplicate, so nothing brings them back. The bytes leave the disk with the next round of tidying; POST /tidy waits for one.
+// @Description	An erasure is as durable as an append, and works while the store is full. A request that is refused erases nothing.
+// @Accept			json
+// @Param			body	body		openapi.EraseRequest	true	"The records"
+// @Success		200		{object}	openapi.EraseResponse	"How many were erased"
+// @Failure	default	{object}	openapi.Problem	"offset-out-of-range, position-lost, records-damaged"
+// @Router			/topics/{topic}/partitions/{partition}/erase [post]
+func (s *Server) eraseRecords(x *request.Exchange, r *http.Request, st store.Engine, eraser store.Eraser) error {
+	var body struct { // an openapi.EraseRequest, whose offsets are counted before they take memory
+		Offsets jsontext.Value `json:"offsets"`
+		Cursor  *string        `json:"cursor"`
+	}
+	_, err := s.decode(x, r, &body, bodyRules{required: []string{"offsets"}})
+	if err != nil {
+		return err
+	}
+	ctx, e := r.Context(), store.Erasure{Partition: x.Partition}
+	if e.Offsets, err = parseOffsets(body.Offsets); err != nil {
+		return err
+	}
+	if body.Cursor != nil {
+		if e.TopicID, err = topicOfCursor(ctx, st, x.Partition, *body.Cursor); err != nil {
+			return err
+		}
+	}
+	erased, err := eraser.Erase(ctx, e)
+	if err != nil {
+		return err
+	}
+	s.options.Logger.InfoContext(ctx, "records erased", slog.String("caller", x.Caller.Name),
+		slog.String("topic", x.Partition.Topic), slog.Int("partition", x.Partition.Number), slog.Int("count", erased))
+	return x.JSON(http.StatusOK, openapi.EraseResponse{Erased: erased})
+}
+
+// parseOffsets parses the offsets of an erasure, which are valid JSON.
+func parseOffsets(list jsontext.Value) (offsets []int64, err error) {
+	wrongList := problem.Malformed("/offsets", "must be a list of 1 to "+strconv.Itoa(store.MaxErasedAtOnce)+" offsets")
+	d := jsontext.NewDecoder(bytes.NewBuffer(list))
+	if t, err := d.ReadToken(); err != nil || t.Kind() != '[' || d.PeekKind() == ']' {
+		return nil, wrongList
+	}
+	for d.PeekKind() != ']' {
+		v, err := d.ReadValue()
+		if err != nil || len(offsets) == store.MaxErasedAtOnce {
+			return nil, wrongList
+		}
+		offset, ok := codec.ParseInteger(string(v))
+		if !ok {
+			return nil, problem.Malformed("/offsets/"+strconv.Itoa(len(offsets)), "must be an integer from 0 to 9007199254740991")
+		}
+		offsets = append(offsets, offset)
+	}
+	return offsets, nil
+}
+
+// topicOfCursor checks a cursor as a read does, and returns the id of its topic. Its position may have been trimmed
+// since, which changes nothing about the offsets that were found before it.
+func topicOfCursor(ctx context.Context, st store.Engine, p store.Partition, cursor string) (string, error) {
+	q := readRequest{partition: p}
+	if err := q.continueAt("/cursor", cursor); err != nil {
+		return "", err
+	}
+	b, err := st.Bounds(ctx, p)
+	if err == nil {
+		err = b.Check(max(q.from.offset, b.Earliest))
+	}
+	return b.TopicID, q.from.check(&b, err)
+}
+
+// @Summary		Tidy the store
+// @Description	Starts a round of tidying at once, and answers when it has ended. Then no file of the data directory has a record that was erased, trimmed or deleted before the request, and free space has been given back to the disk. The exception is the batch that contains a partition's earliest offset, which stays whole unless its records are erased. A round also compresses old records for up to ten seconds.
+// @Description	Rounds run by themselves, too, at most once a minute. If the client hangs up, the round goes on.
+// @Success		204	"The round has ended"
+// @Failure	default	{object}	openapi.Problem	"storage-full, storage-failed, records-damaged"
+// @Router			/tidy [post]
+func (s *Server) tidyStore(x *request.Exchange, r *http.Request, _ store.Engine, tidier store.Tidier) error {
+	if err := s.noInput(x, r); err != nil {
+		return err
+	}
+	until, done := s.untilDrain(r.Context())
+	defer done()
+	err := tidier.Tidy(until)
+	if problem.IsContext(err) && r.Context().Err() == nil {
+		return problem.Draining()
+	}
+	return noContent(x, err)
+}

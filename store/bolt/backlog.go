@@ -1,0 +1,168 @@
+package bolt
+
+import (
+	"cmp"
+	"slices"
+
+	"go.etcd.io/bbolt"
+)
+
+// backlog is the work that waits for tidying. apply notes it, so that a round never has to search for any. Store.mu
+// guards it.
+type backlog struct {
+	// removals counts erasures, trims and deleted partitions. It begins at 1, because nobody knows what an earlier
+	// process has left in the journal and in free pages.
+	removals uint64
+	erasures map[*partition]*erasures
+	trimmed  map[*partition]bool // those whose earliest offset has moved within a segment
+	packable map[*partition]bool // those that may have a closed run
+	unsaved  map[*partition]bool // those whose upkeepRow has changed
+}
+
+// erasures are the erased ranges of a partition whose bytes may still be in some file.
+type erasures struct {
+	ranges    []span // oldest first
+	rewritten int    // how many of them are no longer in any row, but only in the journal and in free pages
+}
+
+// upkeepRow is how far tidying has come in a partition. It may lag behind, which only repeats work.
+type upkeepRow struct {
+	Packed int64  `json:"packed"`
+	Erased []span `json:"erased,omitempty"` // ranges that contain all of its erasures
+}
+
+func newBacklog() backlog {
+	return backlog{
+		removals: 1, erasures: map[*partition]*erasures{},
+		trimmed: map[*partition]bool{}, packable: map[*partition]bool{}, unsaved: map[*partition]bool{},
+	}
+}
+
+func (b *backlog) erased(p *partition, r span) {
+	if b.erasures[p] == nil {
+		b.erasures[p] = &erasures{}
+	}
+	b.erasures[p].ranges = append(b.erasures[p].ranges, r)
+	b.unsaved[p] = true
+	b.removals++
+}
+
+// appended notes bytes of batches that are not packed.
+func (b *backlog) appended(p *partition, bytes int64) {
+	if p.unpacked < runBytes && p.unpacked+bytes >= runBytes {
+		b.packable[p] = true
+	}
+	p.unpacked += bytes
+}
+
+// rolled notes that a partition may have got a new segment, which closes the last run of the one before.
+func (b *backlog) rolled(p *partition) {
+	if len(p.segments) > 1 && p.packed < p.active().base {
+		b.packable[p] = true
+	}
+}
+
+// startMoved notes that records were trimmed.
+func (b *backlog) startMoved(p *partition) {
+	if p.earliest > p.segments[0].base {
+		b.trimmed[p] = true
+	}
+	b.removals++
+}
+
+// packedTo notes that no batch below an offset waits to be packed.
+func (b *backlog) packedTo(p *partition, offset int64) {
+	if offset > p.packed && !p.gone {
+		p.packed, b.unsaved[p] = offset, true
+	}
+}
+
+// finished drops the first ranges of a partition, which have left all files.
+func (b *backlog) finished(p *partition, ranges int) {
+	e := b.erasures[p]
+	if e == nil || ranges == 0 {
+		return
+	}
+	e.ranges, e.rewritten, b.unsaved[p] = slices.Clone(e.ranges[ranges:]), e.rewritten-ranges, true
+	if len(e.ranges) == 0 {
+		delete(b.erasures, p)
+	}
+}
+
+func (b *backlog) deleted(p *partition) {
+	delete(b.erasures, p)
+	delete(b.trimmed, p)
+	delete(b.packable, p)
+	delete(b.unsaved, p)
+	b.removals++
+}
+
+// save has a checkpoint write the rows that have changed.
+func (b *backlog) save(c *pending) {
+	const mostRanges = 1024 // more are saved as one that contains them all
+	for p := range b.unsaved {
+		row := upkeepRow{Packed: p.packed}
+		if e := b.erasures[p]; e != nil {
+			row.Erased = e.ranges
+		}
+		if len(row.Erased) > mostRanges {
+			all := row.Erased[0]
+			for _, r := range row.Erased {
+				all = span{min(all.From, r.From), max(all.To, r.To)}
+			}
+			row.Erased = []span{all}
+		}
+		c.note(inUpkeep, uidKey(p.uid), encodeRow(row))
+	}
+	clear(b.unsaved)
+}
+
+// loadBacklog replaces what applying the rows of the file has noted by what is really left to do.
+func (s *Store) loadBacklog(tx *bbolt.Tx) {
+	s.backlog = newBacklog()
+	for _, p := range s.partitions {
+		var row upkeepRow
+		if rows := inUpkeep.of(tx); rows != nil {
+			if _, err := readRow(rows, uidKey(p.uid), &row); err != nil {
+				s.lose(inUpkeep, uidKey(p.uid), err)
+				row = upkeepRow{Erased: []span{{0, p.next()}}} // so that a round looks at everything, and writes a new row
+			}
+		}
+		p.packed = row.Packed
+		for _, r := range row.Erased {
+			s.backlog.erased(p, r)
+		}
+		if p.packed < p.next() {
+			s.backlog.appended(p, p.active().Bytes) // at most
+		}
+		s.backlog.rolled(p)
+		s.backlog.startMoved(p)
+	}
+}
+
+// storedBytes returns about how many bytes the rows of some segments take, and rather too few. If it returned too
+// many, the store would take them for free and grow beyond its limit. The size of packs is not known, so a segment
+// with any counts as nothing until it is really deleted.
+func (p *partition) storedBytes(segments []segment) (n int64) {
+	for i := range segments {
+		if segments[i].base >= p.packed {
+			n += segments[i].Bytes
+		}
+	}
+	return n
+}
+
+// oldestFirst returns the partitions in service that may have a closed run, by the age of their first one.
+func (b *backlog) oldestFirst() (parts []*partition) {
+	for p := range b.packable {
+		if p.damaged == nil {
+			parts = append(parts, p)
+		} else {
+			delete(b.packable, p)
+		}
+	}
+	slices.SortFunc(parts, func(p, q *partition) int {
+		return cmp.Or(cmp.Compare(p.segmentAt(p.packed).CreatedAt, q.segmentAt(q.packed).CreatedAt), cmp.Compare(p.uid, q.uid))
+	})
+	return parts
+}

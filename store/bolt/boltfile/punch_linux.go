@@ -1,0 +1,36 @@
+package boltfile
+
+import (
+	"errors"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// punchHole makes a range of a file read as zeros and take no space. It fails with [errors.ErrUnsupported] on a file system
+// without holes.
+func punchHole(f *os.File, from, length int64) error {
+	for {
+		err := unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, from, length)
+		switch {
+		case err == nil:
+			return nil
+		case errors.Is(err, unix.EPERM), errors.Is(err, unix.EINVAL): // as some sandboxes and file systems put it
+			return errors.ErrUnsupported
+		case !errors.Is(err, unix.EINTR):
+			return &os.PathError{Op: "fallocate", Path: f.Name(), Err: err}
+		}
+	}
+}
+
+// nextData returns the first position from the given one on that may not be in a hole, or the size of the file.
+func nextData(f *os.File, from, size int64) int64 {
+	switch at, err := f.Seek(from, unix.SEEK_DATA); {
+	case errors.Is(err, unix.ENXIO):
+		return size
+	case err != nil:
+		return from
+	default:
+		return max(at, from)
+	}
+}

@@ -1,0 +1,108 @@
+package bolt
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/oncelog/oncelog/store"
+)
+
+// An erasure only notes ranges of offsets, which reads skip from then on. Tidying removes the bytes (tidy.go).
+
+// Erase erases records; see [store.Eraser].
+func (s *Store) Erase(ctx context.Context, e store.Erasure) (int, error) {
+	e.Offsets = slices.Sorted(slices.Values(e.Offsets))
+	if err := s.erasing.Acquire(ctx, 1); err != nil {
+		return 0, err
+	}
+	defer s.erasing.Release(1)
+	var erased int64
+	err := s.control(ctx, func(g *group) error {
+		p, err := s.inService(e.Partition)
+		if err == nil {
+			err = e.Check(p.bounds(s.history))
+		}
+		if err == nil {
+			erased = g.erase(p, e.Offsets)
+		}
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	s.stats.erased.Add(erased)
+	return int(erased), nil
+}
+
+// erase adds the rows for sorted offsets, and returns how many of their records can be read so far.
+func (g *group) erase(p *partition, offsets []int64) (readable int64) {
+	var ranges []span
+	for _, offset := range slices.Compact(offsets) {
+		if _, erased := p.erased.around(offset); erased || offset < p.segments[0].base {
+			continue
+		}
+		if offset >= p.earliest {
+			readable++
+		}
+		joins := offset > p.segmentAt(offset).base // a range stays in one segment, because it is deleted with it
+		if n := len(ranges); joins && n > 0 && ranges[n-1].To == offset {
+			ranges[n-1].To++
+		} else if before, ok := p.erased.around(offset - 1); joins && ok {
+			ranges = append(ranges, span{before.From, offset + 1})
+		} else {
+			ranges = append(ranges, span{offset, offset + 1})
+		}
+	}
+	for _, r := range ranges {
+		g.put(inErased, offsetKey(p.uid, r.From), r.To)
+	}
+	if len(ranges) > 0 || offsets[0] < p.segments[0].base { // a bucket may still have what has left the file
+		g.put(inMeta, keyErased, g.now)
+	}
+	return readable
+}
+
+// segmentAt returns the segment that contains an offset, or the nearest one.
+func (p *partition) segmentAt(offset int64) *segment {
+	after := sort.Search(len(p.segments), func(i int) bool { return p.segments[i].base > offset })
+	return &p.segments[max(after-1, 0)]
+}
+
+var errRange = errors.New("the range of erased records does not lie within the partition")
+
+// applyErased adds a range of erased records to a partition.
+func (s *Store) applyErased(key, value []byte) error {
+	if len(key) != offsetKeyLen {
+		return errRow
+	}
+	p, r := s.partitions[uidOf(key)], span{From: offsetOf(key)}
+	if p == nil {
+		return errStray
+	}
+	if err := decodeRow(value, &r.To); err != nil {
+		return err
+	}
+	switch {
+	case len(p.segments) == 0 || r.From < p.segments[0].base: // it is waiting to be deleted
+		return nil
+	case r.To <= r.From || r.To > p.next() && p.damaged == nil:
+		return errRange
+	}
+	p.erased = p.erased.with(r)
+	s.backlog.erased(p, r)
+	return nil
+}
+
+// ErasedAt returns the arrival time of the last erasure, or the zero time. A [Base] that has the group of an erasure
+// does not have its records.
+func (s *Store) ErasedAt() time.Time {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if s.erasedAt == 0 {
+		return time.Time{}
+	}
+	return millis(s.erasedAt)
+}

@@ -1,0 +1,93 @@
+package memory
+
+import (
+	"context"
+	"iter"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+var _ store.Eraser = (*Store)(nil)
+
+// Erase hides records from all reads. Their bytes stay in memory until their segment is deleted.
+func (s *Store) Erase(ctx context.Context, e store.Erasure) (erased int, err error) {
+	err = s.on(ctx, e.Partition, func(p *partition) error {
+		if err := e.Check(p.bounds()); err != nil {
+			return err
+		}
+		if p.erased == nil {
+			p.erased = map[int64]bool{}
+		}
+		for _, offset := range e.Offsets {
+			if offset >= p.earliest && !p.erased[offset] {
+				erased++
+			}
+			p.erased[offset] = true
+		}
+		return nil
+	})
+	return erased, err
+}
+
+// holes counts the erased offsets in a range, as far as their segments are kept.
+func (p *partition) holes(from, to int64) (n int64) {
+	for offset := range p.erased {
+		if max(from, p.segments[0].base) <= offset && offset < to {
+			n++
+		}
+	}
+	return n
+}
+
+// listed returns a header as Headers gives it.
+func (p *partition) listed(h store.BatchHeader) store.BatchHeader {
+	if h.Erased = int32(p.holes(h.BaseOffset, h.LastOffset+1)); h.Erased > 0 {
+		h.CRC = 0
+	}
+	return h
+}
+
+// afterHoles returns the offset after the holes that begin at an offset, or 0 if none do.
+func (p *partition) afterHoles(offset int64) (next int64) {
+	for ; p.erased[offset]; offset++ {
+		next = offset + 1
+	}
+	return next
+}
+
+// partsFrom is like from, but gives each unbroken part of a batch with holes as a batch of its own.
+func (p *partition) partsFrom(offset int64) iter.Seq[store.StoredBatch] {
+	return func(yield func(store.StoredBatch) bool) {
+		for b := range p.from(offset) {
+			for _, part := range p.parts(b) {
+				if part.LastOffset >= offset && !yield(part) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (p *partition) parts(b store.StoredBatch) (parts []store.StoredBatch) {
+	erased := p.listed(b.BatchHeader).Erased
+	if erased == 0 {
+		return []store.StoredBatch{b}
+	}
+	var (
+		records batch.Reader
+		record  batch.Record
+		builder batch.Builder
+	)
+	_ = records.ResetVerified(b.Bytes) // it was parsed before it was stored
+	for offset := b.BaseOffset; offset <= b.LastOffset+1; offset++ {
+		if more, _ := records.Next(&record); more && !p.erased[offset] {
+			builder.Add(&record)
+		} else if n := int64(builder.Len()); n > 0 {
+			encoded := builder.Encode().Bytes
+			parts = append(parts, store.StoredBatch{BatchHeader: b.Part(offset-n, encoded, erased), Bytes: encoded})
+			builder.Reset()
+		}
+	}
+	return parts
+}

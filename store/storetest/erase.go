@@ -1,0 +1,191 @@
+package storetest
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/store"
+)
+
+func testErase(t *testing.T, f Factory) {
+	for name, run := range map[string]func(*env){
+		"Reads": erasedReads, "Headers": erasedHeaders, "Refusals": erasureRefusals, "Retries": erasedRetries,
+		"Trimmed": erasedAndTrimmed, "Restart": erasedAfterRestart,
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := newEnv(t, f)
+			e.needs("erase")
+			run(e)
+		})
+	}
+}
+
+func (e *env) tryErase(erasure store.Erasure) (int, error) {
+	eraser, _ := store.As[store.Eraser](e.engine)
+	return eraser.Erase(e.ctx, erasure)
+}
+
+// erase erases offsets, and expects the count.
+func (e *env) erase(p store.Partition, want int, offsets ...int64) {
+	e.t.Helper()
+	if n, err := e.tryErase(store.Erasure{Partition: p, Offsets: offsets}); n != want || err != nil {
+		e.t.Fatalf("erase %v: %d, %v; want %d", offsets, n, err, want)
+	}
+}
+
+// tidy runs a round if the engine has any.
+func (e *env) tidy() {
+	e.t.Helper()
+	if tidier, ok := store.As[store.Tidier](e.engine); ok {
+		if err := tidier.Tidy(e.ctx); err != nil {
+			e.t.Fatalf("tidy: %v", err)
+		}
+	}
+}
+
+// letters makes a partition with the batches abcde, f, g and hij. The record at offset 0 is "a", and so on.
+func (e *env) letters() store.Partition {
+	e.t.Helper()
+	p := e.topic()
+	for _, values := range []string{"abcde", "f", "g", "hij"} {
+		e.stored(plain(p, strings.Split(values, "")...), int64(values[0]-'a'))
+	}
+	return p
+}
+
+// readsLetters expects what a read of such a partition returns from an offset on, and where it ends.
+func (e *env) readsLetters(p store.Partition, offset int64, limit int, want string, end int64) {
+	e.t.Helper()
+	r, err := e.Read(e.ctx, store.Read{Partition: p, Offset: offset, MaxRecords: limit, MaxBytes: 1 << 20})
+	if err != nil {
+		e.t.Fatalf("read from %d: %v", offset, err)
+	}
+	got := ""
+	for _, b := range r.Batches {
+		values, err := Values(b.Bytes)
+		if err != nil || checkBatch(b, e.f.Traits) != nil || b.LastOffset < offset {
+			e.t.Fatalf("read from %d: batch %+v, %v", offset, b.BatchHeader, err)
+		}
+		for i, v := range values {
+			if at := b.BaseOffset + int64(i); int64(v[0]-'a') != at {
+				e.t.Errorf("read from %d: %s is at offset %d", offset, v, at)
+			} else if at >= offset {
+				got += v
+			}
+		}
+	}
+	if got != want || r.End(offset) != end {
+		e.t.Errorf("read %d from %d: %q up to %d; want %q up to %d", limit, offset, got, r.End(offset), want, end)
+	}
+}
+
+func erasedReads(e *env) {
+	p := e.letters()
+	before := e.partition(p)
+	e.erase(p, 4, 5, 2, 2, 9, 3)
+	e.erase(p, 1, 8, 9)
+	e.erase(p, 0, 8, 2)
+	for range 2 {
+		e.readsLetters(p, 0, 100, "abegh", 10)
+		e.readsLetters(p, 2, 100, "egh", 10)
+		e.readsLetters(p, 3, 2, "eg", 7) // holes do not count against the limit
+		e.readsLetters(p, 5, 1, "g", 7)
+		e.readsLetters(p, 8, 100, "", 10)
+		e.readsLetters(p, 10, 100, "", 10)
+		if after := e.partition(p); after.Bytes != before.Bytes || after.Earliest != 0 || after.HighWatermark != 10 {
+			e.t.Errorf("the partition has changed from %+v to %+v", before, after)
+		}
+		e.tidy()
+	}
+	e.erase(p, 5, 0, 1, 4, 6, 7)
+	e.tidy()
+	e.readsLetters(p, 0, 100, "", 10)
+	e.stored(plain(p, "k"), 10)
+	e.readsLetters(p, 0, 100, "k", 11)
+}
+
+func erasedHeaders(e *env) {
+	p := e.letters()
+	want, err := e.Headers(e.ctx, p, 0, 10)
+	if err != nil || len(want) != 4 {
+		e.t.Fatalf("headers: %v, %v", want, err)
+	}
+	e.erase(p, 3, 1, 3, 5)
+	want[0].Erased, want[0].CRC, want[1].Erased, want[1].CRC = 2, 0, 1, 0
+	for range 2 {
+		if got, err := e.Headers(e.ctx, p, 1, 10); err != nil || !slices.Equal(got, want) {
+			e.t.Errorf("headers: %+v, %v; want %+v", got, err, want)
+		}
+		e.tidy()
+	}
+}
+
+func erasureRefusals(e *env) {
+	p := e.letters()
+	for _, c := range []struct {
+		erasure store.Erasure
+		code    store.Code
+	}{
+		{store.Erasure{Partition: p}, store.CodeInvalidArgument},
+		{store.Erasure{Partition: p, Offsets: make([]int64, store.MaxErasedAtOnce+1)}, store.CodeInvalidArgument},
+		{store.Erasure{Partition: p, Offsets: []int64{0, -1}}, store.CodeInvalidArgument},
+		{store.Erasure{Partition: p, Offsets: []int64{0, 10}}, store.CodeOffsetOutOfRange},
+		{store.Erasure{Partition: p, Offsets: []int64{0}, TopicID: "another"}, store.CodePositionLost},
+		{store.Erasure{Partition: store.Partition{Topic: p.Topic, Number: 1}, Offsets: []int64{0}}, store.CodeUnknownPartition},
+		{store.Erasure{Partition: store.Partition{Topic: "missing"}, Offsets: []int64{0}}, store.CodeUnknownTopic},
+	} {
+		if _, err := e.tryErase(c.erasure); store.CodeOf(err) != c.code {
+			e.t.Errorf("erase %d offsets: %v; want %s", len(c.erasure.Offsets), err, c.code)
+		}
+	}
+	e.readsLetters(p, 0, 100, "abcdefghij", 10)
+}
+
+func erasedRetries(e *env) {
+	p, pid := e.topic(), e.pid()
+	first, second := seqOf(p, pid, 0, 0, Texts("a", "b")), seqOf(p, pid, 0, 2, Texts("c"))
+	e.stored(first, 0)
+	e.stored(second, 2)
+	e.erase(p, 2, 0, 2)
+	e.tidy()
+	e.duplicate(first, 0)
+	e.duplicate(second, 2)
+	e.reused(seqOf(p, pid, 0, 2, Texts("x")), 2)
+	e.stored(seqOf(p, pid, 0, 3, Texts("d")), 3)
+	e.readsLetters(p, 0, 100, "bd", 4)
+}
+
+func erasedAndTrimmed(e *env) {
+	p := e.letters()
+	e.erase(p, 1, 0)
+	e.trim(p, 3, 3)
+	e.erase(p, 1, 1, 4) // offset 1 is still stored, in the batch that has the earliest offset
+	for range 2 {
+		e.readsLetters(p, 3, 100, "dfghij", 10)
+		r, err := e.Read(e.ctx, store.Read{Partition: p, Offset: 3, MaxRecords: 1, MaxBytes: 1})
+		if err != nil || r.Batches[0].BaseOffset < 2 || r.Bounds.Earliest != 3 {
+			e.t.Errorf("the first batch: %+v, %v", r, err)
+		}
+		e.tidy()
+	}
+	e.trim(p, 10, 10)
+	e.erase(p, 0, 0, 9)
+}
+
+func erasedAfterRestart(e *env) {
+	if e.f.Reopen == nil {
+		e.t.Skip("the engine cannot be restarted")
+	}
+	p := e.letters()
+	e.erase(p, 2, 1, 6)
+	e.restart(true)
+	e.readsLetters(p, 0, 100, "acdefhij", 10)
+	e.erase(p, 1, 1, 2)
+	e.tidy()
+	for _, kill := range []bool{true, false} {
+		e.restart(kill)
+		e.readsLetters(p, 0, 100, "adefhij", 10)
+		e.erase(p, 0, 1, 2, 6)
+	}
+}
