@@ -31,8 +31,8 @@ var (
 	powerSeed   = flag.Uint64("power.seed", 0, "seed of TestPowerLoss; 0: one of the time")
 )
 
-// TestPowerLoss records all writes and syncs of a busy store: its first start, checkpoints, restarts and
-// a kill. From this it builds many images of what a power loss could leave on disk. From each, also with
+// TestPowerLoss records all writes and syncs of a busy store: its first start, checkpoints, erasures, rounds of
+// tidying, restarts and a kill. From this it builds many images of what a power loss could leave on disk. From each, also with
 // bbolt's older meta page, the engine must start with everything that had been acknowledged, and each
 // unit must be complete or missing.
 func TestPowerLoss(t *testing.T) {
@@ -96,11 +96,11 @@ func syncs(e *faultfs.Event) bool { return e.Kind == faultfs.Sync || e.Kind == f
 // op is an operation of the recorded run, with the positions in the record when it began and when it was
 // acknowledged.
 type op struct {
-	kind    string // append, expire, trim, create, delete, id
+	kind    string // append, expire, trim, erase, create, delete, id
 	p       store.Partition
 	appends []store.Append
 	acks    []store.Ack
-	offset  int64 // trim
+	offset  int64 // trim, erase
 	pid     int64 // expire, id
 	begun   int
 	acked   int // math.MaxInt: not at all
@@ -158,6 +158,7 @@ func recordRun(t *testing.T, seed uint64) *powerRun {
 			all.Go(func() error { return w.work(14) })
 		}
 		all.Go(func() error { return run.look(rand.New(rand.NewPCG(seed, uint64(100*phase+99))), 10) })
+		all.Go(func() error { return run.eraseAndTidy(rand.New(rand.NewPCG(seed, uint64(100*phase+98)))) })
 		if err := all.Wait(); err != nil {
 			t.Fatal(err)
 		}
@@ -299,6 +300,24 @@ func (run *powerRun) look(rnd *rand.Rand, steps int) error {
 	return err
 }
 
+// eraseAndTidy erases some records, and runs a round after each few of them.
+func (run *powerRun) eraseAndTidy(rnd *rand.Rand) (err error) {
+	for i := 1; i <= 6 && err == nil; i++ {
+		p := store.Partition{Topic: powerTopic, Number: rnd.IntN(powerPartitions)}
+		if b := run.ends(p); b.Earliest < b.HighWatermark {
+			o := &op{kind: "erase", p: p, offset: b.Earliest + rnd.Int64N(b.HighWatermark-b.Earliest)}
+			err = run.do(o, func() error {
+				_, err := run.Erase(ctx, store.Erasure{Partition: p, Offsets: []int64{o.offset}})
+				return err
+			})
+		}
+		if err == nil && i%3 == 0 {
+			err = run.Tidy(ctx)
+		}
+	}
+	return err
+}
+
 // image is a data directory as a power loss could leave it. It is compared with the operations that had
 // begun or were acknowledged by then.
 type image struct {
@@ -402,54 +421,59 @@ func (e *image) ids() {
 	}
 }
 
-// log reads everything. Acknowledged batches must be at their offsets. Each batch must exist once, with
-// the bytes that were sent. Units must be complete, and trimmed records must stay deleted.
+// log reads everything. Acknowledged records must be at their offsets, with the values that were sent, and no others
+// may exist. Units must be complete, and trimmed and erased records must stay so.
 func (e *image) log() {
 	if _, err := e.s.Topic(ctx, powerTopic); err != nil {
 		return
 	}
-	type what struct {
-		p       store.Partition
-		encoded string
-	}
-	at, earliest := map[what]int64{}, map[store.Partition]int64{}
+	found, earliest := map[store.Position]string{}, map[store.Partition]int64{}
 	for n := range powerPartitions {
 		p := store.Partition{Topic: powerTopic, Number: n}
 		b, errBounds := e.s.Bounds(ctx, p)
-		found, err := batches(e.s, p)
+		all, err := batches(e.s, p)
 		if err := errors.Join(err, errBounds); err != nil {
 			e.fault("%v: %v", p, err)
 		}
 		earliest[p] = b.Earliest
-		for offset, encoded := range found {
-			if was, twice := at[what{p, string(encoded)}]; twice {
-				e.fault("%v: the batch at %d is at %d too", p, offset, was)
+		for base, encoded := range all {
+			values, _ := storetest.Values(encoded)
+			for i, v := range values {
+				found[store.Position{Partition: p, Offset: base + int64(i)}] = v
 			}
-			at[what{p, string(encoded)}] = offset
 		}
 	}
+	mayLack := map[store.Position]bool{}
 	for _, o := range slices.Concat(e.acked, e.begun) {
-		acked, whole := o.acked <= e.at, 0
-		for i, a := range o.appends {
-			it := what{a.Partition, string(a.Batch.Bytes)}
-			offset, ok := at[it]
-			delete(at, it)
-			if ok || o.acks[i].BaseOffset < earliest[a.Partition] { // it may have been trimmed
-				whole++
-			}
-			if ok && offset != o.acks[i].BaseOffset {
-				e.fault("%v: a batch is at %d, it was stored at %d", a.Partition, offset, o.acks[i].BaseOffset)
-			}
-		}
-		if whole < len(o.appends) && (acked || whole > 0) {
-			e.fault("%d of %d batches are there of a unit that was acknowledged (%v) at %+v", whole, len(o.appends), acked, o.acks)
+		at, acked := store.Position{Partition: o.p, Offset: o.offset}, o.acked <= e.at
+		mayLack[at] = mayLack[at] || o.kind == "erase"
+		if _, there := found[at]; o.kind == "erase" && acked && there {
+			e.fault("%v: the erased record is back", at)
 		}
 		if o.kind == "trim" && acked && earliest[o.p] < o.offset {
 			e.fault("%v: trimmed to %d, not to %d", o.p, earliest[o.p], o.offset)
 		}
 	}
-	if len(at) > 0 {
-		e.fault("%d batches that nobody had sent", len(at))
+	for _, o := range slices.Concat(e.acked, e.begun) {
+		there, missing := 0, 0
+		for i, a := range o.appends {
+			values, _ := storetest.Values(a.Batch.Bytes)
+			for n, v := range values {
+				at := store.Position{Partition: a.Partition, Offset: o.acks[i].BaseOffset + int64(n)}
+				if got, ok := found[at]; ok && got == v {
+					delete(found, at)
+					there++
+				} else if at.Offset >= earliest[a.Partition] && !mayLack[at] {
+					missing++
+				}
+			}
+		}
+		if acked := o.acked <= e.at; missing > 0 && (acked || there > 0) {
+			e.fault("%d records are missing of a unit that was acknowledged (%v) at %+v", missing, acked, o.acks)
+		}
+	}
+	if len(found) > 0 {
+		e.fault("%d records that nobody had sent to their offsets", len(found))
 	}
 }
 

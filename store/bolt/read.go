@@ -164,6 +164,9 @@ func (w *walk) each(bodies bool, visit func(e *event, parts []part) (more bool))
 	if err == nil {
 		err = w.eachRecent(bodies, show)
 	}
+	if err == nil && w.next < w.bounds.HighWatermark {
+		err = fmt.Errorf("the batch of offset %d is missing", w.next)
+	}
 	switch {
 	case err == nil || errors.Is(err, errEnough):
 		return nil

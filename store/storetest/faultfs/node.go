@@ -10,6 +10,7 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
 )
 
 // node is a file or a directory.
@@ -168,6 +169,43 @@ func (f *file) Write(_ context.Context, data []byte, off int64) (uint32, syscall
 		f.state.record(&Event{Kind: Write, Path: f.path, Offset: off, Data: data[:n]})
 	}
 	return uint32(n), fs.ToErrno(err)
+}
+
+// Allocate punches a hole, which fails and is recorded like a write of zeros. It does nothing else.
+func (f *file) Allocate(_ context.Context, off, size uint64, mode uint32) syscall.Errno {
+	if mode&unix.FALLOC_FL_PUNCH_HOLE == 0 {
+		return syscall.EOPNOTSUPP
+	}
+	from, to := int64(off), int64(off+size)
+	if fault, ok := f.state.fault(Write, f.path, from, to); ok && fault.Errno != 0 {
+		return fault.Errno
+	}
+	f.state.order.Lock()
+	defer f.state.order.Unlock()
+	var writes []*Event // only where there is data, because a hole may be very long
+	for at := from; ; {
+		data, err := f.f.Seek(at, unix.SEEK_DATA)
+		if err != nil || data >= to {
+			break
+		}
+		if at, err = f.f.Seek(data, unix.SEEK_HOLE); err != nil {
+			return fs.ToErrno(err)
+		}
+		writes = append(writes, &Event{Kind: Write, Path: f.path, Offset: data, Data: make([]byte, min(at, to)-data)})
+	}
+	if err := unix.Fallocate(int(f.f.Fd()), mode, from, to-from); err != nil {
+		return fs.ToErrno(err)
+	}
+	for _, w := range writes {
+		f.state.record(w)
+	}
+	return fs.OK
+}
+
+// Lseek finds data and holes.
+func (f *file) Lseek(_ context.Context, off uint64, whence uint32) (uint64, syscall.Errno) {
+	at, err := unix.Seek(int(f.f.Fd()), int64(off), int(whence))
+	return uint64(at), fs.ToErrno(err)
 }
 
 // Fsync makes what was written durable, as far as the record says.

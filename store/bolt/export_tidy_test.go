@@ -1,0 +1,35 @@
+package bolt
+
+import (
+	"context"
+	"time"
+
+	"go.etcd.io/bbolt"
+)
+
+// WithoutRounds lets no round of tidying start by itself, unless WithRoundEvery has asked for them.
+func WithoutRounds(o Options) Options {
+	o.noRounds = o.roundEvery == 0
+	return o
+}
+
+// WithRoundEvery sets the time between two rounds of tidying.
+func WithRoundEvery(o Options, d time.Duration) Options {
+	o.roundEvery = d
+	return o
+}
+
+// WithoutHoles treats the file system as one that cannot punch holes.
+func WithoutHoles(o Options) Options {
+	o.noHoles = true
+	return o
+}
+
+// Tidy runs a round of a follower.
+func (f *Follower) Tidy(ctx context.Context) error { return f.s.Tidy(ctx) }
+
+// View runs a read transaction as the engine does.
+func (s *Store) View(fn func(tx *bbolt.Tx) error) error { return s.view(fn) }
+
+// Purge takes only the first two steps of a round, as a backup does.
+func (s *Store) Purge() error { return s.purgeAlone(context.Background()) }

@@ -1,0 +1,555 @@
+package bolt_test
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"go.etcd.io/bbolt"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/bolt"
+	"github.com/oncelog/oncelog/store/storetest"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+// secret returns the value of the record at an offset. It is random, so that it stays recognisable in a pack.
+func secret(p store.Partition, offset int64, size int) []byte {
+	value := make([]byte, size)
+	rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, p, offset))).Read(value)
+	return value
+}
+
+// ledger is a partition of secrets, and what should be left of it.
+type ledger struct {
+	r        *rig
+	p        store.Partition
+	size     int     // of each value
+	bases    []int64 // of the batches
+	next     int64
+	earliest int64
+	erased   map[int64]bool
+}
+
+func (r *rig) ledger(topic string, size int, segmentBytes int64) *ledger {
+	return &ledger{r: r, size: size, erased: map[int64]bool{}, p: r.topic(topic, func(c *store.Config) { c.SegmentBytes = segmentBytes })}
+}
+
+func (l *ledger) batch(count int) store.Append {
+	records := make([]batch.Record, count)
+	for i := range records {
+		records[i] = batch.Record{Value: secret(l.p, l.next+int64(i), l.size), Timestamp: batch.NoTimestamp}
+	}
+	return store.Append{Partition: l.p, Batch: storetest.Records(records...)}
+}
+
+// add appends batches of count records each.
+func (l *ledger) add(batches, count int) {
+	l.r.t.Helper()
+	for range batches {
+		if _, err := storetest.Append(ctx, l.r.Store, "", l.batch(count)); err != nil {
+			l.r.t.Fatal(err)
+		}
+		l.bases, l.next = append(l.bases, l.next), l.next+int64(count)
+	}
+}
+
+func (l *ledger) erase(offsets ...int64) {
+	l.r.t.Helper()
+	if _, err := l.r.Erase(ctx, store.Erasure{Partition: l.p, Offsets: offsets}); err != nil {
+		l.r.t.Fatal(err)
+	}
+	for _, offset := range offsets {
+		l.erased[offset] = true
+	}
+}
+
+func (l *ledger) trim(before int64) {
+	l.r.t.Helper()
+	if _, err := l.r.Trim(ctx, l.p, before); err != nil {
+		l.r.t.Fatal(err)
+	}
+	l.earliest = before
+}
+
+// read returns the offsets of the records from one on, and checks their values.
+func (l *ledger) read(s *bolt.Store, from int64, limit int) (offsets []int64, err error) {
+	for {
+		got, err := s.Read(ctx, store.Read{Partition: l.p, Offset: from, MaxRecords: limit, MaxBytes: 1 << 20})
+		if err != nil || from == got.Bounds.HighWatermark {
+			return offsets, err
+		}
+		for _, b := range got.Batches {
+			values, err := storetest.Values(b.Bytes)
+			for i, v := range values {
+				if at := b.BaseOffset + int64(i); v != string(secret(l.p, at, l.size)) {
+					err = fmt.Errorf("offset %d has another value", at)
+				} else if at >= from {
+					offsets = append(offsets, at)
+				}
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+		from = got.End(from)
+	}
+}
+
+// expect reads everything from a store, which must have exactly the records that are left.
+func (l *ledger) expect(s *bolt.Store) {
+	l.r.t.Helper()
+	var want []int64
+	for offset := l.earliest; offset < l.next; offset++ {
+		if !l.erased[offset] {
+			want = append(want, offset)
+		}
+	}
+	if got, err := l.read(s, l.earliest, 50); err != nil || !slices.Equal(got, want) {
+		l.r.t.Fatalf("%v has %d records, not %d: %v", l.p, len(got), len(want), err)
+	}
+}
+
+// removed returns the offsets whose bytes must be gone after a round.
+func (l *ledger) removed() (offsets []int64) {
+	kept := l.next // the base of the batch with the earliest offset
+	if i, found := slices.BinarySearch(l.bases, l.earliest); found {
+		kept = l.earliest
+	} else if l.earliest < l.next {
+		kept = l.bases[i-1]
+	}
+	for offset := range l.next {
+		if offset < kept || l.erased[offset] {
+			offsets = append(offsets, offset)
+		}
+	}
+	return offsets
+}
+
+// in returns those of some offsets whose values are in content. The end of a piece may cut one in two.
+func (l *ledger) in(content []byte, offsets ...int64) (found []int64) {
+	const sample = 8
+	starts, seen := map[[sample]byte]int64{}, map[int64]bool{}
+	var first [1 << 16]bool
+	for _, offset := range offsets {
+		value := secret(l.p, offset, l.size)
+		for _, part := range [][]byte{value, value[len(value)-sample:]} {
+			starts[[sample]byte(part)], first[int(part[0])<<8|int(part[1])] = offset, true
+		}
+	}
+	for i := 0; i+sample <= len(content); i++ {
+		if first[int(content[i])<<8|int(content[i+1])] {
+			if offset, ok := starts[[sample]byte(content[i:])]; ok && !seen[offset] {
+				seen[offset], found = true, append(found, offset)
+			}
+		}
+	}
+	return found
+}
+
+// expectGone expects content to have none of the records that were removed.
+func (l *ledger) expectGone(what string, content []byte) {
+	l.r.t.Helper()
+	if found := l.in(content, l.removed()...); len(found) > 0 {
+		l.r.t.Fatalf("%s has %d removed records of %v, such as offset %d", what, len(found), l.p, found[0])
+	}
+}
+
+// onDisk returns the contents of all files in a directory, without their empty blocks.
+func onDisk(t testing.TB, dir string) (content []byte) {
+	t.Helper()
+	block, empty := make([]byte, 64<<10), make([]byte, 64<<10)
+	for _, name := range names(t, dir) {
+		f, err := os.Open(filepath.Join(dir, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for n, _ := f.Read(block); n > 0; n, _ = f.Read(block) {
+			if !bytes.Equal(block[:n], empty[:n]) {
+				content = append(content, block[:n]...)
+			}
+		}
+		f.Close()
+	}
+	return content
+}
+
+func (r *rig) tidy() {
+	r.t.Helper()
+	if err := r.Tidy(ctx); err != nil {
+		r.t.Fatalf("tidy: %v", err)
+	}
+}
+
+func (r *rig) measure(name string) int64 {
+	all := r.Measures()
+	return all[slices.IndexFunc(all, func(m store.Measure) bool { return m.Name == name })].Value
+}
+
+// packs returns the offsets of the packs in the file.
+func (r *rig) packs() (offsets []int64) {
+	_ = r.View(func(tx *bbolt.Tx) error {
+		return tx.Bucket([]byte("batches")).ForEach(func(k, v []byte) error {
+			if len(k) == 16 && v[0] == 'P' {
+				offsets = append(offsets, int64(k[14])<<8|int64(k[15]))
+			}
+			return nil
+		})
+	})
+	return offsets
+}
+
+// TestRemovedRecordsLeaveAllFiles: after a round, neither the file, nor the journal, nor a backup has a record that was
+// erased, trimmed or deleted, whether it was in a pack, in a row of its own, or only in the journal.
+func TestRemovedRecordsLeaveAllFiles(t *testing.T) {
+	t.Parallel()
+	for name, o := range map[string]bolt.Options{"punched": {}, "overwritten": bolt.WithoutHoles(bolt.Options{})} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, o)
+			l, doomed := r.ledger("t", 1000, 64<<20), r.ledger("doomed", 1000, 64<<20)
+			l.add(70, 10)
+			doomed.add(3, 1)
+			r.tidy()
+			l.add(3, 1)
+			if found, packs := l.in(onDisk(t, r.dir), 5, 400, 690, 701), r.packs(); len(found) != 4 || len(packs) != 2 {
+				t.Fatalf("at first, the files have the offsets %v, and packs at %v", found, packs)
+			}
+			l.trim(295)
+			l.erase(292, 400, 401, 690, 701)
+			if err := r.DeleteTopic(ctx, "doomed"); err != nil {
+				t.Fatal(err)
+			}
+			doomed.earliest = doomed.next
+			backup := r.copied()
+			r.tidy()
+			for what, content := range map[string][]byte{"the backup": backup, "the data directory": onDisk(t, r.dir)} {
+				l.expectGone(what, content)
+				doomed.expectGone(what, content)
+			}
+			l.expect(r.Store)
+			l.expect(r.restored(backup).Store)
+			r.restart(r.crash)
+			l.expect(r.Store)
+		})
+	}
+}
+
+// TestRandomTidying mixes all that a round depends on, beside readers.
+func TestRandomTidying(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(testrun.Size(1, 8)) {
+		rnd, r := rand.New(rand.NewPCG(seed, 39)), newRig(t, bolt.Options{})
+		l := r.ledger("t", 600, 700<<10)
+		l.add(1, 1)
+		for range testrun.Size(60, 200) {
+			switch rnd.IntN(12) {
+			case 0, 1, 2:
+				l.add(1+rnd.IntN(12), []int{1, 1, 7, 40, 500}[rnd.IntN(5)]/(1+rnd.IntN(2))+1)
+			case 3, 4, 5:
+				from := l.earliest/2 + rnd.Int64N(l.next-l.earliest/2)
+				offsets := []int64{rnd.Int64N(l.next), l.next - 1}
+				for offset := from; offset < min(from+rnd.Int64N(900), l.next); offset += 1 + rnd.Int64N(3)/2 {
+					offsets = append(offsets, offset)
+				}
+				l.erase(offsets...)
+			case 6:
+				l.trim(l.earliest + rnd.Int64N(l.next-l.earliest+1))
+			case 7:
+				r.restart([]func(){r.crash, r.close}[rnd.IntN(2)])
+			case 8:
+				l.expectGone("a backup", r.copied())
+			default:
+				var readers errgroup.Group
+				readers.Go(func() error { _, err := l.read(r.Store, l.earliest, 3); return err })
+				r.tidy()
+				if err := readers.Wait(); err != nil {
+					t.Fatalf("seed %d: a read during a round: %v", seed, err)
+				}
+				l.expectGone(fmt.Sprint("seed ", seed, ": the data directory"), onDisk(t, r.dir))
+				l.expect(r.Store)
+			}
+		}
+	}
+}
+
+// TestReadsDuringErasures: a read that began before an erasure may find the record gone from the file. That is no damage.
+func TestReadsDuringErasures(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	l := r.ledger("t", 100, 64<<20)
+	l.add(20, 2)
+	var readers errgroup.Group
+	done := make(chan struct{})
+	for range 4 {
+		readers.Go(func() (err error) {
+			for err == nil {
+				select {
+				case <-done:
+					return nil
+				default:
+					_, err = l.read(r.Store, 0, 100)
+					runtime.Gosched()
+				}
+			}
+			return err
+		})
+	}
+	for offset := range l.next {
+		l.erase(offset)
+		if err := r.Purge(); err != nil {
+			t.Error(err)
+		}
+	}
+	close(done)
+	if err := readers.Wait(); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestPackingIsInvisible: reads, headers and descriptions stay the same, and the file takes less space.
+func TestPackingIsInvisible(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	p, pid := r.topic("t", func(c *store.Config) { c.SegmentBytes = 3 << 20 }), r.pid()
+	for i := range 300 {
+		r.must(plain(p, []int{10, 9000, 40_000, 300_000}[i%3+i%50/49]))
+		r.must(app(p, pid, 0, int64(2*i), 2))
+	}
+	look := func() string {
+		headers, err := r.Headers(ctx, p, 0, 1000)
+		info, errInfo := r.Partition(ctx, p)
+		for i := range headers {
+			headers[i].Producer = nil
+		}
+		return fmt.Sprint(headers, err, info, errInfo)
+	}
+	before := look()
+	r.tidy()
+	if look() != before {
+		t.Error("headers or the description have changed")
+	}
+	r.expect()
+	r.again(app(p, pid, 0, 598, 2))
+	st := r.Stats()
+	if size := r.measure("store_allocated_bytes"); runtime.GOOS == "linux" && size > st.RecordBytes/5 || st.RecordBytes < 5<<20 {
+		t.Errorf("%d bytes of records take %d", st.RecordBytes, size)
+	}
+	r.tidy()
+	writes := r.Writes()
+	if r.tidy(); r.Writes() != writes {
+		t.Error("a round with nothing to do has written to the file")
+	}
+	r.restart(r.crash)
+}
+
+// TestPunchingWaitsForReaders: an old transaction keeps its pages, and holds up the round but no checkpoint.
+func TestPunchingWaitsForReaders(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	l, other := r.ledger("t", 1000, 64<<20), r.topic("other", nil)
+	l.add(10, 10)
+	r.tidy()
+	tidied := make(chan error, 1)
+	err := r.View(func(tx *bbolt.Tx) error {
+		l.trim(l.next)
+		go func() { tidied <- r.Tidy(ctx) }()
+		r.until("the journal is wiped", func() bool {
+			first, errFirst := os.ReadFile(filepath.Join(r.dir, "journal.0"))
+			return errFirst == nil && r.Garbage() == 0 && len(l.in(first, 0)) == 0
+		})
+		for range 10 {
+			r.must(plain(other, 10))
+			if err := r.Checkpoint(); err != nil {
+				return err
+			}
+			time.Sleep(5 * time.Millisecond)
+		}
+		var rows []byte
+		err := tx.Bucket([]byte("batches")).ForEach(func(_, v []byte) error { rows = append(rows, v...); return nil })
+		if found := l.in(rows, l.removed()...); len(found) != 100 || len(tidied) > 0 {
+			t.Errorf("the reader sees %d of 100 records; rounds that have ended: %d", len(found), len(tidied))
+		}
+		return err
+	})
+	if err := errors.Join(err, <-tidied); err != nil {
+		t.Fatal(err)
+	}
+	l.expectGone("the data directory", onDisk(t, r.dir))
+}
+
+// TestRoundsStartByThemselves, and go on with what was left when the store was killed.
+func TestRoundsStartByThemselves(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	l := r.ledger("t", 1000, 64<<20)
+	l.add(30, 10)
+	l.erase(7)
+	if err := r.Purge(); err != nil {
+		t.Fatal(err)
+	}
+	l.erase(17)
+	r.opts = bolt.WithoutRounds(bolt.WithRoundEvery(r.opts, 5*time.Millisecond))
+	r.restart(r.crash)
+	r.until("a round has ended", func() bool { return r.measure("tidy_timestamp_seconds") > 0 })
+	l.expectGone("the data directory", onDisk(t, r.dir))
+	packs := len(r.packs())
+	l.add(30, 10)
+	r.until("the new run is packed", func() bool { return len(r.packs()) > packs })
+	l.expect(r.Store)
+}
+
+// TestFullStoreIsTrimmed: a trim within a segment makes room without waiting for the next round, and erasures work before.
+func TestFullStoreIsTrimmed(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.WithRoundEvery(bolt.Options{MaxBytes: 2 << 20}, time.Hour))
+	l := r.ledger("t", 1000, 64<<20)
+	l.add(25, 100)
+	if err := errors.Join(r.Checkpoint(), r.Sweep(ctx)); err != nil {
+		t.Fatal(err)
+	}
+	r.refused(l.batch(1), store.CodeStorageFull)
+	l.erase(2400)
+	l.trim(2050)
+	r.until("there is room", func() bool { return r.Ready() == nil })
+	if r.measure("tidy_timestamp_seconds") > 0 && r.measure("erased_records_total") != 1 {
+		t.Error("the erasure was not counted")
+	}
+	l.add(1, 1)
+	l.expect(r.Store)
+}
+
+// spoil flips a bit in the row of batches at an offset.
+func (r *rig) spoil(offset int64) {
+	r.t.Helper()
+	r.close()
+	r.edit(func(tx *bbolt.Tx) error {
+		b := tx.Bucket([]byte("batches"))
+		first, _ := b.Cursor().First()
+		key := append(bytes.Clone(first[:14]), byte(offset>>8), byte(offset))
+		v := bytes.Clone(b.Get(key))
+		v[len(v)/2] ^= 1
+		return b.Put(key, v)
+	})
+}
+
+// TestDamagedPack: it takes its run with it, and no more. Erasing the whole run repairs the partition.
+func TestDamagedPack(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	l := r.ledger("t", 1000, 64<<20)
+	l.add(90, 10)
+	r.tidy()
+	packs := r.packs()
+	r.spoil(packs[1])
+	if rep, err := bolt.Check(r.dir, nil); err != nil || len(rep.Problems) != 1 || !strings.Contains(rep.Problems[0], "pack") {
+		t.Fatalf("check: %+v, %v", rep, err)
+	}
+	r.open()
+	l.erase(3, packs[1]+3)
+	if err := r.Tidy(ctx); store.CodeOf(err) != store.CodeRecordsDamaged || len(l.in(onDisk(t, r.dir), 3)) > 0 {
+		t.Errorf("tidy: %v, or the intact pack has not been rewritten", err)
+	}
+	dir := filepath.Join(t.TempDir(), "data")
+	if rep, err := bolt.Restore(ctx, dir, bytes.NewReader(r.copied()), bolt.RestoreOptions{Damaged: true}); err != nil || len(rep.Problems) != 1 {
+		t.Fatalf("restore: %+v, %v", rep, err)
+	}
+	restored := rigIn(t, dir, bolt.Options{})
+	defer restored.close()
+	for _, s := range []*bolt.Store{r.Store, restored.Store} {
+		before, err := l.read(s, 0, 50)
+		_, errLast := l.read(s, packs[2]-1, 50)
+		after, errAfter := l.read(s, packs[2], 50)
+		if int64(len(before)) != packs[1]-1 || store.CodeOf(err) != store.CodeRecordsDamaged || store.CodeOf(errLast) != store.CodeRecordsDamaged ||
+			int64(len(after)) != l.next-packs[2] || errAfter != nil {
+			t.Errorf("%d records before the pack, %d after it: %v, %v, %v", len(before), len(after), err, errLast, errAfter)
+		}
+	}
+	for offset := packs[1]; offset < packs[2]; offset += 10 {
+		l.erase(offset, offset+1, offset+2, offset+3, offset+4, offset+5, offset+6, offset+7, offset+8, offset+9)
+	}
+	r.tidy()
+	l.expectGone("the data directory", onDisk(t, r.dir))
+	l.expect(r.Store)
+}
+
+// TestDamagedBatchIsNotPacked: it stays damaged, and a row that is missing after a pack does not pass for a hole.
+func TestDamagedBatchIsNotPacked(t *testing.T) {
+	t.Parallel()
+	r := rigIn(t, t.TempDir(), bolt.Options{})
+	l := r.ledger("t", 500, 64<<20)
+	l.add(120, 10)
+	r.spoil(50)
+	r.edit(func(tx *bbolt.Tx) error {
+		b := tx.Bucket([]byte("batches"))
+		first, _ := b.Cursor().First()
+		return b.Delete(append(bytes.Clone(first[:15]), 100))
+	})
+	r.open()
+	r.tidy()
+	if packs := r.packs(); len(packs) != 3 || packs[1] != 60 {
+		t.Errorf("packs at %v", packs)
+	}
+	for from, want := range map[int64]int{0: 50, 60: 40} {
+		if got, err := l.read(r.Store, from, 50); len(got) != want || store.CodeOf(err) != store.CodeRecordsDamaged {
+			t.Errorf("from %d: %d records, %v", from, len(got), err)
+		}
+	}
+	r.close()
+	if rep, err := bolt.Check(r.dir, nil); err != nil || len(rep.Problems) != 2 {
+		t.Errorf("check: %+v, %v", rep, err)
+	}
+}
+
+// TestFollowerTidies: it erases what the leader does, in its own rounds. A base has no erased record.
+func TestFollowerTidies(t *testing.T) {
+	t.Parallel()
+	r, log := newLeader(t, bolt.Options{})
+	l := r.ledger("t", 1000, 64<<20)
+	l.add(40, 10)
+	l.trim(25)
+	if !r.ErasedAt().IsZero() {
+		t.Error("a trim counts as an erasure")
+	}
+	l.erase(100, 399)
+	if last := log.groups[len(log.groups)-1]; !last.Reshapes || r.ErasedAt().IsZero() {
+		t.Errorf("the group of the erasure reshapes: %v; erased at %v", last.Reshapes, r.ErasedAt())
+	}
+	base, err := r.Base(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.expectGone("a base", readBase(t, base).content)
+	dir := t.TempDir()
+	if err := errors.Join(base.Close(), log.base.load(dir)); err != nil {
+		t.Fatal(err)
+	}
+	f, err := bolt.OpenFollower(dir, bolt.WithRoundEvery(bolt.Options{}, time.Millisecond))
+	for i := 0; err == nil && i < len(log.groups); i++ {
+		err = f.Follow(bolt.Place{Slot: uint64(i + 1)}, log.groups[i:i+1], nil)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(f.Tidy(ctx), f.Close()); err != nil {
+		t.Fatal(err)
+	}
+	l.expectGone("the follower", onDisk(t, dir))
+	erasedAt := r.ErasedAt()
+	r.close()
+	next := log.lead(t, dir, bolt.Options{})
+	if l.expect(next.Store); !next.ErasedAt().Equal(erasedAt) {
+		t.Errorf("the follower has the last erasure at %v, the leader at %v", next.ErasedAt(), erasedAt)
+	}
+}
