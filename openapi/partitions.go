@@ -85,9 +85,9 @@ type TrimResponse struct {
 
 // EraseRequest names the records to erase.
 type EraseRequest struct {
-	// Their offsets, in any order; repeats are allowed. Offsets below the earliest one are erased if they are still stored.
+	// Their offsets, in any order; repeats are allowed. Those below the earliest offset are erased if they are still stored.
 	Offsets []int64 `json:"offsets" validate:"required,min=1,max=10000" example:"0,2"`
-	// A Next-Cursor of this partition, from the read that found the offsets. With it, the request is refused if the topic
+	// The cursor that the read of this partition returned with the records. With it, the request is refused if the topic
 	// has been created again since, or a restore has put other records there.
 	Cursor string `json:"cursor,omitzero"`
 }

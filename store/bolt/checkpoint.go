@@ -300,27 +300,27 @@ func (s *Store) transact(fn func(tx *bbolt.Tx) error) error {
 	if err := s.failed(); err != nil {
 		return err
 	}
-	var size int64
-	var id int
 	err := boltfile.Read(func() error {
 		return s.db.Update(func(tx *bbolt.Tx) error {
 			limitGrowth(tx)
-			err := fn(tx)
-			size, id = tx.Size(), tx.ID()
-			return err
+			return fn(tx)
 		})
 	})
 	switch {
 	case err == nil:
-		s.stats.fileBytes.Store(size)
-		s.readers.commit(id)
-		return nil
+		return s.db.View(func(tx *bbolt.Tx) error { s.noteCommit(tx); return nil }) // only now is the size known
 	case noSpace(err):
 		return errors.Join(errNoRoom, err)
 	case errors.Is(err, boltfile.ErrUnreadable):
 		return err
 	}
 	return s.fail(err)
+}
+
+// noteCommit notes the state of the file that a transaction sees, which is the newest.
+func (s *Store) noteCommit(tx *bbolt.Tx) {
+	s.stats.fileBytes.Store(tx.Size())
+	s.readers.commit(tx.ID())
 }
 
 // errNoRoom means that the disk had no room for a write, which has changed nothing.

@@ -116,8 +116,7 @@ func (s *Store) replayGroup(payload []byte, check func(r *record) error) error {
 
 // load applies the rows of the file.
 func (s *Store) load(tx *bbolt.Tx) error {
-	s.stats.fileBytes.Store(tx.Size())
-	s.readers.commit(tx.ID())
+	s.noteCommit(tx)
 	s.loadGarbage(tx)
 	if err := s.loadKeys(tx); err != nil {
 		s.lose(inKeys, nil, err)
