@@ -43,7 +43,7 @@ type Limits struct {
 	// The highest sequence, offset and producer id.
 	MaxSequence int64 `json:"maxSequence" validate:"required" example:"9007199254740991"`
 	// The optional features that the storage engine supports: keys, record-keys, key-lookup, names,
-	// conditions, transactions, consumers, roll, snapshots, backup, expire-producer, hooks, push, streams.
+	// conditions, transactions, consumers, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, streams.
 	Capabilities []string `json:"capabilities" validate:"required" example:"roll,snapshots,backup,expire-producer"`
 	// The prefixes of short-lived topics.
 	StreamPrefixes []StreamPrefix `json:"streamPrefixes" validate:"required"`
@@ -139,7 +139,7 @@ type ServerStatus struct {
 type Finding struct {
 	// How serious it is; over if there is nothing left to do.
 	Level string `json:"level" validate:"required" enums:"trouble,attention,over" example:"attention"`
-	// A problem code, or disk-low, commits-slow, producers-many, strangers, consumer-stuck,
+	// A problem code, or disk-low, store-sparse, commits-slow, producers-many, strangers, consumer-stuck,
 	// dead-letters, hook-refused, hook-id-reused, hook-outage,
 	// push-blocked, push-trimmed, secret-key, bucket-outage or bucket-base.
 	Code string `json:"code" validate:"required" example:"out-of-order-sequence"`
@@ -212,6 +212,10 @@ type EventStore struct {
 	FreeBytes int64 `json:"freeBytes" validate:"required" example:"16384000"`
 	// What is free on the disk; absent when that is not known.
 	DiskFreeBytes *int64 `json:"diskFreeBytes,omitzero" example:"1073741824"`
+	// What its files really take on the disk, as du counts them; absent when that is not known.
+	AllocatedBytes *int64 `json:"allocatedBytes,omitzero" example:"4194304"`
+	// The bytes of all partitions together, uncompressed; absent when that is not known.
+	RecordBytes *int64 `json:"recordBytes,omitzero" example:"33554432"`
 }
 
 // TicketRequest asks for a ticket.

@@ -37,7 +37,7 @@ func TestEngineWithFewCapabilities(t *testing.T) {
 		"GET " + p, "GET " + p + "/batches", "DELETE " + p + "/records?before=1", "POST " + p + "/roll",
 		"GET " + p + "/producers", "GET " + p + "/producers/0", "DELETE " + p + "/producers/0", "GET /producers", "GET /producers/0",
 		"GET /topics/t/partitions", "GET /snapshots", "POST /snapshots", "GET /snapshots/t/0/1", "DELETE /snapshots/t/0/1",
-		"POST /snapshots/t/0/1/verify", "GET /backup",
+		"POST /snapshots/t/0/1/verify", "GET /backup", "POST /tidy",
 		"GET /producers/importer", "PUT /producers/importer", "DELETE /producers/importer", "GET /topics/t/keys/k",
 		"GET /topics/t/consumers", "GET /topics/t/consumers/c", "DELETE /topics/t/consumers/c",
 	} {
@@ -58,7 +58,7 @@ func TestCapabilitiesOfTheEmbeddedEngine(t *testing.T) {
 	t.Parallel()
 	got := as[openapi.Limits](newBoltEnv(t).get("/limits").is(200)).Capabilities
 	want := []string{
-		"keys", "conditions", "transactions", "record-keys", "key-lookup", "names", "consumers", "roll", "snapshots", "backup", "expire-producer",
+		"keys", "conditions", "transactions", "record-keys", "key-lookup", "names", "consumers", "roll", "snapshots", "backup", "erase", "tidy", "expire-producer",
 		"hooks", "push", "dead-letters", "streams",
 	}
 	slices.Sort(got)

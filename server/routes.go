@@ -168,6 +168,7 @@ func (s *Server) table() []route {
 		{"GET" + partition + "/batches", consume.WithQuery(), with(s, s.listBatches)},
 		{"GET" + partition + "/records", follow.WithQuery(), s.api(s.readRecords)},
 		{"DELETE" + partition + "/records", admin.WithQuery(), with(s, s.trimRecords)},
+		{"POST" + partition + "/erase", admin, with(s, s.eraseRecords)},
 		{"POST" + partition + "/roll", admin, with(s, s.rollPartition)},
 		{"GET" + partition + "/producers", consume.WithQuery(), with(s, s.listPartitionProducers)},
 		// The handler checks that the producer is the caller's own, or that the caller has
@@ -228,6 +229,7 @@ func (s *Server) serviceTable() []route {
 	open, anybody := rule{Open: true}, rule{About: request.Anything}
 	all := []route{
 		{"GET /backup", rule{Scopes: access.Admin, About: request.AllTopics}, with(s, s.backup)},
+		{"POST /tidy", rule{Scopes: access.Admin, About: request.AllTopics, Light: true}, with(s, s.tidyStore)},
 		{"POST /tickets", anybody, s.createTicket},
 		{"GET /limits", anybody, s.api(s.limits)},
 		{"GET /version", anybody, s.version},

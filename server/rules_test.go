@@ -61,6 +61,7 @@ var routeAccess = map[string]string{
 	"GET /topics/{topic}/partitions/{partition}/batches":            "consume topic",
 	"GET /topics/{topic}/partitions/{partition}/records":            "consume topic",
 	"DELETE /topics/{topic}/partitions/{partition}/records":         "admin topic",
+	"POST /topics/{topic}/partitions/{partition}/erase":             "admin topic",
 	"POST /topics/{topic}/partitions/{partition}/roll":              "admin topic",
 	"GET /topics/{topic}/partitions/{partition}/producers":          "consume topic",
 	"GET /topics/{topic}/partitions/{partition}/producers/{pid}":    "consume topic", // of somebody else
@@ -89,6 +90,7 @@ var routeAccess = map[string]string{
 	"POST /topics/{topic}/consumers/{consumer}/dead-letters/dismiss": "admin topic",
 	"GET /topics/{topic}/story":                                      "consume topic",
 
+	"POST /tidy":      "admin all",
 	"GET /backup":     "admin all",
 	"POST /snapshots": "admin all",
 	"GET /snapshots":  "consume all",

@@ -58,6 +58,9 @@ type BatchHeader struct {
 	// Digest is what the append rule has judged of an idempotent batch; see [Unit.Committed].
 	// Zero: it is not known.
 	Digest sequence.Digest
+	// Erased is how many records of the batch have been erased. A list of headers has such a batch as it was
+	// appended, but without its CRC. A read has each unbroken part of it; see [BatchHeader.Part].
+	Erased int32
 }
 
 // Count is the number of records of the batch.
@@ -72,6 +75,8 @@ type Bounds struct {
 	// store is restored from a backup. Ended has the earlier ones, oldest first.
 	History uint32
 	Ended   []EndedHistory
+	// Holes means that records from Earliest on have been erased; see [Eraser].
+	Holes bool
 	// Closed says that the topic is closed, so HighWatermark is final.
 	Closed bool
 }

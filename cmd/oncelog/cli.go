@@ -42,6 +42,7 @@ type cli struct {
 	Backup     backupCmd     `cmd:"" help:"Copy the store of a running server to a file."`
 	Restore    restoreCmd    `cmd:"" help:"Make a data directory of a backup, or of a store in a bucket."`
 	Bucket     bucketCmd     `cmd:"" help:"Give a store a second copy in a bucket, or go on without it."`
+	Tidy       tidyCmd       `cmd:"" help:"Remove deleted records from the disk of a running server now."`
 	Check      checkCmd      `cmd:"" help:"Check a data directory, without a server."`
 	Compact    compactCmd    `cmd:"" help:"Make the file of a store smaller, without a server."`
 	Bench      benchCmd      `cmd:"" help:"Measure how fast a server is."`

@@ -22,6 +22,7 @@ type topicCmd struct {
 	Describe topicDescribeCmd `cmd:"" help:"Show a topic and its partitions."`
 	Trim     topicTrimCmd     `cmd:"" help:"Delete the oldest records of a topic."`
 	Close    topicCloseCmd    `cmd:"" help:"End a topic for good: it takes no more records, and its followers stop at its end."`
+	Erase    topicEraseCmd    `cmd:"" help:"Erase single records, by record key or by offset."`
 	Delete   topicDeleteCmd   `cmd:"" help:"Delete a topic with all its records and producer state."`
 }
 

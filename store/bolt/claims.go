@@ -140,7 +140,7 @@ func (s *Store) claim(g *group, c *store.Claim) (out claimed, err error) {
 		since := s.ends(row)
 		row.Generation, row.Holder, row.Since, row.TTL = s.newGeneration(g), c.Member, g.now, c.TTL.Milliseconds()
 		out.leases = append(out.leases, store.Lease{
-			Partition: i, Generation: row.Generation, NextOffset: max(row.Next, p.earliest), Trimmed: max(0, p.earliest-row.Next),
+			Partition: i, Generation: row.Generation, NextOffset: max(row.Next, p.earliest), Trimmed: p.erased.records(span{row.Next, p.earliest}),
 			ExpiresAt: millis(s.ends(row)), FreeSince: since,
 		})
 	}

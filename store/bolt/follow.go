@@ -12,8 +12,8 @@ import (
 )
 
 // Follower is an attached directory that takes its groups from the log. It makes none of its own and reads no
-// clock. It needs no journal either: after a crash, the log still has what the file lacks. It is not safe for
-// concurrent use.
+// clock. It needs no journal either: after a crash, the log still has what the file lacks. It tidies its own files in
+// the background. It is not safe for concurrent use.
 //
 // To lead, close it, and [Open] the directory with a [Replica].
 type Follower struct {
@@ -46,6 +46,7 @@ func OpenFollower(dir string, o Options) (*Follower, error) {
 	}
 	s.clock.set(s.time)
 	s.place = &at.Place
+	s.upkeep.Go(s.keepTidy)
 	return &Follower{s: s, at: at, saved: s.opts.Steady()}, nil
 }
 
@@ -53,7 +54,11 @@ func OpenFollower(dir string, o Options) (*Follower, error) {
 func (f *Follower) Attachment() Attachment { return f.at }
 
 // Group returns the number of the last group that the follower has.
-func (f *Follower) Group() uint64 { return f.s.pending.group }
+func (f *Follower) Group() uint64 {
+	f.s.following.Lock()
+	defer f.s.following.Unlock()
+	return f.s.pending.group
+}
 
 // Tokens returns what [Store.PutTokens] has stored last, or nil.
 func (f *Follower) Tokens() []byte { return bytes.Clone(f.s.tokens) }
@@ -77,9 +82,11 @@ func (f *Follower) Follow(at Place, groups []Group, saveTokens func(content []by
 	if err := s.failed(); err != nil {
 		return err
 	}
+	s.following.Lock()
+	defer s.following.Unlock()
 	f.at.Place, s.place = at, &at
 	for i := range groups {
-		if groups[i].Number <= f.Group() {
+		if groups[i].Number <= s.pending.group {
 			continue
 		}
 		if err := f.apply(&groups[i], saveTokens); err != nil {
@@ -100,8 +107,8 @@ func (f *Follower) Follow(at Place, groups []Group, saveTokens func(content []by
 
 func (f *Follower) apply(g *Group, saveTokens func([]byte) error) error {
 	s := f.s
-	if g.Number != f.Group()+1 {
-		return fmt.Errorf("%w: group %d follows group %d in the log", ErrDamaged, g.Number, f.Group())
+	if g.Number != s.pending.group+1 {
+		return fmt.Errorf("%w: group %d follows group %d in the log", ErrDamaged, g.Number, s.pending.group)
 	}
 	var errTokens error
 	c := checker{store: s, report: &Report{}}
@@ -141,8 +148,8 @@ func (r *record) changesTokens() bool {
 // Close writes all that was followed to the file. If it fails, the directory must not lead. Call it once.
 func (f *Follower) Close() error {
 	s := f.s
-	err := s.flush()
 	s.close()
 	s.upkeep.Wait()
+	err := s.flush()
 	return errors.Join(err, s.failed(), s.closeFiles())
 }

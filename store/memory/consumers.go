@@ -206,7 +206,7 @@ func (s *Store) claim(cl *store.Claim) (leases []store.Lease, ends <-chan time.T
 		at.ends = s.clock + at.ttl
 		leases = append(leases, store.Lease{
 			Partition: i, Generation: at.generation, NextOffset: max(at.next, earliest),
-			Trimmed: max(0, earliest-at.next), ExpiresAt: fromMillis(at.ends), FreeSince: since,
+			Trimmed: max(0, earliest-at.next) - t.partitions[i].holes(at.next, earliest), ExpiresAt: fromMillis(at.ends), FreeSince: since,
 		})
 	}
 	if next > 0 {

@@ -22,6 +22,7 @@ type partition struct {
 	dropped   dropped                  // of which there were too many
 	snapshots []*snapshot              // by offset
 	expiries  int64                    // producers that expired since the newest snapshot
+	erased    map[int64]bool           // offsets
 }
 
 type segment struct {
@@ -80,7 +81,7 @@ func (p *partition) from(offset int64) iter.Seq[store.StoredBatch] {
 }
 
 func (p *partition) bounds() store.Bounds {
-	return store.Bounds{Earliest: p.earliest, HighWatermark: p.next, TopicID: p.topic.ID, Closed: p.topic.closed()}
+	return store.Bounds{Earliest: p.earliest, HighWatermark: p.next, TopicID: p.topic.ID, Holes: p.holes(p.earliest, p.next) > 0, Closed: p.topic.closed()}
 }
 
 // Read gives batches, from the one that holds the offset until the bounds of r are reached.
@@ -90,14 +91,16 @@ func (s *Store) Read(ctx context.Context, r store.Read) (out store.Records, err 
 			return err
 		}
 		out.Bounds = p.bounds()
-		size := 0
-		for b := range p.from(r.Offset) {
-			if len(out.Batches) > 0 && (b.BaseOffset-r.Offset >= int64(r.MaxRecords) || size >= r.MaxBytes) {
+		size, records := 0, int64(0)
+		for b := range p.partsFrom(r.Offset) {
+			if len(out.Batches) > 0 && (records >= int64(r.MaxRecords) || size >= r.MaxBytes) {
 				break
 			}
 			out.Batches = append(out.Batches, b)
 			size += len(b.Bytes)
+			records += b.LastOffset + 1 - max(b.BaseOffset, r.Offset)
 		}
+		out.Next = p.afterHoles(out.End(r.Offset))
 		return nil
 	})
 	return out, err
@@ -116,7 +119,7 @@ func (s *Store) Headers(ctx context.Context, name store.Partition, offset int64,
 			return err
 		}
 		for b := range p.from(offset) {
-			if out = append(out, b.BatchHeader); len(out) >= limit {
+			if out = append(out, p.listed(b.BatchHeader)); len(out) >= limit {
 				break
 			}
 		}

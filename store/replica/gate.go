@@ -41,6 +41,8 @@ type Gate struct {
 	consumers  store.Consumers
 	settings   store.Settings
 	backups    store.Backups
+	eraser     store.Eraser
+	tidier     store.Tidier
 	streams    store.Streams
 }
 
@@ -55,6 +57,7 @@ func newGate(e store.Engine, s *Server, r *rounds, u *upkeep) (*Gate, error) {
 		find(e, &g.Units), find(e, &g.Statistics), find(e, &g.Measured), find(e, &g.Outcomes), find(e, &g.Holds),
 		find(e, &g.topics), find(e, &g.catalog), find(e, &g.partitions), find(e, &g.rolls), find(e, &g.producers),
 		find(e, &g.expiry), find(e, &g.snapshots), find(e, &g.keys), find(e, &g.names), find(e, &g.consumers),
+		find(e, &g.eraser), find(e, &g.tidier),
 		find(e, &g.settings), find(e, &g.backups), find(e, &g.streams),
 	)
 }

@@ -113,6 +113,7 @@ func Run(t *testing.T, f Factory) {
 		{"Wait", testWait},
 		{"Headers", testHeaders},
 		{"Trim", testTrim},
+		{"Erase", testErase},
 		{"Segments", testSegments},
 		{"Retention", testRetention},
 		{"Snapshots", testSnapshots},

@@ -23,7 +23,6 @@ const (
 )
 
 const (
-	lowDisk    = 256 << 20
 	slowCommit = time.Second
 	// forgetTrouble is how long a producer's trouble is shown after its last refusal.
 	forgetTrouble = 24 * time.Hour
@@ -105,10 +104,7 @@ func resourceFindings(f *figures, p99 time.Duration, ready bool) (out []openapi.
 		find(LevelTrouble, string(store.CodeRecordsDamaged), fmt.Sprintf("Stored data is damaged. Partitions out of service: %d.", n),
 			"The log names them. Stop the server, keep a copy of the data directory, and run oncelog check on it.")
 	}
-	if free := f.DiskFree; ready && free >= 0 && free+f.FreeBytes < lowDisk {
-		find(LevelAttention, "disk-low", fmt.Sprintf("Only %d MiB are left for records.", (free+f.FreeBytes)>>20),
-			"Free space on the disk, or trim topics. When the reserve is reached, appends are refused.")
-	}
+	out = append(out, diskFindings(&f.Stats, ready)...)
 	if p99 > slowCommit {
 		find(LevelAttention, "commits-slow", fmt.Sprintf("Commits take up to %.1f s.", p99.Seconds()),
 			"Every append waits for the disk. Find out what else keeps it busy.")

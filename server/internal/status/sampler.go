@@ -108,7 +108,7 @@ func (m *Monitor) sample() (openapi.ServerEvent, openapi.ServerStatus) {
 			Gaps: f.LastingGaps, Fenced: f.Fenced, Reused: f.Reused, Refused: m.refused.total.Load(),
 		},
 		Commits: openapi.EventCommits{Count: f.Commits - m.before.Commits},
-		Store:   openapi.EventStore{Bytes: f.StoreBytes, FreeBytes: f.FreeBytes, DiskFreeBytes: codec.OffsetOrNil(f.DiskFree)},
+		Store:   storeSizes(&f.Stats),
 		Streams: m.Streams.Load(), Parked: f.Parked,
 	}
 	p99 := time.Duration(0)
