@@ -3,12 +3,13 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
 	"os/user"
 	"regexp"
-	"sync"
+	"strings"
 	"time"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/remotelog"
@@ -16,22 +17,23 @@ import (
 	"github.com/oncelog/oncelog/server/webhook/push"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/fair"
+	"github.com/oncelog/oncelog/store/textfile"
 )
 
 type forwardCmd struct {
 	Topic    string `arg:"" help:"The topic."`
-	Target   string `arg:"" help:"The URL to post each record to, such as http://localhost:3000/events."`
+	Target   string `arg:"" help:"The URL to post each record to, such as localhost:3000/events. Without a scheme it is http."`
 	Consumer string `placeholder:"NAME" help:"The consumer that remembers the position. Default forward-USER-HOST."`
 	From     string `default:"latest" placeholder:"PLACE" help:"Where a new consumer starts: earliest, latest, -N for the last N records, or a time. Default ${default}."`
 	sending
-	SkipAfter *int `placeholder:"N" help:"Skip a record after N failures that may be its fault: 400, 413, 415, 422, 500 or no answer in time. Default: never."`
+	SkipAfter *int `placeholder:"N" help:"Skip a record after N failures that may be its fault: 400, 413, 415, 422, 431, 500 or no answer. Default: never."`
 	remote
 }
 
 func (forwardCmd) Help() string {
 	return `It sends the same requests as a push, one at a time, but from this computer. It needs only the scope consume. The server remembers the position, so what arrives while this computer sleeps is sent later.
 
-It prints a line for each attempt, and runs until you stop it.`
+It prints a line for each attempt, and runs until you stop it. The authorities in --ca-file are trusted for the target too.`
 }
 
 func (c *forwardCmd) Validate() error {
@@ -44,8 +46,38 @@ func (c *forwardCmd) Validate() error {
 	return nil
 }
 
+// withScheme completes the URL of a target: localhost:3000/in, :3000/in and 3000/in all mean the same.
+func withScheme(url string) string {
+	switch {
+	case regexp.MustCompile(`^(?i)(https?:/|[a-z][a-z0-9+.-]*://)`).MatchString(url):
+		return url
+	case regexp.MustCompile(`^:?\d{1,5}([/?]|$)`).MatchString(url):
+		return "http://localhost:" + strings.TrimPrefix(url, ":")
+	}
+	return "http://" + url
+}
+
+// targetClient returns a client that trusts the authorities of this machine, and those of --ca-file.
+func (c *forwardCmd) targetClient() (*push.Client, error) {
+	client := push.NewClient(nil)
+	if c.CAFile == "" {
+		return client, nil
+	}
+	text, err := textfile.Read(c.CAFile)
+	if err != nil {
+		return nil, fmt.Errorf("--ca-file: %w", err)
+	}
+	pool, err := x509.SystemCertPool()
+	if err != nil {
+		pool = x509.NewCertPool()
+	}
+	pool.AppendCertsFromPEM(text) // the client for the server has checked them
+	client.Trust(pool)
+	return client, nil
+}
+
 func (c *forwardCmd) target(std *stdio) (*push.Target, error) {
-	r, err := c.request(std, c.Target)
+	r, err := c.request(std, withScheme(c.Target))
 	if err != nil {
 		return nil, err
 	}
@@ -64,29 +96,53 @@ func (c *forwardCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 	if err != nil {
 		return err
 	}
+	sender, err := c.targetClient()
+	if err != nil {
+		return err
+	}
+	defer sender.Close()
+	out := &forwardOutput{std: std}
+	log := &remotelog.Log{
+		Client: client, From: c.From, Name: push.Name{Topic: c.Topic, Consumer: cmp.Or(c.Consumer, ownConsumerName())}, OnFenced: out.fenced,
+	}
+	for {
+		err := forward(ctx, log, sender, target, out)
+		switch {
+		case ctx.Err() != nil:
+			return nil // stopped by the user
+		case !errors.Is(err, remotelog.ErrReplaced):
+			return err
+		}
+		fmt.Fprintf(std.err, "oncelog: %v; going on with what it has now\n", err)
+	}
+}
+
+// forward runs one worker until ctx ends, something fails for good, or the topic is replaced. The next worker then
+// knows nothing of the old topic's id, failures and deleted records.
+func forward(ctx context.Context, log *remotelog.Log, sender *push.Client, target *push.Target, out *forwardOutput) error {
 	running, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	out := &forwardOutput{std: std, fail: fail}
-	log := &remotelog.Log{Client: client, From: c.From, Name: push.Name{Topic: c.Topic, Consumer: cmp.Or(c.Consumer, ownConsumerName())}}
+	onError := func(err error) {
+		if fatal := out.serverError(err); fatal != nil {
+			fail(fatal)
+		}
+	}
 	const member = "forward" // always the same, so that a restart takes over the lease at once
 	for running.Err() == nil {
 		err := log.Join(running, member)
-		if out.serverError(err); err == nil {
+		if onError(err); err == nil {
 			break
 		}
 		pause(running, time.Second)
 	}
 	if running.Err() == nil {
-		fmt.Fprintf(std.err, "oncelog: forwarding %s to %s as consumer %s\n", c.Topic, target.Origin(), log.Consumer)
+		out.started(log.Name, target)
 		w := push.Start(push.Options{
-			Name: log.Name, Log: log, Client: push.NewClient(nil), Gate: fair.NewGate(fair.Limits{}), Member: member, Serial: true,
-			OnAttempt: out.attempt, OnError: out.serverError, OnTrimmed: out.trimmed,
+			Name: log.Name, Log: log, Client: sender, Gate: fair.NewGate(fair.Limits{}), Member: member, Serial: true,
+			OnAttempt: out.attempt, OnError: onError, OnTrimmed: out.trimmed,
 		}, target)
 		<-running.Done()
 		<-w.Close(time.Second)
-	}
-	if ctx.Err() != nil {
-		return nil // stopped by the user
 	}
 	return context.Cause(running)
 }
@@ -100,54 +156,4 @@ func ownConsumerName() string {
 	host, _ := os.Hostname()
 	name := regexp.MustCompile(`[^A-Za-z0-9._-]`).ReplaceAllString("forward-"+cmp.Or(login, "user")+"-"+cmp.Or(host, "host"), "_")
 	return name[:min(len(name), store.MaxTopicName)]
-}
-
-// forwardOutput tells the user what the worker does.
-type forwardOutput struct {
-	std  *stdio
-	fail func(error) // ends the command
-
-	mu   sync.Mutex
-	away bool // the user has been told that the server does not answer
-}
-
-func (o *forwardOutput) attempt(a *push.Attempt) {
-	then := ""
-	if a.GivenUp {
-		then = "; skipped"
-	} else if !a.Delivered() {
-		then = "; retry in " + max(0, time.Until(a.RetryAt)).Round(100*time.Millisecond).String()
-	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	fmt.Fprintf(o.std.out, "%s  partition %d offset %d  %s  %s (%d ms)%s\n",
-		a.At.Format(time.TimeOnly), a.Partition, a.Offset, a.ID, a.Result(), a.Duration.Milliseconds(), then)
-}
-
-func (o *forwardOutput) trimmed(partition int, records int64) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	fmt.Fprintf(o.std.err, "oncelog: partition %d: %s deleted before being sent\n", partition, counted(records, "record was", "records were"))
-}
-
-// serverError ends the command if waiting cannot help. Otherwise it reports the beginning and the end of an outage.
-func (o *forwardOutput) serverError(err error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	e, _ := errors.AsType[*producer.Error](err)
-	switch {
-	case err == nil:
-		if o.away {
-			fmt.Fprintln(o.std.err, "oncelog: the server answers again")
-		}
-		o.away = false
-	case e == nil:
-		o.fail(err)
-	case e.Code == producer.CodeRecordsTrimmed, e.Code == producer.CodeCanceled: // the next claim tells more
-	case !e.Retryable:
-		o.fail(e)
-	case !o.away:
-		o.away = true
-		fmt.Fprintf(o.std.err, "oncelog: %s; waiting for the server\n", explain(e))
-	}
 }

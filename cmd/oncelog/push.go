@@ -15,6 +15,7 @@ type pushCmd struct {
 	Show   pushShowCmd   `cmd:"" help:"Show a push, its progress and its last attempts."`
 	Pause  pushPauseCmd  `cmd:"" help:"Start no more requests."`
 	Resume pushResumeCmd `cmd:"" help:"Go on at once, after a pause or instead of waiting for a retry."`
+	Resend pushResendCmd `cmd:"" help:"Send one record or all open dead letters again."`
 	Delete pushDeleteCmd `cmd:"" help:"End a push. The consumer keeps its positions."`
 }
 
@@ -119,7 +120,7 @@ func (c *pushShowCmd) Run(ctx context.Context, std *stdio, client *producer.Clie
 	if err := writePart(std, c.output, "Partitions", p.Partitions, "partition nextOffset lag failures retryAt"); err != nil {
 		return err
 	}
-	return writePart(std, c.output, "Last attempts", p.Attempts, "at partition offset status durationMs error")
+	return writePart(std, c.output, "Last attempts", p.Attempts, "at partition offset status durationMs error answer")
 }
 
 type pushPauseCmd struct{ pushName }

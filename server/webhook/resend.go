@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
-	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/webhook/internal/letters"
 	"github.com/oncelog/oncelog/server/webhook/internal/pages"
 	"github.com/oncelog/oncelog/server/webhook/push"
@@ -144,7 +143,7 @@ func (s *Service) readForResend(ctx context.Context, r *resend, topic string, at
 	defer cancel()
 	page, release, err := s.pages.Read(limited, r.setting.url, store.Partition{Topic: topic, Number: at.Partition}, at.Offset)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		err = problem.Overloaded("the memory for the records of pushes is used up")
+		err = store.Errorf(store.CodeOverloaded, "the memory for the records of pushes is used up")
 	}
 	if err != nil {
 		return nil, nil, err

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -50,6 +51,11 @@ func NewClient(g *Guard) *Client {
 		}
 	}
 	return c
+}
+
+// Trust makes the client trust these authorities in place of the machine's. Call it before the client is used.
+func (c *Client) Trust(authorities *x509.CertPool) {
+	c.transports["https"].TLSClientConfig = &tls.Config{RootCAs: authorities, MinVersion: tls.VersionTLS12}
 }
 
 // Check fails with a [*RefusedError] if the target has a literal address that the guard does not allow.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -23,16 +24,37 @@ type Log struct {
 	Client *producer.Client
 	// From is where the consumer starts if it is new.
 	From string
+	// OnFenced is told of each commit that is refused because the lease has ended.
+	OnFenced func(partition int, err error)
+
+	restoredAt string // of the topic
 }
 
-// Join finds the topic's id, and creates the consumer if it is new. Call it first.
+// ErrReplaced says that the records are no longer those that the worker knows. Join again, and start another.
+var ErrReplaced = errors.New("the topic has been created again, or restored from a backup")
+
+// Join finds the topic's id, and creates the consumer if it is new. Call it before a worker uses the log.
 func (l *Log) Join(ctx context.Context, member string) error {
-	t, err := l.Client.Topic(ctx, l.Topic)
-	if err != nil {
-		return coded(err)
+	began := time.Now()
+	var err error
+	if l.TopicID, l.restoredAt, err = l.identify(ctx); err != nil {
+		return err
 	}
-	l.TopicID = t.ID
-	return l.Release(ctx, member)
+	if err := l.Release(ctx, member); err != nil {
+		return err
+	}
+	// If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end has
+	// moved, and counting from there once more would skip the records in between.
+	if l.From == producer.Latest || strings.HasPrefix(l.From, "-") {
+		l.From = began.UTC().Format(time.RFC3339Nano)
+	}
+	return nil
+}
+
+// identify returns what tells the topic apart from others of its name, and from itself before a restore.
+func (l *Log) identify(ctx context.Context) (id, restoredAt string, err error) {
+	t, err := l.Client.Topic(ctx, l.Topic)
+	return t.ID, t.RestoredAt, coded(err)
 }
 
 // coded gives an error of the client its code as an engine would.
@@ -44,18 +66,30 @@ func coded(err error) error {
 }
 
 // Claim implements [push.Log].
-func (l *Log) Claim(ctx context.Context, member string) (leases []store.Lease, err error) {
+func (l *Log) Claim(ctx context.Context, member string) ([]store.Lease, error) {
 	claims, err := l.Client.Claim(ctx, l.Topic, l.Consumer, openapi.ClaimRequest{
 		Member: member, From: l.From, Limit: new(1), TTLMs: new(push.LeaseTime.Milliseconds()), WaitMs: new(longPoll.Milliseconds()),
 	})
-	for _, c := range claims {
-		lease := store.Lease{Partition: c.Partition, Generation: c.Generation, NextOffset: c.NextOffset, Trimmed: c.Trimmed}
-		if len(c.Records) > 0 {
-			lease.NextOffset = c.Records[0].Offset
-		}
-		leases = append(leases, lease)
+	if err != nil || len(claims) == 0 {
+		return nil, coded(err)
 	}
-	return leases, coded(err)
+	id, restoredAt, err := l.identify(ctx)
+	if err == nil && (id != l.TopicID || restoredAt != l.restoredAt) {
+		err = ErrReplaced
+	}
+	if err != nil {
+		return nil, err // the next claim releases the lease
+	}
+	c := &claims[0]
+	lease := store.Lease{Partition: c.Partition, Generation: c.Generation, NextOffset: c.NextOffset, Trimmed: c.Trimmed}
+	if len(c.Records) > 0 {
+		lease.NextOffset = c.Records[0].Offset
+	} else {
+		// All that was left has been deleted. The worker would see no progress to commit, and get the partition
+		// again and again.
+		_ = l.Commit(ctx, lease, lease.NextOffset, nil)
+	}
+	return []store.Lease{lease}, nil
 }
 
 // Release implements [push.Log].
@@ -111,5 +145,8 @@ func (l *Log) Commit(ctx context.Context, lease store.Lease, next int64, d *push
 		return store.Errorf(store.CodeUnsupported, "only a server stores dead letters")
 	}
 	_, err := l.Client.CommitPosition(ctx, l.Topic, l.Consumer, lease.Partition, openapi.CommitRequest{NextOffset: next, Generation: &lease.Generation})
+	if errors.Is(err, producer.CodeConsumerFenced) || errors.Is(err, producer.CodeOffsetBehind) || errors.Is(err, producer.CodeUnknownConsumer) {
+		l.OnFenced(lease.Partition, err)
+	}
 	return coded(err)
 }

@@ -1,0 +1,128 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/paging"
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+)
+
+type deadLettersCmd struct {
+	List    deadLettersListCmd    `cmd:"" help:"List the records that a consumer has given up, and that nobody has resent or dismissed."`
+	Dismiss deadLettersDismissCmd `cmd:"" help:"Close dead letters without sending them."`
+}
+
+// recordPosition has the flags that name a record by where it is.
+type recordPosition struct {
+	Partition *int   `placeholder:"P" help:"The partition of the original record."`
+	Offset    *int64 `placeholder:"N" help:"The offset of the original record."`
+}
+
+// given reports whether the flags name a record. It fails if they are incomplete or wrong.
+func (p *recordPosition) given() (bool, error) {
+	switch {
+	case p.Partition == nil && p.Offset == nil:
+		return false, nil
+	case p.Partition == nil || p.Offset == nil:
+		return false, errors.New("--partition and --offset go together")
+	case *p.Partition < 0 || *p.Offset < 0:
+		return false, errors.New("--partition and --offset must not be negative")
+	}
+	return true, nil
+}
+
+// letterChoice has the flags that choose one record or all open dead letters.
+type letterChoice struct {
+	All bool `help:"All open dead letters."`
+	recordPosition
+}
+
+func (c *letterChoice) check() error {
+	one, err := c.given()
+	if err == nil && one == c.All {
+		return errors.New("give either --all, or --partition and --offset")
+	}
+	return err
+}
+
+// openLetters returns all pages of a consumer's open dead letters as one.
+func openLetters(ctx context.Context, client *producer.Client, c consumerName) (list openapi.DeadLetterList, err error) {
+	complete := true
+	items, err := paging.All(func(p producer.Page) (_ []openapi.DeadLetter, _ *string, err error) {
+		list, err = client.DeadLetters(ctx, c.Topic, c.Consumer, p)
+		complete = complete && list.Complete
+		return list.Items, list.NextPageToken, err
+	})
+	list.Items, list.Complete = items, complete
+	return list, err
+}
+
+const moreLetters = "more letters may be open, because the server has not read all of the dead-letter topic; the status page says why"
+
+// oneLine returns text from a target or a worker as one line that cannot steer the terminal.
+func oneLine(text string) string {
+	return strings.Map(func(c rune) rune {
+		if unicode.IsControl(c) {
+			return ' '
+		}
+		return c
+	}, text)
+}
+
+type deadLettersListCmd struct {
+	consumerName
+	output
+	remote
+}
+
+func (c *deadLettersListCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+	list, err := openLetters(ctx, client, c.consumerName)
+	if err != nil {
+		return err
+	}
+	if c.Output != outputJSON {
+		for i := range list.Items {
+			l := &list.Items[i]
+			l.Error, l.ID, l.Answer = oneLine(l.Error), new(oneLine(textOf(l.ID))), new(oneLine(textOf(l.Answer)))
+		}
+	}
+	if !list.Complete {
+		fmt.Fprintln(std.err, "oncelog: "+moreLetters)
+	}
+	return writeItems(std, c.output, list.Items, "partition offset at id error answer")
+}
+
+// textOf returns "" for null.
+func textOf(member *string) string {
+	if member == nil {
+		return ""
+	}
+	return *member
+}
+
+type deadLettersDismissCmd struct {
+	consumerName
+	letterChoice
+	output
+	remote
+}
+
+func (c *deadLettersDismissCmd) Validate() error { return c.check() }
+
+func (c *deadLettersDismissCmd) Run(ctx context.Context, std *stdio, client *producer.Client) (err error) {
+	var out openapi.DismissResponse
+	if c.All {
+		out.Dismissed, err = client.DismissDeadLetters(ctx, c.Topic, c.Consumer)
+	} else {
+		out.Dismissed, err = client.DismissDeadLetter(ctx, c.Topic, c.Consumer, *c.Partition, *c.Offset)
+	}
+	if err != nil {
+		return err
+	}
+	return writeItems(std, c.output, []openapi.DismissResponse{out}, "dismissed")
+}

@@ -1,0 +1,106 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+)
+
+type pushResendCmd struct {
+	consumerName
+	letterChoice
+	output
+	remote
+}
+
+func (pushResendCmd) Help() string {
+	return `Each record gets one attempt, under its original id, and a line with the result. If the target accepts it, its dead letter is closed. No position moves.
+
+It exits with 1 unless all records were accepted. It is safe to run it again.`
+}
+
+func (c *pushResendCmd) Validate() error { return c.check() }
+
+func (c *pushResendCmd) Run(ctx context.Context, std *stdio, client *producer.Client) (err error) {
+	list := openapi.DeadLetterList{Complete: true}
+	if !c.All {
+		list.Items = []openapi.DeadLetter{{Partition: *c.Partition, Offset: *c.Offset}}
+	} else if list, err = openLetters(ctx, client, c.consumerName); err != nil {
+		return err
+	}
+	accepted := 0
+	for _, l := range list.Items {
+		out, err := client.Resend(ctx, c.Topic, c.Consumer, l.Partition, l.Offset)
+		switch {
+		case err == nil:
+			err = c.writeResult(std, resendLine{l.Partition, l.Offset, out})
+		case c.All && concernsOneRecord(err):
+			_, err = fmt.Fprintf(std.err, "oncelog: partition %d offset %d: %s\n", l.Partition, l.Offset, explain(err))
+		}
+		if err != nil {
+			return err
+		}
+		if out.Result == openapi.ResendAccepted {
+			accepted++
+		}
+	}
+	switch {
+	case accepted < len(list.Items):
+		return fmt.Errorf("the target has accepted %d of %s", accepted, counted(len(list.Items), "record", "records"))
+	case !list.Complete:
+		return errors.New(moreLetters)
+	case accepted == 0:
+		fmt.Fprintln(std.err, "oncelog: no dead letter is open")
+	}
+	return nil
+}
+
+// concernsOneRecord reports whether other records may be resent in spite of an error.
+func concernsOneRecord(err error) bool {
+	codes := []producer.Code{producer.CodeOffsetOutOfRange, producer.CodeUnknownPartition, producer.CodeRecordsDamaged, producer.CodeOverloaded}
+	return slices.ContainsFunc(codes, func(code producer.Code) bool { return errors.Is(err, code) })
+}
+
+// resendLine is the result for one record.
+type resendLine struct {
+	Partition int   `json:"partition"`
+	Offset    int64 `json:"offset"`
+	openapi.ResendResponse
+}
+
+func (c *pushResendCmd) writeResult(std *stdio, line resendLine) error {
+	if c.Output == outputJSON {
+		return writeJSON(std.out, line)
+	}
+	detail := map[string]string{
+		openapi.ResendGone:     "the record has been deleted",
+		openapi.ResendFiltered: "the push's filter excludes it",
+		openapi.ResendWaiting:  "the push has yet to send it",
+	}[line.Result]
+	if a := line.Attempt; a != nil {
+		detail = a.ID + "  " + attemptResult(a)
+	}
+	_, err := fmt.Fprintf(std.out, "partition %d offset %d  %s  %s\n", line.Partition, line.Offset, line.Result, oneLine(detail))
+	return err
+}
+
+// attemptResult says what came of an attempt, with the target's answer.
+func attemptResult(a *openapi.PushAttempt) string {
+	if a.Status == nil {
+		return textOf(a.Error)
+	}
+	return withAnswer(strings.TrimSpace(fmt.Sprint(*a.Status, " ", http.StatusText(*a.Status))), a.Answer)
+}
+
+func withAnswer(result string, answer *string) string {
+	if text := strings.TrimSpace(textOf(answer)); text != "" {
+		return result + ": " + text
+	}
+	return result
+}

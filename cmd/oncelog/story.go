@@ -1,0 +1,94 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+)
+
+type storyCmd struct {
+	Topic          string `arg:"" help:"The topic."`
+	ID             string `arg:"" optional:"" help:"The sender's id of a webhook."`
+	IdempotencyKey string `placeholder:"KEY" help:"One of your idempotency keys. That of a batch finds its first record."`
+	Owner          string `placeholder:"NAME" help:"Whose idempotency key it is, if not yours. It needs the scope admin."`
+	recordPosition
+	output
+	remote
+}
+
+func (storyCmd) Help() string {
+	return `Name the record in one way: by ID, by --idempotency-key, or by --partition and --offset. It exits with 1 if there is no such record.
+
+The state passed means handled or skipped: a position does not remember a seek.`
+}
+
+func (c *storyCmd) Validate() error {
+	byPosition, err := c.given()
+	if err != nil {
+		return err
+	}
+	ways := 0
+	for _, given := range []bool{c.ID != "", c.IdempotencyKey != "", byPosition} {
+		if given {
+			ways++
+		}
+	}
+	switch {
+	case ways != 1:
+		return errors.New("name the record in one way: by its event id, by --idempotency-key, or by --partition and --offset")
+	case c.Owner != "" && c.IdempotencyKey == "":
+		return errors.New("--owner needs --idempotency-key")
+	}
+	return nil
+}
+
+func (c *storyCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+	record := producer.StoryOf{EventID: c.ID, IdempotencyKey: c.IdempotencyKey, Owner: c.Owner}
+	if c.Partition != nil {
+		record.Partition, record.Offset = *c.Partition, *c.Offset
+	}
+	story, err := client.Story(ctx, c.Topic, record)
+	if err != nil {
+		return err
+	}
+	if c.Output == outputJSON {
+		return writeJSON(std.out, story)
+	}
+	if err := writeItems(std, c.output, []openapi.Story{story}, "topic partition offset appendedAt stored"); err != nil {
+		return err
+	}
+	type row struct {
+		Consumer string `json:"consumer"`
+		State    string `json:"state"`
+		Details  string `json:"details"`
+	}
+	var rows []row
+	for i := range story.Consumers {
+		consumer := &story.Consumers[i]
+		rows = append(rows, row{consumer.Name, consumer.State, oneLine(storyDetails(consumer))})
+	}
+	return writePart(std, c.output, "Consumers", rows, "consumer state details")
+}
+
+// storyDetails says what is known of a record besides its state for a consumer.
+func storyDetails(c *openapi.StoryConsumer) string {
+	var details []string
+	if c.Filtered {
+		details = append(details, "the filter excludes it")
+	}
+	if l := c.Letter; l != nil {
+		details = append(details, fmt.Sprintf("given up at %s: %s", l.At, withAnswer(l.Error, l.Answer)))
+	}
+	switch a := c.Attempt; {
+	case a == nil:
+	case a.Status != nil && *a.Status/100 == 2:
+		details = append(details, fmt.Sprintf("delivered at %s: %s", a.At, attemptResult(a)))
+	case c.Letter == nil || a.At > c.Letter.At: // otherwise the letter has told of it
+		details = append(details, fmt.Sprintf("failed at %s: %s", a.At, attemptResult(a)))
+	}
+	return strings.Join(details, "; ")
+}

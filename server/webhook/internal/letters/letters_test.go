@@ -1,0 +1,174 @@
+package letters
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/memory"
+)
+
+// deadTopic is the topic dead in an engine of its own, with an index.
+type deadTopic struct {
+	t      *testing.T
+	engine *memory.Store
+	source *Source
+	index  *Index
+}
+
+const testMemory = 64 << 20
+
+func newDeadTopic(t *testing.T, partitions int) *deadTopic {
+	t.Helper()
+	engine, config := memory.Open(memory.Options{}), store.DefaultConfig()
+	t.Cleanup(func() { engine.Close() })
+	config.MaxBatchBytes = store.MaxPayloadBytes
+	if _, err := engine.CreateTopic(t.Context(), "dead", partitions, config); err != nil {
+		t.Fatal(err)
+	}
+	source := NewSource(engine, testMemory)
+	return &deadTopic{t: t, engine: engine, source: source, index: source.NewIndex("dead")}
+}
+
+// add stores a consumer's letters for some records of the topic t, and returns the offset of the last letter.
+func (d *deadTopic) add(partition int, consumer string, first, count int64) int64 {
+	d.t.Helper()
+	var b batch.Builder
+	for offset := first; offset < first+count; offset++ {
+		h := Headers{Topic: "t", Original: Position{Offset: offset}, Consumer: consumer}
+		b.Add(new(h.Wrap(batch.Record{})))
+	}
+	acks, err := d.engine.Commit(d.t.Context(), store.Unit{Appends: []store.Append{{Partition: store.Partition{Topic: "dead", Number: partition}, Batch: b.Build()}}})
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	return acks[0].LastOffset
+}
+
+func (d *deadTopic) trim(partition int, before int64) {
+	d.t.Helper()
+	if _, err := d.engine.Trim(d.t.Context(), store.Partition{Topic: "dead", Number: partition}, before); err != nil {
+		d.t.Fatal(err)
+	}
+}
+
+func (d *deadTopic) mailbox(marks *Marks) Mailbox {
+	return d.index.CatchUp(d.t.Context()).Mailbox(Owner{Topic: "t", Consumer: "c"}, marks)
+}
+
+func storedAndParsed(t *testing.T, m *Marks) *Marks {
+	t.Helper()
+	text, err := json.Marshal(m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ParseMarks(text)
+}
+
+// TestMailboxAgainstAModel adds, marks and trims letters at random, and compares with a map of each record's newest letter.
+func TestMailboxAgainstAModel(t *testing.T) {
+	t.Parallel()
+	const records, partitions = 30, 2
+	type newest struct {
+		offset int64
+		mark   Mark
+	}
+	for seed := range uint64(20) {
+		r, d := rand.New(rand.NewPCG(seed, 0)), newDeadTopic(t, partitions)
+		model, marks := map[int64]newest{}, &Marks{}
+		for step := range 200 {
+			record := r.Int64N(records)
+			partition := int(record % partitions)
+			letter, exists := model[record]
+			switch action := r.IntN(20); {
+			case action < 6:
+				model[record] = newest{offset: d.add(partition, []string{"c", ""}[action%2], record, 1)}
+			case action < 10:
+				d.add(partition, "other", record, 1)
+			case !exists:
+			case action < 19:
+				letter.mark = []Mark{Resent, Dismissed}[action%2]
+				model[record], marks = letter, storedAndParsed(t, d.mailbox(marks).Close([]Position{{Offset: record}}, letter.mark))
+			default:
+				d.trim(partition, letter.offset)
+				for other, l := range model {
+					if int(other%partitions) == partition && l.offset < letter.offset {
+						delete(model, other)
+					}
+				}
+			}
+			box := d.mailbox(marks)
+			var open []*Letter
+			for record := range int64(records) {
+				l, mark := box.Find(Position{Offset: record})
+				if want, exists := model[record]; (l != nil) != exists || exists && (newest{l.Stored.Offset, mark}) != want {
+					t.Fatalf("seed %d, step %d: record %d has %+v with the mark %d, want %+v", seed, step, record, l, mark, want)
+				}
+				if l != nil && mark == Open {
+					open = append(open, l)
+				}
+			}
+			if got := slices.Collect(box.Open(Position{})); !slices.Equal(got, open) {
+				t.Fatalf("seed %d, step %d: %d letters are listed, and %d are open", seed, step, len(got), len(open))
+			}
+		}
+		if d.index.Close(); d.source.free.Load() != testMemory {
+			t.Fatalf("seed %d: %d bytes were not given back", seed, testMemory-d.source.free.Load())
+		}
+	}
+}
+
+func TestRunsReachAcrossTheLettersOfOthers(t *testing.T) {
+	t.Parallel()
+	d, marks := newDeadTopic(t, 1), &Marks{}
+	for record := range int64(10) {
+		d.add(0, "c", record, 1)
+		d.add(0, "other", record, 1)
+		marks = d.mailbox(marks).Close([]Position{{Offset: record}}, Resent)
+	}
+	d.add(0, "c", 10, 1)
+	if got := fmt.Sprint(marks.Runs); got != "map[0:[{0 18 1}]]" {
+		t.Errorf("runs %s", got)
+	}
+	d.trim(0, 19)
+	if got := fmt.Sprint(d.mailbox(marks).Close([]Position{{Offset: 10}}, Dismissed).Runs); got != "map[0:[{20 20 2}]]" {
+		t.Errorf("after a trim: runs %s", got)
+	}
+}
+
+func TestIndexKeepsTheFirstLetters(t *testing.T) {
+	t.Parallel()
+	d := newDeadTopic(t, 1)
+	d.add(0, "c", 0, MaxLetters/2)
+	d.add(0, "c", MaxLetters/2, MaxLetters/2)
+	if box := d.mailbox(nil); !box.Complete() {
+		t.Error("the list is incomplete at the limit")
+	}
+	d.add(0, "c", MaxLetters, 1)
+	full := d.mailbox(nil)
+	if _, why := full.snapshot.Unread(); !errors.Is(why, ErrTooMany) || d.mailbox(nil) != full {
+		t.Errorf("beyond the limit: %v", why)
+	}
+	d.trim(0, 1)
+	box := d.mailbox(nil)
+	if open, _ := box.Count(); !box.Complete() || open != MaxLetters {
+		t.Errorf("after a trim, %d letters are open", open)
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	for _, seed := range []string{"t/0/1", "t/1024/1", "t/0/-1", "t/0/9007199254740992", "/0/0", "t/0/1/2"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, origin string) {
+		h, ok := Parse([]batch.Header{{Name: headerOrigin, Value: origin}})
+		if again, _ := Parse(h.Wrap(batch.Record{}).Headers); ok && (again != h || h.Original.Offset < 0 || h.Original.Partition >= store.MaxPartitions) {
+			t.Errorf("%q is %+v, and then %+v", origin, h, again)
+		}
+	})
+}
