@@ -141,7 +141,7 @@ func TestResendLettersOfRelease03(t *testing.T) {
 		t.Skip("the port of the fixture's target is taken")
 	}
 	g.start()
-	g.env = []string{"ONCELOG_TOKEN=" + f.Tokens["admin"]}
+	g.env = []string{"ONCELOG_TOKEN=" + f.Tokens["root"]}
 	g.oncelog("push", "resume", "events", "shop")
 	f.expectPush(pushed)
 	if out := g.oncelog("push", "resend", "events", "shop", "--all"); strings.Count(out, "accepted") != 2 {
