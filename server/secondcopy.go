@@ -30,9 +30,16 @@ func (s *Server) catchingUp() error {
 func (s *Server) noEngine() error {
 	detail := "the server is opening its store"
 	if r := s.options.Replica; r != nil {
+		status := r.ReplicaStatus()
 		detail = "the server is catching up with its bucket"
-		if s.caughtUp.Load() && r.ReplicaStatus().Role == store.RoleStandby {
+		if s.caughtUp.Load() && status.Role == store.RoleStandby {
 			detail = "the server is a standby; send requests to the one whose /readyz succeeds"
+		}
+		if status.BadCredentials != "" {
+			detail += "; " + status.BadCredentials
+		}
+		if status.StandbyFull {
+			detail += "; its storage is full, so it would refuse appends after a takeover"
 		}
 	}
 	return problem.New(store.CodeNotReady, detail)

@@ -147,6 +147,23 @@ func TestStatusOfTheSecondCopy(t *testing.T) {
 	}
 }
 
+func TestStandbyNamesItsTrouble(t *testing.T) {
+	t.Parallel()
+	for says, r := range map[string]fixedReplica{
+		"have expired":    {Role: store.RoleStandby, Outage: "ExpiredToken", BadCredentials: "the credentials have expired"},
+		"storage is full": {Role: store.RoleStandby, StandbyFull: true},
+	} {
+		e := newEnvWithoutStore(t, func(o *server.Options) { o.Replica = r })
+		e.server.StandBy()
+		_, status := firstEvents(t, e)
+		detail := e.get("/readyz").problem("not-ready").Detail
+		e.server.Drain()
+		if status.Level != "trouble" || !strings.Contains(status.Sentence, says) || !strings.Contains(detail, says) {
+			t.Errorf("%s: /readyz says %q, and the page %+v", says, detail, status)
+		}
+	}
+}
+
 // firstEvents reads /events up to the first status.
 func firstEvents(t *testing.T, e *env) (event openapi.ServerEvent, status openapi.ServerStatus) {
 	t.Helper()

@@ -70,6 +70,11 @@ type ReplicaStatus struct {
 	Uncopied time.Duration
 	// Outage says why the bucket cannot be used at the moment; "": it can.
 	Outage string
+	// BadCredentials is set if the outage is because the credentials have expired or are refused. It says which, in words
+	// that strangers may see.
+	BadCredentials string
+	// StandbyFull says that a standby has no room for records: if it took over, appends would fail with CodeStorageFull.
+	StandbyFull bool
 
 	// HeldTimes counts results by how long they were held, and HeldNanos is the sum.
 	HeldTimes Durations
@@ -80,7 +85,7 @@ type ReplicaStatus struct {
 	// BaseAt is the time of the newest base, and RestoreFrom the earliest time that a restore can go back to. They are zero
 	// until the server knows them, which a standby may never do.
 	BaseAt, RestoreFrom time.Time
-	// BaseError says why the last upload of a base or the last clean-up has failed; "": it has not.
+	// BaseError says why a base has failed or is overdue, or why the last clean-up has failed; "": all is well.
 	BaseError string
 }
 

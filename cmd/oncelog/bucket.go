@@ -20,10 +20,10 @@ import (
 
 // s3Flags say how to reach a bucket.
 type s3Flags struct {
-	BucketEndpoint        string `env:"ONCELOG_BUCKET_ENDPOINT" placeholder:"URL" help:"Address of the object store, such as http://127.0.0.1:9000 for MinIO. The bucket's name goes into the path. Default: AWS_ENDPOINT_URL, or else Amazon S3."`
+	BucketEndpoint        string `env:"ONCELOG_BUCKET_ENDPOINT" placeholder:"URL" help:"Address of the object store, such as http://127.0.0.1:9000 for MinIO. The bucket's name goes into the path. Default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or else Amazon S3."`
 	BucketInHost          bool   `env:"ONCELOG_BUCKET_IN_HOST" help:"Put the bucket's name into the host name instead, as is always done for Amazon S3."`
-	BucketRegion          string `env:"ONCELOG_BUCKET_REGION" placeholder:"REGION" help:"Default: AWS_REGION, or else us-east-1."`
-	BucketCredentialsFile string `env:"ONCELOG_BUCKET_CREDENTIALS_FILE" placeholder:"FILE" help:"File with credentials in AWS's format; AWS_PROFILE picks the profile. Default: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN."`
+	BucketRegion          string `env:"ONCELOG_BUCKET_REGION" placeholder:"REGION" help:"Default: the region in an Amazon endpoint, AWS_REGION, AWS_DEFAULT_REGION, or else us-east-1."`
+	BucketCredentialsFile string `env:"ONCELOG_BUCKET_CREDENTIALS_FILE" placeholder:"FILE" help:"File with credentials in AWS's format; AWS_PROFILE picks the profile. Changes take effect without a restart. Default: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN."`
 	BucketRole            bool   `env:"ONCELOG_BUCKET_ROLE" help:"Use the role of this instance. Without this flag, no metadata service is asked."`
 }
 
@@ -70,6 +70,15 @@ func (bucketInitCmd) Help() string {
 	return `Run this once; oncelog serve --bucket never makes a store, so a mistyped prefix cannot start a new one. It first tests that the bucket honours conditional writes, and refuses one that does not.
 
 Exit codes: 0 done; 1 failed, the prefix is in use, or the bucket is unsafe or unreachable; 2 bad flags, or no credentials; 3 the store in DIR is damaged; 5 there is no such bucket.`
+}
+
+// Validate refuses options in the URL, as other programs take them. Only init does, because a store may exist under such
+// a prefix.
+func (c *bucketInitCmd) Validate() error {
+	if strings.Contains(c.URL, "?") {
+		return errors.New("the URL of a bucket takes no options after a ?; give them as flags, such as --bucket-region and --bucket-endpoint")
+	}
+	return nil
 }
 
 func (c *bucketInitCmd) Run(ctx context.Context, std *stdio) error {

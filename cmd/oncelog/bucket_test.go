@@ -26,6 +26,8 @@ func TestBucketUsage(t *testing.T) {
 		"--bucket-keep is neg":   slices.Concat(serve, []string{"--bucket", url, "--bucket-keep", "-1s"}),
 		"needs --bucket":         serve,
 		"s3://":                  {"bucket", "init", "bucket/prefix"},
+		"no options after a ?":   {"bucket", "init", url + "?region=auto"},
+		"S3 Express":             {"bucket", "init", "s3://logs--use1-az4--x-s3/prefix"},
 		"credentials":            {"restore", url, data},
 		"no time with a zone":    {"restore", url, data, "--at", "2026-01-02 03:04"},
 		"--at needs":             {"restore", "backup.db", data, "--at", "2026-01-02T03:04:05Z"},

@@ -34,7 +34,13 @@ type prefixInMinIO struct {
 // newPrefix makes a bucket without a store. The test runs beside others, or is skipped if there is no MinIO.
 func newPrefix(t *testing.T) *prefixInMinIO {
 	t.Helper()
-	endpoint := os.Getenv("ONCELOG_TEST_MINIO")
+	return newPrefixAt(t, "ONCELOG_TEST_MINIO")
+}
+
+// newPrefixAt is newPrefix for the MinIO whose URL is in a variable.
+func newPrefixAt(t *testing.T, variable string) *prefixInMinIO {
+	t.Helper()
+	endpoint := os.Getenv(variable)
 	if endpoint == "" {
 		t.Skip("this needs a MinIO: run bash .ci/minio")
 	}

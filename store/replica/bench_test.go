@@ -123,10 +123,11 @@ func BenchmarkRestore(b *testing.B) {
 	n := w.writer(noBases, func(_ *node, o *Options) { o.Every = 0 })
 	fill(b, n, *restoreMiB<<19)
 	s, _ := store.As[*bolt.Store](n.engine)
-	u := &upkeep{Server: n.server, rounds: n.rounds, store: s}
+	u := newUpkeep(n.server, n.rounds, s)
 	check(b, u.uploadBase(ctx))
 	n.server.opts.Keep = 0
-	check(b, u.tidy(ctx))
+	_, err := u.cleanUp(ctx)
+	check(b, err)
 	fill(b, n, *restoreMiB<<19)
 	backup, err := n.Backup(ctx)
 	check(b, err)

@@ -10,5 +10,6 @@
 // Every [Server] begins as a follower of the log (follow.go). It takes over by creating a fence in the next slot, which
 // is the one that the old writer needs, and fences are never deleted (server.go). The writer copies groups in rounds
 // (rounds.go), and its [Gate] holds each result until a round has made it safe (gate.go). Now and then it uploads a base
-// and deletes what no restore needs any more (upkeep.go).
+// (newbase.go) and deletes what no restore needs any more (cleanup.go). In case the bucket breaks its promise, the writer
+// also reads its slots back (verify.go).
 package replica

@@ -1,10 +1,10 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"time"
@@ -162,11 +162,12 @@ func (f *follower) loadBase(ctx context.Context, b *base) error {
 	}
 	f.log.InfoContext(ctx, "loading a base from the bucket", slog.Uint64("slot", b.slot), slog.Int64("bytes", b.size))
 	options := bolt.LoadOptions{Store: f.store, Place: o.place(), SHA256: b.sum, SaveTokens: f.tokens.write}
-	err = f.retry(ctx, func() error {
-		return f.download(ctx, b.name(), func(content io.Reader, _ int64) error {
-			return bolt.Load(ctx, f.dir, f.meter.reader(ctx, stepLoad, content, b.size), options)
-		})
-	})
+	d, err := f.download(ctx, b.name(), wholeObject)
+	if err == nil {
+		err = bolt.Load(ctx, f.dir, f.meter.reader(ctx, stepLoad, d, b.size), options)
+		err = cmp.Or(d.failure, err) // which is no damage
+		d.close()
+	}
 	if err != nil {
 		return fmt.Errorf("load %s: %w", b.name(), err)
 	}

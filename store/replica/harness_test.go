@@ -2,6 +2,8 @@ package replica
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/base64"
 	"errors"
 	"io"
 	"log/slog"
@@ -110,6 +112,8 @@ type node struct {
 	led    chan struct{} // closed when Lead has returned
 	err    error         // of Lead
 
+	wrap func(bucket.Bucket) bucket.Bucket // may be nil
+
 	mu  sync.Mutex
 	net bucket.Network
 }
@@ -133,7 +137,7 @@ func (w *world) start(options ...option) *node {
 		set(n, &o)
 	}
 	o.TokenFile = n.tokenFile()
-	n.server = New(w.Via(func(ctx context.Context, r bucket.Request, do func() error) error {
+	var b bucket.Bucket = w.Via(func(ctx context.Context, r bucket.Request, do func() error) error {
 		n.mu.Lock()
 		net := n.net
 		n.mu.Unlock()
@@ -141,7 +145,11 @@ func (w *world) start(options ...option) *node {
 			return do()
 		}
 		return net(ctx, r, do)
-	}), n.dir, o)
+	})
+	if n.wrap != nil {
+		b = n.wrap(b)
+	}
+	n.server = New(b, n.dir, o)
 	var ctx context.Context
 	ctx, n.cancel = context.WithCancel(context.Background())
 	go func() {
@@ -239,6 +247,13 @@ func (n *node) tokens() string {
 
 func (n *node) setTokens(content string) {
 	check(n.t, os.WriteFile(n.tokenFile(), []byte(content), 0o600))
+}
+
+// incompressible returns a text that takes its whole length in a slot.
+func incompressible(length int) string {
+	noise := make([]byte, length/4*3)
+	rand.Read(noise)
+	return base64.StdEncoding.EncodeToString(noise)
 }
 
 // send appends a value with itself as its idempotency key.

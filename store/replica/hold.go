@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -34,7 +35,7 @@ func (r *rounds) refusal(code store.Code) error {
 	case r.life.Err() != nil:
 		return &store.Error{Code: code, Detail: "this server does not write to the bucket any more", Err: context.Cause(r.life)}
 	case r.outage:
-		return store.Errorf(code, "the bucket with the second copy does not answer")
+		return &store.Error{Code: code, Detail: cmp.Or(badCredentials(r.whyOutage()), "the bucket with the second copy does not answer")}
 	}
 	return nil
 }

@@ -67,7 +67,7 @@ func initFrom(ctx context.Context, r *remote, dir string, o *Options) error {
 	id := rand.Text()
 	return bolt.Attach(ctx, dir, o.Engine, id, tokens, func(b *bolt.Base) (bolt.Place, error) {
 		fence, content := first(id, author{name: o.Name})
-		switch err := r.put(ctx, 0, content); {
+		switch _, err := r.put(ctx, 0, content); {
 		case errors.Is(err, errTaken):
 			return bolt.Place{}, fmt.Errorf("%w: somebody else has just made a store there", ErrUsed)
 		case err != nil:

@@ -70,7 +70,7 @@ type object struct {
 
 func (o *object) place() bolt.Place { return bolt.Place{Slot: o.Slot, Hash: o.hash} }
 
-func (o *object) time() time.Time { return time.Unix(0, o.Time).UTC() }
+func (h *head) time() time.Time { return time.Unix(0, h.Time).UTC() }
 
 // first returns slot 0 of a new log, and its bytes.
 func first(store string, by author) (*object, []byte) {

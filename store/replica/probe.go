@@ -10,40 +10,91 @@ import (
 	"slices"
 	"sync"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
 const (
 	probePrefix = "probe/"
+	// A MinIO with two pools checks the condition only in the pool that it picks for a write. It gets through one race of
+	// eight writes about one time in three, so there are many.
 	racers      = 8
+	races       = 24
+	racesAtOnce = 2
 )
+
+// prober tests a bucket.
+type prober struct {
+	*remote
+	mu    sync.Mutex
+	names []string // that it may have written
+}
 
 // probe tests what safety rests on, because some object stores accept a condition and ignore it. It fails with
 // [bucket.ErrUnsafe], and leaves nothing behind.
 func (r *remote) probe(ctx context.Context) error {
-	return r.retry(ctx, func() error {
-		twice, raced := probePrefix+rand.Text(), probePrefix+rand.Text()
-		err := r.probeTwice(ctx, twice)
-		if err == nil {
-			err = r.probeRace(ctx, raced)
+	p := &prober{remote: r}
+	err := p.run(ctx)
+	cleaning := context.WithoutCancel(ctx)
+	if err != nil { // the bucket may be gone, or the user may have interrupted
+		var cancel context.CancelFunc
+		cleaning, cancel = context.WithTimeout(cleaning, attemptTime)
+		defer cancel()
+	}
+	if err = cmp.Or(err, p.cleanUp(cleaning)); errors.Is(err, bucket.ErrDenied) {
+		return fmt.Errorf("%w; they must allow reading, writing, listing and deleting", err)
+	}
+	return err
+}
+
+func (p *prober) run(ctx context.Context) error {
+	for _, test := range []func(context.Context) error{p.writeTwice, p.readMissing} {
+		if err := test(ctx); err != nil {
+			return err
 		}
-		if errors.Is(err, bucket.ErrRefused) {
-			err = fmt.Errorf("%w; the credentials must allow reading, writing, listing and deleting", err)
-		}
-		return cmp.Or(err, r.delete(context.WithoutCancel(ctx), twice), r.delete(context.WithoutCancel(ctx), raced))
-	})
+	}
+	racing, ctx := errgroup.WithContext(ctx)
+	racing.SetLimit(racesAtOnce)
+	for i := range races {
+		racing.Go(func() error {
+			return p.retry(ctx, func(ctx context.Context) error { return p.race(ctx, i < racesAtOnce) })
+		})
+	}
+	return racing.Wait()
+}
+
+func (p *prober) newName() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.names = append(p.names, probePrefix+rand.Text())
+	return p.names[len(p.names)-1]
+}
+
+func (p *prober) cleanUp(ctx context.Context) error {
+	deleting, ctx := errgroup.WithContext(ctx)
+	deleting.SetLimit(deletesAtOnce)
+	for _, name := range p.names {
+		deleting.Go(func() error { return p.delete(ctx, name) })
+	}
+	return deleting.Wait()
 }
 
 func unsafe(what string) error {
-	return fmt.Errorf("the bucket is unsafe: %s, so %w", what, bucket.ErrUnsafe)
+	return fmt.Errorf("the bucket is unsafe and cannot be used: %s, so %w", what, bucket.ErrUnsafe)
 }
 
-func (r *remote) probeTwice(ctx context.Context, name string) error {
-	// The name is new, so if it exists, the network has repeated the request.
-	if err := r.create(ctx, name, []byte("first")); err != nil && !errors.Is(err, bucket.ErrExists) {
+// writeTwice repeats each write under the same name, since a store may allow only one write a second to a name.
+func (p *prober) writeTwice(ctx context.Context) error {
+	name := p.newName()
+	write := func(content string) error {
+		return p.retry(ctx, func(ctx context.Context) error { return p.create(ctx, attemptTime, name, []byte(content)) })
+	}
+	// The name is new, so if it exists, the request has been repeated.
+	if err := write("first"); err != nil && !errors.Is(err, bucket.ErrExists) {
 		return err
 	}
-	switch err := r.create(ctx, name, []byte("second")); {
+	switch err := write("second"); {
 	case err == nil:
 		return unsafe("it ignores the condition If-None-Match")
 	case !errors.Is(err, bucket.ErrExists):
@@ -52,28 +103,50 @@ func (r *remote) probeTwice(ctx context.Context, name string) error {
 	return nil
 }
 
-func (r *remote) probeRace(ctx context.Context, name string) error {
+// readMissing tests what every server does to find the end of the log. Without the right to list, S3 answers 403.
+func (p *prober) readMissing(ctx context.Context) error {
+	switch _, err := p.get(ctx, probePrefix+rand.Text(), mostBare); {
+	case errors.Is(err, bucket.ErrMissing):
+		return nil
+	case err == nil, errors.Is(err, errLarge):
+		return unsafe("a read finds an object that was never written")
+	case errors.Is(err, bucket.ErrDenied):
+		return fmt.Errorf("a missing object must be answered with 404, which may need s3:ListBucket without a condition on the prefix: %w", err)
+	default:
+		return err
+	}
+}
+
+// race writes a new name several times at once. If readBack is set, it also looks for the winner's object.
+func (p *prober) race(ctx context.Context, readBack bool) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	name := p.newName()
 	var results [racers]error
 	var racing sync.WaitGroup
 	for i := range byte(racers) {
-		racing.Go(func() { results[i] = r.create(ctx, name, []byte{i}) })
+		// A write that is canceled could arrive after the clean-up.
+		racing.Go(func() { results[i] = p.create(context.WithoutCancel(ctx), attemptTime, name, []byte{i}) })
 	}
 	racing.Wait()
 	winner := slices.Index(results[:], nil)
 	switch {
 	case winner < 0: // its answer was lost
-		return cmp.Or(ctx.Err(), error(requestError{results[0]}))
+		return requestError{results[0]}
 	case slices.Contains(results[winner+1:], nil):
-		return unsafe("it ignores the condition If-None-Match when writes come at the same time")
+		return unsafe("it ignores the condition If-None-Match when writes come at the same time, as a MinIO with several pools does")
+	case !readBack:
+		return nil
 	}
-	content, err := r.get(ctx, name, anySize)
+	content, err := p.get(ctx, name, anySize)
 	if errors.Is(err, bucket.ErrMissing) || err == nil && !bytes.Equal(content, []byte{byte(winner)}) { // below racers
 		return unsafe("a read does not show what was just written")
 	}
 	if err != nil {
 		return err
 	}
-	found, err := r.list(ctx, name, "", 1)
+	found, err := p.list(ctx, name, "", 1)
 	if err == nil && len(found) == 0 {
 		return unsafe("a list does not show what was just written")
 	}

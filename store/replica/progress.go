@@ -51,3 +51,7 @@ func (m *meter) reader(ctx context.Context, step string, from io.Reader, total i
 		return n, err
 	})
 }
+
+type readerFunc func(p []byte) (int, error)
+
+func (f readerFunc) Read(p []byte) (int, error) { return f(p) }

@@ -5,25 +5,45 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/replica/bucket"
+	"github.com/oncelog/oncelog/store/replica/internal/stall"
 )
 
 const (
 	logPrefix = "log/"
-	// attemptTime is how long a request may take, plus a second for each MiB that it sends. A download may take any
-	// time, but may not stall for longer than this.
+	pageSize  = 1000
+
+	// attemptTime is how long a request may make no progress.
 	attemptTime = 5 * time.Second
+	// hedgeAfter is how long a request that others wait for may make no progress before it is sent a second time. The first
+	// one then goes on for up to slowAttemptTime, in case that the bucket is only slow.
+	hedgeAfter      = 2 * time.Second
+	slowAttemptTime = 150 * time.Second
 	// patience is how long a command, or a server that starts, tries to reach the bucket.
 	patience = 10 * time.Second
-	pageSize = 1000
+)
+
+// retryPolicy says when to give up on a request.
+type retryPolicy struct {
+	patience       time.Duration // without progress; 0: for ever
+	despiteRefusal bool
+	logFailures    bool
+}
+
+var (
+	commandPolicy = &retryPolicy{patience: patience}
+	// A server that has found its bucket waits for it. But until it has caught up, only its exit can tell of a refusal.
+	catchUpPolicy = &retryPolicy{logFailures: true}
+	servingPolicy = &retryPolicy{despiteRefusal: true, logFailures: true}
+	// Bases and clean-ups give up, so that their failure becomes known.
+	upkeepPolicy = &retryPolicy{patience: slowAttemptTime, logFailures: true}
 )
 
 func slotName(slot uint64) string { return fmt.Sprintf("%s%020d", logPrefix, slot) }
@@ -34,21 +54,23 @@ func parseSlot(name string) (uint64, bool) {
 	return slot, err == nil && name == slotName(slot)
 }
 
-// remote is a bucket whose requests are limited in time, counted, and repeated until they get an answer.
+// remote is a bucket whose requests are counted, given up when they stall, and repeated until they get an answer.
 type remote struct {
 	bucket bucket.Bucket
 	log    *slog.Logger
-	// patient means that requests are repeated for ever. It is set before there is any concurrency.
-	patient bool
-
-	mu       sync.Mutex
-	requests map[[2]string]int64 // by operation and outcome
-	failure  error               // of the last request; nil: it was answered
-	failedAt time.Time           // of the last request that failed
+	policy atomic.Pointer[retryPolicy]
+	*outcomes
 }
 
 func newRemote(b bucket.Bucket, log *slog.Logger) *remote {
-	return &remote{bucket: b, log: log, requests: map[[2]string]int64{}}
+	return (&remote{bucket: b, log: log, outcomes: &outcomes{requests: map[[2]string]int64{}}}).with(commandPolicy)
+}
+
+// with returns the same bucket with another policy.
+func (r *remote) with(p *retryPolicy) *remote {
+	other := &remote{bucket: r.bucket, log: r.log, outcomes: r.outcomes}
+	other.policy.Store(p)
+	return other
 }
 
 // requestError is the failure of a request, which is worth repeating.
@@ -69,70 +91,76 @@ func (r *remote) note(ctx context.Context, operation string, err error) error {
 	case ctx.Err() != nil:
 		return ctx.Err() // no fault of the bucket
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
-		err = errors.New("it does not answer")
+		err = errSilent
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.requests[[2]string{operation, outcome}]++
-	if r.failure = nil; outcome != "error" {
+	if outcome != "error" {
+		r.count(operation, outcome, nil)
 		return err
 	}
-	if r.patient && time.Since(r.failedAt) > time.Minute {
+	if before := r.count(operation, outcome, err); r.policy.Load().logFailures && time.Since(before.at) > time.Minute {
 		r.log.WarnContext(ctx, "a request to the bucket has failed", slog.String("operation", operation), slog.Any("error", err))
 	}
-	r.failure, r.failedAt = err, time.Now()
 	return requestError{err}
 }
 
-// counts returns the requests for [store.ReplicaStatus].
-func (r *remote) counts() (out []store.BucketRequests) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, k := range [][2]string{
-		{"put", "ok"},
-		{"put", "exists"},
-		{"put", "error"},
-		{"get", "ok"},
-		{"get", "missing"},
-		{"get", "error"},
-		{"list", "ok"},
-		{"list", "error"},
-		{"delete", "ok"},
-		{"delete", "error"},
-		{"upload", "ok"},
-		{"upload", "error"},
-	} {
-		out = append(out, store.BucketRequests{Operation: k[0], Outcome: k[1], Count: r.requests[k]})
+// retry repeats a function for as long as it fails with a [requestError], and the policy allows.
+func (r *remote) retry(ctx context.Context, try func(context.Context) error) error {
+	start, err := time.Now(), try(ctx)
+	if time.Since(start) > attemptTime { // it has made progress for a while
+		start = time.Now().Add(-attemptTime)
 	}
-	return out
-}
-
-// trouble returns when a request last failed, and the error if none has been answered since.
-func (r *remote) trouble() (time.Time, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.failedAt, r.failure
-}
-
-// retry repeats a function for as long as it fails with a [requestError].
-func (r *remote) retry(ctx context.Context, try func() error) error {
-	start := time.Now()
 	for pause := 25 * time.Millisecond; ; pause = min(2*pause, 800*time.Millisecond) {
-		err := try()
 		failed, again := errors.AsType[requestError](err)
-		switch {
+		switch policy := r.policy.Load(); {
 		case !again:
 			return err
-		case r.patient:
-		case errors.Is(err, bucket.ErrRefused), errors.Is(err, bucket.ErrNoBucket):
+		case !policy.despiteRefusal && (errors.Is(err, bucket.ErrRefused) || errors.Is(err, bucket.ErrNoBucket)):
 			return failed.error
-		case time.Since(start) >= patience:
+		case policy.patience > 0 && time.Since(start) >= policy.patience:
 			return fmt.Errorf("the bucket cannot be reached: %w", failed.error)
 		}
 		if err := sleep(ctx, pause); err != nil {
 			return err
 		}
+		err = try(stall.Detach(ctx))
 	}
+}
+
+// hedged is like retry, for requests that may be carried out twice. try is told how long a request may make no progress.
+// Nobody can tell a request that hangs from one that is slow, so a second series of attempts soon runs beside the first,
+// and the earlier result counts.
+func hedged[T any](ctx context.Context, r *remote, try func(ctx context.Context, limit time.Duration) (T, error)) (T, error) {
+	type result struct {
+		value T
+		err   error
+	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results := make(chan result, 2)
+	start := func(ctx context.Context, limit time.Duration) {
+		running.Go(func() {
+			var last result
+			last.err = r.retry(ctx, func(ctx context.Context) (err error) {
+				last.value, err = try(ctx, limit)
+				return err
+			})
+			results <- last
+		})
+	}
+	stalled := make(chan struct{})
+	watched, timer := stall.Watch(ctx, hedgeAfter, func() { close(stalled) })
+	defer timer.Stop()
+	start(watched, slowAttemptTime)
+	var earlier result
+	select {
+	case earlier = <-results:
+	case <-stalled:
+		start(stall.Detach(ctx), attemptTime)
+		earlier = <-results
+	}
+	return earlier.value, earlier.err
 }
 
 func sleep(ctx context.Context, d time.Duration) error {
@@ -144,88 +172,63 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// attempt makes one request, which sends so many bytes.
-func (r *remote) attempt(ctx context.Context, operation string, size int, request func(context.Context) error) error {
-	limited, cancel := context.WithTimeout(ctx, attemptTime+time.Duration(size>>20)*time.Second)
+// attempt makes one request, and gives it up after some time without progress.
+func (r *remote) attempt(ctx context.Context, operation string, limit time.Duration, request func(context.Context) error) error {
+	limited, cancel := stall.Limit(ctx, limit)
 	defer cancel()
 	return r.note(ctx, operation, request(limited))
 }
 
-func (r *remote) create(ctx context.Context, name string, content []byte) error {
-	return r.attempt(ctx, "put", len(content), func(ctx context.Context) error { return r.bucket.Create(ctx, name, content) })
+// create makes one attempt.
+func (r *remote) create(ctx context.Context, limit time.Duration, name string, content []byte) error {
+	return r.attempt(ctx, "put", limit, func(ctx context.Context) error { return r.bucket.Create(ctx, name, content) })
 }
 
 func (r *remote) delete(ctx context.Context, name string) error {
-	return r.attempt(ctx, "delete", 0, func(ctx context.Context) error { return r.bucket.Delete(ctx, name) })
+	err := r.retry(ctx, func(ctx context.Context) error {
+		return r.attempt(ctx, "delete", attemptTime, func(ctx context.Context) error { return r.bucket.Delete(ctx, name) })
+	})
+	if err != nil {
+		return fmt.Errorf("delete %s: %w", name, err)
+	}
+	return nil
 }
 
-func (r *remote) list(ctx context.Context, prefix, after string, limit int) (found []bucket.Entry, err error) {
-	err = r.retry(ctx, func() error {
-		return r.attempt(ctx, "list", 0, func(ctx context.Context) (err error) {
-			found, err = r.bucket.List(ctx, prefix, after, limit)
+// list is hedged because one page can take minutes, where a bucket with versioning has many delete markers to skip.
+func (r *remote) list(ctx context.Context, prefix, after string, count int) ([]bucket.Entry, error) {
+	return hedged(ctx, r, func(ctx context.Context, limit time.Duration) (found []bucket.Entry, err error) {
+		err = r.attempt(ctx, "list", limit, func(ctx context.Context) (err error) {
+			found, err = r.bucket.List(ctx, prefix, after, count)
 			return err
 		})
+		return found, err
 	})
-	return found, err
 }
-
-// download makes one attempt to hand an object to use. It fails with [bucket.ErrMissing].
-func (r *remote) download(ctx context.Context, name string, use func(content io.Reader, size int64) error) error {
-	limited, cancel := context.WithCancel(ctx)
-	defer cancel()
-	stalled := time.AfterFunc(attemptTime, cancel)
-	content, size, err := r.bucket.Get(limited, name)
-	stalled.Stop()
-	if err != nil {
-		return r.note(ctx, "get", err)
-	}
-	defer content.Close() // it was only read
-	var broken error
-	err = use(readerFunc(func(p []byte) (int, error) {
-		stalled.Reset(attemptTime)
-		defer stalled.Stop()
-		n, err := content.Read(p)
-		if err != nil && err != io.EOF { // a reader returns io.EOF itself
-			broken = err
-		}
-		return n, err
-	}), size)
-	if broken = r.note(ctx, "get", broken); broken != nil {
-		return broken
-	}
-	return err
-}
-
-type readerFunc func(p []byte) (int, error)
-
-func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 // anySize is the limit of a read that needs none.
 const anySize = mostGroupBytes + mostGroupBytes/2
 
 var errLarge = errors.New("the object is too large")
 
-// get makes one attempt to read an object of at most so many bytes. It fails with [bucket.ErrMissing] and errLarge.
+// get returns an object of at most so many bytes. It fails with [bucket.ErrMissing] and errLarge.
 func (r *remote) get(ctx context.Context, name string, most int64) ([]byte, error) {
+	d, err := r.download(ctx, name, wholeObject)
+	if err != nil {
+		return nil, err
+	}
+	defer d.close()
+	if d.size > most {
+		return nil, errLarge
+	}
 	var all bytes.Buffer
-	err := r.download(ctx, name, func(content io.Reader, size int64) error {
-		if size > most {
-			return errLarge
-		}
-		all.Grow(int(size) + bytes.MinRead)
-		_, err := all.ReadFrom(content)
-		return err
-	})
+	all.Grow(int(d.size) + bytes.MinRead)
+	_, err = all.ReadFrom(d)
 	return all.Bytes(), err
 }
 
 // read returns the object in a slot. It fails like get and parse.
 func (r *remote) read(ctx context.Context, slot uint64, most int64) (*object, error) {
-	var content []byte
-	err := r.retry(ctx, func() (err error) {
-		content, err = r.get(ctx, slotName(slot), most)
-		return err
-	})
+	content, err := r.get(ctx, slotName(slot), most)
 	if err != nil {
 		return nil, err
 	}
@@ -235,21 +238,21 @@ func (r *remote) read(ctx context.Context, slot uint64, most int64) (*object, er
 // errTaken means that somebody else has a slot.
 var errTaken = errors.New("the slot is taken")
 
-// put fills a slot, or fails with errTaken. An attempt that has failed may have been carried out, so it only ever sends
-// the same bytes again, and finding them there is a success.
-func (r *remote) put(ctx context.Context, slot uint64, content []byte) error {
-	return r.retry(ctx, func() error {
-		err := r.create(ctx, slotName(slot), content)
+// put fills a slot. If somebody else has it, it fails with errTaken, and returns what is there. An attempt that has
+// failed may have been carried out, so it only ever sends the same bytes again, and finding them there is a success.
+func (r *remote) put(ctx context.Context, slot uint64, content []byte) (other []byte, err error) {
+	return hedged(ctx, r, func(ctx context.Context, limit time.Duration) ([]byte, error) {
+		err := r.create(ctx, limit, slotName(slot), content)
 		if !errors.Is(err, bucket.ErrExists) {
-			return err
+			return nil, err
 		}
 		found, err := r.get(ctx, slotName(slot), anySize)
 		switch {
 		case errors.Is(err, bucket.ErrMissing): // cleaned up in between, or the other write has failed after all
-			return requestError{err}
+			return nil, requestError{err}
 		case err == nil && !bytes.Equal(found, content):
-			return errTaken
+			return found, errTaken
 		}
-		return err
+		return nil, err
 	})
 }

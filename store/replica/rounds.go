@@ -13,19 +13,27 @@ import (
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt"
 	"github.com/oncelog/oncelog/store/replica/bucket"
+	"github.com/oncelog/oncelog/store/replica/internal/stall"
 )
 
 const (
 	// heartbeat is the longest time without a new object, so that standbys can tell an idle writer from a dead one.
 	heartbeat = 5 * time.Second
-	// outageAfter is how long a round may last before calls stop waiting for it.
+	// outageAfter is how long a round may make no progress before calls stop waiting for it.
 	outageAfter = 5 * time.Second
+
+	// A slot takes groups up to a size that follows the speed of the link, so that it is written within slowSlot. With all
+	// of a backlog in one slot, no append would be answered for a long time, and standbys would take the writer for dead.
+	slowSlot       = 3 * time.Second
+	minSlotBytes   = 256 << 10
+	firstSlotBytes = 4 << 20
+	maxSlotBytes   = mostGroupBytes / 4
 )
 
 // errClosed ends the rounds of a writer that has stopped in good order.
 var errClosed = errors.New("the store is closed")
 
-// rounds copies the groups of a store to the log, one round at a time. A round puts all waiting groups into the next slot.
+// rounds copies the groups of a store to the log, one round at a time. A round puts the waiting groups into the next slot.
 // If only results are waiting, it makes sure that the next slot is empty. Either way, its success shows that nobody had
 // taken over when it began. It implements [bolt.Replica].
 type rounds struct {
@@ -37,11 +45,15 @@ type rounds struct {
 	stop   context.CancelCauseFunc
 	ended  chan struct{} // closed when the loop has returned
 
+	slotBytes int // how much a slot may take; only the loop uses it
+
 	mu      sync.RWMutex
 	changed chan struct{} // closed and replaced when a round succeeds or an outage begins
 	last    *object       // in the log; only the loop changes it
 	waiting []bolt.Group  // that no round has taken yet
 	marks   []mark        // of the slots with groups that no checkpoint has passed yet
+	// unverified has the heads of the slots that have not been read back yet.
+	unverified []head
 	// Numbers of groups: the last one of the store, the last one in the log, and the last one that reshapes.
 	tapped, copied, reshaped uint64
 	// Numbers of rounds: the last one that has begun, the last one that has succeeded, and the last one that a result needs.
@@ -67,7 +79,7 @@ type mark struct {
 func startRounds(ctx context.Context, to *remote, fence *object, by author, group uint64, every time.Duration) *rounds {
 	r := &rounds{
 		remote: to, author: by, every: every, last: fence, tapped: group, copied: group, ends: map[string]map[int]int64{},
-		work: make(chan struct{}, 1), ended: make(chan struct{}), changed: make(chan struct{}),
+		slotBytes: firstSlotBytes, work: make(chan struct{}, 1), ended: make(chan struct{}), changed: make(chan struct{}),
 	}
 	r.life, r.stop = context.WithCancelCause(ctx)
 	go func() {
@@ -185,42 +197,75 @@ func (r *rounds) round(k kind) error {
 	r.begun++
 	number := r.begun
 	if k == kindData {
-		groups, r.sendingSince = r.waiting, r.waitingSince
-		r.waiting, r.waitingSince = nil, time.Time{}
+		groups = r.takeGroups()
 	}
+	backlog := len(r.waiting) > 0
 	r.mu.Unlock()
-	defer time.AfterFunc(outageAfter, func() { r.beginOutage(number) }).Stop()
+	ctx, outage := stall.Watch(r.life, outageAfter, func() { r.beginOutage(number) })
+	defer outage.Stop()
 
-	last, slot := r.last, r.last.Slot+1
+	last, slot, start := r.last, r.last.Slot+1, time.Now()
+	var other []byte
 	var err error
 	if k == onlyLook {
-		err = r.expectEmpty(slot)
+		other, err = r.expectEmpty(ctx, slot)
 	} else {
 		var content []byte
 		last, content = last.next(k, r.author, groups)
-		err = r.remote.put(r.life, slot, content)
+		other, err = r.remote.put(ctx, slot, content)
 	}
 	if errors.Is(err, errTaken) {
-		return fmt.Errorf("%w at slot %d", ErrFenced, slot)
+		return r.whyTaken(other)
 	}
-	if err == nil {
-		r.succeed(last, groups)
+	if err != nil {
+		return err
 	}
-	return err
+	r.succeed(last, groups)
+	if took := time.Since(start); len(groups) > 0 && took > slowSlot {
+		r.slotBytes = max(r.slotBytes/2, minSlotBytes)
+	} else if len(groups) > 0 && backlog && took < slowSlot/2 {
+		r.slotBytes = min(2*r.slotBytes, maxSlotBytes)
+	}
+	return nil
 }
 
-// expectEmpty fails with errTaken if a slot has anything in it.
-func (r *rounds) expectEmpty(slot uint64) error {
-	return r.remote.retry(r.life, func() error {
-		switch _, err := r.remote.get(r.life, slotName(slot), 0); {
+// takeGroups returns the waiting groups that fit into a slot, and at least one if there are any. The caller holds mu.
+func (r *rounds) takeGroups() []bolt.Group {
+	n := 0
+	for size := 0; n < len(r.waiting); n++ {
+		if size += len(r.waiting[n].Payload); size > r.slotBytes && n > 0 {
+			break
+		}
+	}
+	groups := r.waiting[:n]
+	r.waiting, r.sendingSince = slices.Clone(r.waiting[n:]), r.waitingSince
+	if len(r.waiting) == 0 {
+		r.waiting, r.waitingSince = nil, time.Time{}
+	}
+	return groups
+}
+
+// expectEmpty fails like put if a slot has anything in it.
+func (r *rounds) expectEmpty(ctx context.Context, slot uint64) (other []byte, err error) {
+	return hedged(ctx, r.remote, func(ctx context.Context, _ time.Duration) ([]byte, error) {
+		switch found, err := r.remote.get(ctx, slotName(slot), mostBare); {
 		case errors.Is(err, bucket.ErrMissing):
-			return nil
+			return nil, nil
 		case err == nil, errors.Is(err, errLarge):
-			return errTaken
+			return found, errTaken
 		default:
-			return err
+			return nil, err
 		}
 	})
+}
+
+// whyTaken explains another server's object in the next slot. Normally that is a fence, which continues this writer's log.
+func (r *rounds) whyTaken(other []byte) error {
+	slot := r.last.Slot + 1
+	if o, err := parse(slot, other); err == nil && o.Previous != r.last.hash {
+		return fmt.Errorf("%w at slot %d; %w", ErrFenced, slot, bothWon(r.last.Slot))
+	}
+	return fmt.Errorf("%w at slot %d", ErrFenced, slot)
 }
 
 // succeed ends a round. The ends of partitions move in the same step that releases results, so whoever has an
@@ -230,6 +275,9 @@ func (r *rounds) succeed(last *object, groups []bolt.Group) {
 	defer r.mu.Unlock()
 	if r.outage {
 		r.remote.log.Info("the bucket answers again")
+	}
+	if last != r.last && len(r.unverified) < maxUnverified {
+		r.unverified = append(r.unverified, last.head)
 	}
 	r.last, r.passed, r.outage, r.sendingSince = last, r.begun, false, time.Time{}
 	if len(groups) > 0 {
@@ -250,22 +298,23 @@ func (r *rounds) beginOutage(round uint64) {
 		return
 	}
 	r.outage = true
-	r.remote.log.Error("the bucket does not answer; requests are refused until it does", slog.String("error", r.whyOutage()))
+	r.remote.log.Error("the bucket cannot be used; requests are refused until it can", slog.Any("error", r.whyOutage()))
 	r.giveUpIfClosing()
 	r.announce()
 }
 
-func (r *rounds) whyOutage() string {
-	if _, err := r.remote.trouble(); err != nil {
-		return err.Error()
+// whyOutage returns the last failure, even if a request has been answered since: a bucket may refuse only writes.
+func (r *rounds) whyOutage() error {
+	if failure := r.remote.lastFailure(); time.Since(failure.at) < outageAfter {
+		return failure.err
 	}
-	return "it does not answer"
+	return errSilent
 }
 
 // giveUpIfClosing ends the rounds if a store is being closed during an outage. The caller holds mu.
 func (r *rounds) giveUpIfClosing() {
 	if r.closing && r.outage {
-		r.stop(fmt.Errorf("stopped while the bucket cannot be reached (%s); it has all that was acknowledged", r.whyOutage()))
+		r.stop(fmt.Errorf("stopped while the bucket cannot be reached (%s); it has all that was acknowledged", r.whyOutage().Error()))
 	}
 }
 
@@ -300,6 +349,6 @@ func (r *rounds) describe(status *store.ReplicaStatus) {
 		status.Uncopied = time.Since(since)
 	}
 	if r.outage {
-		status.Outage = r.whyOutage()
+		describeOutage(status, r.whyOutage())
 	}
 }

@@ -124,8 +124,8 @@ func (s *Server) ReplicaStatus() store.ReplicaStatus {
 	status.Requests = s.counts()
 	if leading != nil {
 		leading.describe(&status)
-	} else if _, err := s.trouble(); err != nil {
-		status.Outage = err.Error()
+	} else if failure := s.lastFailure(); failure.current {
+		describeOutage(&status, failure.err)
 	}
 	return status
 }
@@ -166,7 +166,7 @@ func (s *Server) start(ctx context.Context) error {
 	if err := s.probe(ctx); err != nil {
 		return err
 	}
-	s.patient = true
+	s.policy.Store(catchUpPolicy)
 	if err := s.open(ctx, at); err != nil {
 		return err
 	}
@@ -176,6 +176,8 @@ func (s *Server) start(ctx context.Context) error {
 	if err := s.tokens.supply(s.copy.Tokens()); err != nil {
 		return err
 	}
+	s.policy.Store(servingPolicy)
+	s.lookAtDisk()
 	s.update(func() { s.status.Role = store.RoleStandby })
 	s.log.InfoContext(ctx, "caught up with the bucket", slog.Uint64("slot", s.last.Slot), slog.String("writer", s.last.author.name))
 	if s.opts.CaughtUp == nil {
@@ -191,6 +193,7 @@ func (s *Server) standBy(ctx context.Context) error {
 		if err := s.catchUp(ctx, nil); err != nil {
 			return err
 		}
+		s.lookAtDisk()
 		due := s.mayTakeOver()
 		if time.Since(surveyed) >= surveyEvery || due && time.Since(sawEnd) >= surveyLasts {
 			seen, err := s.survey(ctx)
@@ -212,10 +215,16 @@ func (s *Server) standBy(ctx context.Context) error {
 	}
 }
 
+// lookAtDisk notes whether a standby would have room for records if it took over.
+func (s *Server) lookAtDisk() {
+	full := s.copy.Full()
+	s.update(func() { s.status.StandbyFull = full })
+}
+
 // mayTakeOver is called when the next slot is missing. Only that counts as silence: while the bucket cannot be reached,
 // the writer may be well, or have the same trouble.
 func (s *Server) mayTakeOver() bool {
-	failedAt, _ := s.trouble() // only the time matters
+	failedAt := s.lastFailure().at
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.silentSince.IsZero() || failedAt.After(s.silentSince) {
@@ -230,7 +239,7 @@ func (s *Server) author() author { return author{s.copy.Attachment().Directory, 
 // fence tries to take the next slot, and reports whether this server is the writer now.
 func (s *Server) fence(ctx context.Context) (bool, error) {
 	fence, content := s.last.next(kindFence, s.author(), nil)
-	switch err := s.put(ctx, fence.Slot, content); {
+	switch _, err := s.put(ctx, fence.Slot, content); {
 	case errors.Is(err, errTaken):
 		return false, nil
 	case err != nil:
@@ -243,6 +252,9 @@ func (s *Server) fence(ctx context.Context) (bool, error) {
 	}
 	if all[len(all)-1].slot >= fence.Slot {
 		return false, s.load(ctx)
+	}
+	if err := s.verifyWritten(ctx, &fence.head); err != nil {
+		return false, err
 	}
 	return true, s.apply(fence)
 }
@@ -261,12 +273,12 @@ func (s *Server) lead(ctx context.Context) (*Gate, error) {
 	if err != nil {
 		return nil, errors.Join(err, r.close(func() error { return nil }))
 	}
-	u := &upkeep{Server: s, rounds: r, store: st}
+	u := newUpkeep(s, r, st)
 	g, err := newGate(s.opts.Decorate(st), s, r, u)
 	if err != nil {
 		return nil, errors.Join(err, r.close(st.Close))
 	}
-	s.update(func() { s.rounds, s.status.SettingsFeed = r, nil })
+	s.update(func() { s.rounds, s.status.SettingsFeed, s.status.StandbyFull = r, nil, false })
 	u.start(ctx)
 	s.log.InfoContext(ctx, "this server writes to the bucket now", slog.Uint64("slot", s.last.Slot))
 	return g, nil

@@ -104,9 +104,9 @@ func TestBasesGrowWithWhatIsWritten(t *testing.T) {
 		}
 		n.use(nil)
 		write(0, 1)
-		time.Sleep(tidyEvery)
+		time.Sleep(time.Minute)
 		write(0, 2)
-		if s := n.ReplicaStatus(); s.BaseError != "" || time.Since(s.BaseAt) > time.Minute || !s.RestoreFrom.Equal(w.object(0).time()) {
+		if s := n.ReplicaStatus(); s.BaseError != "" || time.Since(s.BaseAt) > 2*time.Minute || !s.RestoreFrom.Equal(w.object(0).time()) {
 			t.Errorf("status %+v", s)
 		}
 	})

@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -46,22 +47,38 @@ func standingBy(r *store.ReplicaStatus) (sentence, advice string) {
 
 func bucketFindings(r *store.ReplicaStatus) (out []openapi.Finding) {
 	if r.Outage != "" {
-		sentence := "The bucket cannot be used. Appends and reads are refused."
-		if r.Role == store.RoleStandby {
-			sentence = "The bucket cannot be used. This standby can neither follow nor take over."
-		}
+		out = append(out, outageFinding(r))
+	}
+	if r.StandbyFull {
 		out = append(out, openapi.Finding{
-			Level: LevelTrouble, Code: "bucket-outage", Sentence: sentence,
-			Advice: "Check the network, the credentials and the provider. The server resumes by itself, and nothing that was acknowledged is lost. The cause: " + r.Outage,
+			Level: LevelTrouble, Code: string(store.CodeStorageFull),
+			Sentence: "This standby's storage is full. If it takes over, it will refuse every append.",
+			Advice:   "Its disk has less free space than --disk-reserve, or its store has reached --max-store-bytes. Free space on its disk, or trim topics on the writer.",
 		})
 	}
 	if r.BaseError != "" {
 		out = append(out, openapi.Finding{
-			Level: LevelAttention, Code: "bucket-base", Sentence: "A base could not be uploaded, or the bucket could not be cleaned up.",
-			Advice: "Nothing is lost, but the bucket grows and a restore takes longer. The server tries again each hour. The cause: " + r.BaseError,
+			Level: LevelAttention, Code: "bucket-base", Sentence: "A base is overdue, or the bucket could not be cleaned up.",
+			Advice: "Nothing is lost, but the bucket grows, keeps erased records, and takes longer to restore. The server keeps trying. The cause: " + r.BaseError,
 		})
 	}
 	return out
+}
+
+func outageFinding(r *store.ReplicaStatus) openapi.Finding {
+	cause, effect := "The bucket cannot be used.", "Appends and reads are refused."
+	remedy := "Check the network, the credentials and the provider."
+	if bad := r.BadCredentials; bad != "" {
+		cause = strings.ToUpper(bad[:1]) + bad[1:] + "."
+		remedy = "Check their permissions, or put new ones into --bucket-credentials-file; new variables need a restart."
+	}
+	if r.Role == store.RoleStandby {
+		effect = "This standby can neither follow nor take over."
+	}
+	return openapi.Finding{
+		Level: LevelTrouble, Code: "bucket-outage", Sentence: cause + " " + effect,
+		Advice: remedy + " The server resumes by itself, and nothing that was acknowledged is lost. The cause: " + r.Outage,
+	}
 }
 
 // exportCopies exports the state of the second copy or, if there is none, when the last backup was taken.
@@ -81,7 +98,8 @@ func (e Exporter) bucket(r *store.ReplicaStatus) {
 		e.Gauge("bucket_role", "1 for what the server does with its bucket, else 0.", oneIf(r.Role == role), "role", string(role), "bucket", r.Bucket)
 	}
 	e.Gauge("bucket_outage", "1 while the bucket cannot be used, else 0.", oneIf(r.Outage != ""))
-	e.Gauge("bucket_base_failed", "1 if the last upload of a base or the last clean-up has failed, else 0.", oneIf(r.BaseError != ""))
+	e.Gauge("bucket_base_failed", "1 if a base has failed or is overdue, or the last clean-up has failed, else 0.", oneIf(r.BaseError != ""))
+	e.Gauge("bucket_standby_full", "1 while a standby has no room for records, else 0.", oneIf(r.StandbyFull))
 	e.send(prometheus.GaugeValue, "bucket_slot", "The last slot of the log that the server has written or followed.", float64(r.Slot))
 	e.send(prometheus.GaugeValue, "bucket_uncopied_seconds", "Age of the oldest change that the bucket lacks. No client has seen it.", r.Uncopied.Seconds())
 	e.send(prometheus.GaugeValue, "bucket_silence_seconds", "How long a standby has found no new slot.", r.Silence.Seconds())

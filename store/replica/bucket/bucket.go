@@ -43,6 +43,10 @@ var (
 	ErrNoBucket = errors.New("the bucket does not exist")
 	// ErrRefused means that the credentials, the permissions or the region are wrong.
 	ErrRefused = errors.New("the request was refused")
+	// ErrDenied is the [ErrRefused] for credentials that are wrong, or that lack a permission.
+	ErrDenied error = refusal("the bucket has refused the credentials")
+	// ErrExpired is the [ErrRefused] for credentials that were valid for a limited time.
+	ErrExpired error = refusal("the credentials for the bucket have expired")
 	// ErrUnsafe means that a bucket does not behave as [Bucket] requires.
 	ErrUnsafe = errors.New("two servers could overwrite each other's records there")
 )

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/md5" //nolint:gosec // S3 prescribes it
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -14,12 +16,15 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/oncelog/oncelog/store/replica/internal/stall"
 )
 
 // S3 is a bucket behind the API of Amazon S3. Make one with [OpenS3].
 type S3 struct {
-	core           *minio.Core
-	bucket, prefix string
+	core                   *minio.Core
+	keys                   *keyring
+	bucket, prefix, region string
 }
 
 const (
@@ -27,8 +32,10 @@ const (
 	mostParts    = 10_000
 	partsAtOnce  = 4
 	partAttempts = 5
-	// stepTime limits each request of an upload.
-	stepTime = 5 * time.Minute
+	// How long a request of an upload may make no progress. Each further attempt gets as much again. Completing an upload
+	// can take minutes.
+	partStall     = 20 * time.Second
+	completeStall = 5 * time.Minute
 )
 
 // String implements [Bucket].
@@ -38,8 +45,11 @@ func (s *S3) String() string { return strings.TrimSuffix("s3://"+s.bucket+"/"+s.
 func (s *S3) Create(ctx context.Context, name string, content []byte) error {
 	o := minio.PutObjectOptions{DisableContentSha256: true} // in chunks; the whole is signed instead
 	o.SetMatchETagExcept("*")
-	_, err := s.core.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(content), int64(len(content)), "", checksum(content), o)
-	return translate(err)
+	_, err := s.core.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(content), int64(len(content)), contentMD5(content), checksum(content), o)
+	if err = s.translate(err); errors.Is(err, errNotImplemented) {
+		return fmt.Errorf("%w; without conditional writes (If-None-Match), it cannot be used", err)
+	}
+	return err
 }
 
 // checksum lets the object store refuse what was damaged on the way.
@@ -48,30 +58,58 @@ func checksum(content []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
+// contentMD5 is the header Content-MD5, without which a bucket with Object Lock refuses an upload.
+func contentMD5(content []byte) string {
+	sum := md5.Sum(content) //nolint:gosec // S3 prescribes it
+	return base64.StdEncoding.EncodeToString(sum[:])
+}
+
 // Upload implements [Bucket]. It retries each request a few times.
 func (s *S3) Upload(ctx context.Context, name string, content io.Reader, size int64) error {
-	name = s.prefix + name
+	key := s.prefix + name
 	var id string
-	err := persist(ctx, func(ctx context.Context) (err error) {
-		id, err = s.core.NewMultipartUpload(ctx, s.bucket, name, minio.PutObjectOptions{})
+	err := s.persist(ctx, partStall, func(ctx context.Context) (err error) {
+		id, err = s.core.NewMultipartUpload(ctx, s.bucket, key, minio.PutObjectOptions{})
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	parts, err := s.uploadParts(ctx, name, id, content, size)
+	completed := false
+	parts, err := s.uploadParts(ctx, key, id, content, size)
 	if err == nil {
-		err = persist(ctx, func(ctx context.Context) error {
-			_, err := s.core.CompleteMultipartUpload(ctx, s.bucket, name, id, parts, minio.PutObjectOptions{})
+		err = s.persist(ctx, completeStall, func(ctx context.Context) error {
+			err := s.complete(ctx, key, id, parts)
+			// If an earlier attempt has succeeded and its answer was lost, the store may not know the upload any more.
+			if completed = err == nil; completed || s.has(ctx, Entry{name, size}) {
+				return nil
+			}
 			return err
 		})
 	}
-	if err != nil {
+	if !completed {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
-		s.core.AbortMultipartUpload(ctx, s.bucket, name, id) //nolint:errcheck // AbortUploads gets what is left
+		s.core.AbortMultipartUpload(ctx, s.bucket, key, id) //nolint:errcheck // AbortUploads gets what is left
 	}
 	return err
+}
+
+// complete ends an upload. It first tries with a condition, only because a bucket's policy may demand one of every write.
+func (s *S3) complete(ctx context.Context, key, id string, parts []minio.CompletePart) error {
+	var conditional minio.PutObjectOptions
+	conditional.SetMatchETagExcept("*")
+	_, err := s.core.CompleteMultipartUpload(ctx, s.bucket, key, id, parts, conditional)
+	if meaning := s.translate(err); errors.Is(meaning, ErrExists) || errors.Is(meaning, errNotImplemented) {
+		_, err = s.core.CompleteMultipartUpload(ctx, s.bucket, key, id, parts, minio.PutObjectOptions{})
+	}
+	return err
+}
+
+// has reports whether an object is known to exist with a size.
+func (s *S3) has(ctx context.Context, object Entry) bool {
+	found, err := s.List(ctx, object.Name, "", 1)
+	return err == nil && len(found) == 1 && found[0] == object
 }
 
 func (s *S3) uploadParts(ctx context.Context, name, id string, content io.Reader, size int64) ([]minio.CompletePart, error) {
@@ -85,8 +123,8 @@ func (s *S3) uploadParts(ctx context.Context, name, id string, content io.Reader
 			return nil, errors.Join(err, sending.Wait())
 		}
 		sending.Go(func() error {
-			o := minio.PutObjectPartOptions{Sha256Hex: checksum(part), DisableContentSha256: true}
-			return persist(running, func(ctx context.Context) error {
+			o := minio.PutObjectPartOptions{Md5Base64: contentMD5(part), Sha256Hex: checksum(part), DisableContentSha256: true}
+			return s.persist(running, partStall, func(ctx context.Context) error {
 				sent, err := s.core.PutObjectPart(ctx, s.bucket, name, id, i+1, bytes.NewReader(part), int64(len(part)), o)
 				parts[i] = minio.CompletePart{PartNumber: i + 1, ETag: sent.ETag}
 				return err
@@ -97,10 +135,10 @@ func (s *S3) uploadParts(ctx context.Context, name, id string, content io.Reader
 }
 
 // persist repeats a request of an upload, so that one failure does not waste all the others.
-func persist(ctx context.Context, request func(context.Context) error) error {
+func (s *S3) persist(ctx context.Context, limit time.Duration, request func(context.Context) error) error {
 	for attempt := 1; ; attempt++ {
-		step, cancel := context.WithTimeout(ctx, stepTime)
-		err := translate(request(step))
+		step, cancel := stall.Limit(ctx, time.Duration(attempt)*limit)
+		err := s.translate(request(step))
 		cancel()
 		if err == nil || attempt == partAttempts || errors.Is(err, ErrRefused) {
 			return err
@@ -116,7 +154,23 @@ func persist(ctx context.Context, request func(context.Context) error) error {
 // Get implements [Bucket].
 func (s *S3) Get(ctx context.Context, name string) (io.ReadCloser, int64, error) {
 	content, info, _, err := s.core.GetObject(ctx, s.bucket, s.prefix+name, minio.GetObjectOptions{})
-	return content, info.Size, translate(err)
+	return content, info.Size, s.translate(err)
+}
+
+// GetRange is like Get, for length bytes from an offset on. The content may go on after them.
+func (s *S3) GetRange(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
+	var o minio.GetObjectOptions
+	o.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+length-1))
+	content, _, header, err := s.core.GetObject(ctx, s.bucket, s.prefix+name, o)
+	if err != nil {
+		return nil, s.translate(err)
+	}
+	if header.Get("Content-Range") == "" { // a server may ignore the range
+		if _, err := io.CopyN(io.Discard, content, offset); err != nil {
+			return nil, errors.Join(err, content.Close())
+		}
+	}
+	return content, nil
 }
 
 // List implements [Bucket].
@@ -127,7 +181,7 @@ func (s *S3) List(ctx context.Context, prefix, after string, limit int) (found [
 	}
 	for object := range s.core.ListObjectsIter(ctx, s.bucket, o) {
 		if object.Err != nil {
-			return nil, translate(object.Err)
+			return nil, s.translate(object.Err)
 		}
 		if found = append(found, Entry{strings.TrimPrefix(object.Key, s.prefix), object.Size}); len(found) == limit {
 			break
@@ -138,7 +192,7 @@ func (s *S3) List(ctx context.Context, prefix, after string, limit int) (found [
 
 // Delete implements [Bucket].
 func (s *S3) Delete(ctx context.Context, name string) error {
-	err := translate(s.core.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{}))
+	err := s.translate(s.core.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{}))
 	if errors.Is(err, ErrMissing) {
 		return nil
 	}
@@ -152,30 +206,9 @@ func (s *S3) AbortUploads(ctx context.Context, prefix string, before time.Time) 
 		if u := &list.Uploads[i]; u.Initiated.Before(before) {
 			err = s.core.AbortMultipartUpload(ctx, s.bucket, u.Key, u.UploadID)
 		}
+		if minio.ToErrorResponse(err).Code == minio.NoSuchUpload { // somebody else was faster
+			err = nil
+		}
 	}
-	return translate(err)
-}
-
-// translate gives the client's errors their meaning.
-func translate(err error) error {
-	answer, ok := errors.AsType[minio.ErrorResponse](err)
-	if !ok {
-		return err
-	}
-	// The client makes up NoSuchKey for any 404, also for that of a proxy which has lost its way to the bucket.
-	said := answer.XMLName.Local == "Error"
-	message := strings.TrimSuffix(strings.Join(strings.Fields(answer.Message), " "), ".")
-	switch status := answer.StatusCode; {
-	case status == 412:
-		return ErrExists
-	case said && answer.Code == minio.NoSuchKey:
-		return ErrMissing
-	case said && answer.Code == minio.NoSuchBucket:
-		return ErrNoBucket
-	case !said:
-		return fmt.Errorf("the endpoint answered with status %d, and not as S3 does", status)
-	case status == 301 || status == 401 || status == 403 || status == 501 || answer.Code == minio.AuthorizationHeaderMalformed:
-		return fmt.Errorf("%w with %s: %.300s", ErrRefused, answer.Code, message)
-	}
-	return fmt.Errorf("%s: %.300s", answer.Code, message)
+	return s.translate(err)
 }

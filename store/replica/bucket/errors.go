@@ -1,0 +1,64 @@
+package bucket
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// errNotImplemented means that the object store lacks a part of S3's API.
+var errNotImplemented = fmt.Errorf("%w, because the object store lacks a part of S3's API", ErrRefused)
+
+// Codes of S3's errors that concern the credentials, although their status is 400.
+var (
+	expiredCodes = []string{"ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired"}
+	deniedCodes  = []string{"InvalidToken", "InvalidTokenId", "InvalidSecurity"}
+)
+
+// translate gives the client's errors their meaning.
+func (s *S3) translate(err error) error {
+	answer, ok := errors.AsType[minio.ErrorResponse](err)
+	if !ok {
+		return err
+	}
+	// The client makes up NoSuchKey for any 404, also for that of a proxy which has lost its way to the bucket.
+	fromS3 := answer.XMLName.Local == "Error"
+	text := fmt.Sprintf("%s: %.300s", answer.Code, strings.TrimSuffix(strings.Join(strings.Fields(answer.Message), " "), "."))
+	status, code := answer.StatusCode, answer.Code
+	misplaced := status == 301 || code == minio.AuthorizationHeaderMalformed || code == minio.InvalidRegion || code == "IllegalLocationConstraintException"
+	switch {
+	case status == 412:
+		return ErrExists
+	case misplaced && answer.Region != "" && answer.Region != s.region:
+		return fmt.Errorf("%w: the bucket is in the region %.64s, not in %s; give --bucket-region %.64[2]s", ErrRefused, answer.Region, s.region)
+	case status == 501 || code == minio.NotImplemented:
+		return fmt.Errorf("%w (%s)", errNotImplemented, text)
+	case !fromS3:
+		return fmt.Errorf("the endpoint answered with status %d, and not as S3 does", status)
+	case code == minio.NoSuchKey:
+		return ErrMissing
+	case code == minio.NoSuchBucket:
+		return ErrNoBucket
+	case misplaced:
+		return fmt.Errorf("%w with %s; check --bucket-region and --bucket-endpoint", ErrRefused, text)
+	case code == "InvalidObjectState":
+		return fmt.Errorf("%w with %s; the object has been archived: restore it, and remove the lifecycle rule", ErrRefused, text)
+	case code == "RequestTimeTooSkewed":
+		return fmt.Errorf("%w with %s; check this machine's clock", ErrRefused, text)
+	case slices.Contains(expiredCodes, code):
+		return s.keys.explain(fmt.Errorf("%w (%s)", ErrExpired, text))
+	case status == 401 || status == 403 || slices.Contains(deniedCodes, code):
+		return s.keys.explain(fmt.Errorf("%w (%s)", ErrDenied, text))
+	}
+	return errors.New(text)
+}
+
+// refusal is a kind of [ErrRefused].
+type refusal string //nolint:errname // only its values are errors that callers see
+
+func (r refusal) Error() string { return string(r) }
+
+func (refusal) Unwrap() error { return ErrRefused }

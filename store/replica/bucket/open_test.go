@@ -1,0 +1,147 @@
+package bucket
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/oncelog/oncelog/store/replica/internal/stall"
+)
+
+// No test in this file opens a connection.
+
+func TestEndpointAndRegion(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		options         S3Options
+		variables       string
+		address, region string
+	}{
+		{S3Options{}, "", "https://logs.s3.dualstack.us-east-1.amazonaws.com/", "us-east-1"},
+		{S3Options{}, "AWS_REGION= AWS_DEFAULT_REGION=eu-west-1", "https://logs.s3.dualstack.eu-west-1.amazonaws.com/", "eu-west-1"},
+		{S3Options{}, "AWS_REGION='xx-new-9'\r AWS_DEFAULT_REGION=eu-west-1", "https://logs.s3.dualstack.xx-new-9.amazonaws.com/", "xx-new-9"},
+		{S3Options{Region: "cn-north-1"}, "AWS_REGION=eu-west-1", "https://logs.s3.dualstack.cn-north-1.amazonaws.com.cn/", "cn-north-1"},
+		{S3Options{Endpoint: "https://s3.xx-new-9.amazonaws.com"}, "AWS_REGION=us-east-1", "https://s3.xx-new-9.amazonaws.com/logs/", "xx-new-9"},
+		{S3Options{Endpoint: "https://s3.eu-west-1.amazonaws.com", InHost: true}, "", "https://logs.s3.eu-west-1.amazonaws.com/", "eu-west-1"},
+		{S3Options{Endpoint: "https://s3.amazonaws.com"}, "AWS_REGION=eu-west-1", "https://s3.eu-west-1.amazonaws.com/logs/", "eu-west-1"},
+		{S3Options{}, `AWS_ENDPOINT_URL=https://all.test AWS_ENDPOINT_URL_S3="https://s3.test" AWS_REGION=auto`, "https://s3.test/logs/", "auto"},
+		{S3Options{}, `AWS_ENDPOINT_URL=https://all.test AWS_ENDPOINT_URL_S3=""`, "https://all.test/logs/", "us-east-1"},
+		{S3Options{Endpoint: "http://flag.test:9000"}, "AWS_ENDPOINT_URL_S3=https://s3.test", "http://flag.test:9000/logs/", "us-east-1"},
+	} {
+		variables := map[string]string{"AWS_ACCESS_KEY_ID": ` "id" `, "AWS_SECRET_ACCESS_KEY": "secret\n", "AWS_SESSION_TOKEN": `""`}
+		for setting := range strings.SplitSeq(c.variables, " ") {
+			name, value, _ := strings.Cut(setting, "=")
+			variables[name] = value
+		}
+		c.options.Getenv = func(name string) string { return variables[name] }
+		s, err := OpenS3("s3://logs", c.options)
+		if err != nil {
+			t.Fatal(err)
+		}
+		signed, err := s.core.PresignedGetObject(t.Context(), s.bucket, "x", time.Minute, nil)
+		if err != nil || !strings.HasPrefix(signed.String(), c.address+"x?") || strings.Split(signed.Query().Get("X-Amz-Credential"), "/")[2] != c.region {
+			t.Errorf("%s %s: %s, %v", c.options.Endpoint, c.variables, signed, err)
+		}
+		if k := s.keys.keys; k.AccessKeyID != "id" || k.SecretAccessKey != "secret" || k.SessionToken != "" {
+			t.Errorf("the keys are %+v", k)
+		}
+	}
+}
+
+func TestCredentialsAsPeopleSaveThem(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "credentials")
+	for text, profile := range map[string]string{
+		"[default]\nAWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=a/b#c+=":                                      "default",
+		"\ufeff# ours\r\n[default]\r\naws_access_key_id = \"id\" # Anna\r\naws_secret_access_key = 'a/b#c+='": "default",
+		"[default] ; ours\n  aws_access_key_id: id\t# Anna\n  aws_secret_access_key = “a/b#c+=” ; new\n":      "default",
+		"export AWS_ACCESS_KEY_ID=\"id\"\nexport AWS_SECRET_ACCESS_KEY=a/b#c+= \nAWS_SESSION_TOKEN=\n":        "default",
+		"[default]\naws_session_token=no\n[profile b]\naws_access_key_id=id\naws_secret_access_key=a/b#c+=\n": "b",
+	} {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if k, err := readCredentials(file, profile); err != nil || k.AccessKeyID != "id" || k.SecretAccessKey != "a/b#c+=" || k.SessionToken != "" {
+			t.Errorf("%q: %+v, %v", text, k, err)
+		}
+		if k, err := readCredentials(file, profile+".other"); err == nil {
+			t.Errorf("%q: a profile that is missing has the keys %+v", text, k)
+		}
+	}
+}
+
+func TestKeysOfARoleLastUntilTheyExpire(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var away atomic.Bool
+		var fetches atomic.Int64
+		client := credentials.New(&keyring{fetch: func() (credentials.Value, error) {
+			if fetches.Add(1); away.Load() {
+				return credentials.Value{}, errors.New("no answer")
+			}
+			return credentials.Value{AccessKeyID: "id", Expiration: time.Now().Add(time.Hour)}, nil
+		}})
+		after := func(d time.Duration) error {
+			time.Sleep(d)
+			_, err := client.GetWithContext(nil)
+			synctest.Wait()
+			return err
+		}
+		if err := errors.Join(after(0), after(47*time.Minute)); err != nil || fetches.Load() != 1 {
+			t.Fatalf("%v after %d requests", err, fetches.Load())
+		}
+		away.Store(true)
+		if err := errors.Join(after(2*time.Minute), after(10*time.Minute)); err != nil || fetches.Load() != 3 {
+			t.Fatalf("while they cannot be renewed: %v after %d requests", err, fetches.Load())
+		}
+		if err := after(2 * time.Minute); !errors.Is(err, ErrExpired) {
+			t.Errorf("after their end: %v", err)
+		}
+		away.Store(false)
+		if err := after(0); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// trickle takes and gives a byte a second.
+type trickle struct{ io.Reader }
+
+func (s trickle) Read(p []byte) (int, error) {
+	time.Sleep(time.Second)
+	return s.Reader.Read(p[:1])
+}
+
+func (trickle) RoundTrip(r *http.Request) (*http.Response, error) {
+	_, err := io.ReadAll(trickle{r.Body})
+	return &http.Response{Body: io.NopCloser(trickle{strings.NewReader("a slow answer")})}, err
+}
+
+func TestTransportReportsProgress(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := stall.Limit(t.Context(), 5*time.Second)
+		defer cancel()
+		request, _ := http.NewRequestWithContext(ctx, http.MethodPut, "/", strings.NewReader("a slow request"))
+		response, err := progressTransport{trickle{}}.RoundTrip(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		if _, err := io.ReadAll(response.Body); err != nil || ctx.Err() != nil {
+			t.Errorf("while bytes move: %v, %v", err, ctx.Err())
+		}
+		if time.Sleep(5 * time.Second); ctx.Err() == nil {
+			t.Error("the limit has no effect")
+		}
+	})
+}
