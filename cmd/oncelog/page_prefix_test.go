@@ -17,6 +17,13 @@ import (
 // behindProxy starts nginx or Caddy with the settings in docs/proxy.md, and returns the URL of g behind it.
 func behindProxy(t *testing.T, g *gateway, name string) string {
 	t.Helper()
+	return runProxyRecipe(t, name, 0, "127.0.0.1:8080", strings.TrimPrefix(g.url, "http://")) + "/log"
+}
+
+// runProxyRecipe runs one of a proxy's recipes in docs/proxy.md, and returns its URL. upstreams are pairs of an address in
+// the recipe and the real one.
+func runProxyRecipe(t *testing.T, name string, recipe int, upstreams ...string) string {
+	t.Helper()
 	program, err := exec.LookPath(name)
 	if err != nil {
 		program, err = exec.LookPath("/usr/sbin/" + name)
@@ -33,10 +40,10 @@ func behindProxy(t *testing.T, g *gateway, name string) string {
 	}
 	dir, address := t.TempDir(), ownAddress(t)
 	file := filepath.Join(dir, "config")
-	settings := strings.NewReplacer(
-		"127.0.0.1:8080", strings.TrimPrefix(g.url, "http://"), "listen 80", "listen "+address,
+	settings := strings.NewReplacer(append(upstreams,
+		"listen 80", "listen "+address,
 		"example.com {", fmt.Sprintf("http://%s {\nbind %s", address, strings.Split(address, ":")[0]),
-	).Replace(string(regexp.MustCompile("(?s)```" + name + "\n(.*?)```").FindSubmatch(page)[1]))
+	)...).Replace(string(regexp.MustCompile("(?s)```" + name + "\n(.*?)```").FindAllSubmatch(page, -1)[recipe][1]))
 	args := []string{"run", "--adapter", "caddyfile", "--config", file}
 	if name == "nginx" {
 		args = []string{"-p", dir, "-e", "stderr", "-c", file}
@@ -60,7 +67,7 @@ func behindProxy(t *testing.T, g *gateway, name string) string {
 		conn, err := net.Dial("tcp", address)
 		return err == nil && conn.Close() == nil
 	})
-	return "http://" + address + "/log"
+	return "http://" + address
 }
 
 // TestPagesBelowAPrefix: the harness fails the test if the browser asks for anything outside of the prefix.

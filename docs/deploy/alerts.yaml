@@ -269,6 +269,14 @@ groups:
           summary: "{{ $labels.instance }}: answers wait up to {{ $value | humanizeDuration }} for the bucket."
           description: Every append waits for a write to the bucket, and after five seconds it fails. Check --bucket-every, the bandwidth, and whether the bucket is in the same region.
 
+      - alert: OncelogStandbyFull
+        expr: oncelog_bucket_standby_full == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }}: this standby has no room for records. If it takes over, it refuses every append."
+          description: Free space on its disk, or trim topics on the writer.
+
       - alert: OncelogBaseFailed
         expr: oncelog_bucket_base_failed == 1
         for: 2h
