@@ -93,8 +93,8 @@ func (p *page) useToken(token string) {
 // press clicks the visible button with a name inside an element.
 func (p *page) press(within, name string) {
 	p.tb.Helper()
-	p.until(fmt.Sprintf(`document.querySelector("[data-press]")?.removeAttribute("data-press"),
-		[...document.querySelectorAll(%q)].find((b) => b.textContent === %q && b.checkVisibility()).toggleAttribute("data-press")`, within+" button", name))
+	p.until(fmt.Sprintf(`(document.querySelector("[data-press]")?.removeAttribute("data-press"),
+		[...document.querySelectorAll(%q)].find((b) => b.textContent === %q && b.checkVisibility()).toggleAttribute("data-press"))`, within+" button", name))
 	p.click("[data-press]")
 }
 

@@ -134,7 +134,7 @@ function navigate() {
   document.title = `${current.title} – oncelog`;
   setAttribute(document.body, "data-view", known ? name || "overview" : "nowhere");
   for (const link of document.querySelectorAll(".page-nav a")) {
-    setAttribute(link, "aria-current", known && link.hash === `#/${name}` && "page");
+    setAttribute(link, "aria-current", known && link.hash === `#/${name === "story" ? "topics" : name}` && "page");
   }
   replace(main, current.element);
   show();

@@ -76,7 +76,7 @@ export function push(topic, consumer, refresh) {
       const failing = now.partitions.some((p) => p.failures > 0);
       const blocked = failing || findings.some((f) => f.code === "push-blocked");
       const unsettled = letters !== null && (letters.open > 0 || !letters.complete);
-      const concern = (paused && "paused") || (blocked && "blocked") || (unsettled && "has dead letters");
+      const concern = (paused && "paused") || (blocked && "blocked") || (unsettled && `${letters.open > 0 ? "has" : "may have"} dead letters`);
       setText(state, concern || (now.partitions.some((p) => p.lag > 0) ? "behind" : "up to date"));
       setAttribute(state, "class", `tag ${concern ? "wait" : "good"}`);
       setText(pause, paused ? "Resume" : "Pause");
