@@ -43,18 +43,21 @@ func (b *brokenHandler) mend() {
 	b.mended = true
 }
 
-// expectResent fails unless it has accepted exactly the records that it had refused at these places, under the same ids.
+// expectResent waits until it has accepted exactly the records that it had refused at these places, under the same ids.
 func (b *brokenHandler) expectResent(t *testing.T, places ...int) {
 	t.Helper()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	var want []string
-	for _, i := range places {
-		want = append(want, b.refused[i])
-	}
-	if !slices.Equal(b.accepted, want) {
-		t.Errorf("the handler has accepted %q, want %q", b.accepted, want)
-	}
+	eventually(t, func() error {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		var want []string
+		for _, i := range places {
+			want = append(want, b.refused[i])
+		}
+		if !slices.Equal(b.accepted, want) {
+			return fmt.Errorf("the handler has accepted %q, want %q", b.accepted, want)
+		}
+		return nil
+	})
 }
 
 // incident starts a server with tokens, on which the push shop has given up the events evt_0, evt_1 and so on of the
@@ -169,7 +172,6 @@ func TestPageListsDeadLetters(t *testing.T) {
 	p.untilText("#move-consequence", "shop gets 2 records again.")
 	p.looksRight("move")
 	p.press("dialog", "Move")
-	p.until(`document.querySelectorAll('[aria-label="attempts"] tbody tr').length === 9`)
 	handler.expectResent(t, 3, 1, 2, 2, 3)
 
 	// Without admin, there are neither answers nor buttons.

@@ -29,7 +29,7 @@ export async function move(topic, consumer, partition) {
   }
 
   explain();
-  const standing = h("p", null, `Its next record has offset ${count(now)}, and the partition ends before ${count(end)}.`);
+  const standing = h("p", null, `It is at offset ${count(now)}, and ${counted(end - now, "record waits", "records wait")}. The partition begins at offset ${count(first)}.`);
   if (await ask(`Move ${consumer} in ${topic}/${partition}?`, "Move", standing, h("label", null, "Go on at offset", input), consequence) && input.valueAsNumber !== now) {
     // Without rewind, the server refuses a skip that the consumer has overtaken meanwhile, so nothing is repeated unasked.
     await call("PUT", `${at}/partitions/${partition}`, { nextOffset: input.valueAsNumber, rewind: input.valueAsNumber < now });
