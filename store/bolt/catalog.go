@@ -2,6 +2,8 @@ package bolt
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/tidwall/btree"
@@ -13,6 +15,7 @@ import (
 type catalog struct {
 	all      btree.Map[string, *topic]
 	consumed btree.Set[string] // those with consumers
+	peak     int               // the most partitions that shrinkIndexes has seen since it last acted
 }
 
 func (c *catalog) remove(t *topic) {
@@ -33,6 +36,19 @@ func (c *catalog) removeConsumer(t *topic, name string) {
 		t.consumers = nil
 		c.consumed.Delete(t.name)
 	}
+}
+
+// shrinkIndexes gives back the memory of the maps and the schedule after most topics have gone; they never do that by
+// themselves. Only the committer calls it.
+func (s *Store) shrinkIndexes() {
+	const worthwhile = 4096
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.catalog.peak = max(s.catalog.peak, len(s.partitions)); s.catalog.peak < worthwhile || len(s.partitions) > s.catalog.peak/8 {
+		return
+	}
+	s.topics, s.partitions = maps.Collect(maps.All(s.topics)), maps.Collect(maps.All(s.partitions))
+	s.due, s.catalog.peak = slices.Clone(s.due), len(s.partitions)
 }
 
 // eachTopic visits the topics from a name on, in order, until visit returns false. visit runs with mu locked for

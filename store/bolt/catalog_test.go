@@ -1,6 +1,7 @@
 package bolt_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,8 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt"
+	"github.com/oncelog/oncelog/store/storetest"
 )
 
 // manyTopics creates the topics t00000 and so on, each with one partition, and calls use for each.
@@ -34,6 +38,40 @@ func (r *rig) manyTopics(n int, use func(p store.Partition) error) {
 		})
 	}
 	all.Wait()
+}
+
+// TestManyTopicsExpire: they go in few groups, the others stay, and a start finds nothing amiss in what they leave.
+func TestManyTopicsExpire(t *testing.T) {
+	t.Parallel()
+	const many = 4200
+	clock := storetest.NewClock()
+	r := newRig(t, bolt.Options{Now: clock.Now, Steady: func() time.Duration { return time.Duration(clock.Now().UnixNano()) }})
+	lasting := r.topic("lasting", nil)
+	config := store.DefaultConfig()
+	config.ExpireAfterMs = 1000
+	var creations errgroup.Group
+	for i := range many {
+		creations.Go(func() error { _, err := r.CreateTopic(ctx, fmt.Sprint("t", i), 1, config); return err })
+		if i%1000 == 0 {
+			_ = creations.Wait() // the queue is limited; the last call reports errors
+		}
+	}
+	if err := errors.Join(creations.Wait(), r.Sweep(ctx)); err != nil {
+		t.Fatal(err)
+	}
+	r.restart(r.close) // so that the file has their rows
+	errBefore := r.Sweep(ctx)
+	clock.Add(time.Second)
+	commits := r.Stats().Commits
+	if err := errors.Join(errBefore, r.Sweep(ctx)); err != nil || r.Stats().Commits-commits > many/100 {
+		t.Fatalf("the expiry took %d commits: %v", r.Stats().Commits-commits, err)
+	}
+	r.must(plain(lasting, 10))
+	r.restart(r.close)
+	if left, err := r.Topics(ctx, "", 10); err != nil || len(left) != 1 {
+		t.Errorf("left are %+v, %v", left, err)
+	}
+	r.expect()
 }
 
 // listOnly hides the catalog of an engine.

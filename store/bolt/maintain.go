@@ -56,6 +56,7 @@ func (s *Store) sweep(ctx context.Context) error {
 	s.mu.RUnlock()
 	return errors.Join(errTopics, err, s.retain(ctx, parts), s.control(ctx, func(g *group) error {
 		s.reschedule(g.now)
+		s.shrinkIndexes()
 		if g.now-s.time.Last >= writeTimeEvery { // so that the next start knows how long the server was down
 			g.put(inMeta, keyClock, s.clock.row())
 		}

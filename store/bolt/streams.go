@@ -139,3 +139,16 @@ func (s *Store) deleteExpired(ctx context.Context) (err error) {
 	}
 	return err
 }
+
+// garbageByPartition sorts garbage by the uid that its keys begin with. After very many topics have expired, a start
+// would otherwise compare each of their rows with all garbage.
+func garbageByPartition(all []garbage) map[uint64][]garbage {
+	const uidLen = 8
+	byUID := map[uint64][]garbage{}
+	for _, g := range all {
+		if len(g.From) >= uidLen {
+			byUID[uidOf(g.From)] = append(byUID[uidOf(g.From)], g)
+		}
+	}
+	return byUID
+}

@@ -33,6 +33,25 @@ func testStreams(t *testing.T, f Factory) {
 			test(e)
 		})
 	}
+	t.Run("cluster", func(t *testing.T) { streamsInCluster(newEnv(t, f)) })
+}
+
+// streamsInCluster: a cluster says that it has no streams. Otherwise a topic would stay open or be kept in silence.
+func streamsInCluster(e *env) {
+	if _, ok := store.As[store.Clustered](e.engine); !ok {
+		e.t.Skip("the engine is no cluster")
+	}
+	p, config := e.topic(), store.DefaultsOf(e.engine)
+	e.refused(closing(plain(p, "last")), store.CodeUnsupported)
+	e.bounds(p, 0, 0)
+	expiring(&config)
+	_, err := e.CreateTopic(e.ctx, "expiring", 1, config)
+	e.coded("a topic that expires", err, store.CodeUnsupported)
+	_, err = e.UpdateTopic(e.ctx, p.Topic, func(t store.Topic) (store.Topic, error) {
+		t.Config.Label = "label"
+		return t, nil
+	})
+	e.coded("a label", err, store.CodeUnsupported)
 }
 
 func (e *env) streams() store.Streams {
