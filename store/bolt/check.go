@@ -109,6 +109,7 @@ func (c *checker) file() {
 
 // strays finds data of partitions that are in no topic, unless it is waiting to be deleted.
 func (c *checker) strays(tx *bbolt.Tx) error {
+	garbage := garbageByPartition(c.store.garbage)
 	for _, b := range ofPartition {
 		if b.of(tx) == nil {
 			continue // the store has an older format
@@ -116,7 +117,7 @@ func (c *checker) strays(tx *bbolt.Tx) error {
 		cur := b.of(tx).Cursor()
 		for k, _ := cur.First(); len(k) >= 8; {
 			uid := uidOf(k)
-			if c.store.partitions[uid] == nil && !discarded(c.store.garbage, b, k) {
+			if c.store.partitions[uid] == nil && !discarded(garbage[uid], b, k) {
 				c.report.problem("bucket %q holds data of partition uid %d, which is in no topic", bucketNames[b], uid)
 			}
 			if uid == math.MaxUint64 {

@@ -121,13 +121,14 @@ func (s *Store) load(tx *bbolt.Tx) error {
 	if err := s.loadKeys(tx); err != nil {
 		s.lose(inKeys, nil, err)
 	}
+	garbage := garbageByPartition(s.garbage)
 	for _, b := range []bucket{inMeta, inTopics, inPartitions, inSegments, inSnapshots, inOwners, inNames, inConsumers, inSettings, inErased} {
 		err := b.each(tx, func(k, v []byte) error {
 			row, err := unseal(k, v)
 			if err == nil {
 				err = s.applyRow(b, k, row)
 			}
-			if errors.Is(err, errStray) && (discarded(s.garbage, b, k) || len(s.damages) > 0) {
+			if errors.Is(err, errStray) && (discarded(garbage[uidOf(k)], b, k) || len(s.damages) > 0) {
 				return nil // it is waiting to be deleted, or its topic is damaged
 			}
 			if b == inMeta {

@@ -5,6 +5,7 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -32,6 +33,7 @@ type Engine struct {
 	mu        sync.Mutex
 	counts    store.Counts
 	producers cache[producer, outcomes]
+	inStreams cache[producer, outcomes] // see outcomesOf
 	refusals  cache[int64, []store.RefusedAppend]
 	troubles  map[store.Code]*cache[producer, store.Trouble]
 }
@@ -68,6 +70,7 @@ func New(e store.Engine, log *slog.Logger, file string) *Engine {
 	o := &Engine{
 		Engine: e, log: log, file: file, warnings: rate.NewLimiter(rate.Every(3*time.Second), 20), troubles: make(map[store.Code]*cache[producer, store.Trouble]),
 		producers: cache[producer, outcomes]{keep: countedProducers},
+		inStreams: cache[producer, outcomes]{keep: countedInStreams},
 		refusals:  cache[int64, []store.RefusedAppend]{keep: refusedProducers},
 	}
 	if file != "" {
@@ -147,7 +150,7 @@ func (e *Engine) closeGap(stored *store.Append) {
 // and in all of them.
 func (e *Engine) of(a *store.Append) [2]*outcomes {
 	id := a.Producer.ID
-	return [2]*outcomes{e.producers.touch(producer{a.Partition, id}), e.producers.touch(producer{id: id})}
+	return [2]*outcomes{e.outcomesOf(producer{a.Partition, id}, a), e.outcomesOf(producer{id: id}, a)}
 }
 
 // refused records a refusal by the append rule. Other refusals do not concern a single producer.
@@ -272,7 +275,7 @@ func (e *Engine) Counters(id int64, p *store.Partition) store.Counters {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if o := e.producers.get(key); o != nil {
+	if o := cmp.Or(e.producers.get(key), e.inStreams.get(key)); o != nil {
 		return o.Counters
 	}
 	return store.Counters{}
