@@ -36,7 +36,9 @@ func (s *Server) hook(h func(x *request.Exchange, r *http.Request, st store.Engi
 		if err == nil {
 			err = h(x, r, st, &hook)
 		}
-		if err == nil || x.Begun() || r.Context().Err() != nil {
+		// Cutting off a body ends the request's context too, but then it is not the sender that has given up.
+		gone := r.Context().Err() != nil && problem.CodeOf(err) != store.CodeOverloaded
+		if err == nil || x.Begun() || gone {
 			return err
 		}
 		p := problem.Answer(err, http.Header{})

@@ -203,3 +203,14 @@ func TestSlowBodiesDoNotBlockTheHooksOfOtherTopics(t *testing.T) {
 		}
 	}
 }
+
+func TestBodyThatIsCutOffIsARefusal(t *testing.T) {
+	t.Parallel()
+	e := floodedEnv(t, 1, 1000)
+	e.slowBody("a0", 10, 1)
+	e.server.SetSlowAfter(0)
+	e.until("it is listed", func() bool {
+		e.server.MakeRoom(100)
+		return len(as[openapi.Source](e.get("/topics/a0/source")).Refusals) == 1
+	})
+}

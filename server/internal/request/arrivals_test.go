@@ -1,6 +1,7 @@
 package request
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -34,7 +35,7 @@ func TestArrivalsTakeRoomFromTheTopicWithTheMost(t *testing.T) {
 		}
 	}
 	for name, b := range named {
-		if a.leave(b) != strings.Contains("a1 b1 g", name) {
+		if a.leave(b) != slices.Contains(cut, name) {
 			t.Errorf("%s is wrong about being cut off", name)
 		}
 	}
