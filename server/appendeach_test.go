@@ -1,11 +1,16 @@
 package server_test
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"net/http/httptest"
 	"slices"
+	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -185,4 +190,32 @@ func TestSourceSplitsAnArray(t *testing.T) {
 	if expires, _ := time.Parse(time.RFC3339, *got.KeyExpiresAt); *got.Offset != 1 || expires.Sub(stored) != 31*24*time.Hour {
 		t.Errorf("the id b is at %d until %v", *got.Offset, expires)
 	}
+}
+
+// BenchmarkEach appends requests of 500 new records of 100 bytes with a key each, without a network. An operation is one record.
+func BenchmarkEach(b *testing.B) {
+	const perRequest = 500
+	e := newBoltEnv(b)
+	e.topic("t")
+	line := `{"id":"000000000000","message":"` + strings.Repeat("x", 66) + "\"}\n"
+	var ids atomic.Int64
+	var senders sync.WaitGroup
+	for range 8 {
+		senders.Go(func() {
+			body := []byte(strings.Repeat(line, perRequest))
+			for first := ids.Add(perRequest); first <= int64(b.N); first = ids.Add(perRequest) {
+				for i := range perRequest {
+					strconv.AppendInt(body[:i*len(line)+len(`{"id":"`)], 1e11+first+int64(i), 10)
+				}
+				r, w := httptest.NewRequest("POST", eachID, bytes.NewReader(body)), httptest.NewRecorder()
+				r.Header.Set("Content-Type", "application/x-ndjson")
+				r.Host = "localhost"
+				if e.server.ServeHTTP(w, r); w.Code != 200 {
+					b.Error(w.Body)
+					return
+				}
+			}
+		})
+	}
+	senders.Wait()
 }

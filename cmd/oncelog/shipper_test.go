@@ -19,11 +19,13 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // TestSyslogNG runs the recipe of docs/shippers.md through a proxy that drops answers. More lines arrive while the
 // shipper waits to try again, so it repeats its lines in other batches. Some lines are equal.
 func TestSyslogNG(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	program, err := exec.LookPath("syslog-ng")
 	if err != nil && os.Getenv("ONCELOG_REQUIRE_SHIPPER") == "" {

@@ -42,6 +42,7 @@ func manyKeys(b *testing.B, r *rig, workers, keysPerUnit int, unit func(firstKey
 	b.Helper()
 	defer r.close()
 	var used atomic.Int64
+	filters := 0 // that a look-up tries, before the merger has caught up
 	useUpTo := func(keys int) (processor float64) {
 		before := processorTime()
 		var all sync.WaitGroup
@@ -56,6 +57,7 @@ func manyKeys(b *testing.B, r *rig, workers, keysPerUnit int, unit func(firstKey
 			})
 		}
 		all.Wait()
+		filters = max(filters, r.Slices().MostFilters)
 		r.tend()
 		return float64(processorTime() - before)
 	}
@@ -70,6 +72,7 @@ func manyKeys(b *testing.B, r *rig, workers, keysPerUnit int, unit func(firstKey
 	b.ReportMetric(float64(heap()-before)/float64(b.N), "memory-B/key")
 	b.ReportMetric(float64(pages)/float64(b.N), "disk-B/key")
 	b.ReportMetric(first*10/float64(b.N), "cpu-ns/key-at-first")
+	b.ReportMetric(float64(filters), "filters")
 	b.ReportMetric(last/first, "last/first")
 	b.ReportMetric((first+middle+last)/10/first, "all/first")
 }

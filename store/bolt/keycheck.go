@@ -51,13 +51,12 @@ func (o *sliceOrder) check(sl *slice, h *keyHash) error {
 	}
 	inOrder := o.slice != sl || bytes.Compare(o.last[:], h[:]) < 0
 	o.slice, o.last = sl, *h
-	var p probe
-	switch p.set(h); {
+	switch {
 	case !inOrder:
 		return errors.New("it is out of order")
 	case prefixOf(h, sl.prefix.depth) != sl.prefix:
 		return errors.New("its slice is for other hashes")
-	case !sl.mayHave(h, &p):
+	case sl.oldFilter == nil && !sl.filter.block(h).has(h), sl.oldFilter != nil && !sl.oldFilter.has(h):
 		return errors.New("the filter of its slice does not have it")
 	}
 	return nil

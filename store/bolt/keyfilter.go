@@ -8,46 +8,43 @@ type filter []byte
 
 const (
 	filterBits = 16 // for each key
-	blockWords = 8
-	blockLen   = blockWords * 8
+	blockLen   = 64
 )
+
+// filterBlock is eight words.
+type filterBlock [blockLen]byte
 
 func newFilter(keys int) filter { return make(filter, (keys*filterBits/8/blockLen+1)*blockLen) }
 
-// probe is what a key sets in any filter.
-type probe struct {
-	block uint64 // as a fraction of 2^32
-	bits  [blockWords]uint64
+// block returns the block of a key. Neither that nor the bits in it depend on the first two bytes of the hash, which the
+// keys of a slice partly share.
+func (f filter) block(h *keyHash) *filterBlock {
+	n := uint64(binary.BigEndian.Uint32(h[8:])) * uint64(len(f)/blockLen) >> 32
+	return (*filterBlock)(f[n*blockLen:])
 }
 
-// set makes it the probe of a hash. It does not use the first two bytes, which the keys of a slice partly share.
-func (p *probe) set(h *keyHash) {
-	p.block = uint64(binary.BigEndian.Uint32(h[8:]))
+func (b *filterBlock) add(h *keyHash) {
 	bits := binary.BigEndian.Uint64(h[:])
-	for i := range p.bits {
-		p.bits[i] = 1 << (bits & 63)
-		bits >>= 6
+	for word := 0; word < blockLen; word, bits = word+8, bits>>6 {
+		b[word+int(bits>>3&7)] |= 1 << (bits & 7)
 	}
 }
 
-func (f filter) block(p *probe) *[blockLen]byte {
-	return (*[blockLen]byte)(f[p.block*uint64(len(f)/blockLen)>>32*blockLen:])
+// has does not stop at the first missing bit, because the processor could not predict where that is.
+func (b *filterBlock) has(h *keyHash) bool {
+	bits := binary.BigEndian.Uint64(h[:])
+	word := func(n int) uint64 { return binary.LittleEndian.Uint64(b[8*n:]) >> (bits >> (6 * n) & 63) }
+	return word(0)&word(1)&word(2)&word(3)&word(4)&word(5)&word(6)&word(7)&1 == 1
 }
 
-func (f filter) add(p *probe) {
-	block := f.block(p)
-	for i, bit := range &p.bits {
-		binary.LittleEndian.PutUint64(block[i*8:], binary.LittleEndian.Uint64(block[i*8:])|bit)
+// fetch brings blocks into the processor's cache. It has a result and is not inlined, or the compiler would drop the reads.
+//
+//go:noinline
+func fetch(blocks []*filterBlock) (sum byte) {
+	for _, b := range blocks {
+		sum += b[0]
 	}
-}
-
-// has does not stop at the first missing bit. Without that branch, the processor waits for several filters at once.
-func (f filter) has(p *probe) bool {
-	b, word := f.block(p), binary.LittleEndian
-	return p.bits[0]&^word.Uint64(b[0:])|p.bits[1]&^word.Uint64(b[8:])|
-		p.bits[2]&^word.Uint64(b[16:])|p.bits[3]&^word.Uint64(b[24:])|
-		p.bits[4]&^word.Uint64(b[32:])|p.bits[5]&^word.Uint64(b[40:])|
-		p.bits[6]&^word.Uint64(b[48:])|p.bits[7]&^word.Uint64(b[56:]) == 0
+	return sum
 }
 
 // oldFilter is the plain Bloom filter of a slice of format 1 or 2.

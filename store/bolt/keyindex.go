@@ -80,6 +80,7 @@ func (k *keyIndex) inMemory(h keyHash) []byte {
 // add adds a key, which the next checkpoint writes.
 func (k *keyIndex) add(to *pending, h keyHash, entry []byte) {
 	k.recent.add(h, entry)
+	to.bytes += int64(len(entry) / hashLen * tableKeyBytes) // so that a slow disk cannot let the table grow without end
 	if !fitsRow(to.keys, entry) {
 		k.endRow(to)
 	}
@@ -118,7 +119,8 @@ func (s *Store) flushKeys(c *pending) *keyFlush {
 	for ; k.first < k.next; k.first++ {
 		c.note(inKeys, keysKey(keysRecent, k.first), nil)
 	}
-	k.flushing, k.recent = &keyFlush{keys: k.recent, writer: s.newSliceWriter(0)}, keyTable{}
+	k.flushing = &keyFlush{keys: k.recent, writer: s.newSliceWriter(0)}
+	k.recent = keyTable{expected: min(len(k.recent.keys), s.opts.sliceBytes/tableKeyBytes)}
 	return k.flushing
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"log/slog"
+	"math"
 	"slices"
 	"sync/atomic"
 
@@ -68,7 +69,9 @@ func (s *Store) dropSlices() error {
 	}
 	for m := &k.merger; len(m.retired) > 0; {
 		some := m.retired[:min(len(m.retired), fanOut)]
-		if err := s.deleteSlices(some); err != nil {
+		if err := s.deleteSlices(some); errors.Is(err, boltfile.ErrUnreadable) {
+			s.log.Error("old idempotency keys stay in the file, because a page is damaged; oncelog check tells more", slog.Any("error", err))
+		} else if err != nil {
 			return err
 		}
 		m.retired = slices.Delete(m.retired, 0, len(some))
@@ -89,7 +92,7 @@ func (k *keyIndex) replace(old, fresh []*slice) {
 }
 
 func (s *Store) deleteSlices(all []*slice) error {
-	return s.update(func(tx *bbolt.Tx) error {
+	return s.transact(func(tx *bbolt.Tx) error {
 		for _, sl := range all {
 			if err := sl.delete(tx); err != nil {
 				return err
@@ -186,7 +189,7 @@ func (s *Store) writeMerged(m *merge) (written []*slice, err error) {
 			return written, err
 		}
 		made, rows := w.finish()
-		err = s.update(func(tx *bbolt.Tx) error {
+		err = s.transact(func(tx *bbolt.Tx) error {
 			inKeys.of(tx).FillPercent = full
 			return putRows(tx, rows)
 		})
@@ -230,9 +233,13 @@ func (m *merge) read(tx *bbolt.Tx, from *keyHash, w *sliceWriter, mostBytes int6
 // lowest returns the cursor with the lowest hash, and among those the one with the newest entry. It returns nil if all
 // are at their ends.
 func lowest(cursors []sliceCursor) (best *sliceCursor) {
+	least := uint64(math.MaxUint64)
+	for i := range cursors { // without branches, which the processor could not predict
+		least = min(least, cursors[i].order)
+	}
 	for i := range cursors {
 		c := &cursors[i]
-		if c.entry == nil {
+		if c.order != least || c.entry == nil {
 			continue
 		}
 		if best == nil {

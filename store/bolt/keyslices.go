@@ -3,6 +3,7 @@ package bolt
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 	"math/bits"
 	"slices"
 	"sync/atomic"
@@ -34,14 +35,6 @@ const (
 
 	sliceRowKeyLen = 1 + 8 + 1 + hashLen // the longest
 )
-
-// mayHave reports whether the filter has a key. p is its probe.
-func (sl *slice) mayHave(h *keyHash, p *probe) bool {
-	if sl.oldFilter != nil {
-		return sl.oldFilter.has(h)
-	}
-	return sl.filter.has(p)
-}
 
 // keyRows returns what precedes the first hash in the rows that have the slice's keys.
 func (sl *slice) keyRows() []byte {
@@ -91,8 +84,8 @@ type sliceWriter struct {
 // sliceDraft is a slice that is not complete.
 type sliceDraft struct {
 	*slice
-	hashes []keyHash
-	rows   []row
+	count int // of its keys
+	rows  []row
 }
 
 // newSliceWriter returns a writer of slices for a level of the trie.
@@ -117,7 +110,7 @@ func (w *sliceWriter) add(h *keyHash, entry []byte) {
 	}
 	last := &d.rows[len(d.rows)-1]
 	last.value = appendKey(last.value, *h, entry)
-	d.hashes = append(d.hashes, *h)
+	d.count++
 	d.latest, d.ttl = max(d.latest, e.at), max(d.ttl, e.ttl)
 	d.bytes += int64(hashLen + len(entry))
 	w.bytes += hashLen + len(entry)
@@ -125,15 +118,13 @@ func (w *sliceWriter) add(h *keyHash, entry []byte) {
 
 // finish returns the slices and their rows.
 func (w *sliceWriter) finish() (made []*slice, rows []row) {
-	var p probe
 	for _, d := range w.byClass {
 		if d == nil {
 			continue
 		}
-		d.filter = newFilter(len(d.hashes))
-		for i := range d.hashes {
-			p.set(&d.hashes[i])
-			d.filter.add(&p)
+		d.filter = newFilter(d.count)
+		for _, r := range d.rows {
+			_ = eachKey(r.value, func(h keyHash, _ []byte) { d.filter.block(&h).add(&h) }) // add has encoded them
 		}
 		made, rows = append(made, d.slice), slices.Concat(rows, d.description(), d.rows)
 	}
@@ -163,6 +154,7 @@ func (sl *slice) filterKey(at int) []byte {
 type sliceCursor struct {
 	hash  *keyHash
 	entry []byte // nil after the last key
+	order uint64 // the first half of the hash; the highest number after the last key
 
 	rows   *bbolt.Cursor
 	prefix []byte // of the slice's rows
@@ -185,7 +177,7 @@ func (c *sliceCursor) seek(sl *slice, h *keyHash) error {
 
 // enter moves to the first key of a row.
 func (c *sliceCursor) enter(k, v []byte) error {
-	c.entry = nil
+	c.entry, c.order = nil, math.MaxUint64
 	if !bytes.HasPrefix(k, c.prefix) {
 		return nil
 	}
@@ -205,6 +197,6 @@ func (c *sliceCursor) next() error {
 	if c.rest.failed {
 		return errRow
 	}
-	c.hash, c.entry = (*keyHash)(h), entry
+	c.hash, c.entry, c.order = (*keyHash)(h), entry, binary.BigEndian.Uint64(h)
 	return nil
 }

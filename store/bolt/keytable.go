@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"iter"
+	"math/bits"
 	"slices"
 )
 
@@ -16,8 +17,12 @@ type keyTable struct {
 	bytes       int    // about how many the keys take in a slice
 	firstExpiry int64  // no key expires before this arrival time
 
-	scratch keyEntry
+	expected int // how many keys there may be in the end; growing a map takes as long as filling it
+	scratch  keyEntry
 }
+
+// tableKeyBytes is about how much memory a key takes in a table.
+const tableKeyBytes = 32
 
 // tableKey says where the entry of a key is.
 type tableKey struct {
@@ -32,7 +37,7 @@ func (t *keyTable) add(h keyHash, entry []byte) {
 		return
 	}
 	if t.keys == nil {
-		t.keys = map[keyHash]tableKey{}
+		t.keys = make(map[keyHash]tableKey, t.expected)
 	}
 	if len(t.keys) == 0 || e.at+e.ttl < t.firstExpiry {
 		t.firstExpiry = e.at + e.ttl
@@ -92,16 +97,29 @@ func (t *keyTable) sorted() iter.Seq2[keyHash, []byte] {
 		hash keyHash
 		key  tableKey
 	}
+	// Hashes are spread evenly, so distributing them by their first bits leaves little to sort.
+	shift := 32 - bits.Len(uint(len(t.keys)/4))
+	bucket := func(h *keyHash) uint32 { return binary.BigEndian.Uint32(h[:]) >> shift }
 	return func(yield func(keyHash, []byte) bool) {
-		items := make([]item, 0, len(t.keys))
-		for h, key := range t.keys {
-			items = append(items, item{h, key})
+		items, next := make([]item, len(t.keys)), make([]int32, 1<<(32-shift)+1)
+		for h := range t.keys {
+			next[bucket(&h)+1]++
 		}
-		slices.SortFunc(items, func(a, b item) int { return compareHashes(&a.hash, &b.hash) })
+		for i := 1; i < len(next); i++ {
+			next[i] += next[i-1]
+		}
+		for h, key := range t.keys {
+			items[next[bucket(&h)]] = item{h, key}
+			next[bucket(&h)]++
+		}
 		var entry []byte
-		for _, it := range items {
-			if entry = t.appendEntry(entry[:0], it.key); !yield(it.hash, entry) {
-				return
+		var start int32
+		for _, end := range next[:len(next)-1] {
+			slices.SortFunc(items[start:end], func(a, b item) int { return compareHashes(&a.hash, &b.hash) })
+			for ; start < end; start++ {
+				if entry = t.appendEntry(entry[:0], items[start].key); !yield(items[start].hash, entry) {
+					return
+				}
 			}
 		}
 	}

@@ -78,25 +78,46 @@ type match struct {
 }
 
 // matches tries keys against the slices on their paths that have something from later than a number of flushes.
+//
+// Filters are too large for the processor's caches. So it first collects the blocks for some keys, and has them fetched
+// all at once, which takes little longer than waiting for one.
 func (t *sliceTrie) matches(hashes []keyHash, after uint64) (out []match) {
 	if after >= t.flushes {
 		return nil
 	}
-	var p probe
+	const atOnce = 64
+	tries, blocks := make([]match, 0, 2*atOnce), make([]*filterBlock, 0, 2*atOnce)
 	for i := range hashes {
 		h := &hashes[i]
-		p.set(h)
-		for node, depth := &t.root, 1; ; depth++ {
+		for node, depth := &t.root, 1; node != nil; node, depth = node.child(h, depth), depth+1 {
 			for _, sl := range node.slices {
-				if sl.flush > after && sl.mayHave(h, &p) {
+				switch {
+				case sl.flush <= after:
+				case sl.oldFilter == nil:
+					tries, blocks = append(tries, match{i, sl}), append(blocks, sl.filter.block(h))
+				case sl.oldFilter.has(h):
 					out = append(out, match{i, sl})
 				}
 			}
-			if node.children == nil {
-				break
-			}
-			node = &node.children[prefixOf(h, depth).bits%fanOut]
 		}
+		if len(tries) < atOnce && i < len(hashes)-1 {
+			continue
+		}
+		fetch(blocks)
+		for n, try := range tries {
+			if blocks[n].has(&hashes[try.key]) {
+				out = append(out, try)
+			}
+		}
+		tries, blocks = tries[:0], blocks[:0]
 	}
 	return out
+}
+
+// child returns the node at a depth on the path of a hash, or nil. n is the one before it.
+func (n *trieNode) child(h *keyHash, depth int) *trieNode {
+	if n.children == nil {
+		return nil
+	}
+	return &n.children[prefixOf(h, depth).bits%fanOut]
 }

@@ -140,9 +140,6 @@ func BinaryBatch(body []byte) (batch.Batch, error) {
 	return b, cmp.Or(err, l.err())
 }
 
-// typeJSON is the type of a line of NDJSON, and of an element of an array.
-var typeJSON = place.Type{Field: MediaJSON, Media: MediaJSON}
-
 // BodyBatch makes a batch of a body that a sender has written, which is empty for NDJSON without lines. Each record is rec
 // with a value. The digest leaves out the headers, which may change between attempts. If a record is only beyond a
 // limit, the batch is returned with the error.
@@ -167,7 +164,7 @@ func BodyBatch(body []byte, t place.Type, rec batch.Record) (batch.Batch, error)
 		err = byLine(d.eachLine(func() error {
 			_, err := d.raw()
 			if err = cmp.Or(roomForRecord(d.builder.Len()), err); err == nil {
-				place.SetValue(&rec, typeJSON, d.text)
+				place.SetJSON(&rec, d.text)
 				add()
 			}
 			return err

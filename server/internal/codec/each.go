@@ -15,7 +15,7 @@ type KeyedRecords struct {
 	Values [][]byte // parts of the body
 	Keys   []string
 
-	valueType place.Type
+	bodyType *place.Type // set if the whole body is the only record
 }
 
 // SplitKeyed finds the records of a body: the lines of NDJSON, the elements of a JSON array, or else the whole body,
@@ -23,7 +23,7 @@ type KeyedRecords struct {
 func SplitKeyed(body []byte, t place.Type, keyOf func(record []byte) (string, error)) (KeyedRecords, error) {
 	d := newDecoder(body)
 	defer d.release()
-	k := KeyedRecords{valueType: typeJSON}
+	var k KeyedRecords
 	add := func(value, record []byte) error {
 		if err := roomForRecord(len(k.Keys)); err != nil {
 			return err
@@ -36,6 +36,8 @@ func SplitKeyed(body []byte, t place.Type, keyOf func(record []byte) (string, er
 	switch {
 	case err != nil:
 	case t.Media == MediaNDJSON:
+		n := CountLines(text)
+		k.Values, k.Keys = make([][]byte, 0, n), make([]string, 0, n)
 		err = byLine(d.eachLine(func() error {
 			if _, err := d.raw(); err != nil {
 				return err
@@ -50,7 +52,7 @@ func SplitKeyed(body []byte, t place.Type, keyOf func(record []byte) (string, er
 	case bytes.TrimLeft(text, space)[0] == '[':
 		err = d.eachElement(text, add)
 	default:
-		k.valueType = t
+		k.bodyType = &t
 		if err = d.checkSyntax(); err == nil {
 			err = keyProblem(add(body, bytes.TrimRight(text, "\r\n")), "", "record 1")
 		}
@@ -113,7 +115,11 @@ func (k *KeyedRecords) Batch(describe func(i int, rec *batch.Record)) (batch.Bat
 	rec := batch.Record{Timestamp: batch.NoTimestamp}
 	for i, value := range k.Values {
 		describe(i, &rec)
-		place.SetValue(&rec, k.valueType, value)
+		if k.bodyType != nil {
+			place.SetValue(&rec, *k.bodyType, value)
+		} else {
+			place.SetJSON(&rec, value)
+		}
 		if i == 0 {
 			d.limiter.record(&rec, nameIn("key"))
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
 )
 
@@ -79,6 +80,14 @@ func SetValue(rec *batch.Record, t Type, body []byte) {
 		rec.ValueForm = batch.FormText
 	default:
 		rec.ValueForm = batch.FormBytes
+	}
+}
+
+// SetJSON is SetValue for a text that is known to have the syntax of JSON.
+func SetJSON(rec *batch.Record, text []byte) {
+	rec.Value, rec.ValueForm, rec.ContentType = text, batch.FormJSON, ""
+	if !Strict(text) || store.TooDeep(text) {
+		rec.ValueForm, rec.ContentType = batch.FormRaw, MediaJSON
 	}
 }
 

@@ -119,7 +119,9 @@ func digest(body []byte) string {
 }
 
 func (p Place) inJSON(text []byte) (string, jsontext.Kind, error) {
-	v, err := valueAt(text, jsontext.Pointer(p.Name))
+	f := finders.Get().(*finder) //nolint:errcheck,forcetypeassert // nothing else is put there
+	defer f.release()
+	v, err := f.valueAt(text, jsontext.Pointer(p.Name))
 	switch kind := v.Kind(); {
 	case err != nil:
 		return "", 0, &Error{p, "cannot be found: the body is not valid JSON"}
@@ -132,41 +134,11 @@ func (p Place) inJSON(text []byte) (string, jsontext.Kind, error) {
 	case kind != '"':
 		return string(v), kind, nil
 	}
-	unquoted, err := jsontext.AppendUnquote(nil, v)
+	unquoted, err := unquote(v)
 	if err != nil { // replacement characters would make different strings equal
 		unquoted = v
 	}
 	return string(unquoted), '"', nil
-}
-
-// valueAt returns the value at a pointer in a JSON text, or nil if there is none.
-func valueAt(text []byte, at jsontext.Pointer) (jsontext.Value, error) {
-	dec := jsontext.NewDecoder(bytes.NewBuffer(text), Lenient)
-	for want := range at.Tokens() {
-		array := dec.PeekKind() == '['
-		if !array && dec.PeekKind() != '{' {
-			return nil, nil
-		}
-		_, err := dec.ReadToken()
-		for i := 0; ; i++ {
-			if k := dec.PeekKind(); err != nil || k == ']' || k == '}' {
-				return nil, err
-			}
-			name := strconv.Itoa(i)
-			if !array {
-				var t jsontext.Token
-				if t, err = dec.ReadToken(); err != nil {
-					return nil, err
-				}
-				name = t.String()
-			}
-			if name == want {
-				break
-			}
-			err = dec.SkipValue()
-		}
-	}
-	return dec.ReadValue()
 }
 
 // fields returns up to two values of a form's field. It skips other fields, even malformed ones.
@@ -213,8 +185,8 @@ func unescape(escaped []byte) string {
 // their quoted texts, such as ["/shop","17"], so that different parts never make the same key. The error is
 // an [*Error].
 func Key(places []Place, h http.Header, body []byte) (string, error) {
-	texts := make([]string, len(places))
-	for i, p := range places {
+	var texts []string
+	for _, p := range places {
 		text, kind, err := p.find(h, body)
 		if p.Kind == Header {
 			text = Unquote(text)
@@ -229,7 +201,7 @@ func Key(places []Place, h http.Header, body []byte) (string, error) {
 		case len(places) == 1:
 			return Shorten(text), nil
 		}
-		texts[i] = strconv.QuoteToASCII(text) // Quote would depend on the version of Unicode
+		texts = append(texts, strconv.QuoteToASCII(text)) // Quote would depend on the version of Unicode
 	}
 	return Shorten("[" + strings.Join(texts, ",") + "]"), nil
 }

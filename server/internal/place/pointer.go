@@ -1,0 +1,67 @@
+package place
+
+import (
+	"bytes"
+	"strconv"
+	"sync"
+	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+// finder finds values in JSON texts. It is reused, because one request may have thousands.
+type finder struct {
+	source  bytes.Buffer
+	decoder jsontext.Decoder
+}
+
+var finders = sync.Pool{New: func() any { return new(finder) }}
+
+// release returns the finder for reuse, unless it would keep a large text in memory.
+func (f *finder) release() {
+	const most = 1 << 20
+	if f.source.Cap() <= most {
+		finders.Put(f)
+	}
+}
+
+// valueAt returns the value at a pointer in a JSON text, or nil if there is none.
+func (f *finder) valueAt(text []byte, at jsontext.Pointer) (jsontext.Value, error) {
+	dec := &f.decoder
+	f.source = *bytes.NewBuffer(text)
+	dec.Reset(&f.source, Lenient)
+	for want := range at.Tokens() {
+		array := dec.PeekKind() == '['
+		if !array && dec.PeekKind() != '{' {
+			return nil, nil
+		}
+		_, err := dec.ReadToken()
+		for i := 0; ; i++ {
+			if k := dec.PeekKind(); err != nil || k == ']' || k == '}' {
+				return nil, err
+			}
+			if array && strconv.Itoa(i) == want {
+				break
+			}
+			if !array {
+				quoted, err := dec.ReadValue()
+				if err != nil {
+					return nil, err
+				}
+				if name, _ := unquote(quoted); string(name) == want {
+					break
+				}
+			}
+			err = dec.SkipValue()
+		}
+	}
+	return dec.ReadValue()
+}
+
+// unquote returns the text of a JSON string. It fails if that needs replacement characters.
+func unquote(quoted []byte) ([]byte, error) {
+	if bytes.IndexByte(quoted, '\\') < 0 && utf8.Valid(quoted) {
+		return quoted[1 : len(quoted)-1], nil
+	}
+	return jsontext.AppendUnquote(nil, quoted)
+}

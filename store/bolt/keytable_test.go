@@ -1,0 +1,58 @@
+package bolt
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"slices"
+	"strconv"
+	"testing"
+)
+
+// FuzzKeyEntry: whatever entry a table takes, each of its keys comes out in order, with an entry of its own record.
+func FuzzKeyEntry(f *testing.F) {
+	following := sha256.Sum256(nil)
+	f.Add((&keyEntry{at: 1, ttl: 2, ranges: []keyRange{{3, 4, 5}, {6, 7, 8}}}).append(nil))
+	f.Add((&keyEntry{at: 1, ttl: 2, ranges: []keyRange{{300, 127, 1}}, ofRecord: true, following: following[:]}).append(nil))
+	f.Fuzz(func(t *testing.T, entry []byte) {
+		var table keyTable
+		var all keyEntry
+		table.add(keyHash{}, entry)
+		if all.decode(entry) != nil {
+			return
+		}
+		hashes := slices.Concat(make([]byte, hashLen), all.following)
+		var last []byte
+		for h, own := range table.sorted() {
+			var e keyEntry
+			if e.decode(own) != nil { // its offset is beyond the highest
+				continue
+			}
+			nth := e.ranges[0].offset - all.ranges[0].offset
+			if bytes.Compare(last, h[:]) >= 0 || e.at != all.at || e.ttl != all.ttl || len(e.following) > 0 || keyHash(hashes[nth*hashLen:]) != h {
+				t.Errorf("after %x, %x has %+v", last, h, e)
+			}
+			last = h[:]
+		}
+	})
+}
+
+// TestFilter: it has all of its keys, and few others.
+func TestFilter(t *testing.T) {
+	t.Parallel()
+	const keys = 20_000
+	f, scope, others := newFilter(keys), newKeyScope("", "topic"), 0
+	for n := range 2 * keys {
+		h := scope.hash(strconv.Itoa(n))
+		switch block := f.block(&h); {
+		case n < keys:
+			if block.add(&h); !block.has(&h) {
+				t.Fatalf("it lacks key %d", n)
+			}
+		case block.has(&h):
+			others++
+		}
+	}
+	if others > keys/500 {
+		t.Errorf("%d of %d other keys pass", others, keys)
+	}
+}
