@@ -17,6 +17,10 @@ const (
 	leastLog = 64 << 20
 	baseAge  = 30 * 24 * time.Hour
 
+	// After an erasure, a base is due when the newest is older than this and than Options.Keep. So erased records leave
+	// the bucket within twice that time, and many erasures share a base.
+	erasureBaseAge = 30 * time.Second
+
 	// A base is overdue if it has been due for overdueAfter, and for the time that its size takes at a modest rate.
 	overdueAfter          = 20 * time.Second
 	overdueBytesPerSecond = 4 << 20
@@ -44,9 +48,7 @@ func (u *upkeep) keepBases(ctx context.Context) {
 				listed = time.Now()
 			}
 		}
-		last, due := u.lastObject(), false
-		u.update(func() { due = u.baseIsDue(last) })
-		if err == nil && due {
+		if err == nil && u.baseIsDue() {
 			err = u.uploadBase(ctx)
 		}
 		if store.CodeOf(err) == store.CodeOverloaded {
@@ -79,18 +81,36 @@ func (u *upkeep) findNewestBase(ctx context.Context) error {
 	return nil
 }
 
-// baseIsDue is called under Server.mu, with the last object of the log.
-func (u *upkeep) baseIsDue(last *object) bool {
-	b := u.newest
+func (u *upkeep) baseIsDue() bool {
+	var b *newestBase
+	u.update(func() { b = u.newest })
 	if b == nil || !b.known() {
 		return true
 	}
-	return last.LogSize-b.head.LogSize >= cmp.Or(u.opts.baseAfter, max(b.size, leastLog)) || last.time().Sub(b.head.time()) >= baseAge
+	last := u.lastObject()
+	age := last.time().Sub(b.head.time())
+	return last.LogSize-b.head.LogSize >= cmp.Or(u.opts.baseAfter, max(b.size, leastLog)) || age >= baseAge ||
+		age >= max(u.opts.Keep, erasureBaseAge) && !b.head.time().After(u.pastErasure())
 }
 
-// overdue fails if a base has been due for too long. It is called like baseIsDue.
-func (u *upkeep) overdue(last *object) error {
-	if !u.baseIsDue(last) {
+// pastErasure returns a time after which slots are written later than the one with the last erasure. A base's own slot
+// stays in the bucket, so it must not be that one, which may also have the records.
+func (u *upkeep) pastErasure() time.Time {
+	return u.store.ErasedAt().Add(u.opts.Every + time.Second)
+}
+
+// awaitSlotPastErasure waits until a new base would count as free of the erased records, which takes at most a heartbeat.
+// It does not rely on that, because the clock may have been set back.
+func (u *upkeep) awaitSlotPastErasure(ctx context.Context) {
+	past := u.pastErasure()
+	ctx, cancel := context.WithTimeout(ctx, 2*(u.opts.Every+heartbeat))
+	defer cancel()
+	u.rounds.await(ctx, func() bool { return u.rounds.last.time().After(past) }) //nolint:errcheck // then another base follows
+}
+
+// overdue is told whether a base is due, and fails if it has been for too long. The caller holds Server.mu.
+func (u *upkeep) overdue(due bool) error {
+	if !due {
 		u.dueSince = time.Time{}
 		return nil
 	}
@@ -106,8 +126,9 @@ func (u *upkeep) overdue(last *object) error {
 }
 
 func (u *upkeep) uploadBase(ctx context.Context) error {
-	start := time.Now()
 	u.setBaseStep("the store is still being copied")
+	u.awaitSlotPastErasure(ctx)
+	start := time.Now()
 	b, err := u.store.Base(ctx)
 	if err != nil {
 		return fmt.Errorf("make a base: %w", err)

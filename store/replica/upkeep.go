@@ -112,12 +112,12 @@ func (u *upkeep) report(ctx context.Context, result *error, err error) {
 
 // publish brings the status up to date. It does not depend on the work that it describes, which may hang.
 func (u *upkeep) publish() {
-	last := u.lastObject()
+	due := u.baseIsDue()
 	u.update(func() {
 		if u.status.BaseError = ""; u.newest != nil && u.newest.known() {
 			u.status.BaseAt = u.newest.head.time()
 		}
-		if err := cmp.Or(u.baseFailure, u.overdue(last), u.cleanUpFailure); err != nil {
+		if err := cmp.Or(u.baseFailure, u.overdue(due), u.cleanUpFailure); err != nil {
 			u.status.BaseError = err.Error()
 		}
 	})
