@@ -293,7 +293,7 @@ func TestProbeRacesMoreThanOnce(t *testing.T) {
 	t.Parallel()
 	var refused atomic.Int64
 	rarelyBoth := func(_ context.Context, _ bucket.Request, do func() error) error {
-		if err := do(); !errors.Is(err, bucket.ErrExists) || refused.Add(1) != 20*(racers-1) {
+		if err := do(); !errors.Is(err, bucket.ErrExists) || refused.Add(1) != 15*(racers-1) {
 			return err
 		}
 		return nil

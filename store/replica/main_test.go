@@ -1,9 +1,14 @@
 package replica
 
 import (
+	"context"
+	"errors"
 	"os"
+	"strings"
 	"testing"
 
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt"
 	"github.com/oncelog/oncelog/store/storetest"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
@@ -12,5 +17,27 @@ func TestMain(m *testing.M) {
 	storetest.InMemory()
 	// Each case of a property test makes a bucket and loads a base. The command line can ask for more.
 	testrun.Default("rapid.checks", testrun.Size(3, 20))
+	if err := packOnce(context.Background()); err != nil {
+		panic(err)
+	}
 	os.Exit(m.Run())
+}
+
+// packOnce packs a record and reads it. All stores share an encoder and a decoder for that, which are made at their first
+// use and have channels. If a test on a simulated clock made them, no other test could use them.
+func packOnce(ctx context.Context) error {
+	dir, err := os.MkdirTemp("", "oncelog-pack-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir) //nolint:errcheck // it has nothing of value
+	s, err := bolt.Open(dir, bolt.Options{DiskReserve: -1})
+	if err != nil {
+		return err
+	}
+	_, errTopic := s.CreateTopic(ctx, events.Topic, 1, store.DefaultConfig())
+	_, errAppend := storetest.Append(ctx, s, "", store.Append{Partition: events, Batch: storetest.Texts(strings.Repeat("x", 1<<19))})
+	errTidy := s.Tidy(ctx)
+	_, errRead := values(ctx, s, 0)
+	return errors.Join(errTopic, errAppend, errTidy, errRead, s.Close())
 }

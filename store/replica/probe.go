@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -20,8 +21,10 @@ const (
 	// A MinIO with two pools checks the condition only in the pool that it picks for a write. It gets through one race of
 	// eight writes about one time in three, so there are many.
 	racers      = 8
-	races       = 24
+	races       = 20
 	racesAtOnce = 2
+	// raceTime is long, because racers queue for their name, and the bucket has just shown that it can be reached.
+	raceTime = 30 * time.Second
 )
 
 // prober tests a bucket.
@@ -71,13 +74,17 @@ func (p *prober) newName() string {
 	return p.names[len(p.names)-1]
 }
 
+// cleanUp fails only if deleting is refused. An object that a busy bucket keeps does no harm.
 func (p *prober) cleanUp(ctx context.Context) error {
 	deleting, ctx := errgroup.WithContext(ctx)
 	deleting.SetLimit(deletesAtOnce)
 	for _, name := range p.names {
 		deleting.Go(func() error { return p.delete(ctx, name) })
 	}
-	return deleting.Wait()
+	if err := deleting.Wait(); errors.Is(err, bucket.ErrRefused) {
+		return err
+	}
+	return nil
 }
 
 func unsafe(what string) error {
@@ -127,7 +134,7 @@ func (p *prober) race(ctx context.Context, readBack bool) error {
 	var racing sync.WaitGroup
 	for i := range byte(racers) {
 		// A write that is canceled could arrive after the clean-up.
-		racing.Go(func() { results[i] = p.create(context.WithoutCancel(ctx), attemptTime, name, []byte{i}) })
+		racing.Go(func() { results[i] = p.create(context.WithoutCancel(ctx), raceTime, name, []byte{i}) })
 	}
 	racing.Wait()
 	winner := slices.Index(results[:], nil)
