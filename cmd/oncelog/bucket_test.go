@@ -4,11 +4,15 @@ import (
 	"bytes"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // Mistakes are found before anything is sent or written.
@@ -37,6 +41,26 @@ func TestBucketUsage(t *testing.T) {
 	}
 	exitsWith(t, exitFailure, "there is no store", "bucket", "leave", data)
 	isMissing(t, data)
+}
+
+func TestExpiredKeyIsNamedAndRenewed(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	s3 := newStoreInMockS3(t)
+	g := newGateway(t, s3.serving()...)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	s3.setRefusal(func(r *http.Request) (int, string) {
+		if strings.Contains(r.Header.Get("Authorization"), "=first/") {
+			return http.StatusBadRequest, "ExpiredToken"
+		}
+		return 0, ""
+	})
+	awaitAnswer(t, g.url+"/readyz", "the credentials for the bucket have expired")
+	if err := os.Rename(credentialsFile(t, "second", "secret"), s3.credentials); err != nil {
+		t.Fatal(err)
+	}
+	awaitAnswer(t, g.url+"/readyz", "200 ")
+	appendOnce(t, g, "one", 0, false)
 }
 
 func TestBucketCompose(t *testing.T) {

@@ -140,7 +140,7 @@ func TestFrozenBucketRevealsNothing(t *testing.T) {
 		synctest.Wait()
 		for name, call := range calls {
 			// Those that wait for a checkpoint have not come back to the gate.
-			inside := (name == "Backup" || strings.Contains(name, "Snapshot")) && errors.Is(started[name].err, context.DeadlineExceeded)
+			inside := (name == "Backup" || name == "Tidy" || strings.Contains(name, "Snapshot")) && errors.Is(started[name].err, context.DeadlineExceeded)
 			if !closed(started[name].done) || !inside && store.CodeOf(started[name].err) != store.CodeCommitTimeout {
 				t.Errorf("%s was held, and has returned %v", name, started[name].err)
 			}
@@ -319,6 +319,7 @@ func TestRoundsAreShared(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		var puts atomic.Int64
 		n := w.writer()
+		time.Sleep(30 * time.Second) // the store tidies after its start, which writes a few groups
 		n.use(func(_ context.Context, r bucket.Request, do func() error) error {
 			if r.Method == "Create" {
 				puts.Add(1)
