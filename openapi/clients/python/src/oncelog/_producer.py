@@ -47,12 +47,21 @@ class Outcome(Future[Ack]):
         return super().result()
 
     def exception(self, timeout: float | None = None) -> BaseException | None:
-        self.awaited = True
-        try:
+        with _awaiting([self]):
             return super().exception(timeout)
-        except BaseException:  # the time is up, or Ctrl-C
-            self.awaited = False
-            raise
+
+
+@contextmanager
+def _awaiting(outcomes: list[Outcome]) -> Iterator[None]:
+    """Marks records as awaited, unless the block's wait ends early, as by a timeout or Ctrl-C."""
+    try:
+        for outcome in outcomes:
+            outcome.awaited = True
+        yield
+    except BaseException:
+        for outcome in outcomes:
+            outcome.awaited = False
+        raise
 
 
 class _Sent(NamedTuple):
@@ -138,18 +147,12 @@ class Producer:
     def flush(self, topic: str | None = None) -> None:
         """Waits until the records sent so far, or those of one topic, are on disk. Raises the first new error."""
         outcomes = self._outcomes(topic)
-        try:
-            for outcome in outcomes:
-                outcome.awaited = True
+        with _awaiting(outcomes):
             wait(outcomes)
-        except BaseException:  # Ctrl-C
-            for outcome in outcomes:
-                outcome.awaited = False
-            raise
         for outcome in outcomes:
             self.forget(outcome)
         for outcome in outcomes:
-            outcome.result()
+            Future.result(outcome)  # which is faster, now that all are marked
 
     def _outcomes(self, topic: str | None) -> list[Outcome]:
         return [outcome for outcome, its_topic in self._unsettled.copy().items() if topic in (None, its_topic)]
@@ -170,9 +173,7 @@ class Producer:
 
     def close(self) -> None:
         """Flushes, and takes no more records."""
-        for outcome in self._outcomes(None):
-            outcome.awaited = True
-        with self._lock:
+        with _awaiting(self._outcomes(None)), self._lock:
             if not _thread.is_worker:
                 self.drain()
             self._closed = True
