@@ -8160,7 +8160,7 @@ export interface operations {
                 values?: "base64" | "both";
             };
             header?: {
-                /** @description Event streams only: the id of the last event received, or just the offset of its record; overrides offset and cursor */
+                /** @description Event streams only: the id of the last event received, or just the offset of its record; overrides offset and cursor. The id end is answered with 204, which stops an EventSource */
                 "Last-Event-ID"?: string;
                 /** @description The ETag of your copy */
                 "If-None-Match"?: string;
@@ -8235,14 +8235,6 @@ export interface operations {
                      */
                     "text/event-stream": string;
                 };
-            };
-            /** @description The answer to Last-Event-ID: end, which stops an EventSource */
-            204: {
-                headers: {
-                    "X-Request-Id": components["headers"]["RequestId"];
-                    [name: string]: unknown;
-                };
-                content?: never;
             };
             /** @description Your copy is still current */
             304: {
@@ -8500,7 +8492,7 @@ export interface operations {
                 values?: "base64" | "both";
             };
             header?: {
-                /** @description Event streams only: the id of the last event received; overrides from and cursor */
+                /** @description Event streams only: the id of the last event received; overrides from and cursor. The id end is answered with 204, which stops an EventSource */
                 "Last-Event-ID"?: string;
             };
             path: {
@@ -8559,14 +8551,6 @@ export interface operations {
                      */
                     "text/event-stream": string;
                 };
-            };
-            /** @description The answer to Last-Event-ID: end, which stops an EventSource */
-            204: {
-                headers: {
-                    "X-Request-Id": components["headers"]["RequestId"];
-                    [name: string]: unknown;
-                };
-                content?: never;
             };
             400: components["responses"]["MalformedRequest"];
             401: components["responses"]["Unauthenticated"];
