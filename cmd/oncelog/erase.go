@@ -29,7 +29,7 @@ type topicEraseCmd struct {
 func (topicEraseCmd) Help() string {
 	return `Erases records for good. Readers skip them from then on, all other records keep their offsets, and a retry of the append does not bring them back. --key searches the records that exist when the command starts; later ones stay. If it is interrupted, run it again.
 
-The bytes leave the server's disk within a minute or two; oncelog tidy waits for that. Dead-letter topics, copies and older backups keep what they have. You need the scope admin for the topic, and consume for --key.`
+The bytes leave the server's disk within a minute or two; oncelog tidy waits for that. Dead-letter topics, copies and older backups keep what they have. You need the scope admin for the topic.`
 }
 
 // Validate checks which records are meant.
@@ -179,6 +179,20 @@ func (e *eraser) search(ctx context.Context, p *openapi.Partition, reached func(
 		offset, read.Cursor = min(page.NextOffset, p.NextOffset), page.Cursor
 	}
 	return nil
+}
+
+// offsetOfLast returns where the last n records of a partition begin. The server counts them if it can, because erased
+// records have left holes among the offsets.
+func offsetOfLast(ctx context.Context, client *producer.Client, p *openapi.Partition, n int64) (int64, error) {
+	offset := max(p.NextOffset-n, p.EarliestOffset)
+	page, err := client.Records(ctx, p.Topic, p.Partition, producer.Read{Offset: strconv.FormatInt(-n, 10), Limit: 1, MaxBytes: 1})
+	switch {
+	case errors.Is(err, producer.CodeRecordsDamaged): // which must not keep anybody from trimming them
+		return offset, nil
+	case err == nil && len(page.Records) > 0:
+		offset = min(offset, page.Records[0].Offset)
+	}
+	return offset, err
 }
 
 type tidyCmd struct {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -27,6 +28,7 @@ func Compact(ctx context.Context, dir string, progress func(done, total int64)) 
 	if err != nil {
 		return 0, 0, fmt.Errorf("there is no oncelog store in %s: %w", dir, err)
 	}
+	tidyStopped(ctx, dir)
 	old, err := boltfile.Open(path, boltOptions())
 	if err != nil {
 		return 0, 0, openError(dir, err)
@@ -68,6 +70,27 @@ func Compact(ctx context.Context, dir string, progress func(done, total int64)) 
 		return 0, 0, err
 	}
 	return info.Size(), now.Size(), journal.SyncDir(dir)
+}
+
+// tidyStopped runs a round in a stopped store whose rows still have erased or trimmed records, which a copy would keep.
+// It leaves alone a store that would be upgraded or recovered, or that belongs to a log. If the round fails, its work stays
+// in the backlog for the next server, and the compaction is still worth doing.
+func tidyStopped(ctx context.Context, dir string) {
+	db, err := boltfile.Open(filepath.Join(dir, fileName), boltOptions())
+	if err != nil {
+		return
+	}
+	s := newStore(dir, db, Options{}.withDefaults())
+	meta, err := readMeta(db)
+	due := err == nil && meta.Format == format && !meta.Open && meta.Attachment == nil &&
+		s.view(s.load) == nil && len(s.backlog.erasures)+len(s.backlog.trimmed) > 0
+	if db.Close() != nil || !due {
+		return
+	}
+	if s, err = Open(dir, Options{RetentionInterval: math.MaxInt64}); err == nil { //nolint:contextcheck // it has a life of its own
+		_ = s.Tidy(ctx)
+		_ = s.Close()
+	}
 }
 
 // verifyCopy fails unless the checksums of all rows in a file add up to sums.

@@ -13,7 +13,7 @@
 // has happened, and apply (apply.go) makes all of it visible at once. Then the callers get their
 // answers.
 //
-// Every change of the store takes this path: topics, trims, expiries, blocks of producer ids, closed
+// Every change of the store takes this path: topics, trims, erasures, expiries, blocks of producer ids, closed
 // segments, snapshots. Appends, positions, claims, settings and new topics share groups, so deciding one of them
 // takes into account what the group has planned (group.go). Every other change gets a group of its own.
 //
@@ -43,6 +43,21 @@
 //
 // Nothing that happens often walks over all topics either. apply keeps them in order (catalog.go) and keeps the totals
 // (stats.go). Retention and expiry look only at partitions that have changed or whose time has come (maintain.go).
+//
+// # Tidying
+//
+// An erasure only notes ranges of offsets, which reads skip (erase.go, holes.go). A goroutine of its own removes erased
+// and trimmed records from the file, compresses runs of batches into packs (pack.go), wipes the journal, and punches
+// free pages out of the file. tidy.go has the steps of such a round.
+//
+//   - apply notes the work (backlog.go), so a round never searches for any. Work is forgotten only after the last step.
+//   - Rows are read and compressed outside of write transactions, and replaced by a checkpoint (chores.go). If that
+//     fails for lack of room or on a damaged page, the checkpoint is written without them.
+//   - A row is verified before it is rewritten, so damage never gets a valid checksum.
+//   - A record that the file lacks is a hole only if it has been erased. A read that misses one looks at the erased
+//     ranges again, and otherwise reports damage.
+//   - Every transaction goes through view or update, because punching has to know all readers and exclude all
+//     writers (punch.go).
 //
 // # A second copy
 //

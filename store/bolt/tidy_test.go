@@ -246,6 +246,23 @@ func TestRemovedRecordsLeaveAllFiles(t *testing.T) {
 	}
 }
 
+// TestCompactionTidies: it does not copy what was erased or trimmed just before the store was closed.
+func TestCompactionTidies(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	l := r.ledger("t", 100, 64<<20)
+	l.add(5, 10)
+	l.trim(25)
+	l.erase(44)
+	r.close()
+	if _, _, err := bolt.Compact(ctx, r.dir, nil); err != nil {
+		t.Fatal(err)
+	}
+	l.expectGone("the data directory", onDisk(t, r.dir))
+	r.open()
+	l.expect(r.Store)
+}
+
 // TestRandomTidying mixes all that a round depends on, beside readers.
 func TestRandomTidying(t *testing.T) {
 	t.Parallel()
