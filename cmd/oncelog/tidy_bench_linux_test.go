@@ -175,7 +175,7 @@ func (g *gateway) rateFor(batches [][]byte, d time.Duration) float64 {
 	return float64(done.Load()) / time.Since(start).Seconds()
 }
 
-// BenchmarkTidySizes reports the allocated bytes of oncelog.db, less 2 MiB, for each byte of payload.
+// BenchmarkTidySizes reports the allocated bytes of oncelog.db for each byte of payload.
 func BenchmarkTidySizes(b *testing.B) {
 	for _, c := range []struct {
 		name             string
@@ -193,7 +193,7 @@ func BenchmarkTidySizes(b *testing.B) {
 			g := loadedGateway(b, batches, c.records == 1, len(batches))
 			b.ReportMetric(g.packAll().Seconds(), "s/tidying")
 			allocated := allocatedBytes(b.Context(), g.client)
-			b.ReportMetric(float64(allocated-2<<20)/float64(payload*len(batches)), "bytes/byte")
+			b.ReportMetric(float64(allocated)/float64(payload*len(batches)), "bytes/byte")
 			b.ReportMetric(float64(allocated)/(1<<20), "MiB")
 		})
 	}

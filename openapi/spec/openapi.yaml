@@ -1,9 +1,11 @@
 openapi: 3.1.0
 info:
   description: |-
-    An append-only, partitioned log over HTTP, where a retry never adds a record twice.
+    Kafka's idempotent producer, over plain HTTP: an append-only, partitioned log where a retry never adds a record twice.
 
-    **Start with an `Idempotency-Key`.** Create a topic with `PUT /topics/orders`. Send any body to `POST /topics/orders/records`, with a header such as `Idempotency-Key: order-17`. If you get no answer, send the same request again: it is stored only once, and the repeat is answered with `"duplicate": true`. Read with `GET /topics/orders/records`. For a webhook or a log shipper, `idempotencyKeyFrom` says where the idempotency key is.
+    **Start with an `Idempotency-Key`.** Create a topic with `PUT /topics/orders`. Send any body to `POST /topics/orders/records`, with a header such as `Idempotency-Key: order-17`. If you get no answer, send the same request again: it is stored only once, and the repeat is answered with `"duplicate": true`. Read with `GET /topics/orders/records`. For a log shipper, `idempotencyKeyFrom` says where the idempotency key is.
+
+    **Webhooks go to `/hooks/{topic}`.** Set the sender's preset and secret with `PUT /topics/{topic}/source`. Each event is then verified, and stored once under the sender's event id. A push delivers the records to your application, in order and with retries.
 
     **For a stream of records, number them instead.** Get a producer id with `POST /producers`, and number your records in each partition from 0. Send the number of a batch's first record as `baseSeq`; the answer has the `baseSeq` of the next batch as `nextSeq`. Send a batch, wait for its answer, and only then number the next one.
 
@@ -20,16 +22,16 @@ servers:
   - description: The server that serves this document
     url: /
 tags:
-  - description: Topics and their configuration
-    name: topics
-  - description: Producer ids and the state of producers
-    name: producers
   - description: Appending and reading records
     name: records
-  - description: 'Consumers: workers that share a topic, and their positions'
-    name: consumers
+  - description: Topics and their configuration
+    name: topics
   - description: Signed webhooks into a topic, and pushes of its records to a URL
     name: webhooks
+  - description: 'Consumers: workers that share a topic, and their positions'
+    name: consumers
+  - description: Producer ids and the state of producers
+    name: producers
   - description: Partitions, their segments and batches
     name: partitions
   - description: Snapshots of producer state
@@ -144,7 +146,7 @@ paths:
             text/event-stream:
               example: |+
                 id: 0
-                data: {"at":"2026-01-02T03:04:05.678Z","bucket":{"baseAt":"2026-01-02T03:04:05.678Z","reachable":true,"restoreFrom":"2026-01-02T03:04:05.678Z","role":"writer","silenceMs":0,"slot":1042,"uncopiedMs":40,"url":"s3://backups/orders","writer":"node-1:8080"},"commits":{"count":1,"meanMicros":812,"p99Micros":1400},"instance":"5f0c1b2a9c3e4d58","parked":0,"startedAt":"2026-01-02T03:04:05.678Z","store":{"bytes":16777216,"diskFreeBytes":1073741824,"freeBytes":16384000},"streams":1,"totals":{"appends":1,"bytes":312,"deadLetters":0,"delivered":3,"duplicates":1,"failed":0,"fenced":0,"gaps":0,"held":0,"hooksRefused":0,"records":3,"refused":0,"reused":0}}
+                data: {"at":"2026-01-02T03:04:05.678Z","bucket":{"baseAt":"2026-01-02T03:04:05.678Z","reachable":true,"restoreFrom":"2026-01-02T03:04:05.678Z","role":"writer","silenceMs":0,"slot":1042,"uncopiedMs":40,"url":"s3://backups/orders","writer":"node-1:8080"},"commits":{"count":1,"meanMicros":812,"p99Micros":1400},"instance":"5f0c1b2a9c3e4d58","parked":0,"startedAt":"2026-01-02T03:04:05.678Z","store":{"allocatedBytes":4194304,"bytes":16777216,"diskFreeBytes":1073741824,"freeBytes":16384000,"recordBytes":33554432},"streams":1,"totals":{"appends":1,"bytes":312,"deadLetters":0,"delivered":3,"duplicates":1,"failed":0,"fenced":0,"gaps":0,"held":0,"hooksRefused":0,"records":3,"refused":0,"reused":0}}
 
               schema:
                 description: 'Server-sent events with JSON data. To continue after
@@ -285,6 +287,7 @@ paths:
                 appendedAt: "2026-01-02T03:04:05.678Z"
                 count: 1
                 duplicate: false
+                duplicates: 0
                 offset: 0
                 partition: 0
                 topic: orders
@@ -1905,6 +1908,95 @@ paths:
       summary: Get a ticket for an event stream
       tags:
         - service
+  /tidy:
+    post:
+      description: |-
+        Starts a round of tidying at once, and answers when it has ended. Then no file of the data directory has a record that was erased, trimmed or deleted before the request, and free space has been given back to the disk. The exception is the batch that contains a partition's earliest offset, which stays whole unless its records are erased. A round also compresses old records for up to ten seconds.
+        Rounds run by themselves, too, at most once a minute. If the client hangs up, the round goes on.
+
+        Scope: `admin`.
+      operationId: tidyStore
+      responses:
+        "204":
+          description: The round has ended
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "400":
+          $ref: '#/components/responses/MalformedRequest'
+        "401":
+          $ref: '#/components/responses/Unauthenticated'
+        "403":
+          content:
+            application/problem+json:
+              examples:
+                cross-origin:
+                  $ref: '#/components/examples/cross-origin'
+                forbidden:
+                  $ref: '#/components/examples/forbidden'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`cross-origin`: Pages of other origins may not change anything.
+            `forbidden`: The caller may not do this.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/UnsupportedMediaType'
+        "429":
+          $ref: '#/components/responses/RateLimited'
+        "431":
+          $ref: '#/components/responses/HeadersTooLarge'
+        "500":
+          content:
+            application/problem+json:
+              examples:
+                internal:
+                  $ref: '#/components/examples/internal'
+                records-damaged:
+                  $ref: '#/components/examples/records-damaged'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`internal`: An internal error occurred. `records-damaged`:
+            A stored batch fails its checksum.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "501":
+          $ref: '#/components/responses/Unsupported'
+        "503":
+          content:
+            application/problem+json:
+              examples:
+                draining:
+                  $ref: '#/components/examples/draining'
+                not-ready:
+                  $ref: '#/components/examples/not-ready'
+                storage-failed:
+                  $ref: '#/components/examples/storage-failed'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`draining`: The server is shutting down. `not-ready`: The
+            server is starting. `storage-failed`: The storage has failed.'
+          headers:
+            Retry-After:
+              $ref: '#/components/headers/RetryAfter'
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "504":
+          $ref: '#/components/responses/CommitTimeout'
+        "507":
+          $ref: '#/components/responses/StorageFull'
+      security:
+        - {}
+        - bearer: []
+      summary: Tidy the store
+      tags:
+        - service
+      x-scopes:
+        - admin
   /topics:
     get:
       description: Lists topics, sorted by name.
@@ -4865,6 +4957,7 @@ paths:
                     count: 3
                     crc: 1f2e3d4c
                     epoch: 0
+                    erased: 1
                     lastOffset: 2
                     pid: 0
                 nextOffset: 3
@@ -5295,6 +5388,152 @@ paths:
         - records
       x-scopes:
         - produce
+  /topics/{topic}/partitions/{partition}/erase:
+    post:
+      description: |-
+        Erases single records. No read that begins after the answer returns them. All other records keep their offsets, and a retry of the append is still a duplicate, so nothing brings them back. The bytes leave the disk with the next round of tidying; POST /tidy waits for one.
+        An erasure is as durable as an append, and works while the store is full. A request that is refused erases nothing.
+
+        Scope: `admin`.
+      operationId: eraseRecords
+      parameters:
+        - description: Topic
+          example: orders
+          in: path
+          name: topic
+          required: true
+          schema:
+            maxLength: 249
+            minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
+            type: string
+        - description: Partition
+          example: 0
+          in: path
+          name: partition
+          required: true
+          schema:
+            format: int32
+            maximum: 1023
+            minimum: 0
+            type: integer
+      requestBody:
+        content:
+          application/json:
+            example:
+              offsets:
+                - 0
+                - 2
+            schema:
+              $ref: '#/components/schemas/EraseRequest'
+        description: The records
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              example:
+                erased: 2
+              schema:
+                $ref: '#/components/schemas/EraseResponse'
+          description: How many were erased
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "400":
+          $ref: '#/components/responses/MalformedRequest'
+        "401":
+          $ref: '#/components/responses/Unauthenticated'
+        "403":
+          content:
+            application/problem+json:
+              examples:
+                cross-origin:
+                  $ref: '#/components/examples/cross-origin'
+                forbidden:
+                  $ref: '#/components/examples/forbidden'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`cross-origin`: Pages of other origins may not change anything.
+            `forbidden`: The caller may not do this.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "404":
+          content:
+            application/problem+json:
+              examples:
+                unknown-partition:
+                  $ref: '#/components/examples/unknown-partition'
+                unknown-topic:
+                  $ref: '#/components/examples/unknown-topic'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`unknown-partition`: The topic has no such partition. `unknown-topic`:
+            There is no such topic.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "410":
+          $ref: '#/components/responses/PositionLost'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/UnsupportedMediaType'
+        "416":
+          $ref: '#/components/responses/OffsetOutOfRange'
+        "429":
+          $ref: '#/components/responses/RateLimited'
+        "431":
+          $ref: '#/components/responses/HeadersTooLarge'
+        "500":
+          content:
+            application/problem+json:
+              examples:
+                internal:
+                  $ref: '#/components/examples/internal'
+                records-damaged:
+                  $ref: '#/components/examples/records-damaged'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`internal`: An internal error occurred. `records-damaged`:
+            A stored batch fails its checksum.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "501":
+          $ref: '#/components/responses/Unsupported'
+        "503":
+          content:
+            application/problem+json:
+              examples:
+                draining:
+                  $ref: '#/components/examples/draining'
+                not-ready:
+                  $ref: '#/components/examples/not-ready'
+                storage-failed:
+                  $ref: '#/components/examples/storage-failed'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`draining`: The server is shutting down. `not-ready`: The
+            server is starting. `storage-failed`: The storage has failed.'
+          headers:
+            Retry-After:
+              $ref: '#/components/headers/RetryAfter'
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "504":
+          $ref: '#/components/responses/CommitTimeout'
+        "507":
+          $ref: '#/components/responses/StorageFull'
+      security:
+        - {}
+        - bearer: []
+      summary: Erase records
+      tags:
+        - partitions
+      x-scopes:
+        - admin
   /topics/{topic}/partitions/{partition}/producers:
     get:
       description: |-
@@ -6473,6 +6712,7 @@ paths:
       description: |-
         Appends the body as the value of one record: `curl localhost:8080/topics/orders/records -d '{"order":17}'`. JSON is stored as JSON. If the body has no media type, or the default one of curl, it is stored as JSON if it is valid JSON, else as text if it is UTF-8, else as bytes. Any other media type is stored with the record, and so is application/json for JSON that strict parsers refuse. The bytes never change, and the body may be empty.
         NDJSON (application/x-ndjson, application/jsonl and the like) is stored as one record for each line that is not blank, in one atomic batch under one idempotency key.
+        With idempotencyKeyFrom=each:/id or each:digest, each record has an idempotency key of its own. The records are the lines of NDJSON or the elements of a JSON array; any other JSON is one record. Those whose key is known are left out, and the others are stored as one atomic batch. This needs the capability record-keys.
         With idempotencyKeyFrom, parameters that the sender adds are ignored, and a GET or HEAD of the same URL is answered with 200 and no records.
         The partition is that in the query. If there is none, it is chosen by the record's key, or else by the Idempotency-Key; records with neither are distributed round-robin.
         Clients that cannot set an Authorization header, such as webhooks, can send the token as the password of HTTP Basic.
@@ -6512,7 +6752,8 @@ paths:
             type: string
         - description: 'Where to find the idempotency key: header:{name}, body:{JSON
             pointer}, form:{field}, or digest, with which two equal bodies are one.
-            Repeat it for an idempotency key of several parts'
+            For each record: each:{JSON pointer} or each:digest. Repeat it for an
+            idempotency key of several parts'
           in: query
           name: idempotencyKeyFrom
           schema:
@@ -6554,6 +6795,7 @@ paths:
                 appendedAt: "2026-01-02T03:04:05.678Z"
                 count: 1
                 duplicate: false
+                duplicates: 0
                 offset: 0
                 partition: 0
                 topic: orders
@@ -8401,6 +8643,19 @@ components:
       headers:
         X-Request-Id:
           $ref: '#/components/headers/RequestId'
+    PositionLost:
+      content:
+        application/problem+json:
+          examples:
+            position-lost:
+              $ref: '#/components/examples/position-lost'
+          schema:
+            $ref: '#/components/schemas/Problem'
+      description: '`position-lost`: The position belongs to records that no longer
+        exist.'
+      headers:
+        X-Request-Id:
+          $ref: '#/components/headers/RequestId'
     PushPaused:
       content:
         application/problem+json:
@@ -8666,7 +8921,8 @@ components:
             - "null"
         count:
           description: 'The number of records: 1, or for NDJSON the number of lines
-            that are not blank.'
+            that are not blank. With an idempotency key for each record, the number
+            of those that were stored now.'
           examples:
             - 1
           format: int64
@@ -8674,10 +8930,21 @@ components:
           minimum: 0
           type: integer
         duplicate:
-          description: Whether the record was already stored. It was not stored again.
+          description: 'Whether the record was already stored. It was not stored again.
+            With an idempotency key for each record: whether there were records, and
+            all were left out.'
           examples:
             - false
           type: boolean
+        duplicates:
+          description: The number of records that were left out because their idempotency
+            keys were known. Only with an idempotency key for each record.
+          examples:
+            - 0
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
         keyExpiresAt:
           description: When the Idempotency-Key expires. Retries with it are recognised
             until then.
@@ -8685,7 +8952,8 @@ components:
           type: string
         offset:
           description: The offset of the first record; null if there is none, or if
-            the storage engine no longer knows it.
+            the storage engine no longer knows it. With an idempotency key for each
+            record, that of the first one stored now, or null.
           examples:
             - 0
           format: int64
@@ -8891,7 +9159,8 @@ components:
           minimum: 1
           type: integer
         crc:
-          description: The CRC32C of the encoded batch, as eight hexadecimal digits.
+          description: The CRC32C of the encoded batch, as eight hexadecimal digits;
+            00000000 if records of it have been erased.
           examples:
             - 1f2e3d4c
           pattern: ^[0-9a-f]{8}$
@@ -8906,6 +9175,14 @@ components:
           type:
             - integer
             - "null"
+        erased:
+          description: How many of its records have been erased; absent if none have.
+          examples:
+            - 1
+          format: int32
+          maximum: 65536
+          minimum: 1
+          type: integer
         lastOffset:
           description: The offset of the last record.
           examples:
@@ -9130,6 +9407,10 @@ components:
           items:
             $ref: '#/components/schemas/ConsumerPosition'
           type: array
+        push:
+          description: True if the server pushes its records, which holds a partition
+            only while there is something to send; otherwise absent.
+          type: boolean
         topic:
           description: The topic.
           examples:
@@ -9333,6 +9614,10 @@ components:
           examples:
             - billing
           type: string
+        push:
+          description: True if the server pushes its records, which holds a partition
+            only while there is something to send; otherwise absent.
+          type: boolean
         topic:
           description: The topic.
           examples:
@@ -9594,6 +9879,47 @@ components:
       required:
         - dismissed
       type: object
+    EraseRequest:
+      additionalProperties: false
+      description: EraseRequest names the records to erase.
+      properties:
+        cursor:
+          description: The cursor that the read of this partition returned with the
+            records. With it, the request is refused if the topic has been created
+            again since, or a restore has put other records there.
+          type: string
+        offsets:
+          description: Their offsets, in any order; repeats are allowed. Those below
+            the earliest offset are erased if they are still stored.
+          examples:
+            - - 0
+              - 2
+          items:
+            format: int64
+            maximum: 9007199254740991
+            minimum: 0
+            type: integer
+          maxItems: 10000
+          minItems: 1
+          type: array
+      required:
+        - offsets
+      type: object
+    EraseResponse:
+      description: EraseResponse is the answer to an erasure.
+      properties:
+        erased:
+          description: How many different records could be read until now. A retry
+            gets 0.
+          examples:
+            - 2
+          format: int32
+          maximum: 10000
+          minimum: 0
+          type: integer
+      required:
+        - erased
+      type: object
     Header:
       description: Header is a name and a value that belong to a record.
       properties:
@@ -9816,8 +10142,8 @@ components:
           type: integer
         capabilities:
           description: 'The optional features that the storage engine supports: keys,
-            key-lookup, names, conditions, transactions, consumers, roll, snapshots,
-            backup, expire-producer, hooks, push, streams.'
+            record-keys, key-lookup, names, conditions, transactions, consumers, roll,
+            snapshots, backup, erase, tidy, expire-producer, hooks, push, streams.'
           examples:
             - - roll
               - snapshots
@@ -11868,7 +12194,8 @@ components:
           type: string
         idempotencyKeyFrom:
           description: 'Where the event id is: header:{name} or body:{JSON pointer}.
-            Default: that of the preset; hmac and token have none.'
+            With each:{JSON pointer}, a body that is an array becomes a record for
+            each element. Default: that of the preset; hmac and token have none.'
           type: string
         keepHeaders:
           description: More request headers to store with the record. Credentials
@@ -11980,7 +12307,8 @@ components:
           type: string
         idempotencyKeyFrom:
           description: 'Where the event id is: header:{name} or body:{JSON pointer}.
-            Default: that of the preset; hmac and token have none.'
+            With each:{JSON pointer}, a body that is an array becomes a record for
+            each element. Default: that of the preset; hmac and token have none.'
           type: string
         keepHeaders:
           description: More request headers to store with the record. Credentials
