@@ -209,7 +209,7 @@ func offsetIn(ctx context.Context, client *producer.Client, p *openapi.Partition
 	case err != nil:
 		return 0, &usageError{fmt.Errorf("%q is not a place in a topic; use earliest, latest, an offset, -N for the last N records, or a time such as 2026-01-02T03:04:05Z", place)}
 	case n < 0:
-		return max(p.NextOffset+n, p.EarliestOffset), nil
+		return offsetOfLast(ctx, client, p, -n)
 	case of > 1:
 		return 0, &usageError{fmt.Errorf("topic %s has %d partitions, each with its own offsets; choose one with --partition", p.Topic, of)}
 	case n > p.NextOffset:
