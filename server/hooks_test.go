@@ -197,6 +197,10 @@ func TestSlowBodiesDoNotBlockTheHooksOfOtherTopics(t *testing.T) {
 		for i := range c.connections {
 			e.slowBody(fmt.Sprint("a", i%c.topics), c.length, c.sent)
 		}
+		e.until("the stranger holds three eighths and one body at most", func() bool {
+			held, limit, _, _ := e.server.MemoryHeld()
+			return held <= limit/8*3+int64(c.length)
+		})
 		e.takesHooksAndAppends(1)
 		if refusals := as[openapi.Source](e.get("/topics/b/source")).Refusals; len(refusals) > 0 {
 			t.Errorf("%+v: %+v", c, refusals)

@@ -105,13 +105,14 @@ func TestMetricsTellWhatTheStatusPageShows(t *testing.T) {
 		"store": {"Bytes": "oncelog_store_size_bytes", "FreeBytes": "oncelog_store_free_bytes", "DiskFreeBytes": "oncelog_disk_free_bytes"},
 		"event": {"Streams": "oncelog_event_streams", "Parked": "oncelog_batches_parked"},
 	}
+	// TestTotalsOfWebhooks has the first four. The metric for AllocatedBytes leaves out the journal, and RecordBytes has none.
+	others := []string{"HooksRefused", "Delivered", "Failed", "DeadLetters", "AllocatedBytes", "RecordBytes"}
 	values := metricValues(t, e)
 	for part, of := range map[string]any{"totals": event.Totals, "store": event.Store, "event": event} {
 		v := reflect.ValueOf(of)
 		for i := range v.NumField() {
 			field := reflect.Indirect(v.Field(i))
-			ofWebhooks := []string{"HooksRefused", "Delivered", "Failed", "DeadLetters"} // see TestTotalsOfWebhooks
-			if field.Kind() != reflect.Int64 || slices.Contains(ofWebhooks, v.Type().Field(i).Name) {
+			if field.Kind() != reflect.Int64 || slices.Contains(others, v.Type().Field(i).Name) {
 				continue
 			}
 			name, ok := shown[part][v.Type().Field(i).Name]

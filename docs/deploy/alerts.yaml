@@ -171,8 +171,10 @@ groups:
           description: Every append waits for the disk. Find out what else writes to it, and whether it is failing.
 
       - alert: OncelogDiskLow
-        # What is free in the file counts: it is used first.
-        expr: oncelog_disk_free_bytes >= 0 and oncelog_disk_free_bytes + oncelog_store_free_bytes < 1073741824
+        # What is free in the file counts, unless it has been given back to the disk.
+        expr: >-
+          oncelog_disk_free_bytes >= 0 and oncelog_disk_free_bytes
+          + clamp_min(oncelog_store_free_bytes - (oncelog_store_size_bytes - oncelog_store_allocated_bytes), 0) < 1073741824
         for: 5m
         labels: {severity: ticket}
         annotations:

@@ -35,6 +35,8 @@ tests:
       - {series: 'oncelog_commit_duration_seconds_bucket{instance="a",le="+Inf"}', values: '0+100x480'}
       - {series: 'oncelog_disk_free_bytes{instance="a"}', values: '9e10-1e6x480'}
       - {series: 'oncelog_store_free_bytes{instance="a"}', values: '0x480'}
+      - {series: 'oncelog_store_size_bytes{instance="a"}', values: '1e11x480'}
+      - {series: 'oncelog_store_allocated_bytes{instance="a"}', values: '1e11x480'}
       - {series: 'oncelog_partitions_near_max_producers{instance="a"}', values: '0x480'}
       - {series: 'oncelog_producers{instance="a"}', values: '1000x480'}
       - {series: 'oncelog_producers_max{instance="a"}', values: '0x480'}
@@ -156,10 +158,16 @@ tests:
       - {series: 'oncelog_build_info{instance="a"}', values: '1x20'}
       - {series: 'oncelog_disk_free_bytes{instance="low"}', values: '5e8x20'}
       - {series: 'oncelog_store_free_bytes{instance="low"}', values: '5e8x20'}
+      - {series: 'oncelog_store_size_bytes{instance="low"}', values: '1e11x20'}
+      - {series: 'oncelog_store_allocated_bytes{instance="low"}', values: '1e11x20'}
       - {series: 'oncelog_disk_free_bytes{instance="roomy"}', values: '5e8x20'}
       - {series: 'oncelog_store_free_bytes{instance="roomy"}', values: '6e8x20'}
+      - {series: 'oncelog_store_size_bytes{instance="roomy"}', values: '1e11x20'}
+      - {series: 'oncelog_store_allocated_bytes{instance="roomy"}', values: '1e11x20'}
       - {series: 'oncelog_disk_free_bytes{instance="unknown"}', values: '-1x20'}
       - {series: 'oncelog_store_free_bytes{instance="unknown"}', values: '0x20'}
+      - {series: 'oncelog_store_size_bytes{instance="unknown"}', values: '1e11x20'}
+      - {series: 'oncelog_store_allocated_bytes{instance="unknown"}', values: '1e11x20'}
     promql_expr_test:
       - eval_time: 6m
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
@@ -171,6 +179,8 @@ tests:
       - {series: 'oncelog_build_info{instance="a"}', values: '1x96'}
       - {series: 'oncelog_disk_free_bytes{instance="a"}', values: '96e9-1e9x90'}
       - {series: 'oncelog_store_free_bytes{instance="a"}', values: '0x96'}
+      - {series: 'oncelog_store_size_bytes{instance="a"}', values: '1e11x96'}
+      - {series: 'oncelog_store_allocated_bytes{instance="a"}', values: '1e11x96'}
     promql_expr_test:
       - {eval_time: 7h, expr: *firing, exp_samples: [{labels: '{alertname="OncelogDiskFillsUp"}', value: 1}]}
 
@@ -256,6 +266,23 @@ tests:
         exp_samples:
           - {labels: '{alertname="OncelogPushBlocked", instance="a"}', value: 1}
           - {labels: '{alertname="OncelogDeadLetters", instance="c"}', value: 1}
+
+  - name: a standby is full, and a store has given its free pages back to a disk that runs low
+    interval: 1m
+    input_series:
+      - {series: 'oncelog_build_info{instance="a"}', values: '1x10'}
+      - {series: 'oncelog_bucket_standby_full{instance="a"}', values: '1x10'}
+      - {series: 'oncelog_disk_free_bytes{instance="b"}', values: '1e8x10'}
+      - {series: 'oncelog_store_free_bytes{instance="b"}', values: '5e9x10'}
+      - {series: 'oncelog_store_size_bytes{instance="b"}', values: '6e9x10'}
+      - {series: 'oncelog_store_allocated_bytes{instance="b"}', values: '1e9x10'}
+    promql_expr_test:
+      - {eval_time: 4m, expr: *firing, exp_samples: []}
+      - eval_time: 6m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="OncelogStandbyFull"}', value: 1}
+          - {labels: '{alertname="OncelogDiskLow"}', value: 1}
 
   - name: a read stays open
     interval: 1m
