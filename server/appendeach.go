@@ -37,7 +37,7 @@ func (s *Server) decodeEach(x *request.Exchange, r *http.Request, from []place.P
 		}
 		// The keys take memory, but do not make a body too large.
 		size := int64(len(body) + like.PayloadBytes()*len(records.Keys))
-		size = max(size, min(size+records.Memory(), s.options.MaxBodyBytes))
+		size = max(size, min(size+codec.KeysMemory(records.Keys), s.options.MaxBodyBytes))
 		if err := x.Expand(r.Context(), size, "with the record key and headers of each record"); err != nil {
 			return err
 		}
@@ -48,6 +48,15 @@ func (s *Server) decodeEach(x *request.Exchange, r *http.Request, from []place.P
 		return err
 	})
 	return b, keys, err
+}
+
+// reserveForEvents counts the memory of a webhook that was split into events, which may be many times that of its body.
+func (s *Server) reserveForEvents(x *request.Exchange, r *http.Request, u *store.Unit) error {
+	if u.RecordKeys == nil {
+		return nil
+	}
+	size := int64(len(u.Appends[0].Batch.Bytes)) + codec.KeysMemory(u.RecordKeys.Texts)
+	return x.Expand(r.Context(), min(size, s.options.MaxBodyBytes), "")
 }
 
 // noRecords returns the answer to a body without records. The number of the partition may be −1.

@@ -122,12 +122,18 @@ func TestEachRefusals(t *testing.T) {
 	e.json("POST", eachID, first).counts(t, 1, 0, 0)
 }
 
+// withoutRecordKeys is an engine that supports the same units as a cluster.
+type withoutRecordKeys struct{ *memory.Store }
+
+func (withoutRecordKeys) UnitParts() []string { return []string{"keys", "transactions"} }
+
 func TestEachNeedsTheCapability(t *testing.T) {
 	t.Parallel()
-	m := memory.Open(memory.Options{})
-	e := newEnvOver(t, bareEngine{m, m})
+	e := newEnvOver(t, withoutRecordKeys{memory.Open(memory.Options{})}, withWebhooks)
 	e.topic("t")
 	e.json("POST", eachID, `[{"id":1}]`).problem("unsupported")
+	e.json("PUT", "/topics/t/source", sourceOf("github")).is(201)
+	e.json("PUT", "/topics/t/source", `{"preset":"github","secrets":["s"],"idempotencyKeyFrom":"each:/id"}`).problem("unsupported")
 }
 
 // TestDecodingStopsAtTheLimit: what follows the first record beyond the limit is not read, so it may be garbage.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -37,11 +38,11 @@ type keyedImport struct {
 	client    *producer.Client
 	topic     string
 	retrying  retrying
-	mostBytes int // of a batch
+	request   producer.EachRequest // without values
+	mostBytes int                  // of a batch
 
-	request producer.EachRequest // the next batch
-	numbers []int                // of its lines
-	size    int                  // of its values
+	lines []line // of the next batch
+	size  int    // of their values
 
 	stored, leftOut, batches, bytes int64
 }
@@ -76,49 +77,67 @@ func (m *keyedImport) add(ctx context.Context, l line) error {
 		return nil
 	case l.ValueFormat != producer.FormatJSON && !json.Valid(l.Value):
 		return fmt.Errorf("line %d is not JSON, which --idempotency-key-from needs", l.number)
-	case m.size+len(l.Value) > m.mostBytes || len(m.numbers) == store.MaxBatchRecords:
+	case m.size+len(l.Value) > m.mostBytes || len(m.lines) == store.MaxBatchRecords:
 		if err := m.flush(ctx); err != nil {
 			return err
 		}
 	}
-	m.request.Values, m.numbers = append(m.request.Values, l.Value), append(m.numbers, l.number)
+	m.lines = append(m.lines, l)
 	m.size += len(l.Value)
 	return nil
 }
 
 // flush sends the batch, unless it is empty. Afterwards it is empty, also if that has failed.
 func (m *keyedImport) flush(ctx context.Context) error {
-	if len(m.numbers) == 0 {
+	err := m.send(ctx, m.lines)
+	m.lines, m.size = m.lines[:0], 0
+	return err
+}
+
+// send sends lines as one batch, or in halves if the server or a proxy takes only smaller requests.
+func (m *keyedImport) send(ctx context.Context, lines []line) error {
+	if len(lines) == 0 {
 		return nil
 	}
-	defer func() { m.request.Values, m.numbers, m.size = m.request.Values[:0], m.numbers[:0], 0 }()
+	request, size := m.request, 0
+	for i := range lines {
+		request.Values, size = append(request.Values, lines[i].Value), size+len(lines[i].Value)
+	}
 	var answer openapi.AppendRecordResponse
 	err := m.retrying.retry(ctx, func() (err error) {
-		answer, err = m.client.AppendEach(ctx, m.topic, m.request)
+		answer, err = m.client.AppendEach(ctx, m.topic, request)
 		return err
 	})
-	if err != nil {
-		return m.nameLine(err)
+	refusal, refused := errors.AsType[*producer.Error](err)
+	switch half := len(lines) / 2; {
+	case refused && refusal.Status == http.StatusRequestEntityTooLarge && half > 0:
+		m.mostBytes = min(m.mostBytes, size/2)
+		if err := m.send(ctx, lines[:half]); err != nil {
+			return err
+		}
+		return m.send(ctx, lines[half:])
+	case refused && refusal.Status == http.StatusBadRequest:
+		return nameLine(refusal, lines)
+	case err != nil:
+		return err
 	}
 	m.stored += answer.Count
 	m.leftOut += *answer.Duplicates
 	m.batches += min(answer.Count, 1)
-	m.bytes += int64(m.size)
+	m.bytes += int64(size)
 	return nil
 }
 
 // nameLine makes the refusal of a line name its number in the input. The server counts from the start of the batch.
-func (m *keyedImport) nameLine(err error) error {
-	e, ok := errors.AsType[*producer.Error](err)
-	if !ok || e.Problem == nil || len(e.Problem.Errors) == 0 {
-		return err
+func nameLine(refusal *producer.Error, lines []line) error {
+	if refusal.Problem == nil || len(refusal.Problem.Errors) == 0 {
+		return refusal
 	}
-	fault := e.Problem.Errors[0]
-	i, notLine := strconv.Atoi(strings.TrimPrefix(fault.Pointer, "/records/"))
-	if notLine != nil || i < 0 || i >= len(m.numbers) {
-		return err
+	fault := refusal.Problem.Errors[0]
+	if i, err := strconv.Atoi(strings.TrimPrefix(fault.Pointer, "/records/")); err == nil && i >= 0 && i < len(lines) {
+		return fmt.Errorf("line %d %s", lines[i].number, fault.Detail)
 	}
-	return fmt.Errorf("line %d %s", m.numbers[i], fault.Detail)
+	return refusal
 }
 
 // summarize prints the outcomes.

@@ -16,7 +16,7 @@ import (
 // TestProduceEach: an import may run again with other lines, in another order, however the file was saved.
 func TestProduceEach(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newGateway(t, "--max-body-bytes", "64KiB")
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	produce := func(input string, code int, said string, more ...string) {
 		t.Helper()
@@ -36,6 +36,8 @@ func TestProduceEach(t *testing.T) {
 	if got := g.oncelog("consume", "t"); got != a+b+c+d {
 		t.Errorf("the topic has %q", got)
 	}
+
+	produce(strings.Repeat(a, 20_000), exitOK, "20000 duplicates left out") // more than a request may have
 
 	running := g.run("produce", "t", "--idempotency-key-from", "each:digest")
 	fmt.Fprintln(running.in, `"a line of a pipe that stays open"`)

@@ -2,8 +2,10 @@ package webhook
 
 import (
 	"hash/maphash"
+	"slices"
 	"unicode/utf8"
 
+	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/codec"
 	"github.com/oncelog/oncelog/server/internal/place"
 	"github.com/oncelog/oncelog/server/webhook/signature"
@@ -17,6 +19,15 @@ const mostRepeatedHeaders = 4 << 20
 
 // splits reports whether a request of the source may have several events, each with an id of its own.
 func (r *reader) splits() bool { return r.idFrom[0].Kind == place.Each }
+
+// checkSplitting fails if a source would split its requests, and the engine cannot store that. Otherwise its sender
+// would be the first to find out, and lose its events.
+func (s *Service) checkSplitting(in *openapi.SourceSettings) error {
+	if p, _ := place.Parse(in.IdempotencyKeyFrom); p.Kind == place.Each && !slices.Contains(store.Capabilities(s.engine), "record-keys") {
+		return store.Errorf(store.CodeUnsupported, "this server's storage engine has no idempotency keys for single records, which %s needs", p)
+	}
+	return nil
+}
 
 // receiveEach is Receive for a verified request of a source that splits. The unit has no appends if there is no event.
 // All events go to the partition of the first.

@@ -99,9 +99,9 @@ func keyProblem(err error, pointer, name string) error {
 // keyMemory is about how many bytes a record with an idempotency key takes besides its text, here and in an engine.
 const keyMemory = 96
 
-// Memory returns about how many bytes the keys take until the records are stored.
-func (k *KeyedRecords) Memory() (n int64) {
-	for _, key := range k.Keys {
+// KeysMemory returns about how many bytes the idempotency keys of records take until those are stored.
+func KeysMemory(keys []string) (n int64) {
+	for _, key := range keys {
 		n += keyMemory + int64(len(key))
 	}
 	return n
