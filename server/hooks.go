@@ -82,6 +82,9 @@ func (s *Server) receiveWebhook(x *request.Exchange, r *http.Request, st store.E
 		return s.handshakeWith(x, d.Reply)
 	}
 	defer x.Verified(d.Unit.Principal)() //nolint:revive // only the function that it returns is deferred
+	if err := s.reserveForEvents(x, r, &d.Unit); err != nil {
+		return err
+	}
 	acks, err := s.commit(store.OnBehalf(r.Context(), d.Unit.Principal, nil), x, st, d.Unit)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -153,7 +154,7 @@ func (s *Service) PutSource(ctx context.Context, topic string, in *openapi.Sourc
 	if err != nil {
 		return false, err
 	}
-	if err := CheckSource(in); err != nil {
+	if err := cmp.Or(CheckSource(in), s.checkSplitting(&in.SourceSettings)); err != nil {
 		return false, err
 	}
 	setting, err := s.o.Key.pack(&t, sourceName, shownSource{in.SourceSettings, len(in.Secrets)}, in.Secrets)
