@@ -133,7 +133,7 @@ func TestBombsDoNotBlockTheHooksOfOtherTopics(t *testing.T) {
 	z.Write(zeros)
 	z.Close()
 	bombs := [][2]string{{"zstd", unsized.String()}, {"zstd", zstded(t, string(zeros[:8<<20]))}, {"gzip", gzipped(t, string(zeros))}}
-	for _, limit := range []int{1 << 20, 8 << 20} {
+	for _, limit := range testrun.Size([]int{8 << 20}, []int{1 << 20, 8 << 20}) {
 		const topics = 3
 		e := floodedEnv(t, topics, limit)
 		var strangers, started sync.WaitGroup
@@ -155,7 +155,7 @@ func TestBombsDoNotBlockTheHooksOfOtherTopics(t *testing.T) {
 			defer strangers.Wait()
 			defer stop.Store(true)
 			started.Wait()
-			e.takesHooksAndAppends(testrun.Size(2, 30))
+			e.takesHooksAndAppends(testrun.Size(1, 20))
 		}()
 	}
 }

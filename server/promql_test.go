@@ -86,7 +86,7 @@ var (
 	promModifiers = []string{"by", "without", "on", "ignoring", "group_left", "group_right"}
 	promOperators = []string{"and", "or", "unless", "bool", "offset"}
 	promFunctions = []string{
-		"absent", "avg", "changes", "count", "delta", "deriv", "histogram_quantile", "increase", "max", "max_over_time",
+		"absent", "avg", "changes", "clamp_min", "count", "delta", "deriv", "histogram_quantile", "increase", "max", "max_over_time",
 		"min", "min_over_time", "predict_linear", "rate", "resets", "sum", "time",
 	}
 )
