@@ -4,6 +4,7 @@ package bolt_test
 
 import (
 	"fmt"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -66,6 +67,7 @@ func manyKeys(b *testing.B, r *rig, workers, keysPerUnit int, unit func(firstKey
 	_, pages := r.KeyBytes()
 	r.close()
 	r.Store = nil
+	runtime.GC() // pools are emptied only by the second one
 	before, start := heap(), time.Now()
 	r.open()
 	b.ReportMetric(time.Since(start).Seconds(), "s/start")

@@ -108,16 +108,15 @@ func recordKeysAreKeys(e *env) {
 func recordKeysRefusal(e *env) {
 	p := e.topic(func(c *store.Config) { c.MaxBatchBytes = 3 })
 	e.eachStored(p, []string{"a"}, []string{"a"}, 0)
-	for code, change := range map[store.Code]func(u *store.Unit){
-		store.CodeTooLarge:        func(u *store.Unit) { *u = e.eachKeyed(p, "a", "a", "b", "c") },
-		store.CodeOffsetMismatch:  func(u *store.Unit) { u.Appends[0].ExpectedOffset = new(int64(7)) },
-		store.CodeInvalidArgument: func(u *store.Unit) { u.RecordKeys.Texts = []string{"b"} },
-	} {
+	refused := func(code store.Code, change func(u *store.Unit)) {
 		u := e.eachKeyed(p, "b", "c")
 		change(&u)
 		_, err := e.Commit(e.ctx, u)
 		e.coded("records with keys", err, code)
 	}
+	refused(store.CodeTooLarge, func(u *store.Unit) { *u = e.eachKeyed(p, "a", "a", "b", "c") })
+	refused(store.CodeOffsetMismatch, func(u *store.Unit) { u.Appends[0].ExpectedOffset = new(int64(7)) })
+	refused(store.CodeInvalidArgument, func(u *store.Unit) { u.RecordKeys.Texts = []string{"b"} })
 	e.eachStored(p, []string{"a", "b", "c"}, []string{"b", "c"}, 1)
 }
 
