@@ -260,12 +260,15 @@ var some = []string{"listPartitionProducers", "takeSnapshots"}
 
 // last are the operations that change what the others look at: the end of the partition,
 // and then what is stored.
-var last = []string{"appendOneRecord", "transact", "describeKey", "trimRecords", "expireProducer", "deleteSnapshot", "deleteTopic"}
+var last = []string{
+	"appendOneRecord", "transact", "describeKey", "tellStory",
+	"eraseRecords", "trimRecords", "expireProducer", "deleteSnapshot", "closeTopic", "deleteTopic",
+}
 
 // hooks are the operations for webhooks, in an order in which each finds what it needs.
 var hooks = []string{
 	"putSource", "describeSource", "testWebhook", "receiveWebhook", "describeEvent", "deleteSource",
-	"putPush", "describePush", "pausePush", "deletePush",
+	"putPush", "describePush", "listDeadLetters", "resendRecord", "dismissDeadLetters", "pausePush", "deletePush",
 }
 
 // docsAll is for .ci/run: Swagger UI takes its time for each operation.
@@ -306,7 +309,7 @@ func TestDocsExamplesWork(t *testing.T) {
 	})
 	topic := eval[string](p, `document.querySelector("#topic").textContent`)
 	if rest = append(rest, last...); *docsAll {
-		rest = slices.Insert(rest, len(rest)-1, hooks...) // before the topic is deleted
+		rest = slices.Insert(rest, len(rest)-2, hooks...) // before the topic is closed and deleted
 	}
 	for _, operation := range rest {
 		switch operation {

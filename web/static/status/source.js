@@ -124,9 +124,9 @@ function eventSearch(topic, changed) {
     const name = h("code", null, wanted);
     told = null;
     try {
-      /** @type {components["schemas"]["KeyResponse"]} */
-      const found = await get(path`/topics/${topic}/source/keys/${wanted}`, signal);
-      const fresh = story(topic, { partition: found.partition, offset: found.baseOffset }, name, changed);
+      /** @type {components["schemas"]["Story"]} */
+      const { partition, offset } = await get(path`/topics/${topic}/story?eventId=${wanted}`, signal);
+      const fresh = story(topic, { partition, offset }, name, changed);
       await fresh.load(signal);
       told = fresh;
       replace(result, fresh.element);

@@ -8,7 +8,7 @@ import { count } from "./format.js";
  * Returns a view: {title, element, refresh(), close()}. It calls load(signal) now, every few
  * seconds, and on refresh(), and shows its error. above are the links of the breadcrumbs.
  */
-export function view({ title, above = [], load, seconds = 2 }, ...content) {
+export function view({ title, above = /** @type {Node[]} */ ([]), load, seconds = 2 }, ...content) {
   const trouble = h("div");
   const poll = load && repeat(seconds, async (signal) => {
     await load(signal);
