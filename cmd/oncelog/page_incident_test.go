@@ -103,6 +103,7 @@ func (p *page) press(within, name string) {
 
 // TestPageResendsAnEvent follows an incident from the amber headline to the green one.
 func TestPageResendsAnEvent(t *testing.T) {
+	t.Parallel()
 	for _, width := range []int64{1440, 390} {
 		t.Run(fmt.Sprint(width), func(t *testing.T) {
 			g, p, handler := incident(t, 1)

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -40,10 +41,11 @@ func runProxyRecipe(t *testing.T, name string, recipe int, upstreams ...string) 
 	}
 	dir, address := t.TempDir(), ownAddress(t)
 	file := filepath.Join(dir, "config")
-	settings := strings.NewReplacer(append(upstreams,
+	replacements := slices.Concat(upstreams, []string{
 		"listen 80", "listen "+address,
 		"example.com {", fmt.Sprintf("http://%s {\nbind %s", address, strings.Split(address, ":")[0]),
-	)...).Replace(string(regexp.MustCompile("(?s)```" + name + "\n(.*?)```").FindAllSubmatch(page, -1)[recipe][1]))
+	})
+	settings := strings.NewReplacer(replacements...).Replace(string(regexp.MustCompile("(?s)```" + name + "\n(.*?)```").FindAllSubmatch(page, -1)[recipe][1]))
 	args := []string{"run", "--adapter", "caddyfile", "--config", file}
 	if name == "nginx" {
 		args = []string{"-p", dir, "-e", "stderr", "-c", file}

@@ -258,7 +258,7 @@ func (c *serveCmd) dropRoot(ctx context.Context, l *listener, log *slog.Logger) 
 func (c *serveCmd) stop(ctx context.Context, log *slog.Logger, handler *server.Server, drain func() error, st store.Engine) error {
 	ctx, start := context.WithoutCancel(ctx), time.Now()
 	host.Notify(ctx, log, host.Stopping)
-	handler.Leave()
+	handler.Leave() //nolint:contextcheck // it bounds its own write
 	time.Sleep(c.DrainDelay)
 	failure := drain()
 	if err := st.Close(); err != nil {

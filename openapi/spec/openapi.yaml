@@ -4447,7 +4447,7 @@ paths:
         content:
           application/json:
             example:
-              offset: 23
+              offset: 0
               partition: 0
             schema:
               $ref: '#/components/schemas/ResendRequest'
@@ -11712,7 +11712,7 @@ components:
         offset:
           description: The offset of the original record.
           examples:
-            - 23
+            - 0
           format: int64
           maximum: 9007199254740991
           minimum: 0
