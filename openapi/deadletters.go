@@ -51,7 +51,7 @@ type ResendRequest struct {
 	// The partition of the original record.
 	Partition int `json:"partition" minimum:"0" maximum:"1023" example:"0"`
 	// The offset of the original record.
-	Offset int64 `json:"offset" minimum:"0" example:"23"`
+	Offset int64 `json:"offset" minimum:"0" example:"0"`
 }
 
 // The results of a resend.
