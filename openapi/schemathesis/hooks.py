@@ -83,8 +83,12 @@ def before_call(context, case, kwargs):
         query["waitMs"] = min(query["waitMs"], 20)  # a long poll is as right when it is short
     if isinstance(case.body, dict) and isinstance(case.body.get("waitMs"), (int, float)):
         case.body["waitMs"] = min(case.body["waitMs"], 20)
-    if operation == "deleteTopic" and case.path_parameters.get("topic") == "seed":
+    ends_topic = operation in ("deleteTopic", "closeTopic") or str(query.get("close")).lower() == "true"
+    if ends_topic and case.path_parameters.get("topic") == "seed":
         case.path_parameters["topic"] = "orders"  # the other calls need it
+    life = case.body.get("expireAfterMs") if isinstance(case.body, dict) else None
+    if type(life) is int and life > 0:
+        case.body["expireAfterMs"] = max(life, 3_600_000)  # no topic may go between two calls
     if case.meta is None or case.meta.generation.mode is not GenerationMode.POSITIVE:
         return
     case.body = whole(case.body)
