@@ -162,7 +162,7 @@ func stream(mediaType string, m *openapi3.MediaType) error {
 	m.Schema = text("", fmt.Sprintf("One %s in JSON on each line.", refName(item)))
 	m.Example = string(line) + "\n"
 	if mediaType == "text/event-stream" {
-		m.Schema = text("", "Server-sent events with JSON data. To continue after the last event, send its id in Last-Event-ID. In a stream of records, events named position have no records: they only carry an id, and keep the connection alive.")
+		m.Schema = text("", "Server-sent events with JSON data. To continue after the last event, send its id in Last-Event-ID. In a stream of records, events named position have no records: they only carry an id, and keep the connection alive. An event named end is the last one of a closed topic.")
 		m.Example = fmt.Sprintf("id: 0\ndata: %s\n\n", line)
 	}
 	return nil
