@@ -152,7 +152,8 @@ paths:
                 description: 'Server-sent events with JSON data. To continue after
                   the last event, send its id in Last-Event-ID. In a stream of records,
                   events named position have no records: they only carry an id, and
-                  keep the connection alive.'
+                  keep the connection alive. An event named end is the last one of
+                  a closed topic.'
                 type: string
           description: The events
           headers:
@@ -6228,7 +6229,8 @@ paths:
                 description: 'Server-sent events with JSON data. To continue after
                   the last event, send its id in Last-Event-ID. In a stream of records,
                   events named position have no records: they only carry an id, and
-                  keep the connection alive.'
+                  keep the connection alive. An event named end is the last one of
+                  a closed topic.'
                 type: string
               x-itemSchema:
                 $ref: '#/components/schemas/StoredRecord'
@@ -6617,7 +6619,8 @@ paths:
                 description: 'Server-sent events with JSON data. To continue after
                   the last event, send its id in Last-Event-ID. In a stream of records,
                   events named position have no records: they only carry an id, and
-                  keep the connection alive.'
+                  keep the connection alive. An event named end is the last one of
+                  a closed topic.'
                 type: string
               x-itemSchema:
                 $ref: '#/components/schemas/TopicRecord'
