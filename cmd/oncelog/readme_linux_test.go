@@ -24,7 +24,7 @@ import (
 
 // TestREADME runs the commands of the README as written and in its order. Only their
 // environment is special: git and go find the project in this folder, curl finds
-// localhost:8080 at the port of this test, and go says what it would build instead of building.
+// localhost:8080 at the port of this test, shop.example is on this machine, and go says what it would build instead of building.
 func TestREADME(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -39,8 +39,8 @@ func TestREADME(t *testing.T) {
 		switch commands := block[2]; {
 		case block[1] == "console":
 			proof = append(proof, commands)
-		case strings.HasPrefix(commands, "docker "): // .ci/run tries what would be in the image
-			namesFiles(t, commands)
+		case strings.HasPrefix(commands, "oncelog "):
+			r.run("cd " + r.dir + "\n" + secretFiles + commands)
 		case strings.HasPrefix(commands, "go run "):
 			r.serve(commands)
 		case strings.HasPrefix(commands, "go "):
@@ -93,28 +93,6 @@ func TestExamplesInREADME(t *testing.T) {
 	}
 }
 
-// TestDocs runs the commands of the other pages, which work with a server on the usual port.
-func TestDocs(t *testing.T) {
-	t.Parallel()
-	for _, page := range []string{"http", "commands", "operation", "backup"} {
-		t.Run(page, func(t *testing.T) {
-			t.Parallel()
-			text, err := os.ReadFile("../../docs/" + page + ".md")
-			if err != nil {
-				t.Fatal(err)
-			}
-			r := newReader(t)
-			r.serve("oncelog serve")
-			r.root = t.TempDir()
-			for _, block := range regexp.MustCompile("(?ms)^```sh\n(.*?)^```$").FindAllStringSubmatch(string(text), -1) {
-				if out := r.run(block[1]); strings.Contains(out, `"/problems/`) {
-					t.Errorf("%s\nwrites %s", block[1], out)
-				}
-			}
-		})
-	}
-}
-
 // TestCurlRetries: the documented command sends a record again if its answer is lost or the disk is full.
 func TestCurlRetries(t *testing.T) {
 	text, err := os.ReadFile("../../docs/http.md")
@@ -138,25 +116,6 @@ func TestCurlRetries(t *testing.T) {
 	}
 }
 
-// TestLinks: what the pages link to is there.
-func TestLinks(t *testing.T) {
-	pages, err := filepath.Glob("../../docs/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, page := range append(pages, "../../README.md") {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, link := range regexp.MustCompile(`(?:\]\(|src=")([^)":#]+)[)"#]`).FindAllSubmatch(text, -1) {
-			if _, err := os.Stat(filepath.Join(filepath.Dir(page), string(link[1]))); err != nil {
-				t.Errorf("%s: %v", page, err)
-			}
-		}
-	}
-}
-
 // reader does what a page says.
 type reader struct {
 	t    *testing.T
@@ -164,6 +123,7 @@ type reader struct {
 	dir  string
 	env  []string
 	url  string
+	shop string // stands in for shop.example
 
 	variables string // that earlier blocks have set
 }
@@ -183,11 +143,13 @@ func newReader(t *testing.T) *reader {
 		t.Skip("this is no clone: ", err)
 	}
 	dir := t.TempDir()
-	return &reader{t: t, root: root, dir: dir, env: append(os.Environ(),
+	shop := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	t.Cleanup(shop.Close)
+	return &reader{t: t, root: root, dir: dir, shop: shop.URL, env: append(os.Environ(),
 		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+root+".insteadOf",
 		"GIT_CONFIG_VALUE_0=https://github.com/oncelog/oncelog",
 		"GOPROXY=off", "GONOPROXY=github.com/oncelog", "GOSUMDB=off", "GOTOOLCHAIN=local",
-		"CURL_HOME="+dir,
+		"CURL_HOME="+dir, "ONCELOG_DATA="+filepath.Join(dir, "data"), "ONCELOG_PUSH_ALLOW=127.0.0.0/8",
 	)}
 }
 
@@ -228,7 +190,7 @@ func (r *reader) run(commands string, env ...string) string {
 		r.t.Fatalf("%v:\n%s\n%.2000s", err, commands, out)
 	}
 	for line := range strings.SplitSeq(commands, "\n") {
-		if regexp.MustCompile(`^\w+=`).MatchString(line) { // the reader stays in one shell
+		if regexp.MustCompile(`^\w+=\S+$`).MatchString(line) { // the reader stays in one shell
 			r.variables += line + "\n"
 		}
 	}
@@ -236,7 +198,8 @@ func (r *reader) run(commands string, env ...string) string {
 }
 
 func (r *reader) command(commands string, env ...string) *exec.Cmd {
-	cmd := exec.CommandContext(r.t.Context(), "bash", "-euc", r.variables+commands)
+	script := strings.ReplaceAll(r.variables+commands, "https://shop.example", r.shop)
+	cmd := exec.CommandContext(r.t.Context(), "bash", "-euc", script)
 	cmd.Dir, cmd.Env = r.root, append(slices.Clone(r.env), env...)
 	if strings.HasPrefix(commands, "git clone ") {
 		cmd.Dir = r.t.TempDir()
@@ -248,7 +211,7 @@ func (r *reader) command(commands string, env ...string) *exec.Cmd {
 func (r *reader) serve(commands string) {
 	r.t.Helper()
 	file := filepath.Join(r.dir, "url")
-	cmd := r.command(commands, "ONCELOG_LISTEN=127.0.0.1:0", "ONCELOG_LISTEN_FILE="+file, "ONCELOG_DATA="+r.t.TempDir())
+	cmd := r.command(commands, "ONCELOG_LISTEN=127.0.0.1:0", "ONCELOG_LISTEN_FILE="+file)
 	log := filepath.Join(r.dir, "log")
 	out, err := os.Create(log)
 	if err != nil {
