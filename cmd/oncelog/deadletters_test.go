@@ -230,4 +230,23 @@ func TestKafkaDeadLetters(t *testing.T) {
 	if accepted, newIDs := h.progress(); accepted != 3 || newIDs != 0 {
 		t.Errorf("%d records were accepted, %d of them under a new id", accepted, newIDs)
 	}
+
+	claims, err := a.client.Claim(t.Context(), topic, "worker", openapi.ClaimRequest{Member: "m"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	letter := openapi.AppendRecord{ValueText: new("two"), Headers: []openapi.Header{{Name: "oncelog-origin", Value: topic + "/0/2"}}}
+	if _, err := a.client.Transaction(t.Context(), "letter", openapi.TransactionRequest{
+		Appends: []openapi.TransactionAppend{{Topic: dead, Records: []openapi.AppendRecord{letter}}},
+		Commits: []openapi.TransactionCommit{{Topic: topic, Consumer: "worker", NextOffset: 3, Generation: claims[0].Generation}},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, func() error {
+		text, err := b.client.Metrics(t.Context())
+		if want := fmt.Sprintf(`oncelog_dead_letters_open{consumer="worker",topic=%q} 1`, topic); err == nil && !bytes.Contains(text, []byte(want)) {
+			err = fmt.Errorf("the metrics lack %s", want)
+		}
+		return err
+	})
 }

@@ -317,3 +317,56 @@ func TestLongKeyIsLeftOutOfTheRequest(t *testing.T) {
 		}
 	})
 }
+
+func TestErasedRecordsAndLetters(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		erase := func(topic string, offset int64) {
+			_, err := w.engine.Erase(w.t.Context(), store.Erasure{Partition: store.Partition{Topic: topic}, Offsets: []int64{offset}})
+			w.must(err)
+			w.Erased(w.t.Context(), topic)
+		}
+		w.giveUp("a", "b", "c")
+		w.open("0 1 2")
+		erase("t", 1)
+		w.resend(1, "gone") // although its letter has a copy
+		w.state(1, "dead-letter")
+		erase("dead", 1)
+		if got := w.OpenLetters(w.t.Context())[0]; got.Open != 2 {
+			w.t.Errorf("%+v", got)
+		}
+		w.open("0 2")
+		if c := w.state(1, "passed"); c.Letter != nil {
+			w.t.Errorf("%+v", c.Letter)
+		}
+		w.resend(2, "accepted")
+		w.sent("a b c c")
+	})
+}
+
+func TestFullMarksChangeNothing(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.giveUp("a")
+		original, err := w.engine.Topic(w.t.Context(), "t")
+		w.must(err)
+		dead, err := w.engine.Topic(w.t.Context(), "dead")
+		w.must(err)
+		marks := fmt.Appendf(nil, `{"topic":"dead","topicId":%q,"runs":{"0":[[9,9,1]`, dead.ID)
+		for offset := 10_000; len(marks) < store.MaxSettingBytes-40; offset += 2 {
+			marks = fmt.Appendf(marks, ",[%d,%d,1]", offset, offset)
+		}
+		w.must(w.engine.PutSetting(w.t.Context(), store.Setting{Topic: "t", TopicID: original.ID, Name: "letters/c", Value: append(marks, "]}}"...)}))
+		for offset := range 8 { // each needs a run of its own
+			w.storeLetters(headers("oncelog-origin", fmt.Sprint("t/0/", offset+1)))
+		}
+		for offset := int64(0); err == nil; offset += 2 {
+			if _, err = w.Dismiss(w.t.Context(), "t", "c", openapi.DismissRequest{Partition: new(0), Offset: &offset}); offset > 8 {
+				w.t.Fatal("the marks never get full")
+			}
+		}
+		w.coded(err, store.CodeTooLarge)
+		list, err := w.DeadLetters(w.t.Context(), "t", "c", 0, 8, 1)
+		if w.must(err); len(list.Items) != 1 {
+			w.t.Errorf("%+v", list)
+		}
+	})
+}

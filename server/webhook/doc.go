@@ -5,5 +5,8 @@
 // by a [Key]. Nothing else is stored: each server follows the settings, and derives from them which requests
 // it accepts and which workers it runs. So a restart, a takeover and another gateway all behave alike.
 //
+// Dead letters are records. The settings add only which of them are closed, and a record's story is derived from
+// those two and the consumers' positions.
+//
 // Package signature knows the senders, and package push has the worker.
 package webhook
