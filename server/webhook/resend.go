@@ -89,7 +89,7 @@ func (s *Service) prepareResend(ctx context.Context, topic, consumer string, ori
 	case r.worker == nil:
 		return nil, store.Errorf(store.CodeNotReady, "the push is not running on this server at the moment")
 	}
-	if _, err := s.boundsWith(ctx, store.Partition{Topic: topic, Number: original.Partition}, original.Offset); err != nil {
+	if err := s.checkOffset(ctx, store.Partition{Topic: topic, Number: original.Partition}, original.Offset); err != nil {
 		return nil, err
 	}
 	// The position comes first. A letter is stored together with it, so none that it has passed is then missed.
@@ -107,15 +107,15 @@ func hasPassed(c *store.Consumer, record letters.Position) bool {
 	return record.Partition < len(c.Partitions) && c.Partitions[record.Partition].NextOffset > record.Offset
 }
 
-// boundsWith returns the bounds of a partition. It fails unless a record has been stored at the offset.
-func (s *Service) boundsWith(ctx context.Context, p store.Partition, offset int64) (store.Bounds, error) {
+// checkOffset fails unless a partition has reached an offset, even if its record has been deleted since.
+func (s *Service) checkOffset(ctx context.Context, p store.Partition, offset int64) error {
 	b, err := s.engine.Bounds(ctx, p)
 	if err == nil && offset >= b.HighWatermark {
 		refusal := store.Errorf(store.CodeOffsetOutOfRange, "there is no record at offset %d yet; the partition's next one gets offset %d", offset, b.HighWatermark)
 		refusal.Bounds = &b
-		return b, refusal
+		return refusal
 	}
-	return b, err
+	return err
 }
 
 // recordToResend returns the original record, or after a trim the copy in its letter together with the id. The

@@ -75,7 +75,7 @@ func (s *Service) Story(ctx context.Context, in *StoryRequest) (openapi.Story, e
 
 // readForStory returns the record; nil if it has been trimmed or erased.
 func (s *Service) readForStory(ctx context.Context, in *StoryRequest) (record *pages.Record, err error) {
-	if _, err := s.boundsWith(ctx, in.Partition, in.Offset); err != nil {
+	if err := s.checkOffset(ctx, in.Partition, in.Offset); err != nil {
 		return nil, err
 	}
 	page, err := in.Read(store.Read{Partition: in.Partition, Offset: in.Offset, MaxRecords: 1, MaxBytes: 1})

@@ -10,7 +10,7 @@ import (
 func (w *Worker) Resend(ctx context.Context, t *Target, r *Record, id string) Attempt {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stop := context.AfterFunc(w.sending, cancel)
+	stop := context.AfterFunc(w.sending, cancel) //nolint:contextcheck // closing the worker ends it too
 	defer stop()
 	a := w.post(ctx, t, r, cmp.Or(id, w.o.id(r)))
 	w.o.OnAttempt(&a)

@@ -239,7 +239,7 @@ func (w *Worker) claimOne(ctx context.Context) (leased bool, err error) {
 	}
 	l := w.newLane(member, leases[0])
 	if w.o.Serial {
-		l.run()
+		l.run() //nolint:contextcheck // a lane outlasts the plan, to commit and to give its lease back
 	} else {
 		w.running.Go(l.run)
 	}
