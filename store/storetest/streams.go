@@ -3,7 +3,7 @@ package storetest
 import (
 	"context"
 	"errors"
-	"fmt"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -206,7 +206,7 @@ func streamsRace(e *env) {
 		for w := range writers {
 			wg.Go(func() {
 				for {
-					if _, err := e.commit(e.ctx, plain(p, fmt.Sprint(w))); err != nil {
+					if _, err := e.commit(e.ctx, plain(p, strconv.Itoa(w))); err != nil {
 						if store.CodeOf(err) != store.CodeTopicClosed {
 							e.t.Errorf("append: %v", err)
 						}
