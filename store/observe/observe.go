@@ -93,11 +93,11 @@ func (e *Engine) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) 
 		e.refused(ctx, &u, err)
 		return nil, err
 	}
-	e.stored(&u, acks, time.Since(start))
+	e.stored(ctx, &u, acks, time.Since(start))
 	return acks, nil
 }
 
-func (e *Engine) stored(u *store.Unit, acks []store.Ack, took time.Duration) {
+func (e *Engine) stored(ctx context.Context, u *store.Unit, acks []store.Ack, took time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	held, duplicate := time.Duration(0), false
@@ -117,7 +117,7 @@ func (e *Engine) stored(u *store.Unit, acks []store.Ack, took time.Duration) {
 		if a.Producer == nil {
 			continue
 		}
-		for _, o := range e.of(a) {
+		for _, o := range e.of(ctx, a) {
 			if ack.Duplicate {
 				o.Duplicate++
 			} else {
@@ -148,9 +148,9 @@ func (e *Engine) closeGap(stored *store.Append) {
 
 // of returns the outcomes that an append counts towards: those of its producer in its partition,
 // and in all of them.
-func (e *Engine) of(a *store.Append) [2]*outcomes {
+func (e *Engine) of(ctx context.Context, a *store.Append) [2]*outcomes {
 	id := a.Producer.ID
-	return [2]*outcomes{e.outcomesOf(producer{a.Partition, id}, a), e.outcomesOf(producer{id: id}, a)}
+	return [2]*outcomes{e.outcomesOf(ctx, producer{a.Partition, id}, a), e.outcomesOf(ctx, producer{id: id}, a)}
 }
 
 // refused records a refusal by the append rule. Other refusals do not concern a single producer.
@@ -179,7 +179,7 @@ func (e *Engine) refused(ctx context.Context, u *store.Unit, err error) {
 	if refusal.Code == store.CodeOutOfOrderSequence || refusal.Code == store.CodeSequenceOverlap {
 		r.ExpectedSeq = s.ExpectedSeq
 	}
-	first, opened := e.count(a, &r)
+	first, opened := e.count(ctx, a, &r)
 	if opened {
 		e.save(ctx)
 	}
@@ -193,7 +193,7 @@ func (e *Engine) refused(ctx context.Context, u *store.Unit, err error) {
 
 // count counts and remembers a refusal. It reports whether it is the producer's first gap in the
 // partition, and whether a lasting gap has opened.
-func (e *Engine) count(a *store.Append, r *store.RefusedAppend) (first, opened bool) {
+func (e *Engine) count(ctx context.Context, a *store.Append, r *store.RefusedAppend) (first, opened bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	last := e.refusals.touch(r.Producer.ID)
@@ -201,7 +201,8 @@ func (e *Engine) count(a *store.Append, r *store.RefusedAppend) (first, opened b
 		*last = slices.Delete(*last, 0, 1)
 	}
 	*last = append(*last, *r)
-	here, all := e.of(a)[0], e.of(a)[1]
+	both := e.of(ctx, a)
+	here, all := both[0], both[1]
 	switch r.Code {
 	case store.CodeOutOfOrderSequence:
 		return e.countGap(here, all, r)
