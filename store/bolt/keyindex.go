@@ -120,7 +120,7 @@ func (s *Store) flushKeys(c *pending) *keyFlush {
 		c.note(inKeys, keysKey(keysRecent, k.first), nil)
 	}
 	k.flushing = &keyFlush{keys: k.recent, writer: s.newSliceWriter(0)}
-	k.recent = keyTable{expected: min(len(k.recent.keys), s.opts.sliceBytes/tableKeyBytes)}
+	k.recent = newKeyTable(min(len(k.recent.keys)*9/8, s.opts.sliceBytes/24)) // the next flush may have a few more
 	return k.flushing
 }
 

@@ -23,12 +23,11 @@ const keysPerEntry = keyRowLen/hashLen - 4
 // slice has.
 func (k *recordKeys) prepare(s *Store, texts []string) error {
 	k.hashes, k.known = make([]keyHash, len(texts)), make([]bool, len(texts))
-	seen := make(map[keyHash]struct{}, len(texts))
+	seen := newHashSet(len(texts))
 	for i, text := range texts {
 		k.hashes[i] = k.scope.hash(text)
-		before := len(seen)
-		seen[k.hashes[i]] = struct{}{}
-		k.known[i] = len(seen) == before
+		_, first := seen.add(&k.hashes[i])
+		k.known[i] = !first
 	}
 	return k.search(s)
 }

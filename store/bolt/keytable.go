@@ -12,17 +12,22 @@ import (
 // keyTable is a set of idempotency keys in memory. It has no pointer for each key, so the garbage collector skips it.
 // The zero value is empty.
 type keyTable struct {
-	keys        map[keyHash]tableKey
-	entries     []byte // encoded, without following hashes, each with its length in front
-	bytes       int    // about how many the keys take in a slice
-	firstExpiry int64  // no key expires before this arrival time
+	set         hashSet
+	keys        []tableKey // by their numbers in set
+	entries     []byte     // encoded, without following hashes, each with its length in front
+	bytes       int        // about how many the keys take in a slice
+	firstExpiry int64      // no key expires before this arrival time
 
-	expected int // how many keys there may be in the end; growing a map takes as long as filling it
-	scratch  keyEntry
+	scratch keyEntry
+}
+
+// newKeyTable returns a table with room for some keys. It grows beyond that.
+func newKeyTable(room int) keyTable {
+	return keyTable{set: newHashSet(room), keys: make([]tableKey, 0, room)}
 }
 
 // tableKeyBytes is about how much memory a key takes in a table.
-const tableKeyBytes = 32
+const tableKeyBytes = 40
 
 // tableKey says where the entry of a key is.
 type tableKey struct {
@@ -36,45 +41,43 @@ func (t *keyTable) add(h keyHash, entry []byte) {
 	if e.decode(entry) != nil {
 		return
 	}
-	if t.keys == nil {
-		t.keys = make(map[keyHash]tableKey, t.expected)
-	}
 	if len(t.keys) == 0 || e.at+e.ttl < t.firstExpiry {
 		t.firstExpiry = e.at + e.ttl
 	}
 	key, following := tableKey{start: uint32(len(t.entries))}, e.following
 	entry, e.following = entry[:len(entry)-len(following)], nil
 	t.entries = appendText(t.entries, entry)
-	t.keys[h] = key
+	t.put(&h, key)
 	for ; len(following) > 0; following = following[hashLen:] {
 		key.nth++
-		t.keys[keyHash(following)] = key
+		t.put((*keyHash)(following), key)
 	}
 	t.bytes += int(key.nth+1) * (hashLen + len(entry))
 }
 
-// reset empties the table and keeps its memory, unless that is much: clearing a map takes as long as it once was.
-func (t *keyTable) reset() {
-	const most = 1 << 13
-	if len(t.keys) > most {
-		t.keys = nil
+func (t *keyTable) put(h *keyHash, key tableKey) {
+	if number, added := t.set.add(h); added {
+		t.keys = append(t.keys, key)
+	} else {
+		t.keys[number] = key
 	}
-	clear(t.keys)
-	t.entries, t.bytes = t.entries[:0], 0
 }
 
-func (t *keyTable) has(h keyHash) bool {
-	_, ok := t.keys[h]
-	return ok
+// reset empties the table and keeps its memory.
+func (t *keyTable) reset() {
+	t.set.reset()
+	t.keys, t.entries, t.bytes = t.keys[:0], t.entries[:0], 0
 }
 
-// get returns the entry of a key, or nil. The caller must not change it.
+func (t *keyTable) has(h keyHash) bool { return t.set.find(&h) >= 0 }
+
+// get returns the entry of a key, or nil.
 func (t *keyTable) get(h keyHash) []byte {
-	key, ok := t.keys[h]
-	if !ok {
+	number := t.set.find(&h)
+	if number < 0 {
 		return nil
 	}
-	return t.appendEntry(nil, key)
+	return t.appendEntry(nil, t.keys[number])
 }
 
 // appendEntry appends the entry that a key has on its own.
@@ -102,14 +105,14 @@ func (t *keyTable) sorted() iter.Seq2[keyHash, []byte] {
 	bucket := func(h *keyHash) uint32 { return binary.BigEndian.Uint32(h[:]) >> shift }
 	return func(yield func(keyHash, []byte) bool) {
 		items, next := make([]item, len(t.keys)), make([]int32, 1<<(32-shift)+1)
-		for h := range t.keys {
+		for _, h := range t.set.hashes {
 			next[bucket(&h)+1]++
 		}
 		for i := 1; i < len(next); i++ {
 			next[i] += next[i-1]
 		}
-		for h, key := range t.keys {
-			items[next[bucket(&h)]] = item{h, key}
+		for number, h := range t.set.hashes {
+			items[next[bucket(&h)]] = item{h, t.keys[number]}
 			next[bucket(&h)]++
 		}
 		var entry []byte

@@ -3,6 +3,7 @@ package bolt
 import (
 	"bytes"
 	"crypto/sha256"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"testing"
@@ -54,5 +55,27 @@ func TestFilter(t *testing.T) {
 	}
 	if others > keys/500 {
 		t.Errorf("%d of %d other keys pass", others, keys)
+	}
+}
+
+// TestHashSet compares it with a map while it grows and is reset, with hashes of which many have the same tag.
+func TestHashSet(t *testing.T) {
+	t.Parallel()
+	rnd := rand.New(rand.NewPCG(40, 3))
+	var set hashSet
+	for _, adds := range []int{5000, 3, 0, 100, 100} {
+		numbers := map[keyHash]int{}
+		for range adds {
+			h := keyHash{0: byte(rnd.IntN(4)), 8: byte(rnd.IntN(256)), 15: byte(rnd.IntN(4))}
+			want, known := numbers[h]
+			if !known {
+				want, numbers[h] = -1, len(numbers)
+			}
+			found := set.find(&h)
+			if number, added := set.add(&h); found != want || number != numbers[h] || added == known {
+				t.Fatalf("%x: found %d, then %d, %v; want %d, then %d", h, found, number, added, want, numbers[h])
+			}
+		}
+		set.reset()
 	}
 }
