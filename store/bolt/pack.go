@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"sort"
 	"sync"
 
@@ -120,37 +119,6 @@ func (p *pack) within(r span) []part {
 		n++
 	}
 	return parts[:n]
-}
-
-// packCache has the packs that were read last, so that a reader with small pages does not unpack the same one for each
-// of them. An entry needs no invalidation: a pack is only ever replaced by one with fewer records, and a read hides
-// the erased ones itself.
-type packCache struct {
-	mu    sync.Mutex
-	packs [16]*pack // the newest first
-}
-
-// get returns a pack that has offsets of a range, or nil. A nil cache has none.
-func (c *packCache) get(uid uint64, r span) *pack {
-	if c == nil {
-		return nil
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if i := slices.IndexFunc(c.packs[:], func(p *pack) bool { return p.has(uid, r) }); i >= 0 {
-		return c.packs[i]
-	}
-	return nil
-}
-
-func (c *packCache) put(p *pack) {
-	if c == nil || p.size > 2*runBytes {
-		return
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	copy(c.packs[1:], c.packs[:])
-	c.packs[0] = p
 }
 
 // has reports whether a pack, which may be nil, has offsets of a range.

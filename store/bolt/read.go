@@ -40,6 +40,9 @@ func (w *walk) read(r *store.Read) (store.Records, error) {
 	if w.next < w.bounds.HighWatermark {
 		out.Buffer = r.Buffer[:0]
 		err := w.collect(r, &out)
+		if w.s.packs.put(w.pack); w.pack != nil && len(out.Buffer) >= runBytes {
+			w.s.readAhead(w.pack)
+		}
 		if err = cmp.Or(w.verify(&out), err); err != nil && len(out.Batches) == 0 {
 			return store.Records{}, err // otherwise the next read starts with it and fails
 		}
@@ -120,6 +123,7 @@ type walk struct {
 	recent []event
 	erased holes
 	next   int64 // the offset that comes next
+	pack   *pack // the last one that it has read from, or nil
 }
 
 func (s *Store) walk(name store.Partition, offset int64) (*walk, error) {
@@ -182,6 +186,7 @@ var errEnough = errors.New("enough")
 // eachStored is like each, for the batches in the file that are below an offset.
 func (w *walk) eachStored(tx *bbolt.Tx, below int64, bodies bool, show func(e *event, parts []part) error) error {
 	history, rows := inHistory.of(tx).Cursor(), newRowCursor(tx, w.p.uid, &w.s.packs)
+	defer func() { w.pack = rows.pack }()
 	var e event // one for all
 	for k, v := seekBatch(history, w.p.uid, w.next); w.next < below; {
 		if !hasUID(k, w.p.uid) {

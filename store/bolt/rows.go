@@ -139,7 +139,6 @@ func (r *rowCursor) stored(e *event) ([]part, error) {
 			return nil, err
 		}
 		r.pack = p
-		r.cache.put(p)
 	}
 	return r.pack.within(e.span()), nil
 }

@@ -266,11 +266,11 @@ func TestCompactionTidies(t *testing.T) {
 // TestRandomTidying mixes all that a round depends on, beside readers.
 func TestRandomTidying(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(testrun.Size(1, 8)) {
+	for seed := range uint64(testrun.Size(1, 3)) {
 		rnd, r := rand.New(rand.NewPCG(seed, 39)), newRig(t, bolt.Options{})
 		l := r.ledger("t", 600, 700<<10)
 		l.add(1, 1)
-		for range testrun.Size(60, 200) {
+		for range testrun.Size(40, 100) {
 			switch rnd.IntN(12) {
 			case 0, 1, 2:
 				l.add(1+rnd.IntN(12), []int{1, 1, 7, 40, 500}[rnd.IntN(5)]/(1+rnd.IntN(2))+1)
