@@ -47,7 +47,7 @@ func (s *Server) eraseRecords(x *request.Exchange, r *http.Request, st store.Eng
 	if err != nil {
 		return err
 	}
-	s.options.Logger.InfoContext(ctx, "records erased", slog.String("caller", x.Caller.Name),
+	s.options.Logger.InfoContext(ctx, "records erased", slog.String("principal", x.Caller.Name),
 		slog.String("topic", x.Partition.Topic), slog.Int("partition", x.Partition.Number), slog.Int("count", erased))
 	return x.JSON(http.StatusOK, openapi.EraseResponse{Erased: erased})
 }

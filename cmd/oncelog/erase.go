@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -206,15 +207,17 @@ The server does all this by itself, at most once a minute. You need the scope ad
 }
 
 func (c *tidyCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
-	bar := newBar(std, "tidying", 0, decor.CurrentKibiByte("% .1f on disk", decor.WCSyncSpace), decor.Elapsed(decor.ET_STYLE_GO, decor.WCSyncSpace))
-	if bar == nil {
+	if !isTerminal(std.err) {
 		return client.Tidy(ctx)
 	}
+	bar := &progress{bars: mpb.New(mpb.WithOutput(std.err), mpb.WithWidth(1))} // a spinner, because a round does not know its length
+	bar.bar = bar.bars.AddSpinner(0, mpb.PrependDecorators(decor.Name("tidying")),
+		mpb.AppendDecorators(decor.CurrentKibiByte("% .1f on disk"), decor.Elapsed(decor.ET_STYLE_GO, decor.WCSyncSpace)))
 	ended := make(chan error, 1)
 	before := allocatedBytes(ctx, client)
 	go func() { ended <- client.Tidy(ctx) }()
 	for size := before; ; size = allocatedBytes(ctx, client) {
-		bar.set(size, max(before, size)+1) // it shrinks with the file, and is never complete
+		bar.set(size, 0)
 		select {
 		case <-time.After(time.Second):
 		case err := <-ended:

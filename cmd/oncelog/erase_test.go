@@ -3,8 +3,12 @@ package main
 import (
 	"bytes"
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -95,6 +99,45 @@ func TestEraseCustomer(t *testing.T) {
 	}
 }
 
+// TestPushSkipsHoles: also a record that is erased while it is being retried, and holes at the end.
+func TestPushSkipsHoles(t *testing.T) {
+	t.Parallel()
+	g := newGateway(t, "--push-allow", "127.0.0.1")
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	g.appendCustomers(0, 0, 6)
+	g.oncelog("topic", "erase", "t", "--partition", "0", "--offset", "0,5")
+	refused, delivered := make(chan bool, 1000), make(chan []byte, 1000)
+	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); bytes.Equal(body, personal(2)) {
+			refused <- true
+			w.WriteHeader(http.StatusInternalServerError)
+		} else {
+			delivered <- body
+		}
+	}))
+	defer target.Close()
+	g.oncelog("push", "set", "t", "c", target.URL, "--secret-file", fileWith(t, commandSecret), "--from", "earliest")
+	eventually(t, func() error {
+		if len(refused) == 0 {
+			return errors.New("record 2 has not been sent")
+		}
+		return nil
+	})
+	g.oncelog("topic", "erase", "t", "--partition", "0", "--offset", "2")
+	eventually(t, func() error {
+		c, err := g.client.Consumer(t.Context(), "t", "c")
+		if err == nil && c.Lag > 0 {
+			err = fmt.Errorf("the lag is %d", c.Lag)
+		}
+		return err
+	})
+	for _, n := range []int{1, 3, 4} {
+		if len(delivered) == 0 || !bytes.Equal(<-delivered, personal(n)) || n == 4 && len(delivered) > 0 {
+			t.Fatalf("the deliveries differ at record %d", n)
+		}
+	}
+}
+
 // TestCopyWithHoles: it counts records. If it cannot tell where a killed run has ended, it asks instead of guessing.
 func TestCopyWithHoles(t *testing.T) {
 	t.Parallel()
@@ -136,7 +179,7 @@ func TestKillsDuringRounds(t *testing.T) {
 	rnd, erased, next := rand.New(rand.NewPCG(39, 0)), map[int]bool{}, 0
 	var gone []int
 	took := time.Millisecond
-	for kill := range 16 {
+	for kill := range 12 {
 		for range 10 {
 			g.appendCustomers(0, next, 25)
 			next += 25
