@@ -94,6 +94,8 @@ def before_call(context, case, kwargs):
     case.body = whole(case.body)
     for name in ("pageToken", "cursor"):
         query.pop(name, None)  # only one that was given out is right
+    if operation == "eraseRecords":
+        case.body.pop("cursor", None)  # likewise
     if operation in ("events", "listSnapshots"):
         together(query, "topic", "partition")
     if operation == "events" and "topic" in query:
