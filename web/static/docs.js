@@ -69,7 +69,6 @@ async function show() {
   spec.servers[0].url = root || "/"; // even if the proxy does not tell the server its prefix
   // Swagger UI fills in only the examples of parameters, and the document gives optional ones none.
   spec.paths["/topics/{topic}/records"].post.parameters.find((p) => p.name === "Idempotency-Key").example = "order-17";
-  spec.paths["/topics/{topic}/story"].get.parameters.find((p) => p.name === "idempotencyKey").example = "order-17";
   document.getElementById("topic").textContent = topic;
   const ui = SwaggerUIBundle({
     spec,
