@@ -147,6 +147,26 @@ func TestKeysAgainstAModel(t *testing.T) {
 	}
 }
 
+// TestMergeKeepsTheNewerEntry: a key that has expired and was used again is in two slices.
+func TestMergeKeepsTheNewerEntry(t *testing.T) {
+	t.Parallel()
+	clock := storetest.NewClock()
+	r := newRig(t, smallSlices(bolt.Options{Now: clock.Now}))
+	p := r.topic("t", func(c *store.Config) { c.IdempotencyMs = time.Hour.Milliseconds() })
+	r.numbered(p, -5, 0)
+	clock.Add(50 * time.Minute)
+	r.flushes(p, 0, 1)
+	clock.Add(10 * time.Minute)
+	if known := r.numbered(p, -5, 0); known > 0 {
+		t.Errorf("%d keys have not expired", known)
+	}
+	r.flushes(p, 1, 7)
+	if r.tend(); r.Slices().Depth != 1 {
+		t.Fatalf("nothing was merged: %+v", r.Slices())
+	}
+	r.knows(p, -5, 8*perSlice)
+}
+
 // TestShortKeysBesideLongOnes: keys that have expired do not stay because of others, in slices or among the recent ones.
 func TestShortKeysBesideLongOnes(t *testing.T) {
 	t.Parallel()
