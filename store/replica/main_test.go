@@ -30,7 +30,7 @@ func packOnce(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir) //nolint:errcheck // it has nothing of value
+	defer os.RemoveAll(dir)
 	s, err := bolt.Open(dir, bolt.Options{DiskReserve: -1})
 	if err != nil {
 		return err

@@ -57,7 +57,7 @@ func (s *S3) translate(err error) error {
 }
 
 // refusal is a kind of [ErrRefused].
-type refusal string //nolint:errname // only its values are errors that callers see
+type refusal string
 
 func (r refusal) Error() string { return string(r) }
 

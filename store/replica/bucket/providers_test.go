@@ -2,7 +2,7 @@ package bucket_test
 
 import (
 	"context"
-	"crypto/md5" //nolint:gosec // S3 prescribes it
+	"crypto/md5"
 	"encoding/base64"
 	"fmt"
 	"io"
@@ -72,7 +72,7 @@ func TestUploadsAsStoresDemandThem(t *testing.T) {
 		var exists atomic.Bool
 		b := serve(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
-			sum := md5.Sum(body) //nolint:gosec // S3 prescribes it
+			sum := md5.Sum(body)
 			switch {
 			case r.Method == http.MethodPut && r.Header.Get("Content-MD5") != base64.StdEncoding.EncodeToString(sum[:]):
 				refuse(w, 403, "MissingContentMD5")

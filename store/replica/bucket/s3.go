@@ -34,7 +34,7 @@ const (
 	partAttempts = 5
 	// How long a request of an upload may make no progress. Each further attempt gets as much again. Completing an upload
 	// can take minutes.
-	partStall     = 20 * time.Second
+	partStall     = time.Minute
 	completeStall = 5 * time.Minute
 )
 
