@@ -42,10 +42,10 @@ func runProxyRecipe(t *testing.T, name string, recipe int, upstreams ...string) 
 	dir, address := t.TempDir(), ownAddress(t)
 	file := filepath.Join(dir, "config")
 	replacements := slices.Concat(upstreams, []string{
-		"listen 80", "listen "+address,
+		"listen 80", "listen " + address,
 		"example.com {", fmt.Sprintf("http://%s {\nbind %s", address, strings.Split(address, ":")[0]),
 	})
-	settings := strings.NewReplacer(replacements...).Replace(string(regexp.MustCompile("(?s)```" + name + "\n(.*?)```").FindAllSubmatch(page, -1)[recipe][1]))
+	settings := strings.NewReplacer(replacements...).Replace(string(regexp.MustCompile("(?s)```"+name+"\n(.*?)```").FindAllSubmatch(page, -1)[recipe][1]))
 	args := []string{"run", "--adapter", "caddyfile", "--config", file}
 	if name == "nginx" {
 		args = []string{"-p", dir, "-e", "stderr", "-c", file}

@@ -30,8 +30,13 @@ const minKeyBytes = 32
 type Key struct {
 	create string // the file to create at the first use; "": none
 
-	mu sync.Mutex
-	// ciphers has one cipher for each way of saving the key's file. The first one seals. It is nil until there is a file.
+	mu      sync.Mutex
+	derived *derivedKeys // nil until there is a file; a pointer, so that Key stays comparable
+}
+
+// derivedKeys are what is made of a key's file. They never change.
+type derivedKeys struct {
+	// ciphers has one cipher for each way of saving the file. The first one seals.
 	ciphers     []cipher.AEAD
 	signingKeys [][]byte // one for each cipher
 }
@@ -44,7 +49,7 @@ func newKey(material []byte, others [][]byte) (*Key, error) {
 	if len(material) < minKeyBytes {
 		return nil, fmt.Errorf("has %d bytes, but needs at least %d; this makes a key: openssl rand -hex 32", len(material), minKeyBytes)
 	}
-	k := &Key{}
+	d := &derivedKeys{}
 	for _, m := range slices.Insert(others, 0, material) {
 		sum := sha256.Sum256(m)
 		block, err := aes.NewCipher(sum[:])
@@ -55,9 +60,9 @@ func newKey(material []byte, others [][]byte) (*Key, error) {
 		if err != nil {
 			return nil, err
 		}
-		k.ciphers, k.signingKeys = append(k.ciphers, aead), append(k.signingKeys, signingKey(sum[:]))
+		d.ciphers, d.signingKeys = append(d.ciphers, aead), append(d.signingKeys, signingKey(sum[:]))
 	}
-	return k, nil
+	return &Key{derived: d}, nil
 }
 
 // ReadKey returns the key in a file. It is the same key however the file was saved: with any line ends, in UTF-16,
@@ -129,7 +134,7 @@ func (k *Key) seal(secret, context []byte) ([]byte, error) {
 	if err := k.ensure(); err != nil {
 		return nil, err
 	}
-	return k.ciphers[0].Seal(nil, nil, secret, context), nil //nolint:gosec // the AEAD chooses a random nonce
+	return k.derived.ciphers[0].Seal(nil, nil, secret, context), nil //nolint:gosec // the AEAD chooses a random nonce
 }
 
 // ensure creates the key's file if there is none yet. After it has succeeded, the key no longer changes.
@@ -140,12 +145,12 @@ func (k *Key) ensure() error {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.ciphers == nil {
+	if k.derived == nil {
 		made, err := createKey(k.create)
 		if err != nil {
 			return &store.Error{Code: store.CodeInternal, Detail: "cannot create " + KeyFile, Err: err}
 		}
-		k.ciphers, k.signingKeys = made.ciphers, made.signingKeys
+		k.derived = made.derived
 	}
 	return nil
 }
@@ -156,7 +161,10 @@ func (k *Key) open(sealed, context []byte) (secret []byte, ok bool) {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for _, aead := range k.ciphers {
+	if k.derived == nil {
+		return nil, false
+	}
+	for _, aead := range k.derived.ciphers {
 		if secret, err := aead.Open(nil, nil, sealed, context); err == nil {
 			return secret, true
 		}

@@ -21,7 +21,7 @@ func (k *Key) Sign(message []byte) ([]byte, error) {
 	if err := k.ensure(); err != nil {
 		return nil, err
 	}
-	return mac(k.signingKeys[0], message), nil
+	return mac(k.derived.signingKeys[0], message), nil
 }
 
 // Verify reports whether a signature of a message comes from [Key.Sign] with this key, however its file was saved.
@@ -30,7 +30,10 @@ func (k *Key) Verify(message, signature []byte) bool {
 		return false
 	}
 	k.mu.Lock()
-	keys := k.signingKeys
+	var keys [][]byte
+	if k.derived != nil {
+		keys = k.derived.signingKeys
+	}
 	k.mu.Unlock()
 	return slices.ContainsFunc(keys, func(key []byte) bool { return hmac.Equal(signature, mac(key, message)) })
 }
