@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/oncelog/oncelog/store"
 )
 
 // WithoutRounds lets no round of tidying start by itself, unless WithRoundEvery has asked for them.
@@ -30,6 +32,16 @@ func (f *Follower) Tidy(ctx context.Context) error { return f.s.Tidy(ctx) }
 
 // View runs a read transaction as the engine does.
 func (s *Store) View(fn func(tx *bbolt.Tx) error) error { return s.view(fn) }
+
+// ReadAfter begins a read, and calls meanwhile before it looks at the file.
+func (s *Store) ReadAfter(r store.Read, meanwhile func()) (store.Records, error) {
+	w, err := s.walk(r.Partition, r.Offset)
+	if err != nil {
+		return store.Records{}, err
+	}
+	meanwhile()
+	return w.readOrRestart(&r)
+}
 
 // Purge takes only the first two steps of a round, as a backup does.
 func (s *Store) Purge() error { return s.purgeAlone(context.Background()) }

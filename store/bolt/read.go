@@ -22,14 +22,22 @@ import (
 // Read returns batches from an offset on; see [store.Engine]. It copies the bytes in a short transaction
 // and verifies them afterwards.
 func (s *Store) Read(_ context.Context, r store.Read) (store.Records, error) {
+	w, err := s.walk(r.Partition, r.Offset)
+	if err != nil {
+		return store.Records{}, err
+	}
+	return w.readOrRestart(&r)
+}
+
+// readOrRestart reads, and begins again if an erasure has overtaken it.
+func (w *walk) readOrRestart(r *store.Read) (store.Records, error) {
 	for {
-		w, err := s.walk(r.Partition, r.Offset)
-		if err != nil {
-			return store.Records{}, err
-		}
-		out, err := w.read(&r)
+		out, err := w.read(r)
 		if store.CodeOf(err) != store.CodeRecordsDamaged || !w.outdated() {
 			return out, err
+		}
+		if w, err = w.s.walk(r.Partition, r.Offset); err != nil {
+			return store.Records{}, err
 		}
 	}
 }

@@ -306,32 +306,16 @@ func TestReadsDuringErasures(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
 	l := r.ledger("t", 100, 64<<20)
-	l.add(20, 2)
-	var readers errgroup.Group
-	done := make(chan struct{})
-	for range 4 {
-		readers.Go(func() (err error) {
-			for err == nil {
-				select {
-				case <-done:
-					return nil
-				default:
-					_, err = l.read(r.Store, 0, 100)
-					runtime.Gosched()
-				}
-			}
-			return err
+	l.add(2, 2)
+	r.tidy()
+	for offset := range int64(3) { // part of a batch, the rest of its pack, and so on
+		got, err := r.ReadAfter(store.Read{Partition: l.p, MaxRecords: 10, MaxBytes: 1 << 20}, func() {
+			l.erase(offset)
+			r.tidy()
 		})
-	}
-	for offset := range l.next {
-		l.erase(offset)
-		if err := r.Purge(); err != nil {
-			t.Error(err)
+		if err != nil || len(got.Batches) == 0 || got.Batches[0].BaseOffset < offset {
+			t.Errorf("while offset %d is erased: %d batches, %v", offset, len(got.Batches), err)
 		}
-	}
-	close(done)
-	if err := readers.Wait(); err != nil {
-		t.Error(err)
 	}
 }
 
