@@ -25,7 +25,7 @@ import (
 // personal returns a value that cannot be compressed, so that it can be found in a pack too.
 func personal(n int) []byte {
 	value := make([]byte, 2000)
-	rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, n))).Read(value)
+	_, _ = rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, n))).Read(value)
 	return value
 }
 
@@ -76,7 +76,9 @@ func TestEraseCustomer(t *testing.T) {
 		g.run(append([]string{"topic", "erase", "t"}, strings.Fields(flags)...)...).wait(exitUsage)
 	}
 	for _, c := range [][2]string{
-		{"--key c1 -o json", `{"erased":3}`}, {"--key c1", "0 records erased"}, {"--key c2 --partition 1", "1 record erased"},
+		{"--key c1 -o json", `{"erased":3}`},
+		{"--key c1", "0 records erased"},
+		{"--key c2 --partition 1", "1 record erased"},
 		{"--partition 0 --offset 9,1,0", "2 records erased"},
 	} {
 		if said := g.oncelog(append([]string{"topic", "erase", "t"}, strings.Fields(c[0])...)...); strings.TrimSpace(said) != c[1] {

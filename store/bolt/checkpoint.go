@@ -171,18 +171,13 @@ func (s *Store) save(c *saving) {
 // updateFor runs a transaction of a checkpoint. If the disk has no room for it, it deletes garbage and
 // tries again.
 func (s *Store) updateFor(c *saving, fn func(tx *bbolt.Tx) error) error {
-	defer s.watchSaving()()
+	s.savingSince.Store(time.Now().UnixNano())
+	defer s.savingSince.Store(0)
 	err := s.update(fn)
 	for errors.Is(err, errNoRoom) && s.makeFree(c) {
 		err = s.update(fn)
 	}
 	return err
-}
-
-// watchSaving lets Ready notice a disk that does not answer, until the returned function is called.
-func (s *Store) watchSaving() (end func()) {
-	s.savingSince.Store(time.Now().UnixNano())
-	return func() { s.savingSince.Store(0) }
 }
 
 // writeAll writes a checkpoint, and returns the garbage that is left.

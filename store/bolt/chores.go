@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"go.etcd.io/bbolt"
 
@@ -103,7 +104,8 @@ func (s *Store) saveWithChores(c *saving) (left []garbage, ok bool) {
 	if !c.chores.any() {
 		return nil, false
 	}
-	defer s.watchSaving()()
+	s.savingSince.Store(time.Now().UnixNano())
+	defer s.savingSince.Store(0)
 	err := s.transact(func(tx *bbolt.Tx) (err error) {
 		if err := c.chores.putRewrites(tx); err != nil {
 			return err

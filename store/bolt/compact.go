@@ -87,7 +87,7 @@ func tidyStopped(ctx context.Context, dir string) {
 	if db.Close() != nil || !due {
 		return
 	}
-	if s, err = Open(dir, Options{RetentionInterval: math.MaxInt64}); err == nil { //nolint:contextcheck // it has a life of its own
+	if s, err = Open(dir, Options{RetentionInterval: math.MaxInt64}); err == nil {
 		_ = s.Tidy(ctx)
 		_ = s.Close()
 	}

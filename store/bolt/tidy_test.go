@@ -27,7 +27,7 @@ import (
 // secret returns the value of the record at an offset. It is random, so that it stays recognisable in a pack.
 func secret(p store.Partition, offset int64, size int) []byte {
 	value := make([]byte, size)
-	rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, p, offset))).Read(value)
+	_, _ = rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, p, offset))).Read(value)
 	return value
 }
 

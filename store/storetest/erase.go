@@ -61,7 +61,7 @@ func (e *env) readsLetters(p store.Partition, offset int64, limit int, want stri
 	if err != nil {
 		e.t.Fatalf("read from %d: %v", offset, err)
 	}
-	got := ""
+	var got strings.Builder
 	for _, b := range r.Batches {
 		values, err := Values(b.Bytes)
 		if err != nil || checkBatch(b, e.f.Traits) != nil || b.LastOffset < offset {
@@ -71,12 +71,12 @@ func (e *env) readsLetters(p store.Partition, offset int64, limit int, want stri
 			if at := b.BaseOffset + int64(i); int64(v[0]-'a') != at {
 				e.t.Errorf("read from %d: %s is at offset %d", offset, v, at)
 			} else if at >= offset {
-				got += v
+				got.WriteString(v)
 			}
 		}
 	}
-	if got != want || r.End(offset) != end {
-		e.t.Errorf("read %d from %d: %q up to %d; want %q up to %d", limit, offset, got, r.End(offset), want, end)
+	if got.String() != want || r.End(offset) != end {
+		e.t.Errorf("read %d from %d: %q up to %d; want %q up to %d", limit, offset, got.String(), r.End(offset), want, end)
 	}
 }
 
