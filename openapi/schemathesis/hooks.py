@@ -96,6 +96,12 @@ def before_call(context, case, kwargs):
         query.pop(name, None)  # only one that was given out is right
     if operation == "eraseRecords":
         case.body.pop("cursor", None)  # likewise
+    if operation == "tellStory":  # one way to name the record
+        key = next((name for name in ("eventId", "idempotencyKey") if query.get(name)), None)
+        case.query = {key: query[key]} if key else {name: query.get(name, 0) for name in ("partition", "offset")}
+    if operation == "dismissDeadLetters":  # one letter, or all
+        one = {name: case.body.get(name, 0) for name in ("partition", "offset")}
+        case.body = {"all": True} if case.body.get("all") else one
     if operation in ("events", "listSnapshots"):
         together(query, "topic", "partition")
     if operation == "events" and "topic" in query:
