@@ -379,7 +379,7 @@ func TestKafkaTokenFiles(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"abc": "abc", "\xef\xbb\xbfabc\r\n\r\n": "abc", "\xff\xfea\x00b\x00c\x00\r\x00\n\x00": "abc", "Bearer abc \n": "abc",
-		"\n": "is empty", "abc\ndef\n": "has more than one line",
+		"\n": "is empty", "abc\ndef\n": "has more than one line; it must have only the token",
 	} {
 		flags := kafkaFlags{KafkaTokenFile: filepath.Join(t.TempDir(), "token")}
 		if err := os.WriteFile(flags.KafkaTokenFile, []byte(text), 0o600); err != nil {

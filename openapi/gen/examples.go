@@ -70,7 +70,10 @@ func exampleOf(r *openapi3.SchemaRef) any {
 
 // hasExample reports whether a schema, or any part of it, has an example.
 func hasExample(r *openapi3.SchemaRef) bool {
+	if r == nil {
+		return false
+	}
 	s := r.Value
-	return len(s.Examples) > 0 || s.Items != nil && hasExample(s.Items) ||
-		slices.ContainsFunc(s.AllOf, hasExample) || slices.ContainsFunc(slices.Collect(maps.Values(s.Properties)), hasExample)
+	parts := slices.Concat(s.AllOf, openapi3.SchemaRefs{s.Items}, slices.Collect(maps.Values(s.Properties)))
+	return len(s.Examples) > 0 || slices.ContainsFunc(parts, hasExample)
 }

@@ -28,7 +28,7 @@ func (c *call) append(ctx context.Context) error {
 	if _, err := c.find(ctx); err != nil {
 		return err
 	}
-	w, err := c.parseWrite()
+	w, err := c.parseWrite() //nolint:contextcheck // it uses the request's context
 	if err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ func (c *call) create(ctx context.Context) error {
 		return err
 	}
 	t, _ := place.ParseType(wanted.ContentType)
-	content := c.decode(t, nil)
+	content := c.decode(t, nil) //nolint:contextcheck // it uses the request's context
 	if content.fault != nil {
 		return content.fault
 	}

@@ -314,6 +314,29 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/tidy": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Tidy the store
+         * @description Starts a round of tidying at once, and answers when it has ended. Then no file of the data directory has a record that was erased, trimmed or deleted before the request, and free space has been given back to the disk. The exception is the batch that contains a partition's earliest offset, which stays whole unless its records are erased. A round also compresses old records for up to ten seconds.
+         *     Rounds run by themselves, too, at most once a minute. If the client hangs up, the round goes on.
+         *
+         *     Scope: `admin`.
+         */
+        post: operations["tidyStore"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/topics": {
         parameters: {
             query?: never;
@@ -698,6 +721,29 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/topics/{topic}/partitions/{partition}/erase": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Erase records
+         * @description Erases single records. No read that begins after the answer returns them. All other records keep their offsets, and a retry of the append is still a duplicate, so nothing brings them back. The bytes leave the disk with the next round of tidying; POST /tidy waits for one.
+         *     An erasure is as durable as an append, and works while the store is full. A request that is refused erases nothing.
+         *
+         *     Scope: `admin`.
+         */
+        post: operations["eraseRecords"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/topics/{topic}/partitions/{partition}/producers": {
         parameters: {
             query?: never;
@@ -823,6 +869,7 @@ export interface paths {
          * Append one record
          * @description Appends the body as the value of one record: `curl localhost:8080/topics/orders/records -d '{"order":17}'`. JSON is stored as JSON. If the body has no media type, or the default one of curl, it is stored as JSON if it is valid JSON, else as text if it is UTF-8, else as bytes. Any other media type is stored with the record, and so is application/json for JSON that strict parsers refuse. The bytes never change, and the body may be empty.
          *     NDJSON (application/x-ndjson, application/jsonl and the like) is stored as one record for each line that is not blank, in one atomic batch under one idempotency key.
+         *     With idempotencyKeyFrom=each:/id or each:digest, each record has an idempotency key of its own. The records are the lines of NDJSON or the elements of a JSON array; any other JSON is one record. Those whose key is known are left out, and the others are stored as one atomic batch. This needs the capability record-keys.
          *     With idempotencyKeyFrom, parameters that the sender adds are ignored, and a GET or HEAD of the same URL is answered with 200 and no records.
          *     The partition is that in the query. If there is none, it is chosen by the record's key, or else by the Idempotency-Key; records with neither are distributed round-robin.
          *     Clients that cannot set an Authorization header, such as webhooks, can send the token as the password of HTTP Basic.
@@ -1009,15 +1056,21 @@ export interface components {
             appendedAt: string | null;
             /**
              * Format: int64
-             * @description The number of records: 1, or for NDJSON the number of lines that are not blank.
+             * @description The number of records: 1, or for NDJSON the number of lines that are not blank. With an idempotency key for each record, the number of those that were stored now.
              * @example 1
              */
             count: number;
             /**
-             * @description Whether the record was already stored. It was not stored again.
+             * @description Whether the record was already stored. It was not stored again. With an idempotency key for each record: whether there were records, and all were left out.
              * @example false
              */
             duplicate: boolean;
+            /**
+             * Format: int64
+             * @description The number of records that were left out because their idempotency keys were known. Only with an idempotency key for each record.
+             * @example 0
+             */
+            duplicates?: number;
             /**
              * Format: date-time
              * @description When the Idempotency-Key expires. Retries with it are recognised until then.
@@ -1025,7 +1078,7 @@ export interface components {
             keyExpiresAt?: string;
             /**
              * Format: int64
-             * @description The offset of the first record; null if there is none, or if the storage engine no longer knows it.
+             * @description The offset of the first record; null if there is none, or if the storage engine no longer knows it. With an idempotency key for each record, that of the first one stored now, or null.
              * @example 0
              */
             offset: number | null;
@@ -1150,7 +1203,7 @@ export interface components {
              */
             count: number;
             /**
-             * @description The CRC32C of the encoded batch, as eight hexadecimal digits.
+             * @description The CRC32C of the encoded batch, as eight hexadecimal digits; 00000000 if records of it have been erased.
              * @example 1f2e3d4c
              */
             crc: string;
@@ -1160,6 +1213,12 @@ export interface components {
              * @example 0
              */
             epoch: number | null;
+            /**
+             * Format: int32
+             * @description How many of its records have been erased; absent if none have.
+             * @example 1
+             */
+            erased?: number;
             /**
              * Format: int64
              * @description The offset of the last record.
@@ -1306,6 +1365,8 @@ export interface components {
             name: string;
             /** @description Its position in each partition. */
             partitions: components["schemas"]["ConsumerPosition"][];
+            /** @description True if the server pushes its records, which holds a partition only while there is something to send; otherwise absent. */
+            push?: boolean;
             /**
              * @description The topic.
              * @example orders
@@ -1432,6 +1493,8 @@ export interface components {
              * @example billing
              */
             name: string;
+            /** @description True if the server pushes its records, which holds a partition only while there is something to send; otherwise absent. */
+            push?: boolean;
             /**
              * @description The topic.
              * @example orders
@@ -1598,6 +1661,28 @@ export interface components {
              */
             dismissed: number;
         };
+        /** @description EraseRequest names the records to erase. */
+        EraseRequest: {
+            /** @description The cursor that the read of this partition returned with the records. With it, the request is refused if the topic has been created again since, or a restore has put other records there. */
+            cursor?: string;
+            /**
+             * @description Their offsets, in any order; repeats are allowed. Those below the earliest offset are erased if they are still stored.
+             * @example [
+             *       0,
+             *       2
+             *     ]
+             */
+            offsets: number[];
+        };
+        /** @description EraseResponse is the answer to an erasure. */
+        EraseResponse: {
+            /**
+             * Format: int32
+             * @description How many different records could be read until now. A retry gets 0.
+             * @example 2
+             */
+            erased: number;
+        };
         /** @description Header is a name and a value that belong to a record. */
         Header: {
             /**
@@ -1754,7 +1839,7 @@ export interface components {
              */
             autoCreateTopics: number;
             /**
-             * @description The optional features that the storage engine supports: keys, key-lookup, names, conditions, transactions, consumers, roll, snapshots, backup, expire-producer, hooks, push, streams.
+             * @description The optional features that the storage engine supports: keys, record-keys, key-lookup, names, conditions, transactions, consumers, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, streams.
              * @example [
              *       "roll",
              *       "snapshots",
@@ -2727,7 +2812,7 @@ export interface components {
             /**
              * Format: int64
              * @description The offset of the original record.
-             * @example 23
+             * @example 0
              */
             offset: number;
             /**
@@ -3029,7 +3114,7 @@ export interface components {
             hash?: "sha256" | "sha1" | "sha512";
             /** @description For hmac: the header with the signature. For token: the header with the secret itself. */
             header?: string;
-            /** @description Where the event id is: header:{name} or body:{JSON pointer}. Default: that of the preset; hmac and token have none. */
+            /** @description Where the event id is: header:{name} or body:{JSON pointer}. With each:{JSON pointer}, a body that is an array becomes a record for each element. Default: that of the preset; hmac and token have none. */
             idempotencyKeyFrom?: string;
             /** @description More request headers to store with the record. Credentials and signatures are refused. */
             keepHeaders?: string[];
@@ -3087,7 +3172,7 @@ export interface components {
             hash?: "sha256" | "sha1" | "sha512";
             /** @description For hmac: the header with the signature. For token: the header with the secret itself. */
             header?: string;
-            /** @description Where the event id is: header:{name} or body:{JSON pointer}. Default: that of the preset; hmac and token have none. */
+            /** @description Where the event id is: header:{name} or body:{JSON pointer}. With each:{JSON pointer}, a body that is an array becomes a record for each element. Default: that of the preset; hmac and token have none. */
             idempotencyKeyFrom?: string;
             /** @description More request headers to store with the record. Credentials and signatures are refused. */
             keepHeaders?: string[];
@@ -3910,6 +3995,16 @@ export interface components {
                 "application/problem+json": components["schemas"]["Problem"];
             };
         };
+        /** @description `position-lost`: The position belongs to records that no longer exist. */
+        PositionLost: {
+            headers: {
+                "X-Request-Id": components["headers"]["RequestId"];
+                [name: string]: unknown;
+            };
+            content: {
+                "application/problem+json": components["schemas"]["Problem"];
+            };
+        };
         /** @description `push-paused`: The push is paused. */
         PushPaused: {
             headers: {
@@ -4138,7 +4233,7 @@ export interface operations {
                 content: {
                     /**
                      * @example id: 0
-                     *     data: {"at":"2026-01-02T03:04:05.678Z","bucket":{"baseAt":"2026-01-02T03:04:05.678Z","reachable":true,"restoreFrom":"2026-01-02T03:04:05.678Z","role":"writer","silenceMs":0,"slot":1042,"uncopiedMs":40,"url":"s3://backups/orders","writer":"node-1:8080"},"commits":{"count":1,"meanMicros":812,"p99Micros":1400},"instance":"5f0c1b2a9c3e4d58","parked":0,"startedAt":"2026-01-02T03:04:05.678Z","store":{"bytes":16777216,"diskFreeBytes":1073741824,"freeBytes":16384000},"streams":1,"totals":{"appends":1,"bytes":312,"deadLetters":0,"delivered":3,"duplicates":1,"failed":0,"fenced":0,"gaps":0,"held":0,"hooksRefused":0,"records":3,"refused":0,"reused":0}}
+                     *     data: {"at":"2026-01-02T03:04:05.678Z","bucket":{"baseAt":"2026-01-02T03:04:05.678Z","reachable":true,"restoreFrom":"2026-01-02T03:04:05.678Z","role":"writer","silenceMs":0,"slot":1042,"uncopiedMs":40,"url":"s3://backups/orders","writer":"node-1:8080"},"commits":{"count":1,"meanMicros":812,"p99Micros":1400},"instance":"5f0c1b2a9c3e4d58","parked":0,"startedAt":"2026-01-02T03:04:05.678Z","store":{"allocatedBytes":4194304,"bytes":16777216,"diskFreeBytes":1073741824,"freeBytes":16384000,"recordBytes":33554432},"streams":1,"totals":{"appends":1,"bytes":312,"deadLetters":0,"delivered":3,"duplicates":1,"failed":0,"fenced":0,"gaps":0,"held":0,"hooksRefused":0,"records":3,"refused":0,"reused":0}}
                      */
                     "text/event-stream": string;
                 };
@@ -4244,6 +4339,7 @@ export interface operations {
                      *       "appendedAt": "2026-01-02T03:04:05.678Z",
                      *       "count": 1,
                      *       "duplicate": false,
+                     *       "duplicates": 0,
                      *       "offset": 0,
                      *       "partition": 0,
                      *       "topic": "orders"
@@ -5445,6 +5541,65 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
+        };
+    };
+    tidyStore: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The round has ended */
+            204: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            400: components["responses"]["MalformedRequest"];
+            401: components["responses"]["Unauthenticated"];
+            /** @description `cross-origin`: Pages of other origins may not change anything. `forbidden`: The caller may not do this. */
+            403: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            413: components["responses"]["TooLarge"];
+            415: components["responses"]["UnsupportedMediaType"];
+            429: components["responses"]["RateLimited"];
+            431: components["responses"]["HeadersTooLarge"];
+            /** @description `internal`: An internal error occurred. `records-damaged`: A stored batch fails its checksum. */
+            500: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            501: components["responses"]["Unsupported"];
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `storage-failed`: The storage has failed. */
+            503: {
+                headers: {
+                    "Retry-After": components["headers"]["RetryAfter"];
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            504: components["responses"]["CommitTimeout"];
+            507: components["responses"]["StorageFull"];
         };
     };
     listTopics: {
@@ -7249,7 +7404,7 @@ export interface operations {
             content: {
                 /**
                  * @example {
-                 *       "offset": 23,
+                 *       "offset": 0,
                  *       "partition": 0
                  *     }
                  */
@@ -7614,6 +7769,7 @@ export interface operations {
                      *           "count": 3,
                      *           "crc": "1f2e3d4c",
                      *           "epoch": 0,
+                     *           "erased": 1,
                      *           "lastOffset": 2,
                      *           "pid": 0
                      *         }
@@ -7835,6 +7991,108 @@ export interface operations {
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
             /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            503: {
+                headers: {
+                    "Retry-After": components["headers"]["RetryAfter"];
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            504: components["responses"]["CommitTimeout"];
+            507: components["responses"]["StorageFull"];
+        };
+    };
+    eraseRecords: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /**
+                 * @description Topic
+                 * @example orders
+                 */
+                topic: string;
+                /**
+                 * @description Partition
+                 * @example 0
+                 */
+                partition: number;
+            };
+            cookie?: never;
+        };
+        /** @description The records */
+        requestBody: {
+            content: {
+                /**
+                 * @example {
+                 *       "offsets": [
+                 *         0,
+                 *         2
+                 *       ]
+                 *     }
+                 */
+                "application/json": components["schemas"]["EraseRequest"];
+            };
+        };
+        responses: {
+            /** @description How many were erased */
+            200: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    /**
+                     * @example {
+                     *       "erased": 2
+                     *     }
+                     */
+                    "application/json": components["schemas"]["EraseResponse"];
+                };
+            };
+            400: components["responses"]["MalformedRequest"];
+            401: components["responses"]["Unauthenticated"];
+            /** @description `cross-origin`: Pages of other origins may not change anything. `forbidden`: The caller may not do this. */
+            403: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unknown-partition`: The topic has no such partition. `unknown-topic`: There is no such topic. */
+            404: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            410: components["responses"]["PositionLost"];
+            413: components["responses"]["TooLarge"];
+            415: components["responses"]["UnsupportedMediaType"];
+            416: components["responses"]["OffsetOutOfRange"];
+            429: components["responses"]["RateLimited"];
+            431: components["responses"]["HeadersTooLarge"];
+            /** @description `internal`: An internal error occurred. `records-damaged`: A stored batch fails its checksum. */
+            500: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            501: components["responses"]["Unsupported"];
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -8602,7 +8860,7 @@ export interface operations {
                 key?: string;
                 /** @description Names of request headers to store with the record, separated by commas. A name that ends in * is a prefix, which never matches credentials */
                 headers?: string;
-                /** @description Where to find the idempotency key: header:{name}, body:{JSON pointer}, form:{field}, or digest, with which two equal bodies are one. Repeat it for an idempotency key of several parts */
+                /** @description Where to find the idempotency key: header:{name}, body:{JSON pointer}, form:{field}, or digest, with which two equal bodies are one. For each record: each:{JSON pointer} or each:digest. Repeat it for an idempotency key of several parts */
                 idempotencyKeyFrom?: string;
                 /** @description true: also close the topic, in the same step. This needs the scope admin, except under a stream prefix. Ignored beside idempotencyKeyFrom */
                 close?: boolean;
@@ -8648,6 +8906,7 @@ export interface operations {
                      *       "appendedAt": "2026-01-02T03:04:05.678Z",
                      *       "count": 1,
                      *       "duplicate": false,
+                     *       "duplicates": 0,
                      *       "offset": 0,
                      *       "partition": 0,
                      *       "topic": "orders"
