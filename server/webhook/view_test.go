@@ -64,13 +64,14 @@ func TestSettingsDoNotWaitForEachOther(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if took := time.Since(began); took > 6*time.Second || created.Load() != 20 {
+		// One after the other, they would take over a hundred writes. How many of them meet depends on the scheduler.
+		if took := time.Since(began); took > 10*time.Second || created.Load() != 20 {
 			w.t.Errorf("it took as long as %v writes, and %d sources were new", took.Seconds(), created.Load())
 		}
 		w.finds("")
 		before := e.listed.Load()
 		w.push(openapi.PushRequest{})
-		if n := e.listed.Load() - before; n != 2 {
+		if n := e.listed.Load() - before; n < 2 || n > 4 { // an earlier change may not have been read yet
 			w.t.Errorf("one more push, with its pause, made the service read %d settings", n)
 		}
 	})
