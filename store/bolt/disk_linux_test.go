@@ -328,8 +328,13 @@ func TestFullFileSystem(t *testing.T) {
 	fill := func() {
 		t.Helper()
 		var err error
-		for err == nil {
+		for n := 1; err == nil; n++ {
 			_, err = r.commit(plain(p, 100<<10))
+			// The engine looks at the disk after a checkpoint, and at each sweep. With a slow checkpoint and no sweep, it
+			// would take so much that it stays full when the other file has gone.
+			if n%50 == 0 && err == nil {
+				err = r.Sweep(ctx)
+			}
 		}
 		if store.CodeOf(err) != store.CodeStorageFull {
 			t.Fatalf("the file system is full: %v", err)
