@@ -141,6 +141,11 @@ func patchSchemas(all openapi3.Schemas) error {
 	all["ResendRequest"].Value.Required = []string{"partition", "offset"}
 	allowNull(all["ResendResponse"], "attempt")
 	allowNull(all["StoryConsumer"], "attempt", "letter")
+	// A problem's outcome can be "unknown" too. oapi-codegen would rename the constants of both enums, and so break
+	// programs that use those of the outcome.
+	all["StoryConsumer"].Value.Properties["state"].Value.Extensions = map[string]any{"x-enum-varnames": []string{
+		"StateFailing", "StateDeadLetter", "StateWaiting", "StateUnknown", "StateResent", "StateDismissed", "StatePassed",
+	}}
 	// Exactly one of three members, and at most one of two. Unions would say the same, but client
 	// generators would create a type for each case.
 	record.Not = without("value", "valueText", "valueBase64")

@@ -12649,6 +12649,14 @@ components:
           examples:
             - dead-letter
           type: string
+          x-enum-varnames:
+            - StateFailing
+            - StateDeadLetter
+            - StateWaiting
+            - StateUnknown
+            - StateResent
+            - StateDismissed
+            - StatePassed
       required:
         - attempt
         - filtered
