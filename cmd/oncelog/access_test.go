@@ -232,6 +232,7 @@ func TestTwoPrincipalsAndAKill(t *testing.T) {
 // the token is replaced by another of its name and the old one revoked, under the same
 // producer id.
 func TestTokenIsReplacedUnderLoad(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	g := newLockedGateway(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // defaultLimit is the largest record of a topic with default settings.
@@ -19,6 +20,7 @@ const defaultLimit = 1 << 20
 
 // TestLinesStayAsTheyAre sends what a line may consist of with --raw, and reads it back.
 func TestLinesStayAsTheyAre(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	g := newGateway(t)
 	random := make([]byte, 100_000)

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // TestHalfClosed: a client that has sent its request and shut down its side of the
@@ -82,6 +84,7 @@ func TestHalfClosed(t *testing.T) {
 // TestGarbage: headers without an end, and all that is no HTTP, behind a good request or by
 // itself, or good requests without an end and nobody who reads the answers.
 func TestGarbage(t *testing.T) {
+	testrun.Long(t)
 	g := crowded(t)
 	c := newCitizen(t, g)
 	junk := make([]byte, 64<<10)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // front is a proxy before a gateway that notes when reads of records come, and can
@@ -86,6 +87,7 @@ func (f *front) pauses(t *testing.T, n int) []time.Duration {
 
 // TestConsumeFollowsAddedPartitions expects records of partitions that came later, from the first on.
 func TestConsumeFollowsAddedPartitions(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	g := newGateway(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
@@ -215,6 +217,7 @@ func TestConsumePausesAfterEmptyAnswers(t *testing.T) {
 // back, however often it was asked and for however many partitions, and pauses that
 // grow between the tries.
 func TestConsumeSaysThatItTries(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	const failures = 8
 	g := newGateway(t)

@@ -269,6 +269,7 @@ func TestCopyTrimmed(t *testing.T) {
 
 // TestCopyBack copies to a server that still has the records that the other one got from it.
 func TestCopyBack(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	old, next := newGateway(t), newGateway(t)
 	old.createTopic("t", 2, openapi.TopicConfig{})
@@ -318,6 +319,7 @@ func TestCopyOutlastsItsKeys(t *testing.T) {
 // TestCopyBySomebodyElse interrupts a copy between a batch and its commit. Only the same caller can go on, because
 // the target knows the batch only by the key of that caller.
 func TestCopyBySomebodyElse(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	from, to := newGateway(t), newLockedGateway(t)
 	from.createTopic("t", 1, openapi.TopicConfig{})

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // secretFiles makes the files that the pages ask their readers to save.
@@ -94,6 +96,7 @@ func TestDocs(t *testing.T) {
 // TestCommandLinesInDocs also covers the examples that need a cluster, certificates or a container engine, and cannot
 // simply be run: their commands, flags and files must exist.
 func TestCommandLinesInDocs(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	command := regexp.MustCompile(`(?m)^(?:    )?(oncelog|docker) ([^|<>#…\n]*)`)
 	prose := regexp.MustCompile(`^(can|is|has|needs|recognises) `) // a paragraph may begin with the name too

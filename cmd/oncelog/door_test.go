@@ -196,6 +196,7 @@ func TestTurnsOfSlowReaders(t *testing.T) {
 
 // TestTurnsOfSlowStreams: a caller who follows more than it can, over a slow line, still gets something of all.
 func TestTurnsOfSlowStreams(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	const most = 20
 	g := newLockedGateway(t, "--max-connections", strconv.Itoa(most))
@@ -248,6 +249,7 @@ func TestSlowReadersGetWholeAnswers(t *testing.T) {
 
 // TestConnectionsAreSmall: an unfinished header takes no more memory than maxConnections allows for.
 func TestConnectionsAreSmall(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	const conns = 200
 	var head strings.Builder

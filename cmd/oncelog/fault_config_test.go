@@ -8,12 +8,15 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // TestAnyConfigFile: whatever a configuration file holds, a command that is given it is
 // carried out, or refused with the exit code for bad settings and a line that says why. It
 // is no fuzz test, for those have all packages compiled anew, and here those are many.
 func TestAnyConfigFile(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	ctx, path := t.Context(), filepath.Join(t.TempDir(), "config.json")
 	try := func(t rapid.TB, text []byte) (code int) {

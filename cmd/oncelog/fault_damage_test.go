@@ -19,6 +19,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 const (
@@ -98,6 +99,7 @@ var damages = []struct {
 // damaged, and no other; the server says so to whoever reads one, in each form of reading,
 // and gives all others as they were stored; everything else goes on.
 func TestDamagedFile(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	g := newGateway(t)
 	g.createTopic("ill", 1, openapi.TopicConfig{})

@@ -132,6 +132,7 @@ func restartAfterFailure(t *testing.T, g *gateway) {
 // TestFsyncFailsForGood expects a server on a disk that syncs nothing any more to give what
 // is stored, to take nothing, and to be as before when the disk has been replaced.
 func TestFsyncFailsForGood(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	g, fs := faultyGateway(t)
 	p := newProbe(t, g, "probe", 1)

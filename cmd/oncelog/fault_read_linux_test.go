@@ -14,12 +14,14 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/storetest/faultfs"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // TestReadErrorOfTheDisk makes the disk refuse the page in which a batch lies: a read of it
 // says so, and never gives other bytes; all other batches and partitions are read and
 // written as ever; and when the disk gives the page again so does the server.
 func TestReadErrorOfTheDisk(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	const batches, bad = 12, 2
 	g, fs := faultyGateway(t)

@@ -137,6 +137,7 @@ func (g *gateway) metric(t *testing.T, name string) (n int) {
 // on. Clients have given up waiting and have sent the same again meanwhile, so it finds
 // each batch several times. All is stored once. The time that a producer is idle goes on.
 func TestPaused(t *testing.T) {
+	testrun.Long(t)
 	const pauses, pause = 5, 150 * time.Millisecond
 	g := newGateway(t, "--reorder-wait", "20ms")
 	short := pause.Milliseconds() / 2

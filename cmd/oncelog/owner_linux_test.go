@@ -13,6 +13,7 @@ import (
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/host"
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // TestRootFollowsNoLinks: the server's user owns the data directory and may have put links
@@ -242,6 +243,7 @@ func TestRootResolvesLikeTheSystem(t *testing.T) {
 
 // TestTokensThatTheServerMayNotRead: the file may hold the first token, or a revocation.
 func TestTokensThatTheServerMayNotRead(t *testing.T) {
+	testrun.Long(t)
 	if os.Geteuid() != 0 {
 		t.Skip("takes root")
 	}

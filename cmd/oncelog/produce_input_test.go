@@ -59,6 +59,7 @@ func savedForms(text string) map[string]string {
 }
 
 func TestProduceTakesTextAsItIsSaved(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	g := newGateway(t)
 	for kind, c := range map[string]struct {

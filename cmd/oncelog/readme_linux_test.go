@@ -95,6 +95,7 @@ func TestExamplesInREADME(t *testing.T) {
 
 // TestCurlRetries: the documented command sends a record again if its answer is lost or the disk is full.
 func TestCurlRetries(t *testing.T) {
+	testrun.Long(t)
 	text, err := os.ReadFile("../../docs/http.md")
 	if err != nil {
 		t.Fatal(err)

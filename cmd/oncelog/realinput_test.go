@@ -21,6 +21,7 @@ import (
 // machine has, with `oncelog produce` while the server is killed, and expects
 // `oncelog consume` to give it back byte for byte.
 func TestRealInput(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	const kills, leastLines = 6, 100_000
 	source := filepath.Join(t.TempDir(), "source.txt")

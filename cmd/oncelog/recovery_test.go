@@ -12,6 +12,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 var recoveryMiB = flag.Int("recovery.mib", 32, "size of the log of TestRecoveryOfLargeLog")
@@ -19,6 +20,7 @@ var recoveryMiB = flag.Int("recovery.mib", 32, "size of the log of TestRecoveryO
 // TestRecoveryOfLargeLog kills a server with a log of many segments and expects the next
 // start to replay the headers of one at most.
 func TestRecoveryOfLargeLog(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	const (
 		batchBytes = 1<<20 - 64

@@ -15,6 +15,7 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // halfAppend is an append whose request has been accepted and whose body is not
@@ -160,6 +161,7 @@ func TestDrainTimeout(t *testing.T) {
 // TestOneDirectoryOneServer expects a clear refusal from a second server and from
 // check. The file that names the first server stays.
 func TestOneDirectoryOneServer(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "url")
 	g := newGateway(t, "--listen-file", file)

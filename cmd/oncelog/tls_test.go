@@ -270,6 +270,7 @@ func (s *secureGateway) serves(want *x509.Certificate) error {
 // TestAuthorityDroppedWhileClientsAreThere: a client whose authority is removed gets no
 // further on the connection that it has.
 func TestAuthorityDroppedWhileClientsAreThere(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	s := newSecureGateway(t)
 	s.createTopic("t", 1, openapi.TopicConfig{})

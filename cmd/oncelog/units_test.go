@@ -89,6 +89,7 @@ func (g *gateway) records(topic string, partitions int) (n int64) {
 // TestLeaseOfADeadWorker: others get its partition when the lease ends, not before, also if the
 // server dies meanwhile. What it does after that is refused.
 func TestLeaseOfADeadWorker(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	const lease = 2 * time.Second
 	g := newGateway(t)

@@ -51,6 +51,7 @@ type chainEvent struct {
 // TestWebhooksExactlyOnceThroughKills sends each event one to three times to one server, which pushes it to another,
 // while both are killed. The second must have each event once, in the order of the first.
 func TestWebhooksExactlyOnceThroughKills(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	first := newGateway(t, "--push-allow", "127.0.0.1")
 	first.createTopic(chainTopic, chainPartitions, openapi.TopicConfig{})

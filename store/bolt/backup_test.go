@@ -23,6 +23,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // copied downloads a complete backup.
@@ -468,6 +469,7 @@ func (r *reading) Read(p []byte) (int, error) {
 // TestCompact: a compaction frees the space of deleted data and changes nothing else, whether the store
 // was closed or killed. If it is interrupted, the old file stays.
 func TestCompact(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	r := newRig(t, bolt.WithEnoughFree(bolt.Options{}, 1)) // so that garbage is there
 	p, doomed := r.topic("t", func(c *store.Config) { c.SegmentBytes = 1 << 20 }), r.topic("doomed", nil)
@@ -531,6 +533,7 @@ func TestCompact(t *testing.T) {
 
 // TestStrangeFiles: files that are not a store of this version are refused, with a reason.
 func TestStrangeFiles(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
 	if _, err := bolt.Open(r.dir, bolt.Options{}); !errors.Is(err, bolt.ErrInUse) {
