@@ -264,6 +264,7 @@ linters:
             - github.com/oncelog/oncelog/openapi$
             - github.com/oncelog/oncelog/store$
             - github.com/oncelog/oncelog/store/batch$
+            - github.com/oncelog/oncelog/store/fair$
             - github.com/oncelog/oncelog/server/access$
             - github.com/oncelog/oncelog/server/internal/codec$
             - github.com/oncelog/oncelog/server/internal/place$

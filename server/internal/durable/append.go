@@ -36,11 +36,11 @@ func (c *call) append(ctx context.Context) error {
 	if w.numbered() {
 		mode = exclusive
 	}
-	unlock, err := c.locks.lock(ctx, c.name, mode)
+	pass, err := c.locks.Enter(ctx, c.name, mode)
 	if err != nil {
 		return err
 	}
-	defer unlock()
+	defer pass.Leave()
 	for {
 		// Each attempt reads on to the end. So it sees what has got in between: an append through the server's own
 		// routes, the closing of the stream, or an earlier attempt of this write whose client had given up.

@@ -38,11 +38,11 @@ func (c *call) create(ctx context.Context) error {
 	closed := closes(c.r.Header)
 	wanted.Filled = closed || content.batch.Count > 0
 
-	unlock, err := c.locks.lock(ctx, c.name, exclusive)
+	pass, err := c.locks.Enter(ctx, c.name, exclusive)
 	if err != nil {
 		return err
 	}
-	defer unlock()
+	defer pass.Leave()
 	s, err := c.lookUp(ctx)
 	switch {
 	case err == nil && !s.unfinished():

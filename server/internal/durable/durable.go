@@ -19,6 +19,7 @@ import (
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/request"
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/fair"
 )
 
 // Root is the path below which the streams are.
@@ -74,14 +75,22 @@ type Config struct {
 
 // Front answers the requests of the protocol. It is safe for concurrent use.
 type Front struct {
-	config  Config
-	locks   locks
+	config Config
+	// locks has a lock for each topic name that a write is using. The engine knows topics only by name, so without
+	// the lock a PUT could replace a stream between the check of an append and its commit.
+	locks   *fair.Gate
 	writers writerCache
 }
 
+// How much of a stream's lock a request takes.
+const (
+	shared    int64 = 1
+	exclusive int64 = 1 << 30
+)
+
 // New returns a front.
 func New(c Config) *Front {
-	return &Front{config: c, writers: writerCache{limit: c.WriterMemory}}
+	return &Front{config: c, locks: fair.NewGate(fair.Limits{Each: exclusive}), writers: writerCache{limit: c.WriterMemory}}
 }
 
 // call is a request for one stream.
