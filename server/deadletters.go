@@ -120,7 +120,7 @@ func (s *Server) resendRecord(x *request.Exchange, r *http.Request, st store.Eng
 // deadLetterStatus returns the findings and the gauge of open dead letters.
 func (s *Server) deadLetterStatus() status.Part {
 	open := func() []webhook.OpenLetters {
-		if s.serving.Load() == nil {
+		if s.served() == nil {
 			return nil
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second) // a cluster may be away

@@ -385,6 +385,25 @@ func TestNotReadyUntilServe(t *testing.T) {
 	e.get("/readyz").is(200)
 }
 
+func TestRequestsWaitForTheAnnouncement(t *testing.T) {
+	t.Parallel()
+	e := newEnvWithoutStore(t)
+	paths := []string{"/readyz", "/topics"}
+	answers := make(chan *answer, len(paths))
+	e.server.ServeAndAnnounce(memory.Open(memory.Options{}), func() {
+		for _, path := range paths {
+			go func() { answers <- e.get(path) }()
+		}
+		time.Sleep(200 * time.Millisecond)
+		if n := len(answers); n > 0 {
+			t.Errorf("%d requests were answered during the announcement", n)
+		}
+	})
+	for range paths {
+		(<-answers).is(200)
+	}
+}
+
 func TestDrain(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)

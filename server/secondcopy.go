@@ -20,7 +20,7 @@ func (s *Server) StandBy() {
 
 // catchingUp fails until the server knows who may use it.
 func (s *Server) catchingUp() error {
-	if s.options.Replica == nil || s.caughtUp.Load() || s.serving.Load() != nil {
+	if s.options.Replica == nil || s.caughtUp.Load() || s.served() != nil {
 		return nil
 	}
 	return s.noEngine()

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -141,7 +142,8 @@ type Server struct {
 	// hookMetrics exist before there is an engine.
 	hookMetrics *webhook.Metrics
 
-	serving atomic.Pointer[serving] // nil until Serve
+	serving    atomic.Pointer[serving] // nil until Serve; read it with served
+	announcing sync.RWMutex            // see ServeAndAnnounce
 
 	topicLocks *fair.Gate // see lockTopic
 	creations  limitedCreations
@@ -204,7 +206,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.routes.Se
 
 // Serve starts answering requests from st, and starts its pushes. The caller must close st, after the last request
 // has been answered.
-func (s *Server) Serve(st store.Engine) {
+func (s *Server) Serve(st store.Engine) { s.ServeAndAnnounce(st, func() {}) }
+
+// ServeAndAnnounce is [Server.Serve] for a caller that tells others when the server is ready, with a file for example.
+// Requests wait while announce runs, so it must be brief and must not call the server. If it ran before, a script that
+// waits for the file could get not-ready; if it ran after, one that waits for /readyz could miss the file.
+func (s *Server) ServeAndAnnounce(st store.Engine, announce func()) {
 	o := &s.options
 	in := &serving{engine: st, webhooks: webhook.Start(st, webhook.Options{
 		Key: o.SecretKey, Guard: o.PushGuard, MaxBodyBytes: o.MaxBodyBytes, Logger: o.Logger, Metrics: s.hookMetrics, Now: o.Now,
@@ -214,15 +221,28 @@ func (s *Server) Serve(st store.Engine) {
 		in.gateway.Cluster = c.ClusterID()
 		in.gateway.Gateway, _ = os.Hostname()
 	}
+	s.announcing.Lock()
+	announce()
 	s.serving.Store(in)
+	s.announcing.Unlock()
 	in.webhooks.TrackOutages()
 	s.monitor.Start()
+}
+
+// served returns what the server answers from, or nil before [Server.Serve] is called. It waits for an announcement.
+func (s *Server) served() *serving {
+	if in := s.serving.Load(); in != nil {
+		return in
+	}
+	s.announcing.RLock()
+	defer s.announcing.RUnlock()
+	return s.serving.Load()
 }
 
 // Leave makes /readyz fail with draining, so that load balancers stop sending requests. The
 // server still answers all requests until [Server.Drain] is called.
 func (s *Server) Leave() {
-	if in := s.serving.Load(); in != nil {
+	if in := s.served(); in != nil {
 		in.webhooks.BeginOutage()
 	}
 	s.leaving.Store(true)
@@ -234,14 +254,14 @@ func (s *Server) Drain() {
 	s.Leave()
 	s.drain()
 	s.monitor.Take() // the last event; then all streams end
-	if in := s.serving.Load(); in != nil {
+	if in := s.served(); in != nil {
 		in.webhooks.Close()
 	}
 }
 
 // store returns the engine, or not-ready before [Server.Serve] is called.
 func (s *Server) store() (store.Engine, error) {
-	in := s.serving.Load()
+	in := s.served()
 	if in == nil {
 		return nil, s.noEngine()
 	}

@@ -80,7 +80,7 @@ func (s *Server) readyz(x *request.Exchange, _ *http.Request) error {
 
 // gateway says which server this is, and which cluster has its records, if one does.
 func (s *Server) gateway() openapi.Gateway {
-	if in := s.serving.Load(); in != nil {
+	if in := s.served(); in != nil {
 		return in.gateway
 	}
 	return openapi.Gateway{}

@@ -13,7 +13,7 @@ import (
 )
 
 // webhooks returns the sources and pushes of the engine. Only handlers that have the engine may call it.
-func (s *Server) webhooks() *webhook.Service { return s.serving.Load().webhooks }
+func (s *Server) webhooks() *webhook.Service { return s.served().webhooks }
 
 // webhookStatus returns the findings, totals and metrics of sources and pushes.
 func (s *Server) webhookStatus() status.Part {
@@ -29,7 +29,7 @@ func (s *Server) webhookStatus() status.Part {
 		Findings: func(time.Time) []openapi.Finding {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second) // a cluster may be away
 			defer cancel()
-			if s.serving.Load() != nil {
+			if s.served() != nil {
 				return s.webhooks().AllFindings(ctx)
 			}
 			if r := s.options.Replica; r != nil {

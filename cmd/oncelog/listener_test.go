@@ -3,9 +3,10 @@ package main
 import (
 	"context"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"sync"
 	"testing"
 	"time"
 
@@ -14,51 +15,51 @@ import (
 	"github.com/oncelog/oncelog/store/memory"
 )
 
-// inspected is an engine that tells when a server asks for its capabilities, which it does before it serves it.
-type inspected struct {
-	store.Engine
-	asked func()
-}
-
-func (e inspected) Unwrap() store.Engine {
-	e.asked()
-	return e.Engine
-}
-
-// TestListenFileComesLast: a script that waits for the file must not get not-ready.
-func TestListenFileComesLast(t *testing.T) {
+// TestListenFileAgreesWithReadyz: a script that waits for the file must not get not-ready, and one that waits for
+// /readyz must find the file.
+func TestListenFileAgreesWithReadyz(t *testing.T) {
 	t.Parallel()
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
+	for range 10 {
+		watchStart(t)
+	}
+}
+
+// watchStart starts a server, and compares its file with /readyz as fast as it can until the server is ready.
+func watchStart(t *testing.T) {
+	t.Helper()
+	ctx, stop := context.WithTimeout(t.Context(), startTimeout)
 	file := filepath.Join(t.TempDir(), "url")
 	l, err := listen(ctx, "127.0.0.1:0", file, false)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer l.close()
 	handler, err := server.New(server.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	st := inspected{memory.Open(memory.Options{}), sync.OnceFunc(func() {
-		if _, err := os.Stat(file); err == nil {
-			t.Error("the file is there before the store is served")
-		}
-	})}
-	open := func(context.Context, *server.Server) (store.Engine, error) { return st, nil }
+	must(t, err)
+	open := func(context.Context, *server.Server) (store.Engine, error) { return memory.Open(memory.Options{}), nil }
 	ended := make(chan error)
 	go func() {
 		ended <- (&serveCmd{DrainTimeout: time.Minute}).serve(ctx, slog.New(slog.DiscardHandler), handler, open, l, nil, nil)
 	}()
-	for _, missing := os.Stat(file); missing != nil; _, missing = os.Stat(file) {
-		select {
-		case err := <-ended:
-			t.Fatal("the server has ended: ", err)
-		case <-time.After(time.Millisecond):
+	defer func() {
+		stop()
+		must(t, <-ended)
+	}()
+
+	written := func() bool {
+		_, err := os.Stat(file)
+		return err == nil
+	}
+	for ctx.Err() == nil {
+		before := written()
+		answer := httptest.NewRecorder()
+		handler.ServeHTTP(answer, httptest.NewRequestWithContext(ctx, http.MethodGet, "http://127.0.0.1/readyz", nil))
+		switch ready := answer.Code == http.StatusOK; {
+		case ready && !written():
+			t.Fatal("the server is ready, but there is no file")
+		case ready:
+			return
+		case before:
+			t.Fatalf("the file is there, but /readyz says %s", answer.Body)
 		}
 	}
-	stop()
-	if err := <-ended; err != nil {
-		t.Error(err)
-	}
+	t.Fatal("the server does not become ready")
 }

@@ -216,8 +216,8 @@ func (c *serveCmd) serve(ctx context.Context, log *slog.Logger, handler *server.
 	if err != nil {
 		return errors.Join(err, drain())
 	}
-	handler.Serve(st)
-	if err := l.writeFile(); err != nil { // only now: whoever waits for the file sends a request at once
+	handler.ServeAndAnnounce(st, func() { err = l.writeFile() }) // only now: until then the store may be another server's
+	if err != nil {
 		return errors.Join(fmt.Errorf("write --listen-file: %w", err), c.stop(ctx, log, handler, drain, st))
 	}
 	log.InfoContext(ctx, "ready", slog.String("address", l.url()))
