@@ -11,6 +11,7 @@ import (
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt"
 	"github.com/oncelog/oncelog/store/storetest"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // TestReadersBesideCheckpoints: while batches move from memory to the file and old ones are trimmed,
@@ -19,7 +20,7 @@ func TestReadersBesideCheckpoints(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
 	p := r.topic("t", func(c *store.Config) { c.SegmentBytes = 8 << 10 })
-	const count = 3000
+	count := testrun.Size(750, 3000)
 	var over atomic.Bool
 	var work errgroup.Group
 	work.Go(func() error { // the value of a record is its offset

@@ -11,6 +11,7 @@ import (
 	"github.com/oncelog/oncelog/store/reorder"
 	"github.com/oncelog/oncelog/store/replica/bucket"
 	"github.com/oncelog/oncelog/store/storetest"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // restartable is a writer that can be replaced by one with an empty directory.
@@ -21,6 +22,7 @@ type restartable struct {
 }
 
 func TestConformance(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	open := func(t testing.TB, clock *storetest.Clock, b storetest.Bounds) store.Engine {
 		t.Helper()
