@@ -177,9 +177,12 @@ func TestTurnsOfSlowReaders(t *testing.T) {
 		must(t, err)
 		return conn
 	}
-	var slow []*net.TCPConn
+	slow := map[net.Conn]*bufio.Reader{}
 	for range most / 4 * 3 {
-		slow = append(slow, read("0"))
+		conn := read("0")
+		slow[conn] = bufio.NewReader(conn)
+		_, err := slow[conn].Peek(1) // otherwise a poll could come first, and this read would be the one that is refused
+		must(t, err)
 	}
 	soon(t, startTimeout, "the caller has as many connections as it may", func() bool {
 		conn := read("latest")
@@ -187,9 +190,9 @@ func TestTurnsOfSlowReaders(t *testing.T) {
 		resp, _, err := hear(conn, bufio.NewReader(conn), startTimeout)
 		return err == nil && resp.StatusCode == http.StatusServiceUnavailable
 	})
-	for i, conn := range slow {
-		if resp, body, err := hear(conn, bufio.NewReader(conn), startTimeout); err != nil || len(body) < size {
-			t.Errorf("answer %d was cut off after %d bytes: %v, %v", i, len(body), resp, err)
+	for conn, r := range slow {
+		if resp, body, err := hear(conn, r, startTimeout); err != nil || len(body) < size {
+			t.Errorf("an answer was cut off after %d bytes: %v, %v", len(body), resp, err)
 		}
 	}
 }
