@@ -5,6 +5,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from unittest import mock
 
 import httpx
 import test_calls
@@ -268,3 +269,29 @@ class AsyncTest(Case):
 
         self.run_with_client(main)
         self.assertEqual(self.positions(topic), [(10, None)])
+
+    def test_cancel_reaches_a_handler_that_has_just_begun(self):
+        topic = self.topic(values=range(1))
+        begun, cancelled, schedule = asyncio.Event(), threading.Event(), asyncio.run_coroutine_threadsafe
+
+        def schedule_and_stall(*args):
+            turn = schedule(*args)
+            cancelled.wait(60)
+            return turn
+
+        async def handle(_):
+            begun.set()
+            await asyncio.Event().wait()
+
+        async def main(log):
+            worker = asyncio.create_task(log.work(topic, "c", handle))
+            await begun.wait()
+            worker.cancel()
+            await asyncio.sleep(0.05)
+            cancelled.set()
+            await asyncio.wait([worker], timeout=20)
+            self.assertTrue(worker.cancelled())
+
+        with mock.patch("asyncio.run_coroutine_threadsafe", schedule_and_stall):
+            self.run_with_client(main)
+        self.assertEqual(self.positions(topic), [(0, None)])

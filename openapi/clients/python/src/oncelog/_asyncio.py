@@ -248,6 +248,7 @@ async def _run(job: Job) -> None:
     """Runs a job in a thread, and its handler on this loop."""
     loop = asyncio.get_running_loop()
     turns: set[Future[None]] = set()
+    cancelled = threading.Event()
 
     async def take_turn(calls: Coroutine[Any, Any, None]) -> None:
         await calls
@@ -257,6 +258,8 @@ async def _run(job: Job) -> None:
     def drive(calls: Coroutine[Any, Any, None]) -> None:
         turn = asyncio.run_coroutine_threadsafe(take_turn(calls), loop)
         turns.add(turn)
+        if cancelled.is_set():  # the handler may have begun before its turn was added, and would never be cancelled
+            turn.cancel()
         try:
             turn.result()
         finally:
@@ -271,6 +274,7 @@ async def _run(job: Job) -> None:
         await asyncio.shield(running)
     except asyncio.CancelledError:
         job.halted = True
+        cancelled.set()
         for turn in list(turns):
             turn.cancel()
         with suppress(Exception):
