@@ -23,6 +23,7 @@ import (
 var upgrades = [...]upgradeStep{
 	{adds: []bucket{inSettings}},         // to format 2
 	{adds: []bucket{inErased, inUpkeep}}, // to format 3
+	{},                                   // to format 4
 }
 
 // format is the version of the layout that FORMAT.md describes.
