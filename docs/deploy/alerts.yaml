@@ -77,6 +77,13 @@ groups:
           summary: "{{ $labels.instance }}: appends were refused with {{ $labels.code }}."
           description: The status page names the topic and says what to do. A webhook sender or log shipper may not try again, so send its events again once the cause is gone.
 
+      - alert: OncelogAppendByGET
+        expr: oncelog_findings_open{code="append-by-get"} > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }}: a sender seems to send its records with GET. It gets 200, but nothing is stored."
+          description: The status page names the topic. Configure the sender to use POST.
+
       - alert: OncelogWebhooksRefused
         # Scanners are not in this metric. A server that is not ready has alerts of its own.
         expr: >-

@@ -237,13 +237,14 @@ tests:
           - {labels: '{alertname="OncelogStorageFull", instance="c"}', value: 1}
       - {eval_time: 25m, expr: *firing, exp_samples: []}
 
-  - name: event ids are reused, webhooks have to be redelivered, and a consumer is stuck
+  - name: event ids are reused, webhooks have to be redelivered, a consumer is stuck, and a sender uses GET
     interval: 1m
     input_series:
       - {series: 'oncelog_build_info{instance="a"}', values: '1x30'}
       - {series: 'oncelog_findings_open{instance="a",code="hook-id-reused"}', values: '0 1x4 0x24'}
       - {series: 'oncelog_findings_open{instance="a",code="hook-outage"}', values: '0 1x4 0x24'}
       - {series: 'oncelog_findings_open{instance="a",code="consumer-stuck"}', values: '0 1x4 0x24'}
+      - {series: 'oncelog_findings_open{instance="a",code="append-by-get"}', values: '0 1x4 0x24'}
     promql_expr_test:
       - eval_time: 3m
         expr: *firing
@@ -251,6 +252,7 @@ tests:
           - {labels: '{alertname="OncelogEventIDsReused"}', value: 1}
           - {labels: '{alertname="OncelogWebhookOutage"}', value: 1}
           - {labels: '{alertname="OncelogConsumerStuck"}', value: 1}
+          - {labels: '{alertname="OncelogAppendByGET"}', value: 1}
       - {eval_time: 10m, expr: *firing, exp_samples: []}
 
   - name: a push stays blocked on a, recovers on b, and gives up on a record on c

@@ -17,16 +17,6 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// The codes of findings.
-const (
-	findingRefused = "hook-refused"
-	findingReused  = "hook-id-reused"
-	findingOutage  = "hook-outage"
-	findingBlocked = status.CodePushBlocked
-	findingTrimmed = "push-trimmed"
-	findingKey     = "secret-key"
-)
-
 // blockedAfter is the number of failures in a row from which a push counts as blocked.
 const blockedAfter = 3
 
@@ -117,7 +107,7 @@ func keyFinding(locked []store.Setting) []openapi.Finding {
 		what += fmt.Sprintf(" and %d more", len(locked)-1)
 	}
 	return []openapi.Finding{{
-		Code: findingKey, Level: status.LevelAttention, Times: int64(len(locked)),
+		Code: status.CodeSecretKey, Level: status.LevelAttention, Times: int64(len(locked)),
 		Sentence: "This server's secret key does not open " + what + ".",
 		Advice: "Such sources refuse webhooks, and such pushes wait. Start the server with the key that sealed them " +
 			"(--secret-key-file, or secret.key in the data directory; it is in no backup), or set them again.",
@@ -157,7 +147,7 @@ func (w *worker) blocked() (openapi.Finding, bool) {
 	topic, consumer := w.name.Topic, w.name.Consumer
 	if because == byRestore {
 		return openapi.Finding{
-			Code:     findingBlocked,
+			Code:     status.CodePushBlocked,
 			Sentence: fmt.Sprintf("The push %s of %s is paused, because the store was restored from a backup.", consumer, topic),
 			Advice:   fmt.Sprintf("If this server replaces the original, run oncelog push resume %s %s. What was sent since the backup is sent again.", topic, consumer),
 		}, true
@@ -170,7 +160,7 @@ func (w *worker) blocked() (openapi.Finding, bool) {
 	}
 	if worst.Times > 0 {
 		return openapi.Finding{
-			Code: findingBlocked, Partition: &worst.Last.Partition, Since: formatTime(worst.Since), Times: int64(worst.Times),
+			Code: status.CodePushBlocked, Partition: &worst.Last.Partition, Since: formatTime(worst.Since), Times: int64(worst.Times),
 			Sentence: fmt.Sprintf("The push %s has failed %d times to deliver offset %d of %s/%d: %s.",
 				consumer, worst.Times, worst.Offset, topic, worst.Last.Partition, worst.Last.Result()),
 			Advice: "It keeps trying, and the later records of the partition wait. Mend the target. If the record is at fault, " +
@@ -184,7 +174,7 @@ func (w *worker) blocked() (openapi.Finding, bool) {
 		return openapi.Finding{}, false
 	}
 	return openapi.Finding{
-		Code: findingBlocked, Since: formatTime(stalled.since), Times: stalled.times,
+		Code: status.CodePushBlocked, Since: formatTime(stalled.since), Times: stalled.times,
 		Sentence: fmt.Sprintf("The push %s cannot read or commit in %s: %s.", consumer, topic, stalled.detail),
 		Advice:   "It keeps trying, and goes on by itself when the cause is mended.",
 	}, true

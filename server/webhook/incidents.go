@@ -55,7 +55,7 @@ func (s *Service) Refused(h *Hook, topic string, header http.Header, code, detai
 
 func refusedBySource(topic, detail string) status.Incident {
 	return status.Incident{
-		Code: findingRefused, Topic: topic, Urgent: calmAfter,
+		Code: status.CodeHookRefused, Topic: topic, Urgent: calmAfter,
 		Sentence: func(named string, times int64) string {
 			return fmt.Sprintf("%s refused for %s: %s.", counted(times, "webhook was", "webhooks were"), orSeveral(named), detail)
 		},
@@ -70,7 +70,7 @@ func refusedWithoutSource(topic string) status.Incident {
 		path = "/hooks/" + topic
 	}
 	return status.Incident{
-		Code: findingRefused, Urgent: calmAfter,
+		Code: status.CodeHookRefused, Urgent: calmAfter,
 		Sentence: func(_ string, times int64) string {
 			return fmt.Sprintf("%s sent to a topic without a source, the last to %s.", counted(times, "signed webhook was", "signed webhooks were"), path)
 		},
@@ -88,17 +88,17 @@ func orSeveral(topic string) string {
 
 // endHookIncidents is called when a source was set or deleted, which is how its operator reacts to them.
 func (s *Service) endHookIncidents(topic string, set bool) {
-	s.incidents.End(findingRefused, topic, "")
-	s.incidents.End(findingReused, topic, "")
+	s.incidents.End(status.CodeHookRefused, topic, "")
+	s.incidents.End(status.CodeHookIDReused, topic, "")
 	if set {
-		s.incidents.End(findingRefused, "", "")
+		s.incidents.End(status.CodeHookRefused, "", "")
 	}
 }
 
 // noteTrimmed records that a push will never send some records, and reports whether that is news.
 func (s *Service) noteTrimmed(name push.Name, records int64) (first bool) {
 	return s.incidents.Note(s.o.Now(), status.Incident{
-		Code: findingTrimmed, Topic: name.Topic, Consumer: name.Consumer, Count: records, Urgent: calmAfter,
+		Code: status.CodePushTrimmed, Topic: name.Topic, Consumer: name.Consumer, Count: records, Urgent: calmAfter,
 		Sentence: func(topic string, times int64) string {
 			who := "their pushes"
 			if topic != "" {
@@ -176,7 +176,7 @@ func (h *Hook) repeatedID(id string, bodyHash uint64) {
 		return
 	}
 	h.service.incidents.Note(h.service.o.Now(), status.Incident{
-		Code: findingReused, Topic: h.topic.Name, Count: dropped, Urgent: calmAfter,
+		Code: status.CodeHookIDReused, Topic: h.topic.Name, Count: dropped, Urgent: calmAfter,
 		Sentence: func(topic string, times int64) string {
 			return fmt.Sprintf("%d different webhooks for %s were dropped as repeats, the last with the event id %.60q.", times, orSeveral(topic), id)
 		},

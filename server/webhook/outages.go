@@ -172,7 +172,7 @@ func (s *Service) outageFinding(now time.Time) []openapi.Finding {
 		return nil
 	}
 	f := openapi.Finding{
-		Code: findingOutage, Level: status.LevelAttention, Since: formatTime(from),
+		Code: status.CodeHookOutage, Level: status.LevelAttention, Since: formatTime(from),
 		Sentence: fmt.Sprintf("Webhooks may have been turned away from %s to %s, because no server was ready.", formatTime(from), formatTime(to)),
 		Advice:   "Have the senders redeliver that period: not all do by themselves. Events that have arrived are not stored again.",
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/oncelog/oncelog/server/internal/status"
 	"github.com/oncelog/oncelog/store"
 )
 
@@ -126,7 +127,7 @@ func (v *view) apply(s *Service, setting store.Setting) {
 		if exists {
 			p = s.openPush(&setting)
 		} else {
-			s.incidents.End(findingTrimmed, setting.Topic, consumer)
+			s.incidents.End(status.CodePushTrimmed, setting.Topic, consumer)
 		}
 		putOrDelete(v.pushes, id, p, exists)
 		v.noteSeal(&setting, exists && p.target != nil)

@@ -41,7 +41,7 @@ func diagnose(st store.Engine, unready error, f *figures, p99 time.Duration, now
 	case len(findings) > 0 && findings[0].Level != LevelOver:
 		first := &findings[0]
 		out.Level, out.Sentence, out.Advice = first.Level, first.Sentence, first.Advice
-	case slices.ContainsFunc(findings, func(f openapi.Finding) bool { return f.Code != codeStrangers }):
+	case slices.ContainsFunc(findings, func(f openapi.Finding) bool { return f.Code != CodeStrangers }):
 		out.Sentence, out.Advice = "All is well now.", "There was trouble within the last day. The overview lists it."
 	default:
 		out.Sentence, out.Advice = allWell(f)
@@ -106,11 +106,11 @@ func resourceFindings(f *figures, p99 time.Duration, ready bool) (out []openapi.
 	}
 	out = append(out, diskFindings(&f.Stats, ready)...)
 	if p99 > slowCommit {
-		find(LevelAttention, "commits-slow", fmt.Sprintf("Commits take up to %.1f s.", p99.Seconds()),
+		find(LevelAttention, CodeCommitsSlow, fmt.Sprintf("Commits take up to %.1f s.", p99.Seconds()),
 			"Every append waits for the disk. Find out what else keeps it busy.")
 	}
 	if n := f.NearMaxProducers; n > 0 {
-		find(LevelAttention, "producers-many", fmt.Sprintf("Partitions that remember almost as many producers as they may: %d.", n),
+		find(LevelAttention, CodeProducersMany, fmt.Sprintf("Partitions that remember almost as many producers as they may: %d.", n),
 			"At the limit, a partition forgets those that have been idle for longest. Let programs keep their producer ids, or raise the topic's maxProducers.")
 	}
 	return out

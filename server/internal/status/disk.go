@@ -19,13 +19,13 @@ const (
 func diskFindings(st *store.Stats, ready bool) (out []openapi.Finding) {
 	if left := st.DiskFree + st.FreeBytes - st.ReturnedBytes; ready && st.DiskFree >= 0 && left < lowDisk {
 		out = append(out, openapi.Finding{
-			Level: LevelAttention, Code: "disk-low", Sentence: fmt.Sprintf("Only %d MiB are left for records.", left>>20),
+			Level: LevelAttention, Code: CodeDiskLow, Sentence: fmt.Sprintf("Only %d MiB are left for records.", left>>20),
 			Advice: "Free space on the disk, or trim topics. When the reserve is reached, appends are refused.",
 		})
 	}
 	if st.FreeBytes > muchFree {
 		out = append(out, openapi.Finding{
-			Level: LevelAttention, Code: "store-sparse", Sentence: fmt.Sprintf("The store's file has %d GiB of free pages, which slows down its checkpoints.", st.FreeBytes>>30),
+			Level: LevelAttention, Code: CodeStoreSparse, Sentence: fmt.Sprintf("The store's file has %d GiB of free pages, which slows down its checkpoints.", st.FreeBytes>>30),
 			Advice: "Unless new records will soon fill them, stop the server and run oncelog compact.",
 		})
 	}

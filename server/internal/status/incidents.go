@@ -17,7 +17,7 @@ const maxIncidents = 50
 
 // Incident is something that went wrong once. Those with the same code, topic and consumer add up to one finding.
 type Incident struct {
-	Code     string // from a fixed set
+	Code     string // one of codes.go, or a problem code
 	Topic    string // "": none, or several
 	Consumer string // of the topic; "": none
 	Count    int64  // of the things that it has affected; 0 counts as 1

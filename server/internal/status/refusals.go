@@ -19,8 +19,6 @@ import (
 )
 
 const (
-	// codeStrangers is the code of the one finding for requests without valid credentials and without an existing topic.
-	codeStrangers = "strangers"
 	// refusalUrgent is for how long a refusal needs attention, unless a retry can succeed.
 	refusalUrgent = time.Hour
 	// clusterLookups limits how many topics a second a cluster is asked for because of requests without credentials.
@@ -168,11 +166,12 @@ func (m *Monitor) countRefusal(topic string, p *openapi.Problem) {
 	m.Note(in)
 }
 
-// countStranger keeps nothing of the request, and raises no alarm: anybody can send any number of them.
+// countStranger counts a request that has neither valid credentials nor an existing topic. It keeps nothing of the
+// request, and raises no alarm: anybody can send any number of them.
 func (m *Monitor) countStranger() {
 	m.refused.strangers.Add(1)
 	m.Note(Incident{
-		Code:   codeStrangers,
+		Code:   CodeStrangers,
 		Advice: "They had neither valid credentials nor an existing topic. Scanners send such requests to every public address. If you miss a sender, look for it in the server's log.",
 		Sentence: func(_ string, times int64) string {
 			if times == 1 {

@@ -151,7 +151,12 @@ func (m *Monitor) askParts(now time.Time, totals *openapi.EventTotals) []openapi
 func (m *Monitor) openByCode() map[string]int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	open := map[string]int64{codeStuck: 0, CodePushBlocked: 0, "hook-id-reused": 0, "hook-outage": 0, "secret-key": 0}
+	open := map[string]int64{}
+	for code, use := range codes {
+		if use.alert {
+			open[code] = 0
+		}
+	}
 	for i := range m.findings {
 		if f := &m.findings[i]; f.Level != LevelOver {
 			open[f.Code]++

@@ -58,7 +58,7 @@ func bucketFindings(r *store.ReplicaStatus) (out []openapi.Finding) {
 	}
 	if r.BaseError != "" {
 		out = append(out, openapi.Finding{
-			Level: LevelAttention, Code: "bucket-base", Sentence: "A base is overdue, or the bucket could not be cleaned up.",
+			Level: LevelAttention, Code: CodeBucketBase, Sentence: "A base is overdue, or the bucket could not be cleaned up.",
 			Advice: "Nothing is lost, but the bucket grows, keeps erased records, and takes longer to restore. The server keeps trying. The cause: " + r.BaseError,
 		})
 	}
@@ -76,7 +76,7 @@ func outageFinding(r *store.ReplicaStatus) openapi.Finding {
 		effect = "This standby can neither follow nor take over."
 	}
 	return openapi.Finding{
-		Level: LevelTrouble, Code: "bucket-outage", Sentence: cause + " " + effect,
+		Level: LevelTrouble, Code: CodeBucketOutage, Sentence: cause + " " + effect,
 		Advice: remedy + " The server resumes by itself, and nothing that was acknowledged is lost. The cause: " + r.Outage,
 	}
 }

@@ -15,10 +15,6 @@ import (
 )
 
 const (
-	codeStuck = "consumer-stuck"
-	// CodePushBlocked is the code of the finding for a push that fails, which says more than one for its consumer.
-	CodePushBlocked = "push-blocked"
-
 	// looksPerPeriod is how often the consumers are looked at within [Config.StuckAfter].
 	looksPerPeriod = 5
 	// maxStuck and maxStuckOfConsumer limit the findings: a broken worker can be stuck in a thousand partitions.
@@ -98,7 +94,7 @@ func (w *stuckConsumers) follow(at consumerPartition, p *store.ConsumerPosition,
 
 func stuckFinding(c *store.Consumer, p *store.ConsumerPosition, since time.Time) openapi.Finding {
 	return openapi.Finding{
-		Level: LevelAttention, Code: codeStuck, Topic: c.Topic, Consumer: c.Name, Partition: new(p.Partition), Since: codec.FormatTime(since),
+		Level: LevelAttention, Code: CodeConsumerStuck, Topic: c.Topic, Consumer: c.Name, Partition: new(p.Partition), Since: codec.FormatTime(since),
 		Sentence: fmt.Sprintf("The consumer %s is stuck at offset %d of %s/%d.", c.Name, p.NextOffset, c.Topic, p.Partition),
 		Advice: "Its workers take the partition, but commit no progress, and the later records wait. Look at their log. Mend the handler, " +
 			"give it a dead-letter topic, or skip the record with oncelog consumers seek. If the work takes this long, raise --stuck-after.",

@@ -12,6 +12,7 @@ export const words = {
   "out-of-order-sequence": "gap", "producer-fenced": "fenced", "sequence-reused": "reused", "sequence-overlap": "overlap", "producer-expired": "expired",
   "hook-refused": "webhook", "push-blocked": "push", "push-trimmed": "push", "secret-key": "secret key",
   "dead-letters": "dead letters", "consumer-stuck": "consumer", "hook-id-reused": "webhook", "hook-outage": "outage",
+  "append-by-get": "sender", "took-over": "takeover",
 };
 
 /** The verdicts for findings about webhooks and consumers, by code. Their own sentences are too long for one, and stay in the list. */
@@ -20,6 +21,7 @@ export const headlines = {
   "push-trimmed": "A push has missed records.", "secret-key": "The secret key does not fit.",
   "dead-letters": "Dead letters are waiting.", "consumer-stuck": "A consumer is stuck.",
   "hook-id-reused": "An event id was reused.", "hook-outage": "Webhooks may have been missed.",
+  "append-by-get": "A sender's records are not being stored.",
 };
 
 // Findings that were marked as seen, in this browser. If the trouble comes back later, it is a new one.

@@ -1,0 +1,58 @@
+package status
+
+// The codes of findings. A finding about refused requests has the problem code of the refusal instead, such as
+// storage-full. Clients and alerts depend on these texts, so none of them may change.
+const (
+	CodeDiskLow       = "disk-low"
+	CodeStoreSparse   = "store-sparse"
+	CodeCommitsSlow   = "commits-slow"
+	CodeProducersMany = "producers-many"
+	CodeStrangers     = "strangers"
+	CodeAppendByGET   = "append-by-get"
+	CodeConsumerStuck = "consumer-stuck"
+	CodeDeadLetters   = "dead-letters"
+	CodeHookRefused   = "hook-refused"
+	CodeHookIDReused  = "hook-id-reused"
+	CodeHookOutage    = "hook-outage"
+	CodePushBlocked   = "push-blocked"
+	CodePushTrimmed   = "push-trimmed"
+	CodeSecretKey     = "secret-key"
+	CodeBucketOutage  = "bucket-outage"
+	CodeBucketBase    = "bucket-base"
+	CodeWriterSilent  = "writer-silent"
+	CodeTookOver      = "took-over"
+)
+
+// codeUse says which files outside of Go mention a code.
+type codeUse struct {
+	// tag: the status page has a short name for it, in words of overview.js.
+	tag bool
+	// headline: the status page has a verdict for it, in headlines of overview.js. A finding with Times needs one,
+	// because the page takes any other finding with Times for a count of refused requests.
+	headline bool
+	// alert: docs/deploy/alerts.yaml asks for it, so oncelog_findings_open exports it even while it is 0.
+	alert bool
+}
+
+// codes is the table of all codes above. To add a finding, add its code here: the tests in codes_test.go then name
+// what the status page, the alerts and the description of the API still lack.
+var codes = map[string]codeUse{
+	CodeDiskLow:       {},
+	CodeStoreSparse:   {},
+	CodeCommitsSlow:   {},
+	CodeProducersMany: {},
+	CodeStrangers:     {tag: true},
+	CodeAppendByGET:   {tag: true, headline: true, alert: true},
+	CodeConsumerStuck: {tag: true, headline: true, alert: true},
+	CodeDeadLetters:   {tag: true, headline: true},
+	CodeHookRefused:   {tag: true, headline: true},
+	CodeHookIDReused:  {tag: true, headline: true, alert: true},
+	CodeHookOutage:    {tag: true, headline: true, alert: true},
+	CodePushBlocked:   {tag: true, headline: true, alert: true},
+	CodePushTrimmed:   {tag: true, headline: true},
+	CodeSecretKey:     {tag: true, headline: true, alert: true},
+	CodeBucketOutage:  {},
+	CodeBucketBase:    {},
+	CodeWriterSilent:  {},
+	CodeTookOver:      {tag: true},
+}

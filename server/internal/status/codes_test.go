@@ -1,0 +1,99 @@
+package status
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+// projectFile returns a file by its path from the top of the repository.
+func projectFile(t *testing.T, path string) string {
+	t.Helper()
+	b, err := os.ReadFile(filepath.Join("..", "..", "..", path))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(b)
+}
+
+// captured returns what the first group of a pattern matches in text, sorted and without repeats.
+func captured(pattern, text string) []string {
+	var all []string
+	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
+		all = append(all, m[1])
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+func codesWith(has func(codeUse) bool) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(codes)), func(code string) bool { return !has(codes[code]) })
+}
+
+func isProblemCode(code string) bool {
+	return slices.ContainsFunc(openapi.ProblemTypes(), func(p openapi.ProblemType) bool { return p.Code == code })
+}
+
+func sameCodes(t *testing.T, where string, got, want []string) {
+	t.Helper()
+	if !slices.Equal(got, want) {
+		t.Errorf("%s has the codes\n%v, but the table in codes.go wants\n%v", where, got, want)
+	}
+}
+
+func TestEveryCodeIsInTheTable(t *testing.T) {
+	t.Parallel()
+	constants := captured(`\tCode\w+ += "(.*)"`, projectFile(t, "server/internal/status/codes.go"))
+	sameCodes(t, "the list of constants", constants, slices.Sorted(maps.Keys(codes)))
+	for code := range codes {
+		if isProblemCode(code) {
+			t.Errorf("%s is a problem code too", code)
+		}
+	}
+}
+
+func TestAlertsAskForTheCodesOfTheTable(t *testing.T) {
+	t.Parallel()
+	asked := captured(`oncelog_findings_open\{code="([^"]*)"`, projectFile(t, "docs/deploy/alerts.yaml"))
+	sameCodes(t, "alerts.yaml", asked, codesWith(func(u codeUse) bool { return u.alert }))
+	sameCodes(t, "the metric of an idle server", slices.Sorted(maps.Keys(new(Monitor).openByCode())), asked)
+}
+
+func TestPageNamesTheCodesOfTheTable(t *testing.T) {
+	t.Parallel()
+	overview := projectFile(t, "web/static/status/overview.js")
+	keys := func(object string) []string {
+		_, rest, _ := strings.Cut(overview, "export const "+object+" = {")
+		members, _, _ := strings.Cut(rest, "};")
+		return slices.DeleteFunc(captured(`([a-z-]+)"?: "`, members), func(code string) bool {
+			return isProblemCode(code) || code == "duplicate" || code == "held" // the page makes up these two itself
+		})
+	}
+	sameCodes(t, "words in overview.js", keys("words"), codesWith(func(u codeUse) bool { return u.tag }))
+	sameCodes(t, "headlines in overview.js", keys("headlines"), codesWith(func(u codeUse) bool { return u.headline }))
+}
+
+// A comparison with a mistyped code is never true, and nothing else would notice.
+func TestPageComparesOnlyWithCodesThatExist(t *testing.T) {
+	t.Parallel()
+	scripts, _ := filepath.Glob("../../../web/static/status/*.js")
+	compared := 0
+	for _, script := range scripts {
+		source := projectFile(t, "web/static/status/"+filepath.Base(script))
+		for _, code := range captured(`(?:\bcode [!=]== |\bfound\()"([a-z-]+)"`, source) {
+			compared++
+			if _, known := codes[code]; !known && !isProblemCode(code) {
+				t.Errorf("%s compares with %q, which is the code of neither a finding nor a problem", filepath.Base(script), code)
+			}
+		}
+	}
+	if compared < 5 {
+		t.Errorf("only %d comparisons found: the pattern no longer fits the page", compared)
+	}
+}
