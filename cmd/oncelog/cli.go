@@ -4,15 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"reflect"
 	"runtime"
 	"runtime/debug"
 	"time"
 
 	"github.com/alecthomas/kong"
-	"golang.org/x/term"
 
 	"github.com/oncelog/oncelog/producer"
 )
@@ -77,7 +74,7 @@ func parse(args []string, std *stdio) (command *kong.Context, done bool, err err
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(decodeDuration)),
 		kong.WithHyphenPrefixedParameters(true), // --from -5
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true, FlagsLast: true, WrapUpperBound: 100}),
-		kong.Writers(std.out, std.err),
+		kong.Writers(verbatim(std.out), verbatim(std.err)),
 		// kong calls this after printing, and then goes on parsing.
 		kong.Exit(func(int) { done = true }),
 	)
@@ -86,7 +83,7 @@ func parse(args []string, std *stdio) (command *kong.Context, done bool, err err
 	}
 	if len(args) == 0 {
 		// This is an error, in case a script runs oncelog with an empty variable.
-		parser.Stdout = std.err
+		parser.Stdout = parser.Stderr
 		_, _ = parser.Parse([]string{"--help"}) // it misses a command, as it should
 		return nil, false, errNoCommand
 	}
@@ -128,18 +125,6 @@ func (e *usageError) help(command *kong.Context) string {
 		return command.Selected().FullPath() + " --help"
 	}
 	return "oncelog --help"
-}
-
-// stdio is where a command reads and writes.
-type stdio struct {
-	in       io.Reader
-	out, err io.Writer
-}
-
-// isTerminal reports whether somebody is looking at w.
-func isTerminal(w any) bool {
-	f, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 // build is what the Go command has stamped into the binary.

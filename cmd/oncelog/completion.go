@@ -26,7 +26,7 @@ func (completionCmd) Help() string {
 }
 
 func (c *completionCmd) Run(std *stdio) error {
-	_, err := fmt.Fprintln(std.out, map[string]string{
+	_, err := fmt.Fprintln(verbatim(std.out), map[string]string{
 		"bash": `_oncelog() {
 	mapfile -t COMPREPLY < <(oncelog complete -- "${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)
 }
@@ -88,11 +88,12 @@ func (c *completeCmd) Run(ctx context.Context, std *stdio, app *kong.Kong, clien
 		words = possible(ctx, value, client)
 	}
 	words = slices.DeleteFunc(words, func(word string) bool { return word == "" || !strings.HasPrefix(word, last) })
-	if len(words) == 0 {
-		return nil // an empty line would keep the shell from offering files
+	for _, word := range words {
+		if _, err := fmt.Fprintln(std.out, word); err != nil {
+			return err
+		}
 	}
-	_, err := fmt.Fprintln(std.out, strings.Join(words, "\n"))
-	return err
+	return nil
 }
 
 // valueOf is the value that follows a flag, or nil for flags without one.

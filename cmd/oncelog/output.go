@@ -45,7 +45,7 @@ func writeItems[T any](std *stdio, o output, items []T, members string) error {
 		}
 		row := strings.Fields(members)
 		for i := range row {
-			row[i] = cell(text, row[i])
+			row[i] = cleanLine(cell(text, row[i])) // now, or a tab or a line feed would end the cell
 		}
 		fmt.Fprintln(table, strings.Join(row, "\t"))
 	}
@@ -120,8 +120,8 @@ func newBar(std *stdio, title string, total int64, show ...decor.Decorator) *pro
 		return nil
 	}
 	const width = 40
-	p := &progress{bars: mpb.New(mpb.WithOutput(std.err), mpb.WithWidth(width))}
-	p.bar = p.bars.AddBar(total, mpb.PrependDecorators(decor.Name(title)), mpb.AppendDecorators(show...), mpb.BarRemoveOnComplete())
+	p := &progress{bars: mpb.New(mpb.WithOutput(verbatim(std.err)), mpb.WithWidth(width))}
+	p.bar = p.bars.AddBar(total, mpb.PrependDecorators(decor.Name(cleanLine(title))), mpb.AppendDecorators(show...), mpb.BarRemoveOnComplete())
 	return p
 }
 

@@ -113,8 +113,14 @@ func (r *remote) client(more ...producer.ClientOption) (*producer.Client, error)
 	return c, nil
 }
 
-// explain is the message of an error for the terminal, with a hint if a flag can help.
+// explain is the message of an error as one line, with a hint if a flag can help.
 func explain(err error) string {
+	// errors.Join puts each error on a line. An indented line continues the one before it.
+	return strings.NewReplacer("\n  ", " ", "\n", "; ").Replace(withHint(err))
+}
+
+// withHint rewords an error of the client for the command line.
+func withHint(err error) string {
 	e, ok := errors.AsType[*producer.Error](err)
 	switch {
 	case errors.Is(err, context.Canceled) || ok && e.Code == producer.CodeCanceled:
@@ -138,7 +144,7 @@ func explain(err error) string {
 	case e.Code == producer.CodeUnreachable && e.Outcome == openapi.NotApplied && e.Detail == "":
 		text, help = "the server cannot be reached: "+e.Err.Error(), "; start one with oncelog serve, or choose another with --url or ONCELOG_URL"
 	}
-	return strings.Replace(err.Error(), e.Error(), text, 1) + help
+	return strings.Replace(err.Error(), e.Error(), cleanLine(text), 1) + help
 }
 
 // retrying is for commands that wait for a server that does not answer.

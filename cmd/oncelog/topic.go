@@ -59,7 +59,7 @@ func settings(s openapi.TopicSettings) string {
 		case tag.Get("type") == "age":
 			text = formatDuration(time.Duration(v.Int()) * time.Millisecond)
 		}
-		flags = append(flags, "--"+tag.Get("name")+"="+text)
+		flags = append(flags, "--"+tag.Get("name")+"="+shellWord(text))
 	}
 	return strings.Join(flags, " ")
 }
