@@ -9,7 +9,7 @@ import (
 )
 
 // @Summary		Close a topic
-// @Description	Closes all partitions of a topic for good: it takes no more records, and readers learn when they have reached its end. It can still be read, changed, trimmed and deleted. Closing it again changes nothing. Under a stream prefix, the scope produce is enough.
+// @Description	Closes all partitions of a topic for good: it takes no more records, and readers learn when they have reached its end. It can still be read, changed, trimmed and deleted. Closing it again changes nothing. Under a stream prefix, the scope produce is enough, and a missing topic is created first, as by an append.
 // @Param			If-Match	header		string			false	"Make the change only if the topic has this ETag"
 // @Success		200			{object}	openapi.Topic	"The closed topic"
 // @Header			200			{string}	ETag			"For If-Match"
@@ -17,19 +17,31 @@ import (
 // @Router			/topics/{topic}/close [post]
 func (s *Server) closeTopic(x *request.Exchange, r *http.Request, st store.Engine, streams store.Streams) error {
 	ctx, name := r.Context(), x.Partition.Topic
-	unlock, err := s.lockTopic(ctx, name)
+	var closed store.Topic
+	try := func() error {
+		unlock, err := s.lockTopic(ctx, name)
+		if err != nil {
+			return err
+		}
+		defer unlock()
+		if err := checkTopicConditions(ctx, r, st, name); err != nil {
+			return err
+		}
+		closed, err = streams.CloseTopic(ctx, name)
+		return err
+	}
+	var err error
+	if _, isStream := s.streamPrefix(name); isStream && r.Header["If-Match"] == nil && r.Header["If-None-Match"] == nil {
+		// A stream may be stopped, or turn out to be empty, before its first record. Without a topic to close, its
+		// writer would never learn of the stop, and its readers would wait for ever.
+		err = s.withAutoCreate(ctx, x, st, &store.Append{Partition: store.Partition{Topic: name}}, try)
+	} else {
+		err = try()
+	}
 	if err != nil {
 		return err
 	}
-	defer unlock()
-	if err := checkTopicConditions(ctx, r, st, name); err != nil {
-		return err
-	}
-	t, err := streams.CloseTopic(ctx, name)
-	if err != nil {
-		return err
-	}
-	return writeTopic(x, http.StatusOK, &t)
+	return writeTopic(x, http.StatusOK, &closed)
 }
 
 // mayClose fails if an append asks to close its topic, and the caller may not, or the engine cannot.

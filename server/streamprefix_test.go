@@ -214,3 +214,22 @@ func TestFollowerComesFirst(t *testing.T) {
 	e.server.Drain()
 	(<-interrupted).problem("draining")
 }
+
+// A stop can come before the first record, and an answer can be empty.
+func TestClosingCreatesAStream(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t, func(o *server.Options) {
+		o.StreamPrefixes = []openapi.StreamPrefix{{Prefix: "chat.", ExpireAfterMs: 100_000}}
+		o.AutoCreateTopics = 1
+	})
+	closed := as[openapi.Topic](e.do("POST", "/topics/chat.1/close", "").is(200))
+	expectEqual(t, int64(100_000), closed.ExpireAfterMs)
+	expectEqual(t, "true", e.get("/topics/chat.1/records").is(200).header.Get("Topic-Closed"))
+	e.do("POST", "/topics/chat.1/records", "late", asPlain).is(409)
+
+	e.do("DELETE", "/topics/chat.1", "").is(204)
+	e.do("POST", "/topics/chat.1/close", "").is(404)
+	e.do("POST", "/topics/chat.2/close", "", `If-Match: "a-1"`).is(404)
+	e.do("POST", "/topics/other/close", "").is(404)
+	expectEqual(t, 0, len(as[openapi.TopicList](e.get("/topics")).Items))
+}
