@@ -42,8 +42,9 @@ type Limits struct {
 	ProducerWindow int64 `json:"producerWindow" validate:"required" example:"5"`
 	// The highest sequence, offset and producer id.
 	MaxSequence int64 `json:"maxSequence" validate:"required" example:"9007199254740991"`
-	// The optional features that the storage engine supports: keys, record-keys, key-lookup, names,
-	// conditions, transactions, consumers, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, streams.
+	// The optional features that the server and its storage engine support: keys, record-keys, key-lookup, names,
+	// conditions, transactions, consumers, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push,
+	// dead-letters, streams, search, export, key-from.
 	Capabilities []string `json:"capabilities" validate:"required" example:"roll,snapshots,backup,expire-producer"`
 	// The prefixes of short-lived topics.
 	StreamPrefixes []StreamPrefix `json:"streamPrefixes" validate:"required"`

@@ -15,7 +15,7 @@ import (
 )
 
 // @Summary		List limits
-// @Description	Lists the server's limits, in bytes, records and milliseconds, and the capabilities of its storage engine.
+// @Description	Lists the server's limits, in bytes, records and milliseconds, and its capabilities.
 // @Success		200	{object}	openapi.Limits	"The limits"
 // @Failure	default	{object}	openapi.Problem	"malformed-request, not-ready"
 // @Router			/limits [get]
@@ -40,7 +40,7 @@ func (s *Server) limits(x *request.Exchange, r *http.Request, st store.Engine) e
 		ReorderWaitMs:     s.options.ReorderWait.Milliseconds(),
 		ProducerWindow:    sequence.Window,
 		MaxSequence:       sequence.Max,
-		Capabilities:      append([]string{}, store.Capabilities(st)...),
+		Capabilities:      append(store.Capabilities(st), "search", "export", "key-from"), // the server adds these to every engine
 		StreamPrefixes:    s.options.StreamPrefixes,
 	})
 }

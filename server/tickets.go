@@ -16,7 +16,7 @@ import (
 )
 
 // @Summary		Get a ticket for an event stream
-// @Description	Creates a ticket for GET requests to one path. Browsers need it because their EventSource cannot send an Authorization header, and a token must not be in a URL. Send the ticket as the query parameter ticket. It has the same rights as the caller and can be used repeatedly, so the browser can reconnect. It expires after ttlMs, or when the caller's token is revoked, expires or changes. It survives restarts, and works on all servers with the same secret key and tokens. A server that shares its store and has no --secret-key-file gives tickets for an hour at most, which only it accepts, until it stops.
+// @Description	Creates a ticket for GET requests to one path: an event stream, an export or a Durable Stream. Browsers need it because their EventSource and their links cannot send an Authorization header, and a token must not be in a URL. Send the ticket as the query parameter ticket. It has the same rights as the caller and can be used repeatedly, so the browser can reconnect. It expires after ttlMs, or when the caller's token is revoked, expires or changes. It survives restarts, and works on all servers with the same secret key and tokens. A server that shares its store and has no --secret-key-file gives tickets for an hour at most, which only it accepts, until it stops.
 // @Param			body	body		openapi.TicketRequest	true	"The path of the stream"
 // @Success		201		{object}	openapi.Ticket			"The ticket"
 // @Failure	default	{object}	openapi.Problem	"malformed-request, unauthenticated, forbidden, cross-origin, invalid-argument, unsupported, rate-limited"
@@ -27,7 +27,9 @@ func (s *Server) createTicket(x *request.Exchange, r *http.Request) error {
 		return err
 	}
 	if !s.streams(body.Path) {
-		return problem.Invalid("/path", "must be the path of an event stream, without a query: /events, /topics/{topic}/records or /topics/{topic}/partitions/{partition}/records")
+		return problem.Invalid("/path", "must be the path of an event stream, an export or a Durable Stream, without a query: /events, "+
+			"/topics/{topic}/records, /topics/{topic}/partitions/{partition}/records, /topics/{topic}/export.csv, "+
+			"/topics/{topic}/export.ndjson or /v1/stream/{path}")
 	}
 	life := time.Duration(or(body.TTLMs, access.TicketLife.Milliseconds())) * time.Millisecond
 	text, until, err := s.access.TicketFor(r, x.Caller, body.Path, life)

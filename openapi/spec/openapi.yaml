@@ -360,7 +360,7 @@ paths:
   /limits:
     get:
       description: Lists the server's limits, in bytes, records and milliseconds,
-        and the capabilities of its storage engine.
+        and its capabilities.
       operationId: limits
       responses:
         "200":
@@ -1839,14 +1839,15 @@ paths:
         - admin
   /tickets:
     post:
-      description: Creates a ticket for GET requests to one path. Browsers need it
-        because their EventSource cannot send an Authorization header, and a token
-        must not be in a URL. Send the ticket as the query parameter ticket. It has
-        the same rights as the caller and can be used repeatedly, so the browser can
-        reconnect. It expires after ttlMs, or when the caller's token is revoked,
-        expires or changes. It survives restarts, and works on all servers with the
-        same secret key and tokens. A server that shares its store and has no --secret-key-file
-        gives tickets for an hour at most, which only it accepts, until it stops.
+      description: 'Creates a ticket for GET requests to one path: an event stream,
+        an export or a Durable Stream. Browsers need it because their EventSource
+        and their links cannot send an Authorization header, and a token must not
+        be in a URL. Send the ticket as the query parameter ticket. It has the same
+        rights as the caller and can be used repeatedly, so the browser can reconnect.
+        It expires after ttlMs, or when the caller''s token is revoked, expires or
+        changes. It survives restarts, and works on all servers with the same secret
+        key and tokens. A server that shares its store and has no --secret-key-file
+        gives tickets for an hour at most, which only it accepts, until it stops.'
       operationId: createTicket
       requestBody:
         content:
@@ -2808,7 +2809,7 @@ paths:
   /topics/{topic}/close:
     post:
       description: |-
-        Closes all partitions of a topic for good: it takes no more records, and readers learn when they have reached its end. It can still be read, changed, trimmed and deleted. Closing it again changes nothing. Under a stream prefix, the scope produce is enough.
+        Closes all partitions of a topic for good: it takes no more records, and readers learn when they have reached its end. It can still be read, changed, trimmed and deleted. Closing it again changes nothing. Under a stream prefix, the scope produce is enough, and a missing topic is created first, as by an append.
 
         Scope: `admin`.
       operationId: closeTopic
@@ -10144,9 +10145,10 @@ components:
           minimum: 0
           type: integer
         capabilities:
-          description: 'The optional features that the storage engine supports: keys,
-            record-keys, key-lookup, names, conditions, transactions, consumers, roll,
-            snapshots, backup, erase, tidy, expire-producer, hooks, push, streams.'
+          description: 'The optional features that the server and its storage engine
+            support: keys, record-keys, key-lookup, names, conditions, transactions,
+            consumers, roll, snapshots, backup, erase, tidy, expire-producer, hooks,
+            push, dead-letters, streams, search, export, key-from.'
           examples:
             - - roll
               - snapshots
