@@ -101,7 +101,7 @@ func (c *accessFlags) loadTokens(ctx context.Context, control *access.Control, d
 	case l.loopback():
 	case control.Anonymous() && !c.Insecure:
 		return &usageError{err: fmt.Errorf("--listen %s lets other machines in, and there is no access control: "+
-			"make a token with oncelog token create --access-file %s --scope admin, or say --insecure", l.Addr(), file)}
+			"make a token with oncelog token create --access-file %s --scope admin, or say --insecure", l.Addr(), shellWord(file))}
 	case control.Anonymous():
 		log.WarnContext(ctx, "OTHER MACHINES CAN REACH THIS SERVER, AND THERE IS NO ACCESS CONTROL: "+
 			"whoever reaches the port can read, append and delete. --insecure says that this is meant",

@@ -39,7 +39,7 @@ The checksum of the copy is written to FILE.sha256, which sha256sum -c can read.
 // Run copies it. An interrupted backup cannot be mistaken for a complete one.
 func (c *backupCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	if c.File == "-" {
-		b, err := copyBackup(ctx, std, client, std.out)
+		b, err := copyBackup(ctx, std, client, verbatim(std.out))
 		if err == nil {
 			_, err = fmt.Fprintf(std.err, "%d bytes, SHA-256 %x\n", b.Size, b.SHA256)
 		}

@@ -104,9 +104,9 @@ func (c *bucketInitCmd) Run(ctx context.Context, std *stdio) error {
 	}
 	what, data := "an empty store", ""
 	if c.From != "" {
-		what, data = "the store of "+c.From, " --data "+c.From
+		what, data = "the store of "+c.From, " --data "+shellWord(c.From)
 	}
-	_, err = fmt.Fprintf(std.err, "oncelog: %s has %s; serve it with oncelog serve%s --bucket %s\n", c.URL, what, data, c.URL)
+	_, err = fmt.Fprintf(std.err, "oncelog: %s has %s; serve it with oncelog serve%s --bucket %s\n", c.URL, what, data, shellWord(c.URL))
 	return err
 }
 

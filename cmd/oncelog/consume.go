@@ -48,7 +48,7 @@ func (c *consumeCmd) Validate() error {
 // gives the same output.
 func (c *consumeCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	c.outage, c.From = &outage{out: std.err}, standardTime(c.From)
-	p := &printer{consumeCmd: c, out: std.out}
+	p := &printer{consumeCmd: c, out: verbatim(std.out)}
 	read := c.partitions
 	switch {
 	case c.Consumer != "":

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
-	"unicode"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/paging"
 	"github.com/oncelog/oncelog/openapi"
@@ -64,16 +62,6 @@ func openLetters(ctx context.Context, client *producer.Client, c consumerName) (
 
 const moreLetters = "more letters may be open, because the server has not read all of the dead-letter topic; the status page says why"
 
-// oneLine returns text from a target or a worker as one line that cannot steer the terminal.
-func oneLine(text string) string {
-	return strings.Map(func(c rune) rune {
-		if unicode.IsControl(c) {
-			return ' '
-		}
-		return c
-	}, text)
-}
-
 type deadLettersListCmd struct {
 	consumerName
 	output
@@ -84,12 +72,6 @@ func (c *deadLettersListCmd) Run(ctx context.Context, std *stdio, client *produc
 	list, err := openLetters(ctx, client, c.consumerName)
 	if err != nil {
 		return err
-	}
-	if c.Output != outputJSON {
-		for i := range list.Items {
-			l := &list.Items[i]
-			l.Error, l.ID, l.Answer = oneLine(l.Error), new(oneLine(textOf(l.ID))), new(oneLine(textOf(l.Answer)))
-		}
 	}
 	if !list.Complete {
 		fmt.Fprintln(std.err, "oncelog: "+moreLetters)

@@ -49,7 +49,7 @@ func (c *demoCmd) Run(ctx context.Context, std *stdio) (err error) {
 	go func() {
 		defer leave()
 		args := []string{"serve", "--data", dir, "--listen", address, "--log-level", "error", "--push-allow", demoTarget}
-		served <- run(serving, args, std.in, std.out, std.err)
+		served <- run(serving, args, std.in, verbatim(std.out), verbatim(std.err))
 	}()
 	err = visit(clients, std, "http://"+address)
 	stop()
@@ -72,7 +72,7 @@ func visit(ctx context.Context, std *stdio, url string) error {
 	if err := producer.Retry(ctx, func() error { return client.Ready(ctx) }); err != nil {
 		return err
 	}
-	fmt.Fprintf(std.out, `Open %[1]s in a browser, and join in:
+	fmt.Fprintf(verbatim(std.out), `Open %[1]s in a browser, and join in:
 
     oncelog consume orders --url %[1]s --follow
     curl %[1]s/topics/orders/records -d '{"order":"mine"}'

@@ -210,7 +210,7 @@ func (c *tidyCmd) Run(ctx context.Context, std *stdio, client *producer.Client) 
 	if !isTerminal(std.err) {
 		return client.Tidy(ctx)
 	}
-	bar := &progress{bars: mpb.New(mpb.WithOutput(std.err), mpb.WithWidth(1))} // a spinner, because a round does not know its length
+	bar := &progress{bars: mpb.New(mpb.WithOutput(verbatim(std.err)), mpb.WithWidth(1))} // a spinner, because a round does not know its length
 	bar.bar = bar.bars.AddSpinner(0, mpb.PrependDecorators(decor.Name("tidying")),
 		mpb.AppendDecorators(decor.CurrentKibiByte("% .1f on disk"), decor.Elapsed(decor.ET_STYLE_GO, decor.WCSyncSpace)))
 	ended := make(chan error, 1)

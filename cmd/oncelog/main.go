@@ -59,8 +59,8 @@ func main() {
 // run executes a command line and returns the exit code. When ctx ends, the command finishes
 // what it must and returns.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	std := &stdio{in: stdin, out: stdout, err: stderr}
-	cleanEnvironment(stderr)
+	std := newStdio(stdin, stdout, stderr)
+	cleanEnvironment(std.err)
 	command, done, err := parse(args, std)
 	if done {
 		return exitOK
@@ -74,9 +74,9 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	if err == nil {
 		return exitOK
 	}
-	fmt.Fprintf(stderr, "oncelog: %s\n", explain(err))
+	fmt.Fprintf(std.err, "oncelog: %s\n", explain(err))
 	if usage, ok := errors.AsType[*usageError](err); ok {
-		fmt.Fprintf(stderr, "oncelog: see %s\n", usage.help(command))
+		fmt.Fprintf(std.err, "oncelog: see %s\n", usage.help(command))
 		return exitUsage
 	}
 	if exit, ok := errors.AsType[*exitError](err); ok {

@@ -86,7 +86,7 @@ func (c *pushResendCmd) writeResult(std *stdio, line resendLine) error {
 	if a := line.Attempt; a != nil {
 		detail = a.ID + "  " + attemptResult(a)
 	}
-	_, err := fmt.Fprintf(std.out, "partition %d offset %d  %s  %s\n", line.Partition, line.Offset, line.Result, oneLine(detail))
+	_, err := fmt.Fprintf(std.out, "partition %d offset %d  %s  %s\n", line.Partition, line.Offset, line.Result, detail)
 	return err
 }
 

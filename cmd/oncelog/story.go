@@ -69,7 +69,7 @@ func (c *storyCmd) Run(ctx context.Context, std *stdio, client *producer.Client)
 	var rows []row
 	for i := range story.Consumers {
 		consumer := &story.Consumers[i]
-		rows = append(rows, row{consumer.Name, consumer.State, oneLine(storyDetails(consumer))})
+		rows = append(rows, row{consumer.Name, consumer.State, storyDetails(consumer)})
 	}
 	return writePart(std, c.output, "Consumers", rows, "consumer state details")
 }
