@@ -8,8 +8,8 @@ It builds COMMIT and fills a server with it. Each of these becomes an archive in
     killed    the directory of the killed server, with a key file as Windows saves it
     backup    a backup
     bucket    the objects in a bucket, the directory of their killed writer, and such a key file
-    slices    a backup whose idempotency keys are sorted into slices. That takes 6 MiB of keys, so a
-              build with a lower threshold writes it; nothing else differs
+    slices    a backup whose idempotency keys are sorted into slices and merged. A slice takes 6 MiB of
+              keys, so a build with a lower threshold writes it; nothing else differs
 
 Each archive also has exchanges.json: requests, and what the release itself answers and pushes when it is
 started on that data. Run this once for each new line in .ci/releases, and never again for an old one.
@@ -38,10 +38,16 @@ from typing import Any
 ROOT = Path(__file__).resolve().parent.parent
 MIB = 1 << 20
 CENTURY = 100 * 365 * 86_400_000  # ms; nothing in a fixture may expire
+# A store counts at most 15 minutes of the time for which it was stopped. So a topic that expires after a day is still
+# there whenever a test opens the fixture.
+DAY = 86_400_000
 ENV = {k: v for k, v in os.environ.items() if not k.startswith(("ONCELOG_", "OTEL_", "AWS_"))}
 LASTING = {"producerExpiryMs": CENTURY, "segmentMs": CENTURY, "idempotencyMs": CENTURY}
 WINDOWS_KEY = b"\xef\xbb\xbf" + b"0123456789abcdef" * 4 + b"\r\n"
+ERASED = "this text is erased, and must leave the files"
+FLAGS = ["--durable-streams"]
 SOURCE_SECRET = "the secret of a source"  # noqa: S105 - it protects nothing
+STREAM_HEADERS = ("Content-Type", "Stream-", "Producer-")  # how the headers begin that Durable Streams answers with
 
 Json = dict[str, Any]
 
@@ -66,6 +72,13 @@ def hook(event: str, kind: str, secret: str = SOURCE_SECRET) -> Json:
     signature = "sha256=" + hmac.new(secret.encode(), compact(body).encode(), "sha256").hexdigest()
     headers = {"X-Hub-Signature-256": signature, "X-GitHub-Delivery": event, "X-GitHub-Event": kind}
     return request("POST", "/hooks/events", body) | {"headers": headers}
+
+
+def stream_write(stream: str, producer: str, epoch: int, seq: int, more: dict[str, str] | None = None) -> Json:
+    """Describes a producer's write to a Durable Stream."""
+    headers = {"Producer-Id": producer, "Producer-Epoch": str(epoch), "Producer-Seq": str(seq)} | (more or {})
+    body = {"from": producer, "epoch": epoch, "seq": seq}
+    return request("POST", f"/v1/stream/{stream}", body) | {"headers": headers}
 
 
 def compact(body: Json) -> str:
@@ -134,15 +147,16 @@ class Server:
         address = data.with_suffix(".url")
         address.unlink(missing_ok=True)
         flags = ["--listen", "127.0.0.1:0", "--listen-file", str(address), "--log-level", "error"]
-        self.process = subprocess.Popen([binary, "serve", "--data", data, *flags], env=ENV | env)
+        self.process = subprocess.Popen([binary, "serve", "--data", data, *flags, *FLAGS], env=ENV | env)
         while self.process.poll() is None:
             self.url = address.read_text().strip() if address.exists() else ""
-            if self.url and self.send(request("GET", "/readyz"))[0] == http.HTTPStatus.OK:
+            if self.url and self.send(request("GET", "/readyz"))["status"] == http.HTTPStatus.OK:
                 return
             time.sleep(0.05)
         sys.exit("the server has ended")
 
-    def send(self, r: Json) -> tuple[int, Any]:
+    def send(self, r: Json) -> Json:
+        """Returns the status and the answer. For a Durable Stream, it also returns the protocol's headers."""
         headers = {"Authorization": "Bearer " + self.tokens[r["who"]], "Content-Type": "application/json"}
         headers |= r.get("headers", {})
         if r["key"]:
@@ -153,15 +167,18 @@ class Server:
         response = connection.getresponse()
         text = response.read()
         connection.close()
-        if r["path"] == "/metrics":
-            return response.status, text.decode()
-        return response.status, json.loads(text) if text and "json" in response.getheader("Content-Type", "") else None
+        result: Json = {"status": response.status, "answer": text.decode() or None}
+        if text and "json" in response.getheader("Content-Type", ""):
+            result["answer"] = json.loads(text)
+        if r["path"].startswith("/v1/stream/"):
+            result["answerHeaders"] = {k: v for k, v in response.getheaders() if k.startswith(STREAM_HEADERS)}
+        return result
 
     def do(self, r: Json) -> Any:
-        status, answer = self.send(r)
-        if status >= http.HTTPStatus.BAD_REQUEST:
-            sys.exit(f"{r['method']} {r['path']}: {status} {answer}")
-        return answer
+        result = self.send(r)
+        if result["status"] >= http.HTTPStatus.BAD_REQUEST:
+            sys.exit(f"{r['method']} {r['path']}: {result}")
+        return result["answer"]
 
     def stop(self, how: signal.Signals) -> None:
         self.process.send_signal(how)
@@ -227,7 +244,7 @@ def fill(s: Server) -> list[Json]:
 
 
 def fill_webhooks(s: Server, target: Target) -> list[Json]:
-    """Adds a source and two pushes. One has two dead letters, and is paused with a record to send."""
+    """Adds a source and two paused pushes. One has an open and a dismissed dead letter, and a record to send."""
     for name in "events", "events-failed":
         s.do(request("PUT", f"/topics/{name}", {"partitions": 1, **LASTING}))
     source = {"preset": "github", "secrets": ["a newer secret of a source", SOURCE_SECRET], "keyFrom": "body:/type"}
@@ -249,17 +266,105 @@ def fill_webhooks(s: Server, target: Target) -> list[Json]:
     for r in hooks:
         s.do(r)
     wait_for("the push", lambda: s.do(request("GET", shop))["lag"] == 0)
+    s.do(request("POST", shop + "/dead-letters/dismiss", {"partition": 0, "offset": 3}))
     s.do(request("PATCH", shop + "/push", {"paused": True}))
     time.sleep(1)  # until its worker has stopped
     hooks.append(hook("evt_waiting", "paid"))
     s.do(hooks[-1])
     paths = ["/topics/events/source", "/topics/events/source/keys/evt_1", shop, shop + "/push", idle + "/push"]
+    paths += [shop + "/dead-letters", *(f"/topics/events/story?partition=0&offset={offset}" for offset in (0, 1, 3))]
     return [
         *(request("GET", p) for p in paths),
         *hooks,
         hook("evt_new", "skipped"),
         hook("evt_forged", "paid", "another secret"),
         request("PATCH", shop + "/push", {"paused": False}),
+    ]
+
+
+def fill_keys(s: Server) -> list[Json]:
+    """Stores keys of requests and of records in ten checkpoints. If each becomes a slice, eight of them are merged."""
+    s.do(request("PUT", "/topics/keys", {"partitions": 1, **LASTING}))
+    each = "/topics/keys/records?idempotencyKeyFrom=each:/id"
+    retries = []
+    for i in range(10):
+        retries.append(request("POST", "/topics/keys/records", {"request": i}, key=f"request-{i}"))
+        retries.append(request("POST", each) | {"body": [{"id": f"line-{i}-{n}"} for n in range(3)]})
+        for r in retries[-2:]:
+            s.do(r)
+        s.do(request("POST", partition("keys") + "/roll"))  # gives the round some work, and so a checkpoint
+        s.do(request("POST", "/tidy"))
+    time.sleep(3)  # the server looks for slices to merge each second
+    return [*retries, request("POST", each) | {"body": [{"id": "line-0-0"}, {"id": "new"}, {"id": "line-9-2"}]}]
+
+
+def fill_packs(s: Server) -> list[Json]:
+    """Stores two packs and a batch after them. A round has removed erased records from the first pack."""
+    s.do(request("PUT", "/topics/packed", {"partitions": 1, **LASTING}))
+    pid = s.do(request("POST", "/producers"))["pid"]
+    retries = [append("packed", pid, 0, 2 * i, f"packed record {i} " * 20) for i in range(7)]
+    retries.append(append("packed", pid, 0, 14, ERASED))
+    for i, r in enumerate(retries):
+        s.do(r)
+        if i in (3, 6):
+            s.do(request("POST", partition("packed") + "/roll"))
+    s.do(request("POST", "/tidy"))
+    s.do(request("POST", partition("packed") + "/erase", {"offsets": [1, 2, 3, 4]}))
+    s.do(request("POST", "/tidy"))
+    return [*retries, append("packed", pid, 0, 16, "next")]
+
+
+def fill_erasures(s: Server) -> list[Json]:
+    """Erases records of the second pack of fill_packs, and of the batch after it. No round has removed them yet."""
+    erase = request("POST", partition("packed") + "/erase", {"offsets": [9, 10, 14]})
+    s.do(erase)
+    return [erase]
+
+
+def fill_endings(s: Server) -> list[Json]:
+    """Adds a closed topic and one that expires."""
+    s.do(request("PUT", "/topics/closed", {"partitions": 2, **LASTING}))
+    s.do(request("PUT", "/topics/expiring", {"partitions": 1, "expireAfterMs": DAY, "label": "a day", **LASTING}))
+    retries = [
+        request("POST", partition(topic) + "/batches", {"records": [{"value": topic}]}, key=topic)
+        for topic in ("closed", "expiring")
+    ]
+    for r in retries:
+        s.do(r)
+    s.do(request("POST", "/topics/closed/close"))
+    return [
+        request("GET", "/topics/closed"),
+        request("GET", "/topics/expiring"),
+        *retries,
+        request("POST", partition("closed", 1) + "/batches", {"records": [{"value": "too late"}]}),
+    ]
+
+
+def fill_streams(s: Server) -> list[Json]:
+    """Adds Durable Streams with producers: an open one of JSON, and a closed one of text."""
+    text = {"Content-Type": "text/plain"}
+    s.do(request("PUT", "/v1/stream/chat") | {"headers": {"Stream-TTL": str(DAY // 1000)}})
+    s.do(request("PUT", "/v1/stream/ended") | {"headers": text})
+    retries = [
+        stream_write("chat", "model", 1, 0),
+        stream_write("chat", "tool", 0, 0, {"Stream-Seq": "b"}),
+        stream_write("chat", "model", 1, 1),
+        stream_write("ended", "model", 0, 0, text | {"Stream-Closed": "true"}),
+    ]
+    fenced = stream_write("chat", "model", 0, 0)
+    for r in fenced, *retries:
+        s.do(r)
+    return [
+        *retries,
+        fenced,
+        stream_write("chat", "model", 0, 1),  # what the fenced epoch would send next
+        stream_write("chat", "model", 1, 3),  # after a gap
+        stream_write("chat", "tool", 0, 1, {"Stream-Seq": "a"}),  # sorts before the last Stream-Seq
+        stream_write("chat", "model", 1, 2),
+        stream_write("chat", "tool", 0, 1, {"Stream-Seq": "c"}),
+        stream_write("ended", "model", 0, 1, text),
+        request("HEAD", "/v1/stream/chat"),
+        *(request("GET", f"/v1/stream/{name}?offset=-1") for name in ("chat", "ended")),
     ]
 
 
@@ -281,13 +386,14 @@ def record(s: Server, writes: list[Json], target: Target) -> Json:
     """Returns what a server answers and pushes, and its metrics."""
     earlier = target.received.copy()
     try:
-        exchanges = [r | dict(zip(("status", "answer"), s.send(r), strict=True)) for r in reads(s) + writes]
+        exchanges = [r | s.send(r) for r in reads(s) + writes]
         wait_for("the resumed push", lambda: len(target.received) > len(earlier))
         metrics = re.findall(r"(?m)^# TYPE oncelog_.*", s.do(request("GET", "/metrics")))
     finally:
         s.stop(signal.SIGTERM)
     push = {"address": target.address, "earlier": earlier, "resumed": target.received[len(earlier)]}
-    return {"tokens": s.tokens, "exchanges": exchanges, "push": push, "metrics": metrics}
+    setup = {"flags": FLAGS, "tokens": s.tokens}
+    return setup | {"exchanges": exchanges, "push": push, "metrics": metrics, "erased": ERASED}
 
 
 def make(binary: Path, writer: Path, kind: str, work: Path) -> Path:
@@ -319,8 +425,9 @@ def make(binary: Path, writer: Path, kind: str, work: Path) -> Path:
         env |= bucket.env | {"ONCELOG_BUCKET": bucket.url}
     s, target = Server(writer, data, tokens, env), Target()
     try:
-        writes = fill_webhooks(s, target)
-        writes = fill(s) + writes
+        webhooks = fill_webhooks(s, target)  # its requests go last, because they resume a push
+        writes = fill_keys(s) + fill_packs(s)
+        writes += fill(s) + fill_erasures(s) + fill_endings(s) + fill_streams(s) + webhooks
         if is_backup:
             run("backup", fixture / "backup.db", ONCELOG_URL=s.url, ONCELOG_TOKEN=tokens["root"])
     finally:
@@ -354,6 +461,15 @@ def build(source: Path, binary: Path) -> Path:
     return binary
 
 
+def lower_slice_threshold(source: Path) -> None:
+    for file in (source / "store/bolt").rglob("*.go"):
+        lowered, count = re.subn(r"(?im)^(\t|const )(sliceBytes) = \d.*", r"\1\2 = 64", file.read_text())
+        if count == 1:
+            file.write_text(lowered)
+            return
+    sys.exit("store/bolt has no constant sliceBytes any more")
+
+
 def main(commit: str) -> None:
     out = ROOT / "store/bolt/testdata" / commit
     out.mkdir(parents=True, exist_ok=True)
@@ -362,11 +478,7 @@ def main(commit: str) -> None:
         source = subprocess.check_output(["git", "archive", "--prefix=source/", commit], cwd=ROOT)
         subprocess.run(["tar", "-x", "-C", temp], input=source, check=True)
         binary = build(temp / "source", temp / "oncelog")
-        keys = temp / "source/store/bolt/keys.go"
-        lowered, count = re.subn(r"\bsliceBytes = .*", "sliceBytes = 64", keys.read_text())
-        if count != 1:
-            sys.exit("the threshold for slices is not in store/bolt/keys.go any more")
-        keys.write_text(lowered)
+        lower_slice_threshold(temp / "source")
         slicing = build(temp / "source", temp / "oncelog-slicing")
         for kind in "stopped", "killed", "backup", "bucket", "slices":
             pack(make(binary, slicing if kind == "slices" else binary, kind, temp / kind), out / f"{kind}.tar.bz2")

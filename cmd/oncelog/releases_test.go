@@ -105,6 +105,8 @@ type releaseFixture struct {
 	firstEngine bool
 	restored    bool
 
+	Flags     []string // with which the release was started
+	Erased    string   // the text of an erased record that no round has removed yet; "": there is none
 	Tokens    map[string]string
 	Exchanges []releaseExchange
 	Metrics   []string // their TYPE lines
@@ -129,8 +131,9 @@ func openFixture(t *testing.T, archive string, firstEngine bool) *releaseFixture
 		t.Fatalf("no exchanges: %v", err)
 	}
 	f.server.data = filepath.Join(f.dir, "data")
+	f.server.flags = f.Flags
 	if _, err := os.Stat(filepath.Join(f.dir, "key")); err == nil {
-		f.server.flags = []string{"--secret-key-file", filepath.Join(f.dir, "key")}
+		f.server.flags = append(f.server.flags, "--secret-key-file", filepath.Join(f.dir, "key"))
 	}
 	return f
 }
@@ -155,23 +158,62 @@ func (f *releaseFixture) replay() {
 	pushed := f.listenForPush()
 	g.start()
 	for _, x := range f.Exchanges {
-		status, answer := x.send(t, g.url, f.Tokens[x.Who])
-		if lost := lostMembers("", decodeExactly(x.Answer), decodeExactly(answer), f.looseMembers(&x)); status != x.Status || len(lost) > 0 {
-			t.Errorf("%s %s: status %d, was %d; %s", x.Method, x.Path, status, x.Status, strings.Join(lost, "; "))
-		}
+		f.expectAnswer(&x)
 	}
 	if pushed != nil {
 		f.expectPush(pushed)
 		f.expectMetrics()
 	}
+	if f.Erased != "" {
+		f.expectErased()
+	}
 	g.stop()
 	checkData(t, g.data)
+}
+
+// expectAnswer sends a request, and expects at least what the release answered.
+func (f *releaseFixture) expectAnswer(x *releaseExchange) {
+	response, text := x.roundTrip(f.t, f.server.url, f.Tokens[x.Who])
+	answer := decodeExactly(text)
+	if !strings.Contains(response.Header.Get("Content-Type"), "json") {
+		answer = string(text)
+	}
+	var lost []string
+	if old := decodeExactly(x.Answer); old != nil {
+		lost = lostMembers("", old, answer, f.looseMembers(x))
+	}
+	for name, old := range x.AnswerHeaders {
+		now := response.Header.Get(name)
+		if name == "Stream-Next-Offset" && f.restored { // it ends with the history, which each restore picks at random
+			old, now = old[:strings.LastIndex(old, "-")], now[:max(strings.LastIndex(now, "-"), 0)]
+		}
+		if now != old {
+			lost = append(lost, fmt.Sprintf("the header %s is %q, was %q", name, now, old))
+		}
+	}
+	if response.StatusCode != x.Status || len(lost) > 0 {
+		f.t.Errorf("%s %s: status %d, was %d; %s", x.Method, x.Path, response.StatusCode, x.Status, strings.Join(lost, "; "))
+	}
+}
+
+// expectErased expects a round of tidying to finish the erasure that the release has begun.
+func (f *releaseFixture) expectErased() {
+	tidy := releaseExchange{Method: http.MethodPost, Path: "/tidy"}
+	if status, answer := tidy.send(f.t, f.server.url, f.Tokens["root"]); status >= http.StatusBadRequest {
+		f.t.Fatalf("tidy: %s", answer)
+	}
+	for _, name := range []string{"oncelog.db", "journal.0", "journal.1", "journal.2"} {
+		content, err := os.ReadFile(filepath.Join(f.server.data, name))
+		if found := bytes.Contains(content, []byte(f.Erased)); found || err != nil {
+			f.t.Errorf("%s: has the erased record: %v, %v", name, found, err)
+		}
+	}
 }
 
 // looseMembers returns the members of an answer whose values may differ from the release's.
 func (f *releaseFixture) looseMembers(x *releaseExchange) []string {
 	// Their wording may change, each run counts them anew, or they depend on the time of day.
-	loose := []string{"title", "detail", "requestId", "counters", "rejected", "expiresAt", "keyExpiresAt", "held", "holder", "holders"}
+	loose := []string{"title", "detail", "requestId", "counters", "rejected", "expiresAt", "keyExpiresAt", "held", "holder", "holders", "outages"}
 	if f.firstEngine {
 		loose = append(loose, "outcome") // it said not-applied of all batches of a replaced epoch
 	}
@@ -251,11 +293,18 @@ func (f *releaseFixture) expectMetrics() {
 type releaseExchange struct {
 	Method, Path, Who, Key string
 	Headers                map[string]string
-	Body, Answer           json.RawMessage
+	Body, Answer           json.RawMessage // an answer that is not JSON is a string here
 	Status                 int
+	AnswerHeaders          map[string]string // only those of Durable Streams
 }
 
 func (x *releaseExchange) send(t *testing.T, url, token string) (status int, answer []byte) {
+	t.Helper()
+	response, answer := x.roundTrip(t, url, token)
+	return response.StatusCode, answer
+}
+
+func (x *releaseExchange) roundTrip(t *testing.T, url, token string) (response *http.Response, answer []byte) {
 	t.Helper()
 	var body bytes.Buffer
 	if string(x.Body) != "null" {
@@ -274,15 +323,14 @@ func (x *releaseExchange) send(t *testing.T, url, token string) (status int, ans
 	for name, value := range x.Headers {
 		r.Header.Set(name, value)
 	}
-	response, err := http.DefaultTransport.RoundTrip(r)
-	if err != nil {
+	if response, err = http.DefaultTransport.RoundTrip(r); err != nil {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
 	if answer, err = io.ReadAll(response.Body); err != nil {
 		t.Fatal(err)
 	}
-	return response.StatusCode, answer
+	return response, answer
 }
 
 // decodeExactly decodes JSON without rounding numbers. Anything else is nil.
@@ -301,6 +349,8 @@ func lostMembers(at string, old, now any, loose []string) (lost []string) {
 		for name, v := range old {
 			if !slices.Contains(loose, name) {
 				lost = append(lost, lostMembers(at+"."+name, v, members[name], loose)...)
+			} else if name == "expiresAt" && v != nil && old["expireAfterMs"] != nil && members[name] == nil {
+				lost = append(lost, at+" is a topic that no longer expires")
 			}
 		}
 	case []any:
