@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"errors"
 	"net/http"
 	"reflect"
@@ -59,6 +60,33 @@ func (s *Server) decode(x *request.Exchange, r *http.Request, dst any, rules bod
 		return validationProblem(s.validate.StructCtx(r.Context(), dst))
 	})
 	return nulls, err
+}
+
+// withoutBody refuses a body with members before it calls a handler that would ignore the body. Otherwise a request
+// such as DELETE with {"dryRun":true} would delete for good. An empty body, {} and null pass under any media type,
+// because many HTTP libraries send one of them when they have nothing to send.
+func withoutBody(h request.Handler) request.Handler {
+	return func(x *request.Exchange, r *http.Request) error {
+		if r.ContentLength == 0 {
+			return h(x, r)
+		}
+		err := x.Decode(func(body []byte) (err error) {
+			if body, err = codec.JSONText(body); err != nil || len(body) == 0 || string(bytes.TrimSpace(body)) == "null" {
+				return err
+			}
+			if _, err = codec.Unmarshal(body, &struct{}{}, nil); err == nil {
+				return nil
+			}
+			if checkMediaType(r, false) != nil {
+				return problem.New(problem.CodeUnsupportedMediaType, "this operation takes no body, or only {}")
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		return h(x, r)
+	}
 }
 
 // checkMediaType fails unless the body is JSON, or a merge patch where that is accepted.

@@ -29,6 +29,8 @@ type Rule struct {
 	Basic bool
 	// Query: the handler reads the query. Otherwise the server refuses any parameter.
 	Query bool
+	// Body: the handler reads the body. Otherwise the server refuses a body with members, except in a GET.
+	Body bool
 	// Heavy: the answer can be large, so the request needs a slot. Light: it mostly waits, and needs none.
 	// With neither, requests of admins and those without a body need one; see slotsPerCaller.
 	Heavy, Light bool
@@ -37,6 +39,12 @@ type Rule struct {
 // WithQuery returns the rule with Query set.
 func (u Rule) WithQuery() Rule {
 	u.Query = true
+	return u
+}
+
+// WithBody returns the rule with Body set.
+func (u Rule) WithBody() Rule {
+	u.Body = true
 	return u
 }
 
