@@ -110,7 +110,7 @@ func Attach(ctx context.Context, dir string, o Options, id string, tokens []byte
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.PutTokens(ctx, tokens), s.purgeAlone(ctx), s.Close()); err != nil {
+	if err := errors.Join(s.PutTokens(ctx, tokens), s.asTidier(ctx, s.purgeWhatCanBe), s.Close()); err != nil {
 		return err
 	}
 	// Without a committer, so that the directory stays equal to the base.

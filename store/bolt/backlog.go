@@ -7,8 +7,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// backlog is the work that waits for tidying. apply notes it, so that a round never has to search for any. Store.mu
-// guards it.
+// backlog is the work that waits for tidying. apply adds to it, so that a round never has to search for work. Only the
+// tidier marks work as done. Store.mu guards it.
 type backlog struct {
 	// removals counts erasures, trims and deleted partitions. It begins at 1, because nobody knows what an earlier
 	// process has left in the journal and in free pages.
@@ -77,15 +77,16 @@ func (b *backlog) packedTo(p *partition, offset int64) {
 	}
 }
 
-// finished drops the first ranges of a partition, which have left all files.
-func (b *backlog) finished(p *partition, ranges int) {
-	e := b.erasures[p]
-	if e == nil || ranges == 0 {
-		return
-	}
-	e.ranges, e.rewritten, b.unsaved[p] = slices.Clone(e.ranges[ranges:]), e.rewritten-ranges, true
-	if len(e.ranges) == 0 {
-		delete(b.erasures, p)
+// finished drops the ranges that have been rewritten. Call it when they have left the journal and the free pages, too.
+func (b *backlog) finished() {
+	for p, e := range b.erasures {
+		if e.rewritten == 0 {
+			continue
+		}
+		e.ranges, e.rewritten, b.unsaved[p] = slices.Clone(e.ranges[e.rewritten:]), 0, true
+		if len(e.ranges) == 0 {
+			delete(b.erasures, p)
+		}
 	}
 }
 

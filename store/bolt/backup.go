@@ -36,31 +36,28 @@ func (s *Store) Backup(ctx context.Context) (*store.Backup, error) {
 // until resume is called. A base that had one of them together with its records would keep those in the bucket, because
 // nobody would see a reason to replace it.
 func (s *Store) purgeForCopy(ctx context.Context) (resume func(), err error) {
-	if err := s.purgeAlone(ctx); err != nil { // most of the work, while erasures go on
+	err = s.asTidier(ctx, func(ctx context.Context) error {
+		if err := s.purge(ctx); err != nil && !isDamage(err) { // most of the work, while erasures go on
+			return err
+		}
+		if err := s.erasing.Acquire(ctx, 1); err != nil {
+			return err
+		}
+		err := s.purgeWhatCanBe(ctx)
+		if err != nil {
+			s.erasing.Release(1)
+		}
+		return err
+	})
+	if err != nil {
 		return nil, err
 	}
-	if err := s.tidier.rows.Acquire(ctx, 1); err != nil {
-		return nil, err
-	}
-	defer s.tidier.rows.Release(1)
-	if err := s.erasing.Acquire(ctx, 1); err != nil {
-		return nil, err
-	}
-	resume = sync.OnceFunc(func() { s.erasing.Release(1) })
-	if _, err := s.purge(ctx); err != nil && !isDamage(err) {
-		resume()
-		return nil, err
-	}
-	return resume, nil
+	return sync.OnceFunc(func() { s.erasing.Release(1) }), nil
 }
 
-// purgeAlone takes steps 1 and 2 of a round. Damage does not fail it: a damaged store needs its backups most.
-func (s *Store) purgeAlone(ctx context.Context) error {
-	if err := s.tidier.rows.Acquire(ctx, 1); err != nil {
-		return err
-	}
-	defer s.tidier.rows.Release(1)
-	_, err := s.purge(ctx)
+// purgeWhatCanBe is like purge, but only warns of damage: a damaged store needs its backups most.
+func (s *Store) purgeWhatCanBe(ctx context.Context) error {
+	err := s.purge(ctx)
 	if isDamage(err) {
 		s.log.WarnContext(ctx, "the copy may contain erased or trimmed records, because they are stored together with damaged ones", slog.Any("error", err))
 		return nil

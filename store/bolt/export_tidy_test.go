@@ -44,4 +44,4 @@ func (s *Store) ReadAfter(r store.Read, meanwhile func()) (store.Records, error)
 }
 
 // Purge takes only the first two steps of a round, as a backup does.
-func (s *Store) Purge() error { return s.purgeAlone(context.Background()) }
+func (s *Store) Purge() error { return s.asTidier(context.Background(), s.purgeWhatCanBe) }

@@ -28,7 +28,7 @@ type packing struct {
 	run      run                  // its memory is reused
 }
 
-// packRuns packs closed runs, oldest first. The caller holds tidier.rows.
+// packRuns packs closed runs, oldest first. Only the tidier calls it.
 func (s *Store) packRuns(ctx context.Context) (err error) {
 	s.mu.Lock()
 	parts := s.backlog.oldestFirst()

@@ -27,34 +27,33 @@ type purging struct {
 }
 
 // purge takes steps 1 and 2 of a round. Afterwards no row has a record that was erased, trimmed or deleted before the
-// call, unless it fails. Damage only keeps the damaged rows. It returns how many ranges of each partition's backlog are
-// done. The caller holds tidier.rows.
-func (s *Store) purge(ctx context.Context) (rewritten map[*partition]int, err error) {
+// call, unless it fails. Damage only keeps the damaged rows. Only the tidier calls it.
+func (s *Store) purge(ctx context.Context) error {
 	var all []*purging
 	if err := s.asCommitter(ctx, func() { all = s.toPurge() }); err != nil {
-		return nil, err
+		return err
 	}
 	if err := s.upToDate(ctx); err != nil { // so that the file has all their batches
-		return nil, err
+		return err
 	}
 	if err := s.discardTrimmed(ctx, all); err != nil {
-		return nil, err
+		return err
 	}
 	if err := s.deleteGarbage(ctx); err != nil && !isDamage(err) { // damage is reported below
-		return nil, err
+		return err
 	}
 	w := rewriter{s: s}
 	for _, job := range all {
 		if err := job.rewrite(ctx, &w); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if err := w.flush(ctx); err != nil {
-		return nil, err
+		return err
 	}
 	// Once more, because a segment that has gone meanwhile is not rewritten, and is new garbage instead.
 	if err := s.deleteGarbage(ctx); err != nil {
-		return nil, err
+		return err
 	}
 	return s.purged(all)
 }
@@ -81,10 +80,9 @@ func (s *Store) toPurge() (all []*purging) {
 }
 
 // purged notes in the backlog which partitions are done, and returns the first damage of the others.
-func (s *Store) purged(all []*purging) (rewritten map[*partition]int, damage error) {
+func (s *Store) purged(all []*purging) (damage error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	rewritten = map[*partition]int{}
 	for _, job := range all {
 		switch p := job.p; {
 		case p.gone:
@@ -95,11 +93,11 @@ func (s *Store) purged(all []*purging) (rewritten map[*partition]int, damage err
 				delete(s.backlog.trimmed, p)
 			}
 			if e := s.backlog.erasures[p]; e != nil {
-				e.rewritten, rewritten[p] = job.erasures, job.erasures
+				e.rewritten = job.erasures
 			}
 		}
 	}
-	return rewritten, damage
+	return damage
 }
 
 // discardTrimmed makes garbage of the rows that lie wholly below the earliest offset of their partition.

@@ -132,7 +132,7 @@ func newStore(dir string, db *bbolt.DB, o Options) *Store {
 		slow:    fair.NewGate(fair.Limits{Each: maxSlowPerPrincipal, All: maxSlow}),
 		quick:   fair.NewGate(fair.Limits{Each: maxWorkPerPrincipal}),
 		shared:  fair.NewGate(fair.Limits{Each: maxSharedWork / 2, All: maxSharedWork}),
-		backlog: newBacklog(), tidier: tidier{rows: semaphore.NewWeighted(1), wake: make(chan struct{}, 1)},
+		backlog: newBacklog(), tidier: tidier{wake: make(chan struct{}, 1), errands: make(chan func())},
 		erasing: semaphore.NewWeighted(1), readers: readers{open: map[int64]int{}},
 		group: newGroup(), pending: newPending(0),
 		topics: map[string]*topic{}, lost: map[rowKey]*store.Error{}, partitions: map[uint64]*partition{},

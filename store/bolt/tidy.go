@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/oncelog/oncelog/store"
 )
 
@@ -23,6 +21,10 @@ import (
 //  5. Give free pages back to the file system (punch.go).
 //
 // Each step can be repeated, and work leaves the backlog only after the last one. So a kill loses nothing but time.
+//
+// One goroutine, the tidier, takes all steps, also the first two on behalf of a backup. The backlog counts how many of
+// a partition's erasures have been rewritten. If a backup counted while a round dropped the finished ones, the count
+// would include erasures that nobody has rewritten, and their bytes would stay on the disk for good.
 
 const (
 	firstRoundAfter = 10 * time.Second
@@ -31,10 +33,8 @@ const (
 
 // tidier is the state of tidying, apart from the backlog.
 type tidier struct {
-	// rows is held from reading rows of batches until their replacements are written, because a backup also
-	// takes steps 1 and 2.
-	rows *semaphore.Weighted
-	wake chan struct{}
+	wake    chan struct{}
+	errands chan func() // see asTidier
 
 	mu   sync.Mutex
 	next *round // the one that Tidy waits for; nil: nobody does
@@ -79,7 +79,28 @@ func (s *Store) Tidy(ctx context.Context) error {
 	}
 }
 
-// keepTidy runs the rounds until the store closes.
+// asTidier has the tidier run fn between two rounds, and waits until fn has returned. The context of fn also ends when
+// the store closes.
+func (s *Store) asTidier(ctx context.Context, fn func(context.Context) error) error {
+	errand, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stop := context.AfterFunc(s.closing, cancel)
+	defer stop()
+	done := make(chan error, 1)
+	var err error
+	select {
+	case s.tidier.errands <- func() { done <- fn(errand) }:
+		err = <-done
+	case <-errand.Done():
+		err = errand.Err()
+	}
+	if errors.Is(err, context.Canceled) && ctx.Err() == nil {
+		return errDraining()
+	}
+	return err
+}
+
+// keepTidy is the tidier. It runs rounds and errands until the store closes.
 func (s *Store) keepTidy() {
 	t := &s.tidier
 	tick := time.NewTicker(min(s.opts.roundEvery, time.Second))
@@ -89,6 +110,9 @@ func (s *Store) keepTidy() {
 		select {
 		case <-tick.C:
 		case <-t.wake:
+		case errand := <-t.errands:
+			errand()
+			continue
 		case <-s.closing.Done():
 			return
 		}
@@ -153,14 +177,10 @@ func (s *Store) tidy(ctx context.Context) error {
 	}
 	t.tried = removals
 	removed := removals > t.wiped
-	if err := t.rows.Acquire(ctx, 1); err != nil {
-		return err
-	}
-	rewritten, err := s.purge(ctx)
+	err := s.purge(ctx)
 	if !errors.Is(err, errNoRoom) {
 		err = cmp.Or(err, s.packRuns(ctx))
 	}
-	t.rows.Release(1)
 	var errFiles error
 	if removed {
 		errFiles = s.wipeJournal(ctx)
@@ -169,9 +189,7 @@ func (s *Store) tidy(ctx context.Context) error {
 		return cmp.Or(err, errFiles)
 	}
 	s.mu.Lock()
-	for p, ranges := range rewritten {
-		s.backlog.finished(p, ranges)
-	}
+	s.backlog.finished()
 	s.mu.Unlock()
 	if err == nil {
 		t.wiped = removals
