@@ -14,7 +14,7 @@ func (s *Server) durableTable() []route {
 	front := durable.New(durable.Config{
 		Commit: s.commit, Create: s.createLimited, Remove: s.removeTopic, Prefix: s.streamPrefix, Wait: s.wait, MatchesTag: matchesTag,
 		Draining: s.draining, Now: s.options.Now, Heartbeat: s.options.Heartbeat, Followers: &s.monitor.Streams,
-		WriterMemory: int(s.options.BodyMemory / 16),
+		MaxBodyBytes: s.options.MaxBodyBytes, WriterMemory: int(s.options.BodyMemory / 16),
 	})
 	const path = " " + durable.Root + "*"
 	// The front checks the scope of each method against the name of the stream's topic.
@@ -30,4 +30,12 @@ func (s *Server) durableHeaders() []string {
 		return nil
 	}
 	return durable.Headers()
+}
+
+// durableTopics returns the function that finds the topic of a stream's path, or nil if the protocol is not offered.
+func (s *Server) durableTopics() func(path string) (topic string, isStream bool) {
+	if !s.options.DurableStreams {
+		return nil
+	}
+	return durable.TopicAt
 }

@@ -147,7 +147,7 @@ func TestDurableCreationThatWasCutOff(t *testing.T) {
 		e.do("PUT", "/v1/stream/"+path, body, asPlain).is(200)
 		expectEqual(t, body, string(e.get("/v1/stream/"+path).is(200).body))
 	}
-	e.do("PUT", "/v1/stream/large", strings.Repeat("x", 2<<20), asPlain).is(413)
+	e.do("PUT", "/v1/stream/large", "["+strings.Repeat("0,", store.MaxBatchRecords)+"0]", asJSON).is(413)
 	e.get("/topics/ds.large").is(404)
 }
 

@@ -181,7 +181,8 @@ func New(o Options) (*Server, error) {
 	}
 	s.monitor = status.New(status.Config{
 		Version: o.Version, Revision: o.Revision, Now: o.Now, State: s.state, Gateway: s.gateway, Draining: s.draining,
-		Replica: o.Replica, StuckAfter: o.StuckAfter, Parts: []status.Part{{Metrics: s.exportMetrics}, s.webhookStatus(), s.deadLetterStatus()},
+		StreamTopic: s.durableTopics(),
+		Replica:     o.Replica, StuckAfter: o.StuckAfter, Parts: []status.Part{{Metrics: s.exportMetrics}, s.webhookStatus(), s.deadLetterStatus()},
 	})
 	s.requests, err = request.New(request.Config{
 		Access: s.access, Logger: o.Logger, SuccessLines: o.SuccessLines, Traces: o.Traces, Now: o.Now,

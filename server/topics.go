@@ -16,6 +16,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/server/internal/durable"
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/request"
 	"github.com/oncelog/oncelog/server/internal/status"
@@ -230,11 +231,14 @@ func (s *Server) updateTopic(x *request.Exchange, r *http.Request, st store.Engi
 	}
 	defer unlock()
 	t, err := topics.UpdateTopic(r.Context(), x.Partition.Topic, func(t store.Topic) (store.Topic, error) {
-		err := checkConditions(r, &t)
+		changed, err := t, checkConditions(r, &t)
 		if err == nil {
-			t.Partitions, t.Config, err = merge(t.Partitions, t.Config, s.defaultsFor(st, t.Name), body, nulls)
+			changed.Partitions, changed.Config, err = merge(t.Partitions, t.Config, s.defaultsFor(st, t.Name), body, nulls)
 		}
-		return t, err
+		if err == nil {
+			err = durable.CheckLabel(&t, changed.Config.Label)
+		}
+		return changed, err
 	})
 	if err != nil {
 		return err

@@ -78,6 +78,11 @@ func (c *call) tryWrite(ctx context.Context, w *write) error {
 	if err != nil {
 		return err
 	}
+	if w.closes {
+		if err := c.mayEnd(s); err != nil {
+			return err
+		}
+	}
 	var last history
 	var expected *int64
 	if w.numbered() {
@@ -91,7 +96,7 @@ func (c *call) tryWrite(ctx context.Context, w *write) error {
 	case err != nil:
 		return err
 	case done:
-		c.renew(ctx, s)
+		c.restartTTL(ctx, s)
 		err = store.Confirm(ctx, c.engine)
 	default:
 		err = c.store(ctx, s, w.batch, w.closes, expected)

@@ -69,13 +69,13 @@ func writeJSON(w io.Writer, rec *batch.Record) {
 		return
 	}
 	t, _ := place.ParseType(rec.ContentType)
-	isText := (rec.ValueForm == batch.FormText || t.IsText()) && utf8.Valid(rec.Value)
-	if text := place.TrimBOM(rec.Value); isText && t.Media == place.MediaJSON && jsontext.Value(text).IsValid(place.Lenient) {
+	plain := (rec.ValueForm == batch.FormText || t.IsText()) && utf8.Valid(rec.Value)
+	if text := place.TrimBOM(rec.Value); plain && t.Media == place.MediaJSON && jsontext.Value(text).IsValid(place.Lenient) {
 		_, _ = w.Write(text) // JSON that only strict parsers refuse, such as half of a surrogate pair
 		return
 	}
 	writeText(w, `"`)
-	if isText {
+	if plain {
 		writeEscaped(w, rec.Value)
 	} else {
 		encoder := base64.NewEncoder(base64.StdEncoding, w)

@@ -81,7 +81,7 @@ func (c *call) createdBefore(ctx context.Context, s *stream, wanted *label, clos
 
 // createEmpty creates the topic of a stream. If an earlier PUT has left an unfinished one, it keeps or replaces that.
 func (c *call) createEmpty(ctx context.Context, left *stream, wanted *label, b *batch.Batch) (*stream, error) {
-	config, err := c.topicConfig(wanted)
+	config, err := c.topicConfig(*wanted)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func (c *call) createEmpty(ctx context.Context, left *stream, wanted *label, b *
 			return nil, err
 		}
 	}
-	s := &stream{label: *wanted}
+	s := &stream{label: *wanted, isStream: true}
 	if s.topic, err = c.config.Create(ctx, c.x.Caller, c.engine, c.name, config); err != nil {
 		return nil, err
 	}
@@ -136,35 +136,48 @@ func parseNumber(text string) (int64, bool) {
 	return n, ok && text == decimal(n)
 }
 
-// topicConfig returns the settings of a new stream's topic. A stream prefix gives the default life, and the longest one
-// for callers other than admins.
-func (c *call) topicConfig(l *label) (store.Config, error) {
-	config := store.DefaultsOf(c.engine)
-	text, err := json.Marshal(l)
+// topicConfig returns the settings of a new stream's topic.
+func (c *call) topicConfig(l label) (config store.Config, err error) {
+	config = store.DefaultsOf(c.engine)
+	// The protocol's clients send a batch once it has reached 1 MiB. With the usual limit, each full batch would be refused.
+	config.MaxBatchBytes = min(c.config.MaxBodyBytes, store.MaxPayloadBytes)
+	if config.ExpireAfterMs, err = c.lifeFor(&l); err != nil {
+		return config, err
+	}
+	if !l.ExpiresAt.IsZero() {
+		l.Life = config.ExpireAfterMs
+	}
+	text, err := json.Marshal(&l)
 	if err != nil || len(text) > store.MaxLabel {
 		return config, problem.Malformed("", "the content type or the time of expiry is too long")
 	}
 	config.Label = string(text)
+	return config, nil
+}
+
+// lifeFor returns the ExpireAfterMs of a new stream. A stream prefix gives the default, which is also the longest life
+// that callers other than admins may ask for.
+func (c *call) lifeFor(l *label) (int64, error) {
 	prefix, _ := c.config.Prefix(c.name)
-	var life, margin int64 // ms
+	var asked, life int64 // ms
 	switch {
 	case l.TTL != nil:
-		life, margin = *l.TTL*1000, *l.TTL*100 // see renew
+		asked, life = *l.TTL*1000, lifeForTTL(*l.TTL)
 	case !l.ExpiresAt.IsZero():
-		life = l.ExpiresAt.Sub(c.config.Now()).Milliseconds()
+		asked = l.ExpiresAt.Sub(c.config.Now()).Milliseconds()
+		life = max(asked, 1)
 	default:
-		config.ExpireAfterMs = prefix.ExpireAfterMs
-		return config, nil
+		return prefix.ExpireAfterMs, nil
 	}
-	config.ExpireAfterMs = max(life+margin, 1)
-	if longest := prefix.ExpireAfterMs; longest > 0 && c.x.Caller.MayTopic(access.Admin, c.name) != nil {
-		if life > longest {
-			return config, problem.New(access.CodeForbidden, fmt.Sprintf(
-				"streams under the prefix %s live for at most %s; ask for less", prefix.Prefix, time.Duration(longest)*time.Millisecond))
-		}
-		config.ExpireAfterMs = min(config.ExpireAfterMs, longest)
+	longest := prefix.ExpireAfterMs
+	if longest == 0 || c.x.Caller.MayTopic(access.Admin, c.name) == nil {
+		return life, nil
 	}
-	return config, nil
+	if asked > longest {
+		return 0, problem.New(access.CodeForbidden, fmt.Sprintf(
+			"streams under the prefix %s live for at most %s; ask for less", prefix.Prefix, time.Duration(longest)*time.Millisecond))
+	}
+	return min(life, longest), nil
 }
 
 // absoluteURL returns the URL of a request as its client has written it, also through a proxy.

@@ -69,6 +69,8 @@ type Config struct {
 	Now       func() time.Time
 	Heartbeat time.Duration // between the control events of an idle event stream
 	Followers *atomic.Int64 // counts open event streams
+	// MaxBodyBytes is the server's limit of a request's body.
+	MaxBodyBytes int64
 	// WriterMemory limits the memory for what is known about the streams' writers, in bytes.
 	WriterMemory int
 }

@@ -1,12 +1,12 @@
 package durable
 
 import (
-	"bufio"
 	"context"
 	"encoding/base64"
 	"net/http"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/go-json-experiment/json"
 
@@ -14,9 +14,11 @@ import (
 	"github.com/oncelog/oncelog/server/internal/place"
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/request"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
 )
 
-// followTime is how long an event stream lasts. Its client then connects again, which also renews the stream's TTL.
+// followTime is how long an event stream lasts. Its client then connects again.
 const followTime = time.Minute
 
 // control is the data of a control event.
@@ -32,11 +34,15 @@ func (c *call) follow(ctx context.Context, s *stream, q *readQuery) error {
 	if c.config.Draining.Err() != nil {
 		return problem.Draining()
 	}
+	media, h := s.media(), c.x.Header()
+	data := &eventData{}
+	if isText(media) {
+		c.lookBack(ctx, s, q.at.record, data)
+	}
 	p, err := c.readPage(ctx, s, q.at, request.SmallRead)
 	if err != nil {
 		return err
 	}
-	media, h := s.media(), c.x.Header()
 	h.Set("Content-Type", codec.MediaEventStream)
 	h.Set("Cache-Control", "no-cache, no-store")
 	h.Set("X-Accel-Buffering", "no") // nginx would hold events back
@@ -49,7 +55,7 @@ func (c *call) follow(ctx context.Context, s *stream, q *readQuery) error {
 
 	cursor := nextCursor(c.config.Now(), q.cursor)
 	for end := time.Now().Add(followTime); ; {
-		if err := c.sendEvents(media, &p, cursor); err != nil || p.closed() {
+		if err := c.sendEvents(data, media, &p, cursor); err != nil || p.closed() {
 			return err
 		}
 		err := c.wait(ctx, s, &p, min(c.config.Heartbeat, time.Until(end)))
@@ -63,21 +69,42 @@ func (c *call) follow(ctx context.Context, s *stream, q *readQuery) error {
 	}
 }
 
-// isBinary reports whether events have the content of a stream in base64.
-func isBinary(media string) bool {
-	return media != place.MediaJSON && !strings.HasPrefix(media, "text/")
+// lookBack shows data the last bytes before an offset. A reader may connect, or connect again, between two appends that
+// split a character or a CRLF. If those records cannot be read, the reader starts without them.
+func (c *call) lookBack(ctx context.Context, s *stream, end int64, data *eventData) {
+	const most = utf8.UTFMax - 1 // bytes, and so records, that can belong to an unfinished character
+	var last []byte
+	for at := max(end-most, s.bounds.Earliest); at < end; {
+		read := store.Read{Partition: s.partition(), Offset: at, MaxRecords: int(end - at), MaxBytes: request.SmallRead}
+		recs, err := c.x.ReadRecords(ctx, c.engine, read, false)
+		if err == nil {
+			err = eachRecord(&recs, at, end, func(rec *batch.Record) {
+				last = append(last, rec.Value[max(len(rec.Value)-most, 0):]...)
+			})
+		}
+		if err != nil || recs.End(at) == at {
+			return
+		}
+		at = recs.End(at)
+	}
+	data.skip(last)
 }
 
-// sendEvents sends a data event if the page has records, and a control event.
-func (c *call) sendEvents(media string, p *page, cursor string) error {
+func isText(media string) bool { return strings.HasPrefix(media, "text/") }
+
+// isBinary reports whether events have the content of a stream in base64.
+func isBinary(media string) bool { return media != place.MediaJSON && !isText(media) }
+
+// sendEvents sends a data event if the page has content, and a control event.
+func (c *call) sendEvents(data *eventData, media string, p *page, cursor string) error {
 	out := c.sender()
+	data.begin(out)
 	if p.count > 0 {
-		writeText(out, "event: data\ndata:")
-		if err := writeData(out, media, p); err != nil {
+		if err := writeData(data, media, p); err != nil {
 			return err
 		}
-		writeText(out, "\n\n")
 	}
+	data.end(p.closed())
 	event := control{NextOffset: p.next().String(), UpToDate: p.upToDate(), Closed: p.closed()}
 	if !event.Closed {
 		event.Cursor = cursor
@@ -94,36 +121,13 @@ func (c *call) sendEvents(media string, p *page, cursor string) error {
 }
 
 // writeData writes the content of a page as the data of an event.
-func writeData(out *bufio.Writer, media string, p *page) error {
+func writeData(data *eventData, media string, p *page) error {
 	if !isBinary(media) {
-		return writeContent(&dataLines{out: out, atStart: true}, media, p)
+		return writeContent(data, media, p)
 	}
-	encoder := base64.NewEncoder(base64.StdEncoding, out)
+	encoder := base64.NewEncoder(base64.StdEncoding, data)
 	if err := writeContent(encoder, media, p); err != nil {
 		return err
 	}
 	return encoder.Close()
-}
-
-// dataLines begins a data field after each line end of a text. Otherwise a text could end its event and forge others.
-type dataLines struct {
-	out     *bufio.Writer // remembers errors
-	atStart bool          // of a line
-	afterCR bool
-}
-
-func (d *dataLines) Write(text []byte) (int, error) {
-	for _, c := range text {
-		switch {
-		case c == '\n' && d.afterCR: // CRLF is one line end
-		case c == '\n' || c == '\r':
-			writeText(d.out, "\ndata:")
-		case c == ' ' && d.atStart: // readers drop the first space after the colon
-			writeText(d.out, "  ")
-		default:
-			_ = d.out.WriteByte(c)
-		}
-		d.atStart, d.afterCR = c == '\n' || c == '\r', c == '\r'
-	}
-	return len(text), nil
 }

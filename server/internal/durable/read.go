@@ -78,7 +78,12 @@ func (c *call) read(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.renew(ctx, s)
+	if q.live == "" {
+		c.restartTTL(ctx, s)
+	} else {
+		stop := c.keepWhileRead(ctx, s)
+		defer stop()
+	}
 	switch q.offset {
 	case offsetStart:
 		q.at = offsetIn(&s.bounds, s.bounds.Earliest)

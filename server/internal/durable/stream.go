@@ -5,17 +5,24 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
-	"github.com/go-json-experiment/json"
-
-	"github.com/oncelog/oncelog/server/internal/place"
+	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/store"
 )
 
 // topicPrefix begins the name of each stream's topic.
 const topicPrefix = "ds."
+
+// TopicAt returns the name of the topic for the path of a URL, and whether that is the path of a stream.
+func TopicAt(path string) (topic string, isStream bool) {
+	if path, isStream = strings.CutPrefix(path, Root); isStream {
+		topic, _ = topicName(path) // "" for a path that is too long
+	}
+	return topic, isStream
+}
 
 // topicName returns the name of the topic for a decoded path. Different paths get different names.
 func topicName(path string) (string, error) {
@@ -41,49 +48,13 @@ func topicName(path string) (string, error) {
 	return string(name), nil
 }
 
-// label is what the PUT of a stream has asked for. It is stored as JSON in the label of the topic.
-type label struct {
-	ContentType string    `json:"contentType"`
-	TTL         *int64    `json:"ttl,omitzero"` // in seconds
-	ExpiresAt   time.Time `json:"expiresAt,omitzero"`
-	// Filled says that the PUT also had records, or closed the stream. That takes a second step, and a crash may come
-	// between the two. Until the second has been taken, the stream counts as missing.
-	Filled bool `json:"filled,omitzero"`
-}
-
-// labelOf returns the label of a topic. A topic that was created through the server's own routes is a JSON stream.
-func labelOf(t *store.Topic) label {
-	var l label
-	if json.Unmarshal([]byte(t.Config.Label), &l) != nil || l.media() == "" {
-		return label{ContentType: place.MediaJSON}
-	}
-	return l
-}
-
-// media returns the content type in lower case and without parameters; "": it is not valid.
-func (l *label) media() string {
-	t, _ := place.ParseType(l.ContentType)
-	return t.Media
-}
-
-// difference names what a repeated PUT would have to change; "": nothing.
-func (l *label) difference(other *label) string {
-	switch {
-	case l.media() != other.media():
-		return "Content-Type"
-	case (l.TTL == nil) != (other.TTL == nil), l.TTL != nil && *l.TTL != *other.TTL:
-		return headerTTL
-	case !l.ExpiresAt.Equal(other.ExpiresAt):
-		return headerExpiresAt
-	}
-	return ""
-}
-
 // stream is a stream as it was at one moment of a request.
 type stream struct {
 	label
-	topic  store.Topic
-	bounds store.Bounds
+	// isStream is false for an ordinary topic that only has the name of a stream.
+	isStream bool
+	topic    store.Topic
+	bounds   store.Bounds
 }
 
 func (s *stream) partition() store.Partition { return store.Partition{Topic: s.topic.Name} }
@@ -115,8 +86,9 @@ func (c *call) lookUp(ctx context.Context) (*stream, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &stream{label: labelOf(&t), topic: t}
-	if !s.ExpiresAt.IsZero() && !c.config.Now().Before(s.ExpiresAt) {
+	s := &stream{topic: t}
+	s.label, s.isStream = readLabel(t.Config.Label)
+	if deadline, ok := s.deadline(); ok && !c.config.Now().Before(deadline) {
 		if err := c.remove(ctx, s); err != nil {
 			return nil, err
 		}
@@ -145,12 +117,13 @@ func (c *call) remove(ctx context.Context, s *stream) error {
 	return c.config.Remove(ctx, c.topics, c.name, func(ctx context.Context) error { return c.refresh(ctx, s) })
 }
 
-// renew restarts the TTL of a stream. That is a write, so it is skipped within a tenth of the TTL after the last use; the
-// topic lives a tenth longer to make up for it.
-func (c *call) renew(ctx context.Context, s *stream) {
-	if s.TTL != nil && c.config.Now().Sub(s.topic.UsedAt).Seconds() > float64(*s.TTL)/10 {
-		_, _ = c.streams.RenewTopic(ctx, c.name) // a store that cannot be written can still be read
+// mayEnd fails unless the caller may close and delete a stream. The scope produce is enough only for a stream, or under a
+// stream prefix. Otherwise it could destroy an ordinary topic, just because an admin has given that a name with "ds.".
+func (c *call) mayEnd(s *stream) error {
+	if _, underPrefix := c.config.Prefix(c.name); s.isStream || underPrefix || c.x.Caller.MayTopic(access.Admin, c.name) == nil {
+		return nil
 	}
+	return problem.New(access.CodeForbidden, "the topic "+c.name+" was not created as a stream, so closing or deleting it needs the scope admin")
 }
 
 // describe answers a HEAD.
@@ -164,11 +137,11 @@ func (c *call) describe(ctx context.Context) error {
 	}
 	h := c.x.Header()
 	h.Set("Content-Type", s.ContentType)
-	if s.TTL != nil {
+	if _, ok := s.ttl(); ok {
 		h.Set(headerTTL, strconv.FormatInt(*s.TTL, 10))
 	}
-	if !s.ExpiresAt.IsZero() {
-		h.Set(headerExpiresAt, s.ExpiresAt.Format(time.RFC3339Nano))
+	if deadline, ok := s.deadline(); ok {
+		h.Set(headerExpiresAt, deadline.Format(time.RFC3339Nano))
 	}
 	return c.answer(http.StatusOK, s)
 }
@@ -176,6 +149,9 @@ func (c *call) describe(ctx context.Context) error {
 // delete answers a DELETE.
 func (c *call) delete(ctx context.Context) error {
 	s, err := c.find(ctx)
+	if err == nil {
+		err = c.mayEnd(s)
+	}
 	if err == nil {
 		err = c.remove(ctx, s)
 	}

@@ -27,6 +27,8 @@ type Config struct {
 	Draining context.Context //nolint:containedctx // it ends when the server drains
 	Parts    []Part
 	Replica  store.Replica // nil: there is no bucket
+	// StreamTopic returns the topic for a path, and whether that is the path of a Durable Stream; nil: none are offered.
+	StreamTopic func(path string) (topic string, isStream bool)
 	// StuckAfter is how long a partition must be in use without moving for its consumer to count as stuck.
 	StuckAfter time.Duration
 }

@@ -89,12 +89,11 @@ func (c *refusedAppends) byCode() map[string]int64 {
 // RequestRefused shows a problem in the metrics and on the status page if its request was meant as an append.
 // The sender of a webhook may never send it again, and tells nobody.
 func (m *Monitor) RequestRefused(r *http.Request, authenticated bool, p *openapi.Problem) {
-	if _, counts := remedies[store.Code(p.Code)]; !counts || r.Method != http.MethodPost {
+	if _, counts := remedies[store.Code(p.Code)]; !counts {
 		return
 	}
-	topic, appends := appendTarget(r.URL.Path)
-	misdirected := p.Code == problem.CodeNotFound || p.Code == problem.CodeMethodNotAllowed
-	if !appends && !misdirected || strings.HasPrefix(topic, store.TrialPrefix) {
+	topic, appends := m.meantAsAppend(r, p)
+	if !appends || strings.HasPrefix(topic, store.TrialPrefix) {
 		return
 	}
 	if authenticated {
@@ -123,6 +122,18 @@ func (m *Monitor) RequestRefused(r *http.Request, authenticated bool, p *openapi
 	default:
 		m.countStranger()
 	}
+}
+
+// meantAsAppend reports whether a refused request would have stored records, and returns its topic if it names one.
+func (m *Monitor) meantAsAppend(r *http.Request, p *openapi.Problem) (topic string, appends bool) {
+	if m.config.StreamTopic != nil {
+		if topic, isStream := m.config.StreamTopic(r.URL.Path); isStream { // the PUT that creates it may have records too
+			return topic, r.Method == http.MethodPost || r.Method == http.MethodPut && r.ContentLength != 0
+		}
+	}
+	topic, appends = appendTarget(r.URL.Path)
+	misdirected := p.Code == problem.CodeNotFound || p.Code == problem.CodeMethodNotAllowed
+	return topic, r.Method == http.MethodPost && (appends || misdirected)
 }
 
 // appendTarget returns the topic in a path, if it has a valid one, and whether a POST to the path is an append.
