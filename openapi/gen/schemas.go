@@ -143,9 +143,7 @@ func patchSchemas(all openapi3.Schemas) error {
 	allowNull(all["StoryConsumer"], "attempt", "letter")
 	// A problem's outcome can be "unknown" too. oapi-codegen would rename the constants of both enums, and so break
 	// programs that use those of the outcome.
-	all["StoryConsumer"].Value.Properties["state"].Value.Extensions = map[string]any{"x-enum-varnames": []string{
-		"StateFailing", "StateDeadLetter", "StateWaiting", "StateUnknown", "StateResent", "StateDismissed", "StatePassed",
-	}}
+	nameEnumValues(all["StoryConsumer"].Value.Properties["state"].Value, "State")
 	// Exactly one of three members, and at most one of two. Unions would say the same, but client
 	// generators would create a type for each case.
 	record.Not = without("value", "valueText", "valueBase64")
@@ -249,4 +247,18 @@ func reach(content openapi3.Content, names map[string]bool) {
 			return nil
 		})
 	}
+}
+
+// nameEnumValues tells client generators what to call the constants of an enum. With the prefix State, the value
+// dead-letter is called StateDeadLetter.
+func nameEnumValues(enum *openapi3.Schema, prefix string) {
+	var names []string
+	for _, value := range enum.Enum {
+		words := strings.Split(fmt.Sprint(value), "-")
+		for i, word := range words {
+			words[i] = strings.ToUpper(word[:1]) + word[1:]
+		}
+		names = append(names, prefix+strings.Join(words, ""))
+	}
+	enum.Extensions = map[string]any{"x-enum-varnames": names}
 }
