@@ -19,6 +19,18 @@ type Failure struct {
 	counted int // those that may be the record's fault
 }
 
+// Advice says what to do about the failure. It mentions a dead-letter topic only if the last attempt has counted,
+// because other failures, such as a 503, never make a dead letter.
+func (f *Failure) Advice() string {
+	const waiting = "The push keeps trying, and the later records of the partition wait. "
+	if !f.Last.counts() {
+		return waiting + "A failure of this kind is not the record's fault, so the push never gives the record up. " +
+			"Get the target working again; oncelog push resume then retries at once."
+	}
+	return waiting + "Mend the target. If the record is at fault, skip it with oncelog consumers seek, " +
+		"or give the push a dead-letter topic if it has none."
+}
+
 // Failures returns the partitions whose next record has failed.
 func (w *Worker) Failures() map[int]Failure {
 	w.mu.Lock()
@@ -64,6 +76,7 @@ func (w *Worker) schedule(p *plan, f Failure, a *Attempt) {
 	}
 	a.RetryAt = f.RetryAt
 	f.Last = *a
+	f.Last.Answer = "" // it may quote the record, which can be erased while the retry waits
 	w.failures[a.Partition] = f
 }
 
