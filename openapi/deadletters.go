@@ -8,11 +8,12 @@ type DeadLetter struct {
 	Offset int64 `json:"offset" validate:"required" example:"23"`
 	// When it was given up.
 	At string `json:"at" validate:"required" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
-	// Why. From a push: the status of the last answer, timeout or closed. From a worker: its error.
+	// Why. From a push: the status of the last answer, timeout or closed. From a worker: its error, unless the
+	// original record has been erased.
 	Error string `json:"error" validate:"required" example:"500"`
 	// The id that the push has sent as webhook-id; null if the letter does not have it.
 	ID *string `json:"id" validate:"required" extensions:"x-nullable" example:"msg_5d41402abc4b2a76b9719d911017c592"`
-	// The first 200 bytes of the target's last answer; null if there was none.
+	// The first 200 bytes of the target's last answer; null if there was none, or if the original record has been erased.
 	Answer *string `json:"answer" validate:"required" extensions:"x-nullable" example:"no such customer"`
 }
 
@@ -85,6 +86,8 @@ type Story struct {
 	AppendedAt *string `json:"appendedAt" validate:"required" extensions:"x-nullable" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
 	// false: it has been trimmed or erased.
 	Stored bool `json:"stored" validate:"required" example:"true"`
+	// true: it has been erased. The member is absent otherwise, and also once the offset has been trimmed.
+	Erased bool `json:"erased,omitzero" example:"false"`
 	// All pushes, and the other consumers that you may see, sorted by name.
 	Consumers []StoryConsumer `json:"consumers" validate:"required"`
 }
@@ -109,8 +112,9 @@ type StoryConsumer struct {
 	// Whether the push's present filter excludes the record.
 	Filtered bool `json:"filtered" validate:"required" example:"false"`
 	// The first of these that fits. failing: this server's push is retrying the record. dead-letter: its dead letter
-	// is open. waiting: the consumer has yet to pass it. unknown: the server has not read all dead letters.
-	// resent, dismissed: its dead letter was closed that way. passed: it was handled or skipped.
+	// is open. waiting: the consumer has yet to pass it. unknown: the server has not read all dead letters, or the
+	// record was erased and the server knows of no delivery. resent, dismissed: its dead letter was closed that way.
+	// passed: it was handled or skipped.
 	State string `json:"state" validate:"required" enums:"failing,dead-letter,waiting,unknown,resent,dismissed,passed" example:"dead-letter"`
 	// The record's newest dead letter, open or closed; null if it has none. Its answer needs the right admin.
 	Letter *DeadLetter `json:"letter" validate:"required" extensions:"x-nullable"`

@@ -21,9 +21,9 @@ type storyCmd struct {
 }
 
 func (storyCmd) Help() string {
-	return `Name the record in one way: by ID, by --idempotency-key, or by --partition and --offset. It exits with 1 if there is no such record.
+	return `Shows when a record arrived, and what each consumer has done with it. Name the record in exactly one way: by the sender's event id, by --idempotency-key, or by --partition and --offset. The command exits with 1 if there is no such record.
 
-The state passed means handled or skipped: a position does not remember a seek.`
+The state passed means that the consumer's position is beyond the record. The consumer has either handled the record, or skipped it with a seek or a filter.`
 }
 
 func (c *storyCmd) Validate() error {
@@ -69,14 +69,17 @@ func (c *storyCmd) Run(ctx context.Context, std *stdio, client *producer.Client)
 	var rows []row
 	for i := range story.Consumers {
 		consumer := &story.Consumers[i]
-		rows = append(rows, row{consumer.Name, consumer.State, storyDetails(consumer)})
+		rows = append(rows, row{consumer.Name, consumer.State, storyDetails(consumer, story.Erased)})
 	}
 	return writePart(std, c.output, "Consumers", rows, "consumer state details")
 }
 
 // storyDetails says what is known of a record besides its state for a consumer.
-func storyDetails(c *openapi.StoryConsumer) string {
+func storyDetails(c *openapi.StoryConsumer, erased bool) string {
 	var details []string
+	if erased {
+		details = append(details, "the record was erased")
+	}
 	if c.Filtered {
 		details = append(details, "the filter excludes it")
 	}

@@ -7459,6 +7459,7 @@ paths:
                     name: shop
                     push: true
                     state: dead-letter
+                erased: false
                 offset: 23
                 partition: 0
                 stored: true
@@ -9751,7 +9752,7 @@ components:
       properties:
         answer:
           description: The first 200 bytes of the target's last answer; null if there
-            was none.
+            was none, or if the original record has been erased.
           examples:
             - no such customer
           type:
@@ -9765,7 +9766,8 @@ components:
           type: string
         error:
           description: 'Why. From a push: the status of the last answer, timeout or
-            closed. From a worker: its error.'
+            closed. From a worker: its error, unless the original record has been
+            erased.'
           examples:
             - "500"
           type: string
@@ -12447,6 +12449,12 @@ components:
           items:
             $ref: '#/components/schemas/StoryConsumer'
           type: array
+        erased:
+          description: 'true: it has been erased. The member is absent otherwise,
+            and also once the offset has been trimmed.'
+          examples:
+            - false
+          type: boolean
         offset:
           description: The record's offset.
           examples:
@@ -12572,7 +12580,7 @@ components:
           properties:
             answer:
               description: The first 200 bytes of the target's last answer; null if
-                there was none.
+                there was none, or if the original record has been erased.
               examples:
                 - no such customer
               type:
@@ -12586,7 +12594,8 @@ components:
               type: string
             error:
               description: 'Why. From a push: the status of the last answer, timeout
-                or closed. From a worker: its error.'
+                or closed. From a worker: its error, unless the original record has
+                been erased.'
               examples:
                 - "500"
               type: string
@@ -12638,8 +12647,9 @@ components:
           description: 'The first of these that fits. failing: this server''s push
             is retrying the record. dead-letter: its dead letter is open. waiting:
             the consumer has yet to pass it. unknown: the server has not read all
-            dead letters. resent, dismissed: its dead letter was closed that way.
-            passed: it was handled or skipped.'
+            dead letters, or the record was erased and the server knows of no delivery.
+            resent, dismissed: its dead letter was closed that way. passed: it was
+            handled or skipped.'
           enum:
             - failing
             - dead-letter

@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/webhook/internal/letters"
+	"github.com/oncelog/oncelog/server/webhook/internal/pages"
 	"github.com/oncelog/oncelog/store"
 )
 
@@ -48,14 +49,19 @@ func letterOwner(t *store.Topic, consumer string) letters.Owner {
 	return letters.Owner{Topic: t.Name, Consumer: consumer, SinceMs: t.CreatedAt.UnixMilli()}
 }
 
-// readLetters catches up with a dead-letter topic, which may be "".
-func (s *Service) readLetters(ctx context.Context, topic string) *letters.Snapshot {
-	if topic == "" {
+// readLetters returns the present letters in a consumer's dead-letter topic. There are none if it has no such topic.
+func (s *Service) readLetters(ctx context.Context, v *view, t *store.Topic, consumer string) *letters.Snapshot {
+	dead := v.deadLetterTopic(pushID{t.ID, consumer})
+	if dead == "" {
 		return &letters.Snapshot{}
 	}
+	return catchUp(ctx, s.letterIndex(ctx, t.Name, consumer, dead))
+}
+
+func catchUp(ctx context.Context, index *letters.Index) *letters.Snapshot {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
 	defer cancel()
-	return s.letters.index(topic).CatchUp(ctx)
+	return index.CatchUp(ctx)
 }
 
 // findConsumer returns a topic and the settings. It fails unless the topic has the consumer.
@@ -75,14 +81,19 @@ func (s *Service) DeadLetters(ctx context.Context, topic, consumer string, parti
 		return openapi.DeadLetterList{}, err
 	}
 	id := pushID{t.ID, consumer}
-	box := s.readLetters(ctx, v.deadLetterTopic(id)).Mailbox(letterOwner(&t, consumer), v.marks(id))
+	box := s.readLetters(ctx, v, &t, consumer).Mailbox(letterOwner(&t, consumer), v.marks(id))
 	list := openapi.DeadLetterList{DeadLetterTopic: orNil(box.Topic()), Complete: box.Complete(), Items: []openapi.DeadLetter{}}
-	list.Open, _ = box.Count()
+	list.Open = s.letters.countOpen(id, box)
+	originals := s.pages.Lookup(topic)
 	for l := range box.Open(letters.Position{Partition: partition, Offset: offset}) {
 		if len(list.Items) == limit {
 			break
 		}
-		list.Items = append(list.Items, letterBody(l))
+		item := letterBody(l)
+		if originals.Of(ctx, item.Partition, item.Offset) == pages.Erased {
+			hideQuotes(&item)
+		}
+		list.Items = append(list.Items, item)
 	}
 	return list, nil
 }
@@ -101,7 +112,7 @@ func (s *Service) Dismiss(ctx context.Context, topic, consumer string, which ope
 	if err != nil {
 		return 0, err
 	}
-	snapshot := s.readLetters(ctx, v.deadLetterTopic(pushID{t.ID, consumer}))
+	snapshot := s.readLetters(ctx, v, &t, consumer)
 	err = s.closeLetters(ctx, &t, consumer, snapshot, letters.Dismissed, func(box letters.Mailbox) (originals []letters.Position) {
 		if which.All {
 			for l := range box.Open(letters.Position{}) {
@@ -158,8 +169,8 @@ func (s *Service) changeMarks(ctx context.Context, t *store.Topic, consumer stri
 	}
 	setting := store.Setting{Topic: t.Name, TopicID: t.ID, Name: lettersPrefix + consumer, Value: value}
 	if store.CheckSetting(&setting) != nil {
-		return store.Errorf(store.CodeTooLarge, "the marks of consumer %q are full, because its open and closed letters alternate too often; "+
-			"dismiss all letters, or trim the topic %q", consumer, marks.Topic)
+		return store.Errorf(store.CodeTooLarge, "consumer %q has no room to record more resent or dismissed dead letters; "+
+			"dismiss all of its letters at once, or trim the closed ones from the topic %q", consumer, marks.Topic)
 	}
 	return s.settings.PutSetting(ctx, setting)
 }

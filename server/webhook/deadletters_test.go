@@ -335,7 +335,7 @@ func TestErasedRecordsAndLetters(t *testing.T) {
 			w.t.Errorf("%+v", got)
 		}
 		w.open("0 2")
-		if c := w.state(1, "passed"); c.Letter != nil {
+		if c := w.state(1, "unknown"); c.Letter != nil {
 			w.t.Errorf("%+v", c.Letter)
 		}
 		w.resend(2, "accepted")

@@ -10,11 +10,10 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/internal/status"
 	"github.com/oncelog/oncelog/server/webhook/internal/letters"
 	"github.com/oncelog/oncelog/store"
 )
-
-const findingDeadLetters = "dead-letters"
 
 const (
 	// watchEvery is how often the dead-letter topics are read. A push's new letter brings that forward to watchSoonest.
@@ -46,36 +45,56 @@ type watchedConsumer struct {
 	sinceMs int64
 }
 
+func (c *watchedConsumer) count(box letters.Mailbox) {
+	if box != c.counted {
+		c.counted = box
+		c.open, c.sinceMs = box.Count()
+	}
+}
+
 func newLetterWatch(engine store.Engine, memory int64) *letterWatch {
 	return &letterWatch{
 		source: letters.NewSource(engine, memory), hurry: make(chan struct{}, 1), indexes: map[string]*letters.Index{},
 	}
 }
 
-func (w *letterWatch) index(topic string) *letters.Index {
+// existingIndex returns the index of a dead-letter topic; nil if it has none yet.
+func (w *letterWatch) existingIndex(topic string) *letters.Index {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.indexes[topic] == nil {
-		w.indexes[topic] = w.source.NewIndex(topic)
-	}
 	return w.indexes[topic]
+}
+
+// letterIndex returns the index of a consumer's dead-letter topic. The memory of a new index counts for the owner of
+// that consumer, and not for whoever is the first to ask for its letters.
+func (s *Service) letterIndex(ctx context.Context, topic, consumer, deadLetterTopic string) *letters.Index {
+	w := s.letters
+	if index := w.existingIndex(deadLetterTopic); index != nil {
+		return index
+	}
+	c, _ := s.consumers.Consumer(store.Peek(ctx), topic, consumer) // a consumer that is lost has no owner
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.indexes[deadLetterTopic] == nil {
+		w.indexes[deadLetterTopic] = w.source.NewIndex(deadLetterTopic, c.Owner)
+	}
+	return w.indexes[deadLetterTopic]
+}
+
+// countOpen returns the number of open letters in a consumer's mailbox, without counting them again for each page
+// of their list.
+func (w *letterWatch) countOpen(id pushID, box letters.Mailbox) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	c := cmp.Or(w.watching[id], &watchedConsumer{})
+	c.count(box)
+	return c.open
 }
 
 func (w *letterWatch) readSoon() {
 	select {
 	case w.hurry <- struct{}{}:
 	default:
-	}
-}
-
-// Erased makes the server forget the headers of the erased records, if the topic is a dead-letter topic.
-func (s *Service) Erased(ctx context.Context, topic string) {
-	s.letters.mu.Lock()
-	index := s.letters.indexes[topic]
-	s.letters.mu.Unlock()
-	if index != nil {
-		index.Invalidate()
-		s.readLetters(ctx, topic)
 	}
 }
 
@@ -120,9 +139,9 @@ func (s *Service) readAllLetters(ctx context.Context) bool {
 	}
 	consumers, needed := v.consumersWithLetters()
 	s.findOwners(ctx, consumers)
-	for topic := range needed {
+	for dead, id := range needed {
 		turn, cancel := context.WithTimeout(ctx, watchTurn)
-		if _, why := s.letters.index(topic).CatchUp(turn).Unread(); errors.Is(why, context.DeadlineExceeded) {
+		if _, why := s.letterIndex(turn, consumers[id], id.consumer, dead).CatchUp(turn).Unread(); errors.Is(why, context.DeadlineExceeded) {
 			s.letters.readSoon()
 		}
 		cancel()
@@ -130,10 +149,10 @@ func (s *Service) readAllLetters(ctx context.Context) bool {
 	return true
 }
 
-// consumersWithLetters returns the name of the topic of each consumer that has a dead-letter topic, and the set of
-// the dead-letter topics.
-func (v *view) consumersWithLetters() (consumers map[pushID]string, deadLetterTopics map[string]bool) {
-	consumers, deadLetterTopics = map[pushID]string{}, map[string]bool{}
+// consumersWithLetters returns the name of the topic of each consumer that has a dead-letter topic, and for each
+// dead-letter topic one consumer that uses it.
+func (v *view) consumersWithLetters() (consumers map[pushID]string, deadLetterTopics map[string]pushID) {
+	consumers, deadLetterTopics = map[pushID]string{}, map[string]pushID{}
 	v.mu.RLock()
 	for id, p := range v.pushes {
 		consumers[id] = p.stored.Topic
@@ -144,7 +163,7 @@ func (v *view) consumersWithLetters() (consumers map[pushID]string, deadLetterTo
 	v.mu.RUnlock()
 	for id := range consumers {
 		if dead := v.deadLetterTopic(id); dead != "" {
-			deadLetterTopics[dead] = true
+			deadLetterTopics[dead] = id
 		} else {
 			delete(consumers, id)
 		}
@@ -159,7 +178,7 @@ func (w *letterWatch) closeUnused(v *view) (goOn bool) {
 	w.mu.Lock()
 	_, needed := v.consumersWithLetters() // under the lock, or a request could add an index that it lacks
 	for topic, index := range w.indexes {
-		if !needed[topic] {
+		if _, used := needed[topic]; !used {
 			unused = append(unused, index)
 			delete(w.indexes, topic)
 		}
@@ -219,10 +238,7 @@ func (s *Service) OpenLetters(ctx context.Context) (all []OpenLetters) {
 			continue
 		}
 		snapshot := index.Snapshot()
-		if box := snapshot.Mailbox(c.owner, v.marks(id)); box != c.counted {
-			c.counted = box
-			c.open, c.sinceMs = box.Count()
-		}
+		c.count(snapshot.Mailbox(c.owner, v.marks(id)))
 		all = append(all, OpenLetters{Topic: c.owner.Topic, Consumer: c.owner.Consumer, Open: c.open, Finding: c.finding(snapshot, v.push(id) != nil)})
 	}
 	slices.SortFunc(all, func(a, b OpenLetters) int {
@@ -234,7 +250,7 @@ func (s *Service) OpenLetters(ctx context.Context) (all []OpenLetters) {
 // finding says what needs attention in a consumer's letters; nil if nothing does.
 func (c *watchedConsumer) finding(snapshot *letters.Snapshot, pushed bool) *openapi.Finding {
 	topic, consumer, dead := c.owner.Topic, c.owner.Consumer, c.counted.Topic()
-	f := openapi.Finding{Level: "attention", Code: findingDeadLetters, Topic: topic, Consumer: consumer, Times: int64(c.open)}
+	f := openapi.Finding{Level: status.LevelAttention, Code: status.CodeDeadLetters, Topic: topic, Consumer: consumer, Times: int64(c.open)}
 	since, why := snapshot.Unread()
 	full := errors.Is(why, letters.ErrTooMany) || errors.Is(why, letters.ErrNoMemory)
 	incomplete := full || why != nil && time.Since(since) >= incompleteAfter
@@ -242,7 +258,7 @@ func (c *watchedConsumer) finding(snapshot *letters.Snapshot, pushed bool) *open
 	case c.open > 0:
 		since = time.UnixMilli(c.sinceMs)
 		f.Sentence = fmt.Sprintf("The consumer %s of %s has %s.", consumer, topic, counted(int64(c.open), "open dead letter", "open dead letters"))
-		then := "run it on the topic " + dead + ", and close them with oncelog dead-letters dismiss"
+		then := fmt.Sprintf("retry this consumer's letters in %s with the lines on its page, and close them with oncelog dead-letters dismiss", dead)
 		if pushed {
 			then = fmt.Sprintf("and run oncelog push resend %s %s --all", topic, consumer)
 		}
@@ -257,7 +273,7 @@ func (c *watchedConsumer) finding(snapshot *letters.Snapshot, pushed bool) *open
 		return nil
 	}
 	if full {
-		f.Advice = fmt.Sprintf("The server keeps the first %d letters of a topic, or as many as its memory allows. "+
+		f.Advice = fmt.Sprintf("The server keeps the first %d letters of a topic, or as many as fit into this consumer's share of its memory. "+
 			"Resend or dismiss those, and then trim them from %s with oncelog topic trim.", letters.MaxLetters, dead)
 	}
 	f.Since = formatTime(since)

@@ -128,7 +128,7 @@ func (s *Service) PutPush(ctx context.Context, topic, consumer string, in *opena
 	}
 	id := pushID{t.ID, consumer}
 	if created = v.push(id) == nil; created && !v.reservePush(id) {
-		return false, store.Errorf(store.CodeInvalidArgument, "the server has %d pushes already; delete those that nobody needs", MaxPushes)
+		return false, store.Errorf(store.CodeInvalidArgument, "the server already has %d pushes, which is the limit; delete one first", MaxPushes)
 	}
 	defer v.releasePush(id)
 	claim, err := s.firstClaim(ctx, topic, consumer, c)
@@ -173,7 +173,7 @@ func (s *Service) checkPush(ctx context.Context, topic, consumer string, in *ope
 	case "":
 		return target, nil
 	case topic:
-		return nil, invalid("deadLetterTopic", "must be another topic, or the push would get its dead letters again")
+		return nil, invalid("deadLetterTopic", "must differ from the push's own topic; otherwise the push would send its own dead letters")
 	}
 	if _, err = s.engine.Topic(ctx, in.DeadLetterTopic); store.CodeOf(err) == store.CodeUnknownTopic {
 		err = invalid("deadLetterTopic", "must be a topic that exists; oncelog topic create makes one")
@@ -256,7 +256,7 @@ func (s *Service) CheckUnpushed(ctx context.Context, topic, consumer string) err
 		return err
 	}
 	if t, err := s.engine.Topic(ctx, topic); err == nil && v.push(pushID{t.ID, consumer}) != nil {
-		return store.Errorf(store.CodeConsumerPushed, "the server pushes the records of consumer %q; use another consumer, or delete the push first", consumer)
+		return store.Errorf(store.CodeConsumerPushed, "consumer %q has a push, so only the server may read as this consumer; use another consumer, or delete the push first", consumer)
 	}
 	return nil // the call itself will report a topic that cannot be found
 }
@@ -283,6 +283,7 @@ func (s *Service) DescribePush(ctx context.Context, topic, consumer string) (ope
 	if w := s.worker(id); w != nil {
 		failures, out.Attempts = w.Failures(), w.attempts.list()
 		out.Attempts = out.Attempts[:min(len(out.Attempts), attemptsShown)]
+		s.hideAnswersOfDeleted(ctx, topic, out.Attempts)
 	}
 	c, err := s.consumers.Consumer(ctx, topic, consumer)
 	if err != nil && store.CodeOf(err) != store.CodeUnknownConsumer { // the worker creates one that is lost

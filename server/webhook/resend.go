@@ -83,9 +83,10 @@ func (s *Service) prepareResend(ctx context.Context, topic, consumer string, ori
 	r := &resend{topic: t, consumer: consumer, original: original, setting: setting, worker: s.worker(id)}
 	switch {
 	case v.pause(id).because(&t) != "":
-		return nil, store.Errorf(store.CodePushPaused, "the push %q of topic %q is paused; oncelog push resume starts it", consumer, topic)
+		return nil, store.Errorf(store.CodePushPaused, "the push %q of topic %q is paused; run oncelog push resume first", consumer, topic)
 	case r.setting.target == nil:
-		return nil, store.Errorf(store.CodeNotReady, "the server's secret key does not open this push; start it with the right --secret-key-file, or set the push again")
+		return nil, store.Errorf(store.CodeNotReady, "the server cannot decrypt the URL and secrets of this push; "+
+			"start the server with the --secret-key-file that it had when the push was set, or set the push again")
 	case r.worker == nil:
 		return nil, store.Errorf(store.CodeNotReady, "the push is not running on this server at the moment")
 	}
@@ -98,7 +99,7 @@ func (s *Service) prepareResend(ctx context.Context, topic, consumer string, ori
 		return nil, err
 	}
 	r.passed = hasPassed(&c, original)
-	r.snapshot = s.readLetters(ctx, v.deadLetterTopic(id))
+	r.snapshot = s.readLetters(ctx, v, &t, consumer)
 	r.letter, _ = r.snapshot.Mailbox(letterOwner(&t, consumer), nil).Find(original)
 	return r, nil
 }
@@ -143,7 +144,7 @@ func (s *Service) readForResend(ctx context.Context, r *resend, topic string, at
 	defer cancel()
 	page, release, err := s.pages.Read(limited, r.setting.url, store.Partition{Topic: topic, Number: at.Partition}, at.Offset)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		err = store.Errorf(store.CodeOverloaded, "the memory for the records of pushes is used up")
+		err = store.Errorf(store.CodeOverloaded, "the records that pushes are sending use all the memory set aside for them; try again later")
 	}
 	if err != nil {
 		return nil, nil, err

@@ -33,6 +33,7 @@ type story struct {
 	view      *view
 	position  letters.Position
 	record    *batch.Record // nil: it is not stored
+	erased    bool
 	answers   bool
 	snapshots map[string]*letters.Snapshot // by dead-letter topic
 }
@@ -44,14 +45,15 @@ func (s *Service) Story(ctx context.Context, in *StoryRequest) (openapi.Story, e
 	if err != nil {
 		return out, err
 	}
-	stored, err := s.readForStory(ctx, in)
+	stored, erased, err := s.readForStory(ctx, in)
 	if err != nil {
 		return out, err
 	}
 	st := story{
 		topic: t, view: v, position: letters.Position{Partition: in.Partition.Number, Offset: in.Offset},
-		answers: in.Answers, snapshots: map[string]*letters.Snapshot{},
+		erased: erased, answers: in.Answers, snapshots: map[string]*letters.Snapshot{},
 	}
+	out.Erased = erased
 	at := in.AppendedAt
 	if stored != nil {
 		out.Stored, at, st.record = true, stored.AppendedAt, &stored.Record
@@ -73,16 +75,20 @@ func (s *Service) Story(ctx context.Context, in *StoryRequest) (openapi.Story, e
 	return out, nil
 }
 
-// readForStory returns the record; nil if it has been trimmed or erased.
-func (s *Service) readForStory(ctx context.Context, in *StoryRequest) (record *pages.Record, err error) {
+// readForStory returns the record. It is nil if it has been trimmed or erased.
+func (s *Service) readForStory(ctx context.Context, in *StoryRequest) (record *pages.Record, erased bool, err error) {
 	if err := s.checkOffset(ctx, in.Partition, in.Offset); err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	page, err := in.Read(store.Read{Partition: in.Partition, Offset: in.Offset, MaxRecords: 1, MaxBytes: 1})
-	if err != nil && store.CodeOf(err) != store.CodeRecordsTrimmed {
-		return nil, err
+	if store.CodeOf(err) == store.CodeRecordsTrimmed {
+		return nil, false, nil
 	}
-	return pages.Find(&page, in.Offset)
+	if err != nil {
+		return nil, false, err
+	}
+	record, err = pages.Find(&page, in.Offset)
+	return record, record == nil && !s.clustered, err // Kafka's holes come from compaction and transactions
 }
 
 // storyConsumer is a consumer, and whether its position is beyond the story's record.
@@ -119,12 +125,12 @@ func (s *Service) consumerStory(ctx context.Context, st *story, c storyConsumer)
 	failing := false
 	if w := s.worker(id); w != nil && out.Push {
 		f, failed := w.Failures()[st.position.Partition]
-		failing = failed && f.Offset == st.position.Offset && !c.passed && st.view.pause(id).because(&st.topic) == ""
+		failing = failed && !st.erased && f.Offset == st.position.Offset && !c.passed && st.view.pause(id).because(&st.topic) == ""
 		out.Attempt = w.lastAttempt(st.position)
 	}
 	dead := st.view.deadLetterTopic(id)
 	if st.snapshots[dead] == nil {
-		st.snapshots[dead] = s.readLetters(ctx, dead)
+		st.snapshots[dead] = s.readLetters(ctx, st.view, &st.topic, c.name)
 	}
 	box := st.snapshots[dead].Mailbox(letterOwner(&st.topic, c.name), st.view.marks(id))
 	letter, mark := box.Find(st.position)
@@ -141,24 +147,32 @@ func (s *Service) consumerStory(ctx context.Context, st *story, c storyConsumer)
 		out.State = openapi.StoryResent
 	case mark == letters.Dismissed:
 		out.State = openapi.StoryDismissed
+	case st.erased && !wasAccepted(out.Attempt): // a consumer passes a hole without handling anything
+		out.State = openapi.StoryUnknown
 	default:
 		out.State = openapi.StoryPassed
 	}
 	if letter != nil {
 		out.Letter = new(letterBody(letter))
 	}
-	if !st.answers {
-		hideAnswers(&out)
-	}
+	st.hideAnswers(&out)
 	return out
 }
 
-func hideAnswers(c *openapi.StoryConsumer) {
-	if c.Letter != nil {
+func wasAccepted(a *openapi.PushAttempt) bool {
+	return a != nil && a.Status != nil && *a.Status/100 == 2
+}
+
+// hideAnswers removes the answers that the caller may not see, and those that may quote a deleted record.
+func (st *story) hideAnswers(c *openapi.StoryConsumer) {
+	if c.Attempt != nil && (!st.answers || st.record == nil) {
+		c.Attempt.Answer = nil
+	}
+	if c.Letter != nil && !st.answers {
 		c.Letter.Answer = nil
 	}
-	if c.Attempt != nil {
-		c.Attempt.Answer = nil
+	if c.Letter != nil && st.erased {
+		hideQuotes(c.Letter)
 	}
 }
 

@@ -5,10 +5,10 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"math"
 	"slices"
 	"sort"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -56,28 +56,30 @@ func (s *Snapshot) Unread() (since time.Time, why error) { return s.unreadSince,
 type Source struct {
 	engine store.Engine
 	reader *pages.Reader
-	free   atomic.Int64 // bytes for more letters
+	memory budget
 }
 
 // NewSource returns a source whose indexes together keep at most this many bytes.
 func NewSource(engine store.Engine, memory int64) *Source {
-	s := &Source{engine: engine, reader: pages.NewReader(engine, memory/4)}
-	s.free.Store(memory)
-	return s
+	return &Source{engine: engine, reader: pages.NewReader(engine, memory/4), memory: budget{limit: memory, callers: map[string]usage{}}}
 }
 
 // Index follows one dead-letter topic. It is safe for concurrent use.
 type Index struct {
 	source   *Source
+	caller   string        // whose share of the memory it uses
 	updating chan struct{} // has an element during an update
 	closed   bool          // updating guards it
 	current  atomic.Pointer[Snapshot]
-	stale    atomic.Bool
+
+	mu     sync.Mutex
+	erased []Position // letters that the next update drops
+	stale  bool       // the next update reads the whole topic again
 }
 
-// NewIndex returns an index that has read nothing yet.
-func (s *Source) NewIndex(topic string) *Index {
-	x := &Index{source: s, updating: make(chan struct{}, 1)}
+// NewIndex returns an index that has read nothing yet. Its memory counts for a caller.
+func (s *Source) NewIndex(topic, caller string) *Index {
+	x := &Index{source: s, caller: caller, updating: make(chan struct{}, 1)}
 	x.current.Store(&Snapshot{topic: topic, unread: context.DeadlineExceeded, unreadSince: time.Now()})
 	return x
 }
@@ -85,15 +87,38 @@ func (s *Source) NewIndex(topic string) *Index {
 // Snapshot returns what the index has read so far.
 func (x *Index) Snapshot() *Snapshot { return x.current.Load() }
 
-// Invalidate makes the next update read the whole topic again, because letters were erased.
-func (x *Index) Invalidate() { x.stale.Store(true) }
+// Invalidate makes the next update read the whole topic again.
+func (x *Index) Invalidate() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.stale = true
+}
+
+// Forget makes the next update drop the letters at some positions of the dead-letter topic, because they were erased.
+// It only notes the positions, so many small erasures cost no more than a large one.
+func (x *Index) Forget(erased []Position) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.erased = append(x.erased, erased...); len(x.erased) > MaxLetters { // reading again is no dearer, and needs no list
+		x.erased, x.stale = nil, true
+	}
+}
+
+// takeErased returns what Forget and Invalidate have noted since the last call.
+func (x *Index) takeErased() (erased []Position, stale bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	erased, stale = x.erased, x.stale
+	x.erased, x.stale = nil, false
+	return erased, stale
+}
 
 // Close gives the memory back. Later updates read nothing.
 func (x *Index) Close() {
 	x.updating <- struct{}{}
 	defer func() { <-x.updating }()
 	last := x.Snapshot()
-	x.source.free.Add(last.bytes)
+	x.source.memory.giveBack(x.caller, last.bytes, last.bytes)
 	x.closed = true
 	x.current.Store(&Snapshot{topic: last.topic, unread: context.Canceled, unreadSince: time.Now()})
 }
@@ -113,10 +138,12 @@ func (x *Index) CatchUp(ctx context.Context) *Snapshot {
 	if x.closed {
 		return last
 	}
-	u := update{Snapshot: *last, source: x.source}
+	u := update{Snapshot: *last, source: x.source, caller: x.caller}
 	u.partitions = slices.Clone(u.partitions)
-	if x.stale.Swap(false) {
+	if erased, stale := x.takeErased(); stale {
 		u.reset(u.topicID)
+	} else {
+		u.dropErased(erased)
 	}
 	u.unread = u.readTopic(ctx)
 	if !u.changed && errors.Is(u.unread, last.unread) {
@@ -134,12 +161,13 @@ func (x *Index) CatchUp(ctx context.Context) *Snapshot {
 type update struct {
 	Snapshot
 	source  *Source
+	caller  string
 	added   []*Letter // not in byOrigin yet
 	changed bool
 }
 
 func (u *update) reset(topicID string) {
-	u.source.free.Add(u.bytes)
+	u.source.memory.giveBack(u.caller, u.bytes, u.bytes)
 	u.Snapshot = Snapshot{topic: u.topic, topicID: topicID, unreadSince: u.unreadSince}
 	u.added, u.changed = nil, true
 }
@@ -153,7 +181,7 @@ func (u *update) readTopic(ctx context.Context) error {
 		u.reset(t.ID)
 	}
 	u.partitions = append(u.partitions, make([]partition, max(0, t.Partitions-len(u.partitions)))...)
-	ends, err := u.dropDeleted(ctx)
+	ends, err := u.dropTrimmed(ctx)
 	// Nothing has changed for an index that was full, and it would read the same page in vain.
 	if !u.changed && errors.Is(u.unread, ErrTooMany) {
 		return ErrTooMany
@@ -164,9 +192,10 @@ func (u *update) readTopic(ctx context.Context) error {
 	return err
 }
 
-// dropDeleted forgets the letters that have been trimmed. It returns where each partition ends, or 0 if that is unknown.
-func (u *update) dropDeleted(ctx context.Context) (ends []int64, err error) {
-	ends, before := make([]int64, len(u.partitions)), u.count
+// dropTrimmed forgets the letters that have been trimmed. It returns where each partition ends, or 0 if that is unknown.
+func (u *update) dropTrimmed(ctx context.Context) (ends []int64, err error) {
+	ends = make([]int64, len(u.partitions))
+	gone := map[*Letter]bool{}
 	for number := range u.partitions {
 		bounds, failed := u.source.engine.Bounds(ctx, store.Partition{Topic: u.topic, Number: number})
 		p := &u.partitions[number]
@@ -174,23 +203,50 @@ func (u *update) dropDeleted(ctx context.Context) (ends []int64, err error) {
 			continue
 		}
 		for _, l := range p.between(-1, bounds.Earliest) {
-			u.account(l, -1)
+			gone[l] = true
 		}
-		p.letters = slices.Clone(p.between(bounds.Earliest-1, math.MaxInt64))
 		p.earliest, p.next, u.changed = bounds.Earliest, max(p.next, bounds.Earliest), true
 	}
-	if u.count < before {
-		kept := map[string][]*Letter{}
-		for topic, all := range u.byOrigin {
-			for _, l := range all {
-				if l.Stored.Offset >= u.partitions[l.Stored.Partition].earliest {
-					kept[topic] = append(kept[topic], l)
-				}
+	u.drop(gone)
+	return ends, err
+}
+
+// dropErased forgets the letters at some positions. Those that have not been read yet never will be.
+func (u *update) dropErased(erased []Position) {
+	gone := map[*Letter]bool{}
+	for _, at := range erased {
+		if at.Partition < len(u.partitions) {
+			for _, l := range u.partitions[at.Partition].between(at.Offset-1, at.Offset+1) {
+				gone[l] = true
 			}
 		}
-		u.byOrigin = kept
 	}
-	return ends, err
+	u.drop(gone)
+}
+
+// drop removes letters, and gives their memory back.
+func (u *update) drop(gone map[*Letter]bool) {
+	if len(gone) == 0 {
+		return
+	}
+	without := func(all []*Letter) []*Letter {
+		return slices.DeleteFunc(slices.Clone(all), func(l *Letter) bool { return gone[l] })
+	}
+	for number := range u.partitions {
+		u.partitions[number].letters = without(u.partitions[number].letters)
+	}
+	kept := map[string][]*Letter{}
+	for topic, all := range u.byOrigin {
+		if rest := without(all); len(rest) > 0 {
+			kept[topic] = rest
+		}
+	}
+	var freed int64
+	for l := range gone {
+		freed += l.size()
+	}
+	u.source.memory.giveBack(u.caller, u.bytes, freed)
+	u.byOrigin, u.count, u.bytes, u.changed = kept, u.count-len(gone), u.bytes-freed, true
 }
 
 func (u *update) readPartition(ctx context.Context, number int, end int64) error {
@@ -226,26 +282,19 @@ func (u *update) add(number int, r *pages.Record) error {
 		return nil
 	}
 	l := &Letter{Headers: headers, Stored: Position{Partition: number, Offset: r.Offset}, AtMs: r.AppendedAt.UnixMilli()}
-	switch {
-	case u.count >= MaxLetters:
+	if u.count >= MaxLetters {
 		return ErrTooMany
-	case u.source.free.Load() < l.size():
+	}
+	if !u.source.memory.take(u.caller, u.bytes, l.size()) {
 		return ErrNoMemory
 	}
+	u.count, u.bytes = u.count+1, u.bytes+l.size()
 	for _, text := range l.texts() {
 		*text = strings.Clone(*text) // a part of a longer text would keep all of that in memory
 	}
-	u.account(l, 1)
 	u.partitions[number].letters = append(u.partitions[number].letters, l)
 	u.added = append(u.added, l)
 	return nil
-}
-
-// account counts a letter in, with the sign 1, or out, with -1.
-func (u *update) account(l *Letter, sign int) {
-	bytes := int64(sign) * l.size()
-	u.count, u.bytes = u.count+sign, u.bytes+bytes
-	u.source.free.Add(-bytes)
 }
 
 func (l *Letter) texts() [5]*string {

@@ -32,7 +32,7 @@ func newDeadTopic(t *testing.T, partitions int) *deadTopic {
 		t.Fatal(err)
 	}
 	source := NewSource(engine, testMemory)
-	return &deadTopic{t: t, engine: engine, source: source, index: source.NewIndex("dead")}
+	return &deadTopic{t: t, engine: engine, source: source, index: source.NewIndex("dead", "anna")}
 }
 
 // add stores a consumer's letters for some records of the topic t, and returns the offset of the last letter.
@@ -117,8 +117,8 @@ func TestMailboxAgainstAModel(t *testing.T) {
 				t.Fatalf("seed %d, step %d: %d letters are listed, and %d are open", seed, step, len(got), len(open))
 			}
 		}
-		if d.index.Close(); d.source.free.Load() != testMemory {
-			t.Fatalf("seed %d: %d bytes were not given back", seed, testMemory-d.source.free.Load())
+		if d.index.Close(); d.source.memory.used != 0 || len(d.source.memory.callers) > 0 {
+			t.Fatalf("seed %d: %d bytes were not given back", seed, d.source.memory.used)
 		}
 	}
 }

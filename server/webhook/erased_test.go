@@ -1,0 +1,140 @@
+package webhook_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/webhook"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+func (w *world) erase(topic string, offsets ...int64) {
+	w.t.Helper()
+	e := store.Erasure{Partition: store.Partition{Topic: topic}, Offsets: offsets}
+	_, err := w.engine.Erase(w.t.Context(), e)
+	w.must(err)
+	w.ForgetErased(&e)
+}
+
+// quotesAfter makes the target refuse each record after a delay, and quote it in its answer.
+func (w *world) quotesAfter(delay time.Duration) {
+	w.answers(func(out http.ResponseWriter, r *received) {
+		time.Sleep(delay)
+		http.Error(out, "no customer "+r.body, http.StatusUnprocessableEntity)
+	})
+}
+
+// shows expects which of the push, the list of letters and the story of a record contain a text.
+func (w *world) shows(text string, offset int64, state, want string) {
+	w.t.Helper()
+	story := w.state(offset, state)
+	list, err := w.DeadLetters(w.t.Context(), "t", "c", 0, 0, 1000)
+	w.must(err)
+	var showing []string
+	for i, answer := range []any{w.shown(), list, story} {
+		body, err := json.Marshal(answer)
+		if w.must(err); strings.Contains(string(body), text) {
+			showing = append(showing, []string{"push", "list", "story"}[i])
+		}
+	}
+	if got := strings.Join(showing, " "); got != want {
+		w.t.Fatalf("%q is shown by %q, want %q", text, got, want)
+	}
+}
+
+func TestAnswersGoWithTheirRecord(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.topic("dead", 1)
+		w.quotesAfter(0)
+		w.append(0, "anna", "bert", "carl", "dora")
+		w.push(oneAttempt)
+		w.after(time.Second)
+		w.shows("carl", 2, "dead-letter", "push list story")
+
+		w.erase("t", 2)
+		w.shows("carl", 2, "dead-letter", "")
+		w.shows("bert", 1, "dead-letter", "push list story")
+		w.shows("dora", 3, "dead-letter", "push list story")
+		w.erase("dead", 2)
+		w.shows("carl", 2, "unknown", "")
+
+		// After a trim, only the letter is left to erase.
+		w.trim("t", 1)
+		w.shows("anna", 0, "dead-letter", "list story")
+		w.erase("dead", 0)
+		w.shows("anna", 0, "passed", "")
+	})
+}
+
+func TestAnswerThatArrivesAfterTheErasureIsNotShown(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.quotesAfter(time.Second)
+		w.append(0, "anna")
+		w.push(openapi.PushRequest{})
+		w.sent("anna")
+		w.erase("t", 0)
+		w.after(time.Second)
+		if len(w.shown().Attempts) != 1 {
+			w.t.Fatalf("%+v", w.shown())
+		}
+		w.shows("anna", 0, "unknown", "")
+		w.after(time.Minute) // the push has passed the hole by now
+		w.shows("anna", 0, "unknown", "")
+	})
+}
+
+func TestWorkersErrorGoesWithItsRecord(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.giveUp("a")
+		w.storeLetters(headers("oncelog-origin", "t/0/0", "oncelog-error", "KeyError: anna"))
+		w.shows("anna", 0, "dead-letter", "list story")
+		w.erase("t", 0)
+		w.shows("anna", 0, "dead-letter", "")
+	})
+}
+
+func TestDeliveryOfAnErasedRecordIsStillTold(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.append(0, "anna")
+		w.push(openapi.PushRequest{})
+		w.after(time.Second)
+		w.erase("t", 0)
+		w.state(0, "passed") // the receiver has it, and must erase it too
+	})
+}
+
+func TestFloodOfLettersHidesNoOtherTopics(t *testing.T) {
+	for _, owner := range []string{"anna", "worker"} { // anna also owns the push c
+		t.Run(owner, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				w.options.Memory = 64 << 10
+				w.restart()
+				var b batch.Builder
+				for offset := range 500 {
+					b.Add(&batch.Record{Headers: headers("oncelog-origin", fmt.Sprint("in/0/", offset)), Timestamp: batch.NoTimestamp})
+				}
+				letters := b.Build()
+				w.topic("in", 1)
+				for n := range map[string]int{"anna": 2, "worker": 20}[owner] {
+					name := fmt.Sprint("flooded", n)
+					w.topic(name, 1)
+					_, err := w.engine.Commit(w.t.Context(), store.Unit{Appends: []store.Append{{Partition: store.Partition{Topic: name}, Batch: letters}}})
+					w.must(err)
+					_, err = w.PutPush(w.t.Context(), "in", name, &openapi.PushRequest{URL: "http://target.test", DeadLetterTopic: name}, webhook.NewConsumer{Owner: owner})
+					w.must(err)
+					if list, err := w.DeadLetters(w.t.Context(), "in", name, 0, 0, 1); err != nil || list.Complete {
+						w.t.Fatalf("the flood fits into the memory: %+v, %v", list, err)
+					}
+				}
+				w.giveUp("a", "b")
+				w.open("0 1")
+			})
+		})
+	}
+}

@@ -1,0 +1,72 @@
+package letters
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"github.com/oncelog/oncelog/store"
+)
+
+// flood takes memory for a new index of a caller until the budget refuses, and returns how much it got.
+func flood(b *budget, caller string) (has int64) {
+	for b.take(caller, has, 200) {
+		has += 200
+	}
+	return has
+}
+
+func TestFloodsLeaveMemoryForOtherIndexes(t *testing.T) {
+	t.Parallel()
+	const limit = 1 << 20
+	many := slices.Repeat([]string{"worker"}, 100)
+	for name, floods := range map[string][]string{
+		"one topic of another caller":   {"worker"},
+		"many topics of another caller": many,
+		"topics of the same caller":     {"admin", "admin", "admin"},
+		"both":                          append([]string{"admin"}, many...),
+	} {
+		b := &budget{limit: limit, callers: map[string]usage{}}
+		for _, caller := range floods {
+			flood(b, caller)
+		}
+		if got := flood(b, "admin"); got < limit/128 || b.used > limit {
+			t.Errorf("after floods in %s, a new index gets %d bytes, and %d are used", name, got, b.used)
+		}
+	}
+}
+
+// countingEngine counts the reads of records.
+type countingEngine struct {
+	store.Engine
+	reads int
+}
+
+func (e *countingEngine) Read(ctx context.Context, r store.Read) (store.Records, error) {
+	e.reads++
+	return e.Engine.Read(ctx, r)
+}
+
+func TestErasedLettersAreForgottenWithoutReading(t *testing.T) {
+	t.Parallel()
+	d := newDeadTopic(t, 2)
+	engine := &countingEngine{Engine: d.engine}
+	d.source = NewSource(engine, testMemory)
+	d.index = d.source.NewIndex("dead", "anna")
+	d.add(0, "c", 0, 3)
+	d.add(1, "c", 3, 3)
+	before, reads, used := d.mailbox(nil), engine.reads, d.source.memory.used
+
+	d.index.Forget([]Position{{0, 1}, {0, 1}, {0, 99}})
+	d.index.Forget([]Position{{1, 0}, {7, 0}})
+	var open []int64
+	for l := range d.mailbox(nil).Open(Position{}) {
+		open = append(open, l.Original.Offset)
+	}
+	if !slices.Equal(open, []int64{0, 2, 4, 5}) || engine.reads != reads || d.source.memory.used != used/6*4 {
+		t.Errorf("%v are open after %d more reads, with %d of %d bytes", open, engine.reads-reads, d.source.memory.used, used)
+	}
+	if open, _ := before.Count(); open != 6 {
+		t.Errorf("the earlier snapshot has changed to %d letters", open)
+	}
+}
