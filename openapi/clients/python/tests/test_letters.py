@@ -1,6 +1,7 @@
 """Dead letters, the story of a record, and erasing."""
 
 import time
+from unittest import mock
 
 from test_worker import Case
 
@@ -91,3 +92,27 @@ class EraseTest(Case):
         options = {"dead_letter_topic": dead, "max_attempts": 2, "retry_delay": 0, "stop": self.stop}
         self.log.work(topic, "c", self.until("good", handle), **options)
         self.assertEqual((seen, self.values(dead)), (["bad", "good"], []))
+
+
+class WarningTest(Case):
+    scopes = ("admin", "consume", "produce,consume")
+
+    def work(self, scope, dead):
+        """Returns what a worker has handled and logged, from its start to the end of a closed topic."""
+        topic, seen = self.topic(scope.replace(",", "-"), values=[1]), []
+        self.log.close_topic(topic)
+        worker = self.client(self.server.url, token=self.server.tokens[scope])
+        with mock.patch("oncelog._letters.logger") as logger:
+            worker.work(topic, "c", lambda record: seen.append(record.value), dead_letter_topic=dead, stop=self.stop)
+        return seen, [call.args[0] % call.args[1:] for call in logger.warning.call_args_list]
+
+    def test_token_cannot_write_letters(self):
+        dead = self.topic("dead")
+        seen, [warning] = self.work("consume", dead)
+        self.assertRegex(warning, f"cannot write to the topic {dead}: .*produce")
+        self.assertEqual((seen, self.work("produce,consume", dead), self.values(dead)), ([1], ([1], []), []))
+
+    def test_closed_dead_letter_topic(self):
+        self.log.close_topic(dead := self.topic("dead"))
+        _, [warning] = self.work("admin", dead)
+        self.assertIn("the topic is closed", warning)

@@ -4,11 +4,11 @@ import { blamesContent, invalid } from "./errors.js";
 import { onInterrupt } from "./interrupt.js";
 import { randomName } from "./json.js";
 import { type Lease, Leases, type Subscription } from "./leases.js";
-import { deadLetters } from "./letters.js";
+import { checkDeadLetterTopic, deadLetters } from "./letters.js";
 import { askLimits } from "./limits.js";
 import { type Start, startText } from "./reader.js";
 import { decode, type Outgoing, type StoredRecord } from "./record.js";
-import { path, type Server } from "./server.js";
+import type { Server } from "./server.js";
 import type { Writer } from "./transaction.js";
 
 export interface WorkOptions {
@@ -89,10 +89,7 @@ export async function runWorkers(
 /** Asks the server what the workers have to know before their first claim. */
 async function prepare({ server, claim, stop }: Subscription, deadLetterTopic: string | undefined): Promise<void> {
   try {
-    if (deadLetterTopic !== undefined) {
-      // A wrong name should not wait for the first dead letter.
-      await server.call("GET", path("topics", deadLetterTopic), { member: "partitions", deadline: Infinity, signal: stop });
-    }
+    if (deadLetterTopic !== undefined) await checkDeadLetterTopic(server, deadLetterTopic, stop);
     if ((await askLimits(server, Infinity, stop)).closesTopics) claim.untilClosed = true;
   } catch (error) {
     if (!stop.aborted) throw error;

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { StoredRecord } from "oncelog";
-import { all, harness, stoppable, upTo } from "./harness.js";
+import { Client, type StoredRecord } from "oncelog";
+import { all, harness, ownServer, stoppable, upTo } from "./harness.js";
 
 const { server, client, request, values, topic } = harness("--push-allow", "127.0.0.1/32");
 
@@ -84,4 +84,25 @@ test("an erased record is not tried again", async () => {
   };
   await log.work(name, "c", handle, options);
   assert.deepEqual([seen, await values(deadLetterTopic)], [["bad", "good"], []]);
+});
+
+test("a worker warns at its start if it cannot write dead letters", async (t) => {
+  const { url, prepared } = await ownServer(t, [], (own) => ["admin", "consume", "produce,consume"].map((scope) => own.token(scope)));
+  const [admin, reader, writer] = prepared.map((token) => new Client(url, { token })) as [Client, Client, Client];
+  for (const name of ["t", "dead"]) await admin.createTopic(name);
+  await admin.append("t", 1);
+  await admin.closeTopic("t");
+  const warn = t.mock.method(console, "warn", () => {});
+  async function warnings(log: Client, consumer: string): Promise<string> {
+    const seen: unknown[] = [];
+    warn.mock.resetCalls();
+    await log.work("t", consumer, ({ value }) => seen.push(value), { deadLetterTopic: "dead" });
+    assert.deepEqual(seen, [1]);
+    return warn.mock.calls.map((call) => call.arguments[0]).join();
+  }
+  assert.match(await warnings(reader, "a"), /cannot write to the topic dead: .*produce/);
+  assert.equal(await warnings(writer, "b"), "");
+  assert.deepEqual(await all(admin.read("dead")), []);
+  await admin.closeTopic("dead");
+  assert.match(await warnings(writer, "c"), /the topic is closed/);
 });

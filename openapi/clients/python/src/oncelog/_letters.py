@@ -2,11 +2,29 @@
 
 from __future__ import annotations
 
+import math
 from base64 import b64decode
 from collections.abc import Iterator
 from typing import Any
 
 from ._record import JSON, Outgoing, encode
+from ._server import Error, Server, Stopped, logger, path
+
+
+def check_dead_letter_topic(server: Server, topic: str, stop: Stopped) -> None:
+    """Raises if the topic is missing, and warns if the worker could not write to it.
+
+    The first dead letter may come months after the start, and its refusal ends the worker.
+    """
+    warning = "this worker will stop at its first dead letter, because it cannot write to the topic %s: %s"
+    if server.call("GET", path("topics", topic), "partitions", math.inf, stop).get("closedAt"):
+        logger.warning(warning, topic, "the topic is closed")
+    try:
+        # Looking up an idempotency key needs the same rights as an append, and stores nothing.
+        server.call("GET", path("topics", topic, "keys", "oncelog-probe"), "partition", 0, stop)
+    except Error as error:
+        if error.code == "forbidden":
+            logger.warning(warning, topic, error)
 
 
 def dead_letters(

@@ -16,11 +16,11 @@ from typing import Any, Protocol
 from uuid import uuid4
 
 from ._leases import Lease, Leases
-from ._letters import dead_letters
+from ._letters import check_dead_letter_topic, dead_letters
 from ._limits import Limits
 from ._reader import Start, start_text
 from ._record import Outgoing, decode
-from ._server import Error, Server, blames_content, invalid, logger, path
+from ._server import Error, Server, blames_content, invalid, logger
 from ._threads import Pool
 from ._transaction import Transaction, Writer
 
@@ -120,8 +120,8 @@ class Job:
         claim: dict[str, Any] = {"from": start_text(options.start), "ttlMs": round(options.lease * 1000)}
         if options.raw or options.dead_letter_topic:
             claim["values"] = "both"
-        if options.dead_letter_topic is not None:  # a wrong name should not wait for the first dead letter
-            self.server.call("GET", path("topics", options.dead_letter_topic), "partitions", math.inf, self.stopped)
+        if options.dead_letter_topic is not None:
+            check_dead_letter_topic(self.server, options.dead_letter_topic, self.stopped)
         if Limits.ask(self.server, math.inf, self.stopped).closes_topics:
             claim["untilClosed"] = True
         return claim
