@@ -113,6 +113,16 @@ class StreamTest(Case):
 
 class TicketTest(Case):
     scopes = ("admin",)
+    flags = ("--durable-streams",)
+
+    def test_ticket_opens_a_durable_stream(self):
+        for stream in ("chat/17", "user:anna@shop/zoë 1", "100%25"):
+            url = f"{self.server.url}/v1/stream/{stream}"
+            self.log._server.http.put(url, json=["hello"]).raise_for_status()
+            for given in (stream, f"/v1/stream/{stream}"):
+                query = {"ticket": self.log.create_durable_ticket(given, ttl_ms=60_000)["ticket"], "offset": "-1"}
+                self.assertEqual(httpx.get(url, params=query).json(), ["hello"])
+                self.assertEqual(httpx.get(url + "0", params=query).status_code, 401)
 
     def test_ticket_opens_one_path(self):
         topic = self.topic()

@@ -99,3 +99,17 @@ test("a ticket opens one path", async (t) => {
   assert.deepEqual(await statuses(await log.createTicket("t", { partition: 0 })), [401, 200]);
   await assert.rejects(log.createTicket("t", { ttlMs: 1 }), { code: "invalid-argument" });
 });
+
+test("a ticket opens a Durable Stream", async (t) => {
+  const { url, prepared: token } = await ownServer(t, ["--durable-streams"], (own) => own.token("admin"));
+  const log = new Client(url, { ...quiet, token });
+  for (const stream of ["chat/17", "user:anna@shop/zoë 😀", "100%25"]) {
+    const headers = { Authorization: `Bearer ${token}`, "Content-Type": "application/json" };
+    await fetch(`${url}/v1/stream/${stream}`, { method: "PUT", headers, body: '["hello"]' });
+    for (const given of [stream, `/v1/stream/${stream}`]) {
+      const { ticket } = await log.createDurableTicket(given, { ttlMs: 60_000 });
+      assert.deepEqual(await (await fetch(`${url}/v1/stream/${stream}?offset=-1&ticket=${ticket}`)).json(), ["hello"]);
+      assert.equal((await fetch(`${url}/v1/stream/${stream}0?offset=-1&ticket=${ticket}`)).status, 401);
+    }
+  }
+});

@@ -6,6 +6,7 @@ import re
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Sequence
 from typing import Any
+from urllib.parse import quote
 
 from ._producer import Producer
 from ._reader import Start, records_path, start_text
@@ -15,6 +16,7 @@ from ._topics import Topics
 Json = dict[str, Any]
 
 _MAX_PUSH_TIMEOUT = 300  # seconds
+_DURABLE_STREAMS = "/v1/stream/"
 
 
 class Admin(ABC):
@@ -72,6 +74,12 @@ class Admin(ABC):
         """
         body = _members(path=records_path(topic, partition), ttl_ms=ttl_ms)
         return self._call("POST", "/tickets", "ticket", json=body)
+
+    def create_durable_ticket(self, stream: str, *, ttl_ms: int | None = None) -> Json:
+        """Like `create_ticket`, but for a Durable Stream. `stream` is what follows /v1/stream/ in the stream's URL."""
+        # A ticket opens one spelling of a path, so this escapes only the characters that a browser would escape.
+        escaped = quote(stream.removeprefix(_DURABLE_STREAMS), safe="/%!$&'()*+,;=:@[]")
+        return self._call("POST", "/tickets", "ticket", json=_members(path=_DURABLE_STREAMS + escaped, ttl_ms=ttl_ms))
 
     def erase(self, topic: str, partition: int, offsets: Iterable[int], *, cursor: str | None = None) -> Json:
         """Erases up to 10,000 records for good. `erased` in the answer counts those that were readable until now.

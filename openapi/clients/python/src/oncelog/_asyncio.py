@@ -86,6 +86,7 @@ class AsyncClient:
     describe_topic = _in_pool(Client.describe_topic)
     list_topics = _in_pool(Client.list_topics)
     create_ticket = _in_pool(Client.create_ticket)
+    create_durable_ticket = _in_pool(Client.create_durable_ticket)
     erase = _in_pool(Client.erase)
     set_source = _in_pool(Client.set_source)
     describe_source = _in_pool(Client.describe_source)
