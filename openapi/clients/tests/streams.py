@@ -1,6 +1,6 @@
-"""Runs the example of docs/streams.md in Chromium, through a reload and a crash of the server.
+"""Runs the example of docs/streams.md in Chromium, with answers that are slow, empty, stopped or abandoned.
 
-It runs as written, but for the ports, and for the model, which makes a word whenever this test says so.
+It runs as written, but for the ports, and for the model, which makes a piece whenever this test says so.
 It needs the Python client, FastAPI and uvicorn.
 """
 
@@ -21,6 +21,23 @@ from pathlib import Path
 import httpx
 
 GUIDE = Path(__file__).resolve().parents[3] / "docs" / "streams.md"
+
+# Takes the place of the guide's model. Each call connects to the test, and yields the pieces that it sends.
+REMOTE_MODEL = """
+guides_model = model
+
+async def model():
+    reader, writer = await asyncio.open_connection("127.0.0.1", %d)
+    try:
+        async for line in reader:
+            if line == b"None\\n":
+                async for piece in guides_model():
+                    yield piece
+            else:
+                yield eval(line)
+    finally:
+        writer.close()
+"""
 
 
 def until(what, condition):
@@ -45,7 +62,7 @@ def start(*command, **options):
 
 
 class Browser:
-    """One tab, driven over the DevTools protocol."""
+    """Chromium, driven over the DevTools protocol."""
 
     def __init__(self, program):
         flags = ["--headless", "--remote-debugging-pipe", "--disable-background-networking", "--user-data-dir=profile"]
@@ -53,13 +70,10 @@ class Browser:
         on_pipes = 'exec "$@" 3<&0 4>&1 </dev/null >/dev/null 2>&1'  # the protocol uses the descriptors 3 and 4
         self.process = start("sh", "-c", on_pipes, "sh", program, *flags, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         ends.callback(self.close)
-        self.session, self.streams = {}, []  # the URLs that an EventSource has asked for
-        target = self.call("Target.createTarget", url="about:blank")
-        self.session = self.call("Target.attachToTarget", flatten=True, **target)
-        self.call("Network.enable")
+        self.streams = []  # the URLs that an EventSource has asked for
 
-    def call(self, method, **params):
-        self.process.stdin.write(json.dumps({"id": 1, "method": method, "params": params, **self.session}).encode())
+    def call(self, method, session, **params):
+        self.process.stdin.write(json.dumps({"id": 1, "method": method, "params": params, **session}).encode())
         self.process.stdin.write(b"\0")
         self.process.stdin.flush()
         while "id" not in (message := self.receive()):
@@ -74,11 +88,35 @@ class Browser:
             data += byte
         return json.loads(data)
 
+    def close(self):
+        self.process.stdin.close()  # it ends with its pipe, and then no longer writes to its profile
+        self.process.wait(60)
+
+
+class Answer:
+    """A tab that has asked for an answer, and the model that writes it."""
+
+    def __init__(self):
+        target = browser.call("Target.createTarget", {}, url="about:blank")
+        self.session = browser.call("Target.attachToTarget", {}, flatten=True, **target)
+        browser.call("Network.enable", self.session)
+        browser.call("Page.navigate", self.session, url=site)
+        self.model = ends.enter_context(models.accept()[0])
+        self.model.settimeout(120)
+        url = until("the page's request", lambda: self.evaluate("sessionStorage.url"))
+        self.topic = httpx.URL(url).path.removesuffix("/records")
+
     def evaluate(self, expression):
-        return self.call("Runtime.evaluate", expression=expression).get("result", {}).get("value")
+        return browser.call("Runtime.evaluate", self.session, expression=expression).get("result", {}).get("value")
+
+    def write(self, *pieces):
+        self.model.sendall("".join(f"{piece!a}\n" for piece in pieces).encode())
+
+    def end(self):
+        self.model.shutdown(socket.SHUT_WR)
 
     def shows(self, answer, state):
-        shown = "`${answer.textContent}|${state.textContent}`"
+        shown = "`${answer.innerText}|${state.innerText}`"
         try:
             until("the page's text", lambda: self.evaluate(f"!window.isOld && {shown}") == f"{answer}|{state}")
         except TimeoutError:
@@ -87,9 +125,11 @@ class Browser:
     def reload(self):
         self.evaluate("window.isOld = true; location.reload()")
 
-    def close(self):
-        self.process.stdin.close()  # it ends with its pipe, and then no longer writes to its profile
-        self.process.wait(60)
+    def press_stop(self):
+        self.evaluate("document.querySelector('button').click()")
+
+    def await_cancellation(self):
+        assert self.model.recv(1) == b""
 
 
 def answer_as_a_proxy_without_its_server():
@@ -115,9 +155,72 @@ def answer_as_a_proxy_without_its_server():
         until("a reconnection", lambda: proxy.handle_request() or "text/event-stream" in asked)
 
 
-def write_words(count):
-    backend.stdin.write(b"\n" * count)
-    backend.stdin.flush()
+def start_backend():
+    uvicorn = [sys.executable, "-m", "uvicorn", "backend:app", f"--port={ports['8000']}", "--log-level=warning"]
+    process = start(*uvicorn, stderr=backend_log)
+    until("the backend", lambda: httpx.get(site).is_success)
+    return process
+
+
+def check_empty():
+    answer = Answer()
+    answer.end()
+    answer.shows("", "done")
+
+
+def check_split_characters():
+    answer = Answer()
+    answer.write(b"caf\xc3", "", b"\xa9 \xf0\x9f", b"", b"\x98\x80", " a\ud83d", "\ude00b\n", "  42", b"!")
+    answer.end()
+    answer.shows("café 😀 a😀b\n  42!", "done")
+
+
+def check_stop():
+    early = Answer()
+    early.press_stop()
+    early.shows("", "done")
+
+    late = Answer()
+    late.write("one ")
+    late.shows("one ", "writing")
+    late.press_stop()
+    late.shows("one ", "done")
+    late.write("two ")
+    late.await_cancellation()
+    late.reload()
+    late.shows("one ", "done")
+    early.await_cancellation()  # although its model has never made a piece
+
+
+def check_crashes(server):
+    answer = Answer()
+    answer.write("Each ", "of ")
+    answer.shows("Each of ", "writing")
+
+    answer.reload()
+    answer.write("these ")
+    answer.shows("Each of these ", "writing")
+
+    # The EventSource reconnects by itself, with the same ticket.
+    server.kill(), server.wait()
+    answer.write("words ")
+    server = start(*serve)
+    answer.shows("Each of these words ", "writing")
+
+    # After an error status, the page opens a new one.
+    server.kill(), server.wait()
+    answer.write("arrives ", "once. ")
+    answer.end()
+    answer_as_a_proxy_without_its_server()
+    start(*serve)
+    answer.shows("Each of these words arrives once. ", "done")
+    assert "&cursor=" in browser.streams[-1], browser.streams
+
+    assert admin.get(answer.topic).json()["expireAfterMs"] == 3_600_000
+    admin.patch(answer.topic, json={"expireAfterMs": 1000}).raise_for_status()
+    until("the expiry", lambda: admin.get(answer.topic).status_code == 404)
+    answer.reload()
+    answer.shows("", "gone")
 
 
 chromium = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None)
@@ -135,47 +238,50 @@ site = f"http://127.0.0.1:{ports['8000']}"
 
 with ExitStack() as ends:
     os.chdir(ends.enter_context(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))
-    Path("backend.py").write_text(blocks["python"].replace("time.sleep(1)", "input()"))
+    models = ends.enter_context(socket.create_server(("127.0.0.1", 0)))
+    models.settimeout(120)
+    backend_log = ends.enter_context(open("backend.log", "a"))
+    ends.callback(lambda: sys.stderr.write(Path("backend.log").read_text()))
+    Path("backend.py").write_text(blocks["python"] + REMOTE_MODEL % models.getsockname()[1])
     Path("index.html").write_text(blocks["html"])
     subprocess.run(create_token, shell=True, check=True, stderr=subprocess.DEVNULL)
     token = subprocess.check_output([oncelog, "token", "create", "--scope=admin"], stderr=subprocess.DEVNULL, text=True)
     bearer = {"Authorization": f"Bearer {token.strip()}"}
     admin = httpx.Client(base_url=f"http://127.0.0.1:{ports['8080']}", headers=bearer)
     server = start(*serve)
-    uvicorn = [sys.executable, "-m", "uvicorn", "backend:app", f"--port={ports['8000']}", "--log-level=warning"]
-    backend = start(*uvicorn, stdin=subprocess.PIPE)
-    until("the servers", lambda: admin.get("/readyz").is_success and httpx.get(site).is_success)
-
-    # The page connects before there is a topic.
+    until("the server", lambda: admin.get("/readyz").is_success)
+    backend = start_backend()
     browser = Browser(chromium)
-    browser.call("Page.navigate", url=site)
-    [first] = until("an EventSource", lambda: browser.evaluate("true") and browser.streams)
-    topic = httpx.URL(first).path.removesuffix("/records")
-    assert admin.get(topic).status_code == 404
-    write_words(2)
-    browser.shows("Each of ", "writing")
 
-    browser.reload()
-    write_words(1)
-    browser.shows("Each of these ", "writing")
+    # The answers that take long wait in tabs of their own, while the others are checked.
+    abandoned = Answer()
+    abandoned.write("Half ")
+    abandoned.shows("Half ", "writing")
+    backend.kill(), backend.wait()
+    start_backend()
+    slow, slow_since = Answer(), time.monotonic()
+    slow.evaluate("states = []; new MutationObserver(() => states.push(state.innerText)).observe(state, {childList: 1})")
+    as_written = Answer()
+    as_written.write(None)
+    as_written.end()
 
-    # The EventSource reconnects by itself, with the same ticket.
-    server.kill(), server.wait()
-    write_words(1)
-    server = start(*serve)
-    browser.shows("Each of these words ", "writing")
+    check_empty()
+    check_split_characters()
+    check_stop()
+    as_written.shows("Each of these words arrives once. ", "done")
 
-    # After an error status, the page opens a new one.
-    server.kill(), server.wait()
-    write_words(2)
-    answer_as_a_proxy_without_its_server()
-    server = start(*serve)
-    browser.shows("Each of these words arrives once. ", "done")
-    assert "&cursor=" in browser.streams[-1], browser.streams
+    abandoned.shows("Half ", "interrupted")
+    admin.post(f"{abandoned.topic}/records", content="more", headers={"Content-Type": "text/plain"}).raise_for_status()
+    abandoned.shows("Half more", "writing")
+    admin.delete(abandoned.topic).raise_for_status()
+    abandoned.shows("Half more", "gone")
 
-    assert admin.get(topic).json()["expireAfterMs"] == 3_600_000
-    admin.patch(topic, json={"expireAfterMs": 1000}).raise_for_status()
-    until("the expiry", lambda: admin.get(topic).status_code == 404)
-    browser.reload()
-    browser.shows("", "gone")
+    time.sleep(max(0, slow_since + 17 - time.monotonic()))  # longer than the page waits for a heartbeat
+    slow.write("At last")
+    slow.end()
+    slow.shows("At last", "done")
+    assert slow.evaluate("states.join()") == "done"
+    assert Path("backend.log").read_text() == ""
+
+    check_crashes(server)
 print("docs/streams.md: the example works")
