@@ -140,9 +140,9 @@ type ServerStatus struct {
 type Finding struct {
 	// How serious it is; over if there is nothing left to do.
 	Level string `json:"level" validate:"required" enums:"trouble,attention,over" example:"attention"`
-	// A problem code, or disk-low, store-sparse, commits-slow, producers-many, strangers, consumer-stuck,
+	// A problem code, or disk-low, store-sparse, commits-slow, producers-many, strangers, append-by-get, consumer-stuck,
 	// dead-letters, hook-refused, hook-id-reused, hook-outage,
-	// push-blocked, push-trimmed, secret-key, bucket-outage or bucket-base.
+	// push-blocked, push-trimmed, secret-key, bucket-outage, bucket-base, writer-silent or took-over.
 	Code string `json:"code" validate:"required" example:"out-of-order-sequence"`
 	// The problem in one sentence.
 	Sentence string `json:"sentence" validate:"required" example:"Producer 7 left a gap in orders/0: sequences 3 to 4 are missing."`

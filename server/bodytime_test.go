@@ -127,7 +127,7 @@ func TestUnreadBody(t *testing.T) {
 		"an unknown path":   {"POST /nowhere", http.StatusNotFound},
 		"a refused coding":  {"POST /topics\r\nContent-Encoding: br", http.StatusUnsupportedMediaType},
 		"a waiting client":  {"POST /nowhere\r\nExpect: 100-continue", http.StatusNotFound},
-		"a removal of data": {"DELETE /topics/t", http.StatusNoContent},
+		"a removal of data": {"DELETE /topics/t", http.StatusServiceUnavailable}, // its body might have said dryRun
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -140,7 +140,7 @@ func TestUnreadBody(t *testing.T) {
 				if w := send(s, http.MethodPut, "/topics/t", "{}"); w.Code != http.StatusCreated {
 					t.Fatal(w.Body)
 				}
-				if c.answered == http.StatusServiceUnavailable {
+				if name == "a refused append" {
 					s.Drain()
 				}
 				conn := piped(t, s)

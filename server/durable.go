@@ -18,7 +18,7 @@ func (s *Server) durableTable() []route {
 	})
 	const path = " " + durable.Root + "*"
 	// The front checks the scope of each method against the name of the stream's topic.
-	write := rule{Scopes: access.Produce, About: request.Anything, Query: true}
+	write := rule{Scopes: access.Produce, About: request.Anything, Query: true, Body: true}
 	read := rule{Scopes: access.Produce | access.Consume, About: request.Anything, Query: true, Stream: true}
 	serve := with(s, front.Serve)
 	return []route{{"PUT" + path, write, serve}, {"POST" + path, write, serve}, {"DELETE" + path, write, serve}, {"GET" + path, read, serve}}

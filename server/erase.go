@@ -94,9 +94,6 @@ func topicOfCursor(ctx context.Context, st store.Engine, p store.Partition, curs
 // @Failure	default	{object}	openapi.Problem	"malformed-request, unsupported, not-ready, draining, commit-timeout, storage-full, storage-failed, records-damaged"
 // @Router			/tidy [post]
 func (s *Server) tidyStore(x *request.Exchange, r *http.Request, _ store.Engine, tidier store.Tidier) error {
-	if err := s.noInput(x, r); err != nil {
-		return err
-	}
 	until, done := s.untilDrain(r.Context())
 	defer done()
 	err := tidier.Tidy(until)

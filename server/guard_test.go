@@ -589,8 +589,8 @@ func TestRevokedWhileItIsDecoded(t *testing.T) {
 	t.Parallel()
 	for _, revoked := range []bool{true, false} {
 		l := newLockedEnv(t)
-		l.server.WhileDecoding(struct{}{}, func() { l.change(t, "slow", "produce", revoked) })
-		l.json("PUT", "/producers/name", "{}", l.token(t, "slow", "produce")).afterChange(revoked)
+		l.server.WhileDecoding(openapi.PutTopicRequest{}, func() { l.change(t, "slow", "admin", revoked) })
+		l.json("PUT", "/topics/t", "{}", l.token(t, "slow", "admin")).afterChange(revoked)
 	}
 }
 

@@ -57,9 +57,6 @@ func (s *Server) describePartition(x *request.Exchange, r *http.Request, st stor
 // @Success		200			{object}	openapi.Partition	"The partition after the change"
 // @Router			/topics/{topic}/partitions/{partition}/roll [post]
 func (s *Server) rollPartition(x *request.Exchange, r *http.Request, st store.Engine, rolls store.Rolls) error {
-	if err := s.noInput(x, r); err != nil {
-		return err
-	}
 	info, err := rolls.Roll(r.Context(), x.Partition)
 	if err != nil {
 		return err

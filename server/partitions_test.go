@@ -28,7 +28,7 @@ func TestPartition(t *testing.T) {
 	if again := as[openapi.Partition](e.json("POST", p+"/roll", "{}").is(200)); len(again.Segments) != 2 {
 		t.Errorf("an empty segment was rolled: %+v", again)
 	}
-	e.do("POST", p+"/roll", "{}", "Content-Type: text/plain").problem("unsupported-media-type")
+	e.do("POST", p+"/roll", `{"x":1}`, "Content-Type: text/plain").problem("unsupported-media-type")
 	e.do("POST", "/topics/u/partitions/0/roll", "").problem("unknown-topic")
 }
 

@@ -23,9 +23,6 @@ import (
 // @Failure	default	{object}	openapi.Problem	"producers-exhausted"
 // @Router			/producers [post]
 func (s *Server) allocateProducer(x *request.Exchange, r *http.Request, st store.Engine) error {
-	if err := s.noInput(x, r); err != nil {
-		return err
-	}
 	if err := x.Meter.Producer(); err != nil {
 		return err
 	}
@@ -176,13 +173,6 @@ func mayLookAt(ctx context.Context, caller *access.Caller, st store.Producers, i
 	return err
 }
 
-// noInput refuses query parameters, and bodies other than an empty object, for operations that
-// would ignore them.
-func (s *Server) noInput(x *request.Exchange, r *http.Request) error {
-	_, err := s.decode(x, r, &struct{}{}, bodyRules{optional: true})
-	return err
-}
-
 func producerBodies(st store.Engine, states []store.ProducerState) []openapi.PartitionProducer {
 	return convert(states, func(p *store.ProducerState) openapi.PartitionProducer { return producerBody(st, p) })
 }
@@ -238,9 +228,6 @@ func heldBodies(held []store.HeldBatch) []openapi.HeldBatch {
 // @Failure	default	{object}	openapi.Problem	"invalid-argument, producers-exhausted"
 // @Router			/producers/{producer} [put]
 func (s *Server) claimProducer(x *request.Exchange, r *http.Request, st store.Engine, names store.Names) error {
-	if err := s.noInput(x, r); err != nil {
-		return err
-	}
 	name, err := nameParam(r)
 	if err != nil {
 		return err

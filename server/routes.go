@@ -49,6 +49,9 @@ func (s *Server) register(r chi.Router, e route) error {
 		return fmt.Errorf("route %s has no access rule", e.pattern)
 	}
 	s.rules[e.pattern] = e.rule
+	if !e.rule.Body && !strings.HasPrefix(e.pattern, http.MethodGet) {
+		e.handler = withoutBody(e.handler)
+	}
 	h := s.guard(e.rule, e.handler)
 	switch e.pattern {
 	case "GET /topics/{topic}/records":
@@ -141,7 +144,7 @@ func (s *Server) table() []route {
 	describe := rule{Scopes: either, About: request.PathTopic} // producers need to read these too
 	admin := rule{Scopes: access.Admin, About: request.PathTopic}
 	follow := rule{Scopes: access.Consume, About: request.PathTopic, Stream: true}
-	webhook := rule{Scopes: access.Produce, About: request.PathTopic, Basic: true, Query: true}
+	webhook := rule{Scopes: access.Produce, About: request.PathTopic, Basic: true, Query: true, Body: true}
 	return slices.Concat([]route{
 		{"POST /producers", rule{Scopes: access.Produce, About: request.Anything}, s.api(s.allocateProducer)},
 		{"GET /producers", rule{Scopes: access.Consume, About: request.QueryTopic, Query: true}, with(s, s.listProducers)},
@@ -152,10 +155,10 @@ func (s *Server) table() []route {
 		{"DELETE /producers/{producer}", rule{Scopes: access.Produce, About: request.Anything}, with(s, s.deleteProducer)},
 
 		{"GET /topics", rule{About: request.Anything, Query: true}, with(s, s.listTopics)}, // leaves out what the caller may not see
-		{"POST /topics", rule{Scopes: access.Admin, About: request.Anything}, with(s, s.createTopic)},
+		{"POST /topics", rule{Scopes: access.Admin, About: request.Anything, Body: true}, with(s, s.createTopic)},
 		{"GET" + topic, describe, s.api(s.describeTopic)},
-		{"PUT" + topic, admin, with(s, s.putTopic)},
-		{"PATCH" + topic, admin, with(s, s.updateTopic)},
+		{"PUT" + topic, admin.WithBody(), with(s, s.putTopic)},
+		{"PATCH" + topic, admin.WithBody(), with(s, s.updateTopic)},
 		{"DELETE" + topic, admin, with(s, s.deleteTopic)},
 		{"POST" + topic + "/close", admin, with(s, s.closeTopic)},
 
@@ -164,11 +167,11 @@ func (s *Server) table() []route {
 		{"GET" + topic + "/keys/{key}", produce, with(s, s.describeKey)},
 		{"GET" + topic + "/partitions", describe.WithQuery(), with(s, s.listPartitions)},
 		{"GET" + partition, describe, with(s, s.describePartition)},
-		{"POST" + partition + "/batches", produce.WithQuery(), s.api(s.appendBatch)},
+		{"POST" + partition + "/batches", produce.WithQuery().WithBody(), s.api(s.appendBatch)},
 		{"GET" + partition + "/batches", consume.WithQuery(), with(s, s.listBatches)},
 		{"GET" + partition + "/records", follow.WithQuery(), s.api(s.readRecords)},
 		{"DELETE" + partition + "/records", admin.WithQuery(), with(s, s.trimRecords)},
-		{"POST" + partition + "/erase", admin, with(s, s.eraseRecords)},
+		{"POST" + partition + "/erase", admin.WithBody(), with(s, s.eraseRecords)},
 		{"POST" + partition + "/roll", admin, with(s, s.rollPartition)},
 		{"GET" + partition + "/producers", consume.WithQuery(), with(s, s.listPartitionProducers)},
 		// The handler checks that the producer is the caller's own, or that the caller has
@@ -181,12 +184,12 @@ func (s *Server) table() []route {
 		{"GET" + topic + "/consumers", consume.WithQuery(), with(s, s.listConsumers)},
 		{"GET" + consumer, consume, with(s, s.describeConsumer)},
 		{"DELETE" + consumer, consume, with(s, s.deleteConsumer)},
-		{"POST" + consumer + "/claim", follow, with(s, s.claimPartitions)},
-		{"PUT" + consumer + "/partitions/{partition}", consume, with(s, s.commitPosition)},
+		{"POST" + consumer + "/claim", follow.WithBody(), with(s, s.claimPartitions)},
+		{"PUT" + consumer + "/partitions/{partition}", consume.WithBody(), with(s, s.commitPosition)},
 
-		{"POST /transactions", rule{Scopes: either, About: request.Anything}, s.api(s.transact)},
+		{"POST /transactions", rule{Scopes: either, About: request.Anything, Body: true}, s.api(s.transact)},
 
-		{"POST /snapshots", rule{Scopes: access.Admin, About: request.Anything}, with(s, s.takeSnapshots)},
+		{"POST /snapshots", rule{Scopes: access.Admin, About: request.Anything, Body: true}, with(s, s.takeSnapshots)},
 		{"GET /snapshots", rule{Scopes: access.Consume, About: request.QueryTopic, Query: true}, with(s, s.listSnapshots)},
 		{"GET" + snapshot, consume.WithQuery(), with(s, s.describeSnapshot)},
 		{"DELETE" + snapshot, admin, with(s, s.deleteSnapshot)},
@@ -204,22 +207,22 @@ func (s *Server) webhookTable() []route {
 	admin := rule{Scopes: access.Admin, About: request.PathTopic}
 	return []route{
 		// The handler checks the sender's signature.
-		{"POST /hooks/{topic}", rule{Open: true}, s.hook(s.receiveWebhook)},
+		{"POST /hooks/{topic}", rule{Open: true, Body: true}, s.hook(s.receiveWebhook)},
 		{"GET /hooks/{topic}", rule{Open: true}, s.hook(s.testWebhook)},
 
-		{"PUT" + source, admin, with(s, s.putSource)},
+		{"PUT" + source, admin.WithBody(), with(s, s.putSource)},
 		{"GET" + source, admin, with(s, s.describeSource)},
 		{"DELETE" + source, admin, with(s, s.deleteSource)},
 		{"GET" + source + "/keys/{key}", rule{Scopes: access.Consume, About: request.PathTopic}, with(s, s.describeEvent)},
 
-		{"PUT" + push, admin, with(s, s.putPush)},
-		{"PATCH" + push, admin, with(s, s.pausePush)},
+		{"PUT" + push, admin.WithBody(), with(s, s.putPush)},
+		{"PATCH" + push, admin.WithBody(), with(s, s.pausePush)},
 		{"GET" + push, admin, with(s, s.describePush)},
 		{"DELETE" + push, admin, with(s, s.deletePush)},
-		{"POST" + push + "/resend", admin, with(s, s.resendRecord)},
+		{"POST" + push + "/resend", admin.WithBody(), with(s, s.resendRecord)},
 
 		{"GET" + letters, admin.WithQuery(), with(s, s.listDeadLetters)},
-		{"POST" + letters + "/dismiss", admin, with(s, s.dismissDeadLetters)},
+		{"POST" + letters + "/dismiss", admin.WithBody(), with(s, s.dismissDeadLetters)},
 		{"GET /topics/{topic}/story", rule{Scopes: access.Consume, About: request.PathTopic, Query: true}, with(s, s.tellStory)},
 	}
 }
@@ -230,7 +233,7 @@ func (s *Server) serviceTable() []route {
 	all := []route{
 		{"GET /backup", rule{Scopes: access.Admin, About: request.AllTopics}, with(s, s.backup)},
 		{"POST /tidy", rule{Scopes: access.Admin, About: request.AllTopics, Light: true}, with(s, s.tidyStore)},
-		{"POST /tickets", anybody, s.createTicket},
+		{"POST /tickets", anybody.WithBody(), s.createTicket},
 		{"GET /limits", anybody, s.api(s.limits)},
 		{"GET /version", anybody, s.version},
 		{"GET /livez", open, s.livez},

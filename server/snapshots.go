@@ -128,9 +128,6 @@ func (s *Server) deleteSnapshot(x *request.Exchange, r *http.Request, _ store.En
 // @Failure	default	{object}	openapi.Problem	"unknown-snapshot, records-damaged"
 // @Router			/snapshots/{topic}/{partition}/{offset}/verify [post]
 func (s *Server) verifySnapshot(x *request.Exchange, r *http.Request, _ store.Engine, snapshots store.Snapshots) error {
-	if err := s.noInput(x, r); err != nil {
-		return err
-	}
 	diff, err := snapshots.VerifySnapshot(r.Context(), x.Partition, x.Number)
 	if err != nil {
 		return err

@@ -24,10 +24,7 @@ func commonCodes(method, path string, op *openapi3.Operation) []string {
 	}
 	codes = append(codes, "unauthenticated", "rate-limited")
 	if method != http.MethodGet {
-		codes = append(codes, "cross-origin")
-	}
-	if method != http.MethodGet && method != http.MethodDelete { // the others read a body
-		codes = append(codes, "too-large", "unsupported-media-type")
+		codes = append(codes, "cross-origin", "too-large", "unsupported-media-type") // it reads the body, if only to refuse it
 	}
 	if slices.Contains(op.Tags, serviceTag) {
 		return codes
