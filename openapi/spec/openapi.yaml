@@ -777,6 +777,10 @@ paths:
               $ref: '#/components/headers/RequestId'
         "404":
           $ref: '#/components/responses/UnknownProducerId'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/UnsupportedMediaType'
         "422":
           $ref: '#/components/responses/InvalidArgument'
         "429":
@@ -1519,6 +1523,10 @@ paths:
           headers:
             X-Request-Id:
               $ref: '#/components/headers/RequestId'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/UnsupportedMediaType'
         "429":
           $ref: '#/components/responses/RateLimited'
         "431":
@@ -2320,6 +2328,10 @@ paths:
           $ref: '#/components/responses/TopicDeleting'
         "412":
           $ref: '#/components/responses/VersionMismatch'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/UnsupportedMediaType'
         "429":
           $ref: '#/components/responses/RateLimited'
         "431":
@@ -3099,6 +3111,10 @@ paths:
               $ref: '#/components/headers/RequestId'
         "409":
           $ref: '#/components/responses/ConsumerPushed'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/UnsupportedMediaType'
         "429":
           $ref: '#/components/responses/RateLimited'
         "431":
@@ -3897,6 +3913,10 @@ paths:
           headers:
             X-Request-Id:
               $ref: '#/components/headers/RequestId'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/UnsupportedMediaType'
         "429":
           $ref: '#/components/responses/RateLimited'
         "431":
@@ -5769,6 +5789,10 @@ paths:
           headers:
             X-Request-Id:
               $ref: '#/components/headers/RequestId'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/UnsupportedMediaType'
         "422":
           $ref: '#/components/responses/InvalidArgument'
         "429":
@@ -6028,6 +6052,10 @@ paths:
           headers:
             X-Request-Id:
               $ref: '#/components/headers/RequestId'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/UnsupportedMediaType'
         "416":
           $ref: '#/components/responses/OffsetOutOfRange'
         "429":
@@ -6995,6 +7023,10 @@ paths:
           headers:
             X-Request-Id:
               $ref: '#/components/headers/RequestId'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/UnsupportedMediaType'
         "429":
           $ref: '#/components/responses/RateLimited'
         "431":
