@@ -127,7 +127,7 @@ function gate() {
 }
 
 function navigate() {
-  const [name = "", ...parts] = location.hash.replace(/^#\/?/, "").split("/").filter((p) => p !== "").map(decode);
+  const [name = "", ...parts] = location.hash.replace(/^#\/?|\?.*/g, "").split("/").filter((p) => p !== "").map(decode);
   const known = location.pathname === `${root}/` && Object.hasOwn(views, name);
   current?.close?.();
   current = refused(state) ? gate() : known ? views[name](...parts) : nowhere();
