@@ -163,8 +163,7 @@ func (w *worker) blocked() (openapi.Finding, bool) {
 			Code: status.CodePushBlocked, Partition: &worst.Last.Partition, Since: formatTime(worst.Since), Times: int64(worst.Times),
 			Sentence: fmt.Sprintf("The push %s has failed %d times to deliver offset %d of %s/%d: %s.",
 				consumer, worst.Times, worst.Offset, topic, worst.Last.Partition, worst.Last.Result()),
-			Advice: "It keeps trying, and the later records of the partition wait. Mend the target. If the record is at fault, " +
-				"skip it with oncelog consumers seek, or give the push a dead-letter topic.",
+			Advice: worst.Advice(),
 		}, true
 	}
 	stalled := &w.stalled
