@@ -152,6 +152,8 @@ type Finding struct {
 	Topic string `json:"topic,omitzero" example:"orders"`
 	// The partition.
 	Partition *int `json:"partition,omitzero" maximum:"1023" example:"0"`
+	// The offset of the record that holds a consumer up.
+	Offset *int64 `json:"offset,omitzero" example:"23"`
 	// The producer.
 	PID *int64 `json:"pid,omitzero" example:"7"`
 	// The name of the producer, if it has one.
