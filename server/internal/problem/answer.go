@@ -32,7 +32,7 @@ func Answer(err error, h http.Header) *openapi.Problem {
 	body := fromTable(store.CodeInternal, "")
 	if p, ok := errors.AsType[*Error](err); ok {
 		body = fromTable(p.Code, p.Detail)
-		body.Errors = p.Errors
+		body.Errors, body.Outcome = p.Errors, cmp.Or(p.Outcome, body.Outcome)
 		if p.Code == store.CodeTooLarge {
 			body.Limit, body.Actual = &p.Limit, &p.Actual
 		}

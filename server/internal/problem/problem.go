@@ -33,6 +33,8 @@ type Error struct {
 	Cursor        string    // where to continue after records-trimmed in a topic
 	Header        [2]string // name and value of a header field; "": none
 	Cause         error     // for the log
+	// Outcome replaces the outcome that the code usually has; "": it does not.
+	Outcome openapi.Outcome
 }
 
 // New returns an error with nothing but a code and a detail.
