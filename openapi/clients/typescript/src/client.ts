@@ -54,7 +54,7 @@ export class Client extends Admin {
     return this.#writer.append(encode(topic, value, options), options.idempotencyKey);
   }
 
-  /** Stores JSON values in one batch, without those whose idempotency keys the topic knows. */
+  /** Stores JSON values with one request, and leaves out those whose idempotency keys the topic knows. */
   async appendEach(topic: string, values: Iterable<unknown>, options: AppendEachOptions): Promise<EachAck> {
     return this.#writer.appendEach(topic, values, options);
   }

@@ -1,9 +1,12 @@
-// What a server can do. Older ones refuse the parameters that they do not know.
+// What a server can do. Older ones refuse or ignore the parameters that they do not know.
+import { OncelogError } from "./errors.js";
 import type { Schemas, Server } from "./server.js";
 
 export interface Limits {
   closesTopics: boolean;
   isStream(topic: string): boolean;
+  /** Throws "unsupported" unless the server has the capability that a feature needs. */
+  require(capability: string, feature: string): void;
   /** Returns the number of partitions with which an append creates a missing topic; 0 if it does not. */
   newPartitions(topic: string): number;
 }
@@ -11,9 +14,15 @@ export interface Limits {
 export async function askLimits(server: Server, deadline: number, signal?: AbortSignal): Promise<Limits> {
   const answer = await server.call<Partial<Schemas["Limits"]>>("GET", "/limits", { member: "maxBodyBytes", deadline, signal });
   const isStream = (topic: string) => (answer.streamPrefixes ?? []).some(({ prefix }) => topic.startsWith(prefix));
+  const capabilities = new Set<string>(answer.capabilities);
   return {
-    closesTopics: answer.capabilities?.some((name: string) => name === "streams") ?? false,
+    closesTopics: capabilities.has("streams"),
     isStream,
+    require(capability, feature) {
+      if (capabilities.has(capability)) return;
+      const detail = `the server does not support ${feature}: its /limits lacks the capability "${capability}"; upgrade it to oncelog 0.5 or newer`;
+      throw new OncelogError({ code: "unsupported", detail, outcome: "not-applied", retryable: false }, 501);
+    },
     newPartitions: (topic) => (isStream(topic) ? 1 : (answer.autoCreateTopics ?? 0)),
   };
 }

@@ -2,12 +2,13 @@
 import { hasCode, invalid } from "./errors.js";
 import { askLimits } from "./limits.js";
 import { decode, type StoredRecord } from "./record.js";
+import { type SearchOptions, searchQuery } from "./selection.js";
 import { path, pause, type Schemas, type Server } from "./server.js";
 
 /** The oldest record, the end, -N for the last N records of each partition, or a time. */
 export type Start = "earliest" | "latest" | number | Date;
 
-interface CommonOptions {
+interface CommonOptions extends SearchOptions {
   /** Wait for new records instead of stopping at the end, until the topic is closed. */
   follow?: boolean;
   /** Also return each value's bytes, in `raw`. */
@@ -62,8 +63,10 @@ interface Source {
 /** Returns one answer after the other. */
 async function* pages<P extends PartitionPage | TopicPage>(server: Server, source: Source, options: CommonOptions) {
   const { follow = false, raw, signal } = options;
-  const limits = follow ? await askLimits(server, Infinity, signal) : undefined;
-  const query = `${raw ? "&values=both" : ""}${limits?.closesTopics ? "&untilClosed=true" : ""}`;
+  const search = searchQuery(options);
+  const limits = follow || search ? await askLimits(server, follow ? Infinity : server.deadline(), signal) : undefined;
+  if (search) limits?.require("search", "where and contains");
+  const query = `${search}${raw ? "&values=both" : ""}${follow && limits?.closesTopics ? "&untilClosed=true" : ""}`;
 
   function read(place: string, waitMs: number): Promise<PartitionPage | TopicPage> {
     const limit = place.startsWith("from=") ? 1 : 1000; // so that there is a cursor from the first record on
@@ -77,7 +80,7 @@ async function* pages<P extends PartitionPage | TopicPage>(server: Server, sourc
   }
 
   let page = await begin(source.first).catch(async (error) => {
-    const mayCome = limits?.isStream(source.topic) && !source.first.startsWith("cursor=");
+    const mayCome = follow && limits?.isStream(source.topic) && !source.first.startsWith("cursor=");
     if (!hasCode(error, "unknown-topic") || !mayCome) throw error;
     await awaitTopic(server, source.topic, signal);
     return begin(source.first.replace(/=(?!\d+$).*/, "=earliest")); // all its records are newer than this reader
@@ -134,7 +137,7 @@ export async function* readPartition<T>(
  */
 export function readTopic<T>(server: Server, topic: string, options: ReadTopicOptions): TopicReader<T> {
   const { cursor, key, raw, signal } = options;
-  if (cursor && !/^[^~]+(~\d+\.\d+)*$/.test(cursor)) throw invalid("the cursor is not one that a reader has given");
+  if (cursor && !/^[^~]+(~\d+\.\d+)*$/.test(cursor)) throw invalid("the cursor is malformed; pass the `cursor` of an earlier reader unchanged");
   let [base = "", ...parts] = (cursor ?? "").split("~");
   const further = new Map(parts.map((part) => part.split(".").map(Number) as [number, number]));
 

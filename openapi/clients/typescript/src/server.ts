@@ -142,8 +142,9 @@ const warn = (error: OncelogError) => console.warn(`${error.message}; trying aga
 /** Returns the JSON of an answer. Throws an error if it is a problem, or not from an oncelog server. */
 function read<T>({ ok, status, type, url, headers }: Response, text: string, member: string | null): T {
   if (member === null && status === 204) return undefined as T;
+  const [address] = url.split("?"); // the query may have a text that was searched for
   if (type === "opaqueredirect" || (status >= 300 && status < 400)) {
-    const detail = `${url} answered with a redirect, which is not followed; give the client the server's final address`;
+    const detail = `${address} answered with a redirect, which is not followed; give the client the server's final address`;
     throw new OncelogError({ code: "foreign-answer", detail, outcome: "unknown", retryable: false }, status);
   }
   let body: unknown;
@@ -155,7 +156,7 @@ function read<T>({ ok, status, type, url, headers }: Response, text: string, mem
     if (ok && member !== null && member in body) return (cursor ? { ...body, cursor } : body) as T;
     if (!ok && "outcome" in body) throw new OncelogError(body as Problem, status, body as Problem);
   }
-  const detail = `${url} answered ${status}, not as an oncelog server does`;
+  const detail = `${address} answered ${status}, but not in oncelog's format; check the URL, and any proxy in front of the server`;
   const retryable = ok || status >= 500 || [408, 425, 429].includes(status);
   throw new OncelogError({ code: "foreign-answer", detail, outcome: "unknown", retryable }, status);
 }

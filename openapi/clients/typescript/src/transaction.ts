@@ -1,6 +1,7 @@
 // Writes that an idempotency key makes safe to retry: single records, lists and transactions.
 import { invalid } from "./errors.js";
 import { randomName, stringify } from "./json.js";
+import { askLimits } from "./limits.js";
 import { type Ack, byteString, encode, type Outgoing, partitionOf, route, type SendOptions } from "./record.js";
 import { path, type Schemas, type Server } from "./server.js";
 import type { Topics } from "./topics.js";
@@ -15,7 +16,11 @@ export interface AppendEachOptions {
   idempotencyKeyFrom: string;
   /** The record key of all values. */
   key?: string;
+  /** A JSON pointer to each value's own record key, such as "/customer". Each value goes to the partition of its key. */
+  keyFrom?: string;
   partition?: number;
+  /** What happens if a value has no idempotency key: the whole call is refused (the default), or the value is stored. */
+  missingKey?: "refuse" | "store";
 }
 
 /** What has become of a list of values with an idempotency key in each. */
@@ -27,6 +32,8 @@ export interface EachAck {
   count: number;
   /** How many were left out, because their idempotency keys were known. */
   duplicates: number;
+  /** Only with `missingKey: "store"`: how many had no idempotency key. `count` and `duplicates` include them. */
+  withoutKey?: number;
 }
 
 /** Collects records that are stored together or not at all. */
@@ -63,6 +70,8 @@ interface TransactOptions {
 export class Writer {
   readonly #server: Server;
   readonly #topics: Topics;
+  /** The server has said that it knows the parameter keyFrom. */
+  #takesKeyFrom = false;
 
   constructor(server: Server, topics: Topics) {
     this.#server = server;
@@ -87,10 +96,17 @@ export class Writer {
     const query = new URLSearchParams({ idempotencyKeyFrom: `each:${options.idempotencyKeyFrom.replace(/^each:/, "")}` });
     if (options.key !== undefined) query.set("key", options.key);
     if (options.partition !== undefined) query.set("partition", String(options.partition));
+    if (options.missingKey !== undefined) query.set("missingKey", options.missingKey);
     const request = { member: "duplicates", deadline: this.#server.deadline(), body: `[${[...values].map(stringify).join()}]` };
+    if (options.keyFrom !== undefined) {
+      query.set("keyFrom", options.keyFrom.replace(/^\//, "body:/"));
+      // An older server would ignore the parameter, and store the records without their record keys.
+      if (!this.#takesKeyFrom) (await askLimits(this.#server, request.deadline)).require("key-from", "keyFrom");
+      this.#takesKeyFrom = true;
+    }
     const url = `${path("topics", topic, "records")}?${query}`;
-    const { partition, offset, count, duplicates } = await this.#server.call<EachAck>("POST", url, request);
-    return { partition, offset, count, duplicates };
+    const { partition, offset, count, duplicates, withoutKey } = await this.#server.call<EachAck>("POST", url, request);
+    return { partition, offset, count, duplicates, ...(withoutKey === undefined ? {} : { withoutKey }) };
   }
 
   /**

@@ -17,6 +17,7 @@ from ._client import Client
 from ._producer import Outcome, Place, log_failure
 from ._reader import Page, Pages, Start, TopicPosition
 from ._record import Ack, Record
+from ._selection import Selection, Where
 from ._server import Error, logger
 from ._threads import Pool, settle, start_thread
 from ._transaction import Transaction
@@ -161,11 +162,13 @@ class AsyncClient:
         partition: int | None = None,
         offset: int | str = "earliest",
         *,
+        where: Where | None = None,
+        contains: str | None = None,
         follow: bool = False,
         raw: bool = False,
     ) -> AsyncIterator[Record]:
         """See `Client.read`."""
-        pages = self._client._pages(topic, partition, offset, follow, raw)
+        pages = self._client._pages(topic, partition, offset, Selection(None, where, contains), follow, raw)
         while not pages.done:
             for record in pages.accept(await _fetch(pages)):
                 yield record
@@ -177,11 +180,14 @@ class AsyncClient:
         start: Start = "earliest",
         cursor: str | None = None,
         key: str | None = None,
+        where: Where | None = None,
+        contains: str | None = None,
         follow: bool = False,
         raw: bool = False,
     ) -> AsyncTopicReader:
         """See `Client.read_topic`."""
-        return AsyncTopicReader(lambda: self._client._server, topic, start, cursor, key, follow, raw)
+        selection = Selection(key, where, contains)
+        return AsyncTopicReader(lambda: self._client._server, topic, start, cursor, selection, follow, raw)
 
     async def work(self, topic: str, consumer: str, handler: Callable[[Record], object], **options: Any) -> None:
         """Like `Client.work`. Cancelling it cancels the handler, commits what is done and releases the partitions."""

@@ -8,13 +8,14 @@ from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager
 from datetime import datetime
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from ._admin import Admin
 from ._connect import Token, connect, read_token
 from ._producer import Place, Producer
 from ._reader import Pages, Start, TopicReader
 from ._record import Ack, EachAck, Headers, Record, encode
+from ._selection import Selection, Where
 from ._server import Error, Server, logger
 from ._topics import Topics
 from ._transaction import Transaction, Writer
@@ -142,13 +143,19 @@ class Client(Admin):
         *,
         idempotency_key_from: str,
         key: str | None = None,
+        key_from: str | None = None,
         partition: int | None = None,
+        missing_key: Literal["refuse", "store"] | None = None,
     ) -> EachAck:
-        """Stores JSON values in one batch, without those whose idempotency keys the topic knows.
+        """Stores JSON values with one request, and leaves out those whose idempotency keys the topic knows.
 
-        `idempotency_key_from` is a JSON pointer into each value, such as "/id", or "digest" for its bytes.
+        `idempotency_key_from` is a JSON pointer into each value, such as "/id", or "digest" for its bytes. If a value
+        has no idempotency key, the whole call is refused, unless `missing_key` is "store".
+
+        `key` is one record key for all values. `key_from` is a JSON pointer to each value's own record key, such as
+        "/customer"; each value then goes to the partition of its key.
         """
-        return self._parts.writer.append_each(topic, values, idempotency_key_from, key, partition)
+        return self._parts.writer.append_each(topic, values, idempotency_key_from, key, key_from, partition, missing_key)
 
     @contextmanager
     def transaction(self, idempotency_key: str | None = None) -> Iterator[Transaction]:
@@ -169,6 +176,8 @@ class Client(Admin):
         partition: int | None = None,
         offset: int | str = "earliest",
         *,
+        where: Where | None = None,
+        contains: str | None = None,
         follow: bool = False,
         raw: bool = False,
     ) -> Iterator[Record]:
@@ -176,14 +185,16 @@ class Client(Admin):
 
         `partition` is optional if the topic has only one. `offset` is where to start: a number, "earliest",
         "latest", or -N for the last N records. Raises `Error` with the code "position-lost" if the topic is created
-        again in the meantime, or a restore undoes records that were read.
+        again in the meantime, or a restore undoes records that were read. See `read_topic` for `where` and `contains`.
         """
-        pages = self._pages(topic, partition, offset, follow, raw)
+        pages = self._pages(topic, partition, offset, Selection(None, where, contains), follow, raw)
         while not pages.done:
             yield from pages.accept(pages.fetch())
 
-    def _pages(self, topic: str, partition: int | None, offset: int | str, follow: bool, raw: bool) -> Pages:
-        pages = Pages(lambda: self._server, topic, partition or 0, {"offset": offset}, follow, raw)
+    def _pages(
+        self, topic: str, partition: int | None, offset: int | str, selection: Selection, follow: bool, raw: bool
+    ) -> Pages:
+        pages = Pages(lambda: self._server, topic, partition or 0, {"offset": offset}, follow, raw, selection)
         pages.expects_one_partition = partition is None
         return pages
 
@@ -194,15 +205,22 @@ class Client(Admin):
         start: Start = "earliest",
         cursor: str | None = None,
         key: str | None = None,
+        where: Where | None = None,
+        contains: str | None = None,
         follow: bool = False,
         raw: bool = False,
     ) -> TopicReader:
         """Reads all partitions, each in order, up to the end. With `follow`, it goes on until the topic is closed.
 
         It begins at the `cursor` of an earlier reader, or else at `start`: "earliest", "latest", -N for the last N
-        records of each partition, or a datetime. With `key`, it returns only the records with that record key.
+        records of each partition, or a datetime.
+
+        It returns only the records that meet all given conditions. `key` is their record key. `where` maps places to
+        the text, or the list of texts, that they must have there, such as {"body:/type": "invoice.*"}. `contains` is a
+        text that must occur in their record key, value or headers, in any letter case.
         """
-        return TopicReader(lambda: self._server, topic, start, cursor, key, follow, raw)
+        selection = Selection(key, where, contains)
+        return TopicReader(lambda: self._server, topic, start, cursor, selection, follow, raw)
 
     def work(self, topic: str, consumer: str, handler: Callable[[Record], object], **options: Any) -> None:
         """Calls `handler` for each record that the consumer has not done yet.

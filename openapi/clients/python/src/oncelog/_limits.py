@@ -1,15 +1,15 @@
-"""What a server can do. Older ones refuse the parameters that they do not know."""
+"""What a server can do. Older ones refuse or ignore the parameters that they do not know."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ._server import Server, Stopped
+from ._server import Error, Server, Stopped
 
 
 @dataclass(frozen=True)
 class Limits:
-    closes_topics: bool
+    capabilities: frozenset[str]
     stream_prefixes: tuple[str, ...]
     auto_partitions: int
 
@@ -17,7 +17,17 @@ class Limits:
     def ask(server: Server, deadline: float, stop: Stopped | None) -> Limits:
         answer = server.call("GET", "/limits", "maxBodyBytes", deadline, stop)
         prefixes = tuple(stream["prefix"] for stream in answer.get("streamPrefixes") or ())
-        return Limits("streams" in answer.get("capabilities", ()), prefixes, answer.get("autoCreateTopics") or 0)
+        return Limits(frozenset(answer.get("capabilities", ())), prefixes, answer.get("autoCreateTopics") or 0)
+
+    @property
+    def closes_topics(self) -> bool:
+        return "streams" in self.capabilities
+
+    def require(self, capability: str, feature: str) -> None:
+        """Raises "unsupported" unless the server has the capability that a feature needs."""
+        if capability not in self.capabilities:
+            detail = f'the server does not support {feature}: its /limits lacks the capability "{capability}"'
+            raise Error("unsupported", f"{detail}; upgrade it to oncelog 0.5 or newer", "not-applied", status=501)
 
     def is_stream(self, topic: str) -> bool:
         return topic.startswith(self.stream_prefixes)

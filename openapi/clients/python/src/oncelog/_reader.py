@@ -17,6 +17,7 @@ from urllib.parse import urlencode
 
 from ._limits import Limits
 from ._record import Record, decode
+from ._selection import Selection
 from ._server import Error, Server, Stopped, invalid, path, pause
 
 Start = str | int | datetime
@@ -51,12 +52,12 @@ class Pages:
         place: dict[str, Any],
         follow: bool,
         raw: bool,
-        key: str | None = None,
+        selection: Selection,
     ) -> None:
         self._server, self._partition, self._follow, self._raw = server, partition, follow, raw
         self._topic, self._url = topic, records_path(topic, partition)
-        self._limits: Limits | None = None  # of a follower's server
-        self._query = {name: v for name, v in (("key", key), ("values", "both" if raw else None)) if v is not None}
+        self._limits: Limits | None = None  # asked for only if the read follows or searches
+        self._query = selection.query() | ({"values": "both"} if raw else {})
         self._wait = 0  # at first, or "latest" would mean another place if the answer is lost after a long wait
         self.place = place
         self.done = False
@@ -64,13 +65,16 @@ class Pages:
 
     def fetch(self, stop: Stopped | None = None) -> Page:
         server = self._server()
-        if self._follow and not self._limits:
-            self._limits = Limits.ask(server, math.inf, stop)
+        searches = "where" in self._query or "contains" in self._query
+        if not self._limits and (self._follow or searches):
+            self._limits = Limits.ask(server, math.inf if self._follow else server.deadline(), stop)
+        if self._limits and searches:
+            self._limits.require("search", "where and contains")
         try:
             return self._read(server, stop)
         except Error as error:
             may_come = self._limits and self._limits.is_stream(self._topic) and "cursor" not in self.place
-            if error.code != "unknown-topic" or not may_come:
+            if error.code != "unknown-topic" or not (self._follow and may_come):
                 raise
         self._await_topic(server, stop)
         return self._read(server, stop)
@@ -103,9 +107,9 @@ class Pages:
             self._check_partitions(server, stop)
         limit = 1 if "from" in self.place else _PAGE  # so that there is a cursor from the first record on
         query = {**self.place, **self._query, "limit": limit, "waitMs": self._wait}
-        if self._limits and self._limits.closes_topics:
+        if self._follow and self._limits and self._limits.closes_topics:
             query["untilClosed"] = "true"
-        url = f"{self._url}?{urlencode(query)}"
+        url = f"{self._url}?{urlencode(query, doseq=True)}"
         deadline = math.inf if self._follow else server.deadline()
         answer = server.call("GET", url, "records", deadline, stop, timeout=server.timeout(self._wait / 1000))
         at_end = answer["endOfTopic"] if self._partition is None else answer["nextOffset"] >= answer["highWatermark"]
@@ -135,18 +139,18 @@ class TopicPosition:
         topic: str,
         start: Start,
         cursor: str | None,
-        key: str | None,
+        selection: Selection,
         follow: bool,
         raw: bool,
     ) -> None:
         if cursor and not re.fullmatch(r"[^~]+(~[0-9]+\.[0-9]+)*", cursor):
-            raise invalid("the cursor is not one that a reader has given")
+            raise invalid("the cursor is malformed; pass the `cursor` of an earlier reader unchanged")
         self._base, *further = (cursor or "").split("~")
         self._further = {int(p): int(offset) for p, offset in (part.split(".") for part in further)}
         self._ends: dict[int, int] = {}  # of the current page, by partition
         self._unread: deque[Record] = deque()
         place = {"cursor": self._base} if cursor else {"from": start_text(start)}
-        self._pages = Pages(server, topic, None, place, follow, raw, key)
+        self._pages = Pages(server, topic, None, place, follow, raw, selection)
 
     @property
     def cursor(self) -> str | None:

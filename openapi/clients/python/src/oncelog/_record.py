@@ -57,6 +57,7 @@ class EachAck:
     offset: int | None  #: of the first that was stored now; None if there is none
     count: int  #: how many were stored now
     duplicates: int  #: how many were left out, because their idempotency keys were known
+    without_key: int = 0  #: with missing_key="store": how many had no idempotency key; the counts above include them
 
 
 class Outgoing(NamedTuple):

@@ -173,5 +173,7 @@ class Server:
         if isinstance(body, dict) and not answer.is_success and "outcome" in body:
             raise Error(**{**body, **known})
         passing = answer.is_success or answer.is_server_error or answer.status_code in (408, 425, 429)
-        detail = f"{answer.url} answered {answer.status_code} {answer.reason_phrase}, not as an oncelog server does"
+        address = answer.url.copy_with(query=None)  # the query may have a text that was searched for
+        detail = f"{address} answered {answer.status_code} {answer.reason_phrase}, but not in oncelog's format"
+        detail += "; check the URL, and any proxy in front of the server"
         raise Error("foreign-answer", detail, "unknown", passing, **known)

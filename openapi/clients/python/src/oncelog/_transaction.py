@@ -9,6 +9,7 @@ from typing import Any
 from urllib.parse import urlencode
 from uuid import uuid4
 
+from ._limits import Limits
 from ._record import Ack, EachAck, Headers, Outgoing, encode, json_bytes, partition_of
 from ._server import Server, Stopped, invalid, path, sendable_key
 from ._topics import Topics
@@ -48,6 +49,7 @@ class Writer:
 
     def __init__(self, server: Server, topics: Topics) -> None:
         self._server, self._topics = server, topics
+        self._takes_key_from = False  # the server has said so
 
     def append(self, record: Outgoing, idempotency_key: str | None) -> Ack:
         key, partitions = _key(idempotency_key), self._topics.get(record.topic).partitions
@@ -57,15 +59,33 @@ class Writer:
         return Ack(answer["partition"], answer["baseOffset"], answer["duplicate"])
 
     def append_each(
-        self, topic: str, values: Iterable[Any], key_from: str, key: str | None, partition: int | None
+        self,
+        topic: str,
+        values: Iterable[Any],
+        idempotency_key_from: str,
+        key: str | None,
+        key_from: str | None,
+        partition: int | None,
+        missing_key: str | None,
     ) -> EachAck:
         if isinstance(values, (str, bytes, Mapping)):  # its characters or its keys would become the records
             raise invalid(f"the values must be a list, not {type(values).__name__}")
-        query = {"idempotencyKeyFrom": f"each:{key_from.removeprefix('each:')}", "key": key, "partition": partition}
+        if key_from is not None and not self._takes_key_from:
+            # An older server would ignore the parameter, and store the records without their record keys.
+            Limits.ask(self._server, self._server.deadline(), None).require("key-from", "key_from")
+            self._takes_key_from = True
+        query = {
+            "idempotencyKeyFrom": f"each:{idempotency_key_from.removeprefix('each:')}",
+            "key": key,
+            "keyFrom": f"body:{key_from}" if key_from and key_from.startswith("/") else key_from,
+            "partition": partition,
+            "missingKey": missing_key,
+        }
         given = urlencode({name: value for name, value in query.items() if value is not None})
         url = f"{path('topics', topic, 'records')}?{given}"
         answer = self._server.post(url, "duplicates", json_bytes(list(values)), self._server.deadline())
-        return EachAck(answer["partition"], answer["offset"], answer["count"], answer["duplicates"])
+        counts = answer["count"], answer["duplicates"], answer.get("withoutKey", 0)
+        return EachAck(answer["partition"], answer["offset"], *counts)
 
     def transact(
         self,

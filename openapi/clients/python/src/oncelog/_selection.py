@@ -1,0 +1,38 @@
+"""The conditions that select the records of a read."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple
+
+from ._server import invalid
+
+#: The texts that each place may have, or conditions of the form "PLACE=TEXT".
+Where = Mapping[str, str | Iterable[str]] | Iterable[str] | str
+
+
+class Selection(NamedTuple):
+    key: str | None = None
+    where: Where | None = None
+    contains: str | None = None
+
+    def query(self) -> dict[str, str | list[str]]:
+        """Returns the query parameters of the conditions that are given."""
+        conditions = [] if self.where is None else _conditions(self.where)
+        given = {"key": self.key, "where": conditions or None, "contains": self.contains}
+        return {name: value for name, value in given.items() if value is not None}
+
+
+def _conditions(where: Where) -> list[str]:
+    if not isinstance(where, Mapping):
+        return [where] if isinstance(where, str) else list(where)
+    conditions = []
+    for place, given in where.items():
+        texts = list(given) if isinstance(given, Iterable) and not isinstance(given, str) else [given]
+        # Without a text, the place would drop out of the query, and the read would return records of any kind.
+        if not texts or not all(isinstance(text, str) for text in texts):
+            raise invalid(f'where needs one or more strings for {place}; write a number or a boolean as "17" or "true"')
+        if "=" in place:
+            raise invalid(f'the place {place} in where must not contain "="')
+        conditions += [f"{place}={text}" for text in texts]
+    return conditions

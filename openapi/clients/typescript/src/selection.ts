@@ -1,0 +1,37 @@
+// The conditions that select the records of a read.
+import { invalid } from "./errors.js";
+
+/** The texts that each place may have, or conditions of the form "PLACE=TEXT". */
+export type Where = Record<string, string | readonly string[]> | readonly string[] | string;
+
+export interface SearchOptions {
+  /**
+   * Only records that have these texts in these places, such as `{ "body:/type": "invoice.*" }`. A place is `key`,
+   * `header:NAME` or `body:/JSON/POINTER`. The texts of a list are alternatives, and a `*` at the end matches any rest.
+   */
+  where?: Where;
+  /** Only records whose record key, value or headers contain this text, in any letter case. */
+  contains?: string;
+}
+
+/** Returns the query parameters of the conditions that are given, each with & in front. */
+export function searchQuery({ where = [], contains }: SearchOptions): string {
+  const query = new URLSearchParams(conditions(where).map((condition) => ["where", condition]));
+  if (contains !== undefined) query.set("contains", contains);
+  return String(query) && `&${query}`;
+}
+
+function conditions(where: Where): string[] {
+  if (typeof where === "string" || Array.isArray(where)) return [where].flat();
+  // Object.entries finds nothing in a Map, so the read would return all records.
+  if (Symbol.iterator in where) throw invalid("where must be a plain object, a string or an array of strings");
+  return Object.entries(where).flatMap(([place, given]) => {
+    const texts = [given].flat();
+    // Without a text, the place would drop out of the query, and the read would return records of any kind.
+    if (texts.length === 0 || texts.some((text) => typeof text !== "string")) {
+      throw invalid(`where needs one or more strings for ${place}; write a number or a boolean as "17" or "true"`);
+    }
+    if (place.includes("=")) throw invalid(`the place ${place} in where must not contain "="`);
+    return texts.map((text) => `${place}=${text}`);
+  });
+}
