@@ -82,7 +82,7 @@ examples = re.findall(r"^```(python|ts)\n(.*?)^```", Path(readme).read_text(), r
 Path("events.log").write_text("a\nb\n")
 server = Server("--push-allow", "127.0.0.1/32")
 try:
-    for name in ("orders", "invoices", "events"):
+    for name in ("orders", "orders-failed", "invoices", "events"):
         call("PUT", f"/topics/{name}")
     for example in examples:
         run(*example)
