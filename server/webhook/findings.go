@@ -45,7 +45,7 @@ func (s *Service) AllFindings(ctx context.Context) []openapi.Finding {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Consumer, b.Consumer))
 	})
 	locked := slices.DeleteFunc(s.loaded.lockedSettings(), func(setting store.Setting) bool { return !s.exists(ctx, &setting) })
-	return slices.Concat(keyFinding(locked), s.incidents.Findings(now), blocked, s.outageFinding(now))
+	return slices.Concat(keyFinding(locked), s.incidents.Findings(now), blocked, s.outageFindings(ctx, now))
 }
 
 // StandbyFindings is [Service.Findings] for a server that has only a copy of the settings. It warns if sources or

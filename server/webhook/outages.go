@@ -3,14 +3,12 @@ package webhook
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
-	"github.com/oncelog/oncelog/server/internal/status"
 	"github.com/oncelog/oncelog/store"
 )
 
@@ -36,9 +34,47 @@ type aliveSetting struct {
 	Outages []outage `json:"outages,omitempty"` // newest first
 }
 
+// outage is a period in which no server was ready, or several such periods that were merged to keep the list short.
 type outage struct {
-	From int64 `json:"from"`
-	To   int64 `json:"to"`
+	From   int64 `json:"from"`
+	To     int64 `json:"to"`
+	Merged bool  `json:"merged,omitempty"`
+	// AllShort says that each of the merged periods was short, however long the time from the first to the last is.
+	AllShort bool `json:"allShort,omitempty"`
+}
+
+// short reports whether senders that retry have ridden the outage out.
+func (o outage) short() bool { return o.AllShort || o.To-o.From < shortOutage.Milliseconds() }
+
+// withOutage returns a list with a new outage in front. If the list is full, it forgets the oldest outage only if that is
+// no longer a finding, and otherwise merges two. So a server that restarts in a loop cannot push an outage out of the
+// list before anybody has seen it.
+func withOutage(list []outage, newest outage) []outage {
+	list = slices.Concat([]outage{newest}, list)
+	if len(list) <= maxOutages {
+		return list
+	}
+	if newest.To-list[maxOutages].To > outageListed.Milliseconds() {
+		return list[:maxOutages]
+	}
+	// Merge the neighbours that are closest together, but if possible not a short outage with a long one: that would
+	// extend the period which the senders that retry have to redeliver.
+	cost := func(i int) int64 {
+		between := list[i].From - list[i+1].To
+		if list[i].short() != list[i+1].short() {
+			return between + outageListed.Milliseconds()
+		}
+		return between
+	}
+	at := 1 // the newest stays exact
+	for i := 2; i < maxOutages; i++ {
+		if cost(i) <= cost(at) {
+			at = i
+		}
+	}
+	newer, older := list[at], list[at+1]
+	merged := outage{From: min(older.From, newer.From), To: max(older.To, newer.To), Merged: true, AllShort: older.short() && newer.short()}
+	return slices.Replace(list, at, at+2, merged)
 }
 
 // outageTracker is what a service knows of outages. The lock of the name alive guards the members that are not atomic.
@@ -119,7 +155,7 @@ func (s *Service) putAlive(ctx context.Context, force bool) error {
 		t.durable.Store(new(v.newestAlive()))
 	}
 	last, now, wasDown := t.durable.Load(), s.o.Now().UnixMilli(), t.wasDown.Swap(false)
-	first, _ := v.firstSource()
+	first := v.firstSource()
 	if first == nil { // nothing was turned away
 		return nil
 	}
@@ -129,7 +165,7 @@ func (s *Service) putAlive(ctx context.Context, force bool) error {
 	}
 	next := aliveSetting{At: now, Outages: last.Outages}
 	if wasDown && last.At != 0 {
-		next.Outages = slices.Concat([]outage{{From: min(last.At, now), To: now}}, last.Outages[:min(len(last.Outages), maxOutages-1)])
+		next.Outages = withOutage(last.Outages, outage{From: min(last.At, now), To: now})
 	}
 	value, err := json.Marshal(next)
 	write := t.writes.Add(1)
@@ -154,32 +190,8 @@ func (s *Service) outageList(ctx context.Context) *[]openapi.HookOutage {
 	list := []openapi.HookOutage{}
 	if a := s.outages.durable.Load(); a != nil {
 		for _, o := range a.Outages {
-			list = append(list, openapi.HookOutage{From: formatTime(time.UnixMilli(o.From)), To: formatTime(time.UnixMilli(o.To))})
+			list = append(list, openapi.HookOutage{From: formatMillis(o.From), To: formatMillis(o.To)})
 		}
 	}
 	return &list
-}
-
-// outageFinding names the newest outage.
-func (s *Service) outageFinding(now time.Time) []openapi.Finding {
-	a := s.outages.durable.Load()
-	first, allRetry := s.loaded.firstSource()
-	if a == nil || len(a.Outages) == 0 || first == nil {
-		return nil
-	}
-	from, to := time.UnixMilli(a.Outages[0].From), time.UnixMilli(a.Outages[0].To)
-	if now.Sub(to) > outageListed {
-		return nil
-	}
-	f := openapi.Finding{
-		Code: status.CodeHookOutage, Level: status.LevelAttention, Since: formatTime(from),
-		Sentence: fmt.Sprintf("Webhooks may have been turned away from %s to %s, because no server was ready.", formatTime(from), formatTime(to)),
-		Advice:   "Have the senders redeliver that period: not all do by themselves. Events that have arrived are not stored again.",
-	}
-	if allRetry && to.Sub(from) < shortOutage {
-		f.Level, f.Advice = status.LevelOver, "There is nothing to redeliver: the senders of all sources retry by themselves."
-	} else if now.Sub(to) >= calmAfter {
-		f.Level = status.LevelOver
-	}
-	return []openapi.Finding{f}
 }

@@ -1,6 +1,7 @@
 package webhook_test
 
 import (
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -56,7 +57,7 @@ func TestOutagesAreListedForRedelivery(t *testing.T) {
 		w.after(2 * time.Minute) // it drains
 		_, ended := w.downFor(time.Second)
 		w.covers("t", began, ended, 0)
-		if got, f := w.outages("t"), w.finds("hook-outage")[0]; len(got) != 10 || f.Since != got[0].From {
+		if got, f := w.outages("t"), w.finds("hook-outage")[0]; len(got) != 10 || f.Since != got[9].From {
 			w.t.Errorf("%+v, %+v", got, f)
 		}
 		w.BeginOutage() // only so that the clock may run without a write each minute
@@ -80,7 +81,7 @@ func TestShortOutageIsOverIfAllSendersRetry(t *testing.T) {
 		_, err := w.PutSource(w.t.Context(), "a", &openapi.SourceRequest{SourceSettings: openapi.SourceSettings{Preset: "github"}, Secrets: []string{secret}})
 		w.must(err)
 		w.downFor(time.Second)
-		w.finds("hook-outage")
+		w.finds("hook-outage hook-outage") // a has missed this one, and t the five minutes
 
 		w.after(10 * time.Minute)
 		w.must(w.engine.DeleteTopic(w.t.Context(), "a")) // which has the time
@@ -89,7 +90,79 @@ func TestShortOutageIsOverIfAllSendersRetry(t *testing.T) {
 		if w.covers("t", began, ended, time.Minute); len(w.outages("t")) != 4 {
 			w.t.Errorf("%+v", w.outages("t"))
 		}
+		w.finds("hook-outage") // the five minutes still count
+	})
+}
+
+// sourceOf makes a topic with a source.
+func (w *world) sourceOf(topic, preset string) {
+	w.t.Helper()
+	w.topic(topic, 1)
+	_, err := w.PutSource(w.t.Context(), topic, &openapi.SourceRequest{SourceSettings: openapi.SourceSettings{Preset: preset}, Secrets: []string{secret}})
+	w.must(err)
+}
+
+func TestQuickRestartsHideNoOutage(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.TrackOutages()
+		w.sourceOf("payments", "stripe")
+		w.downFor(6 * time.Minute)
+		long := w.outages("payments")[0]
+		for range 3 * 10 { // three times what the list holds
+			w.after(20 * time.Second)
+			w.downFor(time.Second)
+		}
+		f := w.finds("hook-outage")[0]
+		if f.Topic != "payments" || !strings.Contains(f.Sentence, "from "+long.From+" to "+long.To) {
+			w.t.Errorf("after the outage %+v: %+v", long, f)
+		}
+		if got := w.outages("payments"); len(got) != 10 || got[9] != long {
+			w.t.Errorf("the list has %+v, and lacks %+v", got, long)
+		}
+
+		w.after(time.Hour)
+		w.downFor(time.Second)
 		w.over("hook-outage")
+		if f := w.AllFindings(w.t.Context())[0]; f.Since != long.From || strings.Contains(f.Advice, "nothing to redeliver") {
+			w.t.Errorf("an hour later: %+v", f)
+		}
+	})
+}
+
+func TestMergedShortOutagesStayShort(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.TrackOutages()
+		w.sourceOf("payments", "stripe")
+		for range 20 {
+			w.after(2 * time.Minute)
+			w.downFor(2 * time.Minute)
+		}
+		w.over("hook-outage")
+	})
+}
+
+func TestOutageNamesTheTopicsThatMissedIt(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.TrackOutages()
+		w.sourceOf("payments", "stripe")
+		w.sourceOf("commits", "github")
+		w.downFor(10 * time.Minute)
+		if f := w.finds("hook-outage")[0]; !strings.Contains(f.Sentence, "for commits, payments may") {
+			w.t.Errorf("%+v", f)
+		}
+		w.after(time.Minute)
+		w.downFor(time.Second)
+		w.after(time.Second)
+		w.sourceOf("newer", "github")
+		list, found := w.outages("commits"), w.finds("hook-outage hook-outage")
+		for i, want := range []string{
+			"for commits may have been turned away several times between " + list[1].From + " and " + list[0].To,
+			"for payments may have been turned away from " + list[1].From + " to " + list[1].To,
+		} {
+			if !strings.Contains(found[i].Sentence, want) {
+				w.t.Errorf("%q lacks %q", found[i].Sentence, want)
+			}
+		}
 	})
 }
 

@@ -248,27 +248,20 @@ func (v *view) needsWorkers() bool {
 // sourceSet is all sources, with what [outageTracker] has to know about them as a whole.
 type sourceSet struct {
 	byTopicID map[string]*Source
-	noRetries int     // how many have a sender that may not try again
 	first     *Source // by the name of the topic; nil: it has to be searched for
 }
 
 // put replaces the source of a topic, or deletes it for nil.
 func (set *sourceSet) put(topicID string, src *Source) {
 	old := set.byTopicID[topicID]
-	if old != nil && !old.retries() {
-		set.noRetries--
-	}
-	if src != nil && !src.retries() {
-		set.noRetries++
-	}
 	if first := set.first; first != nil && (first == old || src != nil && src.stored.Topic < first.stored.Topic) {
 		set.first = src
 	}
 	putOrDelete(set.byTopicID, topicID, src, src != nil)
 }
 
-// firstSource returns the source whose topic sorts first, or nil, and whether the senders of all sources retry.
-func (v *view) firstSource() (first *Source, allRetry bool) {
+// firstSource returns the source whose topic sorts first, or nil.
+func (v *view) firstSource() *Source {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	set := &v.sources
@@ -279,7 +272,16 @@ func (v *view) firstSource() (first *Source, allRetry bool) {
 			}
 		}
 	}
-	return set.first, set.noRetries == 0
+	return set.first
+}
+
+// allSources returns the sources, sorted by the name of their topic.
+func (v *view) allSources() []*Source {
+	v.mu.RLock()
+	all := slices.Collect(maps.Values(v.sources.byTopicID))
+	v.mu.RUnlock()
+	slices.SortFunc(all, func(a, b *Source) int { return strings.Compare(a.stored.Topic, b.stored.Topic) })
+	return all
 }
 
 // newestAlive returns the zero value if no server has left a sign of life.
