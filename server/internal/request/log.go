@@ -53,9 +53,10 @@ func (p *Pipeline) report(x *Exchange, r *http.Request) {
 			return
 		}
 	}
+	path, wholePath := x.shownPath(r)
 	attrs := append(make([]slog.Attr, 0, 16),
 		slog.String("method", problem.Shorten(r.Method)),
-		slog.String("path", problem.Shorten(r.URL.EscapedPath())),
+		slog.String("path", problem.Shorten(path)),
 		slog.String("route", r.Pattern),
 		slog.Int("status", status),
 		slog.Duration("duration", took),
@@ -75,7 +76,7 @@ func (p *Pipeline) report(x *Exchange, r *http.Request) {
 	if x.code != "" {
 		attrs = append(attrs, slog.String("problem.code", x.code))
 	}
-	if x.cause != nil {
+	if x.cause != nil && !x.mayQuoteURL(r, wholePath) {
 		attrs = append(attrs, slog.String("error", problem.Shorten(x.cause.Error())))
 	}
 	p.config.Logger.LogAttrs(ctx, level, "request", attrs...)
@@ -174,7 +175,10 @@ func (p *Pipeline) trace(x *Exchange, r *http.Request) {
 	if !span.IsRecording() {
 		return
 	}
-	attrs := append(make([]attribute.KeyValue, 0, 3), attribute.String("request.id", x.id[0]))
+	attrs := append(make([]attribute.KeyValue, 0, 4), attribute.String("request.id", x.id[0]))
+	if path, whole := x.shownPath(r); !whole {
+		attrs = append(attrs, attribute.String("url.path", path)) // replaces the whole path, which otelhttp has set
+	}
 	if g := p.config.Gateway(); g.Cluster != "" {
 		attrs = append(attrs, attribute.String("oncelog.gateway", g.Gateway), attribute.String("oncelog.cluster", g.Cluster))
 	}
