@@ -97,3 +97,14 @@ func TestPageComparesOnlyWithCodesThatExist(t *testing.T) {
 		t.Errorf("only %d comparisons found: the pattern no longer fits the page", compared)
 	}
 }
+
+func TestAPIDescribesEveryCode(t *testing.T) {
+	t.Parallel()
+	_, rest, _ := strings.Cut(projectFile(t, "openapi/service.go"), "type Finding struct")
+	comment, _, _ := strings.Cut(rest, "\tCode string")
+	for code := range codes {
+		if !strings.Contains(comment, code) {
+			t.Errorf("the comment of openapi.Finding.Code lacks %s", code)
+		}
+	}
+}
