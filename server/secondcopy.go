@@ -3,7 +3,10 @@ package server
 import (
 	"context"
 	"net/http"
+	"slices"
+	"strings"
 
+	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/request"
 	"github.com/oncelog/oncelog/store"
@@ -24,6 +27,36 @@ func (s *Server) catchingUp() error {
 		return nil
 	}
 	return s.noEngine()
+}
+
+// headerRole is set to "writer" by a proxy that has the writer and its standbys behind one address.
+const headerRole = "Oncelog-Role"
+
+// checkRole refuses a request that is meant for the writer, unless this server is the writer. The proxy then tries the
+// next server. Without that, a standby would answer every other request for the page, the metrics and /livez itself.
+func (s *Server) checkRole(r *http.Request) error {
+	if s.options.Replica == nil || !slices.ContainsFunc(r.Header[headerRole], namesWriter) {
+		return nil
+	}
+	if s.served() != nil && s.options.Replica.ReplicaStatus().Role == store.RoleWriter {
+		return nil
+	}
+	// The proxy may have sent this request to a writer that stored it and died before it could answer. The client sees
+	// only this answer, so it must not be told that nothing was applied.
+	return &problem.Error{
+		Code: store.CodeNotReady, Outcome: openapi.Unknown,
+		Detail: "this server is not the writer, which the header " + headerRole + " asks for",
+	}
+}
+
+// namesWriter reports whether a value of headerRole asks for the writer. A chain of proxies may have joined several.
+func namesWriter(value string) bool {
+	for role := range strings.SplitSeq(value, ",") {
+		if strings.EqualFold(strings.TrimSpace(role), string(store.RoleWriter)) {
+			return true
+		}
+	}
+	return false
 }
 
 // noEngine says why there is no engine yet. Strangers see it at /readyz, so it names no server and no bucket.

@@ -19,6 +19,9 @@ func (s *Server) screen() (func(http.Handler) http.Handler, error) {
 			if err := s.requests.CheckHeaders(r); err != nil { // before anything reads a header
 				return err
 			}
+			if err := s.checkRole(r); err != nil { // before the tokens: those of a standby can be out of date
+				return err
+			}
 			// Kubernetes and load balancers ask for the health of an address, and would restart or avoid the server.
 			health := r.URL.Path == "/livez" || r.URL.Path == "/readyz"
 			if err := s.catchingUp(); err != nil && !health {

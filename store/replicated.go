@@ -61,6 +61,9 @@ type ReplicaStatus struct {
 	WrittenAt time.Time
 	// Silence is how long a standby has found no new slot.
 	Silence time.Duration
+	// Takeover describes how this server has replaced another writer. It is zero if it has not, as after a restart with
+	// its own directory.
+	Takeover Takeover
 	// Settings are those that a standby has followed, so that it can warn of a wrong secret key before it takes over. The
 	// caller must not change them.
 	Settings []Setting
@@ -87,6 +90,14 @@ type ReplicaStatus struct {
 	BaseAt, RestoreFrom time.Time
 	// BaseError says why a base has failed or is overdue, or why the last clean-up has failed; "": all is well.
 	BaseError string
+}
+
+// Takeover is the moment at which a standby became the writer.
+type Takeover struct {
+	At   time.Time
+	From string // the name of the previous writer
+	// Clean says that the previous writer had stopped in good order. Otherwise it had fallen silent.
+	Clean bool
 }
 
 // BucketRequests counts the requests of one kind to a bucket.

@@ -256,6 +256,10 @@ func (s *Server) fence(ctx context.Context) (bool, error) {
 	if err := s.verifyWritten(ctx, &fence.head); err != nil {
 		return false, err
 	}
+	if previous := s.last; previous.Slot != 0 && !s.wrote(previous) { // slot 0 is from Init
+		t := store.Takeover{At: time.Now(), From: previous.author.name, Clean: previous.Kind == kindClosed}
+		s.update(func() { s.status.Takeover = t })
+	}
 	return true, s.apply(fence)
 }
 

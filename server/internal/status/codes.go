@@ -53,6 +53,6 @@ var codes = map[string]codeUse{
 	CodeSecretKey:     {tag: true, headline: true, alert: true},
 	CodeBucketOutage:  {},
 	CodeBucketBase:    {},
-	CodeWriterSilent:  {},
+	CodeWriterSilent:  {tag: true},
 	CodeTookOver:      {tag: true},
 }

@@ -41,7 +41,7 @@ func diagnose(st store.Engine, unready error, f *figures, p99 time.Duration, now
 	case len(findings) > 0 && findings[0].Level != LevelOver:
 		first := &findings[0]
 		out.Level, out.Sentence, out.Advice = first.Level, first.Sentence, first.Advice
-	case slices.ContainsFunc(findings, func(f openapi.Finding) bool { return f.Code != CodeStrangers }):
+	case slices.ContainsFunc(findings, wasTrouble):
 		out.Sentence, out.Advice = "All is well now.", "There was trouble within the last day. The overview lists it."
 	default:
 		out.Sentence, out.Advice = allWell(f)
@@ -52,6 +52,10 @@ func diagnose(st store.Engine, unready error, f *figures, p99 time.Duration, now
 	}
 	return out
 }
+
+// wasTrouble reports whether a finding that is over is worth a word in the verdict. Scanners and planned takeovers
+// are routine.
+func wasTrouble(f openapi.Finding) bool { return f.Code != CodeStrangers && f.Code != CodeTookOver }
 
 // severity orders the levels of findings.
 func severity(level string) int {

@@ -92,6 +92,9 @@ func (m *Monitor) RequestRefused(r *http.Request, authenticated bool, p *openapi
 	if _, counts := remedies[store.Code(p.Code)]; !counts {
 		return
 	}
+	if store.Code(p.Code) == store.CodeNotReady && p.Outcome == openapi.Unknown {
+		return // a standby has sent a proxy on to the writer, which is routine for half of all requests
+	}
 	topic, appends := m.meantAsAppend(r, p)
 	if !appends || strings.HasPrefix(topic, store.TrialPrefix) {
 		return

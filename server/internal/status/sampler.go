@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -9,7 +10,6 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/codec"
-	"github.com/oncelog/oncelog/store"
 )
 
 const (
@@ -125,10 +125,8 @@ func (m *Monitor) sample() (openapi.ServerEvent, openapi.ServerStatus) {
 	}
 	r := m.config.Replica.ReplicaStatus()
 	e.Bucket = secondCopy(&r)
-	status := diagnose(st, unexplained(&r, err), &f, p99, now, append(bucketFindings(&r), more...))
-	if r.Role == store.RoleStandby && status.Level == LevelOK {
-		status.Sentence, status.Advice = standingBy(&r)
-	}
+	status := diagnose(st, unexplained(&r, err), &f, p99, now, slices.Concat(bucketFindings(&r), more, takeoverFindings(&r, now)))
+	tellRole(&status, &r, now)
 	return e, status
 }
 

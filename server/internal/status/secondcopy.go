@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 	"time"
 
@@ -11,6 +12,14 @@ import (
 	"github.com/oncelog/oncelog/server/internal/codec"
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/store"
+)
+
+const (
+	// usualSilence is how long a standby may find nothing new in the bucket although the writer is well: an idle
+	// writer adds an object every five seconds.
+	usualSilence = 7 * time.Second
+	// takeoverIsNews is how long the verdict of a new writer says that it has taken over.
+	takeoverIsNews = time.Hour
 )
 
 // BackedUp notes that a client has received a whole backup.
@@ -40,14 +49,57 @@ func unexplained(r *store.ReplicaStatus, unready error) error {
 	return unready
 }
 
-// standingBy describes a standby without problems.
-func standingBy(r *store.ReplicaStatus) (sentence, advice string) {
-	return "Standing by.", "This server follows " + cmp.Or(r.Writer, "the writer") + ". It serves no records unless it takes over."
+// tellRole replaces the verdict of a server without problems if it is a standby, or has only just stopped being one.
+func tellRole(status *openapi.ServerStatus, r *store.ReplicaStatus, now time.Time) {
+	switch {
+	case status.Level != LevelOK:
+	case r.Role == store.RoleStandby:
+		status.Sentence = "Standing by."
+		status.Advice = "This server follows " + cmp.Or(r.Writer, "the writer") + ". It serves no records unless it takes over."
+	case now.Sub(r.Takeover.At) < takeoverIsNews:
+		f := takeoverFinding(&r.Takeover)
+		status.Sentence, status.Advice = f.Sentence, f.Advice
+	}
+}
+
+// takeoverFindings lists a takeover for a day. If the previous writer had failed, it needs attention at first: all
+// requests succeed again, so nothing else shows that a server is down.
+func takeoverFindings(r *store.ReplicaStatus, now time.Time) []openapi.Finding {
+	age := now.Sub(r.Takeover.At)
+	if age > forgetTrouble { // as is the age of the zero time
+		return nil
+	}
+	f := takeoverFinding(&r.Takeover)
+	if !r.Takeover.Clean && age < takeoverIsNews {
+		f.Level = LevelAttention
+	}
+	return []openapi.Finding{f}
+}
+
+func takeoverFinding(t *store.Takeover) openapi.Finding {
+	why, remedy := "had fallen silent", "Find out what happened to the previous writer, and start it again"
+	if t.Clean {
+		why, remedy = "had stopped", "Start the previous writer again"
+	}
+	return openapi.Finding{
+		Level: LevelOver, Code: CodeTookOver, Since: codec.FormatTime(t.At),
+		Sentence: "This server has taken over as the writer.",
+		Advice: fmt.Sprintf("It took over from %s, which %s. Nothing that was acknowledged is lost. %s, if you have not yet: it comes back as a standby.",
+			cmp.Or(t.From, "another server"), why, remedy),
+	}
 }
 
 func bucketFindings(r *store.ReplicaStatus) (out []openapi.Finding) {
 	if r.Outage != "" {
 		out = append(out, outageFinding(r))
+	}
+	// While the bucket cannot be reached, a standby cannot know whether the writer is silent.
+	if r.Role == store.RoleStandby && r.Outage == "" && r.Silence > usualSilence {
+		out = append(out, openapi.Finding{
+			Level: LevelTrouble, Code: CodeWriterSilent, Sentence: "The writer is silent.",
+			Advice: "This standby has seen no write from " + cmp.Or(r.Writer, "the writer") + ", so probably no server takes appends. " +
+				"It takes over when --take-over-after has passed. If that is never, start the writer again, or restart this server with --take-over-after 0s.",
+		})
 	}
 	if r.StandbyFull {
 		out = append(out, openapi.Finding{

@@ -12,7 +12,7 @@ export const words = {
   "out-of-order-sequence": "gap", "producer-fenced": "fenced", "sequence-reused": "reused", "sequence-overlap": "overlap", "producer-expired": "expired",
   "hook-refused": "webhook", "push-blocked": "push", "push-trimmed": "push", "secret-key": "secret key",
   "dead-letters": "dead letters", "consumer-stuck": "consumer", "hook-id-reused": "webhook", "hook-outage": "outage",
-  "append-by-get": "sender", "took-over": "takeover",
+  "append-by-get": "sender", "took-over": "takeover", "writer-silent": "writer",
 };
 
 /** The verdicts for findings about webhooks and consumers, by code. Their own sentences are too long for one, and stay in the list. */
