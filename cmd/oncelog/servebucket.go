@@ -89,6 +89,8 @@ type standby struct {
 	log     *slog.Logger
 	control *access.Control
 	handler *server.Server // set by lead
+	// mark tells oncelog token that the tokens in the data directory are only a copy of the writer's.
+	mark host.StandbyMark
 }
 
 // errStoppedAsStandby means that the server was told to stop before it became the writer.
@@ -104,13 +106,15 @@ func (c *serveCmd) newStandby(ctx context.Context, b bucket.Bucket, control *acc
 			if err := c.loadTokens(ctx, control, c.Data, l, log); err != nil {
 				return err
 			}
+			s.mark.Set()
 			s.handler.StandBy()
 			host.Notify(ctx, log, host.Ready)
 			return nil
 		},
 	}
 	if c.AccessFile == "" {
-		o.TokenFile = c.tokenFile(c.Data)
+		o.TokenFile, s.mark.Dir = c.tokenFile(c.Data), c.Data
+		o.Progress = func(string, int64, int64) { s.mark.Set() } // a new directory exists only once a base is being loaded
 	}
 	s.Server = replica.New(b, c.Data, o)
 	return s
@@ -119,6 +123,8 @@ func (c *serveCmd) newStandby(ctx context.Context, b bucket.Bucket, control *acc
 // lead returns the engine when this server has become the writer.
 func (s *standby) lead(ctx context.Context, handler *server.Server) (store.Engine, error) {
 	s.handler = handler
+	s.mark.Set()
+	defer s.mark.Clear()
 	gate, err := s.Lead(ctx)
 	switch {
 	case ctx.Err() != nil && errors.Is(err, ctx.Err()):

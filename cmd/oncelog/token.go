@@ -23,7 +23,9 @@ func (tokenCmd) Help() string {
 
 Scopes: produce allows appends; consume allows reads, and without --topic-prefix also /metrics and /events; admin allows everything.
 
-The name says who the caller is. Producer ids belong to the name, so a second token with the same name can continue to use them, and nobody else can.`
+The name says who the caller is. Producer ids belong to the name, so a second token with the same name can continue to use them, and nobody else can.
+
+If your servers share a bucket, create and revoke tokens on the writer, which passes them on to the standbys. In the data directory of a running standby, both commands refuse.`
 }
 
 // accessStore says where the tokens are kept.
@@ -41,6 +43,16 @@ func (s *accessStore) file() (access.File, error) {
 	path = host.BehindOwnLinks(path)
 	dir, err := host.AsOwner(filepath.Dir(path))
 	return access.File{Path: filepath.Join(dir, filepath.Base(path))}, err
+}
+
+// fileToChange is like file, but fails in the directory of a running standby. The writer would never learn of a change
+// there, so a token that was reported as revoked would go on working.
+func (s *accessStore) fileToChange() (access.File, error) {
+	if s.AccessFile == "" && host.HasStandby(s.Data) {
+		return access.File{}, fmt.Errorf("%s belongs to a running standby, which only has a copy of the tokens; nothing was changed. "+
+			"Run this command on the writer, which is the server whose /readyz succeeds", s.Data)
+	}
+	return s.file()
 }
 
 type tokenCreateCmd struct {
@@ -82,7 +94,7 @@ func (c *tokenCreateCmd) Run(std *stdio) error {
 		g.ExpiresAt = now.Add(c.Expires)
 	}
 	var token string
-	file, err := c.file()
+	file, err := c.fileToChange()
 	switch {
 	case err != nil:
 	case c.Certificate == "":
@@ -147,7 +159,7 @@ func (c *tokenRevokeCmd) Validate() error {
 
 // Run removes them. If one of the ids is unknown, it removes nothing.
 func (c *tokenRevokeCmd) Run(std *stdio) error {
-	file, err := c.file()
+	file, err := c.fileToChange()
 	if err != nil {
 		return fmt.Errorf("revoke: %w", err)
 	}
