@@ -17,8 +17,8 @@ type ClaimRequest struct {
 	WaitMs *int64 `json:"waitMs,omitzero" validate:"omitnil,min=0,max=60000" default:"0"`
 	// Where a new consumer starts: earliest, latest, -N for N records before the end, or a time.
 	From string `json:"from,omitzero" default:"earliest"`
-	// base64: return every value as valueBase64. both: return valueBase64 beside value or valueText.
-	Values string `json:"values,omitzero" enums:"base64,both"`
+	// base64: return every value as valueBase64. both: return valueBase64 beside value or valueText. exact: return JSON without whitespace, and valueBase64 beside it if that has changed its bytes.
+	Values string `json:"values,omitzero" enums:"base64,both,exact"`
 	// Do not wait if the topic is closed and the consumer has committed all of its records.
 	UntilClosed bool `json:"untilClosed,omitzero" default:"false"`
 }

@@ -43,10 +43,11 @@ func (s *Server) eraseRecords(x *request.Exchange, r *http.Request, st store.Eng
 		}
 	}
 	erased, err := eraser.Erase(ctx, e)
-	s.webhooks().Erased(ctx, x.Partition.Topic) // also after an error, because the erasure may still happen
 	if err != nil {
+		s.webhooks().Erased(ctx, x.Partition.Topic) // the erasure may still happen
 		return err
 	}
+	s.webhooks().ForgetErased(&e)
 	s.options.Logger.InfoContext(ctx, "records erased", slog.String("principal", x.Caller.Name),
 		slog.String("topic", x.Partition.Topic), slog.Int("partition", x.Partition.Number), slog.Int("count", erased))
 	return x.JSON(http.StatusOK, openapi.EraseResponse{Erased: erased})

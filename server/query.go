@@ -16,10 +16,11 @@ import (
 // query parses the parameters of a request one by one. done reports all errors at once, including
 // parameters that were not asked for.
 type query struct {
-	params []param
-	errs   []openapi.MemberError
-	known  [maxParams]string // known[:asked] are the parameters of this operation
-	asked  int
+	params  []param
+	errs    []openapi.MemberError
+	known   [maxParams]string // known[:asked] are the parameters of this operation
+	asked   int
+	private bool // see privateQueryError
 }
 
 type param struct {
@@ -32,7 +33,7 @@ const maxParams = 20
 
 // parseQuery parses a raw query. Each name may be given only once, except those that are repeatable.
 func parseQuery(raw string, repeatable ...string) query {
-	var q query
+	q := query{private: mayHaveSearchText(raw)}
 	if raw != "" {
 		n := 1 + strings.Count(raw, "&")
 		if n > maxParams { // each costs time, and maybe an error in the answer
@@ -142,10 +143,14 @@ func (q *query) done() error {
 			q.fault(q.params[i].name, problem.Unknown("parameter", q.params[i].name, q.known[:q.asked]))
 		}
 	}
-	if len(q.errs) > 0 {
-		return problem.Members(problem.CodeMalformed, q.errs)
+	if len(q.errs) == 0 {
+		return nil
 	}
-	return nil
+	refusal := problem.Members(problem.CodeMalformed, q.errs)
+	if q.private {
+		return privateQueryError{refusal}
+	}
+	return refusal
 }
 
 const (

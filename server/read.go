@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/server/internal/match"
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/request"
 	"github.com/oncelog/oncelog/store"
@@ -29,19 +30,19 @@ type readRequest struct {
 	untilClosed bool // there is no wait at the end of a closed topic
 	values      codec.ValueStyle
 	media       string
-	whole       bool   // see answerIn
-	key         []byte // only records with this key; nil: all
-	several     bool   // the answer needs several reads, so they cannot share the buffer
+	whole       bool          // see answerIn
+	filter      *match.Filter // nil: all records
+	several     bool          // the answer needs several reads, so they cannot share the buffer
 }
 
 // selection says which records the answer may have.
 func (q *readRequest) selection() codec.Selection {
-	return codec.Selection{Key: q.key, Limit: q.limit, MaxBytes: q.maxBytes}
+	return codec.Selection{Filter: q.filter, Limit: q.limit, MaxBytes: q.maxBytes}
 }
 
 // writer returns a writer of the answer. Close it afterwards.
 func (q *readRequest) writer(x *request.Exchange) *codec.Writer {
-	return codec.NewWriter(x, q.media, q.values, q.key)
+	return codec.NewWriter(x, q.media, q.values, q.filter)
 }
 
 // @Summary		Read records
@@ -55,11 +56,13 @@ func (q *readRequest) writer(x *request.Exchange) *codec.Writer {
 // @Param			from			query		string				false	"Instead of offset: earliest, latest, -N, or a time, which means the first record that arrived at that time or later"	example(2026-01-02T03:04:05Z)
 // @Param			cursor			query		string				false	"Instead of offset: the header Next-Cursor of the previous answer"
 // @Param			key				query		string				false	"Only records with this key. One request searches only a part of the partition, so the list may be empty: continue at nextOffset until it reaches highWatermark"
+// @Param			where			query		[]string			false	"PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match. As with key, the list may be empty"	collectionFormat(multi)
+// @Param			contains		query		string				false	"Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms. As with key, the list may be empty"	minlength(1)	maxlength(1024)
 // @Param			limit			query		int					false	"Maximum number of records"	minimum(1)	maximum(10000)	default(100)
 // @Param			maxBytes		query		int					false	"Maximum size of keys, values and headers together, in bytes; at least one record is returned"	minimum(1)	maximum(67108864)	default(1048576)
 // @Param			waitMs			query		int					false	"How long to wait for a new record if there is none yet, in milliseconds"	minimum(0)	maximum(60000)	default(0)
 // @Param			untilClosed		query		bool				false	"true: do not wait at the end of a closed topic"	default(false)
-// @Param			values			query		string				false	"base64: return every value as valueBase64. both: return valueBase64 beside value or valueText"	Enums(base64,both)
+// @Param			values			query		string				false	"base64: return every value as valueBase64. both: return valueBase64 beside value or valueText. exact: return JSON without whitespace, and valueBase64 beside it if that has changed its bytes"	Enums(base64,both,exact)
 // @Param			Last-Event-ID	header		string				false	"Event streams only: the id of the last event received, or just the offset of its record; overrides offset and cursor. The id end is answered with 204, which stops an EventSource"
 // @Param			If-None-Match	header		string				false	"The ETag of your copy"
 // @Success		200				{object}	openapi.RecordList	"Records"
@@ -122,6 +125,9 @@ func (s *Server) readRecords(x *request.Exchange, r *http.Request, st store.Engi
 	if r.Method == http.MethodHead {
 		return nil
 	}
+	if q.filter != nil && c.Records == 0 {
+		from = end // so that the writer does not search the same records again
+	}
 	w := q.writer(x)
 	defer w.Close()
 	switch q.media {
@@ -147,7 +153,7 @@ func tellPosition(h http.Header, b *store.Bounds, partition int, end int64) {
 }
 
 func parseRead(x *request.Exchange, r *http.Request) (readRequest, error) {
-	q := parseQuery(r.URL.RawQuery)
+	q := parseReadQuery(r.URL.RawQuery)
 	req := q.read(x)
 	start := "offset"
 	if _, given := q.find("from"); given {
@@ -172,8 +178,8 @@ func parseRead(x *request.Exchange, r *http.Request) (readRequest, error) {
 	if err = req.answerIn(r, true); err != nil {
 		return req, err
 	}
-	if req.media == batch.ContentType && req.key != nil {
-		return req, problem.Malformed("key", "cannot be combined with "+batch.ContentType+", which returns whole batches")
+	if req.media == batch.ContentType && req.filter != nil {
+		return req, problem.Malformed(q.filterParameter(), "cannot be combined with "+batch.ContentType+", which returns whole batches")
 	}
 	return req, nil
 }
@@ -196,9 +202,7 @@ func (q *query) read(x *request.Exchange) readRequest {
 		maxBytes:    x.Meter.Answer(int(q.integer("maxBytes", defaultReadBytes, 1, store.MaxReadBytes))),
 		wait:        time.Duration(q.integer("waitMs", 0, 0, maxWait)) * time.Millisecond,
 		untilClosed: q.boolean("untilClosed"),
-	}
-	if key, ok := q.text("key"); ok {
-		req.key = []byte(key)
+		filter:      q.filter(),
 	}
 	if v, ok := q.text("values"); ok {
 		if req.values = codec.ValueStyle(v); !req.values.Known() {
@@ -266,16 +270,16 @@ func waitWhileClosed(ctx context.Context, st store.Engine, p store.Partition) {
 // that by one batch of the default maximum size.
 const usualRead = defaultReadBytes + 1<<20
 
-// Limits of what one request with a key searches.
+// Limits of what one request with a filter searches.
 const (
 	searchRecords = 10_000
 	searchBytes   = 8 << 20
 )
 
-// read reads from an offset as much as the request asks for, or as much as a search by record key looks at.
+// read reads from an offset as much as the request asks for, or as much as a search looks at.
 func (q *readRequest) read(ctx context.Context, x *request.Exchange, st store.Engine, offset int64) (store.Records, error) {
 	r := store.Read{Partition: q.partition, Offset: offset, MaxRecords: q.limit, MaxBytes: q.maxBytes}
-	if q.key != nil {
+	if q.filter != nil {
 		r.MaxRecords, r.MaxBytes = searchRecords, searchBytes
 	}
 	return x.ReadRecords(ctx, st, r, q.several)

@@ -22,11 +22,13 @@ import (
 // @Param			from			query		string					false	"Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later"
 // @Param			cursor			query		string					false	"Instead of from: the cursor of the previous answer"
 // @Param			key				query		string					false	"Only records with this key. One request searches only a part of the topic, so the list may be empty before endOfTopic"
+// @Param			where			query		[]string			false	"PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match. As with key, the list may be empty"	collectionFormat(multi)
+// @Param			contains		query		string				false	"Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms. As with key, the list may be empty"	minlength(1)	maxlength(1024)
 // @Param			limit			query		int						false	"Maximum number of records"	minimum(1)	maximum(10000)	default(100)
 // @Param			maxBytes		query		int						false	"Maximum size of keys, values and headers together, in bytes; at least one record is returned"	minimum(1)	maximum(67108864)	default(1048576)
 // @Param			waitMs			query		int						false	"How long to wait for a new record if there is none yet, in milliseconds"	minimum(0)	maximum(60000)	default(0)
 // @Param			untilClosed		query		bool				false	"true: do not wait at the end of a closed topic"	default(false)
-// @Param			values			query		string					false	"base64: return every value as valueBase64. both: return valueBase64 beside value or valueText"	Enums(base64,both)
+// @Param			values			query		string					false	"base64: return every value as valueBase64. both: return valueBase64 beside value or valueText. exact: return JSON without whitespace, and valueBase64 beside it if that has changed its bytes"	Enums(base64,both,exact)
 // @Param			Last-Event-ID	header		string					false	"Event streams only: the id of the last event received; overrides from and cursor. The id end is answered with 204, which stops an EventSource"
 // @Success		200				{object}	openapi.TopicRecordList	"Records"
 // @Header			200				{string}	Next-Cursor				"With NDJSON: the cursor"
@@ -85,7 +87,7 @@ func (s *Server) readTopic(x *request.Exchange, r *http.Request, st store.Engine
 
 // parseTopicRead parses a read of a topic. The cursor is nil if the client sent none.
 func parseTopicRead(x *request.Exchange, r *http.Request) (readRequest, *codec.Cursor, error) {
-	q := parseQuery(r.URL.RawQuery)
+	q := parseReadQuery(r.URL.RawQuery)
 	req := q.read(x)
 	req.from = q.start()
 	text, given := q.text("cursor")
@@ -103,16 +105,20 @@ func parseTopicRead(x *request.Exchange, r *http.Request) (readRequest, *codec.C
 	if id := r.Header.Get("Last-Event-ID"); id != "" && req.media == codec.MediaEventStream {
 		name, text, given = "Last-Event-ID", id, true
 	}
-	var at *codec.Cursor
-	if given {
-		if at, err = codec.ParseCursor(name, text); err != nil {
-			return req, nil, err
-		}
-		if len(at.Offsets) == 1 && at.Partition > 0 { // otherwise its offset would count for partition 0
-			return req, nil, problem.Malformed(name, "is a position in partition "+decimal(int64(at.Partition))+", not in the topic")
-		}
+	if !given {
+		return req, nil, nil
 	}
-	return req, at, nil
+	at, err := parseTopicCursor(name, text)
+	return req, at, err
+}
+
+// parseTopicCursor parses a position in a whole topic. name is that of its parameter or header field.
+func parseTopicCursor(name, text string) (*codec.Cursor, error) {
+	at, err := codec.ParseCursor(name, text)
+	if err == nil && len(at.Offsets) == 1 && at.Partition > 0 { // otherwise its offset would count for partition 0
+		return nil, problem.Malformed(name, "is a position in partition "+decimal(int64(at.Partition))+", not in the topic")
+	}
+	return at, err
 }
 
 // startOfTopic returns the cursor at which a read begins.
@@ -153,10 +159,15 @@ func (s *Server) gather(ctx context.Context, x *request.Exchange, st store.Engin
 		}
 		x.Idle()
 	}
+	return a, withoutBounds(err)
+}
+
+// withoutBounds takes the bounds out of the error position-lost of a topic, because they belong to only one partition.
+func withoutBounds(err error) error {
 	if lost, ok := errors.AsType[*store.Error](err); ok && lost.Code == store.CodePositionLost {
-		lost.Bounds = nil // they belong to only one of the partitions
+		lost.Bounds = nil
 	}
-	return a, err
+	return err
 }
 
 // roundRobinRead reads from one partition after the other, so that a busy one does not keep the others
@@ -175,7 +186,7 @@ func (s *Server) roundRobinRead(ctx context.Context, x *request.Exchange, st sto
 	part, searched := *q, int64(0)
 	records, bytes := q.limit, q.maxBytes
 	for i, number := range pending {
-		if records <= 0 || bytes <= 0 || q.key != nil && searched >= searchBytes {
+		if records <= 0 || bytes <= 0 || q.filter != nil && searched >= searchBytes {
 			a.End = false
 			break
 		}

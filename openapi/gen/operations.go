@@ -132,6 +132,10 @@ func fixContent(operation string, content openapi3.Content) error {
 			m.Schema = text("binary", "A batch in the binary format of docs/BATCH.md.")
 		case name == "application/octet-stream":
 			m.Schema, m.Example = text("binary", "A store file for `oncelog restore`."), "…"
+		case name == "text/csv":
+			m.Schema = text("", "A header row, and then one row for each record (RFC 4180).")
+			m.Example = "partition,offset,timestamp,key,keyBase64,form,value,contentType,headers\r\n" +
+				`0,0,2026-01-02T03:04:05.678Z,"anna",,json,"{""order"":17}",,"[]"` + "\r\n"
 		case name == "*/*":
 			m.Schema, m.Example = text("binary", "The value of one record. Its media type is stored with it."), "42.1 kWh"
 		default: // metrics

@@ -12,7 +12,7 @@ import (
 )
 
 // needNoCapability are the operations that every storage engine supports.
-var needNoCapability = []string{"allocateProducer", "describeTopic", "readRecords", "readTopic"}
+var needNoCapability = []string{"allocateProducer", "describeTopic", "exportCSV", "exportNDJSON", "readRecords", "readTopic"}
 
 // commonCodes returns the codes that follow from an operation's method, path and tag. Its
 // annotations name only the others. Operations without credentials can also fail with forbidden,

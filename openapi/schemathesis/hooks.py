@@ -29,6 +29,7 @@ consumers = set()
 RULES_IN_WORDS = (
     "appendBatch", "appendOneRecord", "transact", "readRecords", "readTopic",
     "describeKey", "describeProducer", "commitPosition", "describeEvent",
+    "exportCSV", "exportNDJSON",
 )
 
 
@@ -92,8 +93,12 @@ def before_call(context, case, kwargs):
     if case.meta is None or case.meta.generation.mode is not GenerationMode.POSITIVE:
         return
     case.body = whole(case.body)
-    for name in ("pageToken", "cursor"):
+    for name in ("pageToken", "cursor", "until"):
         query.pop(name, None)  # only one that was given out is right
+    if operation in ("readRecords", "readTopic", "exportCSV", "exportNDJSON"):
+        query.pop("where", None)  # PLACE=TEXT
+        if len(str(query.get("contains", "")).encode(errors="replace")) > 1024:
+            del query["contains"]  # the limit counts bytes
     if operation == "eraseRecords":
         case.body.pop("cursor", None)  # likewise
     if operation == "tellStory":  # one way to name the record

@@ -4587,6 +4587,320 @@ paths:
         - webhooks
       x-scopes:
         - admin
+  /topics/{topic}/export.csv:
+    get:
+      description: |-
+        Returns all selected records in one answer, partition after partition and each in order. The end is fixed before the first byte, and the header Next-Cursor names it; HEAD gets that header without reading records. The same cursor and until give the same rows, except those erased since.
+        The columns are partition, offset, timestamp, key, keyBase64, form, value, contentType and headers. form is json, text, base64, or none for a tombstone. A key or value that is not UTF-8 or has a NUL is in base64. What a record does not have is an empty cell without quotes.
+        If the export fails after its first byte, it ends with an unfinished line that has an open quote and the byte 0xFF, and the connection is broken off. Programs that parse the export then fail, instead of taking a part for the whole.
+
+        Scope: `consume`.
+      operationId: exportCSV
+      parameters:
+        - description: Topic
+          example: orders
+          in: path
+          name: topic
+          required: true
+          schema:
+            maxLength: 249
+            minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
+            type: string
+        - description: 'Where to start: earliest, latest, -N for N records before
+            the end of each partition, or a time, which means the first record that
+            arrived at that time or later. Default: earliest'
+          in: query
+          name: from
+          schema:
+            type: string
+        - description: 'Instead of from: the Next-Cursor of an earlier export, or
+            the cursor of a read of the topic'
+          in: query
+          name: cursor
+          schema:
+            type: string
+        - description: 'The cursor at which to end. Default: the present end of the
+            topic'
+          in: query
+          name: until
+          schema:
+            type: string
+        - description: Only records with this key
+          in: query
+          name: key
+          schema:
+            type: string
+        - description: 'PLACE=TEXT: only records with this text at key, header:NAME
+            or body:/JSON/POINTER. A * at the end matches any rest. Texts for one
+            place are alternatives, and all places must match'
+          explode: true
+          in: query
+          name: where
+          schema:
+            items:
+              type: string
+            type: array
+          style: form
+        - description: Only records whose key, value or a header's value contains
+            this text, in any letter case, also behind the escapes of JSON and forms
+          in: query
+          name: contains
+          schema:
+            maxLength: 1024
+            minLength: 1
+            type: string
+        - description: By default, a text that a spreadsheet could take for a formula
+            gets an apostrophe in front, and so does a text that begins with one.
+            none turns that off, for databases
+          in: query
+          name: escape
+          schema:
+            enum:
+              - none
+            type: string
+      responses:
+        "200":
+          content:
+            text/csv:
+              example: "partition,offset,timestamp,key,keyBase64,form,value,contentType,headers\r\n0,0,2026-01-02T03:04:05.678Z,\"anna\",,json,\"{\"\"order\"\":17}\",,\"[]\"\r\n"
+              schema:
+                description: A header row, and then one row for each record (RFC 4180).
+                type: string
+          description: The records
+          headers:
+            Next-Cursor:
+              description: The cursor at which the export ends, and the next one can
+                begin
+              schema:
+                type: string
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "400":
+          $ref: '#/components/responses/MalformedRequest'
+        "401":
+          $ref: '#/components/responses/Unauthenticated'
+        "403":
+          $ref: '#/components/responses/Forbidden'
+        "404":
+          $ref: '#/components/responses/UnknownTopic'
+        "410":
+          content:
+            application/problem+json:
+              examples:
+                position-lost:
+                  $ref: '#/components/examples/position-lost'
+                records-trimmed:
+                  $ref: '#/components/examples/records-trimmed'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`position-lost`: The position belongs to records that no longer
+            exist. `records-trimmed`: The records are no longer stored.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "429":
+          $ref: '#/components/responses/RateLimited'
+        "431":
+          $ref: '#/components/responses/HeadersTooLarge'
+        "500":
+          content:
+            application/problem+json:
+              examples:
+                internal:
+                  $ref: '#/components/examples/internal'
+                records-damaged:
+                  $ref: '#/components/examples/records-damaged'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`internal`: An internal error occurred. `records-damaged`:
+            A stored batch fails its checksum.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "503":
+          content:
+            application/problem+json:
+              examples:
+                draining:
+                  $ref: '#/components/examples/draining'
+                not-ready:
+                  $ref: '#/components/examples/not-ready'
+                overloaded:
+                  $ref: '#/components/examples/overloaded'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`draining`: The server is shutting down. `not-ready`: The
+            server is starting. `overloaded`: The server is overloaded.'
+          headers:
+            Retry-After:
+              $ref: '#/components/headers/RetryAfter'
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "504":
+          $ref: '#/components/responses/CommitTimeout'
+      security:
+        - {}
+        - bearer: []
+        - ticket: []
+      summary: Export a topic as CSV
+      tags:
+        - records
+      x-scopes:
+        - consume
+  /topics/{topic}/export.ndjson:
+    get:
+      description: |-
+        Like the export as CSV, but with one record in JSON on each line, as in a read of the topic with values=exact. `oncelog produce --input json` restores the exact bytes from these lines.
+
+        Scope: `consume`.
+      operationId: exportNDJSON
+      parameters:
+        - description: Topic
+          example: orders
+          in: path
+          name: topic
+          required: true
+          schema:
+            maxLength: 249
+            minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
+            type: string
+        - description: 'Where to start: earliest, latest, -N for N records before
+            the end of each partition, or a time, which means the first record that
+            arrived at that time or later. Default: earliest'
+          in: query
+          name: from
+          schema:
+            type: string
+        - description: 'Instead of from: the Next-Cursor of an earlier export, or
+            the cursor of a read of the topic'
+          in: query
+          name: cursor
+          schema:
+            type: string
+        - description: 'The cursor at which to end. Default: the present end of the
+            topic'
+          in: query
+          name: until
+          schema:
+            type: string
+        - description: Only records with this key
+          in: query
+          name: key
+          schema:
+            type: string
+        - description: 'PLACE=TEXT: only records with this text at key, header:NAME
+            or body:/JSON/POINTER. A * at the end matches any rest. Texts for one
+            place are alternatives, and all places must match'
+          explode: true
+          in: query
+          name: where
+          schema:
+            items:
+              type: string
+            type: array
+          style: form
+        - description: Only records whose key, value or a header's value contains
+            this text, in any letter case, also behind the escapes of JSON and forms
+          in: query
+          name: contains
+          schema:
+            maxLength: 1024
+            minLength: 1
+            type: string
+      responses:
+        "200":
+          content:
+            application/x-ndjson:
+              example: |
+                {"contentType":"image/png","headers":[{"name":"trace","value":"4bf92f35"}],"key":"order-17","offset":0,"partition":0,"timestamp":"2026-01-02T03:04:05.678Z","value":{"quantity":2,"sku":"A-17"}}
+              schema:
+                description: One TopicRecord in JSON on each line.
+                type: string
+              x-itemSchema:
+                $ref: '#/components/schemas/TopicRecord'
+          description: The records
+          headers:
+            Next-Cursor:
+              description: The cursor at which the export ends, and the next one can
+                begin
+              schema:
+                type: string
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "400":
+          $ref: '#/components/responses/MalformedRequest'
+        "401":
+          $ref: '#/components/responses/Unauthenticated'
+        "403":
+          $ref: '#/components/responses/Forbidden'
+        "404":
+          $ref: '#/components/responses/UnknownTopic'
+        "410":
+          content:
+            application/problem+json:
+              examples:
+                position-lost:
+                  $ref: '#/components/examples/position-lost'
+                records-trimmed:
+                  $ref: '#/components/examples/records-trimmed'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`position-lost`: The position belongs to records that no longer
+            exist. `records-trimmed`: The records are no longer stored.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "429":
+          $ref: '#/components/responses/RateLimited'
+        "431":
+          $ref: '#/components/responses/HeadersTooLarge'
+        "500":
+          content:
+            application/problem+json:
+              examples:
+                internal:
+                  $ref: '#/components/examples/internal'
+                records-damaged:
+                  $ref: '#/components/examples/records-damaged'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`internal`: An internal error occurred. `records-damaged`:
+            A stored batch fails its checksum.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "503":
+          content:
+            application/problem+json:
+              examples:
+                draining:
+                  $ref: '#/components/examples/draining'
+                not-ready:
+                  $ref: '#/components/examples/not-ready'
+                overloaded:
+                  $ref: '#/components/examples/overloaded'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`draining`: The server is shutting down. `not-ready`: The
+            server is starting. `overloaded`: The server is overloaded.'
+          headers:
+            Retry-After:
+              $ref: '#/components/headers/RetryAfter'
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "504":
+          $ref: '#/components/responses/CommitTimeout'
+      security:
+        - {}
+        - bearer: []
+        - ticket: []
+      summary: Export a topic as NDJSON
+      tags:
+        - records
+      x-scopes:
+        - consume
   /topics/{topic}/keys/{key}:
     get:
       description: |-
@@ -6158,6 +6472,27 @@ paths:
           name: key
           schema:
             type: string
+        - description: 'PLACE=TEXT: only records with this text at key, header:NAME
+            or body:/JSON/POINTER. A * at the end matches any rest. Texts for one
+            place are alternatives, and all places must match. As with key, the list
+            may be empty'
+          explode: true
+          in: query
+          name: where
+          schema:
+            items:
+              type: string
+            type: array
+          style: form
+        - description: Only records whose key, value or a header's value contains
+            this text, in any letter case, also behind the escapes of JSON and forms.
+            As with key, the list may be empty
+          in: query
+          name: contains
+          schema:
+            maxLength: 1024
+            minLength: 1
+            type: string
         - description: Maximum number of records
           in: query
           name: limit
@@ -6194,13 +6529,15 @@ paths:
             default: false
             type: boolean
         - description: 'base64: return every value as valueBase64. both: return valueBase64
-            beside value or valueText'
+            beside value or valueText. exact: return JSON without whitespace, and
+            valueBase64 beside it if that has changed its bytes'
           in: query
           name: values
           schema:
             enum:
               - base64
               - both
+              - exact
             type: string
         - description: 'Event streams only: the id of the last event received, or
             just the offset of its record; overrides offset and cursor. The id end
@@ -6560,6 +6897,27 @@ paths:
           name: key
           schema:
             type: string
+        - description: 'PLACE=TEXT: only records with this text at key, header:NAME
+            or body:/JSON/POINTER. A * at the end matches any rest. Texts for one
+            place are alternatives, and all places must match. As with key, the list
+            may be empty'
+          explode: true
+          in: query
+          name: where
+          schema:
+            items:
+              type: string
+            type: array
+          style: form
+        - description: Only records whose key, value or a header's value contains
+            this text, in any letter case, also behind the escapes of JSON and forms.
+            As with key, the list may be empty
+          in: query
+          name: contains
+          schema:
+            maxLength: 1024
+            minLength: 1
+            type: string
         - description: Maximum number of records
           in: query
           name: limit
@@ -6596,13 +6954,15 @@ paths:
             default: false
             type: boolean
         - description: 'base64: return every value as valueBase64. both: return valueBase64
-            beside value or valueText'
+            beside value or valueText. exact: return JSON without whitespace, and
+            valueBase64 beside it if that has changed its bytes'
           in: query
           name: values
           schema:
             enum:
               - base64
               - both
+              - exact
             type: string
         - description: 'Event streams only: the id of the last event received; overrides
             from and cursor. The id end is answered with 204, which stops an EventSource'
@@ -9336,10 +9696,12 @@ components:
           type: boolean
         values:
           description: 'base64: return every value as valueBase64. both: return valueBase64
-            beside value or valueText.'
+            beside value or valueText. exact: return JSON without whitespace, and
+            valueBase64 beside it if that has changed its bytes.'
           enum:
             - base64
             - both
+            - exact
           type: string
         waitMs:
           default: 0

@@ -62,9 +62,7 @@ func (w *Writer) Topic(a *TopicAnswer) error {
 		w.buf, w.comma = append(w.buf, `{"records":[`...), false
 	}
 	for i := range a.Parts {
-		p := &a.Parts[i]
-		w.of = p.Partition
-		if err := w.Records(&p.Stored, p.From, p.End); err != nil {
+		if err := w.Part(&a.Parts[i]); err != nil {
 			return err
 		}
 	}
@@ -72,6 +70,12 @@ func (w *Writer) Topic(a *TopicAnswer) error {
 		w.buf = fmt.Appendf(w.buf, `],"cursor":"%s","endOfTopic":%t%s}`+"\n", a.Next.append(nil), a.End, flag("closed", a.Closed))
 	}
 	return nil
+}
+
+// Part writes the records of a part, each with the number of its partition.
+func (w *Writer) Part(p *Part) error {
+	w.of = p.Partition
+	return w.Records(&p.Stored, p.From, p.End)
 }
 
 // Claims writes an openapi.ClaimResponse, with a part for each lease.

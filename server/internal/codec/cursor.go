@@ -78,6 +78,14 @@ func ParseCursor(at, text string) (*Cursor, error) {
 	return c, nil
 }
 
+// Offset returns the position in a partition. In one that was added after the cursor was made, that is 0.
+func (c *Cursor) Offset(partition int) int64 {
+	if partition >= len(c.Offsets) {
+		return 0
+	}
+	return c.Offsets[partition]
+}
+
 // Lost fails if a partition no longer holds what there was below an offset of the cursor.
 func (c *Cursor) Lost(b *store.Bounds, offset int64) *store.Error {
 	var detail string

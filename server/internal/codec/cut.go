@@ -1,8 +1,7 @@
 package codec
 
 import (
-	"bytes"
-
+	"github.com/oncelog/oncelog/server/internal/match"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
 	"github.com/oncelog/oncelog/store/fair"
@@ -10,7 +9,7 @@ import (
 
 // Selection says which records an answer may have.
 type Selection struct {
-	Key             []byte // only those with this record key; nil: all
+	Filter          *match.Filter // nil: all
 	Limit, MaxBytes int
 }
 
@@ -45,7 +44,7 @@ func CutRecords(recs *store.Records, from int64, q Selection, room int) (Cut, er
 			if offset < from {
 				continue
 			}
-			if matches(q.Key, &rec) {
+			if q.Filter.Matches(&rec) {
 				most := q.MaxBytes
 				if c.Records == 0 {
 					most = room
@@ -66,11 +65,6 @@ func CutRecords(recs *store.Records, from int64, q Selection, room int) (Cut, er
 	return c, nil
 }
 
-// matches reports whether a record has the record key. nil matches all records.
-func matches(key []byte, rec *batch.Record) bool {
-	return key == nil || rec.Key != nil && bytes.Equal(key, rec.Key)
-}
-
 // wholeBatches is a fast path of CutRecords. It succeeds if all records fit, and decodes
 // nothing: the records are never larger than the encoded batches.
 func wholeBatches(recs *store.Records, from int64, q Selection) (c Cut, ok bool) {
@@ -84,7 +78,7 @@ func wholeBatches(recs *store.Records, from int64, q Selection) (c Cut, ok bool)
 		c.Bytes += len(b.Bytes)
 		c.Records += int(b.LastOffset - max(b.BaseOffset, from) + 1)
 	}
-	return c, q.Key == nil && c.Bytes <= q.MaxBytes && c.Records <= q.Limit
+	return c, q.Filter == nil && c.Bytes <= q.MaxBytes && c.Records <= q.Limit
 }
 
 // SizeOf returns the size of the batches in bytes, with some more for each.

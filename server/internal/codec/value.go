@@ -20,47 +20,94 @@ const (
 	valuesBase64 ValueStyle = "base64" // only valueBase64
 	valuesBoth   ValueStyle = "both"   // valueBase64 beside value or valueText
 
+	// ValuesExact has JSON without whitespace, and valueBase64 beside it if that has changed the value's bytes.
+	ValuesExact ValueStyle = "exact"
+
 	// ValuesRule says what Known accepts.
-	ValuesRule = "must be base64 or both"
+	ValuesRule = "must be base64, both or exact"
 )
 
 // Known reports whether a request may ask for the style.
-func (v ValueStyle) Known() bool { return v == valuesBase64 || v == valuesBoth }
+func (v ValueStyle) Known() bool { return v == valuesBase64 || v == valuesBoth || v == ValuesExact }
+
+// form is how an answer shows a value.
+type form int
+
+const (
+	formNone form = iota // a tombstone
+	formJSON
+	formText
+	formBase64
+)
+
+// form returns how the value of the record is shown. JSON may have a byte order mark.
+func (w *Writer) form() form {
+	r := &w.rec
+	raw := r.ValueForm == batch.FormRaw
+	switch {
+	case r.Value == nil:
+		return formNone
+	case w.values == valuesBase64:
+		return formBase64
+	case r.ValueForm == batch.FormJSON, raw && place.MarkedJSON(r.Value) && isJSONType(r.ContentType):
+		return formJSON
+	case r.ValueForm == batch.FormText, raw && w.isText(r.ContentType) && utf8.Valid(r.Value):
+		return formText
+	}
+	return formBase64
+}
 
 // appendValue appends the members that hold the value.
 func (w *Writer) appendValue(b []byte) []byte {
-	r := &w.rec
-	raw, shown := r.ValueForm == batch.FormRaw, true
-	switch {
-	case r.Value == nil:
+	value, encoded := w.rec.Value, w.values == valuesBoth
+	switch w.form() {
+	case formNone:
 		return append(b, `,"value":null`...)
-	case w.values == valuesBase64:
-		shown = false
-	case r.ValueForm == batch.FormJSON:
-		b = w.appendJSON(b, r.Value)
-	case raw && place.MarkedJSON(r.Value) && isJSONType(r.ContentType):
-		b = w.appendJSON(b, place.TrimBOM(r.Value))
-	case r.ValueForm == batch.FormText, raw && w.isText(r.ContentType) && utf8.Valid(r.Value):
-		b = appendText(w, append(b, `,"valueText":`...), r.Value)
-	default:
-		shown = false
+	case formJSON:
+		var written int
+		b, written = w.appendJSON(append(b, `,"value":`...), place.TrimBOM(value))
+		encoded = encoded || w.values == ValuesExact && written < len(value)
+	case formText:
+		b = appendText(w, append(b, `,"valueText":`...), value)
+	case formBase64:
+		encoded = true
 	}
-	if shown && w.values != valuesBoth {
+	if !encoded {
 		return b
 	}
-	return w.appendBase64(append(b, `,"valueBase64":`...), r.Value)
+	return w.appendBase64(append(b, `,"valueBase64":`...), value)
 }
 
-// appendJSON appends the member value. It keeps its bytes; only where a record must fit on one line are line breaks
-// between its tokens removed.
-func (w *Writer) appendJSON(b []byte, v jsontext.Value) []byte {
-	b = append(b, `,"value":`...)
-	if w.media != MediaJSON && (bytes.IndexByte(v, '\n') >= 0 || bytes.IndexByte(v, '\r') >= 0) {
-		if v = v.Clone(); v.Compact() != nil { // cannot happen: appends check it
-			return append(b, "null"...)
+// appendJSON appends valid JSON, and returns how many of its bytes it has written. It keeps all of them, unless the
+// style is ValuesExact, or the JSON has line breaks and the record must fit on one line. Then it leaves out the whitespace.
+func (w *Writer) appendJSON(b, v []byte) (_ []byte, written int) {
+	has := func(c byte) bool { return bytes.IndexByte(v, c) >= 0 }
+	exact := w.values == ValuesExact
+	if compact := (exact || w.media != MediaJSON) && (has('\n') || has('\r')) || exact && (has(' ') || has('\t')); !compact {
+		return w.appendLong(b, v), len(v)
+	}
+	for len(v) > 0 {
+		n := untilWhitespace(v)
+		b, written = w.appendLong(w.spill(b), v[:n]), written+n
+		v = bytes.TrimLeft(v[n:], " \t\r\n")
+	}
+	return b, written
+}
+
+// untilWhitespace returns how many bytes of JSON come before the first whitespace between its tokens.
+func untilWhitespace(v []byte) int {
+	inString := false
+	for i := 0; i < len(v); i++ {
+		switch c := v[i]; {
+		case c == '"':
+			inString = !inString
+		case c == '\\':
+			i++
+		case c <= ' ' && !inString:
+			return i
 		}
 	}
-	return w.appendLong(b, v)
+	return len(v)
 }
 
 // appendLong appends data to b, the buffer of w, without ever holding a second copy of a large value.
@@ -130,12 +177,18 @@ func escapes(w uint64) uint64 {
 	return (control | high | quote | backslash) & tops
 }
 
+// appendBase64 appends data as a JSON string in base64.
 func (w *Writer) appendBase64(b, data []byte) []byte {
+	return append(w.appendEncoded(append(b, '"'), data), '"')
+}
+
+// appendEncoded appends data in base64 to b, the buffer of w. It sends long data in pieces.
+func (w *Writer) appendEncoded(b, data []byte) []byte {
 	const piece = FlushAt / 4 * 3 // a multiple of three needs no padding
-	for b = append(b, '"'); len(data) > piece; data = data[piece:] {
+	for ; len(data) > piece; data = data[piece:] {
 		b = w.spill(base64.StdEncoding.AppendEncode(b, data[:piece]))
 	}
-	return append(base64.StdEncoding.AppendEncode(b, data), '"')
+	return base64.StdEncoding.AppendEncode(b, data)
 }
 
 // isText reports whether values of a media type are UTF-8 text. Consecutive records often have the same type.

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oncelog/oncelog/server/internal/match"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
 	"github.com/oncelog/oncelog/store/fair"
@@ -36,24 +37,26 @@ type Writer struct {
 	media   string
 	values  ValueStyle
 	buf     []byte
-	kept    *[]byte // the element of answers that buf came from
-	key     []byte  // only records with this key; nil: all
-	listed  bool    // Records are elements of a JSON array
-	comma   bool    // the next element needs a comma before it
-	of      int     // partition number to write in each record; −1: none
-	behind  Cursor  // the id of the next event: the position after its record
-	ended   bool    // the event stream has its last event
+	kept    *[]byte       // the element of answers that buf came from
+	filter  *match.Filter // nil: all records
+	listed  bool          // Records are elements of a JSON array
+	comma   bool          // the next element needs a comma before it
+	of      int           // partition number to write in each record; −1: none
+	behind  Cursor        // the id of the next event: the position after its record
+	ended   bool          // the event stream has its last event
 	rec     batch.Record
 	ofText  string // the last media type that isText was asked for, and the answer
 	text    bool
 	stamp   []byte // stampOf as text: consecutive records often have the same time
 	stampOf time.Time
+	escape  bool   // see BeginExport
+	header  []byte // a record's header in JSON, on its way into a cell
 }
 
-// NewWriter returns a writer of the records that have a record key; nil: of all. Close it afterwards.
-func NewWriter(to Sink, media string, values ValueStyle, key []byte) *Writer {
+// NewWriter returns a writer of the records that a filter selects. Close it afterwards.
+func NewWriter(to Sink, media string, values ValueStyle, filter *match.Filter) *Writer {
 	kept := answers.Get().(*[]byte) //nolint:errcheck,forcetypeassert // nothing else is put there
-	return &Writer{to: to, media: media, values: values, key: key, listed: media == MediaJSON, of: -1, buf: (*kept)[:0], kept: kept}
+	return &Writer{to: to, media: media, values: values, filter: filter, listed: media == MediaJSON, of: -1, buf: (*kept)[:0], kept: kept}
 }
 
 // Close returns the buffer to the pool, unless a large record has made it too large.
@@ -91,7 +94,10 @@ func (w *Writer) Records(recs *store.Records, from, end int64) error {
 			if !ok {
 				break
 			}
-			if offset < from || !matches(w.key, &w.rec) {
+			if offset%1024 == 0 && w.filter != nil {
+				fair.GiveWay()
+			}
+			if offset < from || !w.filter.Matches(&w.rec) {
 				continue
 			}
 			if w.listed && w.comma {
@@ -124,6 +130,10 @@ func (w *Writer) record(offset int64, appended time.Time) {
 		w.object(offset, appended)
 		return
 	}
+	if w.media == MediaCSV {
+		w.row(offset, appended)
+		return
+	}
 	if w.media == MediaEventStream {
 		w.buf = append(w.buf, "id: "...)
 		w.behind.Offsets[0] = offset + 1
@@ -152,14 +162,7 @@ func (w *Writer) object(offset int64, appended time.Time) {
 	b = append(b, `"offset":`...)
 	b = strconv.AppendInt(b, offset, 10)
 	b = append(b, `,"timestamp":`...)
-	at := appended
-	if r.Timestamp != batch.NoTimestamp {
-		at = time.UnixMilli(r.Timestamp)
-	}
-	if !at.Equal(w.stampOf) || len(w.stamp) == 0 {
-		w.stamp, w.stampOf = appendTimeOrNull(w.stamp[:0], at), at
-	}
-	b = append(b, w.stamp...)
+	b = append(b, w.timestamp(appended)...)
 	switch {
 	case r.Key == nil:
 	case r.KeyForm == batch.FormText:
@@ -186,6 +189,18 @@ func (w *Writer) object(offset int64, appended time.Time) {
 		b = append(b, '}')
 	}
 	w.buf = append(b, ']', '}')
+}
+
+// timestamp returns the time of the record in JSON: the one that its producer has set, or else that of its arrival.
+func (w *Writer) timestamp(appended time.Time) []byte {
+	at := appended
+	if w.rec.Timestamp != batch.NoTimestamp {
+		at = time.UnixMilli(w.rec.Timestamp)
+	}
+	if !at.Equal(w.stampOf) || len(w.stamp) == 0 {
+		w.stamp, w.stampOf = appendTimeOrNull(w.stamp[:0], at), at
+	}
+	return w.stamp
 }
 
 // StoredPrefix is the length in bytes of the prefix of each batch in a binary answer: the base

@@ -30,13 +30,14 @@ type Exchange struct {
 	Number    int64           // in the path: a producer id or an offset
 	Scratch   [256]byte       // for a short answer
 
-	pipeline *Pipeline
-	request  *http.Request
-	control  http.ResponseController // of the writer; a value saves an allocation
-	stream   bool                    // see [Rule]
-	unbind   func()                  // ends the request's context; nil without a caller
-	slot     fair.Pass               // see takeSlot
-	idle     atomic.Bool             // it waits for records, and loses nothing if it is cut off
+	pipeline  *Pipeline
+	request   *http.Request
+	control   http.ResponseController // of the writer; a value saves an allocation
+	stream    bool                    // see [Rule]
+	unbind    func()                  // ends the request's context; nil without a caller
+	slot      fair.Pass               // see takeSlot
+	idle      atomic.Bool             // it waits for records, and loses nothing if it is cut off
+	neverIdle bool                    // see NeverIdle
 
 	body   body
 	answer holding // memory for the records that were read

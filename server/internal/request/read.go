@@ -3,6 +3,7 @@ package request
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/store"
@@ -21,7 +22,7 @@ const maxReadBuffer = 4 << 20
 // ReadRecords reads from the engine within the memory for answers. If that is short, it reads at most [SmallRead],
 // and may have to wait. The next read overwrites the records, unless several is set; see [Exchange.Keep].
 func (x *Exchange) ReadRecords(ctx context.Context, st store.Engine, r store.Read, several bool) (recs store.Records, err error) {
-	x.idle.Store(x.status != 0) // an event stream that has sent something can go on in another connection
+	x.idle.Store(x.status != 0 && !x.neverIdle) // an event stream that has sent something can go on in another connection
 	if !x.hasSlot() {
 		if err := x.takeSlot(ctx); err != nil {
 			return recs, err
@@ -95,10 +96,23 @@ func (x *Exchange) Keeps() bool { return x.kept > 0 }
 // Idle frees the memory of the body and of all records, which the handler must no longer use. A request calls it
 // before it waits for records.
 func (x *Exchange) Idle() {
-	x.idle.Store(true)
+	x.idle.Store(!x.neverIdle)
 	x.body.held.release(0)
 	x.dropRecords()
 	x.answer.resume(x)
+}
+
+// NeverIdle marks an answer that its client cannot resume, such as an export. Unlike an event stream, it is not cut
+// off to give its connection to another request of the same caller.
+func (x *Exchange) NeverIdle() { x.neverIdle = true }
+
+// NextPage frees the records of a long answer's last page, and waits until the caller's quota allows more.
+func (x *Exchange) NextPage(ctx context.Context) {
+	x.Idle()
+	// A search may send nothing for minutes. That must not count as a client that has stopped reading.
+	x.writeBy(time.Time{})
+	x.Meter.Pace(ctx)
+	x.extendWrite()
 }
 
 func (x *Exchange) dropRecords() {

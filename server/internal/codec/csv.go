@@ -1,0 +1,120 @@
+package codec
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+// MediaCSV is the media type of an export in CSV (RFC 4180).
+const MediaCSV = "text/csv; charset=utf-8"
+
+const csvHeader = "partition,offset,timestamp,key,keyBase64,form,value,contentType,headers\r\n"
+
+// BeginExport writes what comes before the records of an export. With escape, no cell of a CSV file looks like a
+// formula to a spreadsheet.
+func (w *Writer) BeginExport(escape bool) {
+	if w.escape = escape; w.media == MediaCSV {
+		w.buf = append(w.buf, csvHeader...)
+	}
+}
+
+// BreakOff ends an export that has failed with a line that no parser accepts: it has an open quote, and a byte that is
+// not UTF-8. A broken connection is not enough, because `curl | psql` would commit the rows up to there, and a proxy
+// may end the answer as if it were complete.
+func (w *Writer) BreakOff(cause store.Code) {
+	if w.media != MediaCSV {
+		w.buf = append(w.buf, `{"error":`...)
+	}
+	w.buf = append(w.buf, `"the export is incomplete: `+string(cause)+" \xff"...)
+}
+
+// row appends the record as a row of a CSV file. What the record does not have is an empty cell without quotes,
+// which Postgres takes for NULL.
+func (w *Writer) row(offset int64, appended time.Time) {
+	r := &w.rec
+	b := append(strconv.AppendInt(w.buf, int64(w.of), 10), ',')
+	b = append(strconv.AppendInt(b, offset, 10), ',')
+	b = append(append(b, bytes.Trim(w.timestamp(appended), `"`)...), ',')
+	switch {
+	case r.Key == nil:
+		b = append(b, ',')
+	case r.KeyForm == batch.FormText && !hasNUL(r.Key):
+		b = append(w.textCell(b, r.Key), ',')
+	default:
+		b = w.base64Cell(append(b, ','), r.Key)
+	}
+	switch form := w.form(); {
+	case form == formNone:
+		b = append(b, ",none,"...)
+	case form == formJSON:
+		b = append(w.appendDoubled(append(b, `,json,"`...), r.Value), '"')
+	case form == formText && !hasNUL(r.Value):
+		b = w.textCell(append(b, ",text,"...), r.Value)
+	default:
+		b = w.base64Cell(append(b, ",base64,"...), r.Value)
+	}
+	if b = append(b, ','); r.ValueForm == batch.FormRaw && r.ContentType != "" {
+		b = w.textCell(b, []byte(strings.ReplaceAll(r.ContentType, "\x00", "\ufffd")))
+	}
+	w.buf = append(w.headersCell(append(b, ',')), '\r', '\n')
+}
+
+// hasNUL reports whether a text has the one character that Postgres cannot store.
+func hasNUL(text []byte) bool { return bytes.IndexByte(text, 0) >= 0 }
+
+// formulaStarts are the characters with which a formula can begin, and the one that escapes them.
+const formulaStarts = "=+-@\t\r\n'"
+
+func (w *Writer) textCell(b, text []byte) []byte {
+	if b = append(b, '"'); w.escape && len(text) > 0 && strings.IndexByte(formulaStarts, text[0]) >= 0 {
+		b = append(b, '\'')
+	}
+	return append(w.appendDoubled(b, text), '"')
+}
+
+func (w *Writer) base64Cell(b, data []byte) []byte {
+	const plus = 62 // the digit + of base64, its only one that begins a formula
+	if b = append(b, '"'); w.escape && len(data) > 0 && data[0]>>2 == plus {
+		b = append(b, '\'')
+	}
+	return append(w.appendEncoded(b, data), '"')
+}
+
+// headersCell appends the headers as the JSON array that a read has.
+func (w *Writer) headersCell(b []byte) []byte {
+	b = append(b, `"[`...)
+	for i, h := range w.rec.Headers {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		// AppendQuote fails only for invalid UTF-8, which appends refuse.
+		w.header, _ = jsontext.AppendQuote(append(w.header[:0], `{"name":`...), h.Name)
+		w.header, _ = jsontext.AppendQuote(append(w.header, `,"value":`...), h.Value)
+		b = append(w.appendDoubled(b, w.header), '}')
+	}
+	return append(b, `]"`...)
+}
+
+// appendDoubled appends a text to b, the buffer of w, with each quotation mark doubled. It sends a long text in pieces.
+func (w *Writer) appendDoubled(b, text []byte) []byte {
+	for piece := range slices.Chunk(text, FlushAt/2) {
+		b = slices.Grow(w.spill(b), 2*len(piece))
+		out, n := b[len(b):cap(b)], 0
+		for _, c := range piece { // JSON has too many quotation marks for a search to pay, so it writes one after every byte
+			out[n], out[n+1] = c, '"'
+			if n++; c == '"' {
+				n++
+			}
+		}
+		b = b[:len(b)+n]
+	}
+	return b
+}

@@ -1,0 +1,113 @@
+// Package match decides which records a read, an export or a push selects.
+package match
+
+import (
+	"bytes"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/oncelog/oncelog/server/internal/place"
+	"github.com/oncelog/oncelog/server/search"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+// Filter selects the records that meet all of its conditions. The zero value and nil select every record.
+// A filter without Contains is safe for concurrent use.
+type Filter struct {
+	Key      []byte       // the record key; nil: any
+	Contains *search.Text // is in the record key, the value or a header's value; nil: anything
+	places   []condition
+}
+
+// condition is met by a record that has one of the texts in a place.
+type condition struct {
+	at    place.Place // zero: the record key
+	texts []pattern
+}
+
+// pattern is a text, or the beginning of one.
+type pattern struct {
+	text []byte
+	open bool // any rest may follow
+}
+
+// ErrPlace is the error of [Filter.Where]. It does not quote the place, which may be a search text by mistake.
+var ErrPlace = errors.New("a place is key, header:NAME, or body: and a JSON pointer such as body:/type")
+
+// Where adds the condition that a record has a text in a place. A * at the end of the text matches any rest.
+// Several texts for one place are alternatives.
+func (f *Filter) Where(name, text string) error {
+	var at place.Place
+	if name != "key" {
+		var err error
+		if at, err = place.Parse(name); err != nil || at.Kind != place.Header && at.Kind != place.Body {
+			return ErrPlace
+		}
+	}
+	prefix, open := strings.CutSuffix(text, "*")
+	i := slices.IndexFunc(f.places, func(c condition) bool { return c.at == at })
+	if i < 0 {
+		i, f.places = len(f.places), append(f.places, condition{at: at})
+	}
+	f.places[i].texts = append(f.places[i].texts, pattern{[]byte(prefix), open})
+	return nil
+}
+
+// Matches reports whether the filter selects a record.
+func (f *Filter) Matches(r *batch.Record) bool {
+	if f == nil {
+		return true
+	}
+	if f.Key != nil && (r.Key == nil || !bytes.Equal(f.Key, r.Key)) {
+		return false
+	}
+	for i := range f.places {
+		if !f.places[i].metBy(r) {
+			return false
+		}
+	}
+	return f.Contains == nil || f.Contains.In(r.Value) || f.Contains.In(r.Key) ||
+		slices.ContainsFunc(r.Headers, func(h batch.Header) bool { return f.Contains.In([]byte(h.Value)) })
+}
+
+func (c *condition) metBy(r *batch.Record) bool {
+	switch c.at.Kind {
+	case place.Header:
+		return slices.ContainsFunc(r.Headers, func(h batch.Header) bool {
+			return strings.EqualFold(h.Name, c.at.Name) && c.accepts([]byte(h.Value))
+		})
+	case place.Body:
+		if !c.mayBeIn(r) {
+			return false
+		}
+		text, err := c.at.Text(headerOf(r), r.Value)
+		return err == nil && c.accepts([]byte(text))
+	default:
+		return r.Key != nil && c.accepts(r.Key)
+	}
+}
+
+func (c *condition) accepts(found []byte) bool {
+	return slices.ContainsFunc(c.texts, func(p pattern) bool {
+		return bytes.HasPrefix(found, p.text) && (p.open || len(found) == len(p.text))
+	})
+}
+
+// mayBeIn rules most records out without parsing them: a value without escapes must have the very bytes of a text.
+func (c *condition) mayBeIn(r *batch.Record) bool {
+	has := func(b byte) bool { return bytes.IndexByte(r.Value, b) >= 0 }
+	if has('\\') || r.ValueForm != batch.FormJSON && (has('%') || has('+') || has('=')) { // = escapes in a multipart form
+		return true
+	}
+	return slices.ContainsFunc(c.texts, func(p pattern) bool { return bytes.Contains(r.Value, p.text) })
+}
+
+// headerOf returns what [place.Place.Text] needs to know besides the value: the boundary of a multipart form.
+func headerOf(r *batch.Record) http.Header {
+	if r.ValueForm != batch.FormRaw {
+		return nil
+	}
+	return http.Header{"Content-Type": {r.ContentType}}
+}

@@ -1,0 +1,135 @@
+package server_test
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	sdktrace "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+// selecting returns a query with parameters that are written as NAME=VALUE.
+func selecting(parameters ...string) string {
+	q := url.Values{}
+	for _, p := range parameters {
+		name, value, _ := strings.Cut(p, "=")
+		q.Add(name, value)
+	}
+	return q.Encode()
+}
+
+// TestSelectRecords asks each way of reading for the same records.
+func TestSelectRecords(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	p := e.topic("t")
+	e.json("POST", p+"/batches", `{"records":[
+		{"key":"anna","value":{"type":"invoice.paid","n":1.50,"ok":true,"to":"zo\u00eb\u0040example.org"}},
+		{"key":"bert","value":{"type":"invoice.voided","n":1.5,"ok":null,"sum":"a=b"},"headers":[{"name":"Shop","value":"x"},{"name":"shop","value":"y"}]},
+		{"valueText":"type=refund&to=ZO%C3%8B%40example.org"},
+		{"key":"Zoë@example.org","value":null},
+		{"key":"","value":"anna","headers":[{"name":"reply-to","value":"<zoë@example.org>"}]}]}`).is(200)
+	e.do("POST", "/topics/t/close", "").is(200) // so that event streams end
+	for query, want := range map[string][]int64{
+		selecting("where=body:/type=invoice.paid"):                            {0},
+		selecting("where=body:/type=invoice"):                                 nil,
+		selecting("where=body:/type=invoice.*"):                               {0, 1},
+		selecting("where=body:/type=refund", "where=body:/type=invoice.paid"): {0, 2},
+		selecting("where=body:/type=*", "where=key=b*"):                       {1},
+		selecting("where=body:/n=1.5"):                                        {1},
+		selecting("where=body:/ok=true"):                                      {0},
+		selecting("where=body:/ok=null"):                                      nil,
+		selecting("where=body:/sum=a=b"):                                      {1},
+		selecting("where=body:/to=zoë@example.org"):                           {0},
+		selecting("where=header:SHOP=y"):                                      {1},
+		selecting("where=key="):                                               {4},
+		selecting("contains=zoë@example.org"):                                 {0, 2, 3, 4},
+		selecting("contains=reply-to"):                                        nil,
+		selecting("contains=zoë@", "key=anna"):                                {0},
+		selecting("contains=zoë@", "where=body:/type=refund"):                 {2},
+	} {
+		for _, way := range []struct{ path, accept string }{
+			{p + "/records", "application/json"},
+			{p + "/records", "application/x-ndjson"},
+			{p + "/records", "text/event-stream"},
+			{"/topics/t/records", "application/json"},
+			{"/topics/t/records", "text/event-stream"},
+			{"/topics/t/export.ndjson", "*/*"},
+			{"/topics/t/export.csv", "*/*"},
+		} {
+			body := string(e.get(way.path+"?"+query, "Accept: "+way.accept).is(200).body)
+			got := slices.DeleteFunc(upTo(0, 5), func(offset int64) bool {
+				return !strings.Contains(body, fmt.Sprintf(`"offset":%d,`, offset)) && !strings.Contains(body, fmt.Sprintf("\r\n0,%d,", offset))
+			})
+			if !slices.Equal(got, want) {
+				t.Errorf("%s?%s as %s: %v, want %v", way.path, query, way.accept, got, want)
+			}
+		}
+	}
+}
+
+func TestSearchGoesOnAfterAnEmptyPage(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t).unchecked()
+	p := e.topic("t")
+	fill(e, p, 10_500, 500)
+	for _, query := range []string{"contains=10499", "where=body:=10499"} {
+		if first := as[openapi.RecordList](e.get(p + "/records?" + query).is(200)); len(first.Records) != 0 || first.NextOffset != 10_000 {
+			t.Errorf("%s: the first page has %d records, and ends at %d", query, len(first.Records), first.NextOffset)
+		}
+		if found, _, requests := readAll(e, query, ""); !slices.Equal(found[0], []int64{10_499}) || requests != 2 {
+			t.Errorf("%s: %v in %d requests", query, found, requests)
+		}
+	}
+}
+
+// TestSearchRefusals: the client learns the cause, and neither the log nor a trace has the text.
+func TestSearchRefusals(t *testing.T) {
+	t.Parallel()
+	spans := tracetest.NewSpanRecorder()
+	e := newEnv(t, func(o *server.Options) { o.Traces = sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)) }).unchecked()
+	p := e.topic("t")
+	longest := "secret" + strings.Repeat("x", 1018)
+	for _, path := range []string{p + "/records?", "/topics/t/records?", "/topics/t/export.csv?", "/topics/t/export.ndjson?"} {
+		e.get(path + "contains=" + longest + "&where=key=" + longest).is(200)
+		for query, cause := range map[string]string{
+			"contains=":                        "contains: must not be empty",
+			"contains=secret&contains=secret":  "contains: is given more than once",
+			"contains=x" + longest:             "contains: has a text of more than 1024 bytes",
+			"where=key=x" + longest:            "where: has a text of more than 1024 bytes",
+			"where=secret":                     "where: must be PLACE=TEXT",
+			"where=secret=secret":              "where: has a wrong place",
+			"where=body:secret=secret":         "where: has a wrong place",
+			"where=form:secret=secret":         "where: has a wrong place",
+			"contains=secret%zz":               "is not a query parameter",
+			"contains=secret;":                 "is not a query parameter",
+			"contains=smith&secret":            "unknown parameter",
+			"contains%3Dsecret":                "unknown parameter",
+			"contains=secret&from=the+morning": "from: must be",
+		} {
+			if got := e.get(path + query).problem(malformed).Detail; !strings.Contains(got, cause) {
+				t.Errorf("%s%.40s: %q, want %q", path, query, got, cause)
+			}
+		}
+	}
+	for _, name := range []string{"contains", "where"} {
+		refusal := e.get(p+"/records?"+name+"=key=secret", "Accept: "+batch.ContentType).problem(malformed)
+		if !slices.Equal(pointers(refusal), []string{"/" + name}) {
+			t.Errorf("a binary read with %s: %s", name, refusal.Detail)
+		}
+	}
+	told := string(e.logText())
+	for _, span := range spans.Ended() {
+		told += fmt.Sprint(span.Name(), span.Attributes(), span.Events(), span.Status())
+	}
+	if strings.Contains(told, "secret") || !strings.Contains(told, "malformed-request") || len(spans.Ended()) == 0 {
+		t.Errorf("the log and the traces have a search text, or lack the refusals:\n%s", told)
+	}
+}

@@ -1,0 +1,376 @@
+package server_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"encoding/csv"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/server/access"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt"
+	"github.com/oncelog/oncelog/store/memory"
+)
+
+const (
+	csvHeader  = "partition,offset,timestamp,key,keyBase64,form,value,contentType,headers\r\n"
+	exportPath = "/topics/t/export.csv"
+)
+
+var anyTime = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z`)
+
+// fillWithEveryForm gives the topic t a record of each form.
+func fillWithEveryForm(e *env) {
+	e.t.Helper()
+	p := e.topic("t")
+	e.json("POST", p+"/batches", `{"records":[`+
+		`{"key":"a,\"b\"","value":{"n":`+"\n"+` "x y"},"headers":[{"name":"h","value":"\"\u0000"},{"name":"i","value":""}]},`+
+		`{"key":"","valueText":""},`+
+		`{"keyBase64":"+/8=","value":null},`+
+		`{"key":"=1+1","valueText":"'quoted\r\n"},`+
+		`{"key":"nul\u0000","valueText":"nul\u0000"},`+
+		`{"value":-1},`+
+		`{"valueBase64":"+w=="},`+
+		`{"value":"a \" b"}]}`).is(200)
+	e.do("POST", p+"/batches", "@home", "Content-Type: text/plain").is(200)
+	e.do("POST", p+"/batches", "\xff", "Content-Type: -x/y").is(200)
+	e.unchecked().json("POST", "/topics/t/records", "\ufeff[1]").is(200)
+}
+
+func TestExportAsCSV(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	fillWithEveryForm(e)
+	// ^ stands for the apostrophe that keeps a spreadsheet from taking a text for a formula.
+	want := csvHeader + strings.Join([]string{
+		`0,0,T,"a,""b""",,json,"{""n"":` + "\n" + ` ""x y""}",,"[{""name"":""h"",""value"":""\""\u0000""},{""name"":""i"",""value"":""""}]"`,
+		`0,1,T,"",,text,"",,"[]"`,
+		`0,2,T,,"^+/8=",none,,,"[]"`,
+		`0,3,T,"^=1+1",,text,"^'quoted` + "\r\n" + `",,"[]"`,
+		`0,4,T,,"bnVsAA==",base64,"bnVsAA==",,"[]"`,
+		`0,5,T,,,json,"-1",,"[]"`,
+		`0,6,T,,,base64,"^+w==",,"[]"`,
+		`0,7,T,,,json,"""a \"" b""",,"[]"`,
+		`0,8,T,,,text,"^@home","text/plain","[]"`,
+		`0,9,T,,,base64,"/w==","^-x/y","[]"`,
+		"0,10,T,,,json,\"\ufeff[1]\",\"application/json\",\"[]\"\r\n",
+	}, "\r\n")
+	for query, apostrophe := range map[string]string{"": "'", "?escape=none": ""} {
+		a := e.get(exportPath+query, "Range: bytes=0-9", "Accept: text/html").is(200)
+		if d := cmp.Diff(strings.ReplaceAll(want, "^", apostrophe), anyTime.ReplaceAllString(string(a.body), "T")); d != "" {
+			t.Errorf("%q:\n%s", query, d)
+		}
+		for name, want := range map[string]string{
+			"Content-Type": "text/csv; charset=utf-8", "Content-Disposition": `attachment; filename="t.csv"`, "Accept-Ranges": "none", "Cache-Control": "no-store",
+		} {
+			if got := a.header.Get(name); got != want {
+				t.Errorf("%s: %q", name, got)
+			}
+		}
+	}
+	if got := string(e.get(exportPath + "?from=latest").is(200).body); got != csvHeader {
+		t.Errorf("an export without records: %q", got)
+	}
+	for _, query := range []string{"escape=excel", "limit=5", "until=x", "cursor=x", "from=latest&cursor=x"} {
+		e.get(exportPath + "?" + query).problem(malformed)
+	}
+}
+
+func TestExportAsNDJSON(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	fillWithEveryForm(e)
+	var want string
+	for offset, members := range []string{
+		`"key":"a,\"b\"","value":{"n":"x y"},"valueBase64":"eyJuIjoKICJ4IHkifQ==","headers":[{"name":"h","value":"\"\u0000"},{"name":"i","value":""}]`,
+		`"key":"","valueText":"","headers":[]`,
+		`"keyBase64":"+/8=","value":null,"headers":[]`,
+		`"key":"=1+1","valueText":"'quoted\r\n","headers":[]`,
+		`"key":"nul\u0000","valueText":"nul\u0000","headers":[]`,
+		`"value":-1,"headers":[]`,
+		`"valueBase64":"+w==","headers":[]`,
+		`"value":"a \" b","headers":[]`,
+		`"valueText":"@home","contentType":"text/plain","headers":[]`,
+		`"valueBase64":"/w==","contentType":"-x/y","headers":[]`,
+		`"value":[1],"valueBase64":"77u/WzFd","contentType":"application/json","headers":[]`,
+	} {
+		want += fmt.Sprintf(`{"partition":0,"offset":%d,"timestamp":"T",%s}`+"\n", offset, members)
+	}
+	a := e.get("/topics/t/export.ndjson").is(200)
+	if d := cmp.Diff(want, anyTime.ReplaceAllString(string(a.body), "T")); d != "" {
+		t.Error(d)
+	}
+	if got := a.header.Get("Content-Disposition"); got != `attachment; filename="t.ndjson"` {
+		t.Errorf("Content-Disposition: %s", got)
+	}
+	if read := e.get("/topics/t/records?values=exact", "Accept: application/x-ndjson").is(200); !bytes.Equal(read.body, a.body) {
+		t.Errorf("a read with values=exact has other lines:\n%s", read.body)
+	}
+}
+
+// exportedRows returns the rows of an export, without its header.
+func exportedRows(a *answer) [][]string {
+	a.t.Helper()
+	rows, err := csv.NewReader(bytes.NewReader(a.is(200).body)).ReadAll()
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	return rows[1:]
+}
+
+// exported returns the records of an export as PARTITION:OFFSET, and its cursor.
+func exported(e *env, query string) (records, cursor string) {
+	e.t.Helper()
+	a := e.get(exportPath + "?" + query)
+	for _, row := range exportedRows(a) {
+		records += " " + row[0] + ":" + row[1]
+	}
+	return strings.TrimSpace(records), a.header.Get("Next-Cursor")
+}
+
+// TestExportOfLargeValues: a value that is sent in pieces arrives whole.
+func TestExportOfLargeValues(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t).unchecked()
+	p := e.topic("t")
+	text, binary := strings.Repeat(`"é",`, 50_000), strings.Repeat("\xff\x00", 100_000)
+	e.do("POST", p+"/batches", text, "Content-Type: text/plain").is(200)
+	e.do("POST", p+"/batches", binary, "Content-Type: image/png").is(200)
+	rows := exportedRows(e.get(exportPath))
+	if len(rows) != 2 || rows[0][6] != text || rows[1][6] != base64.StdEncoding.EncodeToString([]byte(binary)) {
+		t.Errorf("%d rows, or other values", len(rows))
+	}
+}
+
+func TestExportBetweenCursors(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	e.json("PUT", "/topics/t", `{"partitions":2}`).is(201)
+	is := func(query, want string) string {
+		t.Helper()
+		got, cursor := exported(e, query)
+		if got != want {
+			t.Errorf("%s: %q, want %q", query, got, want)
+		}
+		return cursor
+	}
+	empty := is("", "")
+	fillTopic(e, "t", 3, 3, 1, 0)
+	first := is("cursor="+empty, "0:0 0:1 0:2 1:0 1:1 1:2")
+	inBatch := as[openapi.TopicRecordList](e.get("/topics/t/records?limit=2").is(200)).Cursor
+	is("until="+inBatch, "0:0 1:0")
+	is("cursor="+inBatch, "0:1 0:2 1:1 1:2")
+	is("from=-1", "0:2 1:2")
+
+	e.json("PATCH", "/topics/t", `{"partitions":3}`).is(200)
+	fillTopic(e, "t", 1, 1, 0, 2)
+	second := is("cursor="+first, "0:3 2:0")
+	if rest, _, _ := readAll(e, "", "&cursor="+first); len(rest) != 2 {
+		t.Errorf("a read at the cursor of an export: %v", rest)
+	}
+	e.json("POST", "/topics/t/partitions/1/erase", `{"offsets":[0,2]}`).is(200)
+	if end := is("until="+first, "0:0 0:1 0:2 1:1"); end != first {
+		t.Errorf("the export ends at %s, not at until", end)
+	}
+	is("from=latest&until="+first, "")
+	is("cursor="+second+"&until="+second, "")
+	e.get(exportPath + "?cursor=" + second + "&until=" + first).problem(malformed)
+
+	e.topic("other")
+	e.get("/topics/other/export.csv?until=" + empty).problem("position-lost")
+	e.do("DELETE", "/topics/t/partitions/0/records?before=2", "").is(200)
+	is("cursor="+*e.get(exportPath + "?cursor=" + empty).problem("records-trimmed").Cursor+"&until="+first, "0:2 1:1")
+	e.do("DELETE", "/topics/t", "").is(204)
+	e.get(exportPath + "?cursor=" + first).problem("unknown-topic")
+	e.topic("t")
+	e.get(exportPath + "?cursor=" + first).problem("position-lost")
+}
+
+func TestExportAfterRestore(t *testing.T) {
+	t.Parallel()
+	e := newBoltEnv(t)
+	p := e.topic("t")
+	fill(e, p, 1, 1)
+	_, kept := exported(e, "")
+	backup := e.get("/backup").is(200).body
+	fill(e, p, 1, 1)
+	_, lost := exported(e, "")
+	dir := t.TempDir()
+	if _, err := bolt.Restore(t.Context(), dir, bytes.NewReader(backup), bolt.RestoreOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	e = newEnvOver(t, openBolt(t, dir))
+	fill(e, p, 2, 1)
+	e.get(exportPath + "?cursor=" + lost).problem("position-lost")
+	e.get(exportPath + "?until=" + lost).problem("position-lost")
+	if got, _ := exported(e, "cursor="+kept); got != "0:1 0:2" {
+		t.Errorf("from a cursor that the backup has: %s", got)
+	}
+}
+
+// TestExportOnALateGateway: a gateway that does not know all partitions of until yet does not leave them out.
+func TestExportOnALateGateway(t *testing.T) {
+	t.Parallel()
+	st := memory.Open(memory.Options{})
+	e, late := newEnvOver(t, st), newEnvOver(t, &lateStore{Store: st, unknown: 1})
+	e.json("PUT", "/topics/t", `{"partitions":2}`).is(201)
+	fillTopic(e, "t", 1, 1, 0, 1)
+	_, end := exported(e, "")
+	late.get(exportPath + "?until=" + end).problem("not-ready")
+	_, same := exported(late, "cursor="+end)
+	if again, _ := exported(e, "cursor="+same); again != "" {
+		t.Errorf("the late gateway's cursor repeats %s", again)
+	}
+}
+
+// pagedStore returns one batch for each read, and calls a function before it.
+type pagedStore struct {
+	*memory.Store
+	before atomic.Pointer[func(context.Context, store.Read) error]
+}
+
+func newPagedStore() *pagedStore { return &pagedStore{Store: memory.Open(memory.Options{})} }
+
+func (s *pagedStore) beforeRead(f func(context.Context, store.Read) error) { s.before.Store(&f) }
+
+func (s *pagedStore) Read(ctx context.Context, r store.Read) (store.Records, error) {
+	if before := s.before.Load(); before != nil {
+		if err := (*before)(ctx, r); err != nil {
+			return store.Records{}, err
+		}
+	}
+	r.MaxRecords = 1
+	return s.Store.Read(ctx, r)
+}
+
+func TestExportEndsWhereItsHeaderSays(t *testing.T) {
+	t.Parallel()
+	st := newPagedStore()
+	e := newEnvOver(t, st)
+	p := e.topic("t")
+	fill(e, p, 3, 1)
+	st.beforeRead(func(context.Context, store.Read) error { return store.Errorf(store.CodeRecordsDamaged, "HEAD has read records") })
+	head := e.do("HEAD", exportPath+"?from=2020-01-01T00:00:00Z", "").is(200)
+	e.get(exportPath).problem("records-damaged")
+	st.beforeRead(func(context.Context, store.Read) error {
+		if _, _, held, _ := e.server.MemoryHeld(); held > 3<<20 {
+			t.Errorf("the export holds %d bytes", held)
+		}
+		fill(e, p, 1, 1)
+		return nil
+	})
+	if got, cursor := exported(e, ""); got != "0:0 0:1 0:2" || cursor != head.header.Get("Next-Cursor") {
+		t.Errorf("%s up to %s, after HEAD said %s", got, cursor, head.header.Get("Next-Cursor"))
+	}
+}
+
+func TestExportBeginsAfterWhatRetentionRemoves(t *testing.T) {
+	t.Parallel()
+	st := &trimmingStore{Store: memory.Open(memory.Options{})}
+	e := newEnvOver(t, st)
+	fill(e, e.topic("t"), 3, 1)
+	st.before = 2
+	if got, _ := exported(e, ""); got != "0:2" {
+		t.Errorf("exported %s", got)
+	}
+}
+
+// TestExportThatFails: after its first byte, a failure leaves an unfinished line and a broken connection.
+func TestExportThatFails(t *testing.T) {
+	t.Parallel()
+	for cause, happen := range map[string]func(l *lockedEnv) error{
+		"unknown-topic": func(l *lockedEnv) error { l.do("DELETE", "/topics/t", "", l.root).is(204); return nil },
+		"records-trimmed": func(l *lockedEnv) error {
+			l.do("DELETE", "/topics/t/partitions/0/records?before=2", "", l.root).is(200)
+			return nil
+		},
+		"position-lost":   func(l *lockedEnv) error { l.do("DELETE", "/topics/t", "", l.root).is(204); l.topic("t"); return nil },
+		"records-damaged": func(*lockedEnv) error { return store.Errorf(store.CodeRecordsDamaged, "a checksum is wrong") },
+		"draining":        func(l *lockedEnv) error { l.server.Drain(); return nil },
+		"access-ended":    func(l *lockedEnv) error { l.revoke(l.t, "reader"); return nil },
+	} {
+		for format, opening := range map[string]string{"csv": "\r\n\"", "ndjson": "\n" + `{"error":"`} {
+			t.Run(cause+" "+format, func(t *testing.T) {
+				st := newPagedStore()
+				l := newLockedEnvOver(t, st, access.Options{})
+				p := l.topic("t")
+				for range 3 {
+					l.json("POST", p+"/batches", `{"records":[{"value":1}]}`, l.root).is(200)
+				}
+				path := "/topics/t/export." + format
+				ticket := as[openapi.Ticket](l.unchecked().json("POST", "/tickets", `{"path":"`+path+`"}`, l.token(t, "reader", "consume", "t")).is(201))
+				st.beforeRead(func(ctx context.Context, r store.Read) error {
+					if r.Offset != 1 {
+						return nil
+					}
+					err := happen(l)
+					if cause == "draining" || cause == "access-ended" {
+						<-ctx.Done() // another goroutine ends it
+					}
+					return err
+				})
+				resp, err := l.unchecked().client.Get(l.url + path + "?ticket=" + ticket.Ticket)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer resp.Body.Close()
+				body, err := io.ReadAll(resp.Body)
+				if want := opening + "the export is incomplete: " + cause + " \xff"; err == nil || !bytes.HasSuffix(body, []byte(want)) {
+					t.Errorf("status %d, %q, %v", resp.StatusCode, body, err)
+				}
+			})
+		}
+	}
+}
+
+// TestSlowSearchIsNoStalledReader: the write timeout does not count the time in which an export finds nothing.
+func TestSlowSearchIsNoStalledReader(t *testing.T) {
+	t.Parallel()
+	const timeout = 200 * time.Millisecond
+	st := newPagedStore()
+	e := newEnvOver(t, st, func(o *server.Options) { o.WriteTimeout = timeout }).unchecked()
+	fill(e, e.topic("t"), 30, 1)
+	st.beforeRead(func(context.Context, store.Read) error { time.Sleep(timeout / 20); return nil })
+	if got, _ := exported(e, "where=body:=0"); got != "0:0" {
+		t.Errorf("exported %s", got)
+	}
+}
+
+func TestExportToAStalledReader(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t, func(o *server.Options) { o.WriteTimeout = 100 * time.Millisecond }).unchecked()
+	p := e.topic("t")
+	for range 8 { // more than the buffers of a connection hold
+		e.do("POST", p+"/batches", strings.Repeat(`"`, 1_000_000), "Content-Type: text/plain").is(200)
+	}
+	conn, err := net.Dial("tcp", strings.TrimPrefix(e.url, "http://"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: localhost\r\n\r\n", exportPath)
+	e.until("the server gives up", func() bool {
+		return slices.ContainsFunc(e.log.lines(t), func(line map[string]any) bool { return line["path"] == exportPath })
+	})
+	if _, _, held, _ := e.server.MemoryHeld(); held != 0 {
+		t.Errorf("%d bytes are still held", held)
+	}
+	got, _ := io.ReadAll(conn)
+	if !bytes.HasPrefix(got, fmt.Appendf(nil, "HTTP/1.1 %d", http.StatusOK)) || bytes.HasSuffix(got, []byte("\r\n0\r\n\r\n")) {
+		t.Errorf("the answer of %d bytes looks complete, or has not begun", len(got))
+	}
+}
