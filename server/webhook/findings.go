@@ -160,7 +160,8 @@ func (w *worker) blocked() (openapi.Finding, bool) {
 	}
 	if worst.Times > 0 {
 		return openapi.Finding{
-			Code: status.CodePushBlocked, Partition: &worst.Last.Partition, Since: formatTime(worst.Since), Times: int64(worst.Times),
+			Code: status.CodePushBlocked, Since: formatTime(worst.Since), Times: int64(worst.Times),
+			Partition: &worst.Last.Partition, Offset: &worst.Offset,
 			Sentence: fmt.Sprintf("The push %s has failed %d times to deliver offset %d of %s/%d: %s.",
 				consumer, worst.Times, worst.Offset, topic, worst.Last.Partition, worst.Last.Result()),
 			Advice: worst.Advice(),

@@ -94,7 +94,8 @@ func (w *stuckConsumers) follow(at consumerPartition, p *store.ConsumerPosition,
 
 func stuckFinding(c *store.Consumer, p *store.ConsumerPosition, since time.Time) openapi.Finding {
 	return openapi.Finding{
-		Level: LevelAttention, Code: CodeConsumerStuck, Topic: c.Topic, Consumer: c.Name, Partition: new(p.Partition), Since: codec.FormatTime(since),
+		Level: LevelAttention, Code: CodeConsumerStuck, Topic: c.Topic, Consumer: c.Name, Since: codec.FormatTime(since),
+		Partition: new(p.Partition), Offset: new(p.NextOffset),
 		Sentence: fmt.Sprintf("The consumer %s is stuck at offset %d of %s/%d.", c.Name, p.NextOffset, c.Topic, p.Partition),
 		Advice: "Its workers take the partition, but commit no progress, and the later records wait. Look at their log. Mend the handler, " +
 			"give it a dead-letter topic, or skip the record with oncelog consumers seek. If the work takes this long, raise --stuck-after.",

@@ -43,7 +43,8 @@ function places(f) {
     return [link(`Producer ${producerName(f)}`, "producers", f.pid), link(`${f.topic}/${f.partition}`, "topics", f.topic, f.partition)];
   }
   if (f.consumer !== undefined) {
-    return [link(`${f.code.startsWith("push-") ? "Push" : "Consumer"} ${f.consumer}`, "consumers", f.topic, f.consumer), link(f.topic, "topics", f.topic)];
+    return [link(`${f.code.startsWith("push-") ? "Push" : "Consumer"} ${f.consumer}`, "consumers", f.topic, f.consumer), link(f.topic, "topics", f.topic),
+      f.offset !== undefined && link(`Offset ${count(f.offset)}`, "story", f.topic, f.partition, f.offset)];
   }
   return f.topic !== undefined && f.code !== "unknown-topic" && link(f.topic, "topics", f.topic);
 }
