@@ -57,7 +57,7 @@ type Header struct {
 type AppendRecordResponse struct {
 	// The topic.
 	Topic string `json:"topic" validate:"required" example:"orders"`
-	// The partition.
+	// The partition. If the records go to several, that of the record whose offset is given.
 	Partition int `json:"partition" validate:"required" maximum:"1023" example:"0"`
 	// The offset of the first record; null if there is none, or if the storage engine no longer
 	// knows it. With an idempotency key for each record, that of the first one stored now, or null.
@@ -75,6 +75,9 @@ type AppendRecordResponse struct {
 	// The number of records that were left out because their idempotency keys were known. Only
 	// with an idempotency key for each record.
 	Duplicates *int64 `json:"duplicates,omitzero" example:"0"`
+	// The number of records that had no usable idempotency key, whether they were stored now or
+	// before. Count and Duplicates include them. Only with missingKey=store.
+	WithoutKey *int64 `json:"withoutKey,omitzero" example:"0"`
 }
 
 // AppendResponse says where a batch is stored. For a duplicate, this is where the batch was

@@ -14,8 +14,12 @@ type SourceSettings struct {
 	// Where the event id is: header:{name} or body:{JSON pointer}. With each:{JSON pointer}, a body that is an array
 	// becomes a record for each element. Default: that of the preset; hmac and token have none.
 	IdempotencyKeyFrom string `json:"idempotencyKeyFrom,omitzero"`
-	// Where the record key is, in the same notation. Default: it is the event id.
+	// Where the record key is, in the same notation. With each:, it is found in each event, and each event goes to the
+	// partition of its key. An event that lacks the place has its event id as its record key, which is also the default.
 	KeyFrom string `json:"keyFrom,omitzero"`
+	// What becomes of an event without a usable id: refuse refuses its whole request, and store stores the event under an
+	// id made of the request's digest and the event's position. Default: refuse.
+	MissingKey string `json:"missingKey,omitzero" enums:"refuse,store"`
 	// More request headers to store with the record. Credentials and signatures are refused.
 	KeepHeaders []string `json:"keepHeaders,omitzero"`
 	// For twilio: the URL that Twilio calls, without a query.

@@ -1,10 +1,11 @@
 package server
 
 import (
+	"context"
+	"errors"
 	"net/http"
 	"slices"
 
-	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/codec"
 	"github.com/oncelog/oncelog/server/internal/place"
 	"github.com/oncelog/oncelog/server/internal/problem"
@@ -13,75 +14,168 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// keyForEach reports whether the query gives each record an idempotency key of its own.
-func (q *recordQuery) keyForEach() bool {
-	return slices.ContainsFunc(q.keyFrom, func(p place.Place) bool { return p.Kind == place.Each })
-}
-
 // needsRecordKeys fails unless the engine can give each record an idempotency key.
 func needsRecordKeys(st store.Engine) error {
 	if units, ok := store.As[store.Units](st); ok && slices.Contains(units.UnitParts(), "record-keys") {
 		return nil
 	}
 	return problem.New(store.CodeUnsupported,
-		"this server's storage engine has no idempotency keys for single records; take one for the whole request, such as "+keySourceName+"=digest")
+		"this server's storage engine cannot give each record an idempotency key; use one key for the whole request, such as "+keySourceName+"=digest")
 }
 
-// decodeEach turns the body into a batch, which may be empty, and finds the idempotency key of each record. All records
-// have the record key and the headers of like.
-func (s *Server) decodeEach(x *request.Exchange, r *http.Request, from []place.Place, t place.Type, like *batch.Record) (b batch.Batch, keys *store.RecordKeys, err error) {
-	err = x.Decode(func(body []byte) error {
-		records, err := codec.SplitKeyed(body, t, func(record []byte) (string, error) { return place.Key(from, r.Header, record) })
-		if err != nil || len(records.Keys) == 0 {
-			return err
-		}
-		// The keys take memory, but do not make a body too large.
-		size := int64(len(body) + like.PayloadBytes()*len(records.Keys))
-		size = max(size, min(size+codec.KeysMemory(records.Keys), s.options.MaxBodyBytes))
-		if err := x.Expand(r.Context(), size, "with the record key and headers of each record"); err != nil {
-			return err
-		}
-		keys = &store.RecordKeys{Texts: records.Keys}
-		b, err = records.Batch(func(_ int, rec *batch.Record) {
-			rec.Key, rec.KeyForm, rec.Headers = like.Key, like.KeyForm, like.Headers
-		})
+// appendEach is appendRecord for a request in which each record has an idempotency key of its own.
+func (s *Server) appendEach(x *request.Exchange, r *http.Request, st store.Engine, q *recordQuery) error {
+	t, err := recordType(r.Header)
+	if err != nil {
+		return err
+	}
+	in := eachAppend{server: s, x: x, engine: st, query: q, header: r.Header}
+	var bulk codec.Bulk
+	err = x.Decode(func(body []byte) (err error) {
+		bulk, err = in.decode(r.Context(), body, t)
 		return err
 	})
-	return b, keys, err
+	if problem.CodeOf(err) == store.CodeTooLarge { // an unknown topic or partition takes precedence
+		if _, unknown := s.destination(r.Context(), st, q.target(x)); unknown != nil {
+			return unknown
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if len(bulk.Units) == 0 { // shippers test a URL with a body that has no records
+		return x.JSON(http.StatusOK, noRecords(q.target(x), &bulk))
+	}
+	first, err := s.commitAppend(r.Context(), x, st, bulk.Units[0])
+	if err != nil {
+		return err
+	}
+	acks, err := s.commitRest(r.Context(), st, bulk.Units, first)
+	if err != nil {
+		return err
+	}
+	return writeRecordAnswer(x, bulkAnswer(r.Context(), st, &bulk, acks))
 }
 
-// reserveForEvents counts the memory of a webhook that was split into events, which may be many times that of its body.
-func (s *Server) reserveForEvents(x *request.Exchange, r *http.Request, u *store.Unit) error {
-	if u.RecordKeys == nil {
+// eachAppend decodes the body of one request for [Server.appendEach].
+type eachAppend struct {
+	server *Server
+	x      *request.Exchange
+	engine store.Engine
+	query  *recordQuery
+	header http.Header
+}
+
+// decode turns the body into units. A small request can ask for much: its record key and headers are repeated for each
+// record, and each record is searched for its keys. So the size is checked before each of these steps.
+func (a *eachAppend) decode(ctx context.Context, body []byte, t place.Type) (codec.Bulk, error) {
+	q := a.query
+	split, err := codec.SplitBody(body, t, q.missing)
+	if err != nil {
+		return codec.Bulk{}, err
+	}
+	topic, err := a.server.destination(ctx, a.engine, q.target(a.x))
+	if err != nil {
+		return codec.Bulk{}, err
+	}
+	like := q.record()
+	payload := split.ValueBytes() + like.PayloadBytes()*len(split.Values)
+	if err := a.checkSize(ctx, &topic, payload); err != nil {
+		return codec.Bulk{}, err
+	}
+	finder, err := place.NewKeyFinder(q.idFrom, a.header, body)
+	if err != nil {
+		return codec.Bulk{}, err
+	}
+	records, err := split.FindKeys(finder, q.missing)
+	if err != nil {
+		return codec.Bulk{}, err
+	}
+	keys, keyBytes, err := a.recordKeys(&split)
+	payload += keyBytes
+	if err == nil {
+		err = a.checkSize(ctx, &topic, payload)
+	}
+	if err == nil {
+		err = a.server.reserveForRecords(ctx, a.x, payload, records.Memory()+headerFraming*len(like.Headers)*len(split.Values))
+	}
+	if err != nil {
+		return codec.Bulk{}, err
+	}
+	a.x.CountAtLeast(payload)
+	unit := store.Unit{Principal: a.x.Caller.Name, RecordKeys: &store.RecordKeys{}}
+	return records.Encode(&unit, a.partitioner(&topic, &records, keys), func(i int, rec *batch.Record) {
+		if rec.Key, rec.KeyForm, rec.Headers = like.Key, like.KeyForm, like.Headers; keys != nil {
+			codec.SetKey(rec, keys[i])
+		}
+	})
+}
+
+// checkSize fails if the topic would not take the payload of the whole request as one batch. The engine cannot check
+// that, because it sees the records of one partition at a time.
+func (a *eachAppend) checkSize(ctx context.Context, t *store.Topic, payload int) error {
+	refusal := store.CheckSize(t.Config, &batch.Batch{PayloadBytes: payload})
+	if refusal == nil {
 		return nil
 	}
-	size := int64(len(u.Appends[0].Batch.Bytes)) + codec.KeysMemory(u.RecordKeys.Texts)
-	return x.Expand(r.Context(), min(size, s.options.MaxBodyBytes), "")
+	if err := store.Confirm(ctx, a.engine); err != nil { // a takeover may undo the setting
+		return err
+	}
+	return refusal
 }
 
-// noRecords returns the answer to a body without records. The number of the partition may be −1.
-func noRecords(p store.Partition, keyForEach bool) openapi.AppendRecordResponse {
-	out := openapi.AppendRecordResponse{Topic: p.Topic, Partition: max(p.Number, 0)}
-	if keyForEach {
-		out.Duplicates = new(int64)
+// recordKeys returns the record key of each record, and their bytes together. It returns nil without keyFrom.
+func (a *eachAppend) recordKeys(split *codec.Split) (keys [][]byte, bytes int, _ error) {
+	if a.query.keyFrom == nil {
+		return nil, 0, nil
 	}
-	return out
+	find := a.query.keyFrom.RecordKeys(a.header)
+	keys = make([][]byte, len(split.Values))
+	for i := range keys {
+		key, err := find(split.JSON(i))
+		if detail := a.query.unusableKey(err); detail != "" {
+			return nil, 0, a.query.missing.Advise(split.Fault(i, "has no usable record key: "+detail))
+		}
+		keys[i], bytes = key, bytes+len(key)
+	}
+	return keys, bytes, nil
 }
 
-// recordAnswer returns the answer to a unit with one append that a sender has written.
-func recordAnswer(u *store.Unit, ack *store.Ack) openapi.AppendRecordResponse {
-	a := &u.Appends[0]
-	where := appendBody(a.Partition, ack)
-	out := openapi.AppendRecordResponse{
-		Topic: where.Topic, Partition: where.Partition, Offset: where.BaseOffset, Count: int64(a.Batch.Count),
-		Duplicate: where.Duplicate, AppendedAt: where.AppendedAt, KeyExpiresAt: where.KeyExpiresAt,
+// unusableKey says what is wrong with the value at keyFrom, given the error of looking for it. It returns "" if the record
+// is stored all the same, without a record key.
+func (q *recordQuery) unusableKey(err error) string {
+	e, ok := errors.AsType[*place.Error](err)
+	if !ok || e.Absent() || q.missing.Store {
+		return ""
 	}
+	return problem.Shorten(e.Place.String()) + " " + e.Cause
+}
+
+// partitioner returns the function that chooses the partition of each record. Records that have no record key of their
+// own stay together.
+func (a *eachAppend) partitioner(t *store.Topic, records *codec.KeyedRecords, keys [][]byte) func(i int) store.Partition {
+	usual := a.query.target(a.x)
 	switch {
-	case u.RecordKeys != nil:
-		out.Duplicates = new(int64(ack.DuplicateRecords))
-		out.Count -= *out.Duplicates
-	case ack.BaseOffset >= 0: // the first attempt may have had other lines
-		out.Count = ack.LastOffset - ack.BaseOffset + 1
+	case usual.Number >= 0, len(records.Keys) == 0:
+	case a.query.key != nil:
+		usual.Number = batch.KeyPartition(a.query.key, t.Partitions)
+	default:
+		usual.Number = batch.KeyPartition([]byte(records.Keys[0]), t.Partitions)
 	}
-	return out
+	return func(i int) store.Partition {
+		if keys == nil || keys[i] == nil {
+			return usual
+		}
+		return store.Partition{Topic: usual.Topic, Number: batch.KeyPartition(keys[i], t.Partitions)}
+	}
+}
+
+// headerFraming is how many bytes a header takes in a batch besides its name and value.
+const headerFraming = 3
+
+// reserveForRecords counts the memory of the records that a body becomes. Their payload must be within the limit for
+// bodies. What they take besides does not make a request too large.
+func (s *Server) reserveForRecords(ctx context.Context, x *request.Exchange, payload, besides int) error {
+	size := max(int64(payload), min(int64(payload+besides), s.options.MaxBodyBytes))
+	return x.Expand(ctx, size, "with the record key and headers of each line")
 }

@@ -1,35 +1,37 @@
 package server
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"net/http"
 	"slices"
-	"strings"
 
-	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/codec"
 	"github.com/oncelog/oncelog/server/internal/place"
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/request"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
-	"github.com/oncelog/oncelog/store/sequence"
 )
 
 // @Summary		Append one record
 // @ID				appendOneRecord
 // @Description	Appends the body as the value of one record: `curl localhost:8080/topics/orders/records -d '{"order":17}'`. JSON is stored as JSON. If the body has no media type, or the default one of curl, it is stored as JSON if it is valid JSON, else as text if it is UTF-8, else as bytes. Any other media type is stored with the record, and so is application/json for JSON that strict parsers refuse. The bytes never change, and the body may be empty.
 // @Description	NDJSON (application/x-ndjson, application/jsonl and the like) is stored as one record for each line that is not blank, in one atomic batch under one idempotency key.
-// @Description	With idempotencyKeyFrom=each:/id or each:digest, each record has an idempotency key of its own. The records are the lines of NDJSON or the elements of a JSON array; any other JSON is one record. Those whose key is known are left out, and the others are stored as one atomic batch. This needs the capability record-keys.
+// @Description	With idempotencyKeyFrom=each:/id or each:digest, each record has an idempotency key of its own. The records are the lines of NDJSON, JSON lines that are labelled application/json, or the elements of a JSON array; any other JSON is one record. Those whose key is known are left out, and the others are stored as one atomic batch for each partition. This needs the capability record-keys.
+// @Description	With keyFrom, each record gets the record key at that place, and goes to the partition of its key. maxBatchBytes applies to the whole request. If the request fails after the records for some partitions were stored, the problem has the outcome unknown, and a retry stores the rest. Older servers ignore the parameter, so check for the capability key-from.
+// @Description	With missingKey=store, a record without a usable idempotency key is stored too, and so is a line of NDJSON that is not JSON. Its key is made of the request's digest and its position, so only an identical request counts as a retry.
 // @Description	With idempotencyKeyFrom, parameters that the sender adds are ignored, and a GET or HEAD of the same URL is answered with 200 and no records.
 // @Description	The partition is that in the query. If there is none, it is chosen by the record's key, or else by the Idempotency-Key; records with neither are distributed round-robin.
 // @Description	Clients that cannot set an Authorization header, such as webhooks, can send the token as the password of HTTP Basic.
 // @Accept			json,*/*
 // @Param			partition	query		int								false	"The partition. Default: chosen by the key as in Kafka, or round-robin"	minimum(0)	maximum(1023)
 // @Param			key			query		string							false	"The record's key"
+// @Param			keyFrom		query		string							false	"Where to find the record key, such as body:/customer; with each:, in each record. A record that has nothing or null there gets no key. It cannot be combined with key or partition, and several records need each:"
 // @Param			headers		query		string							false	"Names of request headers to store with the record, separated by commas. A name that ends in * is a prefix, which never matches credentials"
 // @Param			idempotencyKeyFrom	query	string						false	"Where to find the idempotency key: header:{name}, body:{JSON pointer}, form:{field}, or digest, with which two equal bodies are one. For each record: each:{JSON pointer} or each:digest. Repeat it for an idempotency key of several parts"
+// @Param			missingKey	query		string	false	"What becomes of a record without a usable idempotency key: refuse refuses the whole request, and store stores the record. It needs idempotencyKeyFrom"	Enums(refuse, store)	default(refuse)
 // @Param			close		query		bool	false	"true: also close the topic, in the same step. This needs the scope admin, except under a stream prefix. Ignored beside idempotencyKeyFrom"	default(false)
 // @Param			Idempotency-Key	header	string							false	"Any text; makes retries safe"	minLength(1)	maxLength(257)
 // @Param			body		body		object							false	"The value"
@@ -45,15 +47,15 @@ func (s *Server) appendRecord(x *request.Exchange, r *http.Request, st store.Eng
 	if err != nil {
 		return err
 	}
-	u, err := s.decodeRecord(x, r, &q)
-	if err != nil && problem.CodeOf(err) != store.CodeTooLarge { // which comes after topic and partition
+	if q.keyForEach() {
+		return s.appendEach(x, r, st, &q)
+	}
+	u, withoutKey, err := s.decodeRecord(x, r, &q)
+	if err != nil && problem.CodeOf(err) != store.CodeTooLarge { // an unknown topic or partition takes precedence
 		return err
 	}
-	p := store.Partition{Topic: x.Partition.Topic, Number: int(q.partition)}
-	partitions, unknown := s.partitionsFor(r.Context(), st, p.Topic)
-	if unknown == nil && p.Number >= partitions {
-		unknown = store.UnknownPartition(p, partitions)
-	}
+	p := q.target(x)
+	t, unknown := s.destination(r.Context(), st, p)
 	if err := cmp.Or(unknown, err); err != nil {
 		return err
 	}
@@ -63,10 +65,10 @@ func (s *Server) appendRecord(x *request.Exchange, r *http.Request, st store.Eng
 				return err
 			}
 		}
-		return x.JSON(http.StatusOK, noRecords(p, q.keyForEach()))
+		return x.JSON(http.StatusOK, noRecords(p, &codec.Bulk{WithoutKey: withoutKey}))
 	}
 	if p.Number < 0 {
-		p.Number = s.choosePartition(p.Topic, partitions, q.partitionKey(&u))
+		p.Number = s.choosePartition(&t, q.key, u.Key)
 	}
 	u.Principal, u.Appends[0].Partition, u.Appends[0].Close = x.Caller.Name, p, q.close
 	ack, err := s.commitAppend(r.Context(), x, st, u)
@@ -76,137 +78,107 @@ func (s *Server) appendRecord(x *request.Exchange, r *http.Request, st store.Eng
 		}
 		return err
 	}
-	if ack.Duplicate {
-		x.Header()["Idempotent-Replayed"] = valueTrue
-	}
-	return x.JSON(http.StatusOK, recordAnswer(&u, &ack))
+	answer := recordAnswer(&u, &ack)
+	answer.WithoutKey = withoutKey
+	return writeRecordAnswer(x, answer)
 }
 
-// recordQuery holds the query parameters of an append of one record.
-type recordQuery struct {
-	partition int64  // −1: chosen by the key
-	key       []byte // nil: none
-	headers   []batch.Header
-	keyFrom   []place.Place
-	close     bool
+// recordType returns the type of a body that has the values of records.
+func recordType(h http.Header) (place.Type, error) {
+	t, err := bodyType(h)
+	if err == nil && t.Media == batch.ContentType {
+		err = problem.New(problem.CodeUnsupportedMediaType, t.Media+" holds several records; send it to /topics/{topic}/partitions/{partition}/batches")
+	}
+	return t, err
 }
 
-func parseRecordQuery(r *http.Request, st store.Engine) (recordQuery, error) {
-	raw := r.URL.RawQuery
-	if hasKeySource(r) { // senders add parameters of their own
-		raw = onlyParams(raw, keySourceName, "partition", "key", "headers")
-	}
-	q := parseQuery(raw, keySourceName, "headers")
-	out := recordQuery{partition: q.integer("partition", -1, 0, sequence.Max), keyFrom: q.keySource(), close: q.boolean("close")}
-	if key, ok := q.text("key"); ok {
-		out.key = []byte(key)
-	}
-	out.headers = place.Headers(q.headerPatterns(), r.Header)
-	q.noIdentity(r, "concerns one partition; send it to /topics/{topic}/partitions/{partition}/batches")
-	if _, ok := r.Header[codec.HeaderRecordKey]; ok {
-		q.fault(codec.HeaderRecordKey, "is the query parameter key here")
-	}
-	err := q.done()
-	if err == nil && out.keyForEach() {
-		err = needsRecordKeys(st)
-	}
-	return out, err
-}
-
-// partitionKey returns what chooses the partition of a unit: the record key, or else the first idempotency key. nil: none.
-func (q *recordQuery) partitionKey(u *store.Unit) []byte {
-	switch {
-	case q.key != nil:
-		return q.key
-	case u.Key != nil:
-		return []byte(u.Key.Text)
-	case u.RecordKeys != nil:
-		return []byte(u.RecordKeys.Texts[0])
-	}
-	return nil
-}
-
-// headerPatterns takes the parameter headers.
-func (q *query) headerPatterns() []string {
-	patterns := strings.FieldsFunc(strings.Join(q.texts("headers"), ","), func(c rune) bool { return c == ',' || c == ' ' || c == '\t' })
-	for _, pattern := range patterns {
-		if err := place.CheckPattern(pattern); err != nil {
-			q.fault("headers", err.Error())
-			return nil
-		}
-	}
-	return patterns
-}
-
-// decodeRecord turns the body into a unit of one append, with its idempotency keys. The batch may be empty.
-func (s *Server) decodeRecord(x *request.Exchange, r *http.Request, q *recordQuery) (store.Unit, error) {
-	u := store.Unit{Appends: make([]store.Append, 1)}
-	b := &u.Appends[0].Batch
-	t, err := bodyType(r.Header)
+// decodeRecord turns the body into a unit of one append, with its idempotency key. The batch may be empty. If the record
+// key is at keyFrom, it sets q.key. withoutKey is as in the answer.
+func (s *Server) decodeRecord(x *request.Exchange, r *http.Request, q *recordQuery) (u store.Unit, withoutKey *int64, err error) {
+	u.Appends = make([]store.Append, 1)
+	t, err := recordType(r.Header)
 	if err != nil {
-		return u, err
+		return u, nil, err
 	}
-	if t.Media == batch.ContentType {
-		return u, problem.New(problem.CodeUnsupportedMediaType, t.Media+" holds several records; send it to /topics/{topic}/partitions/{partition}/batches")
+	if q.missing.Store {
+		withoutKey = new(int64)
 	}
-	rec := batch.Record{Timestamp: batch.NoTimestamp, Key: q.key, KeyForm: batch.FormText, Headers: q.headers}
-	if q.keyForEach() {
-		*b, u.RecordKeys, err = s.decodeEach(x, r, q.keyFrom, t, &rec)
-		return u, err
-	}
-	err = x.Decode(func(body []byte) (err error) {
+	err = x.Decode(func(body []byte) error {
+		if err := q.findRecordKey(r.Header, body, t); err != nil {
+			return err
+		}
+		rec := q.record()
+		codec.SetKey(&rec, q.key)
 		if each := rec.PayloadBytes(); each > 0 && t.Media == codec.MediaNDJSON {
-			size := int64(len(body)) + int64(each)*codec.CountLines(body)
-			if err := x.Expand(r.Context(), size, "with the record key and headers of each line"); err != nil {
+			lines := int(codec.CountLines(body))
+			if err := s.reserveForRecords(r.Context(), x, len(body)+each*lines, headerFraming*len(rec.Headers)*lines); err != nil {
 				return err
 			}
 		}
-		var refusal error
-		if *b, refusal = codec.BodyBatch(body, t, rec); b.Count == 0 {
+		b, refusal := codec.BodyBatch(body, t, rec, q.missing)
+		if u.Appends[0].Batch = b; b.Count == 0 {
 			return refusal
 		}
-		u.Key, err = q.idempotencyKey(r, body, b.Count > 1)
+		key, substituted, err := q.idempotencyKey(r, body, b.Count > 1)
+		if u.Key = key; substituted {
+			*withoutKey = int64(b.Count)
+		}
 		return cmp.Or(err, refusal)
 	})
-	return u, err
+	return u, withoutKey, err
 }
 
-// idempotencyKey returns the idempotency key of the request; nil: none.
-func (q *recordQuery) idempotencyKey(r *http.Request, body []byte, severalLines bool) (*store.Key, error) {
+// findRecordKey sets q.key to the record key at keyFrom, if the query has that parameter and the request has the place.
+func (q *recordQuery) findRecordKey(h http.Header, body []byte, t place.Type) error {
+	if q.keyFrom == nil {
+		return nil
+	}
+	if t.Media == codec.MediaNDJSON && codec.CountLines(body) > 1 {
+		return problem.Malformed("keyFrom", "needs an idempotency key for each line, such as "+keySourceName+"=each:/id, "+
+			"because the lines may go to different partitions and are then not stored as one batch")
+	}
+	key, err := q.keyFrom.RecordKey(h, body)
+	if detail := q.unusableKey(err); detail != "" {
+		return problem.Malformed("keyFrom", "finds no usable record key: "+detail)
+	}
+	q.key = bytes.Clone(key) // the body's memory is reused
+	return nil
+}
+
+// idempotencyKey returns the idempotency key of the request; nil: none. It reports whether that is a substitute for one
+// that the request should have had.
+func (q *recordQuery) idempotencyKey(r *http.Request, body []byte, severalLines bool) (_ *store.Key, substituted bool, err error) {
 	switch {
-	case len(q.keyFrom) == 0:
-		return requestKey(r)
-	case severalLines && slices.ContainsFunc(q.keyFrom, func(p place.Place) bool { return p.Kind == place.Body }):
-		return nil, problem.Malformed(keySourceName, "cannot be in the body if that has several lines, which share one idempotency key; use each: for a key in each line, or digest or a header for all")
+	case len(q.idFrom) == 0:
+		key, err := requestKey(r)
+		return key, false, err
+	case severalLines && slices.ContainsFunc(q.idFrom, func(p place.Place) bool { return p.Kind == place.Body }):
+		return nil, false, problem.Malformed(keySourceName, "cannot be in the body if that has several lines, which share one idempotency key; "+
+			"use each: for a key in each line, or digest or a header for all")
 	}
-	return keyAt(q.keyFrom, r.Header, body)
+	return keyAt(q.idFrom, r.Header, body, q.missing)
 }
 
-// handshake answers the GET or HEAD with which a sender tests the URL that it is going to post to.
-func (s *Server) handshake(x *request.Exchange, r *http.Request, st store.Engine) error {
-	if _, err := parseRecordQuery(r, st); err != nil {
-		return err
+// destination returns the topic of a partition, or the one that an append would create. It fails if that lacks the
+// partition, whose number may be −1 for any.
+func (s *Server) destination(ctx context.Context, st store.Engine, p store.Partition) (store.Topic, error) {
+	t, err := st.Topic(ctx, p.Topic)
+	if store.CodeOf(err) == store.CodeUnknownTopic && s.autoPartitions(p.Topic) > 0 {
+		t, err = store.Topic{Name: p.Topic, Partitions: s.autoPartitions(p.Topic), Config: s.defaultsFor(st, p.Topic)}, nil
 	}
-	if _, err := s.partitionsFor(r.Context(), st, x.Partition.Topic); err != nil {
-		return err
+	if err == nil && p.Number >= t.Partitions {
+		err = store.UnknownPartition(p, t.Partitions)
 	}
-	x.Header()["Cache-Control"] = request.NoStore
-	return x.JSON(http.StatusOK, openapi.TopicRecordList{Records: []openapi.TopicRecord{}, EndOfTopic: true})
+	return t, err
 }
 
-// partitionsFor returns the number of partitions that a topic has, or would have if an append created it.
-func (s *Server) partitionsFor(ctx context.Context, st store.Engine, topic string) (int, error) {
-	t, err := st.Topic(ctx, topic)
-	if store.CodeOf(err) == store.CodeUnknownTopic && s.autoPartitions(topic) > 0 {
-		return s.autoPartitions(topic), nil
+// choosePartition returns the partition for a record key, or else for an idempotency key; with neither, round-robin.
+func (s *Server) choosePartition(t *store.Topic, recordKey []byte, key *store.Key) int {
+	switch {
+	case recordKey != nil:
+		return batch.KeyPartition(recordKey, t.Partitions)
+	case key != nil:
+		return batch.KeyPartition([]byte(key.Text), t.Partitions)
 	}
-	return t.Partitions, err
-}
-
-// choosePartition returns the partition for a key; without a key, round-robin.
-func (s *Server) choosePartition(topic string, n int, key []byte) int {
-	if key != nil {
-		return batch.KeyPartition(key, n)
-	}
-	return s.roundRobin.next(topic, n)
+	return s.roundRobin.next(t.Name, t.Partitions)
 }

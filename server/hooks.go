@@ -55,7 +55,7 @@ func (s *Server) hook(h func(x *request.Exchange, r *http.Request, st store.Engi
 
 // @Summary		Receive a webhook
 // @Tags			webhooks
-// @Description	Checks the signature of a request from the topic's source, and stores the body once for each event id. The signature is the only credential. A repeat gets 200 too. Slack gets an empty body instead of the JSON, and Twilio an empty Response in XML. The handshakes of Slack and of Standard Webhooks are answered, and store nothing.
+// @Description	Checks the signature of a request from the topic's source, and stores the body once for each event id. With each: in the source's idempotencyKeyFrom, the body has several events; if the request fails after some of them were stored, the problem has the outcome unknown, and a retry stores the rest. The signature is the only credential. A repeat gets 200 too. Slack gets an empty body instead of the JSON, and Twilio an empty Response in XML. The handshakes of Slack and of Standard Webhooks are answered, and store nothing.
 // @Accept			json,*/*
 // @Param			body	body		object							false	"The event"
 // @Success		200		{object}	openapi.AppendRecordResponse	"The event is stored, now or before"
@@ -69,28 +69,33 @@ func (s *Server) receiveWebhook(x *request.Exchange, r *http.Request, st store.E
 	}
 	var d webhook.Delivery
 	err := x.DecodeUnverified(x.Partition.Topic, hook.MaxBytes, func(body []byte) (err error) { //nolint:contextcheck // it uses the request's context
-		d, err = hook.Receive(signature.Request{Header: r.Header, Query: r.URL.RawQuery, Body: body})
+		d, err = hook.Accept(signature.Request{Header: r.Header, Query: r.URL.RawQuery, Body: body}, func(bytes int) error {
+			return s.reserveForRecords(r.Context(), x, len(body), bytes-len(body))
+		})
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	if len(d.Unit.Appends) == 0 && d.Reply == nil { // an empty list of events
-		return x.JSON(http.StatusOK, noRecords(store.Partition{Topic: x.Partition.Topic}, true))
+	units := d.Events.Units
+	if len(units) == 0 && d.Reply == nil { // an empty list of events
+		return x.JSON(http.StatusOK, noRecords(store.Partition{Topic: x.Partition.Topic}, &d.Events))
 	}
-	if len(d.Unit.Appends) == 0 {
+	if len(units) == 0 {
 		return s.handshakeWith(x, d.Reply)
 	}
-	defer x.Verified(d.Unit.Principal)() //nolint:revive // only the function that it returns is deferred
-	if err := s.reserveForEvents(x, r, &d.Unit); err != nil {
-		return err
-	}
-	acks, err := s.commit(store.OnBehalf(r.Context(), d.Unit.Principal, nil), x, st, d.Unit)
+	defer x.Verified(units[0].Principal)() //nolint:revive // only the function that it returns is deferred
+	ctx := store.OnBehalf(r.Context(), units[0].Principal, nil)
+	first, err := s.commit(ctx, x, st, units[0])
 	if err != nil {
 		return err
 	}
-	outcome := webhook.Stored
-	if acks[0].Duplicate {
+	acks, err := s.commitRest(ctx, st, units, first[0])
+	if err != nil {
+		return err
+	}
+	answer, outcome := bulkAnswer(ctx, st, &d.Events, acks), webhook.Stored
+	if answer.Duplicate {
 		outcome, x.Header()["Idempotent-Replayed"] = webhook.Duplicate, valueTrue
 		hook.Repeated(&d)
 	}
@@ -98,7 +103,7 @@ func (s *Server) receiveWebhook(x *request.Exchange, r *http.Request, st store.E
 	if d.Reply != nil {
 		return writeReply(x, d.Reply)
 	}
-	return x.JSON(http.StatusOK, recordAnswer(&d.Unit, &acks[0]))
+	return x.JSON(http.StatusOK, answer)
 }
 
 // @Summary		Test a webhook's URL

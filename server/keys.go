@@ -94,12 +94,20 @@ func (q *query) keySource() (places []place.Place) {
 	return places
 }
 
-// keyAt returns the idempotency key at some places of a request. The payload is not compared, because webhook
-// senders may change it between two attempts.
-func keyAt(places []place.Place, h http.Header, body []byte) (*store.Key, error) {
-	text, err := place.Key(places, h, body)
-	if e, ok := errors.AsType[*place.Error](err); ok {
-		return nil, problem.Malformed(e.Place.Name, e.Cause+"; it is the idempotency key ("+keySourceName+"="+problem.Shorten(e.Place.String())+")")
+// keyAt returns the idempotency key at some places of a request, and reports whether it is a substitute for a missing one.
+// The payload is not compared, because webhook senders may change it between two attempts.
+func keyAt(places []place.Place, h http.Header, body []byte, missing codec.MissingKey) (_ *store.Key, substituted bool, _ error) {
+	finder, err := place.NewKeyFinder(places, h, body)
+	if err != nil {
+		return nil, false, err
 	}
-	return &store.Key{Text: text, AnyPayload: true}, err
+	text, err := finder.Key(body)
+	e, unusable := errors.AsType[*place.Error](err)
+	switch {
+	case unusable && missing.Store:
+		text, err = finder.Substitute(0), nil
+	case unusable:
+		return nil, false, missing.Advise(problem.Malformed(e.Place.Name, e.Cause+"; it is the idempotency key ("+keySourceName+"="+problem.Shorten(e.Place.String())+")"))
+	}
+	return &store.Key{Text: text, AnyPayload: true}, unusable, err
 }

@@ -151,6 +151,8 @@ type Server struct {
 	awaited    awaitedTopics
 	roundRobin roundRobin
 
+	foreignGETs foreignGETs
+
 	caughtUp atomic.Bool // StandBy has been called
 	leaving  atomic.Bool // Leave has been called
 

@@ -25,6 +25,7 @@ type sourceSetCmd struct {
 	SecretFile         string   `required:"" placeholder:"FILE" help:"File with the sender's secret, or with two lines while you change it. - is standard input."`
 	IdempotencyKeyFrom string   `placeholder:"PLACE" help:"Where the event id is, such as header:X-Event-Id or body:/id, or each:/id for an array of events. Default: that of the preset."`
 	KeyFrom            string   `placeholder:"PLACE" help:"Where the record key is, which chooses the partition. Default: it is the event id."`
+	MissingKey         string   `placeholder:"refuse|store" help:"What to do with an event that has no usable id: refuse its whole request, or store the event. Default refuse."`
 	KeepHeaders        []string `placeholder:"NAME" help:"More headers to store with the record."`
 	PublicURL          string   `name:"public-url" placeholder:"URL" help:"For twilio: the URL that Twilio calls, without a query."`
 	Header             string   `placeholder:"NAME" help:"For hmac: the header with the signature. For token: the header with the secret itself."`
@@ -44,7 +45,7 @@ func (sourceSetCmd) Help() string {
 
 func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, client *producer.Client) (err error) {
 	request := openapi.SourceRequest{SourceSettings: openapi.SourceSettings{
-		Preset: c.Preset, IdempotencyKeyFrom: c.IdempotencyKeyFrom, KeyFrom: c.KeyFrom, KeepHeaders: c.KeepHeaders,
+		Preset: c.Preset, IdempotencyKeyFrom: c.IdempotencyKeyFrom, KeyFrom: c.KeyFrom, MissingKey: c.MissingKey, KeepHeaders: c.KeepHeaders,
 		PublicURL: c.PublicURL, Header: c.Header, Prefix: c.Prefix, Encoding: c.Encoding, Hash: c.Hash,
 		Signed: c.Signed, TimestampFrom: c.TimestampFrom, VerifyToken: c.VerifyToken,
 	}}
@@ -91,6 +92,7 @@ func (c *sourceShowCmd) Run(ctx context.Context, std *stdio, client *producer.Cl
 	for _, optional := range [][2]string{
 		{"idempotencyKeyFrom", source.IdempotencyKeyFrom},
 		{"keyFrom", source.KeyFrom},
+		{"missingKey", source.MissingKey},
 		{"keepHeaders", strings.Join(source.KeepHeaders, "")},
 		{"publicUrl", source.PublicURL},
 		{"header", source.Header},

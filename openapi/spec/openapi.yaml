@@ -248,11 +248,13 @@ paths:
       tags:
         - webhooks
     post:
-      description: Checks the signature of a request from the topic's source, and
-        stores the body once for each event id. The signature is the only credential.
-        A repeat gets 200 too. Slack gets an empty body instead of the JSON, and Twilio
-        an empty Response in XML. The handshakes of Slack and of Standard Webhooks
-        are answered, and store nothing.
+      description: 'Checks the signature of a request from the topic''s source, and
+        stores the body once for each event id. With each: in the source''s idempotencyKeyFrom,
+        the body has several events; if the request fails after some of them were
+        stored, the problem has the outcome unknown, and a retry stores the rest.
+        The signature is the only credential. A repeat gets 200 too. Slack gets an
+        empty body instead of the JSON, and Twilio an empty Response in XML. The handshakes
+        of Slack and of Standard Webhooks are answered, and store nothing.'
       operationId: receiveWebhook
       parameters:
         - description: Topic
@@ -292,6 +294,7 @@ paths:
                 offset: 0
                 partition: 0
                 topic: orders
+                withoutKey: 0
               schema:
                 $ref: '#/components/schemas/AppendRecordResponse'
           description: The event is stored, now or before
@@ -7104,7 +7107,9 @@ paths:
       description: |-
         Appends the body as the value of one record: `curl localhost:8080/topics/orders/records -d '{"order":17}'`. JSON is stored as JSON. If the body has no media type, or the default one of curl, it is stored as JSON if it is valid JSON, else as text if it is UTF-8, else as bytes. Any other media type is stored with the record, and so is application/json for JSON that strict parsers refuse. The bytes never change, and the body may be empty.
         NDJSON (application/x-ndjson, application/jsonl and the like) is stored as one record for each line that is not blank, in one atomic batch under one idempotency key.
-        With idempotencyKeyFrom=each:/id or each:digest, each record has an idempotency key of its own. The records are the lines of NDJSON or the elements of a JSON array; any other JSON is one record. Those whose key is known are left out, and the others are stored as one atomic batch. This needs the capability record-keys.
+        With idempotencyKeyFrom=each:/id or each:digest, each record has an idempotency key of its own. The records are the lines of NDJSON, JSON lines that are labelled application/json, or the elements of a JSON array; any other JSON is one record. Those whose key is known are left out, and the others are stored as one atomic batch for each partition. This needs the capability record-keys.
+        With keyFrom, each record gets the record key at that place, and goes to the partition of its key. maxBatchBytes applies to the whole request. If the request fails after the records for some partitions were stored, the problem has the outcome unknown, and a retry stores the rest. Older servers ignore the parameter, so check for the capability key-from.
+        With missingKey=store, a record without a usable idempotency key is stored too, and so is a line of NDJSON that is not JSON. Its key is made of the request's digest and its position, so only an identical request counts as a retry.
         With idempotencyKeyFrom, parameters that the sender adds are ignored, and a GET or HEAD of the same URL is answered with 200 and no records.
         The partition is that in the query. If there is none, it is chosen by the record's key, or else by the Idempotency-Key; records with neither are distributed round-robin.
         Clients that cannot set an Authorization header, such as webhooks, can send the token as the password of HTTP Basic.
@@ -7136,6 +7141,14 @@ paths:
           name: key
           schema:
             type: string
+        - description: 'Where to find the record key, such as body:/customer; with
+            each:, in each record. A record that has nothing or null there gets no
+            key. It cannot be combined with key or partition, and several records
+            need each:'
+          in: query
+          name: keyFrom
+          schema:
+            type: string
         - description: Names of request headers to store with the record, separated
             by commas. A name that ends in * is a prefix, which never matches credentials
           in: query
@@ -7149,6 +7162,17 @@ paths:
           in: query
           name: idempotencyKeyFrom
           schema:
+            type: string
+        - description: 'What becomes of a record without a usable idempotency key:
+            refuse refuses the whole request, and store stores the record. It needs
+            idempotencyKeyFrom'
+          in: query
+          name: missingKey
+          schema:
+            default: refuse
+            enum:
+              - refuse
+              - store
             type: string
         - description: 'true: also close the topic, in the same step. This needs the
             scope admin, except under a stream prefix. Ignored beside idempotencyKeyFrom'
@@ -7191,6 +7215,7 @@ paths:
                 offset: 0
                 partition: 0
                 topic: orders
+                withoutKey: 0
               schema:
                 $ref: '#/components/schemas/AppendRecordResponse'
           description: The append is stored, now or before
@@ -9360,7 +9385,8 @@ components:
             - integer
             - "null"
         partition:
-          description: The partition.
+          description: The partition. If the records go to several, that of the record
+            whose offset is given.
           examples:
             - 0
           format: int32
@@ -9372,6 +9398,16 @@ components:
           examples:
             - orders
           type: string
+        withoutKey:
+          description: The number of records that had no usable idempotency key, whether
+            they were stored now or before. count and duplicates include them. Only
+            with missingKey=store.
+          examples:
+            - 0
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
       required:
         - appendedAt
         - count
@@ -12605,8 +12641,10 @@ components:
             type: string
           type: array
         keyFrom:
-          description: 'Where the record key is, in the same notation. Default: it
-            is the event id.'
+          description: Where the record key is, in the same notation. With each:,
+            it is found in each event, and each event goes to the partition of its
+            key. An event that lacks the place has its event id as its record key,
+            which is also the default.
           type: string
         maxBytes:
           description: The size of the largest body that is accepted, in bytes.
@@ -12616,6 +12654,14 @@ components:
           maximum: 9007199254740991
           minimum: 0
           type: integer
+        missingKey:
+          description: 'What becomes of an event without a usable id: refuse refuses
+            its whole request, and store stores the event under an id made of the
+            request''s digest and the event''s position. Default: refuse.'
+          enum:
+            - refuse
+            - store
+          type: string
         outages:
           description: The last ten periods in which no server was ready, newest first;
             null on a gateway. Have the sender redeliver them.
@@ -12718,8 +12764,18 @@ components:
             type: string
           type: array
         keyFrom:
-          description: 'Where the record key is, in the same notation. Default: it
-            is the event id.'
+          description: Where the record key is, in the same notation. With each:,
+            it is found in each event, and each event goes to the partition of its
+            key. An event that lacks the place has its event id as its record key,
+            which is also the default.
+          type: string
+        missingKey:
+          description: 'What becomes of an event without a usable id: refuse refuses
+            its whole request, and store stores the event under an id made of the
+            request''s digest and the event''s position. Default: refuse.'
+          enum:
+            - refuse
+            - store
           type: string
         prefix:
           description: 'For hmac: the text before the signature, such as sha256=.'

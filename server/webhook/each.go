@@ -1,21 +1,24 @@
 package webhook
 
 import (
+	"fmt"
 	"hash/maphash"
+	"net/http"
 	"slices"
-	"unicode/utf8"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/codec"
 	"github.com/oncelog/oncelog/server/internal/place"
+	"github.com/oncelog/oncelog/server/webhook/internal/event"
 	"github.com/oncelog/oncelog/server/webhook/signature"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// mostRepeatedHeaders limits the bytes of the kept headers of all events of a request together. Beyond it, only the
-// first event has them. Otherwise a small request with many events could take gigabytes.
-const mostRepeatedHeaders = 4 << 20
+// mostRepeated limits the bytes that are copied from the headers of a request into all its events together, as record keys
+// and as kept headers. Beyond it, only the first event has the kept headers. Otherwise a small request with many events
+// could take gigabytes.
+const mostRepeated = 4 << 20
 
 // splits reports whether a request of the source may have several events, each with an id of its own.
 func (r *reader) splits() bool { return r.idFrom[0].Kind == place.Each }
@@ -24,42 +27,107 @@ func (r *reader) splits() bool { return r.idFrom[0].Kind == place.Each }
 // would be the first to find out, and lose its events.
 func (s *Service) checkSplitting(in *openapi.SourceSettings) error {
 	if p, _ := place.Parse(in.IdempotencyKeyFrom); p.Kind == place.Each && !slices.Contains(store.Capabilities(s.engine), "record-keys") {
-		return store.Errorf(store.CodeUnsupported, "this server's storage engine has no idempotency keys for single records, which %s needs", p)
+		return store.Errorf(store.CodeUnsupported, "this server's storage engine cannot give each event of a request an id of its own, as %s asks; use digest, which takes the whole request as one event", p)
 	}
 	return nil
 }
 
-// receiveEach is Receive for a verified request of a source that splits. The unit has no appends if there is no event.
-// All events go to the partition of the first.
-func (h *Hook) receiveEach(req *signature.Request) (Delivery, error) {
+// acceptEach is accept for a verified request of a source that splits.
+func (h *Hook) acceptEach(req *signature.Request, reserve func(bytes int) error, spread bool) (Delivery, error) {
 	r := h.source.reader
-	t, _ := place.ParseType(req.Header.Get("Content-Type"))
-	if t.Media != place.MediaNDJSON {
-		t = place.Type{Field: place.MediaJSON, Media: place.MediaJSON} // anything else is refused
+	events, err := r.splitEvents(req)
+	if err != nil {
+		return Delivery{}, err
 	}
-	events, err := codec.SplitKeyed(req.Body, t, func(event []byte) (string, error) { return place.Key(r.idFrom, req.Header, event) })
-	if err != nil || len(events.Keys) == 0 {
-		return Delivery{Reply: r.Receipt}, err
+	keys, keyBytes := r.recordKeys(req.Header, &events)
+	repeated, err := h.repeatedKeyBytes(req.Header, len(keys))
+	if err != nil {
+		return Delivery{}, err
 	}
-	first := r.record(&signature.Request{Header: req.Header, Body: events.Values[0]}, events.Keys[0])
-	headersOnly := batch.Record{Headers: first.Headers}
-	repeatHeaders := headersOnly.PayloadBytes()*len(events.Keys) <= mostRepeatedHeaders
-	hashes := make([]uint64, len(events.Keys))
-	b, err := events.Batch(func(i int, rec *batch.Record) {
-		hashes[i] = maphash.Bytes(bodySeed, events.Values[i])
-		rec.Key, rec.KeyForm, rec.Headers = r.recordKey(req.Header, events.Values[i], events.Keys[i]), batch.FormBytes, nil
-		if utf8.Valid(rec.Key) {
-			rec.KeyForm = batch.FormText
+	kept := r.keptHeaders(req.Header)
+	keptBytes := (&batch.Record{Headers: kept}).PayloadBytes() + 2*len(kept) // with their lengths
+	keepForAll := repeated+keptBytes*len(keys) <= mostRepeated
+	if keepForAll {
+		keptBytes *= len(keys)
+	}
+	if err := reserve(len(req.Body) + keyBytes + keptBytes + event.HeaderBytes*len(keys) + events.Memory()); err != nil {
+		return Delivery{}, err
+	}
+
+	d := Delivery{Reply: r.Receipt, hashes: make([]uint64, len(keys))}
+	for i, value := range events.Values {
+		d.hashes[i] = maphash.Bytes(bodySeed, value)
+	}
+	partitionOf := func(i int) store.Partition { return h.partitionOf(keys[i]) }
+	if !spread && len(keys) > 0 {
+		first := partitionOf(0)
+		partitionOf = func(int) store.Partition { return first }
+	}
+	marker := event.NewMarker(h.topic.Name)
+	like := store.Unit{Principal: Principal(h.topic.Name), RecordKeys: &store.RecordKeys{AtLeast: keepIDs}}
+	d.Events, err = events.Encode(&like, partitionOf, func(i int, rec *batch.Record) {
+		codec.SetKey(rec, keys[i])
+		if rec.Headers = rec.Headers[:0]; i == 0 || keepForAll {
+			rec.Headers = append(rec.Headers, kept...)
 		}
-		if i == 0 || repeatHeaders {
-			rec.Headers = first.Headers
+		if !events.Substituted[i] && !r.idFrom[0].IsDigest() {
+			rec.Headers = append(rec.Headers, marker.Header(events.Keys[i]))
 		}
 	})
-	b.PayloadBytes, b.LargestRecord = len(req.Body), len(req.Body) // the limit is about the body, as for a single event
-	partition := store.Partition{Topic: h.topic.Name, Number: batch.KeyPartition(first.Key, h.topic.Partitions)}
-	return Delivery{Reply: r.Receipt, eventHashes: hashes, Unit: store.Unit{
-		Principal:  Principal(h.topic.Name),
-		RecordKeys: &store.RecordKeys{Texts: events.Keys, AtLeast: keepIDs},
-		Appends:    []store.Append{{Partition: partition, Batch: b}},
-	}}, err
+	for i := range d.Events.Units {
+		countOnlyBody(&d.Events.Units[i].Appends[0].Batch, req.Body)
+	}
+	return d, err
+}
+
+// splitEvents finds the events of a request, and their ids. The body must be JSON or NDJSON, however it is labelled.
+func (r *reader) splitEvents(req *signature.Request) (codec.KeyedRecords, error) {
+	t, _ := place.ParseType(req.Header.Get("Content-Type"))
+	if t.Media != place.MediaNDJSON {
+		t = place.Type{Field: place.MediaJSON, Media: place.MediaJSON}
+	}
+	split, err := codec.SplitBody(req.Body, t, r.missing)
+	if err != nil {
+		return codec.KeyedRecords{}, err
+	}
+	finder, err := place.NewKeyFinder(r.idFrom, req.Header, req.Body)
+	if err != nil {
+		return codec.KeyedRecords{}, err
+	}
+	return split.FindKeys(finder, r.missing)
+}
+
+// recordKeys returns the record key of each event, and their bytes together.
+func (r *reader) recordKeys(header http.Header, events *codec.KeyedRecords) (keys [][]byte, bytes int) {
+	keys = make([][]byte, len(events.Keys))
+	if r.keyFrom != nil {
+		find := r.keyFrom.RecordKeys(header)
+		for i := range keys {
+			keys[i], _ = find(events.JSON(i))
+		}
+	}
+	for i := range keys {
+		keys[i] = keyOrID(keys[i], events.Keys[i])
+		bytes += len(keys[i])
+	}
+	return keys, bytes
+}
+
+// repeatedKeyBytes returns how many bytes a record key from a header takes in all events of a request together. It fails if
+// that is too much: without their key, the events would be missed by a search or an erasure by key.
+func (h *Hook) repeatedKeyBytes(header http.Header, events int) (int, error) {
+	from := h.source.reader.keyFrom
+	if from == nil || from.Kind != place.Header {
+		return 0, nil
+	}
+	key, _ := from.RecordKey(header, nil)
+	bytes, most := len(key)*events, max(mostRepeated, h.topic.Config.MaxBatchBytes)
+	if int64(bytes) <= most {
+		return bytes, nil
+	}
+	return 0, &store.Error{
+		Code: store.CodeTooLarge, Limit: most, Actual: int64(bytes),
+		Detail: fmt.Sprintf("the record key in %s takes %d bytes when each of the %d events gets it, and the limit is %d; "+
+			"to allow more, raise the topic's maxBatchBytes", from, bytes, events, most),
+	}
 }

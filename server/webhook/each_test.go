@@ -35,7 +35,7 @@ func TestKeptHeadersOfManyEvents(t *testing.T) {
 			w.must(err)
 		}
 		for i, r := range w.records("t")[:4] {
-			if (len(r.Headers) > 0) != (i < 3) {
+			if (len(r.Headers) > 1) != (i < 3) { // all have the header of their event
 				w.t.Errorf("record %d has %d headers", i, len(r.Headers))
 			}
 		}

@@ -156,16 +156,6 @@ func (r *repeats) add(id string, body uint64) (dropped int64) {
 	return dropped
 }
 
-// Repeated records that all events of a delivery were stored before.
-func (h *Hook) Repeated(d *Delivery) {
-	if d.Unit.Key != nil {
-		h.repeatedID(d.Unit.Key.Text, d.bodyHash)
-	}
-	for i, hash := range d.eventHashes {
-		h.repeatedID(d.Unit.RecordKeys.Texts[i], hash)
-	}
-}
-
 func (h *Hook) repeatedID(id string, bodyHash uint64) {
 	place := h.source.shown.IdempotencyKeyFrom
 	if place == "" {

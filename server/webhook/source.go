@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/internal/codec"
 	"github.com/oncelog/oncelog/server/internal/place"
 	"github.com/oncelog/oncelog/server/webhook/signature"
 	"github.com/oncelog/oncelog/store"
@@ -36,6 +37,7 @@ type reader struct {
 	*signature.Scheme
 	idFrom  []place.Place // the first that a request has counts
 	keyFrom *place.Place
+	missing codec.MissingKey
 	keep    []string // in lower case
 }
 
@@ -72,6 +74,10 @@ func newReader(in *openapi.SourceSettings, secrets []string) (r *reader, err err
 			return nil, invalid("keyFrom", err.Error())
 		}
 		r.keyFrom = &p
+	}
+	const wayOut = "to store such events too, set the source with --missing-key store, which is missingKey in the API"
+	if r.missing, err = codec.ParseMissingKey(in.MissingKey, wayOut); err != nil {
+		return nil, invalid("missingKey", err.Error())
 	}
 	return r, r.setKept(in.KeepHeaders)
 }

@@ -100,7 +100,7 @@ func TestRecordKeyAndHeaders(t *testing.T) {
 			w.must(err)
 		}
 		got := w.records("t")
-		if string(got[0].Key) != "17" || string(got[1].Key) != "d1" || fmt.Sprint(got[0].Headers) != "[{x-github-delivery d0} {x-github-event push} {trace 1}]" {
+		if string(got[0].Key) != "17" || string(got[1].Key) != "d1" || fmt.Sprint(got[0].Headers) != "[{x-github-delivery d0} {x-github-event push} {trace 1} {oncelog-event 47mKTa.CtUuM4ZiySOxX9Rac8bpcz}]" {
 			w.t.Errorf("%+v", got)
 		}
 		_, err := w.deliver("github", "", `{}`)
@@ -160,7 +160,8 @@ func TestShopifyEventKeepsItsHeaders(t *testing.T) {
 		_, err := w.deliver("shopify", "", `{}`, "Shopify-Webhook-Id", "w", "Shopify-Event-Id", "e", "Shopify-Triggered-At", "t",
 			"Shopify-Action", "a", "Shopify-Handle", "h", "Shopify-Resource-Id", "r")
 		w.must(err)
-		const want = "[{x-shopify-webhook-id w} {shopify-event-id e} {shopify-triggered-at t} {shopify-action a} {shopify-handle h} {shopify-resource-id r}]"
+		const want = "[{x-shopify-webhook-id w} {shopify-event-id e} {shopify-triggered-at t} {shopify-action a} {shopify-handle h} {shopify-resource-id r} " +
+			"{oncelog-event 47mKTa.UOch5JwBPwDGLPWfIWNUKp}]"
 		if got := fmt.Sprint(w.records("t")[0].Headers); got != want {
 			w.t.Error(got)
 		}

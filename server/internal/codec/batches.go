@@ -142,8 +142,8 @@ func BinaryBatch(body []byte) (batch.Batch, error) {
 
 // BodyBatch makes a batch of a body that a sender has written, which is empty for NDJSON without lines. Each record is rec
 // with a value. The digest leaves out the headers, which may change between attempts. If a record is only beyond a
-// limit, the batch is returned with the error.
-func BodyBatch(body []byte, t place.Type, rec batch.Record) (batch.Batch, error) {
+// limit, a batch of the first record is returned with the error.
+func BodyBatch(body []byte, t place.Type, rec batch.Record, missing MissingKey) (batch.Batch, error) {
 	d := newDecoder(body)
 	defer d.release()
 	var bare batch.Builder
@@ -151,6 +151,8 @@ func BodyBatch(body []byte, t place.Type, rec batch.Record) (batch.Batch, error)
 	add := func() {
 		if d.builder.Len() == 0 { // all have the same record key and headers
 			d.limiter.record(&rec, nameIn("key"))
+		} else if len(d.limiter.errs) > 0 { // do not repeat thousands of headers for a batch that is refused
+			return
 		}
 		d.builder.Add(&rec)
 		if len(headers) > 0 {
@@ -161,13 +163,9 @@ func BodyBatch(body []byte, t place.Type, rec batch.Record) (batch.Batch, error)
 	}
 	var err error
 	if t.Media == MediaNDJSON {
-		err = byLine(d.eachLine(func() error {
-			_, err := d.raw()
-			if err = cmp.Or(roomForRecord(d.builder.Len()), err); err == nil {
-				place.SetJSON(&rec, d.text)
-				add()
-			}
-			return err
+		err = missing.Advise(d.eachValueLine(missing.Store, func(line []byte, json bool) {
+			setLine(&rec, line, json)
+			add()
 		}))
 	} else {
 		place.SetValue(&rec, t, d.body)

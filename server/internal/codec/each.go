@@ -1,129 +1,137 @@
 package codec
 
 import (
-	"bytes"
 	"errors"
-	"strconv"
+	"slices"
 
 	"github.com/oncelog/oncelog/server/internal/place"
 	"github.com/oncelog/oncelog/server/internal/problem"
+	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
 )
 
 // KeyedRecords are the records of a body in which each has an idempotency key of its own.
 type KeyedRecords struct {
-	Values [][]byte // parts of the body
-	Keys   []string
+	*Split
+	Keys []string
+	// Substituted says which records had no usable key, and got one from [place.KeyFinder.Substitute].
+	Substituted []bool
 
-	bodyType *place.Type // set if the whole body is the only record
+	withoutKey *int64 // how many those are; nil: such records are refused
 }
 
-// SplitKeyed finds the records of a body: the lines of NDJSON, the elements of a JSON array, or else the whole body,
-// which must be JSON. keyOf returns the idempotency key of a record, or a [*place.Error].
-func SplitKeyed(body []byte, t place.Type, keyOf func(record []byte) (string, error)) (KeyedRecords, error) {
-	d := newDecoder(body)
-	defer d.release()
-	var k KeyedRecords
-	add := func(value, record []byte) error {
-		if err := roomForRecord(len(k.Keys)); err != nil {
-			return err
-		}
-		key, err := keyOf(record)
-		k.Values, k.Keys = append(k.Values, value), append(k.Keys, key)
-		return err
+// FindKeys finds the idempotency key of each record.
+func (s *Split) FindKeys(finder *place.KeyFinder, missing MissingKey) (KeyedRecords, error) {
+	k := KeyedRecords{Split: s, Keys: make([]string, len(s.Values)), Substituted: make([]bool, len(s.Values))}
+	if missing.Store {
+		k.withoutKey = new(int64)
 	}
-	text, err := JSONText(body)
-	switch {
-	case err != nil:
-	case t.Media == MediaNDJSON:
-		n := CountLines(text)
-		k.Values, k.Keys = make([][]byte, 0, n), make([]string, 0, n)
-		err = byLine(d.eachLine(func() error {
-			if _, err := d.raw(); err != nil {
-				return err
+	for i := range k.Keys {
+		if text := s.JSON(i); text != nil {
+			var err error
+			if k.Keys[i], err = finder.Key(text); err == nil {
+				continue
 			}
-			if err := add(d.text, d.text); err != nil {
-				return keyProblem(err, string(d.prefix), "")
+			e, unusable := errors.AsType[*place.Error](err)
+			if !unusable {
+				return k, err
 			}
-			return nil
-		}))
-	case len(text) == 0:
-		err = problem.Malformed("", "is empty; expected JSON, or NDJSON with Content-Type: "+MediaNDJSON)
-	case bytes.TrimLeft(text, space)[0] == '[':
-		err = d.eachElement(text, add)
-	default:
-		k.bodyType = &t
-		if err = d.checkSyntax(); err == nil {
-			err = keyProblem(add(body, bytes.TrimRight(text, "\r\n")), "", "record 1")
+			if !missing.Store {
+				return k, missing.Advise(s.Fault(i, "has no idempotency key: "+problem.Shorten(e.Place.String())+" "+e.Cause))
+			}
 		}
+		k.Keys[i], k.Substituted[i] = finder.Substitute(i), true
+		*k.withoutKey++
 	}
-	return k, err
+	return k, nil
 }
 
-// eachElement calls add for each element of a text that is a JSON array.
-func (d *decoder) eachElement(text []byte, add func(value, record []byte) error) error {
-	d.open(text)
-	n := 0
-	err := d.array(func() error {
-		n++
-		element, err := d.raw()
-		if err != nil {
-			return err
-		}
-		if err := add(element, element); err != nil {
-			return keyProblem(err, d.at(""), "element "+strconv.Itoa(n))
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	return d.atEnd()
-}
+// recordMemory is about how many bytes a record with an idempotency key takes besides its payload and the text of that
+// key, here and in an engine.
+const recordMemory = 96
 
-// keyProblem explains why the record at a pointer has no idempotency key. The detail begins with name, or without one
-// with the pointer. Other errors are returned as they are.
-func keyProblem(err error, pointer, name string) error {
-	e, ok := errors.AsType[*place.Error](err)
-	if !ok {
-		return err
-	}
-	detail := "has no idempotency key: " + problem.Shorten(e.Place.String()) + " " + e.Cause
-	p := problem.Malformed(pointer, detail)
-	if name != "" {
-		p.Detail = name + ": " + detail
-	}
-	return p
-}
-
-// keyMemory is about how many bytes a record with an idempotency key takes besides its text, here and in an engine.
-const keyMemory = 96
-
-// KeysMemory returns about how many bytes the idempotency keys of records take until those are stored.
-func KeysMemory(keys []string) (n int64) {
-	for _, key := range keys {
-		n += keyMemory + int64(len(key))
+// Memory returns about how many bytes the records take until they are stored, besides their payload.
+func (k *KeyedRecords) Memory() (n int) {
+	for _, key := range k.Keys {
+		n += recordMemory + len(key)
 	}
 	return n
 }
 
-// Batch encodes the records, of which there must be some. describe gives the i-th one its record key and headers; those
-// of the first are held to their limits. The batch has no digest, because payloads are not compared.
-func (k *KeyedRecords) Batch(describe func(i int, rec *batch.Record)) (batch.Batch, error) {
+// Bulk is what stores the records of one request.
+type Bulk struct {
+	// Units has a unit for each partition that gets records. The first unit has the first record.
+	Units []store.Unit
+	// Keys are the idempotency keys of all records, in their order; nil if the request has one key for all.
+	Keys []string
+	// WithoutKey is how many records had no usable idempotency key; nil unless such records are stored.
+	WithoutKey *int64
+}
+
+// Encode makes the units, each a copy of like with its own append and keys. partitionOf returns the partition of the
+// i-th record, and describe gives it its record key and headers. The batches have no digests, because payloads are
+// not compared.
+func (k *KeyedRecords) Encode(like *store.Unit, partitionOf func(i int) store.Partition, describe func(i int, rec *batch.Record)) (Bulk, error) {
 	d := newDecoder(nil)
 	defer d.release()
+	out := Bulk{Keys: k.Keys, WithoutKey: k.withoutKey}
 	rec := batch.Record{Timestamp: batch.NoTimestamp}
-	for i, value := range k.Values {
-		describe(i, &rec)
-		if k.bodyType != nil {
-			place.SetValue(&rec, *k.bodyType, value)
-		} else {
-			place.SetJSON(&rec, value)
+	for _, group := range k.byPartition(partitionOf) {
+		keys := *like.RecordKeys
+		keys.Texts = make([]string, 0, len(group.records))
+		d.builder.Reset()
+		for _, i := range group.records {
+			describe(int(i), &rec)
+			k.setValue(&rec, int(i))
+			if i == 0 { // what the request gives to all records must be within the limits of a record
+				if d.limiter.record(&rec, nameIn("key")); d.limiter.err() != nil {
+					return out, d.limiter.err()
+				}
+			}
+			d.builder.Add(&rec)
+			keys.Texts = append(keys.Texts, k.Keys[i])
 		}
-		if i == 0 {
-			d.limiter.record(&rec, nameIn("key"))
-		}
-		d.builder.Add(&rec)
+		u := *like
+		u.RecordKeys, u.Appends = &keys, []store.Append{{Partition: group.partition, Batch: d.builder.Encode()}}
+		out.Units = append(out.Units, u)
 	}
-	return d.builder.Encode(), d.limiter.err()
+	return out, nil
+}
+
+// recordGroup is the records that go to one partition, as their positions in the request.
+type recordGroup struct {
+	partition store.Partition
+	records   []int32
+}
+
+// byPartition groups the records, and keeps their order.
+func (k *KeyedRecords) byPartition(partitionOf func(i int) store.Partition) (groups []recordGroup) {
+	index, at := map[int]int{}, -1
+	for i := range k.Keys {
+		if p := partitionOf(i); at < 0 || groups[at].partition.Number != p.Number {
+			var known bool
+			if at, known = index[p.Number]; !known {
+				at, index[p.Number] = len(groups), len(groups)
+				groups = append(groups, recordGroup{partition: p})
+			}
+		}
+		groups[at].records = append(groups[at].records, int32(i))
+	}
+	if len(groups) < 2 { // the engine drops the repeats within a unit
+		return groups
+	}
+	return k.withoutRepeats(groups)
+}
+
+// withoutRepeats keeps only the first record of each idempotency key. Units are committed in any order, so if two of
+// them had the same key, the engine might store the later record and drop the earlier one.
+func (k *KeyedRecords) withoutRepeats(groups []recordGroup) []recordGroup {
+	repeated, seen := make([]bool, len(k.Keys)), make(map[string]bool, len(k.Keys))
+	for i, key := range k.Keys {
+		repeated[i], seen[key] = seen[key], true
+	}
+	for g := range groups {
+		groups[g].records = slices.DeleteFunc(groups[g].records, func(i int32) bool { return repeated[i] })
+	}
+	return slices.DeleteFunc(groups, func(g recordGroup) bool { return len(g.records) == 0 })
 }

@@ -11,16 +11,19 @@ import (
 
 // FuzzSplitKeyed: an accepted body gives the same records, byte for byte, as a plain reading of it.
 func FuzzSplitKeyed(f *testing.F) {
-	for _, body := range []string{"[1, {\"a\":[2]} ,\"x\"]\n", "\xef\xbb\xbf1\r\n \n\n\xef\xbb\xbf [2] \n3", "[1,]", "{}", " \n"} {
-		f.Add([]byte(body), false)
-		f.Add([]byte(body), true)
+	for _, body := range []string{"[1, {\"a\":[2]} ,\"x\"]\n", "\xef\xbb\xbf1\r\n \n\n\xef\xbb\xbf [2] \n3", "[1,]", "{}", " \n", "[1]\n{}\n", "1\n\tat x\n"} {
+		f.Add([]byte(body), false, true)
+		f.Add([]byte(body), true, false)
+		f.Add([]byte(body), true, true)
 	}
-	f.Fuzz(func(t *testing.T, body []byte, asLines bool) {
+	f.Fuzz(func(t *testing.T, body []byte, asLines, anyLine bool) {
 		text, media := place.TrimBOM(body), MediaJSON
+		if asLines {
+			media = MediaNDJSON
+		}
 		var want []json.RawMessage
 		switch {
-		case asLines:
-			media = MediaNDJSON
+		case asLines, !json.Valid(text):
 			for line := range bytes.Lines(text) {
 				if line = bytes.TrimRight(place.TrimBOM(line), "\r\n"); len(bytes.Trim(line, space)) > 0 {
 					want = append(want, line)
@@ -29,13 +32,16 @@ func FuzzSplitKeyed(f *testing.F) {
 		case json.Unmarshal(text, &want) != nil || want == nil:
 			want = []json.RawMessage{body}
 		}
-		got, err := SplitKeyed(body, place.Type{Media: media}, func(record []byte) (string, error) {
-			if !json.Valid(record) {
-				t.Errorf("%q is a record", record)
+		got, err := SplitBody(body, place.Type{Media: media}, MissingKey{Store: anyLine})
+		if err != nil {
+			return
+		}
+		for i, value := range got.Values {
+			if text := got.JSON(i); text != nil && !json.Valid(text) || text == nil && (!anyLine || !asLines || json.Valid(value)) {
+				t.Errorf("%q is a record, with the JSON %q", value, text)
 			}
-			return "key", nil
-		})
-		if err == nil && !slices.EqualFunc(got.Values, want, func(a []byte, b json.RawMessage) bool { return bytes.Equal(a, b) }) {
+		}
+		if !slices.EqualFunc(got.Values, want, func(a []byte, b json.RawMessage) bool { return bytes.Equal(a, b) }) {
 			t.Errorf("%q, want %q", got.Values, want)
 		}
 	})

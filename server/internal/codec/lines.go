@@ -70,14 +70,41 @@ func (d *decoder) eachLine(read func() error) error {
 		return err
 	}
 	for number, line := range lines(text) {
-		d.prefix = strconv.AppendInt(append(d.prefix[:0], "/records/"...), int64(number), 10)
-		d.open(line)
-		if err := read(); err != nil {
+		if err := d.readLine(number, line, read); err != nil {
 			return err
 		}
-		if err := d.atEnd(); err != nil {
-			return err
+	}
+	return nil
+}
+
+func (d *decoder) readLine(number int, line []byte, read func() error) error {
+	d.prefix = strconv.AppendInt(append(d.prefix[:0], "/records/"...), int64(number), 10)
+	d.open(line)
+	if err := read(); err != nil {
+		return err
+	}
+	return d.atEnd()
+}
+
+// eachValueLine calls add for each line of a body whose lines are the values of records. It fails at a line that is not
+// JSON, unless anyText is set.
+func (d *decoder) eachValueLine(anyText bool, add func(line []byte, json bool)) error {
+	text, err := JSONText(d.body)
+	if err != nil {
+		return err
+	}
+	skipValue := func() error { _, err := d.raw(); return err }
+	records := 0
+	for number, line := range lines(text) {
+		err := roomForRecord(records)
+		if err == nil && !anyText {
+			err = d.readLine(number, line, skipValue)
 		}
+		if err != nil {
+			return byLine(err)
+		}
+		add(line, !anyText || isJSON(line))
+		records++
 	}
 	return nil
 }

@@ -12,12 +12,9 @@ import (
 	"mime/multipart"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
-
-	"github.com/oncelog/oncelog/store"
 )
 
 // Kind is the part of a request that a place is in.
@@ -69,28 +66,35 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Place.String() + " " + e.Cause }
 
+// Absent reports whether the request has nothing at the place, or null. Otherwise it has something that cannot be used.
+func (e *Error) Absent() bool {
+	return e.Cause == missing || e.Cause == noSuchField || e.Cause == null || e.Cause == notJSON
+}
+
 const (
-	missing  = "is missing"
-	repeated = "is given more than once"
+	missing     = "is missing"
+	noSuchField = "is missing: the body is neither a JSON object nor a form with that field"
+	null        = "is null"
+	notJSON     = "cannot be found: the body is not valid JSON"
+	repeated    = "is given more than once"
 )
 
 // Text returns the text at the place. A JSON number, true or false is returned as it is written. The error
 // is an [*Error].
 func (p Place) Text(h http.Header, body []byte) (string, error) {
 	text, _, err := p.find(h, body)
-	return text, err
+	return string(text), err
 }
 
-// find is Text, and also returns the kind of the JSON value that it found; all other text counts as a string.
-func (p Place) find(h http.Header, body []byte) (text string, kind jsontext.Kind, err error) {
-	var found []string
-	switch p.Kind {
-	case Digest:
+// find is Text without a copy: the result may be a part of the body. It also returns the kind of the JSON value that
+// it found; all other text counts as a string.
+func (p Place) find(h http.Header, body []byte) (text []byte, kind jsontext.Kind, err error) {
+	if p.IsDigest() {
 		return digest(body), '"', nil
+	}
+	var found []string
+	switch p.Kind { //nolint:exhaustive // digests are dealt with above
 	case Each: // the body is one record
-		if p.Name == string(Digest) {
-			return digest(body), '"', nil
-		}
 		return p.inJSON(body)
 	case Header:
 		found = h.Values(p.Name)
@@ -101,44 +105,48 @@ func (p Place) find(h http.Header, body []byte) (text string, kind jsontext.Kind
 			return p.inJSON(text)
 		}
 		if found = fields(h, body, p.Name[1:]); len(found) == 0 { // a form is like an object of strings
-			return "", 0, &Error{p, missing + ": the body is no JSON object, and no form with that field"}
+			return nil, 0, &Error{p, noSuchField}
 		}
 	}
 	switch len(found) {
 	case 0:
-		return "", 0, &Error{p, missing}
+		return nil, 0, &Error{p, missing}
 	case 1:
-		return found[0], '"', nil
+		return []byte(found[0]), '"', nil
 	}
-	return "", 0, &Error{p, repeated}
+	return nil, 0, &Error{p, repeated}
 }
 
-func digest(body []byte) string {
+// IsDigest reports whether the text at the place is the digest of a body or a record, and not something that the
+// sender has written.
+func (p Place) IsDigest() bool { return p.Kind == Digest || p.Kind == Each && p.Name == string(Digest) }
+
+func digest(body []byte) []byte {
 	sum := sha256.Sum256(body)
-	return hex.EncodeToString(sum[:])
+	return hex.AppendEncode(nil, sum[:])
 }
 
-func (p Place) inJSON(text []byte) (string, jsontext.Kind, error) {
+func (p Place) inJSON(text []byte) ([]byte, jsontext.Kind, error) {
 	f := finders.Get().(*finder) //nolint:errcheck,forcetypeassert // nothing else is put there
 	defer f.release()
 	v, err := f.valueAt(text, jsontext.Pointer(p.Name))
 	switch kind := v.Kind(); {
 	case err != nil:
-		return "", 0, &Error{p, "cannot be found: the body is not valid JSON"}
+		return nil, 0, &Error{p, notJSON}
 	case v == nil:
-		return "", 0, &Error{p, missing}
+		return nil, 0, &Error{p, missing}
 	case kind == 'n':
-		return "", 0, &Error{p, "is null"}
+		return nil, 0, &Error{p, null}
 	case kind == '{', kind == '[':
-		return "", 0, &Error{p, "must be a string or an integer, not an object or an array"}
+		return nil, 0, &Error{p, "must be a string or an integer, not an object or an array"}
 	case kind != '"':
-		return string(v), kind, nil
+		return v, kind, nil
 	}
 	unquoted, err := unquote(v)
 	if err != nil { // replacement characters would make different strings equal
 		unquoted = v
 	}
-	return string(unquoted), '"', nil
+	return unquoted, '"', nil
 }
 
 // fields returns up to two values of a form's field. It skips other fields, even malformed ones.
@@ -179,45 +187,4 @@ func unescape(escaped []byte) string {
 		return text
 	}
 	return string(escaped)
-}
-
-// Key returns the idempotency key that a request has at the places. The key of several places is a list of
-// their quoted texts, such as ["/shop","17"], so that different parts never make the same key. The error is
-// an [*Error].
-func Key(places []Place, h http.Header, body []byte) (string, error) {
-	var texts []string
-	for _, p := range places {
-		text, kind, err := p.find(h, body)
-		if p.Kind == Header {
-			text = Unquote(text)
-		}
-		switch {
-		case err != nil:
-			return "", err
-		case text == "":
-			return "", &Error{p, "is empty"}
-		case kind != '"' && (kind != '0' || strings.ContainsAny(text, ".eE")): // a fraction has many spellings
-			return "", &Error{p, "must be a string or an integer"}
-		case len(places) == 1:
-			return Shorten(text), nil
-		}
-		texts = append(texts, strconv.QuoteToASCII(text)) // Quote would depend on the version of Unicode
-	}
-	return Shorten("[" + strings.Join(texts, ",") + "]"), nil
-}
-
-// Unquote removes the quotation marks that may surround an idempotency key in a header.
-func Unquote(text string) string {
-	if len(text) > 1 && text[0] == '"' && text[len(text)-1] == '"' {
-		return text[1 : len(text)-1]
-	}
-	return text
-}
-
-// Shorten replaces a text that is too long for an idempotency key by its digest.
-func Shorten(text string) string {
-	if len(text) <= store.MaxKey {
-		return text
-	}
-	return "sha256:" + digest([]byte(text))
 }

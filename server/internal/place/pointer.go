@@ -25,8 +25,13 @@ func (f *finder) release() {
 	}
 }
 
-// valueAt returns the value at a pointer in a JSON text, or nil if there is none.
+// valueAt returns the value at a pointer in a JSON text, or nil if there is none. The value is a part of the text.
 func (f *finder) valueAt(text []byte, at jsontext.Pointer) (jsontext.Value, error) {
+	// Escapes make a pointer at most twice as long as the names that it follows. Without this shortcut, a very long
+	// pointer would be decoded again for each of a request's tiny records, which takes seconds.
+	if len(at) > 2*len(text) {
+		return nil, nil
+	}
 	dec := &f.decoder
 	f.source = *bytes.NewBuffer(text)
 	dec.Reset(&f.source, Lenient)
@@ -55,7 +60,12 @@ func (f *finder) valueAt(text []byte, at jsontext.Pointer) (jsontext.Value, erro
 			err = dec.SkipValue()
 		}
 	}
-	return dec.ReadValue()
+	v, err := dec.ReadValue()
+	if err != nil {
+		return nil, err
+	}
+	end := int(dec.InputOffset())
+	return text[end-len(v) : end : end], nil
 }
 
 // unquote returns the text of a JSON string. It fails if that needs replacement characters.

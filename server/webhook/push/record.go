@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/server/internal/place"
+	"github.com/oncelog/oncelog/server/webhook/internal/event"
 	"github.com/oncelog/oncelog/server/webhook/internal/letters"
 	"github.com/oncelog/oncelog/store/batch"
 )
@@ -21,9 +22,21 @@ type Record struct {
 // Name identifies a push.
 type Name struct{ Topic, TopicID, Consumer string }
 
-// id returns the id that every attempt at a record has, from every server. It covers the content, because a
-// restore gives an offset to another record.
+// id returns the webhook-id that every attempt at a record has, from every server. For an event that a source has stored,
+// it depends only on the names of the topic and the consumer, and on the event id. After a restore, senders redeliver
+// events that the target has handled already; these get new offsets, and must not get new ids too.
 func (n *Name) id(r *Record) string {
+	digest, ok := event.NewMarker(n.Topic).Find(r.Headers)
+	if !ok {
+		return n.recordID(r)
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "event %q %q %q", n.Topic, n.Consumer, digest))
+	return "msg_" + hex.EncodeToString(sum[:16])
+}
+
+// recordID returns an id that no other record has. It covers the content, because a restore gives an offset to
+// another record.
+func (n *Name) recordID(r *Record) string {
 	h := sha256.New()
 	fmt.Fprintf(h, "%q %q %d %d %d %d %d\n", n.TopicID, n.Consumer, r.Partition, r.Offset, r.Timestamp, len(r.Key), len(r.Value))
 	h.Write(r.Key)

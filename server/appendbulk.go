@@ -1,0 +1,141 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/access"
+	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/server/internal/problem"
+	"github.com/oncelog/oncelog/server/internal/request"
+	"github.com/oncelog/oncelog/store"
+)
+
+// parallelUnits is how many units of one request wait in the engine at a time. They share a write to disk, or a round trip
+// to the bucket; one after the other, a request for a thousand partitions would take a thousand of those.
+const parallelUnits = 64
+
+// commitRest commits all but the first of a request's units, which are appends to the partitions of one topic. It returns
+// an answer for each unit. The caller has committed the first alone, so that a refusal of the whole topic changes nothing.
+func (s *Server) commitRest(ctx context.Context, st store.Engine, units []store.Unit, first store.Ack) ([]store.Ack, error) {
+	acks := make([]store.Ack, len(units))
+	if acks[0] = first; len(units) == 1 {
+		return acks, nil
+	}
+	limited, cancel := context.WithTimeout(ctx, s.options.CommitTimeout)
+	defer cancel()
+	caller, failures := store.Behalf(ctx).Caller, make([]error, len(units))
+	var group errgroup.Group
+	group.SetLimit(parallelUnits)
+	for i := 1; i < len(units); i++ {
+		group.Go(func() error {
+			units[i].Caller = caller
+			one, err := st.Commit(limited, units[i])
+			if failures[i] = s.unconfirmed(ctx, err); err == nil {
+				acks[i] = one[0]
+			}
+			return failures[i]
+		})
+	}
+	err := group.Wait()
+	if err == nil {
+		return acks, nil
+	}
+	for i, failure := range failures {
+		if failure == nil && !acks[i].Duplicate || failure != nil && problem.Answer(failure, http.Header{}).Outcome == openapi.Unknown {
+			return nil, partlyStored(ctx, err)
+		}
+	}
+	return nil, err
+}
+
+// partlyStored returns the problem for a request that has failed although some of its records may be stored.
+func partlyStored(ctx context.Context, err error) error {
+	const advice = "; the records for other partitions may be stored, so send the same request again to store the rest"
+	if errors.Is(access.Err(ctx), access.ErrEnded) {
+		return problem.New(store.CodeCommitTimeout, "the caller's rights changed during the request"+advice)
+	}
+	p := problem.Answer(err, http.Header{})
+	out := &problem.Error{Code: store.Code(p.Code), Detail: p.Detail + advice, Outcome: openapi.Unknown, Cause: err}
+	if p.Limit != nil && p.Actual != nil {
+		out.Limit, out.Actual = *p.Limit, *p.Actual
+	}
+	return out
+}
+
+// bulkAnswer returns the answer to a request whose units have all been committed.
+func bulkAnswer(ctx context.Context, st store.Engine, b *codec.Bulk, acks []store.Ack) openapi.AppendRecordResponse {
+	first := firstStored(ctx, st, b, acks)
+	out := recordAnswer(&b.Units[first], &acks[first])
+	out.WithoutKey = b.WithoutKey
+	if b.Keys != nil {
+		out.Count = 0
+		for i := range acks {
+			out.Count += int64(b.Units[i].Appends[0].Batch.Count - acks[i].DuplicateRecords)
+		}
+		out.Duplicates = new(int64(len(b.Keys)) - out.Count)
+	}
+	return out
+}
+
+// firstStored returns the index of the unit that has the first of the records that were stored now; 0 if none was.
+func firstStored(ctx context.Context, st store.Engine, b *codec.Bulk, acks []store.Ack) int {
+	unitOf := map[int]int{} // for each partition that has got records, the index of its unit
+	for i := range acks {
+		if !acks[i].Duplicate {
+			unitOf[b.Units[i].Appends[0].Partition.Number] = i
+		}
+	}
+	earliest := max(slices.IndexFunc(acks, func(a store.Ack) bool { return !a.Duplicate }), 0)
+	keys, ok := store.As[store.Keys](st)
+	if !ok || len(unitOf) < 2 || acks[earliest].DuplicateRecords == 0 { // units are in the order of their first records
+		return earliest
+	}
+	// The engine tells how many records it has left out, but not which. Their keys tell where each one is.
+	u := &b.Units[0]
+	for _, key := range b.Keys {
+		p, at, err := keys.Key(store.Peek(ctx), u.Principal, u.Appends[0].Partition.Topic, key)
+		if err != nil {
+			break
+		}
+		if i, ok := unitOf[p.Number]; ok && at.BaseOffset == acks[i].BaseOffset {
+			return i
+		}
+	}
+	return earliest
+}
+
+// recordAnswer returns the answer to a unit with one append that a sender has written.
+func recordAnswer(u *store.Unit, ack *store.Ack) openapi.AppendRecordResponse {
+	a := &u.Appends[0]
+	where := appendBody(a.Partition, ack)
+	out := openapi.AppendRecordResponse{
+		Topic: where.Topic, Partition: where.Partition, Offset: where.BaseOffset, Count: int64(a.Batch.Count),
+		Duplicate: where.Duplicate, AppendedAt: where.AppendedAt, KeyExpiresAt: where.KeyExpiresAt,
+	}
+	if ack.BaseOffset >= 0 { // the first attempt may have had other lines
+		out.Count = ack.LastOffset - ack.BaseOffset + 1
+	}
+	return out
+}
+
+// noRecords returns the answer to a body without records. The number of the partition may be −1.
+func noRecords(p store.Partition, b *codec.Bulk) openapi.AppendRecordResponse {
+	out := openapi.AppendRecordResponse{Topic: p.Topic, Partition: max(p.Number, 0), WithoutKey: b.WithoutKey}
+	if b.Keys != nil {
+		out.Duplicates = new(int64)
+	}
+	return out
+}
+
+func writeRecordAnswer(x *request.Exchange, answer openapi.AppendRecordResponse) error {
+	if answer.Duplicate {
+		x.Header()["Idempotent-Replayed"] = valueTrue
+	}
+	return x.JSON(http.StatusOK, answer)
+}

@@ -1,0 +1,216 @@
+package place
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"hash"
+	"net/http"
+	"strconv"
+	"unicode/utf8"
+
+	"github.com/oncelog/oncelog/store"
+)
+
+// An idempotency key may have several parts, and a request may have a key for each record. Both multiply the work that
+// a few kilobytes of compressed body cause, so each request has these limits.
+const (
+	// mostSearched limits the length of the body times the number of parts that are looked for in it.
+	mostSearched = 4 * store.MaxPayloadBytes
+	// mostJoined limits the bytes of all parts of all keys together. A key of one part is not limited, because it is
+	// not longer than the request.
+	mostJoined = store.MaxPayloadBytes
+)
+
+// KeyFinder finds the idempotency keys of one request.
+type KeyFinder struct {
+	header http.Header
+	body   []byte
+	parts  []keyPart
+	joined int    // bytes of the parts of all keys so far
+	list   []byte // the end of the list of parts that join is writing
+	digest string // see [KeyFinder.Substitute]; "": not computed yet
+}
+
+// keyPart is one place of a key, and what was found there last.
+type keyPart struct {
+	Place
+	text []byte
+	err  error
+}
+
+// NewKeyFinder returns the finder for a request whose keys are at the places. It fails with too-large if finding them
+// would take too long.
+func NewKeyFinder(places []Place, h http.Header, body []byte) (*KeyFinder, error) {
+	f := &KeyFinder{header: h, body: body, parts: make([]keyPart, len(places))}
+	searched := 0
+	for i, p := range places {
+		if f.parts[i].Place = p; p.Kind == Header { // it is the same for all records
+			f.parts[i].read(h, nil)
+		} else {
+			searched += len(body)
+		}
+	}
+	if searched > mostSearched {
+		return nil, tooMuch("finding the parts of the idempotency key would read %d bytes, because the body is read once for each part", searched, mostSearched)
+	}
+	return f, nil
+}
+
+func tooMuch(format string, actual, limit int) error {
+	return &store.Error{
+		Code: store.CodeTooLarge, Limit: int64(limit), Actual: int64(actual),
+		Detail: fmt.Sprintf(format+"; the limit is %d bytes, so use fewer parts or send less at once", actual, limit),
+	}
+}
+
+func (p *keyPart) read(h http.Header, record []byte) {
+	text, kind, err := p.find(h, record)
+	if p.Kind == Header {
+		text = Unquote(text)
+	}
+	switch p.text, p.err = text, err; {
+	case err != nil:
+	case len(text) == 0:
+		p.err = &Error{p.Place, "is empty"}
+	case kind != '"' && (kind != '0' || bytes.ContainsAny(text, ".eE")): // a fraction has many spellings
+		p.err = &Error{p.Place, "must be a string or an integer"}
+	}
+}
+
+// Key returns the idempotency key of a record of the body, or of the whole body. The key of several places is a list of
+// their quoted texts, such as ["/shop","17"], so that different parts never make the same key. The error is an [*Error]
+// if the record has no usable key, and too-large if the keys of the request are too long.
+func (f *KeyFinder) Key(record []byte) (string, error) {
+	for i := range f.parts {
+		p := &f.parts[i]
+		if p.Kind != Header {
+			p.read(f.header, record)
+		}
+		switch {
+		case p.err != nil:
+			return "", p.err
+		case len(f.parts) == 1:
+			return Shorten(p.text), nil
+		}
+		if f.joined += len(p.text); f.joined > mostJoined {
+			return "", tooMuch("the parts of the request's idempotency keys have at least %d bytes together", f.joined, mostJoined)
+		}
+	}
+	return f.join(), nil
+}
+
+// join returns the list of the parts, shortened as by [Shorten]. Stored keys depend on every byte of this format. Quoting
+// can make a text four times as long, so a long list is hashed piece by piece and never exists as a whole.
+func (f *KeyFinder) join() string {
+	const piece = 4 << 10
+	var long hash.Hash
+	list := append(f.list[:0], '[')
+	for i := range f.parts {
+		list = append(list, '"')
+		for text := f.parts[i].text; len(text) > 0; {
+			n := cutBetweenRunes(text, piece)
+			list, text = appendEscaped(list, text[:n]), text[n:]
+			if len(list) > piece {
+				if long == nil {
+					long = sha256.New()
+				}
+				long.Write(list)
+				list = list[:0]
+			}
+		}
+		list = append(list, '"', ',')
+	}
+	list[len(list)-1] = ']'
+	if f.list = list; long == nil {
+		return Shorten(list)
+	}
+	long.Write(list)
+	return shortened + hex.EncodeToString(long.Sum(nil))
+}
+
+// cutBetweenRunes returns the length of a beginning of text that has about n bytes and splits no character.
+func cutBetweenRunes(text []byte, n int) int {
+	if len(text) <= n {
+		return len(text)
+	}
+	for at := n; at > n-utf8.UTFMax; at-- {
+		if utf8.RuneStart(text[at]) {
+			return at
+		}
+	}
+	return n // this byte belongs to no character
+}
+
+// appendEscaped appends a text as [strconv.QuoteToASCII] writes it, without the quotation marks. [strconv.Quote] would
+// depend on the version of Unicode.
+func appendEscaped(list, text []byte) []byte {
+	start := len(list)
+	list = strconv.AppendQuoteToASCII(list, string(text))
+	return append(list[:start], list[start+1:len(list)-1]...)
+}
+
+// Substitute returns the idempotency key for a record that has none, from the digest of the request and the position of
+// the record in it. An identical request is thus a retry, while equal records of one request are all stored. The headers
+// that are parts of the key go into the digest, because they tell apart senders that may send the same body.
+func (f *KeyFinder) Substitute(position int) string {
+	if f.digest == "" {
+		h := sha256.New()
+		for i := range f.parts {
+			if p := &f.parts[i]; p.Kind == Header {
+				fmt.Fprintf(h, "%d %s", len(p.text), p.text)
+			}
+		}
+		h.Write(f.body)
+		f.digest = hex.EncodeToString(h.Sum(nil)[:16])
+	}
+	return f.digest + "-" + strconv.Itoa(position)
+}
+
+// Key is [KeyFinder.Key] for a request with one idempotency key.
+func Key(places []Place, h http.Header, body []byte) (string, error) {
+	f, err := NewKeyFinder(places, h, body)
+	if err != nil {
+		return "", err
+	}
+	return f.Key(body)
+}
+
+// Unquote removes the quotation marks that may surround an idempotency key in a header.
+func Unquote[T string | []byte](text T) T {
+	if len(text) > 1 && text[0] == '"' && text[len(text)-1] == '"' {
+		return text[1 : len(text)-1]
+	}
+	return text
+}
+
+// shortened begins an idempotency key that stands for a longer text.
+const shortened = "sha256:"
+
+// Shorten replaces a text that is too long for an idempotency key by its digest.
+func Shorten[T string | []byte](text T) string {
+	if len(text) <= store.MaxKey {
+		return string(text)
+	}
+	return shortened + string(digest([]byte(text)))
+}
+
+// RecordKey returns the record key at the place, which may be a part of the body. The error is an [*Error].
+func (p Place) RecordKey(h http.Header, body []byte) ([]byte, error) {
+	key, _, err := p.find(h, body)
+	if len(key) > store.MaxKeyBytes {
+		return nil, &Error{p, "has more than " + strconv.Itoa(store.MaxKeyBytes) + " bytes"}
+	}
+	return key, err
+}
+
+// RecordKeys returns a function that does [Place.RecordKey] for each JSON record of a request. It reads the headers only
+// once, and returns the same bytes each time if the place is a header.
+func (p Place) RecordKeys(h http.Header) func(record []byte) ([]byte, error) {
+	if p.Kind == Header {
+		key, err := p.RecordKey(h, nil)
+		return func([]byte) ([]byte, error) { return key, err }
+	}
+	return func(record []byte) ([]byte, error) { return p.RecordKey(nil, record) }
+}
