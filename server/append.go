@@ -25,6 +25,7 @@ import (
 // @Param			baseSeq				query		int						false	"Sequence of the first record, for bodies that are not JSON"	minimum(0)	maximum(9007199254740991)	format(int64)
 // @Param			expectedOffset		query		int						false	"Append only if this is the partition's next offset; for bodies that are not JSON"	minimum(0)	maximum(9007199254740991)	format(int64)
 // @Param			close		query		bool	false	"true: also close the topic, in the same step. This needs the scope admin, except under a stream prefix"	default(false)
+// @Param			copied		query		bool	false	"true: the body is a binary batch of one record that is copied from another topic. maxBatchBytes and the limit for bodies then apply to its value alone, as they do for a webhook"	default(false)
 // @Param			Producer-Id			header		int						false	"Like the query parameter pid"		minimum(0)	maximum(9007199254740991)	format(int64)
 // @Param			Producer-Epoch		header		int						false	"Like the query parameter epoch"	minimum(0)	maximum(9007199254740991)	format(int64)
 // @Param			Producer-Seq		header		int						false	"Like the query parameter baseSeq"	minimum(0)	maximum(9007199254740991)	format(int64)

@@ -22,7 +22,10 @@ func decodeAppend(x *request.Exchange, r *http.Request) (a store.Append, err err
 	}
 	media, id := t.Media, codec.NoIdentity
 	q := parseQuery(r.URL.RawQuery)
-	closing := q.boolean("close")
+	closing, copied := q.boolean("close"), q.boolean("copied")
+	if copied && media != batch.ContentType {
+		q.fault("copied", "needs a body with the Content-Type "+batch.ContentType)
+	}
 	if media == codec.MediaJSON {
 		err = inBodyOnly(r, &q)
 	} else {
@@ -47,9 +50,12 @@ func decodeAppend(x *request.Exchange, r *http.Request) (a store.Append, err err
 		}
 		return err
 	}
-	if media == batch.ContentType {
+	switch {
+	case copied:
+		a.Batch, err = decodeCopied(x)
+	case media == batch.ContentType:
 		err = x.DecodeInPlace(decode)
-	} else {
+	default:
 		err = x.Decode(decode)
 	}
 	if err == nil && media != codec.MediaJSON {
@@ -57,6 +63,33 @@ func decodeAppend(x *request.Exchange, r *http.Request) (a store.Append, err err
 	}
 	a.Close = closing
 	return a, err
+}
+
+// mostBesidesValue is more than a batch of one record can take besides that record's value.
+const mostBesidesValue = store.MaxKeyBytes + store.MaxHeaders*(store.MaxHeaderName+store.MaxHeaderValue) + 1<<10
+
+// decodeCopied reads a batch of one record whose record key and headers do not count towards the limits of its size. A
+// source adds both to a webhook that may be as large as those limits allow, and the record could otherwise never be copied
+// to a server with the same settings.
+func decodeCopied(x *request.Exchange) (b batch.Batch, err error) {
+	x.AllowMore(mostBesidesValue)
+	err = x.DecodeInPlace(func(body []byte) (err error) {
+		b, err = codec.BinaryBatch(body)
+		return err
+	})
+	if err != nil {
+		return b, err
+	}
+	if b.Count != 1 {
+		return b, problem.Malformed("copied", "needs a batch of exactly one record")
+	}
+	var records batch.Reader
+	var rec batch.Record
+	if err = records.ResetVerified(b.Bytes); err == nil {
+		_, err = records.Next(&rec)
+	}
+	b.PayloadBytes, b.LargestRecord = len(rec.Value), len(rec.Value)
+	return b, err
 }
 
 // bodyType returns the type of a request's body. A charset label on JSON is ignored unless it names an encoding

@@ -5447,6 +5447,14 @@ paths:
           schema:
             default: false
             type: boolean
+        - description: 'true: the body is a binary batch of one record that is copied
+            from another topic. maxBatchBytes and the limit for bodies then apply
+            to its value alone, as they do for a webhook'
+          in: query
+          name: copied
+          schema:
+            default: false
+            type: boolean
         - description: Like the query parameter pid
           in: header
           name: Producer-Id

@@ -212,6 +212,9 @@ func (x *Exchange) readBody(ctx context.Context, buf []byte) ([]byte, error) {
 	return buf, in.explain(ctx, coding, err)
 }
 
+// AllowMore raises the limit for this request's body by n bytes. Call it before Decode.
+func (x *Exchange) AllowMore(n int64) { x.body.limit += n }
+
 // HadBody reports whether Decode has found any bytes.
 func (x *Exchange) HadBody() bool { return x.body.taken > 0 }
 

@@ -67,7 +67,7 @@ func (c *Copier) checkSource(ctx context.Context, p *Partition) error {
 func (c *Copier) read(ctx context.Context, p *Partition, offset int64) (stored []producer.StoredBatch, next int64, err error) {
 	for ; ; offset = next {
 		stored, next, err = c.Source.StoredBatches(ctx, p.Topic, p.Number, producer.Read{
-			Offset: strconv.FormatInt(offset, 10), Limit: store.MaxReadRecords, MaxBytes: p.maxBytes / 2, // to leave room for framing
+			Offset: strconv.FormatInt(offset, 10), Limit: store.MaxReadRecords, MaxBytes: p.maxBytes() / 2, // to leave room for framing
 		})
 		if err != nil || len(stored) > 0 || next <= offset || next >= p.End {
 			return stored, next, err
@@ -87,7 +87,7 @@ func (c *Copier) append(ctx context.Context, p *Partition, stored []producer.Sto
 	if err != nil {
 		return 0, err
 	}
-	_, err = c.Target.AppendKeyed(ctx, p.Topic, p.Number, key, body)
+	err = c.store(ctx, p, key, body)
 	if !errors.Is(err, producer.CodeKeyReused) {
 		return next, err
 	}
@@ -111,7 +111,7 @@ func (c *Copier) append(ctx context.Context, p *Partition, stored []producer.Sto
 		if body, next, err = p.join(stored, end, int(last.Items[0].Count)); err != nil {
 			return 0, err
 		}
-		_, err = c.Target.AppendKeyed(ctx, p.Topic, p.Number, key, body)
+		err = c.store(ctx, p, key, body)
 		if !errors.Is(err, producer.CodeKeyReused) {
 			return next, err
 		}
@@ -126,6 +126,22 @@ func (c *Copier) append(ctx context.Context, p *Partition, stored []producer.Sto
 	}
 }
 
+// store appends the batch that join has made. A single record may exceed the target's limits even if those are the same as
+// in the source, because they did not count the record key and the headers that a webhook or a dead letter was given.
+func (c *Copier) store(ctx context.Context, p *Partition, key string, body []byte) (err error) {
+	oversized := p.records == 1 && len(body) > p.targetLimit
+	if oversized {
+		_, err = c.Target.AppendCopied(ctx, p.Topic, p.Number, key, body)
+	}
+	if !oversized || errors.Is(err, producer.CodeMalformedRequest) { // an older server does not know the parameter
+		_, err = c.Target.AppendKeyed(ctx, p.Topic, p.Number, key, body)
+	}
+	if errors.Is(err, producer.CodeTooLarge) {
+		return fmt.Errorf("%w; the batch has %d bytes, so raise the limit in %s and run this command again", err, len(body), c.To)
+	}
+	return err
+}
+
 // join makes a batch of at most count records, notes how many it has, and returns the offset behind them.
 func (p *Partition) join(stored []producer.StoredBatch, end int64, count int) (body []byte, next int64, err error) {
 	const framing = 104 // what a record may take besides its payload and media type, in a Kafka cluster too
@@ -133,7 +149,7 @@ func (p *Partition) join(stored []producer.StoredBatch, end int64, count int) (b
 	size, next := 0, end
 	err = eachRecord(stored, p.Offset, func(offset int64, r *batch.Record) bool {
 		size += r.PayloadBytes() + 5*len(r.Headers) + len(r.ContentType) + framing
-		if out.Len() == count || out.Len() > 0 && size > p.maxBytes {
+		if out.Len() == count || out.Len() > 0 && size > p.maxBytes() {
 			next = offset
 			return false
 		}

@@ -45,8 +45,11 @@ type Partition struct {
 	uncommitted int64  // end of a batch that is in the target but not committed yet; 0: there is none
 	records     int64  // in that batch, which may be fewer than its offsets
 	committed   int64  // position of the consumer; below Offset if records between them were trimmed
-	maxBytes    int    // of a batch
+	targetLimit int    // the bytes of the largest batch that the target takes
 }
+
+// maxBytes bounds a batch. A larger record travels alone.
+func (p *Partition) maxBytes() int { return min(p.targetLimit, 1<<20) }
 
 // Run copies the partitions of a plan, and returns the number of records copied, also if it fails. progress counts
 // offsets, because nobody knows in advance how many have no record.
@@ -95,47 +98,61 @@ func (c *Copier) Plan(ctx context.Context, names ...string) (work []Partition, e
 			names = append(names, t.Name)
 		}
 	}
+	limits, err := c.Target.Limits(ctx)
+	if err != nil {
+		return nil, err
+	}
 	for _, name := range names {
-		from, to, err := c.topic(ctx, name)
+		partitions, err := c.planTopic(ctx, name, &limits)
 		if err != nil {
 			return nil, err
 		}
-		if err := c.lock(ctx, from); err != nil { // first, so that no other caller moves the positions
+		work = append(work, partitions...)
+	}
+	return work, nil
+}
+
+// planTopic is Plan for one topic. limits are those of the target.
+func (c *Copier) planTopic(ctx context.Context, name string, limits *openapi.Limits) (work []Partition, err error) {
+	from, to, err := c.topic(ctx, name, limits)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.lock(ctx, from); err != nil { // first, so that no other caller moves the positions
+		return nil, err
+	}
+	consumer := consumerName(from, to)
+	done, err := c.Source.Consumer(ctx, name, consumer)
+	if err != nil && !errors.Is(err, producer.CodeUnknownConsumer) {
+		return nil, err
+	}
+	for n := range from.Partitions {
+		at, err := c.Source.Records(ctx, name, n, producer.Read{Offset: producer.Latest, Limit: 1})
+		if err != nil {
 			return nil, err
 		}
-		consumer := consumerName(from, to)
-		done, err := c.Source.Consumer(ctx, name, consumer)
-		if err != nil && !errors.Is(err, producer.CodeUnknownConsumer) {
-			return nil, err
+		p := Partition{
+			Topic: name, Number: n, Consumer: consumer, keyPrefix: fmt.Sprintf("copy-%s-%d-", from.ID+restoreTag(from, to), n),
+			Offset: at.EarliestOffset, End: at.NextOffset, cursor: at.Cursor, targetLimit: int(min(to.MaxBatchBytes, limits.MaxBodyBytes)),
 		}
-		for n := range from.Partitions {
-			at, err := c.Source.Records(ctx, name, n, producer.Read{Offset: producer.Latest, Limit: 1})
-			if err != nil {
+		p.committed = p.Offset
+		if n < len(done.Partitions) && done.Partitions[n].CommittedAt != nil {
+			p.committed = done.Partitions[n].NextOffset
+			p.Offset, p.Trimmed = max(p.Offset, p.committed), p.Offset > p.committed
+		} else if p.Offset < p.End {
+			if err := c.checkEmpty(ctx, &p); err != nil {
 				return nil, err
 			}
-			p := Partition{
-				Topic: name, Number: n, Consumer: consumer, keyPrefix: fmt.Sprintf("copy-%s-%d-", from.ID+restoreTag(from, to), n),
-				Offset: at.EarliestOffset, End: at.NextOffset, cursor: at.Cursor, maxBytes: int(min(to.MaxBatchBytes, maxBatchBytes)),
+			// The next run has to know where the first batch began.
+			if _, err := c.Source.CommitPosition(ctx, name, consumer, n, openapi.CommitRequest{NextOffset: p.Offset}); err != nil {
+				return nil, err
 			}
-			p.committed = p.Offset
-			if n < len(done.Partitions) && done.Partitions[n].CommittedAt != nil {
-				p.committed = done.Partitions[n].NextOffset
-				p.Offset, p.Trimmed = max(p.Offset, p.committed), p.Offset > p.committed
-			} else if p.Offset < p.End {
-				if err := c.checkEmpty(ctx, &p); err != nil {
-					return nil, err
-				}
-				// The next run has to know where the first batch began.
-				if _, err := c.Source.CommitPosition(ctx, name, consumer, n, openapi.CommitRequest{NextOffset: p.Offset}); err != nil {
-					return nil, err
-				}
-			}
-			work = append(work, p)
 		}
-		// Forget an earlier copy in the other direction. Its next run would copy these records back.
-		if err := c.Target.DeleteConsumer(ctx, name, consumerName(to, from)); err != nil && !errors.Is(err, producer.CodeUnknownConsumer) {
-			return nil, fmt.Errorf("delete the position of an earlier copy in the other direction, which an admin of %s can do too: %w", c.To, err)
-		}
+		work = append(work, p)
+	}
+	// Forget an earlier copy in the other direction. Its next run would copy these records back.
+	if err := c.Target.DeleteConsumer(ctx, name, consumerName(to, from)); err != nil && !errors.Is(err, producer.CodeUnknownConsumer) {
+		return nil, fmt.Errorf("delete the position of an earlier copy in the other direction, which an admin of %s can do too: %w", c.To, err)
 	}
 	return work, nil
 }
@@ -181,17 +198,14 @@ func (c *Copier) unknownStart(p *Partition, why string) error {
   oncelog consumers seek %s %s --partition %d --to OFFSET --url %s`, why, p.Topic, p.Consumer, p.Number, c.From)
 }
 
-// maxBatchBytes bounds a batch. A larger record travels alone.
-const maxBatchBytes = 1 << 20
-
 // topic describes a topic on both servers, after creating it in the target if necessary.
-func (c *Copier) topic(ctx context.Context, name string) (from, to openapi.Topic, err error) {
+func (c *Copier) topic(ctx context.Context, name string, limits *openapi.Limits) (from, to openapi.Topic, err error) {
 	if from, err = c.Source.Topic(ctx, name); err != nil {
 		return from, to, err
 	}
 	to, err = c.Target.Topic(ctx, name)
 	if errors.Is(err, producer.CodeUnknownTopic) {
-		to, err = c.create(ctx, &from)
+		to, err = c.create(ctx, &from, limits)
 	}
 	switch {
 	case err != nil:
@@ -204,11 +218,7 @@ func (c *Copier) topic(ctx context.Context, name string) (from, to openapi.Topic
 }
 
 // create creates a topic in the target, with those of its settings that the target has.
-func (c *Copier) create(ctx context.Context, from *openapi.Topic) (openapi.Topic, error) {
-	limits, err := c.Target.Limits(ctx)
-	if err != nil {
-		return openapi.Topic{}, err
-	}
+func (c *Copier) create(ctx context.Context, from *openapi.Topic, limits *openapi.Limits) (openapi.Topic, error) {
 	config := changedSettings(from.TopicSettings)
 	config.ExpireAfterMs = &from.ExpireAfterMs // also 0: under a stream prefix, the default would delete the copy
 	if !slices.Contains(limits.Capabilities, "streams") {
