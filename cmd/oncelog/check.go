@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/host"
 	"github.com/oncelog/oncelog/store/bolt"
@@ -22,7 +23,7 @@ type checkCmd struct {
 }
 
 func (checkCmd) Help() string {
-	return `Reads the whole store and checks the pages of the file, the checksums of the records, that no offset or sequence is missing, and that the snapshots match the log. It changes nothing. Stop the server first, or check a copy.
+	return `Reads the whole store and checks the pages of the file, the checksums of the records, that no offset or sequence is missing, that the snapshots match the log, and that every erased record has left the file or is going to. It changes nothing. Stop the server first, or check a copy.
 
 Exit codes: 0 no problems; 1 failed; 2 bad flags; 3 damaged, with one line for each problem; 4 in use by a server; 5 there is no store in the directory.`
 }
@@ -68,17 +69,18 @@ type checkReport struct {
 	Batches    int64    `json:"batches"`
 	Records    int64    `json:"records"`
 	Snapshots  int64    `json:"snapshots"`
+	Notes      []string `json:"notes,omitempty"`
 }
 
 func writeReport(std *stdio, format string, r *bolt.Report) error {
 	if format == outputJSON {
-		out := checkReport{r.Problems, r.Topics, r.Partitions, r.Segments, r.Batches, r.Records, r.Snapshots}
+		out := checkReport{r.Problems, r.Topics, r.Partitions, r.Segments, r.Batches, r.Records, r.Snapshots, r.Notes}
 		if out.Problems == nil {
 			out.Problems = []string{}
 		}
 		return writeJSON(std.out, out)
 	}
-	for _, p := range r.Problems {
+	for _, p := range slices.Concat(r.Problems, r.Notes) {
 		if _, err := fmt.Fprintln(std.out, p); err != nil {
 			return err
 		}

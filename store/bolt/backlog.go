@@ -28,7 +28,10 @@ type erasures struct {
 // upkeepRow is how far tidying has come in a partition. It may lag behind, which only repeats work.
 type upkeepRow struct {
 	Packed int64  `json:"packed"`
-	Erased []span `json:"erased,omitempty"` // ranges that contain all of its erasures
+	Erased []span `json:"erased,omitempty"` // ranges that contain its unfinished erasures
+	// Complete says that Erased has them all. Format 3 lacks it: release 0.4 could take an erasure for finished that
+	// was not. Without it, the next round looks at all erased records of the partition.
+	Complete bool `json:"complete"`
 }
 
 func newBacklog() backlog {
@@ -102,7 +105,7 @@ func (b *backlog) deleted(p *partition) {
 func (b *backlog) save(c *pending) {
 	const mostRanges = 1024 // more are saved as one that contains them all
 	for p := range b.unsaved {
-		row := upkeepRow{Packed: p.packed}
+		row := upkeepRow{Packed: p.packed, Complete: true}
 		if e := b.erasures[p]; e != nil {
 			row.Erased = e.ranges
 		}
@@ -122,12 +125,12 @@ func (b *backlog) save(c *pending) {
 func (s *Store) loadBacklog(tx *bbolt.Tx) {
 	s.backlog = newBacklog()
 	for _, p := range s.partitions {
-		var row upkeepRow
-		if rows := inUpkeep.of(tx); rows != nil {
-			if _, err := readRow(rows, uidKey(p.uid), &row); err != nil {
-				s.lose(inUpkeep, uidKey(p.uid), err)
-				row = upkeepRow{Erased: []span{{0, p.next()}}} // so that a round looks at everything, and writes a new row
-			}
+		row, err := readUpkeep(tx, p)
+		if err != nil {
+			s.lose(inUpkeep, uidKey(p.uid), err)
+		}
+		if err != nil || !row.Complete && p.erased.nextHole(0) < p.next() {
+			row.Erased = []span{{0, p.next()}} // so that a round looks at everything, and writes a new row
 		}
 		p.packed = row.Packed
 		for _, r := range row.Erased {
@@ -139,6 +142,16 @@ func (s *Store) loadBacklog(tx *bbolt.Tx) {
 		s.backlog.rolled(p)
 		s.backlog.startMoved(p)
 	}
+}
+
+// readUpkeep returns the row of a partition. It is empty if there is none, or if it is damaged.
+func readUpkeep(tx *bbolt.Tx, p *partition) (row upkeepRow, err error) {
+	if rows := inUpkeep.of(tx); rows != nil {
+		if _, err := readRow(rows, uidKey(p.uid), &row); err != nil {
+			return upkeepRow{}, err
+		}
+	}
+	return row, nil
 }
 
 // storedBytes returns about how many bytes the rows of some segments take, and rather too few. If it returned too

@@ -20,9 +20,12 @@ import (
 type Report struct {
 	// Problems has a sentence for each fault. If there is none, the pages of the file are consistent.
 	// The batches of each partition follow each other without a gap and pass their checksums, and no
-	// record is missing unless it was erased or trimmed. The sequences of each producer have no gap within an epoch. Rows, totals, snapshots, idempotency keys,
-	// named producers and consumers agree with the log, and the journal continues from there.
+	// record is missing unless it was erased or trimmed. Each erased record has left the file, or waits for
+	// tidying. The sequences of each producer have no gap within an epoch. Rows, totals, snapshots, idempotency
+	// keys, named producers and consumers agree with the log, and the journal continues from there.
 	Problems []string
+	// Notes has a sentence for each fault of an older release that the upgrade to the current format repairs.
+	Notes []string
 
 	Topics, Partitions, Segments, Batches, Records, Snapshots int64
 }
@@ -59,7 +62,7 @@ func Check(dir string, progress func(done, total int64)) (report *Report, err er
 	if err != nil {
 		return nil, openError(dir, err)
 	}
-	c.store = newStore(dir, db, Options{}.withDefaults())
+	c.store, c.format = newStore(dir, db, Options{}.withDefaults()), meta.Format
 	c.file()
 	c.journal(meta)
 	c.store.ids.recovered()
@@ -74,6 +77,7 @@ const releaseEvery = 16 << 20
 type checker struct {
 	report      *Report
 	store       *Store
+	format      int // of the file
 	progress    func(done, total int64)
 	done, total int64
 }
@@ -228,6 +232,7 @@ func (c *partitionCheck) run(tx *bbolt.Tx) error {
 			c.bad("segment %d has %d batches of %d bytes, its row says %d of %d", b.base, a.Batches, a.Bytes, b.Batches, b.Bytes)
 		}
 	}
+	c.erasures(tx)
 	for i := range p.snapshots {
 		c.report.Snapshots++
 		diffs, err := c.store.verify(tx, p, &p.snapshots[i])

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt"
 	"github.com/oncelog/oncelog/store/storetest"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
@@ -100,4 +101,26 @@ func TestErasedRecordStaysForTwiceTheKeep(t *testing.T) {
 			t.Errorf("the record is still in %v", w.objectsWith(secret))
 		}
 	})
+}
+
+// TestBaseOfFormat3IsReplaced: it may have erased records even if it is newer than their erasure.
+func TestBaseOfFormat3IsReplaced(t *testing.T) {
+	t.Parallel()
+	st, err := bolt.Open(t.TempDir(), bolt.Options{DiskReserve: -1})
+	check(t, err)
+	defer st.Close()
+	_, err = st.CreateTopic(t.Context(), events.Topic, 1, store.DefaultConfig())
+	check(t, err)
+	_, err = storetest.Append(t.Context(), st, "", store.Append{Partition: events, Batch: storetest.Texts("a")})
+	check(t, err)
+	u, later := &upkeep{Server: &Server{}, store: st}, head{Time: time.Now().Add(time.Hour).UnixNano()}
+	old, current := &newestBase{head: later, format: 3}, &newestBase{head: later, format: format}
+	if u.mayHaveErased(old) {
+		t.Error("a base is due, although nothing was ever erased")
+	}
+	_, err = st.Erase(t.Context(), store.Erasure{Partition: events, Offsets: []int64{0}})
+	check(t, err)
+	if !u.mayHaveErased(old) || u.mayHaveErased(current) {
+		t.Errorf("a base is due after one of format 3: %v; after one of the current format: %v", u.mayHaveErased(old), u.mayHaveErased(current))
+	}
 }

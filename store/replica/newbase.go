@@ -32,7 +32,9 @@ const (
 // newestBase is the base from which a restore would begin. It is zero if there is none that can be used.
 type newestBase struct {
 	size int64
-	head head // of its slot
+	// head and format are those of its slot.
+	head   head
+	format uint16
 }
 
 func (b *newestBase) known() bool { return b.head.Time != 0 }
@@ -71,7 +73,7 @@ func (u *upkeep) findNewestBase(ctx context.Context) error {
 		var o *object
 		o, err = u.read(ctx, b.slot, anySize)
 		if err = missingIsDamage(b.slot, err); err == nil {
-			newest = newestBase{b.size, o.head}
+			newest = newestBase{b.size, o.head, o.format}
 		}
 	}
 	if err != nil && !errors.Is(err, ErrDamaged) { // a new base mends that
@@ -90,7 +92,13 @@ func (u *upkeep) baseIsDue() bool {
 	last := u.lastObject()
 	age := last.time().Sub(b.head.time())
 	return last.LogSize-b.head.LogSize >= cmp.Or(u.opts.baseAfter, max(b.size, leastLog)) || age >= baseAge ||
-		age >= max(u.opts.Keep, erasureBaseAge) && !b.head.time().After(u.pastErasure())
+		age >= max(u.opts.Keep, erasureBaseAge) && u.mayHaveErased(b)
+}
+
+// mayHaveErased reports whether a base may have records that have been erased.
+func (u *upkeep) mayHaveErased(b *newestBase) bool {
+	const leaky = 3 // the format of release 0.4, which could leave erased records in all later bases
+	return !b.head.time().After(u.pastErasure()) || b.format == leaky && !u.store.ErasedAt().IsZero()
 }
 
 // pastErasure returns a time after which slots are written later than the one with the last erasure. A base's own slot

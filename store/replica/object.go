@@ -62,6 +62,7 @@ type author struct{ directory, name string }
 // object is a slot of the log.
 type object struct {
 	head
+	format uint16
 	store  string
 	author author
 	packed []byte // the groups
@@ -98,6 +99,7 @@ func (o *object) next(k kind, by author, groups []bolt.Group) (*object, []byte) 
 
 // encode completes a new object and returns its bytes.
 func (o *object) encode(groups []byte) []byte {
+	o.format = format
 	rand.Read(o.Random[:])
 	b := append(make([]byte, 0, mostBare+s2.MaxEncodedLen(len(groups))), magic...)
 	b, _ = binary.Append(binary.BigEndian.AppendUint16(b, format), binary.BigEndian, &o.head) // head has a fixed size
@@ -124,8 +126,8 @@ func parse(slot uint64, b []byte) (*object, error) {
 	if !bytes.Equal(o.hash[:], b[end:]) {
 		return nil, damaged(slot, errors.New("its checksum is wrong"))
 	}
-	if f := binary.BigEndian.Uint16(b[len(magic):]); f > format {
-		return nil, fmt.Errorf("%s has format %d, and this program reads up to %d: %w", slotName(slot), f, format, bolt.ErrNewer)
+	if o.format = binary.BigEndian.Uint16(b[len(magic):]); o.format > format {
+		return nil, fmt.Errorf("%s has format %d, and this program reads up to %d: %w", slotName(slot), o.format, format, bolt.ErrNewer)
 	}
 	b = b[len(magic)+2 : end]
 	n, err := binary.Decode(b, binary.BigEndian, &o.head)
