@@ -49,8 +49,8 @@ func (e *Erasure) Check(b Bounds) error {
 	return nil
 }
 
-// Part returns the header of an unbroken part of a batch with some erased records. The part begins at an offset, and is
-// encoded as a batch of its own.
+// Part returns the header of an unbroken part of a batch with some erased or trimmed records. The part begins at an
+// offset, and is encoded as a batch of its own.
 func (h BatchHeader) Part(offset int64, encoded []byte, erased int32) BatchHeader {
 	if h.Producer != nil {
 		h.Producer = &ProducerSeq{ID: h.Producer.ID, Epoch: h.Producer.Epoch, BaseSeq: h.Producer.BaseSeq + offset - h.BaseOffset}
@@ -63,7 +63,7 @@ func (h BatchHeader) Part(offset int64, encoded []byte, erased int32) BatchHeade
 // Tidier is implemented by engines that remove deleted records from their files in the background.
 type Tidier interface {
 	// Tidy starts a round of that work, and returns when a round that began after the call has ended. Then no file
-	// has a record that was erased, trimmed or deleted before the call, except in the batch that contains a
-	// partition's earliest offset. If ctx ends first, the round goes on.
+	// has a record that was erased, trimmed or deleted before the call.
+	// If ctx ends first, the round goes on.
 	Tidy(ctx context.Context) error
 }

@@ -59,7 +59,8 @@ type BatchHeader struct {
 	// Zero: it is not known.
 	Digest sequence.Digest
 	// Erased is how many records of the batch have been erased. A list of headers has such a batch as it was
-	// appended, but without its CRC. A read has each unbroken part of it; see [BatchHeader.Part].
+	// appended, but without its CRC. A read has each unbroken part of it; see [BatchHeader.Part]. An [Eraser] treats the
+	// trimmed records of the batch with the earliest offset as erased.
 	Erased int32
 }
 

@@ -256,9 +256,8 @@ func (c *partitionCheck) batch(tx *bbolt.Tx, rows *rowCursor, e *event, sums []s
 	}
 	sums[i].grow(e)
 	c.report.Batches++
-	records := c.p.erased.records(e.span())
-	c.report.Records += records
-	if records > 0 && e.next() > c.p.earliest { // tidying removes the others
+	c.report.Records += c.p.erased.records(e.span())
+	if c.p.removed().nextRecord(e.offset) < e.next() { // tidying removes the others
 		c.body(rows, e)
 	}
 	if (c.done+e.length)/releaseEvery > c.done/releaseEvery {
@@ -269,9 +268,9 @@ func (c *partitionCheck) batch(tx *bbolt.Tx, rows *rowCursor, e *event, sums []s
 	}
 }
 
-// body examines the records of a batch that are not erased.
+// body examines the records of a batch that are neither erased nor trimmed.
 func (c *partitionCheck) body(rows *rowCursor, e *event) {
-	parts, err := rows.parts(e, c.p.erased)
+	parts, err := rows.parts(e, c.p.removed())
 	for _, p := range parts {
 		err = cmp.Or(err, batch.Verify(p.bytes, int32(p.To-p.From)))
 	}

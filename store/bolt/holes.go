@@ -48,8 +48,8 @@ func (h holes) from(offset int64) holes {
 	return h
 }
 
-// withAllBelow returns holes that also include every offset below the given one. So what was trimmed is removed from
-// the file in the same way as what was erased.
+// withAllBelow returns holes that also include every offset below the given one. So reads and tidying treat trimmed
+// records like erased ones.
 func (h holes) withAllBelow(offset int64) holes {
 	h.floor = offset
 	return h

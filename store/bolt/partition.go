@@ -103,6 +103,9 @@ func (p *partition) active() *segment { return &p.segments[len(p.segments)-1] }
 func (p *partition) next() int64      { return p.active().Next }
 func (p *partition) events() uint64   { return p.active().Events }
 
+// removed returns the offsets that nobody may read any more: the erased and the trimmed ones.
+func (p *partition) removed() holes { return p.erased.withAllBelow(p.earliest) }
+
 func (p *partition) bytes() (n int64) {
 	for i := range p.segments {
 		n += p.segments[i].Bytes

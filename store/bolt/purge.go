@@ -67,7 +67,7 @@ func (s *Store) toPurge() (all []*purging) {
 		parts[p] = true
 	}
 	for _, p := range slices.SortedFunc(maps.Keys(parts), byName) {
-		job := &purging{p: p, damaged: p.damaged, stored: span{p.segments[0].base, p.next()}, dead: p.erased}
+		job := &purging{p: p, damaged: p.damaged, stored: span{p.segments[0].base, p.next()}, dead: p.removed()}
 		if s.backlog.trimmed[p] {
 			job.earliest = p.earliest
 		}
@@ -136,19 +136,14 @@ func (s *Store) keeps(p *partition, offset int64) bool {
 	return !p.gone && offset >= p.segments[0].base
 }
 
-// findStart finds the batch that contains the earliest offset, which stays whole. Everything before it is dead. It moves
-// the start of what is stored up to the row that may have that batch.
+// findStart moves the start of what is stored up to the row that may have the earliest offset. The rows before it are
+// garbage, and that row has to lose its trimmed records.
 func (job *purging) findStart(tx *bbolt.Tx) error {
-	first, err := batchEvent(tx, job.p.uid, job.earliest)
-	if err != nil {
-		return err
-	}
-	job.dead = job.dead.withAllBelow(first.offset)
 	rows := newRowCursor(tx, job.p.uid, nil)
-	if rows.seek(job.stored.From); rows.offset() < first.offset {
-		rows.seekBack(first.offset)
-		job.stored.From = max(job.stored.From, min(rows.offset(), first.offset))
-		job.ranges = append(job.ranges, span{job.stored.From, first.offset})
+	if rows.seek(job.stored.From); rows.offset() < job.earliest {
+		rows.seekBack(job.earliest)
+		job.stored.From = max(job.stored.From, min(rows.offset(), job.earliest))
+		job.ranges = append(job.ranges, span{job.stored.From, job.earliest})
 	}
 	return nil
 }

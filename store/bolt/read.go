@@ -29,7 +29,7 @@ func (s *Store) Read(_ context.Context, r store.Read) (store.Records, error) {
 	return w.readOrRestart(&r)
 }
 
-// readOrRestart reads, and begins again if an erasure has overtaken it.
+// readOrRestart reads, and begins again if an erasure or a trim has overtaken it.
 func (w *walk) readOrRestart(r *store.Read) (store.Records, error) {
 	for {
 		out, err := w.read(r)
@@ -44,7 +44,7 @@ func (w *walk) readOrRestart(r *store.Read) (store.Records, error) {
 
 func (w *walk) read(r *store.Read) (store.Records, error) {
 	out := store.Records{Bounds: w.bounds}
-	w.next = w.erased.nextRecord(r.Offset)
+	w.next = w.removed.nextRecord(r.Offset)
 	if w.next < w.bounds.HighWatermark {
 		out.Buffer = r.Buffer[:0]
 		err := w.collect(r, &out)
@@ -55,8 +55,8 @@ func (w *walk) read(r *store.Read) (store.Records, error) {
 			return store.Records{}, err // otherwise the next read starts with it and fails
 		}
 	}
-	if end := out.End(r.Offset); w.bounds.Holes && w.erased.nextRecord(end) > end {
-		out.Next = w.erased.nextRecord(end)
+	if end := out.End(r.Offset); w.bounds.Holes && w.removed.nextRecord(end) > end {
+		out.Next = w.removed.nextRecord(end)
 	}
 	return out, nil
 }
@@ -110,7 +110,7 @@ func (s *Store) Headers(_ context.Context, p store.Partition, offset int64, limi
 	var out []store.BatchHeader
 	err = w.each(false, func(e *event, _ []part) bool {
 		h := e.header()
-		if h.Erased = e.count - int32(w.erased.records(e.span())); h.Erased > 0 {
+		if h.Erased = e.count - int32(w.removed.records(e.span())); h.Erased > 0 {
 			h.CRC = 0
 		}
 		out = append(out, h)
@@ -124,14 +124,14 @@ func (s *Store) Headers(_ context.Context, p store.Partition, offset int64, limi
 
 // walk visits the batches of a partition, starting with the one that contains an offset.
 type walk struct {
-	s      *Store
-	p      *partition
-	offset int64
-	bounds store.Bounds
-	recent []event
-	erased holes
-	next   int64 // the offset that comes next
-	pack   *pack // the last one that it has read from, or nil
+	s       *Store
+	p       *partition
+	offset  int64
+	bounds  store.Bounds
+	recent  []event
+	removed holes
+	next    int64 // the offset that comes next
+	pack    *pack // the last one that it has read from, or nil
 }
 
 func (s *Store) walk(name store.Partition, offset int64) (*walk, error) {
@@ -140,7 +140,7 @@ func (s *Store) walk(name store.Partition, offset int64) (*walk, error) {
 		return nil, err
 	}
 	defer s.mu.RUnlock()
-	w := &walk{s: s, p: p, offset: offset, bounds: p.bounds(s.history), recent: p.recent, erased: p.erased, next: offset}
+	w := &walk{s: s, p: p, offset: offset, bounds: p.bounds(s.history), recent: p.recent, removed: p.removed(), next: offset}
 	if p.damaged != nil && offset >= w.bounds.HighWatermark {
 		return nil, p.damaged
 	}
@@ -158,7 +158,7 @@ func (w *walk) each(bodies bool, visit func(e *event, parts []part) (more bool))
 			return fmt.Errorf("batch at offset %d: the one before it is missing", e.offset)
 		}
 		if w.next = e.next(); bodies {
-			w.next = w.erased.nextRecord(w.next)
+			w.next = w.removed.nextRecord(w.next)
 		}
 		if !visit(e, parts) {
 			return errEnough
@@ -207,7 +207,7 @@ func (w *walk) eachStored(tx *bbolt.Tx, below int64, bodies bool, show func(e *e
 		if e.kind == eventBatch {
 			var parts []part
 			if bodies {
-				if parts, err = rows.parts(&e, w.erased); err != nil {
+				if parts, err = rows.parts(&e, w.removed); err != nil {
 					return fmt.Errorf("batch at offset %d: %w", e.offset, err)
 				}
 			}
@@ -236,7 +236,7 @@ func (w *walk) eachRecent(bodies bool, show func(e *event, parts []part) error) 
 		var parts []part
 		if bodies {
 			whole[0] = part{e.span(), e.batch}
-			parts, err = w.erased.cut(whole[:])
+			parts, err = w.removed.cut(whole[:])
 		}
 		if err == nil {
 			err = show(e, parts)
@@ -264,12 +264,12 @@ func seekBefore(c *bbolt.Cursor, key []byte) (k, v []byte) {
 	return c.Prev()
 }
 
-// outdated reports whether records have been erased since the walk began. If the file lacks one that the walk expects,
+// outdated reports whether records have been erased or trimmed since the walk began. If the file lacks one that the walk expects,
 // tidying may then have removed it. Otherwise that is damage, and must not pass for a hole.
 func (w *walk) outdated() bool {
 	w.s.mu.RLock()
 	defer w.s.mu.RUnlock()
-	return w.p.erased != w.erased
+	return w.p.removed() != w.removed
 }
 
 // damaged returns the error for records that cannot be read. They may also have been trimmed or deleted

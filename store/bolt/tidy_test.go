@@ -35,8 +35,7 @@ func secret(p store.Partition, offset int64, size int) []byte {
 type ledger struct {
 	r        *rig
 	p        store.Partition
-	size     int     // of each value
-	bases    []int64 // of the batches
+	size     int // of each value
 	next     int64
 	earliest int64
 	erased   map[int64]bool
@@ -61,7 +60,7 @@ func (l *ledger) add(batches, count int) {
 		if _, err := storetest.Append(ctx, l.r.Store, "", l.batch(count)); err != nil {
 			l.r.t.Fatal(err)
 		}
-		l.bases, l.next = append(l.bases, l.next), l.next+int64(count)
+		l.next += int64(count)
 	}
 }
 
@@ -123,14 +122,8 @@ func (l *ledger) expect(s *bolt.Store) {
 
 // removed returns the offsets whose bytes must be gone after a round.
 func (l *ledger) removed() (offsets []int64) {
-	kept := l.next // the base of the batch with the earliest offset
-	if i, found := slices.BinarySearch(l.bases, l.earliest); found {
-		kept = l.earliest
-	} else if l.earliest < l.next {
-		kept = l.bases[i-1]
-	}
 	for offset := range l.next {
-		if offset < kept || l.erased[offset] {
+		if offset < l.earliest || l.erased[offset] {
 			offsets = append(offsets, offset)
 		}
 	}
@@ -244,6 +237,27 @@ func TestRemovedRecordsLeaveAllFiles(t *testing.T) {
 			l.expect(r.Store)
 		})
 	}
+}
+
+// TestTrimmedRecordsLeaveTheFirstBatch, also if the start moves on within that batch, or during a read.
+func TestTrimmedRecordsLeaveTheFirstBatch(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	l := r.ledger("t", 100, 64<<20)
+	l.add(1, 5)
+	l.trim(1)
+	l.erase(1)
+	l.expectGone("a backup", r.copied())
+	got, err := r.ReadAfter(store.Read{Partition: l.p, Offset: 4, MaxRecords: 10, MaxBytes: 1 << 20}, func() {
+		l.trim(3)
+		r.tidy()
+	})
+	if err != nil || len(got.Batches) != 1 || got.Batches[0].BaseOffset != 3 {
+		t.Errorf("a read that a trim has overtaken: %+v, %v", got.Batches, err)
+	}
+	l.expectGone("the data directory", onDisk(t, r.dir))
+	r.restart(r.crash)
+	l.expect(r.Store)
 }
 
 // TestCompactionTidies: it does not copy what was erased or trimmed just before the store was closed.

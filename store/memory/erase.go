@@ -40,9 +40,10 @@ func (p *partition) holes(from, to int64) (n int64) {
 	return n
 }
 
-// listed returns a header as Headers gives it.
+// listed returns a header as Headers gives it. Trimmed records count as erased.
 func (p *partition) listed(h store.BatchHeader) store.BatchHeader {
-	if h.Erased = int32(p.holes(h.BaseOffset, h.LastOffset+1)); h.Erased > 0 {
+	first := max(h.BaseOffset, p.earliest)
+	if h.Erased = int32(first - h.BaseOffset + p.holes(first, h.LastOffset+1)); h.Erased > 0 {
 		h.CRC = 0
 	}
 	return h
@@ -81,7 +82,7 @@ func (p *partition) parts(b store.StoredBatch) (parts []store.StoredBatch) {
 	)
 	_ = records.ResetVerified(b.Bytes) // it was parsed before it was stored
 	for offset := b.BaseOffset; offset <= b.LastOffset+1; offset++ {
-		if more, _ := records.Next(&record); more && !p.erased[offset] {
+		if more, _ := records.Next(&record); more && offset >= p.earliest && !p.erased[offset] {
 			builder.Add(&record)
 		} else if n := int64(builder.Len()); n > 0 {
 			encoded := builder.Encode().Bytes

@@ -171,7 +171,7 @@ func TestOldSequences(t *testing.T) {
 			if rand.IntN(2) == 0 {
 				other = from + rand.Int64N(to-from)
 				for _, b := range all {
-					if b.base <= other && other < b.next && b.offset+b.next-b.base > earliest {
+					if b.base <= other && other < b.next && b.offset >= earliest { // a batch that is partly trimmed is not compared
 						original = b.offset
 					}
 				}
@@ -380,8 +380,11 @@ func TestRewrittenJSON(t *testing.T) {
 	}
 	id = r.pid()
 	r.trim(r.stored(of(id, 0, 0, first)) + 1)
-	if _, err := r.commit(of(id, 0, 0, again)); err != nil {
-		t.Errorf("its second record is kept: %v", err)
+	if _, err := r.commit(of(id, 0, 0, again)); store.CodeOf(err) != store.CodeSequenceReused {
+		t.Errorf("its first record is gone, so other bytes cannot be compared: %v", err)
+	}
+	if ack, err := r.commit(of(id, 0, 0, first)); err != nil || !ack.Duplicate {
+		t.Errorf("the same bytes as a partly trimmed batch: %+v, %v", ack, err)
 	}
 }
 

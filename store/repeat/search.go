@@ -229,7 +229,7 @@ func (c *comparison) compareNext(ctx context.Context, last int64) (same bool, er
 	stored := r.Batches[0].Bytes
 	*c.work -= len(stored)
 	if r.Batches[0].BaseOffset > offset || r.Batches[0].Erased > 0 {
-		return true, nil // a batch with a hole counts as gone, too
+		return true, nil // a batch that has lost records to an erasure or a trim counts as gone, too
 	}
 	whole, err := batch.Parse(stored)
 	if err != nil {

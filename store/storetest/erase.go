@@ -160,12 +160,15 @@ func erasedAndTrimmed(e *env) {
 	p := e.letters()
 	e.erase(p, 1, 0)
 	e.trim(p, 3, 3)
-	e.erase(p, 1, 1, 4) // offset 1 is still stored, in the batch that has the earliest offset
+	e.erase(p, 1, 1, 4) // offset 1 is trimmed, so it does not count
 	for range 2 {
 		e.readsLetters(p, 3, 100, "dfghij", 10)
 		r, err := e.Read(e.ctx, store.Read{Partition: p, Offset: 3, MaxRecords: 1, MaxBytes: 1})
-		if err != nil || r.Batches[0].BaseOffset < 2 || r.Bounds.Earliest != 3 {
+		if err != nil || r.Batches[0].BaseOffset != 3 || r.Bounds.Earliest != 3 {
 			e.t.Errorf("the first batch: %+v, %v", r, err)
+		}
+		if h, err := e.Headers(e.ctx, p, 3, 1); err != nil || h[0].BaseOffset != 0 || h[0].Erased != 4 || h[0].CRC != 0 {
+			e.t.Errorf("the first header: %+v, %v; want three trimmed records and one erased one to count as erased", h, err)
 		}
 		e.tidy()
 	}

@@ -191,7 +191,7 @@ func (v *verifier) compare(h *openapi.BatchHeader, read []producer.StoredBatch, 
 	return true
 }
 
-// withHoles is compare for a batch with erased records. Its parts and its holes have to add up.
+// withHoles is compare for a batch with erased or trimmed records. Its parts and its holes have to add up.
 func (v *verifier) withHoles(h *openapi.BatchHeader, read []producer.StoredBatch, end int64) bool {
 	for _, b := range read {
 		if _, err := batch.Parse(b.Bytes); err != nil {
@@ -228,7 +228,7 @@ func (v *verifier) count(h *openapi.BatchHeader, records int64) {
 	v.Batches++
 	v.Bytes += h.Bytes
 	v.Records += records
-	v.Erased += int64(h.Erased)
+	v.Erased += h.LastOffset - max(h.BaseOffset, v.EarliestOffset) + 1 - records // h.Erased also counts trimmed records
 	v.skip(h)
 }
 
