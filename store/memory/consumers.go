@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/internal/deadletter"
 )
 
 type consumer struct {
@@ -98,7 +99,7 @@ func (s *Store) checkPosition(u *store.Unit, pc *store.PositionCommit) error {
 	case pc.NextOffset < at.next && !pc.Rewind:
 		return refuse(store.CodeOffsetBehind, "the committed position is above that")
 	}
-	return nil
+	return deadletter.Check(u, pc, at.next, func(offset int64) bool { return p.holes(offset, pc.NextOffset) == pc.NextOffset-offset })
 }
 
 // commitPosition carries out a commit that is in order.

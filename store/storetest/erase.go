@@ -1,17 +1,19 @@
 package storetest
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
 )
 
 func testErase(t *testing.T, f Factory) {
 	for name, run := range map[string]func(*env){
 		"Reads": erasedReads, "Headers": erasedHeaders, "Refusals": erasureRefusals, "Retries": erasedRetries,
-		"Trimmed": erasedAndTrimmed, "Restart": erasedAfterRestart,
+		"Trimmed": erasedAndTrimmed, "Restart": erasedAfterRestart, "DeadLetters": erasedDeadLetters,
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := newEnv(t, f)
@@ -191,4 +193,45 @@ func erasedAfterRestart(e *env) {
 		e.readsLetters(p, 0, 100, "adefhij", 10)
 		e.erase(p, 0, 1, 2, 6)
 	}
+}
+
+// erasedDeadLetters: a worker gives up on records that were erased or trimmed while it had them in hand.
+func erasedDeadLetters(e *env) {
+	e.needs("consumers", "keys", "transactions")
+	p, dead := e.letters(), e.named("dead", 1)
+	e.committed(done(p, "c", 0, 0))
+	generation := e.at(p, "c", 0).Generation
+	bury := func(origin string, next int64) error {
+		letter := batch.Record{Value: []byte("copy"), Timestamp: batch.NoTimestamp, Headers: []batch.Header{{Name: "oncelog-origin", Value: origin}}}
+		_, err := e.Commit(e.ctx, store.Unit{
+			Principal: e.principal, Key: &store.Key{Text: origin},
+			Appends:   []store.Append{{Partition: dead, Batch: Records(letter)}},
+			Positions: []store.PositionCommit{done(p, "c", next, generation)},
+		})
+		return err
+	}
+	origin := func(offset int64) string { return fmt.Sprintf("%s/0/%d", p.Topic, offset) }
+	stored := func(what string, err error) {
+		e.t.Helper()
+		if err != nil {
+			e.t.Fatalf("%s: %v", what, err)
+		}
+	}
+
+	e.erase(p, 2, 0, 1)
+	e.coded("the letter of an erased record", bury(origin(0), 1), store.CodeConsumerFenced)
+	e.coded("the same, with a position after the next hole", bury(origin(0), 2), store.CodeConsumerFenced)
+	e.bounds(dead, 0, 0)
+	e.at(p, "c", 0)
+
+	stored("a letter for a record of another topic", bury("other/0/0", 1))
+	e.erase(p, 1, 3)
+	stored("the result of record 2, with a header that names an erased record", bury(origin(1), 4))
+	e.trim(p, 5, 5)
+	stored("the letter of a trimmed record", bury(origin(4), 5))
+	stored("the letter of a record that is still there", bury(origin(5), 6))
+	e.erase(p, 1, 5)
+	stored("a retry of that letter after the erasure", bury(origin(5), 6))
+	e.bounds(dead, 0, 4)
+	e.at(p, "c", 6)
 }
