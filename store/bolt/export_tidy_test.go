@@ -45,3 +45,12 @@ func (s *Store) ReadAfter(r store.Read, meanwhile func()) (store.Records, error)
 
 // Purge takes only the first two steps of a round, as a backup does.
 func (s *Store) Purge() error { return s.asTidier(context.Background(), s.purgeWhatCanBe) }
+
+// WriterIsLocked reports whether a write transaction would have to wait.
+func (s *Store) WriterIsLocked() bool {
+	free := s.writer.TryLock()
+	if free {
+		s.writer.Unlock()
+	}
+	return !free
+}

@@ -20,6 +20,14 @@ const (
 	restFactor = 3
 )
 
+// roomToPack reports whether the disk has more free space than its reserve. On btrfs and ZFS, a pack takes new blocks
+// even if it lands in free pages, and the old blocks may stay in use. Packing could then use up the reserve, after which
+// not even deletions could be written. A store at its MaxBytes is still packed, because that makes room in it.
+func (s *Store) roomToPack() bool {
+	free := s.stats.diskFree.Load() // each checkpoint renews it
+	return free < 0 || free > s.opts.DiskReserve
+}
+
 // packing is step 3 of a round.
 type packing struct {
 	rewriter
@@ -57,12 +65,12 @@ func (s *Store) packRuns(ctx context.Context) (err error) {
 	return cmp.Or(err, damage)
 }
 
-// partition packs the closed runs of a partition until the time is up.
+// partition packs the closed runs of a partition until the time is up, or the disk is full.
 func (k *packing) partition(ctx context.Context, p *partition) (errRead, errWrite error) {
 	s := k.s
 	for at := int64(0); ; {
 		start, commits := time.Now(), s.stats.commits.Load()
-		if !start.Before(k.deadline) {
+		if !start.Before(k.deadline) || !s.roomToPack() {
 			return nil, nil
 		}
 		scan, ok := s.scanFrom(p, at)

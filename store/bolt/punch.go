@@ -17,7 +17,7 @@ import (
 //   - no write transaction is running, because that may be about to use it, and
 //   - no read transaction is older than the older meta page, because the lists include pages that such a one still reads.
 
-// punchBytes is how much is punched before checkpoints are let in.
+// punchBytes is how much is punched at most before checkpoints are let in.
 const punchBytes = 16 << 20
 
 // punchFreePages gives free pages back to the file system. Where that is not possible, it overwrites them if they may
@@ -34,6 +34,9 @@ func (s *Store) punchFreePages(ctx context.Context, removed bool) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, puncher.Close()) }()
+	if err := puncher.Find(); err != nil { // without the writer's lock, because it can take seconds
+		return cmp.Or(errCommit, err)
+	}
 	for done := false; !done; {
 		var waits bool
 		if done, waits, err = s.punchSome(puncher); err == nil && waits {

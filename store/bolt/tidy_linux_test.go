@@ -3,6 +3,7 @@ package bolt_test
 import (
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt"
@@ -41,4 +42,24 @@ func TestNoRoomDuringRound(t *testing.T) {
 	if failures < 10 {
 		t.Errorf("only %d rounds have failed", failures)
 	}
+}
+
+// TestSlowSeeks: checkpoints go on while a round looks for data, which is slow on OpenZFS.
+func TestSlowSeeks(t *testing.T) {
+	r := newFaultRig(t, bolt.Options{})
+	l := r.ledger("t", 1000, 64<<20)
+	l.add(10, 10)
+	l.erase(5)
+	r.fs.Inject(faultfs.Fault{Kind: faultfs.Seek, Path: "data/oncelog.db", Delay: time.Hour})
+	tidied := make(chan error, 1)
+	go func() { tidied <- r.Tidy(ctx) }()
+	r.until("the round looks for data", func() bool { return r.fs.Struck() > 0 })
+	if r.WriterIsLocked() { // a checkpoint cannot show it, because FUSE locks the file during a seek
+		t.Error("checkpoints have to wait meanwhile")
+	}
+	r.fs.Inject()
+	if err := <-tidied; err != nil {
+		t.Fatal(err)
+	}
+	l.expectGone("the data directory", onDisk(t, r.dir))
 }

@@ -445,6 +445,28 @@ func TestFullStoreIsTrimmed(t *testing.T) {
 	l.expect(r.Store)
 }
 
+// TestNoPackingOnFullDisk: erased records still leave, and packing goes on when there is room again.
+func TestNoPackingOnFullDisk(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	l := r.ledger("t", 1000, 64<<20)
+	l.add(30, 10)
+	l.add(1, 1)
+	r.opts.DiskReserve = 1 << 60
+	r.restart(r.close)
+	l.erase(300)
+	r.tidy()
+	l.expectGone("the data directory", onDisk(t, r.dir))
+	if packs := r.packs(); len(packs) > 0 {
+		t.Errorf("the full disk has got packs at %v", packs)
+	}
+	r.opts.DiskReserve = -1
+	r.restart(r.close)
+	if r.tidy(); len(r.packs()) == 0 {
+		t.Error("nothing is packed, although there is room")
+	}
+}
+
 // spoil flips a bit in the row of batches at an offset.
 func (r *rig) spoil(offset int64) {
 	r.t.Helper()

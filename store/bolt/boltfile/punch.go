@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 )
 
 // Puncher goes through a file once, and gives its free pages back to the file system. The file keeps its length.
@@ -12,11 +13,17 @@ type Puncher struct {
 	file      *os.File
 	noHoles   bool // the file system cannot punch
 	overwrite bool // then write zeros instead
-	next      int64
+
+	found bool     // whether Find has run
+	size  int64    // of the file at that time
+	data  []extent // what is left of the ranges that it has found
 
 	metas [2]meta  // for which free was worked out
 	free  []uint64 // a bit for each page that both list as free
 }
+
+// extent is a range of bytes of a file.
+type extent struct{ from, to int64 }
 
 // NewPuncher opens a file that this process has open in bbolt. If holes cannot be punched into it, or noHoles is set,
 // free pages are overwritten with zeros if overwrite is set, and otherwise stay as they are.
@@ -34,38 +41,67 @@ func (p *Puncher) Sync() error { return p.file.Sync() }
 // Close closes the file.
 func (p *Puncher) Close() error { return p.file.Close() }
 
-// Punch goes on for about most bytes, and reports whether it has reached the end of the file. It punches the pages that
-// both meta pages list as free, and all after the last page, where an interrupted commit may have written. While it runs,
-// there must be no write transaction, and no read transaction that is older than both meta pages.
-func (p *Puncher) Punch(most int64) (done bool, err error) {
+// Find looks for the ranges of the file that are not holes, so that pages are not punched again in every round.
+// Transactions may run meanwhile, and should: on OpenZFS each look at a changed file waits until the pool has synced.
+// Punch ignores the holes that are filled afterwards.
+func (p *Puncher) Find() error {
 	info, err := p.file.Stat()
+	if err != nil {
+		return err
+	}
+	p.found, p.size, p.data = true, info.Size(), nil
+	for e := nextData(p.file, 0, p.size); e.from < e.to; e = nextData(p.file, e.to, p.size) {
+		p.data = append(p.data, e)
+	}
+	return nil
+}
+
+// punchTime is how long Punch may keep write transactions waiting, apart from its last call of the file system.
+const punchTime = 100 * time.Millisecond
+
+// Punch goes on for about most bytes or a tenth of a second, and reports whether it has reached the end of the file. It
+// punches the pages that both meta pages list as free, and all after the last page, where an interrupted commit may have
+// written. While it runs, there must be no write transaction, and no read transaction that is older than both meta pages.
+// It calls [Puncher.Find] unless that has run.
+func (p *Puncher) Punch(most int64) (done bool, err error) {
+	if !p.found {
+		err = p.Find()
+	}
 	if err == nil {
 		err = p.readLists()
 	}
 	if err != nil {
 		return false, err
 	}
-	const lookBytes = 16 << 10 // what looking for data counts as
-	pageSize := p.metas[0].pageSize
-	for ; most > 0; most -= lookBytes {
-		for p.next < info.Size() && !p.isFree(p.next/pageSize) {
-			p.next += pageSize
+	for deadline := time.Now().Add(punchTime); len(p.data) > 0 && (!p.noHoles || p.overwrite); {
+		if most <= 0 || time.Now().After(deadline) {
+			return false, nil
 		}
-		from := nextData(p.file, p.next, info.Size()) // so that pages are not punched again in every round
-		if from >= info.Size() || p.noHoles && !p.overwrite {
-			return true, nil
-		}
-		from -= from % pageSize
-		for p.next = from; p.next < info.Size() && p.next-from < most && p.isFree(p.next/pageSize); {
-			p.next += pageSize
-		}
-		length := min(p.next, info.Size()) - from
-		if err := p.clear(from, length); err != nil {
+		free := p.takeFree(most)
+		if err := p.clear(free.from, free.to-free.from); err != nil {
 			return false, err
 		}
-		most -= length
+		most -= free.to - free.from
 	}
-	return false, nil
+	return true, nil
+}
+
+// takeFree returns the next free pages of the first range with data, and drops everything up to their end from it. The
+// result has about most bytes at most, and is empty if the range has no free page.
+func (p *Puncher) takeFree(most int64) extent {
+	data, pageSize := &p.data[0], p.metas[0].pageSize
+	from := data.from - data.from%pageSize
+	for from < data.to && !p.isFree(from/pageSize) {
+		from += pageSize
+	}
+	to := from
+	for to < data.to && to-from < most && p.isFree(to/pageSize) {
+		to += pageSize
+	}
+	if data.from = to; to >= data.to {
+		p.data = p.data[1:]
+	}
+	return extent{min(from, p.size), min(to, p.size)}
 }
 
 func (p *Puncher) isFree(page int64) bool {

@@ -23,14 +23,17 @@ func punchHole(f *os.File, from, length int64) error {
 	}
 }
 
-// nextData returns the first position from the given one on that may not be in a hole, or the size of the file.
-func nextData(f *os.File, from, size int64) int64 {
-	switch at, err := f.Seek(from, unix.SEEK_DATA); {
-	case errors.Is(err, unix.ENXIO):
-		return size
-	case err != nil:
-		return from
-	default:
-		return max(at, from)
+// nextData returns the first range from a position on that may not be a hole. It is empty if there is none.
+func nextData(f *os.File, from, size int64) extent {
+	data, err := f.Seek(from, unix.SEEK_DATA)
+	if errors.Is(err, unix.ENXIO) {
+		return extent{}
 	}
+	if err == nil {
+		from = max(data, from)
+	}
+	if hole, err := f.Seek(from, unix.SEEK_HOLE); err == nil && hole > from {
+		size = min(size, hole)
+	}
+	return extent{from, size}
 }

@@ -10,9 +10,10 @@ import (
 // Kind is an operation of the file system.
 type Kind string
 
-// The operations that can fail and that are recorded. Reads are not recorded.
+// The operations that can fail and that are recorded. Reads and seeks are not recorded.
 const (
 	Read     Kind = "read"
+	Seek     Kind = "seek" // for data or a hole
 	Write    Kind = "write"
 	Sync     Kind = "sync"
 	Truncate Kind = "truncate"

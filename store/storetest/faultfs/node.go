@@ -204,6 +204,9 @@ func (f *file) Allocate(_ context.Context, off, size uint64, mode uint32) syscal
 
 // Lseek finds data and holes.
 func (f *file) Lseek(_ context.Context, off uint64, whence uint32) (uint64, syscall.Errno) {
+	if fault, ok := f.state.fault(Seek, f.path, int64(off), int64(off)+1); ok && fault.Errno != 0 {
+		return 0, fault.Errno
+	}
 	at, err := unix.Seek(int(f.f.Fd()), int64(off), int(whence))
 	return uint64(at), fs.ToErrno(err)
 }
