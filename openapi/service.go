@@ -48,6 +48,9 @@ type Limits struct {
 	Capabilities []string `json:"capabilities" validate:"required" example:"roll,snapshots,backup,expire-producer"`
 	// The prefixes of short-lived topics.
 	StreamPrefixes []StreamPrefix `json:"streamPrefixes" validate:"required"`
+	// How far back a restore from the server's bucket can go, in milliseconds. Erased records leave the bucket within
+	// twice that time and an hour. Absent if the server has no bucket.
+	BucketKeepMs *int64 `json:"bucketKeepMs,omitzero" example:"86400000"`
 }
 
 // Version describes the running program.

@@ -20,6 +20,10 @@ import (
 // @Failure	default	{object}	openapi.Problem	"malformed-request, not-ready"
 // @Router			/limits [get]
 func (s *Server) limits(x *request.Exchange, r *http.Request, st store.Engine) error {
+	var bucketKeep *int64
+	if s.options.Replica != nil {
+		bucketKeep = new(s.options.Replica.ReplicaStatus().Keep.Milliseconds())
+	}
 	return x.JSON(http.StatusOK, openapi.Limits{
 		MaxBodyBytes:      s.options.MaxBodyBytes,
 		MaxBatchRecords:   store.MaxBatchRecords,
@@ -42,6 +46,7 @@ func (s *Server) limits(x *request.Exchange, r *http.Request, st store.Engine) e
 		MaxSequence:       sequence.Max,
 		Capabilities:      append(store.Capabilities(st), "search", "export", "key-from"), // the server adds these to every engine
 		StreamPrefixes:    s.options.StreamPrefixes,
+		BucketKeepMs:      bucketKeep,
 	})
 }
 

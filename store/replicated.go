@@ -85,6 +85,8 @@ type ReplicaStatus struct {
 	// Requests has the same kinds in the same order each time.
 	Requests []BucketRequests
 
+	// Keep is how far back a restore from the bucket can go. Erased records leave the bucket within about twice that time.
+	Keep time.Duration
 	// BaseAt is the time of the newest base, and RestoreFrom the earliest time that a restore can go back to. They are zero
 	// until the server knows them, which a standby may never do.
 	BaseAt, RestoreFrom time.Time

@@ -371,6 +371,7 @@ paths:
             application/json:
               example:
                 autoCreateTopics: 0
+                bucketKeepMs: 86400000
                 capabilities:
                   - roll
                   - snapshots
@@ -10580,6 +10581,16 @@ components:
             0 if appends create no topics.
           examples:
             - 0
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
+        bucketKeepMs:
+          description: How far back a restore from the server's bucket can go, in
+            milliseconds. Erased records leave the bucket within twice that time and
+            an hour. Absent if the server has no bucket.
+          examples:
+            - 86400000
           format: int64
           maximum: 9007199254740991
           minimum: 0

@@ -48,6 +48,8 @@ type Consumer struct {
 	From string
 	// MaxRecords is how many records a handler gets at most. Default: 100.
 	MaxRecords int
+	// Exact is [producer.Read.Exact] for the records of a handler.
+	Exact bool
 	// Lease is how long after the death of a worker others get its partition. It is renewed while
 	// a handler runs and its results are stored, even after ctx has ended. From 1 s to 1 h.
 	// Default: 30 s.
@@ -219,6 +221,9 @@ func (w *worker) loop(ctx context.Context, do func(context.Context, *worker, *pr
 	q := openapi.ClaimRequest{
 		Member: w.Member, From: w.From, UntilClosed: true,
 		WaitMs: new(longPoll.Milliseconds()), TTLMs: new(w.Lease.Milliseconds()), MaxBytes: new(maxBytes),
+	}
+	if w.Exact {
+		q.Values = "exact"
 	}
 	// If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end has
 	// moved, so only the first claim may count from there.

@@ -88,7 +88,7 @@ type Server struct {
 
 // New returns a server, and does nothing else.
 func New(b bucket.Bucket, dir string, o Options) *Server {
-	s := &Server{opts: o, status: store.ReplicaStatus{Role: store.RoleStarting, Bucket: b.String()}}
+	s := &Server{opts: o, status: store.ReplicaStatus{Role: store.RoleStarting, Bucket: b.String(), Keep: o.Keep}}
 	s.follower = follower{remote: newRemote(b, o.logger()), dir: dir, engine: o.Engine, tokens: tokenFile(o.TokenFile), meter: o.meter()}
 	s.applied = func(o *object) {
 		s.update(func() {
