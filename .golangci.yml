@@ -166,6 +166,7 @@ linters:
           files:
             - "${base-path}/store/fair/**.go"
             - "${base-path}/store/textfile/**.go"
+            - "${base-path}/server/search/**.go"
             - "${base-path}/cmd/oncelog/internal/host/**.go"
             - "!$test"
           deny:
@@ -218,6 +219,18 @@ linters:
           deny:
             - pkg: github.com/oncelog/oncelog/
               desc: problem and place are below the rest of the server
+        server-match:
+          list-mode: lax
+          files:
+            - "${base-path}/server/internal/match/**.go"
+            - "!$test"
+          allow:
+            - github.com/oncelog/oncelog/store/batch$
+            - github.com/oncelog/oncelog/server/internal/place$
+            - github.com/oncelog/oncelog/server/search$
+          deny:
+            - pkg: github.com/oncelog/oncelog/
+              desc: match looks at one record, for reads and pushes alike
         server-codec:
           list-mode: lax
           files:
@@ -229,6 +242,7 @@ linters:
             - github.com/oncelog/oncelog/store/batch$
             - github.com/oncelog/oncelog/store/fair$
             - github.com/oncelog/oncelog/store/sequence$
+            - github.com/oncelog/oncelog/server/internal/match$
             - github.com/oncelog/oncelog/server/internal/place$
             - github.com/oncelog/oncelog/server/internal/problem$
           deny:
@@ -287,6 +301,7 @@ linters:
             - github.com/oncelog/oncelog/store/sequence$
             - github.com/oncelog/oncelog/server/access$
             - github.com/oncelog/oncelog/server/internal/codec$
+            - github.com/oncelog/oncelog/server/internal/finding$
             - github.com/oncelog/oncelog/server/internal/problem$
             - github.com/oncelog/oncelog/store/observe$
             - github.com/oncelog/oncelog/store/reorder$
@@ -306,6 +321,8 @@ linters:
             - github.com/oncelog/oncelog/store/sequence$
             - github.com/oncelog/oncelog/server/access$
             - github.com/oncelog/oncelog/server/internal/codec$
+            - github.com/oncelog/oncelog/server/internal/match$
+            - github.com/oncelog/oncelog/server/internal/finding$
             - github.com/oncelog/oncelog/server/internal/place$
             - github.com/oncelog/oncelog/server/internal/problem$
             - github.com/oncelog/oncelog/server/internal/status$
@@ -328,6 +345,7 @@ linters:
             - github.com/oncelog/oncelog/store/sequence$
             - github.com/oncelog/oncelog/cmd/oncelog/internal
             - github.com/oncelog/oncelog/producer
+            - github.com/oncelog/oncelog/server/search$
             - github.com/oncelog/oncelog/server/webhook/push$
             - github.com/oncelog/oncelog/store/textfile$
           deny:
