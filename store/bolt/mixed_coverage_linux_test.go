@@ -1,0 +1,118 @@
+package bolt_test
+
+import (
+	"errors"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// mixedExcuses are the operations of package store that TestMixed leaves out, with the reasons.
+var mixedExcuses = map[string]string{
+	"Engine.Close":               "the test calls it on the engine itself, in shutDown",
+	"Units.UnitParts":            "it returns a constant",
+	"Defaults.DefaultConfig":     "only the engine for Kafka has it",
+	"Clustered.ClusterID":        "only the engine for Kafka has it",
+	"Clustered.OffsetAt":         "only the engine for Kafka has it",
+	"Replica.ReplicaStatus":      "only package replica has it, whose chaos test runs it against a bucket",
+	"Replicated.Confirm":         "only package replica has it, whose chaos test runs it against a bucket",
+	"Measured.Measures":          "it only returns metrics",
+	"SettingsFeed.SettingsSince": "it reads the same table as Settings, and the model uses that code, too",
+	"Outcomes.Counts":            "only package observe has it, which counts what an engine answers",
+	"Outcomes.Counters":          "only package observe has it, which counts what an engine answers",
+	"Outcomes.Refusals":          "only package observe has it, which counts what an engine answers",
+	"Outcomes.Troubles":          "only package observe has it, which counts what an engine answers",
+	"Holds.Held":                 "only package reorder has it, which holds batches before they reach an engine",
+	"Holds.HeldNow":              "only package reorder has it, which holds batches before they reach an engine",
+	"Caller.StillMay":            "the server implements it, not an engine",
+	"Unit.Caller":                "it can only refuse a unit before that is queued",
+}
+
+// mixedRequests are the structs in which a field can stand for an operation of its own, such as Append.Close.
+var mixedRequests = []string{"Unit", "Append", "PositionCommit", "Key", "RecordKeys", "Claim", "Erasure"}
+
+// TestMixedLeavesNothingOut fails if package store has an operation that the source of TestMixed does not use, and that
+// has no excuse. An operation is a method of an exported interface, or a field of a request.
+func TestMixedLeavesNothingOut(t *testing.T) {
+	t.Parallel()
+	fset := token.NewFileSet()
+	storePackage, _ := checkTypes(t, fset, "../*.go", nil)
+	_, uses := checkTypes(t, fset, "mixed*_test.go", storePackage)
+	used := map[types.Object]bool{}
+	for _, object := range uses {
+		used[object] = true
+	}
+	operations := operationsOf(storePackage)
+	for name, object := range operations {
+		if _, excused := mixedExcuses[name]; !used[object] && !excused {
+			t.Errorf("TestMixed does not use store.%s; add an operation to mixedOperations, or a reason to mixedExcuses", name)
+		} else if used[object] && excused {
+			t.Errorf("TestMixed uses store.%s; remove it from mixedExcuses", name)
+		}
+	}
+	for name := range mixedExcuses {
+		if operations[name] == nil {
+			t.Errorf("there is no store.%s; remove it from mixedExcuses", name)
+		}
+	}
+}
+
+// operationsOf returns the operations of package store by their names, such as Engine.Commit.
+func operationsOf(pkg *types.Package) map[string]types.Object {
+	all := map[string]types.Object{}
+	for _, name := range pkg.Scope().Names() {
+		declared, isType := pkg.Scope().Lookup(name).(*types.TypeName)
+		if !isType || !declared.Exported() {
+			continue
+		}
+		switch typ := declared.Type().Underlying().(type) {
+		case *types.Interface:
+			for method := range typ.ExplicitMethods() {
+				all[name+"."+method.Name()] = method
+			}
+		case *types.Struct:
+			for field := range typ.Fields() {
+				if field.Exported() && slices.Contains(mixedRequests, name) {
+					all[name+"."+field.Name()] = field
+				}
+			}
+		}
+	}
+	return all
+}
+
+// checkTypes resolves the names in the files that match a pattern. They can import only package store, because loading
+// all imports would take seconds. That causes many type errors, but the names of store are resolved nevertheless.
+func checkTypes(t *testing.T, fset *token.FileSet, pattern string, storePackage *types.Package) (*types.Package, map[*ast.Ident]types.Object) {
+	t.Helper()
+	paths, _ := filepath.Glob(pattern)
+	var files []*ast.File
+	for _, path := range paths {
+		if storePackage == nil && strings.HasSuffix(path, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(fset, path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, file)
+	}
+	config, info := types.Config{Importer: onlyStore{storePackage}, Error: func(error) {}}, types.Info{Uses: map[*ast.Ident]types.Object{}}
+	pkg, _ := config.Check(pattern, fset, files, &info)
+	return pkg, info.Uses
+}
+
+// onlyStore is an importer that knows only package store.
+type onlyStore struct{ pkg *types.Package }
+
+func (i onlyStore) Import(path string) (*types.Package, error) {
+	if i.pkg == nil || !strings.HasSuffix(path, "/store") {
+		return nil, errors.ErrUnsupported
+	}
+	return i.pkg, nil
+}
