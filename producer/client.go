@@ -40,12 +40,16 @@ type Client struct {
 
 	producer     *Producer    // the one that this client belongs to, or nil
 	lacksClosing *atomic.Bool // the server is too old to know untilClosed
+	hasKeyFrom   *atomic.Bool // the server has listed the capability key-from
 }
 
 // NewClient makes a client for the server at rawURL, such as "http://127.0.0.1:8080" or
 // "https://example.com/log". No request is sent.
 func NewClient(rawURL string, opts ...ClientOption) (*Client, error) {
-	c := &Client{timeout: 30 * time.Second, header: http.Header{"User-Agent": {"oncelog-go"}}, lacksClosing: new(atomic.Bool)}
+	c := &Client{
+		timeout: 30 * time.Second, header: http.Header{"User-Agent": {"oncelog-go"}},
+		lacksClosing: new(atomic.Bool), hasKeyFrom: new(atomic.Bool),
+	}
 	// An append that a proxy sends elsewhere is a mistake in the URL, and its outcome would be anyone's
 	// guess.
 	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }

@@ -3,7 +3,6 @@ package producer
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -12,52 +11,129 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store/textfile"
 )
 
 // EachRequest is a list of values in which each has an idempotency key of its own.
 type EachRequest struct {
 	// KeyFrom says where the idempotency key of a value is: "each:" and a JSON pointer, such as "each:/id", or
-	// "each:digest" for its bytes.
+	// "each:digest" for its bytes. For the record key, see RecordKeyFrom.
 	KeyFrom string
-	// Values are JSON. Each becomes a record.
+	// Values are JSON, unless MissingKey is "store". Each becomes a record.
 	Values [][]byte
 	// Partition is that of all records. Nil: the server chooses one.
 	Partition *int
 	// Key is the record key of all records. Nil: none.
 	Key []byte
+	// RecordKeyFrom is the parameter keyFrom. It says where the record key of a value is: "body:" and a JSON
+	// pointer, such as "body:/customer". Each record then goes to the partition of its key. A value that has nothing
+	// or null there gets no key. It does not go with Partition or Key, and the server needs the capability key-from.
+	RecordKeyFrom string
+	// MissingKey says what happens to a value without a usable idempotency key. With "" or "refuse", the whole request
+	// fails. With "store", the value is stored too, and counted in the answer's WithoutKey. Values may then also be
+	// lines of text, of which blank ones are skipped. The server recognises such a value only in an identical request,
+	// so sending it again among other values stores it twice.
+	MissingKey string
 }
 
-// AppendEach stores the values whose idempotency keys the topic does not know yet, in their order, as one batch. So any
-// value may be sent again, also among others; see [Retry]. The answer counts those that were stored and those that
-// were left out. The server needs the capability record-keys.
+// AppendEach stores the values whose idempotency keys the topic does not know yet, in their order. So any value may be
+// sent again, also among others; see [Retry]. The answer counts those that were stored and those that were left out.
+// The server needs the capability record-keys.
+//
+// The values of one partition are stored as one batch. With RecordKeyFrom there may be several partitions, so a failure
+// may leave some of them stored. Its outcome is then unknown, and sending the request again completes it.
 func (c *Client) AppendEach(ctx context.Context, topic string, e EachRequest) (out openapi.AppendRecordResponse, err error) {
-	r := call{method: http.MethodPost, path: path("topics", topic, "records"), query: url.Values{"idempotencyKeyFrom": {e.KeyFrom}}}
-	if !strings.HasPrefix(e.KeyFrom, "each:") {
-		return out, r.unsent(fmt.Errorf("KeyFrom is %q; it must be each: and a JSON pointer such as each:/id, or each:digest", e.KeyFrom))
+	r := call{method: http.MethodPost, path: path("topics", topic, "records"), query: e.query()}
+	records, err := e.encode(&r)
+	if err != nil {
+		return out, r.unsent(err)
 	}
-	if i := slices.IndexFunc(e.Values, func(v []byte) bool { return !json.Valid(v) }); i >= 0 {
-		return out, r.unsent(fmt.Errorf("value %d is not JSON", i+1))
-	}
-	if e.Partition != nil {
-		r.query.Set("partition", strconv.Itoa(*e.Partition))
-	}
-	if e.Key != nil {
-		r.query.Set("key", string(e.Key))
-	}
-	r.header = http.Header{"Content-Type": {"application/x-ndjson"}} // which keeps the white space around a value
-	r.body = bytes.Join(e.Values, []byte("\n"))
-	if bytes.Count(r.body, []byte("\n")) > max(len(e.Values)-1, 0) { // some have several lines
-		r.header.Set("Content-Type", "application/json")
-		r.body = slices.Concat([]byte("["), bytes.Join(e.Values, []byte(",")), []byte("]"))
+	if e.RecordKeyFrom != "" {
+		if err := c.needKeyFrom(ctx, &r); err != nil {
+			return out, err
+		}
 	}
 	c.compress(&r)
 	r.fits = func() error {
-		if out.Topic != topic || out.Duplicates == nil || out.Count+*out.Duplicates != int64(len(e.Values)) {
-			return errors.New("it belongs to another request")
+		if out.Topic != topic || out.Duplicates == nil || out.Count+*out.Duplicates != int64(records) {
+			return errors.New("it does not match the request; a proxy or a cache may have mixed up answers")
 		}
 		return nil
 	}
 	_, err = c.do(ctx, r, &out)
 	return out, err
+}
+
+func (e *EachRequest) query() url.Values {
+	query := url.Values{"idempotencyKeyFrom": {e.KeyFrom}}
+	if e.Partition != nil {
+		query.Set("partition", strconv.Itoa(*e.Partition))
+	}
+	if e.Key != nil {
+		query.Set("key", string(e.Key))
+	}
+	if e.RecordKeyFrom != "" {
+		query.Set("keyFrom", e.RecordKeyFrom)
+	}
+	if e.MissingKey != "" {
+		query.Set("missingKey", e.MissingKey)
+	}
+	return query
+}
+
+// onlySyntax takes JSON with doubled names or broken UTF-8, which the server stores too.
+var onlySyntax = json.JoinOptions(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+
+// encode checks the request, gives r its body, and returns the number of records in it.
+func (e *EachRequest) encode(r *call) (records int, err error) {
+	if !strings.HasPrefix(e.KeyFrom, "each:") {
+		return 0, fmt.Errorf("KeyFrom is %q; it must be each: and a JSON pointer such as each:/id, or each:digest", e.KeyFrom)
+	}
+	r.header = http.Header{"Content-Type": {"application/x-ndjson"}} // which keeps the white space around a value
+	r.body = bytes.Join(e.Values, []byte("\n"))
+	asArray := bytes.Count(r.body, []byte("\n")) > max(len(e.Values)-1, 0) // some have several lines
+	mayBeText := e.MissingKey == "store"
+	for i, v := range e.Values {
+		switch {
+		case mayBeText && !asArray:
+			if len(bytes.Trim(bytes.TrimPrefix(v, []byte(textfile.BOM)), " \t\r")) == 0 {
+				continue
+			}
+		case jsontext.Value(v).IsValid(onlySyntax):
+		case mayBeText:
+			return 0, fmt.Errorf("value %d is not JSON, which is allowed only if no value of the request has a line feed", i+1)
+		default:
+			return 0, fmt.Errorf("value %d is not JSON", i+1)
+		}
+		records++
+	}
+	if asArray {
+		r.header.Set("Content-Type", "application/json")
+		r.body = slices.Concat([]byte("["), bytes.Join(e.Values, []byte(",")), []byte("]"))
+	}
+	return records, nil
+}
+
+// needKeyFrom fails unless the server knows the parameter keyFrom. An older server would ignore it, and store the
+// records without keys and in the wrong partitions. Only a yes is remembered, because the server may be upgraded.
+func (c *Client) needKeyFrom(ctx context.Context, r *call) error {
+	if c.hasKeyFrom.Load() {
+		return nil
+	}
+	limits, err := c.Limits(ctx)
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(limits.Capabilities, "key-from") {
+		return &Error{
+			Code: CodeUnsupported, Op: r.op(), Outcome: openapi.NotApplied,
+			Detail: "the server lacks the capability key-from, so it would store the records without their keys; it needs release 0.5 or later",
+		}
+	}
+	c.hasKeyFrom.Store(true)
+	return nil
 }
