@@ -2,9 +2,7 @@ package producer
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"io"
 	"time"
 	"unicode/utf8"
 
@@ -105,13 +103,13 @@ func form(member string, v []byte, f Format) (batch.Form, *Error) {
 	case f == FormatJSON && (v == nil || ValidJSON(v)):
 		return batch.FormJSON, nil
 	case f == FormatJSON:
-		return 0, invalid("the %s is FormatJSON but not JSON", member)
+		return 0, invalid("the %s is marked as FormatJSON, but it is not valid JSON, has a name twice in one object, or is nested too deeply", member)
 	case f > FormatJSON:
 		return 0, invalid("the %s has the unknown format %d", member, f)
 	case utf8.Valid(v):
 		return batch.FormText, nil
 	case f == FormatText:
-		return 0, invalid("the %s is FormatText but not UTF-8", member)
+		return 0, invalid("the %s is marked as FormatText, but it is not UTF-8", member)
 	}
 	return batch.FormBytes, nil
 }
@@ -119,17 +117,20 @@ func form(member string, v []byte, f Format) (batch.Form, *Error) {
 // ValidJSON reports whether a value can be stored as [FormatJSON]. The server refuses doubled names and more than
 // 500 levels of nesting.
 func ValidJSON(v []byte) bool {
-	d := jsontext.NewDecoder(bytes.NewBuffer(v))
-	for values := 0; ; {
-		switch _, err := d.ReadToken(); {
-		case err != nil:
-			return errors.Is(err, io.EOF) && values == 1
-		case d.StackDepth() > maxDepth:
+	return jsontext.Value(v).IsValid() && !tooDeep(v)
+}
+
+// tooDeep reports whether valid JSON has more than maxDepth levels of nesting.
+func tooDeep(v []byte) bool {
+	if len(v) <= 2*maxDepth || bytes.Count(v, []byte("["))+bytes.Count(v, []byte("{")) <= maxDepth {
+		return false // it has too few brackets
+	}
+	for d := jsontext.NewDecoder(bytes.NewBuffer(v)); d.StackDepth() <= maxDepth; {
+		if _, err := d.ReadToken(); err != nil {
 			return false
-		case d.StackDepth() == 0:
-			values++
 		}
 	}
+	return true
 }
 
 func checkHeaders(hs []Header) *Error {
