@@ -82,18 +82,16 @@ func TestLongestRecordInJSON(t *testing.T) {
 	}
 }
 
-// TestLargeLinesWait: while the server does not take them, only one large line is in memory.
+// TestLargeLinesWait: while the server does not take them, the input is not read ahead.
 func TestLargeLinesWait(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		in := strings.Repeat("short\n", 10) + strings.Repeat(strings.Repeat("x", 100_000)+"\n", 10)
-		l := &lineReader{in: bufio.NewReader(strings.NewReader(in)), most: defaultLimit}
-		lines, done := make(chan line, 100), make(chan struct{})
-		defer close(done)
-		go l.pump(lines, make(chan struct{}), done)
+		p := (&produceCmd{}).read(strings.NewReader(in), defaultLimit, 0)
+		defer close(p.done)
 		synctest.Wait()
-		if n := len(lines); n != 11 {
-			t.Errorf("%d lines are in memory", n)
+		if n := p.consumed.Load(); n > 2*chunkBytes {
+			t.Errorf("%d bytes are in memory", n)
 		}
 	})
 }

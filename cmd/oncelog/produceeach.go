@@ -3,14 +3,13 @@ package main
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -18,17 +17,24 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
+const (
+	eachDigest   = "each:digest"
+	storeMissing = "store"
+)
+
 // validateEach checks the flags beside --idempotency-key-from.
 func (c *produceCmd) validateEach() error {
 	const flag = "--idempotency-key-from"
 	switch pointer, ok := strings.CutPrefix(c.IdempotencyKeyFrom, "each:"); {
+	case c.IdempotencyKeyFrom == "" && c.MissingKey == storeMissing:
+		return errors.New("--missing-key store needs " + flag + "; without that flag, every line is stored anyway")
 	case c.IdempotencyKeyFrom == "":
 	case !ok || pointer != "" && pointer != "digest" && pointer[0] != '/':
 		return errors.New(flag + " must be each: and a JSON pointer such as each:/id, or each:digest")
 	case c.Name != "":
 		return errors.New(flag + " does not go with --name: either the keys or the positions of the lines tell which are stored")
 	case c.Input == outputJSON || c.KeySeparator != "" || c.AsText:
-		return errors.New(flag + " takes one JSON value on each line, so it does not go with --input json, --key-separator or --as-text")
+		return errors.New(flag + " takes each key from a JSON value, so it does not go with --input json, --key-separator or --as-text")
 	}
 	return nil
 }
@@ -44,45 +50,48 @@ type keyedImport struct {
 	lines []line // of the next batch
 	size  int    // of their values
 
-	stored, leftOut, batches, bytes int64
+	stored, leftOut, withoutKey, batches, bytes int64
 }
 
-// importKeyed stores the lines whose idempotency keys the topic does not know. consumed is how many bytes of the input
-// have been read.
-func (c *produceCmd) importKeyed(ctx context.Context, std *stdio, client *producer.Client, in *lineReader, consumed *atomic.Int64) error {
+// importKeyed stores the lines whose idempotency keys the topic does not know. most is the topic's largest batch.
+func (c *produceCmd) importKeyed(ctx context.Context, std *stdio, client *producer.Client, most int) error {
 	m := &keyedImport{
-		client: client, topic: c.Topic, retrying: retrying{c.GiveUpAfter, &outage{out: std.err}}, mostBytes: min(int(c.BatchBytes), in.most),
-		request: producer.EachRequest{KeyFrom: c.IdempotencyKeyFrom, Partition: c.Partition},
+		client: client, topic: c.Topic, retrying: retrying{c.GiveUpAfter, &outage{out: std.err}}, mostBytes: min(int(c.BatchBytes), most),
+		request: producer.EachRequest{KeyFrom: c.IdempotencyKeyFrom, RecordKeyFrom: c.KeyFrom, Partition: c.Partition},
+	}
+	if c.MissingKey == storeMissing {
+		m.request.MissingKey = storeMissing
 	}
 	start := time.Now()
 	delivering := context.WithoutCancel(ctx) // what has been read is delivered
-	err := feed(ctx, std, in, consumed, sink{
-		take: func(l line) error { return m.add(delivering, l) },
+	err := c.read(std.in, most, 0).feed(ctx, std, sink{
+		take: func(l *line) error { return m.add(delivering, l) },
 		idle: func() error { return m.flush(delivering) },
 	})
 	if rest := m.flush(delivering); rest != nil {
 		err = rest // it is about an earlier line
 	}
 	m.summarize(std.err, time.Since(start))
-	if err != nil {
-		return fmt.Errorf("not all lines are stored, and it is safe to run this again: %w", err)
+	switch {
+	case err == nil:
+		return nil
+	case m.request.MissingKey == storeMissing:
+		return fmt.Errorf("not all lines are stored, and a second run may store lines without an idempotency key twice: %w", err)
 	}
-	return nil
+	return fmt.Errorf("not all lines are stored, and it is safe to run this again: %w", err)
 }
 
 // add adds a line to the next batch. It first sends the batch if the line does not fit.
-func (m *keyedImport) add(ctx context.Context, l line) error {
+func (m *keyedImport) add(ctx context.Context, l *line) error {
 	switch {
 	case len(bytes.TrimSpace(l.Value)) == 0:
 		return nil
-	case l.ValueFormat != producer.FormatJSON && !json.Valid(l.Value):
-		return fmt.Errorf("line %d is not JSON, which --idempotency-key-from needs", l.number)
 	case m.size+len(l.Value) > m.mostBytes || len(m.lines) == store.MaxBatchRecords:
 		if err := m.flush(ctx); err != nil {
 			return err
 		}
 	}
-	m.lines = append(m.lines, l)
+	m.lines = append(m.lines, *l)
 	m.size += len(l.Value)
 	return nil
 }
@@ -100,8 +109,12 @@ func (m *keyedImport) send(ctx context.Context, lines []line) error {
 		return nil
 	}
 	request, size := m.request, 0
+	request.Values = make([][]byte, 0, len(lines)+1)
 	for i := range lines {
 		request.Values, size = append(request.Values, lines[i].Value), size+len(lines[i].Value)
+	}
+	if request.MissingKey == storeMissing {
+		request.Values = append(request.Values, batchMark(lines[0].at))
 	}
 	var answer openapi.AppendRecordResponse
 	err := m.retrying.retry(ctx, func() (err error) {
@@ -116,6 +129,8 @@ func (m *keyedImport) send(ctx context.Context, lines []line) error {
 			return err
 		}
 		return m.send(ctx, lines[half:])
+	case errors.Is(err, producer.CodeInvalidArgument) && !refusal.FromServer:
+		return m.sendUpToText(ctx, lines, err)
 	case refused && refusal.Status == http.StatusBadRequest:
 		return nameLine(refusal, lines)
 	case err != nil:
@@ -123,9 +138,32 @@ func (m *keyedImport) send(ctx context.Context, lines []line) error {
 	}
 	m.stored += answer.Count
 	m.leftOut += *answer.Duplicates
+	if answer.WithoutKey != nil {
+		m.withoutKey += *answer.WithoutKey
+	}
 	m.batches += min(answer.Count, 1)
 	m.bytes += int64(size)
 	return nil
+}
+
+// batchMark returns a blank line that spells a position in spaces and tabs. The server takes a request that equals an
+// earlier one for a retry. Without the mark, a line without an idempotency key that is logged twice, each time alone in
+// its batch, would be stored only once.
+func batchMark(at position) []byte {
+	return []byte(strings.NewReplacer("0", " ", "1", "\t").Replace(fmt.Sprintf("%b%032b", at.line, at.element)))
+}
+
+// sendUpToText is called when the client has refused a batch. It sends the lines before the first one that is not JSON,
+// and says what is wrong with that one.
+func (m *keyedImport) sendUpToText(ctx context.Context, lines []line, refusal error) error {
+	i := slices.IndexFunc(lines, func(l line) bool { return syntaxFault(l.Value) != nil })
+	if i < 0 || m.request.MissingKey == storeMissing {
+		return refusal
+	}
+	if err := m.send(ctx, lines[:i]); err != nil {
+		return err
+	}
+	return fmt.Errorf("%v %w; --missing-key store stores such lines as they are", lines[i].at, notJSON("--idempotency-key-from", lines[i].Value))
 }
 
 // nameLine makes the refusal of a line name its number in the input. The server counts from the start of the batch.
@@ -135,7 +173,7 @@ func nameLine(refusal *producer.Error, lines []line) error {
 	}
 	fault := refusal.Problem.Errors[0]
 	if i, err := strconv.Atoi(strings.TrimPrefix(fault.Pointer, "/records/")); err == nil && i >= 0 && i < len(lines) {
-		return fmt.Errorf("line %d %s", lines[i].number, fault.Detail)
+		return fmt.Errorf("%v %s", lines[i].at, strings.ReplaceAll(fault.Detail, "missingKey=store", "--missing-key store"))
 	}
 	return refusal
 }
@@ -145,4 +183,7 @@ func (m *keyedImport) summarize(w io.Writer, took time.Duration) {
 	fmt.Fprintf(w, "%s stored in %s, %s left out; %s at %s/s\n",
 		counted(m.stored, "record", "records"), counted(m.batches, "batch", "batches"), counted(m.leftOut, "duplicate", "duplicates"),
 		took.Round(time.Millisecond), byteSize(float64(m.bytes)/max(took.Seconds(), 0.001)))
+	if m.withoutKey > 0 {
+		fmt.Fprintln(w, counted(m.withoutKey, "record", "records"), "had no idempotency key; a run with other input may store such records again")
+	}
 }

@@ -10,9 +10,9 @@ import (
 )
 
 type producersCmd struct {
-	List   producersListCmd   `cmd:"" default:"withargs" help:"List producers with live state: all of them, or those of a topic or partition. The default."`
+	List   producersListCmd   `cmd:"" default:"withargs" help:"List the producers that the server remembers: all of them, or those of one topic or partition. The default."`
 	Show   producersShowCmd   `cmd:"" help:"Show the state of a producer in each partition."`
-	Expire producersExpireCmd `cmd:"" help:"Make a partition forget a producer now. It can only go on with a higher epoch."`
+	Expire producersExpireCmd `cmd:"" help:"Make a partition forget a producer now. The producer can then append there only with a higher epoch."`
 }
 
 // filter picks partitions.
@@ -67,7 +67,7 @@ func (c *producersListCmd) Run(ctx context.Context, std *stdio, client *producer
 }
 
 type producersShowCmd struct {
-	Producer string `arg:"" help:"Its id or name."`
+	Producer string `arg:"" help:"The producer's id or name."`
 	output
 	remote
 }
@@ -82,7 +82,7 @@ func (c *producersShowCmd) Run(ctx context.Context, std *stdio, client *producer
 }
 
 type producersExpireCmd struct {
-	PID       int64  `arg:"" name:"pid" help:"Its id."`
+	PID       int64  `arg:"" name:"pid" help:"The producer's id."`
 	Topic     string `required:"" placeholder:"T" help:"The topic."`
 	Partition int    `default:"0" placeholder:"P" help:"The partition. Default ${default}."`
 	remote

@@ -29,7 +29,7 @@ type remote struct {
 // credentials identify the client, and say which servers it trusts.
 type credentials struct {
 	TokenFile  string `group:"Connection:" env:"ONCELOG_TOKEN_FILE" placeholder:"FILE" help:"File with the access token. Default: the token in the environment variable ONCELOG_TOKEN."`
-	CAFile     string `group:"Connection:" name:"ca-file" env:"ONCELOG_CA_FILE" placeholder:"FILE" help:"PEM file with authorities to trust. Default: those of this machine."`
+	CAFile     string `group:"Connection:" name:"ca-file" env:"ONCELOG_CA_FILE" placeholder:"FILE" help:"PEM file with the certificate authorities to trust. Default: those of this machine."`
 	ClientCert string `group:"Connection:" env:"ONCELOG_CLIENT_CERT" placeholder:"FILE" help:"PEM file with a client certificate."`
 	ClientKey  string `group:"Connection:" env:"ONCELOG_CLIENT_KEY" placeholder:"FILE" help:"PEM file with the certificate's key."`
 }
@@ -135,6 +135,8 @@ func withHint(err error) string {
 		if e.Code == producer.CodeUnauthenticated {
 			help = "; give a token with --token-file or " + tokenVariable
 		}
+	case e.Code == producer.CodeUnsupported:
+		text = e.Detail
 	case e.Code == producer.CodeDeliveryTimeout && e.Err != nil:
 		text = "given up: " + explain(e.Err)
 	case errors.As(err, new(x509.UnknownAuthorityError)):

@@ -1,0 +1,164 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/oncelog/oncelog/store/textfile"
+)
+
+// valueReader reads JSON values however they are spread over lines. Of an outer array it reads the elements. It holds
+// one value in memory at a time.
+//
+// It only finds where a value ends, and leaves the syntax to a JSON parser. A streaming parser alone could not limit
+// the size of a value, count lines, or skip the byte order marks of files that were joined.
+type valueReader struct {
+	in    *bufio.Reader
+	most  int  // bytes of a value, with its indentation
+	grows bool // more of the last value may come later
+
+	at        position // of the last value
+	lineFeeds int      // that have been read
+	arrayLine int      // in which the outer array begins; 0: none is open
+}
+
+// next returns the next value, or io.EOF. A value of several lines loses the white space between its tokens, so that
+// its bytes do not depend on how the file is indented.
+func (v *valueReader) next() ([]byte, error) {
+	if err := v.seekValue(); err != nil {
+		return nil, err
+	}
+	text, err := v.cutValue()
+	if err != nil && !errors.Is(err, errLongValue) {
+		return nil, err
+	}
+	switch fault := syntaxFault(text); {
+	case err != nil && (fault == nil || errors.Is(fault, io.ErrUnexpectedEOF)):
+		return nil, fmt.Errorf("%v has more than %d bytes%s", v.at, v.most, raiseLimit)
+	case fault != nil:
+		return nil, fmt.Errorf("%v is not valid JSON: %w", v.at, fault)
+	case bytes.ContainsAny(text, "\r\n"):
+		var compacted bytes.Buffer
+		err = json.Compact(&compacted, text)
+		text = compacted.Bytes()
+	}
+	return text, err
+}
+
+// seekValue reads up to the first byte of the next value, past the brackets and commas of outer arrays.
+func (v *valueReader) seekValue() error {
+	const (
+		mayFollow  = iota // a value, or the end of the array or the input
+		mustFollow        // a comma was read
+		needsComma        // an element was read
+	)
+	state := mayFollow
+	if v.arrayLine > 0 {
+		state = needsComma
+	}
+	for {
+		c, err := v.skipSpace()
+		number := v.lineFeeds + 1
+		switch inArray := v.arrayLine > 0; {
+		case errors.Is(err, io.EOF) && inArray:
+			return fmt.Errorf("the input is cut off: the array that begins in line %d has no ] at its end", v.arrayLine)
+		case err != nil:
+			return err
+		case c == '[' && !inArray:
+			v.arrayLine, v.at.element = number, 0
+		case c == ']' && inArray && state == mustFollow:
+			return fmt.Errorf("line %d ends the array after a comma, which JSON does not allow", number)
+		case c == ']' && inArray:
+			v.arrayLine, v.at.element, state = 0, 0, mayFollow
+		case c == ',' && state == needsComma:
+			state = mustFollow
+		case state == needsComma:
+			return fmt.Errorf("line %d has %q after element %d of the array, where JSON needs a comma or ]", number, c, v.at.element)
+		case c == ',' && !inArray:
+			return fmt.Errorf("line %d has a comma outside of an array; put [ and ] around the values, or remove the commas between them", number)
+		default:
+			if v.at.line = number; inArray {
+				v.at.element++
+			}
+			return v.in.UnreadByte()
+		}
+	}
+}
+
+// skipSpace reads the next byte that is neither white space nor part of a byte order mark.
+func (v *valueReader) skipSpace() (byte, error) {
+	for {
+		if head, _ := v.in.Peek(1); string(head) == textfile.BOM[:1] { // readByte reports an error
+			if head, _ = v.in.Peek(len(textfile.BOM)); string(head) == textfile.BOM {
+				_, _ = v.in.Discard(len(head)) // they are in the buffer
+				continue
+			}
+		}
+		if c, err := v.readByte(); err != nil || !isSpace(c) {
+			return c, err
+		}
+	}
+}
+
+var errLongValue = errors.New("the value is too long")
+
+// cutValue reads the bytes of a value. It does not wait for input after a closing bracket or quote. With errLongValue,
+// it returns the bytes that it has read.
+func (v *valueReader) cutValue() (text []byte, err error) {
+	depth, quoted, escaped := 0, false, false
+	for len(text) <= v.most {
+		c, err := v.readByte()
+		switch {
+		case errors.Is(err, io.EOF) && v.grows:
+			return nil, fmt.Errorf("%v may not be complete yet; it is stored when it is", v.at)
+		case errors.Is(err, io.EOF):
+			return text, nil
+		case err != nil:
+			return nil, err
+		case depth == 0 && !quoted && isSpace(c):
+			return text, nil
+		case depth == 0 && !quoted && len(text) > 0 && v.arrayLine > 0 && (c == ',' || c == ']'):
+			return text, v.in.UnreadByte()
+		}
+		text = append(text, c)
+		switch {
+		case quoted && c == '\n': // a quote is missing, so brackets mean nothing from here on
+			return text, nil
+		case escaped:
+			escaped = false
+		case quoted && c == '\\':
+			escaped = true
+		case c == '"':
+			if quoted = !quoted; !quoted && depth == 0 {
+				return text, nil
+			}
+		case quoted:
+		case c == '{' || c == '[':
+			depth++
+		case c == '}' || c == ']':
+			if depth--; depth <= 0 {
+				return text, nil
+			}
+		}
+	}
+	return text, errLongValue
+}
+
+// readByte reads a byte, and counts lines.
+func (v *valueReader) readByte() (byte, error) {
+	c, err := v.in.ReadByte()
+	switch {
+	case err != nil && !errors.Is(err, io.EOF):
+		return 0, fmt.Errorf("line %d of the input cannot be read: %w", v.lineFeeds+1, err)
+	case c == '\n':
+		v.lineFeeds++
+	}
+	return c, err
+}
+
+// isSpace reports whether c is white space in JSON.
+func isSpace(c byte) bool { return c == ' ' || c == '\n' || c == '\r' || c == '\t' }

@@ -1,0 +1,232 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"testing/iotest"
+	"testing/synctest"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store/textfile"
+)
+
+// readInput returns the values that produce makes of an input, each as key=value if it has a key, and its warnings.
+func readInput(t *testing.T, c produceCmd, in io.Reader, most int) (values []string, warnings string, err error) {
+	t.Helper()
+	var said strings.Builder
+	err = c.read(in, most, 0).feed(t.Context(), &stdio{in: in, err: &said}, sink{take: func(l *line) error {
+		if l.Key != nil {
+			values = append(values, string(l.Key)+"="+string(l.Value))
+		} else {
+			values = append(values, string(l.Value))
+		}
+		return nil
+	}})
+	return values, said.String(), err
+}
+
+func TestValuesHoweverTheyAreSpread(t *testing.T) {
+	t.Parallel()
+	for input, want := range map[string][]string{
+		"":     nil,
+		"[]\n": nil,
+		"[\n  {\n    \"a\": [1, \"ö ]\\\"}\"]\n  },\n  {\"b\": 2}\n]\n": {`{"a":[1,"ö ]\"}"]}`, `{"b": 2}`},
+		"{\n \"a\": 1.10\n}\n{\n \"a\": \"\\\\\"\n}\n":                  {`{"a":1.10}`, `{"a":"\\"}`},
+		`{"a":1}{"a":2} 3 "x""y" true`:                                  {`{"a":1}`, `{"a":2}`, "3", `"x"`, `"y"`, "true"},
+		`[1,null , [2,[3]],"a",-4e1]`:                                   {"1", "null", "[2,[3]]", `"a"`, "-4e1"},
+		"[1]\n" + textfile.BOM + "[2\n]" + textfile.BOM + "{}\n":        {"1", "2", "{}"},
+	} {
+		for form, saved := range savedForms(input) {
+			got, warnings, err := readInput(t, produceCmd{Input: inputValues}, strings.NewReader(saved), 100)
+			if err != nil || warnings != "" || !slices.Equal(got, want) {
+				t.Errorf("%q as %s: got %q, want %q: %s%v", input, form, got, want, warnings, err)
+			}
+		}
+	}
+}
+
+func TestBadValuesNameTheirCause(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		input, want string
+		before      int
+	}{
+		{"[\n{\"a\":1},\n{\n\"price\": NaN}]", "element 2 of the array, in line 3, is not valid JSON: at /price: JSON has no value NaN", 1},
+		{"{}\n{\"a\":-Infinity}", "line 2 is not valid JSON: at /a: JSON has no value -Infinity", 1},
+		{"[1]\n\n[2,\n3", "the array that begins in line 3 has no ]", 3},
+		{"[1,\n]", "line 2 ends the array after a comma", 1},
+		{"[1\n2]", "line 2 has '2' after element 1", 1},
+		{"[1,,2]", "element 2 of the array, in line 1, is not valid JSON", 1},
+		{"{},\n{}", "line 1 has a comma outside of an array", 1},
+		{"1,2\n", "line 1 is not valid JSON", 0},
+		{"{\"a\":", "line 1 is not valid JSON: at /a: unexpected EOF", 0},
+		{"{\"a\":\"b}\n{}", `invalid character '\n' in string`, 0},
+		{"{\"a\":1\n" + strings.Repeat("{}\n", 100_000), "line 1 is not valid JSON: invalid character '{'", 0},
+		{`[1,"` + strings.Repeat("x", 99) + `"]`, "element 2 of the array, in line 1, has 101 bytes, at most 100", 1},
+		{`"` + strings.Repeat("x", 300_000), "line 1 has more than", 0},
+	} {
+		got, _, err := readInput(t, produceCmd{Input: inputValues}, strings.NewReader(c.input), 100)
+		if err == nil || !strings.Contains(err.Error(), c.want) || len(got) != c.before {
+			t.Errorf("%s: %d values, want %d and %q: %v", brief(c.input), len(got), c.before, c.want, err)
+		}
+	}
+	if got, _, err := readInput(t, produceCmd{Input: inputValues, Name: "n"}, strings.NewReader("{} 12"), 100); err == nil || len(got) != 1 {
+		t.Errorf("a number that may still grow: %q, %v", got, err)
+	}
+}
+
+// TestValuesAreNotHeldBack: an element is stored while its array is still being written.
+func TestValuesAreNotHeldBack(t *testing.T) {
+	t.Parallel()
+	for _, c := range []produceCmd{{Input: inputValues}, {IdempotencyKeyFrom: "each:/id"}} {
+		synctest.Test(t, func(t *testing.T) {
+			in, out := io.Pipe()
+			defer out.Close()
+			p := c.read(in, 100, 0)
+			defer close(p.done)
+			go func() { _, _ = io.WriteString(out, "[\n{\"id\":1}") }()
+			if first := <-p.chunks; len(first.lines) != 1 {
+				t.Errorf("%+v", first)
+			}
+		})
+	}
+}
+
+func TestKeysAtAPointerChooseLinesOrValues(t *testing.T) {
+	t.Parallel()
+	long := "[" + strings.Repeat(`{"id":1},`, 40_000) + `{"id":1}]`
+	for _, c := range []struct {
+		from, input string
+		want        []string
+	}{
+		{"each:/id", "\n[\n {\"id\":1},\n {\"id\":2}\n]\n", []string{`{"id":1}`, `{"id":2}`}},
+		{"each:/id", `[{"id":1},{"id":2}]`, []string{`{"id":1}`, `{"id":2}`}},
+		{"each:/id", "{\n\"id\":1\n}\n", []string{`{"id":1}`}},
+		{"each:/id", "{\"id\":1}{\"id\":2}\n", []string{`{"id":1}`, `{"id":2}`}},
+		{"each:/id", long, slices.Repeat([]string{`{"id":1}`}, 40_001)},
+		{"each:/0", "[[1],[2]]\n", []string{"[1]", "[2]"}},
+		// These work as lines, or are no JSON values either.
+		{"each:/0", "[1,2]\n[3,4]\n", []string{"[1,2]", "[3,4]"}},
+		{"each:/0/id", "[{\"id\":1}]\n", []string{`[{"id":1}]`}},
+		{"each:/id", " {\"id\":1} \n[2]\n", []string{` {"id":1} `, "[2]"}},
+		{"each:/id", "[17] started\n[INFO] a\n", []string{"[17] started", "[INFO] a"}},
+		{"each:digest", "[1]\n[2]\n", []string{"[1]", "[2]"}},
+	} {
+		forms := savedForms(c.input)
+		if c.input == long {
+			forms = map[string]string{"clean": long}
+		}
+		for form, saved := range forms {
+			got, warnings, err := readInput(t, produceCmd{IdempotencyKeyFrom: c.from}, iotest.HalfReader(strings.NewReader(saved)), 100)
+			if err != nil || warnings != "" || !slices.Equal(got, c.want) {
+				t.Errorf("%s, %s as %s: got %.40q: %s%v", c.from, brief(c.input), form, got[:min(len(got), 3)], warnings, err)
+			}
+		}
+	}
+}
+
+func TestProduceWarnsIfLinesAreNotRecords(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		flags       produceCmd
+		input, want string
+	}{
+		{produceCmd{}, "[\n  {\n    \"id\": 1\n  }\n]\n", "line 1 begins JSON that is spread over several lines"},
+		{produceCmd{}, "{}\n{\"a\": [\n1]}\n", "line 2 begins JSON"},
+		{produceCmd{}, "id,note\n1,\"ring \"\"twice\"\",\n\n2\nthen wait\"\n3,\"a\nb\"\n", "CSV with a line break in quotes, in lines 2 to 5"},
+		{produceCmd{KeySeparator: ";"}, "1;\"a\nb\";c\n", "CSV with a line break in quotes, in lines 1 to 2"},
+		{produceCmd{IdempotencyKeyFrom: eachDigest}, "[1,2]\n\n", "a single JSON array"},
+		{produceCmd{}, "[1,2]\n", ""},
+		{produceCmd{}, "[INFO] started\nfunc main() {\n{\n", ""},
+		{produceCmd{}, "1,\"a, \"\"b\"\"\",\"\"\n2,a 5\" disk\n3,a 3\"\n", ""},
+		{produceCmd{}, "{\"a\":\"x,\\\"\"}\n{\"a\":\"\"}\n", ""},
+	} {
+		got, warnings, err := readInput(t, c.flags, strings.NewReader(c.input), 100)
+		if err != nil || len(got) != strings.Count(c.input, "\n") || !strings.Contains(warnings, c.want) || strings.Count(warnings, "\n") != min(len(c.want), 1) {
+			t.Errorf("%q: %d records and %q, want %q: %v", c.input, len(got), warnings, c.want, err)
+		}
+	}
+}
+
+func TestProduceValues(t *testing.T) {
+	t.Parallel()
+	g := newGateway(t)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	for _, c := range []struct {
+		input, flags string
+		code         int
+		said         string
+	}{
+		{"[\n {\n  \"id\": 1\n }\n]", "-i values --name n", exitOK, "1 record stored"},
+		{"[\n {\n  \"id\": 1\n },\n 2\n]", "-i values --name n", exitOK, "1 of them had been stored before"},
+		{`[{"id":3},{"id":3}]`, "--idempotency-key-from each:/id", exitOK, "1 duplicate left out"},
+		{`[{"id":3},{}]`, "--idempotency-key-from each:/id", exitFailure, "element 2 of the array, in line 1, has no idempotency key"},
+		{"{\"id\":4}\n{\"id\":5,\"price\":NaN}\n", "--idempotency-key-from each:/id", exitFailure, "line 2 is not JSON, which --idempotency-key-from needs: at /price: JSON has no value NaN"},
+		{"[\n1]", "--idempotency-key-from each:digest", exitFailure, "--input values"},
+		{"", "-i values --raw", exitUsage, "does not go with"},
+	} {
+		if code, _, said := g.pipe(c.input, append([]string{"produce", "t"}, strings.Fields(c.flags)...)...); code != c.code || !strings.Contains(said, c.said) {
+			t.Errorf("%s, %q: exit %d and %q, want %d and %q", c.flags, c.input, code, said, c.code, c.said)
+		}
+	}
+	if got := g.mustPipe("", "consume", "t", "--raw"); got != "{\"id\":1}\n2\n{\"id\":3}\n{\"id\":4}\n" {
+		t.Errorf("the topic has %q", got)
+	}
+}
+
+// FuzzValues compares the values with those that encoding/json finds.
+func FuzzValues(f *testing.F) {
+	for _, seed := range []string{"[\n {\"a\": [1, \"]\\\"\"]},\n null\n]\n", `{}{"a":1} 2 "x"`, "[1,]", "[[", "1,\"a\nb\"\n"} {
+		f.Add(seed)
+	}
+	compacted := func(text []byte) string {
+		var out bytes.Buffer
+		if err := json.Compact(&out, text); err != nil {
+			return err.Error()
+		}
+		return out.String()
+	}
+	f.Fuzz(func(t *testing.T, input string) {
+		_, _, _ = readInput(t, produceCmd{}, strings.NewReader(input), 100) // these two must not panic
+		_, _, _ = readInput(t, produceCmd{IdempotencyKeyFrom: "each:/a/0"}, strings.NewReader(input), 100)
+
+		var got, want []string
+		v := &valueReader{in: bufio.NewReader(strings.NewReader(input)), most: len(input)}
+		text, err := v.next()
+		for ; err == nil; text, err = v.next() {
+			got = append(got, compacted(text))
+		}
+		if !errors.Is(err, io.EOF) {
+			if json.Valid([]byte(input)) {
+				t.Fatalf("valid JSON is refused: %v", err)
+			}
+			return
+		}
+		if strings.Contains(input, textfile.BOM) {
+			return
+		}
+		for d := json.NewDecoder(strings.NewReader(input)); ; {
+			values := make([]json.RawMessage, 1)
+			if err := d.Decode(&values[0]); errors.Is(err, io.EOF) {
+				break
+			} else if err != nil {
+				t.Fatalf("%q is read from invalid JSON: %v", got, err)
+			}
+			if values[0][0] == '[' {
+				must(t, json.Unmarshal(bytes.Clone(values[0]), &values))
+			}
+			for _, value := range values {
+				want = append(want, compacted(value))
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("got %q, want %q", got, want)
+		}
+	})
+}
