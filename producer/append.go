@@ -64,7 +64,7 @@ func (c *Client) appendBatch(ctx context.Context, topic string, partition int, r
 		if a.Topic != topic || elsewhere || (a.BaseOffset == nil && !a.Duplicate) ||
 			(a.BaseOffset != nil && (a.LastOffset == nil || *a.LastOffset != *a.BaseOffset+count-1)) ||
 			(s != nil && (a.NextSeq == nil || *a.NextSeq != s.BaseSeq+count)) {
-			return errors.New("it belongs to another request")
+			return errors.New("it does not match the request; a proxy or a cache may have mixed up answers")
 		}
 		return nil
 	}

@@ -101,7 +101,7 @@ func (p *Producer) claim() error {
 		return err
 	}
 	if it.Epoch == nil {
-		return &Error{Code: CodeForeignAnswer, Outcome: openapi.Unknown, Detail: "the answer to a claim gives no epoch"}
+		return &Error{Code: CodeForeignAnswer, Outcome: openapi.Unknown, Detail: "the server's answer for the producer's name has no epoch"}
 	}
 	p.ids.set(openapi.ProducerID{PID: it.PID, Epoch: *it.Epoch})
 	for _, in := range it.Partitions {

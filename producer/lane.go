@@ -133,7 +133,7 @@ type plain struct{ flight }
 func (l *plain) plan(now time.Time) plan {
 	for _, b := range l.batches {
 		if !b.reported && b.late(now, l.deliveryTimeout) {
-			l.fail(b, b.failure(CodeDeliveryTimeout, "no acknowledgement within the delivery timeout"))
+			l.fail(b, b.failure(CodeDeliveryTimeout, "the server has not confirmed the batch within the delivery timeout"))
 		}
 	}
 	l.batches = slices.DeleteFunc(l.batches, func(b *outBatch) bool { return b.reported && b.state != inAir })

@@ -98,7 +98,7 @@ func (c *Client) PutTopic(ctx context.Context, name string, t openapi.PutTopicRe
 func (c *Client) Topic(ctx context.Context, name string) (t openapi.Topic, err error) {
 	_, err = c.do(ctx, call{method: http.MethodGet, path: path("topics", name), fits: func() error {
 		if t.Partitions < 1 {
-			return errors.New("a topic without partitions")
+			return errors.New("it describes a topic without partitions")
 		}
 		return nil
 	}}, &t)
@@ -340,7 +340,7 @@ func (c *Client) Backup(ctx context.Context, w io.Writer, progress func(done, to
 	got := Backup{Size: body.done, SHA256: [sha256.Size]byte(h.Sum(nil))}
 	digest := "sha-256=:" + base64.StdEncoding.EncodeToString(got.SHA256[:]) + ":" // as in RFC 9530
 	if said := resp.Header.Get("Repr-Digest"); said != digest {
-		return Backup{}, r.unreadable(ctx, resp, fmt.Errorf("its SHA-256 is %s, the server said %q", digest, said))
+		return Backup{}, r.unreadable(ctx, resp, fmt.Errorf("the backup's SHA-256 is %s, but the server announced %q", digest, said))
 	}
 	return got, nil
 }

@@ -177,7 +177,7 @@ func always(*outBatch) bool { return true }
 func (w *partition) work(now time.Time) time.Duration {
 	late := func(b *outBatch) bool { return b.late(now, w.p.cfg.deliveryTimeout) }
 	for b := w.take(late); b != nil; b = w.take(late) {
-		w.finish(b, result{err: b.failure(CodeDeliveryTimeout, "it could not be sent within the delivery timeout")})
+		w.finish(b, result{err: b.failure(CodeDeliveryTimeout, "the batch could not be sent within the delivery timeout")})
 	}
 	plan := w.lane.plan(now)
 	switch {

@@ -43,7 +43,7 @@ func (l *sequenced) renumber(now time.Time) bool {
 			l.fail(b, b.refusal)
 		}
 		if b.lostSome && (why == ResetGap || why == ResetUnknownID) { // a cluster can forget a producer and keep its records
-			l.fail(b, b.failure(CodeUndecided, "an answer was lost, and the server no longer knows what this producer has stored"))
+			l.fail(b, b.failure(CodeUndecided, "an answer was lost, and the server has since forgotten this producer, so it cannot tell whether the batch is stored"))
 		}
 		if b.reported {
 			return true // holes, and those given up on
@@ -105,7 +105,7 @@ func (l *sequenced) found(b *outBatch, s openapi.PartitionProducer, err *Error, 
 	case err == nil && s.Epoch > l.id.Epoch:
 		l.fatal(b, &Error{
 			Code: CodeProducerFenced, Outcome: openapi.Unknown, FromServer: true,
-			Detail: "a higher epoch of the same producer id is in use",
+			Detail: "another producer has taken over this producer id with a higher epoch",
 		})
 	case err == nil && s.Epoch == l.id.Epoch && s.LastSeq >= b.lastSeq():
 		l.foundStored(b, s)
@@ -159,7 +159,7 @@ func (l *sequenced) notFound(b *outBatch, now time.Time) {
 // undecidable ends a batch that was refused after the answer to an earlier request had been lost, and
 // with it what may have been stored behind it.
 func (l *sequenced) undecidable(b *outBatch) {
-	e := b.failure(CodeUndecided, "the answers of the server contradict each other")
+	e := b.failure(CodeUndecided, "the server's answers contradict each other, so it is unknown whether the batch is stored")
 	if b.refusal != nil {
 		own := *b.refusal
 		e = &own
@@ -169,7 +169,7 @@ func (l *sequenced) undecidable(b *outBatch) {
 	b.state = hole
 	for _, o := range l.batches {
 		if !o.reported && o.mayBeStored() {
-			l.fail(o, o.failure(CodeUndecided, "an earlier batch was refused after one of its answers had been lost"))
+			l.fail(o, o.failure(CodeUndecided, "an earlier batch was refused after an answer to it had been lost, so it is unknown whether this batch is stored"))
 			if o.state != inAir {
 				o.state = hole
 			}

@@ -39,7 +39,7 @@ const lastStart = sequence.Max - maxBatchCount
 func (l *sequenced) plan(now time.Time) plan {
 	for _, b := range l.batches {
 		if !b.reported && b.late(now, l.deliveryTimeout) {
-			l.giveUp(b, "no acknowledgement within the delivery timeout", now)
+			l.giveUp(b, "the server has not confirmed the batch within the delivery timeout", now)
 		}
 	}
 	l.settle()
@@ -157,7 +157,7 @@ func (l *sequenced) answered(b *outBatch, r result, now time.Time) {
 		if b.reported {
 			b.state = toAsk
 		} else if !l.retriesLeft(b) {
-			l.giveUp(b, "no acknowledgement within the allowed retries", now)
+			l.giveUp(b, "the server has not confirmed the batch within the allowed retries", now)
 		}
 	case ahead:
 		gap := b.asHead && l.batches[0] == b // judged by what was acknowledged when it was sent

@@ -30,7 +30,7 @@ const missingAge = time.Second
 func (p *Producer) place(ctx context.Context, r *Record, payload int) (place, *Error) {
 	if r.Partition != nil {
 		if *r.Partition < 0 {
-			return place{}, invalid("partition %d", *r.Partition)
+			return place{}, invalid("the partition is %d, but it must not be negative", *r.Partition)
 		}
 		return place{r.Topic, *r.Partition}, nil
 	}

@@ -19,8 +19,8 @@ import (
 // accessFlags configure who may use the server.
 type accessFlags struct {
 	AccessFile string   `placeholder:"FILE" help:"File with the tokens. If it exists, access control is on. Default: access.json in the data directory."`
-	Insecure   bool     `help:"Let everyone who can reach the server do everything. Without tokens, this is required to listen beyond this machine."`
-	AllowHost  []string `placeholder:"NAME" help:"Accept only requests for this host name, given without a port, and for names of this machine. Can be repeated. Default: any name, or without access control only names of this machine."`
+	Insecure   bool     `help:"Let everyone who can reach the server do everything. A server without tokens needs this flag to accept connections from other machines."`
+	AllowHost  []string `placeholder:"NAME" help:"Accept only requests for this host name, given without a port, and for this machine's own names. Can be repeated. Default: a server with tokens accepts any name, and one without tokens only this machine's names."`
 
 	TLSCert          string `name:"tls-cert" placeholder:"FILE" help:"PEM file with the server's certificate, followed by intermediate certificates. Reloaded when it changes, like the other TLS files."`
 	TLSKey           string `name:"tls-key" placeholder:"FILE" help:"PEM file with the certificate's key."`
@@ -33,10 +33,10 @@ type accessFlags struct {
 
 // quotaFlags are the limits of a caller.
 type quotaFlags struct {
-	Requests  int64    `placeholder:"N" help:"Requests a second. Default 0: no limit."`
-	Bytes     byteSize `placeholder:"BYTES" help:"Bytes a second, in and out. Default 0: no limit."`
-	Producers int64    `placeholder:"N" help:"New producer ids an hour. Default 0: no limit."`
-	Held      int64    `placeholder:"N" help:"Batches that wait for earlier ones at a time. Default 0: no limit."`
+	Requests  int64    `placeholder:"N" help:"Most requests per second. Default 0: no limit."`
+	Bytes     byteSize `placeholder:"BYTES" help:"Most bytes per second, sent and received. Default 0: no limit."`
+	Producers int64    `placeholder:"N" help:"Most new producer ids per hour. Default 0: no limit."`
+	Held      int64    `placeholder:"N" help:"Most batches that may wait at the same time because they arrived before earlier ones. Default 0: no limit."`
 }
 
 func (q *quotaFlags) quota() access.Quota {
@@ -47,13 +47,13 @@ func (q *quotaFlags) quota() access.Quota {
 func (c *accessFlags) validate() error {
 	switch {
 	case (c.TLSCert == "") != (c.TLSKey == ""):
-		return errors.New("--tls-cert and --tls-key need each other")
+		return errors.New("--tls-cert and --tls-key must be given together")
 	case c.TLSClientCA != "" && c.TLSCert == "":
 		return errors.New("--tls-client-ca needs --tls-cert and --tls-key")
 	case c.TLSClientRequire && c.TLSClientCA == "":
 		return errors.New("--tls-client-require needs --tls-client-ca")
 	case c.Requests < 0 || c.Producers < 0 || c.Held < 0:
-		return errors.New("a quota is negative")
+		return errors.New("a quota must not be negative; 0 means no limit")
 	}
 	return nil
 }

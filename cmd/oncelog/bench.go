@@ -22,9 +22,9 @@ type benchCmd struct {
 	Connections int           `default:"64" placeholder:"N" help:"Number of connections. Each sends one batch after the other to one partition. Default ${default}."`
 	RecordSize  byteSize      `default:"1KiB" placeholder:"BYTES" help:"Size of each value. Default ${default}."`
 	BatchSize   int           `default:"1" placeholder:"N" help:"Records in a batch. Default ${default}."`
-	Retries     float64       `placeholder:"SHARE" help:"Share of batches to send twice, such as 0.01. Default 0."`
-	Keys        bool          `help:"Give each batch an Idempotency-Key instead of a producer's sequence."`
-	Duration    time.Duration `default:"10s" placeholder:"TIME" help:"How long to append. Warming up takes a tenth of that in addition. Default ${default}."`
+	Retries     float64       `placeholder:"SHARE" help:"Fraction of the batches to send twice, such as 0.01. Default 0."`
+	Keys        bool          `help:"Give each batch an Idempotency-Key instead of a producer id and sequence numbers."`
+	Duration    time.Duration `default:"10s" placeholder:"TIME" help:"How long to append. A warm-up before that takes another tenth of this time. Default ${default}."`
 	Compare     bool          `help:"Also measure a net/http server that stores nothing, and print the ratio."`
 	Claims      bool          `help:"Also measure workers that each claim one record and commit it, and print the ratio to the appends."`
 	NewTopics   bool          `help:"Also measure the creation of up to 20,000 topics, which are deleted at the end, and print the ratio to the appends."`
@@ -35,9 +35,9 @@ type benchCmd struct {
 func (benchCmd) Help() string {
 	return `Appends records, reads them back, and prints the rates and latencies of both. It also checks every answer and, at the end, that the topic holds each acknowledged record once. A wrong answer makes the exit code 1.
 
-A long run needs much disk space. To limit it, create a topic with --retention-bytes and measure that one.
+A long run needs much disk space. To limit it, create a topic with --retention-bytes, and give its name as the argument.
 
-The load generator needs processor time too. If it runs on the same machine as the server, the ratio of --compare says more than the rates.`
+The load generator needs processor time too. If it runs on the same machine as the server, it slows the server down, so the ratio that --compare prints is more meaningful than the rates.`
 }
 
 func (c *benchCmd) Validate() error {
@@ -46,7 +46,7 @@ func (c *benchCmd) Validate() error {
 	case c.Partitions < 1 || c.Partitions > store.MaxPartitions:
 		return fmt.Errorf("--partitions must be from 1 to %d", store.MaxPartitions)
 	case c.Connections < c.Partitions:
-		return fmt.Errorf("--connections must be at least %d, because each appends to one partition", c.Partitions)
+		return fmt.Errorf("--connections must be at least %d, because each connection appends to only one partition", c.Partitions)
 	case c.RecordSize > store.MaxPayloadBytes:
 		return fmt.Errorf("--record-size must be at most %s", byteSize(store.MaxPayloadBytes))
 	case c.BatchSize < 1 || c.BatchSize > store.MaxBatchRecords:

@@ -24,23 +24,23 @@ type cli struct {
 	Demo        demoCmd        `cmd:"" help:"Try it: a server with lively traffic. Leaves nothing behind."`
 	Serve       serveCmd       `cmd:"" help:"Run the server."`
 	Topic       topicCmd       `cmd:"" help:"Create, change, look at and delete topics."`
-	Produce     produceCmd     `cmd:"" help:"Store the lines of standard input in a topic, each once."`
+	Produce     produceCmd     `cmd:"" help:"Store the lines or JSON values of standard input in a topic, each once."`
 	Consume     consumeCmd     `cmd:"" help:"Print the records of a topic."`
 	Copy        copyCmd        `cmd:"" help:"Copy topics to another server, each record once."`
-	Source      sourceCmd      `cmd:"" help:"Take a sender's signed webhooks into a topic, each once."`
+	Source      sourceCmd      `cmd:"" help:"Store a sender's signed webhooks in a topic, each once."`
 	Push        pushCmd        `cmd:"" help:"Let the server post a topic's records to a URL."`
 	Forward     forwardCmd     `cmd:"" help:"Post a topic's records to a URL from this computer."`
-	DeadLetters deadLettersCmd `cmd:"" help:"List and dismiss the records that a consumer has given up."`
+	DeadLetters deadLettersCmd `cmd:"" help:"List and dismiss the records that a consumer has given up on."`
 	Story       storyCmd       `cmd:"" help:"Show what each consumer has done with a record."`
 	Consumers   consumersCmd   `cmd:"" help:"Show how far consumers have read, and move them."`
 	Producers   producersCmd   `cmd:"" help:"Show what the server knows of producers, and expire them."`
 	Snapshots   snapshotsCmd   `cmd:"" help:"List, take and check snapshots of producer state."`
 	Token       tokenCmd       `cmd:"" help:"Make, list and revoke tokens of a server."`
 	Health      healthCmd      `cmd:"" help:"Ask a server whether it takes appends."`
-	Verify      verifyCmd      `cmd:"" help:"Prove what a running server has stored."`
+	Verify      verifyCmd      `cmd:"" help:"Check the stored data of a running server."`
 	Backup      backupCmd      `cmd:"" help:"Copy the store of a running server to a file."`
-	Restore     restoreCmd     `cmd:"" help:"Make a data directory of a backup, or of a store in a bucket."`
-	Bucket      bucketCmd      `cmd:"" help:"Give a store a second copy in a bucket, or go on without it."`
+	Restore     restoreCmd     `cmd:"" help:"Make a data directory from a backup, or from a store in a bucket."`
+	Bucket      bucketCmd      `cmd:"" help:"Give a store a second copy in a bucket, or detach it from the bucket."`
 	Tidy        tidyCmd        `cmd:"" help:"Remove deleted records from the disk of a running server now."`
 	Check       checkCmd       `cmd:"" help:"Check a data directory, without a server."`
 	Compact     compactCmd     `cmd:"" help:"Make the file of a store smaller, without a server."`

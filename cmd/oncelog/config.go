@@ -94,7 +94,7 @@ func loadConfig(path string, app *kong.Application) (map[string]any, error) {
 	for key, value := range members {
 		name, known := settings[fold(key)]
 		if !known {
-			return nil, fmt.Errorf("%q is no setting; oncelog serve --help lists them", key)
+			return nil, fmt.Errorf("%q is not a setting; oncelog serve --help lists them", key)
 		}
 		if _, twice := values[name]; twice {
 			return nil, fmt.Errorf("%q is set twice, in different spellings", name)
@@ -107,7 +107,7 @@ func loadConfig(path string, app *kong.Application) (map[string]any, error) {
 		case float64:
 			values[name] = strconv.FormatFloat(v, 'f', -1, 64)
 		default:
-			return nil, fmt.Errorf("%q is an object, which is no value for a flag", key)
+			return nil, fmt.Errorf("%q is an object, but a setting must be a string, a number, true, false or a list", key)
 		}
 	}
 	return values, nil

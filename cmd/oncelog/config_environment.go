@@ -30,7 +30,7 @@ func cleanEnvironment(warnings io.Writer) {
 		switch {
 		case value != given && pathExists(given):
 			// An earlier release may have created a store under that name. Without it, the server would start empty.
-			fmt.Fprintf(warnings, "oncelog: %s is used with its quotes or white space, because the path %q exists; rename it to %q\n", name, given, value)
+			fmt.Fprintf(warnings, "oncelog: %s is used with its quotes or white space, because the path %q exists; rename that path to %q\n", name, given, value)
 		case value == "":
 			_ = os.Unsetenv(name) // these fail only for a name that is not valid
 		case value != given:

@@ -84,7 +84,7 @@ func readHeaders(std *stdio, file string) (map[string]string, error) {
 		case !found || strings.ContainsAny(name, `="' `):
 			return nil, &usageError{fmt.Errorf("--header-file: each line must be NAME: VALUE, but header %d is not; NAME=VALUE and quotes around a name do not work", i+1)}
 		case seen[canonical]:
-			return nil, &usageError{fmt.Errorf("--header-file: each line must have a name of its own, but %s is there twice", name)}
+			return nil, &usageError{fmt.Errorf("--header-file: the header %s is there twice, but each name may appear only once", name)}
 		default:
 			headers[name], seen[canonical] = value, true
 		}

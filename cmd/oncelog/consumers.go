@@ -11,7 +11,7 @@ import (
 type consumersCmd struct {
 	List   consumersListCmd   `cmd:"" default:"withargs" help:"List the consumers of all topics or of one. The default."`
 	Show   consumersShowCmd   `cmd:"" help:"Show the position of a consumer in each partition."`
-	Seek   consumersSeekCmd   `cmd:"" help:"Move the position of a consumer, also back. A new consumer belongs to the caller, so use the token of the program that will read."`
+	Seek   consumersSeekCmd   `cmd:"" help:"Move a consumer's position forward or back. If the consumer does not exist yet, it is created and belongs to your token's name, so use the token of the program that will read."`
 	Delete consumersDeleteCmd `cmd:"" help:"Forget a consumer and its position."`
 }
 
@@ -64,7 +64,7 @@ func (c *consumersShowCmd) Run(ctx context.Context, std *stdio, client *producer
 
 type consumersSeekCmd struct {
 	consumerName
-	To        string `required:"" placeholder:"PLACE" help:"earliest, latest, an offset, -N for the last N records of each partition, or a time such as 2026-01-02T03:04:05Z."`
+	To        string `required:"" placeholder:"PLACE" help:"The new position: earliest, latest, an offset, -N for the last N records of each partition, or a time such as 2026-01-02T03:04:05Z."`
 	Partition *int   `placeholder:"P" help:"The partition. Default: all."`
 	output
 	remote

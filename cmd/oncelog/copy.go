@@ -21,11 +21,11 @@ type copyCmd struct {
 func (copyCmd) Help() string {
 	return `Copies the records that <from> has when the command starts. They keep their partition, order, key, value, headers and timestamp. Topics that <to> lacks are created with the same settings.
 
-Run it again to copy what has come since, or if it was interrupted or killed. It goes on where it stopped, and copies no record twice. <from> remembers how far it got, as the position of the consumer copy-ID, where ID is that of the topic in <to>. If one of the servers was restored from a backup since, or the topic was copied in the other direction, it asks you where to go on.
+Run the command again to copy newer records, or after it was interrupted or killed. It continues where it stopped, and copies no record twice. <from> stores the progress as the position of the consumer copy-ID, where ID is the id of the topic in <to>. If one of the servers has been restored from a backup since, or the topic was copied in the other direction, the command stops and asks you where to continue.
 
-This relies on two things: nothing else writes to these topics in <to> until the last run is done; and a copy that was killed is run again before <to> forgets idempotency keys (7 days, unless set otherwise) or gets its first access token.
+Two conditions apply. Nothing else may write to these topics in <to> until the last run is done. And if a run was killed, you must run the command again before <to> forgets its idempotency keys (after 7 days by default) or gets its first access token; otherwise the last batch may be copied twice.
 
-It needs the scope consume for <from>, and for <to> produce and consume, or admin if it has to create topics.`
+The token for <from> needs the scope consume. The token for <to> needs produce and consume, or admin if topics must be created.`
 }
 
 func (c *copyCmd) Run(ctx context.Context, std *stdio) (err error) {
@@ -52,7 +52,7 @@ func (c *copyCmd) Run(ctx context.Context, std *stdio) (err error) {
 	fmt.Fprintln(std.err, counted(copied, "record", "records"), "copied")
 	for _, p := range work {
 		if p.Trimmed {
-			fmt.Fprintf(std.err, "%s/%d: records may be missing in the copy, because %s deleted them before their turn\n", p.Topic, p.Number, c.From)
+			fmt.Fprintf(std.err, "%s/%d: records may be missing in the copy, because %s deleted them before they were copied\n", p.Topic, p.Number, c.From)
 		}
 	}
 	if ctx.Err() != nil {

@@ -26,14 +26,14 @@ type forwardCmd struct {
 	Consumer string `placeholder:"NAME" help:"The consumer that remembers the position. Default forward-USER-HOST."`
 	From     string `default:"latest" placeholder:"PLACE" help:"Where a new consumer starts: earliest, latest, -N for the last N records, or a time. Default ${default}."`
 	sending
-	SkipAfter *int `placeholder:"N" help:"Skip a record after N failures that may be its fault: 400, 413, 415, 422, 431, 500 or no answer. Default: never."`
+	SkipAfter *int `placeholder:"N" help:"Skip a record after N failures that the record itself may have caused: the status 400, 413, 415, 422, 431 or 500, or no answer. Default: never."`
 	remote
 }
 
 func (forwardCmd) Help() string {
-	return `It sends the same requests as a push, one at a time, but from this computer. It needs only the scope consume. The server remembers the position, so what arrives while this computer sleeps is sent later.
+	return `The command sends the same requests as a push, one at a time, but from this computer, so the target can be a program that you are developing. It needs only the scope consume. The server remembers the position, so records that arrive while this computer sleeps are sent later.
 
-It prints a line for each attempt, and runs until you stop it. The authorities in --ca-file are trusted for the target too.`
+It prints a line for each attempt, and runs until you stop it. The certificate authorities in --ca-file are trusted for the target as well as for the server.`
 }
 
 func (c *forwardCmd) Validate() error {
@@ -113,7 +113,7 @@ func (c *forwardCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 		case !errors.Is(err, remotelog.ErrReplaced):
 			return err
 		}
-		fmt.Fprintf(std.err, "oncelog: %v; going on with what it has now\n", err)
+		fmt.Fprintf(std.err, "oncelog: %v; continuing with the topic's current records\n", err)
 	}
 }
 

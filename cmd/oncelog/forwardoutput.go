@@ -56,7 +56,7 @@ func (o *forwardOutput) trimmed(partition int, records int64) {
 func (o *forwardOutput) fenced(partition int, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	fmt.Fprintf(o.std.err, "oncelog: partition %d: a commit was fenced, so its records may come again: %s\n", partition, explain(err))
+	fmt.Fprintf(o.std.err, "oncelog: partition %d: the server has refused a commit because the lease had ended, so the last records may be sent again: %s\n", partition, explain(err))
 }
 
 // serverError returns an error if waiting cannot help. Otherwise it reports the beginning and the end of an outage.

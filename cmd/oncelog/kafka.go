@@ -18,14 +18,14 @@ import (
 
 // kafkaFlags say which Kafka cluster keeps the records, if one does.
 type kafkaFlags struct {
-	Kafka             []string `placeholder:"HOST:PORT" help:"Keep everything in the Kafka cluster of these brokers, and nothing in --data but access.json. Any number of servers may use the same cluster. Separate several by commas."`
-	KafkaCA           string   `name:"kafka-ca" placeholder:"FILE" help:"Speak TLS with the brokers. PEM file of the authorities that have signed their certificates, or the word system for those that this machine trusts."`
+	Kafka             []string `placeholder:"HOST:PORT" help:"Store everything in the Kafka cluster of these brokers, which are separated by commas. --data then holds only access.json. Any number of servers may use the same cluster."`
+	KafkaCA           string   `name:"kafka-ca" placeholder:"FILE" help:"Connect to the brokers with TLS. Give a PEM file with the certificate authorities that have signed the brokers' certificates, or the word system for the authorities that this machine trusts."`
 	KafkaCert         string   `placeholder:"FILE" help:"PEM file of a client certificate for the brokers. It is read again for each connection."`
-	KafkaKey          string   `placeholder:"FILE" help:"PEM file of its private key, unless that is in the same file."`
-	KafkaUser         string   `placeholder:"NAME" help:"User of the cluster, for SASL with SCRAM or PLAIN."`
-	KafkaPasswordFile string   `placeholder:"FILE" help:"File with the password of that user."`
+	KafkaKey          string   `placeholder:"FILE" help:"PEM file with the private key for --kafka-cert, unless the key is in the same file as the certificate."`
+	KafkaUser         string   `placeholder:"NAME" help:"User name at the cluster, for SASL with SCRAM or PLAIN."`
+	KafkaPasswordFile string   `placeholder:"FILE" help:"File with the password of --kafka-user."`
 	KafkaTokenFile    string   `placeholder:"FILE" help:"File with a token, for SASL with OAUTHBEARER. It is read again for each login."`
-	KafkaSASL         string   `name:"kafka-sasl" placeholder:"MECHANISM" help:"SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER. Default: the first that the cluster accepts, but PLAIN only over TLS."`
+	KafkaSASL         string   `name:"kafka-sasl" placeholder:"MECHANISM" help:"The SASL mechanism: SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER. Default: the first of these that the cluster accepts; PLAIN is tried only over TLS."`
 }
 
 func (c *kafkaFlags) validate() error {
@@ -134,7 +134,7 @@ func (c *kafkaFlags) kafkaCertificate(*tls.CertificateRequestInfo) (*tls.Certifi
 	}
 	pair, err := tls.X509KeyPair(chain, key)
 	if err != nil && bytes.Contains(key, []byte("ENCRYPTED")) {
-		err = errors.New("the private key is encrypted; openssl pkey writes it without the passphrase")
+		err = errors.New("the private key is encrypted; save a copy without the passphrase, for example with openssl pkey")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--kafka-cert and --kafka-key must be PEM files that belong together: %w", err)

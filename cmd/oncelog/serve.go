@@ -35,12 +35,12 @@ type serveCmd struct {
 	Data       string `default:"./oncelog-data" placeholder:"DIR" help:"Data directory. Created if it is missing. Default ${default}."`
 	Listen     string `default:"127.0.0.1:8080" placeholder:"ADDR" help:"Address to listen on. Port 0 picks a free port. Default ${default}."`
 	ListenFile string `placeholder:"FILE" help:"Write the server's URL to this file when the server is ready."`
-	HTTP2      bool   `name:"http2" help:"Also speak HTTP/2, with or without TLS. Only for trusted networks: through it, a client without a token can exhaust the server's memory."`
+	HTTP2      bool   `name:"http2" help:"Also accept HTTP/2, with or without TLS. Use this only in a trusted network, because over HTTP/2 a client without a token can exhaust the server's memory."`
 
 	ReorderWait      time.Duration  `group:"Limits:" default:"100ms" placeholder:"TIME" help:"How long a batch that arrives early waits for the ones before it. 0s refuses it at once. Default ${default}."`
-	MaxBodyBytes     byteSize       `group:"Limits:" default:"0" placeholder:"BYTES" help:"Largest request body, after decompression. Default: 16MiB, or less with under 512MiB of memory. Raise it, and the topic's maxBatchBytes, for records of up to 32MiB."`
+	MaxBodyBytes     byteSize       `group:"Limits:" default:"0" placeholder:"BYTES" help:"Largest request body, after decompression. Default: 16MiB, or less if the server has under 512MiB of memory. For records of up to 32MiB, raise both this limit and the topic's --max-batch-bytes."`
 	AutoCreateTopics int            `default:"0" placeholder:"N" help:"Create a missing topic with N partitions on its first append. Default 0: do not."`
-	StreamPrefix     []streamPrefix `placeholder:"PREFIX[=TIME]" help:"Treat topics whose names begin like this as short-lived streams: the first append creates one, the scope produce may create, close and delete it, and it expires TIME after its last append. TIME defaults to 24h; 0s: never. Can be repeated."`
+	StreamPrefix     []streamPrefix `placeholder:"PREFIX[=TIME]" help:"Treat topics whose names begin with this prefix as short-lived streams. The first append creates such a topic, and a token with the scope produce may create, close and delete it. The topic is deleted TIME after its last append. TIME is 24h by default, and 0s means never. Can be repeated."`
 	DurableStreams   bool           `help:"Also offer topics through the Durable Streams protocol, at /v1/stream/."`
 	CORSOrigin       []string       `name:"cors-origin" placeholder:"ORIGIN" help:"Allow web pages from this origin to use the API; * allows all. Can be repeated."`
 
@@ -48,10 +48,10 @@ type serveCmd struct {
 	DiskReserve       byteSize      `group:"Limits:" default:"64MiB" placeholder:"BYTES" help:"Refuse appends when less than this is free on the disk. Default ${default}."`
 	RetentionInterval time.Duration `group:"Limits:" default:"1s" placeholder:"TIME" help:"How often to delete old records and expire producers. Default ${default}."`
 	QueueLength       int           `group:"Limits:" default:"4096" placeholder:"N" help:"Most appends in progress at a time. More are refused as overloaded. Default ${default}."`
-	MaxProducers      *int64        `group:"Limits:" placeholder:"N" help:"Most producers to remember, counted in each partition. Those that were idle longest expire first. Consumers may have half as many positions. 0: no limit. Default: as many as fit into a quarter of the memory."`
-	MaxAutoPartitions int           `group:"Limits:" default:"0" placeholder:"N" help:"Let appends, and callers without the scope admin, create topics only while all together have at most N partitions. Default: as many as fit into a quarter of the memory, at least 4096."`
-	RequestMemory     byteSize      `group:"Limits:" default:"0" placeholder:"BYTES" help:"Memory for requests in progress. More requests are refused as overloaded. Default: an eighth of the available memory, between 64MiB and 512MiB. It is raised if the largest body needs more."`
-	MaxConnections    int           `group:"Limits:" default:"0" placeholder:"N" help:"Most connections. Beyond that, a new connection replaces one that has been idle for long. At most three quarters of the limit on open files. Default: as many as memory allows."`
+	MaxProducers      *int64        `group:"Limits:" placeholder:"N" help:"Most producers to remember; a producer counts once for each partition that it has written to. The producers that have been idle longest are forgotten first. The server also keeps at most half this number of consumer positions. 0: no limit. Default: as many as fit into a quarter of the memory."`
+	MaxAutoPartitions int           `group:"Limits:" default:"0" placeholder:"N" help:"Limit for topics that are created by an append or by a caller without the scope admin: they are refused if the server would then have more than N partitions in all. Default: as many as fit into a quarter of the memory, at least 4096."`
+	RequestMemory     byteSize      `group:"Limits:" default:"0" placeholder:"BYTES" help:"Memory for requests in progress. More requests are refused as overloaded. Default: an eighth of the available memory, between 64MiB and 512MiB. The server uses more if a request of --max-body-bytes needs it."`
+	MaxConnections    int           `group:"Limits:" default:"0" placeholder:"N" help:"Most open connections. When the limit is reached, a new connection replaces one that has been idle for a long time. The server never uses more than three quarters of the process's limit on open files for connections. Default: as many as memory allows."`
 
 	bucketFlags  `group:"Second copy:"`
 	kafkaFlags   `group:"Kafka cluster:"`
@@ -59,9 +59,9 @@ type serveCmd struct {
 	webhookFlags `group:"Webhooks:"`
 	oldServeFlags
 
-	StuckAfter   time.Duration `group:"Stopping and logs:" default:"5m" placeholder:"TIME" help:"Report a consumer whose workers use a partition for this long without moving its position. At least 1s. Default ${default}."`
+	StuckAfter   time.Duration `group:"Stopping and logs:" default:"5m" placeholder:"TIME" help:"Report a consumer as stuck if its workers hold a partition for this long without committing a new position. At least 1s. Default ${default}."`
 	DrainDelay   time.Duration `group:"Stopping and logs:" default:"0s" placeholder:"TIME" help:"Before stopping, report draining at /readyz for this long, so that a load balancer notices. Default ${default}."`
-	DrainTimeout time.Duration `group:"Stopping and logs:" default:"30s" placeholder:"TIME" help:"How long to finish requests when stopping. Default ${default}."`
+	DrainTimeout time.Duration `group:"Stopping and logs:" default:"30s" placeholder:"TIME" help:"How long the server waits for requests in progress when it stops. Default ${default}."`
 	LogLevel     slog.Level    `group:"Stopping and logs:" default:"info" placeholder:"LEVEL" help:"debug, info, warn or error. Default ${default}."`
 	LogFormat    string        `group:"Stopping and logs:" default:"auto" enum:"auto,json,text" placeholder:"FORMAT" help:"json or text. Default: text on a terminal, otherwise json."`
 	LogSuccesses int           `group:"Stopping and logs:" default:"20" placeholder:"N" help:"Log at most N successful and N refused requests a second. Errors of the server are always logged. -1: no limit. Default ${default}."`
@@ -78,9 +78,9 @@ func (c *serveCmd) Validate() error {
 	case c.AutoCreateTopics < 0 || c.AutoCreateTopics > store.MaxPartitions:
 		return fmt.Errorf("--auto-create-topics must be from 0 to %d", store.MaxPartitions)
 	case len(c.StreamPrefix) > 0 && len(c.Kafka) > 0:
-		return errors.New("--stream-prefix does not work with --kafka: a cluster's topics can neither close nor expire")
+		return errors.New("--stream-prefix does not work with --kafka, because Kafka topics cannot be closed and do not expire")
 	case c.DurableStreams && len(c.Kafka) > 0:
-		return errors.New("--durable-streams does not work with --kafka: a cluster's topics can neither close nor expire")
+		return errors.New("--durable-streams does not work with --kafka, because Kafka topics cannot be closed and do not expire")
 	case c.MaxAutoPartitions < 0:
 		return errors.New("--max-auto-partitions is negative")
 	case c.RetentionInterval <= 0:
@@ -94,9 +94,9 @@ func (c *serveCmd) Validate() error {
 	case c.MaxConnections < 0:
 		return errors.New("--max-connections is negative")
 	case c.DrainTimeout <= 0 || c.DrainDelay < 0:
-		return errors.New("--drain-timeout must be above 0s, and --drain-delay not negative")
+		return errors.New("--drain-timeout must be above 0s, and --drain-delay must not be negative")
 	case c.LogSuccesses != -1 && c.LogSuccesses < 1:
-		return errors.New("--log-successes must be at least 1, or -1 for no bound; --log-level warn logs failures alone")
+		return errors.New("--log-successes must be at least 1, or -1 for no limit; to log only failures, use --log-level warn")
 	}
 	return errors.Join(c.bucketFlags.validate(len(c.Kafka) > 0), c.kafkaFlags.validate(), c.accessFlags.validate(), c.oldServeFlags.validate(c.TLSClientCA))
 }

@@ -166,7 +166,7 @@ func TestStreamPrefixFlag(t *testing.T) {
 	g.createTopic("brief.1", 1, openapi.TopicConfig{ExpireAfterMs: new(int64(300))})
 	awaitAnswer(t, g.url+"/topics/brief.1", "unknown-topic")
 	for says, flags := range map[string][]string{
-		"is no time":        {"chat.=soon"},
+		"is not a time":     {"chat.=soon"},
 		"at least 1ms":      {"chat.=-1s"},
 		"a topic's name":    {"chat.*"},
 		"work with --kafka": {"chat.", "--kafka", ownAddress(t)},

@@ -28,15 +28,15 @@ type topicCmd struct {
 
 // topicFlags are openapi.TopicConfig as flags.
 type topicFlags struct {
-	RetentionMs        *int64  `name:"retention" type:"age" placeholder:"TIME" help:"Delete records older than this, in whole segments. Default unlimited."`
+	RetentionMs        *int64  `name:"retention" type:"age" placeholder:"TIME" help:"Delete records that are older than this. A segment is deleted when all its records are that old. Default unlimited."`
 	RetentionBytes     *int64  `name:"retention-bytes" type:"bytes" placeholder:"BYTES" help:"Delete the oldest records if a partition is larger than this, in whole segments. Default unlimited."`
 	SegmentBytes       *int64  `name:"segment-bytes" type:"bytes" placeholder:"BYTES" help:"Start a new segment at this size. Default 64MiB."`
 	SegmentMs          *int64  `name:"segment-age" type:"age" placeholder:"TIME" help:"Start a new segment at this age. Default 7d."`
-	MaxBatchBytes      *int64  `name:"max-batch-bytes" type:"bytes" placeholder:"BYTES" help:"Largest batch, and so largest record. Default 1MiB, at most 32MiB."`
+	MaxBatchBytes      *int64  `name:"max-batch-bytes" type:"bytes" placeholder:"BYTES" help:"Largest batch, which also limits the size of a record. Default 1MiB, at most 32MiB."`
 	ProducerExpiryMs   *int64  `name:"producer-expiry" type:"age" placeholder:"TIME" help:"Forget a producer this long after its last batch. Default 7d."`
 	MaxProducers       *int64  `name:"max-producers" placeholder:"N" help:"Most producers that a partition remembers. Default 1000000."`
 	IdempotencyMs      *int64  `name:"key-expiry" type:"age" placeholder:"TIME" help:"Forget an Idempotency-Key after this time. Default 7d."`
-	RequireIdempotence *bool   `name:"require-idempotence" negatable:"" help:"Refuse appends that are not safe to retry."`
+	RequireIdempotence *bool   `name:"require-idempotence" negatable:"" help:"Refuse appends that have neither an idempotency key nor sequence numbers, and so are not safe to retry."`
 	ExpireAfterMs      *int64  `name:"expire-after" type:"age" placeholder:"TIME" help:"Delete the topic this long after its last append or change. Default 0s: never."`
 	Label              *string `name:"label" placeholder:"TEXT" help:"Up to 512 bytes of text for your own use."`
 }
@@ -92,7 +92,7 @@ func writeTopics(std *stdio, o output, topics ...openapi.Topic) error {
 }
 
 type topicCreateCmd struct {
-	Topic       string `arg:"" help:"Its name: 1 to 249 of A-Z a-z 0-9 . _ -"`
+	Topic       string `arg:"" help:"The topic's name: 1 to 249 of the characters A-Z a-z 0-9 . _ -"`
 	Partitions  *int   `placeholder:"N" help:"Number of partitions. Default 1."`
 	IfNotExists bool   `help:"Succeed if the topic exists with the same settings."`
 	topicFlags
@@ -116,7 +116,7 @@ func (c *topicCreateCmd) Run(ctx context.Context, std *stdio, client *producer.C
 
 type topicUpdateCmd struct {
 	Topic      string `arg:"" help:"The topic."`
-	Partitions *int   `placeholder:"N" help:"New number of partitions. It can only grow. New records with a key may then go to another partition than those before them."`
+	Partitions *int   `placeholder:"N" help:"New number of partitions. The number can only grow. New records may then go to a different partition than earlier records with the same key."`
 	topicFlags
 	output
 	remote
@@ -213,7 +213,7 @@ func offsetIn(ctx context.Context, client *producer.Client, p *openapi.Partition
 	case of > 1:
 		return 0, &usageError{fmt.Errorf("topic %s has %d partitions, each with its own offsets; choose one with --partition", p.Topic, of)}
 	case n > p.NextOffset:
-		return 0, fmt.Errorf("offset %d is above the end, %d", n, p.NextOffset)
+		return 0, fmt.Errorf("offset %d is beyond the end of the partition, whose next offset is %d", n, p.NextOffset)
 	}
 	return n, nil
 }

@@ -80,7 +80,7 @@ func describe(ctx context.Context, log *slog.Logger) *resource.Resource {
 		resource.WithTelemetrySDK(), resource.WithHost(), resource.WithFromEnv(),
 	)
 	if err != nil { // and r has what could be found out
-		log.WarnContext(ctx, "traces tell less of the server than they should", slog.Any("error", err))
+		log.WarnContext(ctx, "traces lack some of the attributes that describe the server", slog.Any("error", err))
 	}
 	return r
 }

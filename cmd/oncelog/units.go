@@ -37,7 +37,7 @@ func (b *byteSize) UnmarshalText(text []byte) error {
 	}
 	n, err := strconv.ParseInt(digits, 10, 64)
 	if err != nil || n < 0 || n > math.MaxInt64/factor {
-		return fmt.Errorf("%q is no number of bytes, such as 1048576, 64KiB or 16MiB", text)
+		return fmt.Errorf("%q is not a number of bytes, such as 1048576, 64KiB or 16MiB", text)
 	}
 	*b = byteSize(n * factor)
 	return nil
@@ -64,7 +64,7 @@ func parseDuration(text string) (time.Duration, error) {
 		d, err = time.ParseDuration(rest)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("%q is no time, such as 500ms, 30s, 12h or 7d", text)
+		return 0, fmt.Errorf("%q is not a time with a unit, such as 500ms, 30s, 12h or 7d", text)
 	}
 	return time.Duration(n)*day + d, nil
 }

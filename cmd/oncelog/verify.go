@@ -23,7 +23,7 @@ type verifyCmd struct {
 }
 
 func (verifyCmd) Help() string {
-	return `Reads all batches over the network and checks that no offset is missing, that the checksums are right, that no producer has a sequence missing or twice, and that the snapshots match the log. The server keeps working meanwhile. You need the scopes consume and admin. For a stopped server there is oncelog check.
+	return `Reads all batches over the network and checks that no offset is missing, that the checksums are right, that no producer has a sequence missing or twice, and that the snapshots match the log. The server keeps working meanwhile. You need the scopes consume and admin. To check the data of a stopped server, use oncelog check.
 
 Exit codes: 0 no problems; 1 failed; 2 bad flags; 3 problems were found, with one line for each.`
 }
@@ -129,7 +129,7 @@ func (c *verifyCmd) lost(ctx context.Context, std *stdio, client *producer.Clien
 	}
 	found := outOfService.FindSubmatch(text)
 	if found == nil {
-		return 0, errors.New("the server's metrics do not tell whether anything is out of service")
+		return 0, errors.New("the server's metrics do not say whether damage has taken a partition out of service")
 	}
 	n, err := strconv.Atoi(string(found[1]))
 	if err != nil || n == 0 {

@@ -103,7 +103,7 @@ func (c Consumer) Run(ctx context.Context, client *producer.Client, handle func(
 			return fencedError{err}
 		}
 		if errors.Is(err, context.Canceled) {
-			err = errors.New("there was no time to commit them") // not just the end of ctx, which is how workers are stopped
+			err = errors.New("the worker was stopped before it could commit them") // not just the end of ctx, which is how workers are stopped
 		}
 		if err != nil { // going on would do the same records again without telling anybody
 			return fmt.Errorf("partition %d: the last %d records may come again: %w", claim.Partition, len(claim.Stored), err)
