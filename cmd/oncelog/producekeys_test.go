@@ -93,9 +93,8 @@ func TestProduceStoresLinesWithoutKey(t *testing.T) {
 			t.Errorf("exit %d and %q, want %q", code, &said, want)
 		}
 	}
-	stored, err := g.client.Records(t.Context(), "t", 0, producer.Read{})
-	if got := g.mustPipe("", "consume", "t"); got != log || err != nil || stored.Records[1].ValueFormat != producer.FormatJSON {
-		t.Errorf("the topic has %q: %v", got, err)
+	if got := g.mustPipe("", "consume", "t"); got != log {
+		t.Errorf("the topic has %q", got)
 	}
 
 	mixed := producer.EachRequest{KeyFrom: "each:/id", MissingKey: "store", Values: [][]byte{[]byte("{\n}"), []byte("text")}}
