@@ -20,6 +20,7 @@ import (
 const (
 	eachDigest   = "each:digest"
 	storeMissing = "store"
+	storeAnyway  = "; to store such lines too, add --missing-key store"
 )
 
 // validateEach checks the flags beside --idempotency-key-from.
@@ -163,7 +164,7 @@ func (m *keyedImport) sendUpToText(ctx context.Context, lines []line, refusal er
 	if err := m.send(ctx, lines[:i]); err != nil {
 		return err
 	}
-	return fmt.Errorf("%v %w; --missing-key store stores such lines as they are", lines[i].at, notJSON("--idempotency-key-from", lines[i].Value))
+	return fmt.Errorf("%v %w%s", lines[i].at, notJSON("--idempotency-key-from", lines[i].Value), storeAnyway)
 }
 
 // nameLine makes the refusal of a line name its number in the input. The server counts from the start of the batch.
@@ -172,8 +173,11 @@ func nameLine(refusal *producer.Error, lines []line) error {
 		return refusal
 	}
 	fault := refusal.Problem.Errors[0]
+	if strings.HasPrefix(fault.Detail, "has no idempotency key") {
+		fault.Detail += storeAnyway
+	}
 	if i, err := strconv.Atoi(strings.TrimPrefix(fault.Pointer, "/records/")); err == nil && i >= 0 && i < len(lines) {
-		return fmt.Errorf("%v %s", lines[i].at, strings.ReplaceAll(fault.Detail, "missingKey=store", "--missing-key store"))
+		return fmt.Errorf("%v %s", lines[i].at, fault.Detail)
 	}
 	return refusal
 }
