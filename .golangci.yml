@@ -127,6 +127,7 @@ linters:
             - "!$test"
           allow:
             - $gostd
+            - github.com/go-json-experiment/json/jsontext
             - github.com/oncelog/oncelog/store/sequence
         producer:
           files:
