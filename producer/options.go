@@ -109,7 +109,7 @@ func (c *config) complete(requestTimeout time.Duration) error {
 	case requestTimeout == 0:
 		return errors.New("producer: a request timeout of 0 would wait for a lost answer for ever; set WithRequestTimeout above 0")
 	case c.linger < 0:
-		return errors.New("producer: the time of WithLinger must not be negative; 0 sends each record at once")
+		return errors.New("producer: the linger time must not be negative; 0 sends each record at once")
 	case c.backoff.base <= 0 || c.backoff.max < c.backoff.base:
 		return fmt.Errorf("producer: the backoff goes from %v to %v; the first time must be above 0 and must not exceed the second", c.backoff.base, c.backoff.max)
 	case c.deliveryTimeout < least:
