@@ -212,7 +212,7 @@ func TestPageDismissesAndErases(t *testing.T) {
 	expectStored(2)
 	p.press("main", "Erase…")
 	p.press("dialog", "Erase")
-	p.untilText(".story-head", "It has been deleted since.")
+	p.untilText(".story-head", "It has been erased since.")
 	p.until(`!document.querySelector(".story .record-value") && document.querySelector(".story-foot").hidden`)
 	expectStored(1)
 }

@@ -178,17 +178,17 @@ func TestPageRecords(t *testing.T) {
 		p.untilText(".record-more pre", "{\n  \"id\": 9007199254740993,\n  \"n\": 1e400,\n  \"text\": \"<b>&amp;</b>\"\n}")
 		p.untilText(".record-more", "1 record in its batch")
 		p.untilText(".record-more", "producer 0, epoch 0, sequence 60")
-		p.do(chromedp.SendKeys(chromedp.CSS("#records-key"), "order-7"))
+		p.search("key=order-7")
 		p.until(`document.querySelectorAll(".records li").length === 1`)
 		p.untilText(".record-place", "7")
 	}
 	p.visit("#/topics/orders/1", "orders/1 – oncelog")
-	p.do(chromedp.SendKeys(chromedp.CSS("#records-from"), "0:00"))
+	p.search("from=0:00")
 	p.until(`document.querySelector(".record-place")?.textContent === "0"`)
-	eval[chromedp.Void](p, `document.querySelector("#records-from").value = ""`)
-	p.do(chromedp.SendKeys(chromedp.CSS("#records-from"), "7"))
+	p.search("from=7")
 	p.until(`[...document.querySelectorAll(".record-place")].map((e) => e.textContent).join(" ").startsWith("7 8 9 ")`)
-	eval[chromedp.Void](p, `[...document.querySelectorAll("button")].find((b) => b.textContent === "Go on").click()`)
+	p.search("")
+	p.press("main", "Show older ones")
 	p.until(`document.querySelectorAll(".records li").length === 40`)
 }
 

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
-	"github.com/chromedp/chromedp/kb"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
@@ -42,8 +41,7 @@ func (p *page) looksRight(name string) {
 // findEvent types an event id into the search, and waits for words in the answer.
 func (p *page) findEvent(id, words string) {
 	p.tb.Helper()
-	eval[string](p, fmt.Sprintf(`document.querySelector("#event-id").value = %q`, id))
-	p.do(chromedp.SendKeys(chromedp.CSS("#event-id"), kb.Enter))
+	p.search(id)
 	p.untilText("#event-found", id+words)
 }
 
@@ -73,7 +71,8 @@ func TestPageShowsASource(t *testing.T) {
 	p.untilText(".refusals li:first-child", "2 times")
 	p.untilText(".refusals li:last-child", "in the past")
 	p.untilText(`[data-fact="Record key"]`, markup)
-	p.findEvent("evt_2", " has not arrived")
+	p.search("evt_2")
+	p.finds("No match in 2 records.")
 	p.findEvent(markup, " arrived on ")
 	p.untilText("#event-found", "at offset 1 of payments/0.")
 	p.untilText("#event-found .record-value", body)

@@ -2,11 +2,11 @@
 
 import { action } from "./actions.js";
 import { get, path, query } from "./api.js";
-import { h, keyed, replace, setAttribute, setText } from "./dom.js";
+import { h, keyed, replace, setAttribute } from "./dom.js";
 import { ago, count, counted, until } from "./format.js";
 import { letters } from "./letters.js";
 import { move } from "./move.js";
-import { push } from "./push.js";
+import { obstacleNote, push } from "./push.js";
 import { link, panel, table, view } from "./view.js";
 
 const since = (time) => (time === null ? "never" : ago(time));
@@ -97,10 +97,7 @@ export function consumer(topic, name) {
   });
   const finished = h("p", { class: "note", hidden: true }, "It has finished: the topic is closed, and every record is committed.");
   const notes = h("div", { class: "part", id: "consumer-findings" });
-  const showNotes = keyed(notes, () => {
-    const element = h("p", { class: "note wait" });
-    return { element, update: (f) => setText(element, `${f.sentence} ${f.advice}`) };
-  });
+  const showNotes = keyed(notes, () => obstacleNote(topic));
   const given = letters(topic, name, refresh);
   const sender = push(topic, name, refresh);
   const v = view({
@@ -123,7 +120,10 @@ export function consumer(topic, name) {
     show(status) {
       const findings = openFindings(status, topic, name);
       sender.show(findings.filter((f) => f.code.startsWith("push-")));
-      showNotes(findings.filter((f) => !admin || f.code === "consumer-stuck"), (f) => `${f.code} ${f.partition}`); // an admin has panels for the others
+      const shown = findings.filter((f) => !admin || f.code === "consumer-stuck"); // an admin has panels for the others
+      showNotes(shown.map((f) => ({
+        id: `${f.code} ${f.partition}`, text: `${f.sentence} ${f.advice}`, record: f.offset === undefined ? undefined : f,
+      })), (o) => o.id);
     },
     close() {
       v.close();

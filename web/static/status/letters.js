@@ -2,12 +2,14 @@
 
 /** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
 /** @typedef {components["schemas"]["DeadLetter"]} Letter */
-/** @typedef {components["schemas"]["DeadLetterList"]} Letters */
+/** @typedef {Letter & import("./labels.js").Label} Labelled */
+/** @typedef {Omit<components["schemas"]["DeadLetterList"], "items"> & {items: Labelled[]}} Letters */
 
 import { action, ask } from "./actions.js";
 import { call, get, path, query } from "./api.js";
 import { h, keyed, replace, setText } from "./dom.js";
 import { ago, count, counted, dateTime } from "./format.js";
+import { labeller } from "./labels.js";
 import { resend, resendNote } from "./resend.js";
 import { setting } from "./settings.js";
 import { link } from "./view.js";
@@ -27,6 +29,9 @@ const shownLetters = 50;
  */
 export function letters(topic, consumer, refresh) {
   const at = path`/topics/${topic}/consumers/${consumer}/dead-letters`;
+  /** @type {ReturnType<typeof setting<components["schemas"]["DeadLetterList"]>>} */
+  const readList = setting(at + query({ limit: shownLetters }));
+  const labelled = labeller(topic);
   let open = 0;
   let pushed = false;
   let stopped = false; // by the user, while all are resent
@@ -49,17 +54,22 @@ export function letters(topic, consumer, refresh) {
 
   function row(/** @type {Letter} */ letter) {
     const { partition, offset } = letter;
+    const position = `${partition}:${offset}`;
     const when = h("span", { class: "faint small", title: dateTime(letter.at) });
+    const [name, about, error, answer] = [link("", "story", topic, partition, offset), h("span", { class: "record-about" }), h("span"), h("samp")];
     const again = action("Resend", report, async () => {
       replace(report, resendNote(letter, await resend(topic, consumer, letter)));
       refresh();
     });
     return {
-      element: h("li", null, link(`${partition}:${offset}`, "story", topic, partition, offset), when,
-        h("p", null, h("span", null, /^\d+$/.test(letter.error) ? `Answered ${letter.error}` : letter.error), letter.answer && h("samp", null, letter.answer)),
+      element: h("li", null, name, when, h("p", null, about, error, answer),
         h("div", { class: "buttons" }, again, action("Dismiss", report, () => dismiss({ partition, offset })))),
-      update() {
-        setText(when, ago(letter.at));
+      update(/** @type {Labelled} */ now) {
+        setText(name, now.name);
+        setText(about, now.about);
+        setText(error, /^\d+$/.test(now.error) ? `Answered ${now.error}` : now.error);
+        setText(answer, now.answer ?? "");
+        setText(when, now.name === position ? ago(now.at) : `${position} · ${ago(now.at)}`);
         again.hidden = !pushed;
       },
     };
@@ -112,7 +122,11 @@ export function letters(topic, consumer, refresh) {
   }
 
   return {
-    element, close, read: setting(at + query({ limit: shownLetters })),
+    element, close,
+    async read(signal) {
+      const now = await readList(signal);
+      return typeof now === "string" ? now : { ...now, items: await labelled(now.items, now.deadLetterTopic, signal) };
+    },
     show(now, hasPush) {
       [open, pushed] = [now.open, hasPush];
       const none = open === 0 && now.complete;
@@ -146,7 +160,7 @@ async function* everyLetter(at) {
   /** @type {string | null} */
   let pageToken = "";
   while (pageToken !== null) {
-    /** @type {Letters} */
+    /** @type {components["schemas"]["DeadLetterList"]} */
     const page = await get(at + query({ limit: 100, pageToken }));
     yield* page.items;
     pageToken = page.nextPageToken;

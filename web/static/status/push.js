@@ -2,17 +2,18 @@
 
 /** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
 /** @typedef {components["schemas"]["Push"]} Push */
-/** @typedef {components["schemas"]["PushAttempt"]} Attempt */
+/** @typedef {components["schemas"]["PushAttempt"] & import("./labels.js").Label} Attempt */
 /** @typedef {{open: number, complete: boolean}} Letters */
 /** @typedef {{code: string, sentence: string, advice: string, topic?: string, consumer?: string, partition?: number}} Finding */
-/** @typedef {{id: string, text: string}} Obstacle */
+/** @typedef {{id: string, text: string, record?: {partition: number, offset: number}}} Obstacle */
 
 import { call, path } from "./api.js";
 import { facts, h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { clock, count, counted, duration, until } from "./format.js";
-import { outcome } from "./resend.js";
+import { labeller } from "./labels.js";
+import { accepted, outcome } from "./resend.js";
 import { needsAdmin, setting } from "./settings.js";
-import { failure, table } from "./view.js";
+import { address, failure, table } from "./view.js";
 
 const shownPartitions = 5; // of those that fail
 
@@ -38,11 +39,9 @@ export function push(topic, consumer, refresh) {
   const about = facts(["Signature", "Timeout", "Longest wait", "Dead letters"]);
   const filter = h("p", { class: "muted small" });
   const notes = h("div", { class: "part", id: "push-obstacles" });
-  const showNotes = keyed(notes, () => {
-    const element = h("p", { class: "note wait" });
-    return { element, update: (/** @type {Obstacle} */ o) => setText(element, o.text) };
-  });
+  const showNotes = keyed(notes, () => obstacleNote(topic));
   const attempts = attemptTable(topic);
+  const labelled = labeller(topic);
   const hint = needsAdmin("To show a push and dead letters, and to move positions, the page");
   const section = h("section", { class: "panel", "aria-label": "Push" },
     h("div", { class: "links panel-head" }, h("h2", null, "Push ", state), h("div", { class: "links" }, retry, pause)), trouble, notes,
@@ -89,7 +88,7 @@ export function push(topic, consumer, refresh) {
         Signature: now.secretCount === 0 ? "none" : now.preset, Timeout: duration(now.timeoutMs), "Longest wait": duration(now.maxDelayMs),
         "Dead letters": now.deadLetterTopic === null ? "none" : `to ${now.deadLetterTopic} after ${counted(now.maxAttempts, "failure")}`,
       });
-      attempts.show(now.attempts);
+      attempts.show(await labelled(now.attempts, null, signal));
     },
   };
 }
@@ -102,15 +101,34 @@ function attemptTable(topic) {
   /** @type {{id: string, name: string, text: (a: Attempt) => string, by?: (a: Attempt) => number, to?: (a: Attempt) => unknown[], wide?: boolean}[]} */
   const columns = [
     { id: "at", name: "Time", by: (a) => Date.parse(a.at), text: (a) => clock(a.at) },
-    { id: "position", name: "Position", text: (a) => `${a.partition}:${a.offset}`, to: (a) => ["story", topic, a.partition, a.offset] },
-    { id: "answer", name: "Answer", text: (a) => [outcome(a), a.answer].filter(Boolean).join(" · ") },
+    { id: "record", name: "Record", text: (a) => a.name, to: (a) => ["story", topic, a.partition, a.offset] },
+    { id: "event", name: "Type or value", text: (a) => a.about },
+    { id: "answer", name: "Answer", text: (a) => [`${accepted(a) ? "Delivered" : "Failed"} (${outcome(a)})`, a.answer].filter(Boolean).join(" · ") },
+    { id: "position", name: "Position", text: (a) => `${a.partition}:${a.offset}`, wide: true },
     { id: "id", name: "Id", text: (a) => a.id, wide: true },
     { id: "took", name: "Took", by: (a) => a.durationMs, text: (a) => `${count(a.durationMs)} ms`, wide: true },
   ];
   return table({
     name: "attempts", columns, key: (/** @type {Attempt} */ a) => `${a.at} ${a.id}`, sort: "at", ask: undefined, search: undefined, cards: true,
-    empty: "This server has made none since it started.",
+    failed: (/** @type {Attempt} */ a) => !accepted(a), empty: "This server has made none since it started.",
   });
+}
+
+/**
+ * Returns a note about what holds a consumer up. If that is a record, the note links to its story.
+ * @param {string} topic
+ * @returns {{element: HTMLElement, update: (obstacle: Obstacle) => void}}
+ */
+export function obstacleNote(topic) {
+  const [words, story] = [h("span"), h("a", null, "Show the record")];
+  return {
+    element: h("p", { class: "note wait" }, words, " ", story),
+    update({ text, record }) {
+      setText(words, text);
+      story.hidden = record === undefined;
+      setAttribute(story, "href", record && address("story", topic, record.partition, record.offset));
+    },
+  };
 }
 
 /**
@@ -128,10 +146,11 @@ function obstacles(now, findings) {
   const failing = now.partitions.filter((p) => p.failures > 0);
   const lines = failing.slice(0, shownPartitions).map((p) => {
     const last = now.attempts.find((a) => a.partition === p.partition);
+    const offset = last?.offset ?? p.nextOffset;
     const times = p.failures === 1 ? "once" : `${count(p.failures)} times`;
     return {
-      id: `partition ${p.partition}`,
-      text: `Offset ${count(last?.offset ?? p.nextOffset)} blocks partition ${p.partition}, where ${counted(p.lag, "record waits", "records wait")}. ` +
+      id: `partition ${p.partition}`, record: { partition: p.partition, offset },
+      text: `Offset ${count(offset)} blocks partition ${p.partition}, where ${counted(p.lag, "record waits", "records wait")}. ` +
         `It has failed ${times}${last ? ` (${outcome(last)})` : ""}. Next attempt: ${until(p.retryAt)}.`,
     };
   });

@@ -2,17 +2,34 @@
 
 import { get, path, query } from "./api.js";
 import { copy, h, inUse, keyed, replace, setText } from "./dom.js";
-import { bytes, clock, count, counted, dateTime, parseTime, range } from "./format.js";
+import { bytes, clock, count, counted, dateTime, range } from "./format.js";
 import { failure, link } from "./view.js";
 import { bytesOf, layOut, textOf } from "./values.js";
 
 const pageSize = 20;
 
 /**
- * Returns the records of a topic, or of one of its partitions: {element, restart(), close()}. It shows the
- * newest ones, or what a search finds.
+ * Returns a list of records: {element, show(records)}. It is of a whole topic if partition is undefined. In values, it
+ * highlights the text marked.
  */
-export function records(topic, partition) {
+export function recordList(topic, partition, marked = "") {
+  const whole = partition === undefined;
+  const at = whole ? path`/topics/${topic}` : path`/topics/${topic}/partitions/${partition}`;
+  const list = h("ol", { class: "records" });
+  const heads = h("div", { class: "record-heads", hidden: true }, h("span", { title: whole && "Partition and offset" }, whole ? "Position" : "Offset"),
+    h("span", { class: "faint" }, "Time"), h("span", { class: "key-head" }, "Record key"), h("span", null, "Value"));
+  const rows = keyed(list, (r) => ({ element: record(r, whole, at, link("Story", "story", topic, partition ?? r.partition, r.offset), marked) }));
+  return {
+    element: h("div", { class: "record-table" }, heads, list),
+    show(records) {
+      rows(records, (r) => `${r.partition} ${r.offset} ${r.timestamp}`);
+      heads.hidden = records.length === 0;
+    },
+  };
+}
+
+/** Returns the newest records of a topic, or of one of its partitions, and keeps them up to date: {element, close()}. */
+export function newest(topic, partition) {
   const whole = partition === undefined;
   const at = whole ? path`/topics/${topic}` : path`/topics/${topic}/partitions/${partition}`;
   let size = pageSize;
@@ -20,83 +37,75 @@ export function records(topic, partition) {
   let next = {}; // parameters of the next request
   let abort = new AbortController();
   let timer = 0;
-  const from = h("input", { id: "records-from", autocomplete: "off", placeholder: whole ? "12:30" : "17 or 12:30" });
-  const key = h("input", { id: "records-key", autocomplete: "off", spellcheck: "false" });
-  const note = h("p", { class: "muted small", role: "status" });
-  const list = h("ol", { class: "records" });
-  const heads = h("div", { class: "record-heads", hidden: true }, h("span", { title: whole && "Partition and offset" }, whole ? "Position" : "Offset"),
-    h("span", { class: "faint" }, "Time"), h("span", { class: "key-head" }, "Record key"), h("span", null, "Value"));
-  const show = keyed(list, (r) => ({ element: record(r, whole, at, link("Story", "story", topic, partition ?? r.partition, r.offset)) }));
-  const more = h("button", { type: "button", hidden: true, onclick: () => (searching() ? run() : restart(2 * size)) });
-  const searching = () => from.value.trim() !== "" || key.value !== "";
+  const note = h("div", { class: "part muted small", role: "status" });
+  const list = recordList(topic, partition);
+  const more = h("button", { type: "button", hidden: true, onclick: () => restart(2 * size) }, "Show older ones");
 
   async function run() {
     const { signal } = abort;
-    clearTimeout(timer);
     try {
       // JSON.parse would round large numbers in values, so they come in base64.
-      const page = await get(`${at}/records${query({ values: "base64", maxBytes: 1 << 20, limit: searching() ? pageSize : 10_000, key: key.value, ...next })}`, signal);
-      const end = whole ? page.endOfTopic : page.nextOffset === page.highWatermark;
-      found.push(...page.records);
+      const page = await get(`${at}/records${query({ values: "base64", maxBytes: 1 << 20, limit: 10_000, ...next })}`, signal);
       next = whole ? { cursor: page.cursor } : { offset: page.nextOffset };
-      if (searching()) {
-        setText(note, end ? `${counted(found.length, "record")} up to the end.` : page.records.length === 0 ? "Nothing so far." : "");
-      } else {
-        found = found.sort((a, b) => b.timestamp.localeCompare(a.timestamp) || b.offset - a.offset).slice(0, size);
-        setText(note, found.length === 0 ? "There is no record yet." : "");
-      }
-      more.hidden = searching() ? end : found.length < size;
-      setText(more, searching() ? "Go on" : "Show older ones");
-      if (searching() || !inUse(list)) {
-        show(found, (r) => `${r.partition} ${r.offset} ${r.timestamp}`);
-        heads.hidden = found.length === 0;
+      found = [...found, ...page.records].sort((a, b) => b.timestamp.localeCompare(a.timestamp) || b.offset - a.offset).slice(0, size);
+      setText(note, found.length === 0 ? "There is no record yet." : "");
+      more.hidden = found.length < size;
+      if (!inUse(list.element)) {
+        list.show(found);
       }
     } catch (error) {
       if (!signal.aborted) {
         replace(note, failure(error));
-        if (!searching()) { // the place may be gone: start again
-          found = [];
-          next = { from: -size };
-        }
+        found = []; // the place may be gone: start again
+        next = { from: -size };
       }
     }
-    if (!signal.aborted && !searching()) {
+    if (!signal.aborted) {
       timer = setTimeout(run, 2000);
     }
   }
 
-  function restart(newest = pageSize) {
+  function close() {
+    clearTimeout(timer);
     abort.abort();
+  }
+
+  function restart(newSize) {
+    close();
     abort = new AbortController();
-    const place = from.value.trim().replaceAll(",", "");
-    next = /^\d+$/.test(place) && !whole ? { offset: place } : { from: parseTime(place) || (searching() ? "earliest" : -newest) };
-    found = [];
-    size = newest;
+    [size, found, next] = [newSize, [], { from: -newSize }];
     run();
   }
 
-  restart();
-  return {
-    element: h("section", { class: "panel", "aria-label": "Records" }, h("form", {
-      class: "filters", role: "search", onsubmit: (event) => event.preventDefault(),
-      oninput() {
-        clearTimeout(timer);
-        timer = setTimeout(restart, 300);
-      },
-    }, h("h2", null, "Records"), h("label", null, "From", from), h("label", null, "Record key", key)), h("div", { class: "record-table" }, heads, list), note, more),
-    restart,
-    close() {
-      clearTimeout(timer);
-      abort.abort();
-    },
-  };
+  restart(pageSize);
+  return { element: h("div", { class: "part" }, list.element, note, more), close };
+}
+
+/** Returns the key of a record as text; "" if it has none. */
+export function keyText(r) {
+  return r.key ?? (r.keyBase64 === undefined ? "" : textOf(bytesOf(r.keyBase64)) ?? r.keyBase64);
+}
+
+/** Returns the value of a record that was read with values=base64 as text, or else describes it. */
+export function valueText(r) {
+  const data = r.valueBase64 === undefined ? null : bytesOf(r.valueBase64);
+  return data === null ? "deleted (null)" : textOf(data) ?? `${bytes(data.length)} of binary data`;
+}
+
+// Returns the beginning of a value. If it contains the text marked, it returns the part around that instead.
+function excerpt(value, marked) {
+  const found = marked === "" ? null : new RegExp(marked.replace(/[\\^$.*+?()[\]{}|/]/g, "\\$&"), "iu").exec(value);
+  if (found === null) {
+    return value.slice(0, 300);
+  }
+  const [start, end] = [found.index, found.index + found[0].length];
+  return [start > 40 ? `…${value.slice(start - 30, start)}` : value.slice(0, start), h("mark", null, found[0]), value.slice(end, end + 300)];
 }
 
 /** Returns the line of a record. whole: it names the partition, too. at is the API path that it was read from. story is a link, or null. */
-export function record(r, whole, at, story = null) {
+export function record(r, whole, at, story = null, marked = "") {
   const data = r.valueBase64 === undefined ? null : bytesOf(r.valueBase64);
   const text = data === null ? "deleted (null)" : textOf(data);
-  const key = r.key ?? (r.keyBase64 === undefined ? "" : textOf(bytesOf(r.keyBase64)) ?? r.keyBase64);
   const place = whole ? `${r.partition}:${r.offset}` : `${r.offset}`;
   const row = h("details", {
     ontoggle() {
@@ -113,6 +122,6 @@ export function record(r, whole, at, story = null) {
       }, () => {}); // trimmed meanwhile
     },
   }, h("summary", null, h("span", { class: "record-place" }, place), h("span", { class: "faint" }, clock(r.timestamp)),
-    h("span", { class: "record-key" }, key), h("span", { class: "record-value" }, (text ?? `${bytes(data.length)} of binary data`).slice(0, 300))));
+    h("span", { class: "record-key" }, keyText(r)), h("span", { class: "record-value" }, excerpt(text ?? valueText(r), marked))));
   return h("li", null, row, story);
 }

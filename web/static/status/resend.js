@@ -17,6 +17,13 @@ import { count } from "./format.js";
 export const outcome = (attempt) => [attempt.status, attempt.error].filter((part) => part !== null).join(": ");
 
 /**
+ * Returns whether the target has accepted the record.
+ * @param {Attempt} attempt
+ * @returns {boolean}
+ */
+export const accepted = ({ status }) => status !== null && status >= 200 && status < 300;
+
+/**
  * Makes one attempt to deliver a record.
  * @param {string} topic
  * @param {string} consumer

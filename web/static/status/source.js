@@ -1,24 +1,22 @@
-// The source of a topic's webhooks: its settings, a search by event id, outages, and the last refusals.
+// The source of a topic's webhooks: its settings, outages, and the last refusals.
 
 /** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
 /** @typedef {components["schemas"]["Source"]} Source */
 /** @typedef {components["schemas"]["HookRefusal"] & {times: number}} Refusal */
 /** @typedef {{from: string, to: string}} Outage */
 
-import { get, Problem, path, root } from "./api.js";
-import { facts, h, keyed, replace, setText } from "./dom.js";
+import { path, root } from "./api.js";
+import { facts, h, keyed, setText } from "./dom.js";
 import { ago, bytes, count, dateTime, duration } from "./format.js";
 import { needsAdmin, setting } from "./settings.js";
-import { story } from "./story.js";
-import { failure, panel } from "./view.js";
+import { panel } from "./view.js";
 
 /**
  * Returns the panel of a topic's source. It is hidden while there is none.
  * @param {string} topic
- * @param {(erased: boolean) => void} changed loads the view again, after a record was resent or erased
  * @returns {{element: HTMLElement, load: (signal: AbortSignal) => Promise<void>}}
  */
-export function source(topic, changed) {
+export function source(topic) {
   /** @type {ReturnType<typeof setting<Source>>} */
   const read = setting(path`/topics/${topic}/source`);
   const about = facts(["Preset", "Secrets", "Largest body", "Event id", "Event ids are kept", "Record key"]);
@@ -26,14 +24,13 @@ export function source(topic, changed) {
   const settings = h("div", { class: "part" }, about.element, h("p", { class: "muted small" }, "The sender posts to ", address, "."));
   const refused = refusals();
   const hint = needsAdmin("To see whether this topic has a source, the page");
-  const search = eventSearch(topic, changed);
   const away = outages();
-  const element = panel("Source", settings, hint, search.element, away.element, refused.element);
+  const element = panel("Source", settings, hint, away.element, refused.element);
   element.hidden = true;
   return {
     element,
     async load(signal) {
-      const [now] = await Promise.all([read(signal), search.load(signal)]);
+      const now = await read(signal);
       element.hidden = now === "none";
       hint.hidden = now !== "forbidden";
       settings.hidden = refused.element.hidden = typeof now === "string";
@@ -101,61 +98,4 @@ function outages() {
       element.hidden = newestFirst.length === 0;
     },
   };
-}
-
-/**
- * Returns a form that finds an event by its id, and tells its story. load keeps that story up to date.
- * @param {string} topic
- * @param {(erased: boolean) => void} changed
- * @returns {{element: HTMLElement, load: (signal: AbortSignal) => Promise<void>}}
- */
-function eventSearch(topic, changed) {
-  const id = h("input", { id: "event-id", autocomplete: "off", spellcheck: "false", required: true });
-  const result = h("div", { class: "part", id: "event-found", "aria-live": "polite" });
-  let abort = new AbortController();
-  /** @type {ReturnType<typeof story> | null} */
-  let told = null;
-  async function onsubmit(/** @type {Event} */ event) {
-    event.preventDefault();
-    abort.abort();
-    abort = new AbortController();
-    const { signal } = abort;
-    const wanted = id.value.trim();
-    const name = h("code", null, wanted);
-    told = null;
-    try {
-      /** @type {components["schemas"]["Story"]} */
-      const { partition, offset } = await get(path`/topics/${topic}/story?eventId=${wanted}`, signal);
-      const fresh = story(topic, { partition, offset }, name, changed);
-      await fresh.load(signal);
-      told = fresh;
-      replace(result, fresh.element);
-    } catch (error) {
-      if (!signal.aborted) {
-        replace(result, notFound(name, error));
-      }
-    }
-  }
-  return {
-    element: h("div", { class: "part" },
-      h("form", { class: "filters", role: "search", "aria-label": "Events", onsubmit }, h("label", null, "Event id", id), h("button", null, "Find")), result),
-    load: async (signal) => told?.load(signal),
-  };
-}
-
-/**
- * Returns a note that says why an event has no story.
- * @param {HTMLElement} name
- * @param {unknown} error
- * @returns {HTMLElement}
- */
-function notFound(name, error) {
-  switch (error instanceof Problem && error.code) {
-    case "unknown-key":
-      return h("p", { class: "note wait" }, name, " has not arrived, or so long ago that its id is forgotten.");
-    case "unsupported":
-      return h("p", { class: "note" }, name, " cannot be looked up in a Kafka cluster. Search the records below: unless the source says otherwise, the record key is the event id.");
-    default:
-      return failure(error);
-  }
 }

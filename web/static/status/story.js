@@ -9,7 +9,7 @@ import { call, get, path, query } from "./api.js";
 import { h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { count, dateTime } from "./format.js";
 import { record } from "./records.js";
-import { outcome, resend, resendNote } from "./resend.js";
+import { accepted, outcome, resend, resendNote } from "./resend.js";
 import { isAdmin, needsAdmin, serverCan } from "./settings.js";
 import { link, view } from "./view.js";
 
@@ -67,14 +67,14 @@ export function story(topic, position, name, changed) {
     return {
       element: h("li", { "data-consumer": consumer },
         link(consumer, "consumers", topic, consumer), state, h("p", null, sentence, answer), h("div", { class: "buttons" }, again)),
-      update(/** @type {Reader & {stored: boolean}} */ now) {
-        const says = describe(now);
+      update(/** @type {Reader & {stored: boolean, erased: boolean}} */ now) {
+        const says = describe(now, now.erased);
         setText(state, says.word);
         setAttribute(state, "class", `tag ${says.tone}`);
         setText(sentence, says.sentence);
-        setText(answer, (now.attempt ? now.attempt.answer : now.letter?.answer) ?? "");
+        setText(answer, (now.attempt !== null && now.stored ? now.attempt.answer : now.letter?.answer) ?? "");
         // The server can send a trimmed record from its dead letter.
-        again.hidden = !admin || !now.push || now.filtered || ["waiting", "failing"].includes(now.state) || (!now.stored && now.letter === null);
+        again.hidden = !admin || !now.push || now.filtered || now.erased || ["waiting", "failing"].includes(now.state) || (!now.stored && now.letter === null);
       },
     };
   }
@@ -99,6 +99,7 @@ export function story(topic, position, name, changed) {
     admin = await isAdmin(topic, signal);
     if (!now.stored) {
       replace(content);
+      report.querySelector("samp")?.remove(); // the answer to a resend may quote the record
     } else if (content.childElementCount === 0) {
       // JSON.parse would round large numbers in values, so they come in base64.
       const page = await get(`${at}/records${query({ offset, limit: 1, values: "base64" })}`, signal);
@@ -107,8 +108,8 @@ export function story(topic, position, name, changed) {
     }
     foot.hidden = !(admin && now.stored && await serverCan("erase"));
     setText(arrival, `${now.appendedAt === null ? " was stored" : ` arrived on ${dateTime(now.appendedAt)},`} at offset ${count(offset)} of `);
-    setText(deleted, now.stored ? "" : "It has been deleted since.");
-    rows(now.consumers.map((c) => ({ ...c, stored: now.stored })), (/** @type {Reader} */ c) => c.name);
+    setText(deleted, now.stored ? "" : `It has been ${now.erased ? "erased" : "deleted"} since.`);
+    rows(now.consumers.map((c) => ({ ...c, stored: now.stored, erased: now.erased === true })), (/** @type {Reader} */ c) => c.name);
     hasLetter = now.consumers.some((c) => c.letter !== null);
     list.hidden = now.consumers.length === 0;
     nobody.hidden = now.consumers.length > 0;
@@ -123,10 +124,11 @@ export function story(topic, position, name, changed) {
  * Says what a consumer has done with a record. Only an attempt with 2xx proves a delivery: a position that has
  * passed the record may have been moved there.
  * @param {Reader} reader
+ * @param {boolean} erased
  * @returns {{word: string, tone: string, sentence: string}}
  */
-function describe({ state, push, filtered, attempt, letter }) {
-  const delivered = attempt !== null && attempt.status !== null && attempt.status >= 200 && attempt.status < 300;
+function describe({ state, push, filtered, attempt, letter }, erased) {
+  const delivered = attempt !== null && accepted(attempt);
   const last = attempt === null ? "" : ` ${delivered ? "Delivered" : "Last attempt"} on ${dateTime(attempt.at)} (${outcome(attempt)}).`;
   const givenUp = letter === null ? "" : `Given up on ${dateTime(letter.at)} (${letter.error}).`;
   const says = (/** @type {string} */ tone, /** @type {string} */ sentence) => ({ word: state.replace("-", " "), tone, sentence: sentence.trim() });
@@ -138,7 +140,7 @@ function describe({ state, push, filtered, attempt, letter }) {
     case "waiting":
       return says("", filtered ? "The push will skip it, because of its filter." : `The ${push ? "push" : "consumer"} has yet to pass it.`);
     case "unknown":
-      return says("", "The server has not read all dead letters, so it cannot tell.");
+      return says("", erased ? `The record was erased, and no delivery is known.${last}` : "The server has not read all dead letters, so it cannot tell.");
     case "resent":
       return says("good", givenUp + (last || " The target has accepted it since."));
     case "dismissed":

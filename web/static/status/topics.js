@@ -4,7 +4,7 @@ import { call, get, ifSupported, path, query } from "./api.js";
 import { facts, h, setText } from "./dom.js";
 import { ago, bytes, count, dateTime, duration, rate, until } from "./format.js";
 import { consumerTable } from "./consumers.js";
-import { records } from "./records.js";
+import { recordPanel } from "./search.js";
 import { source } from "./source.js";
 import { link, panel, producerName, rates, table, view } from "./view.js";
 
@@ -63,13 +63,8 @@ export function topic(name) {
   });
   const consumers = consumerTable({ empty: "Nobody reads this topic as a consumer." });
   const end = h("p", { class: "note", id: "topic-end", hidden: true });
-  const log = records(name);
-  const sender = source(name, (erased) => {
-    v.refresh();
-    if (erased) {
-      log.restart();
-    }
-  });
+  const log = recordPanel(name, undefined, () => v.refresh());
+  const sender = source(name);
   const v = view({
     title: name, above: [link("Topics", "topics")],
     async load(signal) {
@@ -88,9 +83,9 @@ export function topic(name) {
       });
       partitions.show(parts.items.map((p) => ({ ...p, rate: perSecond(p.partition, p.nextOffset) })));
       consumers.show(readers.items);
-      await sender.load(signal);
+      await Promise.all([sender.load(signal), log.load(signal)]);
     },
-  }, end, h("section", { class: "panel", "aria-label": "Configuration" }, config.element), sender.element, panel("Partitions", partitions.element), log.element, panel("Consumers", consumers.element));
+  }, end, log.element, panel("Consumers", consumers.element), sender.element, panel("Partitions", partitions.element), panel("Configuration", config.element));
   return { ...v, show: consumers.mark, close: () => { v.close(); log.close(); } };
 }
 
@@ -130,7 +125,7 @@ export function partition(topic, number) {
     ],
   });
   const take = h("button", { type: "button", class: "small-button", onclick: () => call("POST", "/snapshots", { topic, partition: Number(number) }).then(() => v.refresh()) }, "Take a snapshot");
-  const log = records(topic, number);
+  const log = recordPanel(topic, number, () => v.refresh());
   const v = view({
     title: `${topic}/${number}`, above: [link("Topics", "topics"), link(topic, "topics", topic)],
     async load(signal) {

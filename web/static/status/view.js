@@ -107,7 +107,8 @@ const pageSize = 100; // rows
  * Each column has an id and a name, and either text(row) or node(row), which is called once per
  * row. Numeric columns have by(row) for sorting. to(row) makes the text a link to a view. wide
  * columns are hidden on small screens, fixed ones cannot be sorted. tag(row) gives {text, tone} for
- * a tag after a link, or null. With cards, small screens show each row as a card instead.
+ * a tag after a link, or null. With cards, small screens show each row as a card instead. Rows for
+ * which failed(row) is true stand out.
  *
  * key(row) identifies a row. With ask the server sorts: ask() is called when the order changes, and
  * more tells that there are further rows. With search the server searches: search(text) is called
@@ -115,7 +116,7 @@ const pageSize = 100; // rows
  *
  * While the pointer or the focus is in the table, its texts change but its rows do not move.
  */
-export function table({ name, columns, key, empty, sort, ask, search, cards = false }) {
+export function table({ name, columns, key, empty, sort, ask, search, cards = false, failed = /** @type {(row: any) => boolean} */ (() => false) }) {
   let all = [];
   let last = []; // the visible rows
   let limit = pageSize;
@@ -136,7 +137,7 @@ export function table({ name, columns, key, empty, sort, ask, search, cards = fa
       return h(i === 0 ? "th" : "td", { scope: i === 0 && "row", class: classOf(c, i), "data-column": c.id, "data-label": c.name }, content, c.tag && h("span"));
     });
     return {
-      element: h("tr", null, cells),
+      element: h("tr", { class: failed(row) && "failed" }, cells),
       update: (now) => columns.forEach((c, i) => {
         if (c.to) {
           setAttribute(cells[i].firstChild, "href", address(...c.to(now)));

@@ -1,0 +1,53 @@
+// The links that download a topic's records.
+
+/** @import { Selection } from "./search.js" */
+
+import { call, path, query, root, token } from "./api.js";
+import { h, setAttribute, setText } from "./dom.js";
+
+const ticketLife = 3_600_000; // ms; a download ends when its ticket does
+const renewAfter = ticketLife / 12;
+
+/**
+ * Returns the links to a topic's exports. A link cannot send the page's token, so with a token it has a ticket for its
+ * path instead. load gets the tickets, and has to be called regularly to keep them fresh.
+ * @param {string} topic
+ * @returns {{element: HTMLElement, select: (selection: Selection | null) => void, load: (signal: AbortSignal) => Promise<void>}}
+ */
+export function exportLinks(topic) {
+  const formats = ["csv", "ndjson"].map((format) => ({
+    at: path`/topics/${topic}/export.${format}`, ticket: "",
+    link: h("a", { download: `${topic}.${format}`, "data-export": format }, format.toUpperCase()),
+  }));
+  const what = h("span");
+  const element = h("p", { class: "muted small", hidden: true }, what, formats[0].link, " or ", formats[1].link);
+  /** @type {Selection | null} */
+  let selected = null;
+  let renewAt = 0;
+
+  function show() {
+    setText(what, `Export ${selected === null ? "all records" : "the matches"} as `);
+    for (const { at, ticket, link } of formats) {
+      setAttribute(link, "href", root + at + query({ ...selected, ticket }).replace(/\?$/, ""));
+    }
+    element.hidden = token() !== "" && formats.some((f) => f.ticket === "");
+  }
+
+  return {
+    element,
+    select(selection) {
+      selected = selection;
+      show();
+    },
+    async load(signal) {
+      if (token() === "" || Date.now() < renewAt) {
+        return;
+      }
+      for (const format of formats) {
+        format.ticket = (await call("POST", "/tickets", { path: format.at, ttlMs: ticketLife }, signal)).ticket;
+      }
+      renewAt = Date.now() + renewAfter;
+      show();
+    },
+  };
+}

@@ -1,0 +1,125 @@
+// A search through the records of a topic: its matches as they come, its progress, and a button that stops it.
+
+/** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
+/** @import { Part, Selection } from "./search.js" */
+/** @typedef {components["schemas"]["TopicRecord"]} Match */
+/** @typedef {{partition: number, first: number, next: number, end: number}} Stretch the offsets to search, and how far the search is */
+
+import { get, Problem, path, query } from "./api.js";
+import { h, replace, setText } from "./dom.js";
+import { count, counted } from "./format.js";
+import { recordList } from "./records.js";
+import { failure } from "./view.js";
+
+const matchesAtOnce = 100; // then the search pauses, or a common word would fill the browser's memory
+
+/**
+ * Starts a search among the records that exist now. It reads one partition after the other, because the cursor of a
+ * whole topic does not tell how far a read has come.
+ * @param {string} topic
+ * @param {string | undefined} partition undefined: all of them
+ * @param {Selection} selection
+ * @returns {Part}
+ */
+export function matches(topic, partition, selection) {
+  /** @type {Match[]} */
+  const found = [];
+  /** @type {Stretch[] | undefined} */
+  let stretches;
+  /** @type {AbortController | null} null while the search is not running */
+  let running = null;
+  const list = recordList(topic, partition, selection.contains);
+  /** @type {HTMLProgressElement} */
+  const bar = h("progress", { "aria-label": "Progress of the search" });
+  const words = h("p", { class: "small", id: "search-progress", role: "status" });
+  const trouble = h("div", { class: "part" });
+  const button = h("button", { type: "button", class: "small-button", id: "search-stop", onclick: () => (running === null ? run() : running.abort()) });
+
+  function show() {
+    const sum = (/** @type {(s: Stretch) => number} */ of) => (stretches ?? []).reduce((n, s) => n + of(s), 0);
+    const [searched, total] = [sum((s) => s.next - s.first), sum((s) => s.end - s.first)];
+    const done = stretches !== undefined && searched === total;
+    const sofar = counted(found.length, "match", "matches");
+    setText(words, done ? `${found.length === 0 ? "No match" : sofar} in ${counted(total, "record")}.`
+      : `${running === null ? "Stopped" : "Searching"}: ${sofar} in ${count(searched)} of ${counted(total, "record")}.`);
+    words.ariaBusy = String(running !== null); // so that a screen reader says only the result
+    setText(button, running === null ? "Go on" : "Stop");
+    bar.value = total === 0 ? 0 : searched / total;
+    bar.hidden = button.hidden = done;
+    list.show(found);
+  }
+
+  async function run() {
+    running = new AbortController();
+    const { signal } = running;
+    const wanted = found.length + matchesAtOnce;
+    replace(trouble);
+    show();
+    try {
+      stretches ??= await stretchesOf(topic, partition, signal);
+      for (const stretch of stretches) {
+        while (stretch.next < stretch.end && found.length < wanted) {
+          found.push(...await readOn(topic, stretch, selection, wanted - found.length, signal));
+          show();
+        }
+      }
+    } catch (error) {
+      if (!signal.aborted) {
+        replace(trouble, failure(error));
+      }
+    }
+    running = null;
+    show();
+  }
+
+  run();
+  return {
+    element: h("div", { class: "part" }, h("div", { class: "search-state" }, words, bar, button), trouble, list.element),
+    close: () => running?.abort(),
+  };
+}
+
+/**
+ * Returns the present offsets of one partition, or of all.
+ * @param {string} topic
+ * @param {string | undefined} partition
+ * @param {AbortSignal} signal
+ * @returns {Promise<Stretch[]>}
+ */
+async function stretchesOf(topic, partition, signal) {
+  /** @type {components["schemas"]["Partition"][]} */
+  const all = partition === undefined ? [] : [await get(path`/topics/${topic}/partitions/${partition}`, signal)];
+  for (let pageToken = ""; partition === undefined && pageToken !== null;) {
+    const page = await get(path`/topics/${topic}/partitions` + query({ limit: 1000, pageToken }), signal);
+    all.push(...page.items);
+    pageToken = page.nextPageToken;
+  }
+  return all.map((p) => ({ partition: p.partition, first: p.earliestOffset, next: p.earliestOffset, end: p.nextOffset }));
+}
+
+/**
+ * Searches as much of a stretch as the server does in one request, and returns the matches.
+ * @param {string} topic
+ * @param {Stretch} stretch
+ * @param {Selection} selection
+ * @param {number} limit
+ * @param {AbortSignal} signal
+ * @returns {Promise<Match[]>}
+ */
+async function readOn(topic, stretch, { from, ...conditions }, limit, signal) {
+  const { partition, first, next, end } = stretch;
+  const read = (/** @type {object} */ start) => (
+    // JSON.parse would round large numbers in values, so they come in base64.
+    get(path`/topics/${topic}/partitions/${partition}/records` + query({ ...start, ...conditions, limit, values: "base64" }), signal));
+  const start = from === undefined || next > first ? { offset: next } : /^\d+$/.test(from) ? { offset: from } : { from };
+  /** @type {components["schemas"]["RecordList"]} */
+  const page = await read(start).catch((error) => {
+    if (error instanceof Problem && error.code === "records-trimmed") { // retention has overtaken the search
+      return read({ offset: "earliest" });
+    }
+    throw error;
+  });
+  // On Kafka, an open transaction can end a read early. Asking again would repeat the request without a pause.
+  stretch.next = page.nextOffset > next ? Math.min(page.nextOffset, end) : end;
+  return page.records.map((r) => ({ ...r, partition }));
+}
