@@ -22,8 +22,8 @@ const (
 	topicName = `^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$`
 	hex32     = `^[0-9a-f]{8}$`
 
-	// streamPath is the path of an event stream.
-	streamPath = `^(/events|/topics/[A-Za-z0-9._-]{1,249}(/partitions/[0-9]{1,4})?/records)$`
+	// streamPath is a path for which the server gives tickets: an event stream, an export or a Durable Stream.
+	streamPath = `^(/events|/topics/[A-Za-z0-9._-]{1,249}((/partitions/[0-9]{1,4})?/records|/export\.(csv|ndjson))|/v1/stream/.+)$`
 )
 
 // schemaRef refers to a named schema.

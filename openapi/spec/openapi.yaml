@@ -13198,7 +13198,7 @@ components:
           examples:
             - /events
           maxLength: 1024
-          pattern: ^(/events|/topics/[A-Za-z0-9._-]{1,249}(/partitions/[0-9]{1,4})?/records)$
+          pattern: ^(/events|/topics/[A-Za-z0-9._-]{1,249}((/partitions/[0-9]{1,4})?/records|/export\.(csv|ndjson))|/v1/stream/.+)$
           type: string
         ttlMs:
           default: 3600000
