@@ -27,7 +27,7 @@ func (p *recordPosition) given() (bool, error) {
 	case p.Partition == nil && p.Offset == nil:
 		return false, nil
 	case p.Partition == nil || p.Offset == nil:
-		return false, errors.New("--partition and --offset go together")
+		return false, errors.New("give both --partition and --offset, or neither")
 	case *p.Partition < 0 || *p.Offset < 0:
 		return false, errors.New("--partition and --offset must not be negative")
 	}

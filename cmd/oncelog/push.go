@@ -13,8 +13,8 @@ import (
 type pushCmd struct {
 	Set    pushSetCmd    `cmd:"" help:"Make the server post a consumer's records to a URL."`
 	Show   pushShowCmd   `cmd:"" help:"Show a push, its progress and its last attempts."`
-	Pause  pushPauseCmd  `cmd:"" help:"Start no more requests."`
-	Resume pushResumeCmd `cmd:"" help:"Go on at once, after a pause or instead of waiting for a retry."`
+	Pause  pushPauseCmd  `cmd:"" help:"Pause a push, so that it starts no more requests."`
+	Resume pushResumeCmd `cmd:"" help:"Continue a paused push, or make a failing one retry at once."`
 	Resend pushResendCmd `cmd:"" help:"Send one record or all open dead letters again."`
 	Delete pushDeleteCmd `cmd:"" help:"End a push. The consumer keeps its positions."`
 }
@@ -22,10 +22,10 @@ type pushCmd struct {
 // sending has the flags that push set and forward share.
 type sending struct {
 	SecretFile     string         `placeholder:"FILE" help:"File with the secret to sign with, or with two lines while you change it. - is standard input. Default: requests are not signed."`
-	Preset         string         `default:"standard" enum:"standard,stripe,github,shopify,slack" placeholder:"SENDER" help:"Sign like one of ${enum}. Default ${default}."`
+	Preset         string         `default:"standard" enum:"standard,stripe,github,shopify,slack" placeholder:"SENDER" help:"How to sign the requests: one of ${enum}. Default ${default}."`
 	HeaderFile     string         `placeholder:"FILE" help:"File with headers for each request, one on each line, such as Authorization: Bearer abc."`
-	ForwardHeaders []string       `placeholder:"NAME" help:"More of the record's headers to send."`
-	Filter         []string       `sep:"none" placeholder:"PLACE=TEXT" help:"Send only records with this text at key, header:NAME or body:/POINTER. A final * matches any rest. Repeat it for more texts, of which one must match, or for more places, which must all match."`
+	ForwardHeaders []string       `placeholder:"NAME" help:"Headers of the record to send along. Those that a source's preset keeps are always sent."`
+	Filter         []string       `sep:"none" placeholder:"PLACE=TEXT" help:"Send only records that have TEXT in PLACE, which is key, header:NAME or body:/POINTER. A * at the end of TEXT matches any rest. If you repeat the flag for one place, any of its texts may match; different places must all match."`
 	Timeout        *time.Duration `placeholder:"TIME" help:"How long to wait for an answer. Default 15s."`
 }
 
@@ -62,14 +62,14 @@ type pushSetCmd struct {
 	sending
 	From            string         `placeholder:"PLACE" help:"Where a new consumer starts: earliest, latest, -N for the last N records, or a time. Default earliest."`
 	MaxDelay        *time.Duration `placeholder:"TIME" help:"The longest wait before a retry. Default 5m."`
-	DeadLetterTopic string         `placeholder:"TOPIC" help:"Move records there that the target keeps refusing. Default: such a record blocks its partition."`
-	MaxAttempts     *int           `placeholder:"N" help:"After how many refusals a record is a dead letter. Default 10."`
+	DeadLetterTopic string         `placeholder:"TOPIC" help:"The topic that takes a copy of each record that keeps failing, so that the push can go on. Default: such a record blocks its partition."`
+	MaxAttempts     *int           `placeholder:"N" help:"How many failures make a record a dead letter. Only 400, 413, 415, 422, 431, 500 and a missing answer count. Default 10."`
 	output
 	remote
 }
 
 func (pushSetCmd) Help() string {
-	return `It replaces all settings of the push. Records are sent at least once, and in order within each partition. The target must be a public https address, unless the server has --push-allow. For a program on your own computer, use oncelog forward.`
+	return `The command replaces all settings of the push, so repeat the flags that you want to keep. Records are sent at least once, and in order within each partition. The target must be a public https address, unless the server allows it with --push-allow. For a program on your own computer, use oncelog forward.`
 }
 
 func (c *pushSetCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
@@ -80,7 +80,7 @@ func (c *pushSetCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 	r.From, r.MaxDelayMs, r.DeadLetterTopic, r.MaxAttempts = c.From, milliseconds(c.MaxDelay), c.DeadLetterTopic, c.MaxAttempts
 	p, err := client.PutPush(ctx, c.Topic, c.Consumer, r)
 	if err == nil && p.Paused {
-		fmt.Fprintf(std.err, "oncelog: the push is paused; oncelog push resume %s %s starts it\n", c.Topic, c.Consumer)
+		fmt.Fprintf(std.err, "oncelog: the push is paused; to start it, run oncelog push resume %s %s\n", c.Topic, c.Consumer)
 	}
 	return c.writePush(std, &p, err)
 }

@@ -20,9 +20,9 @@ type pushResendCmd struct {
 }
 
 func (pushResendCmd) Help() string {
-	return `Each record gets one attempt, under its original id, and a line with the result. If the target accepts it, its dead letter is closed. No position moves.
+	return `Makes one attempt to send each record, under its original id, and prints a line with the result. If the target accepts a record, its dead letter is closed. The consumer's positions do not move.
 
-It exits with 1 unless all records were accepted. It is safe to run it again.`
+The command exits with 1 unless all records were accepted. You can safely run it again.`
 }
 
 func (c *pushResendCmd) Validate() error { return c.check() }

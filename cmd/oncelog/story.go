@@ -12,9 +12,9 @@ import (
 
 type storyCmd struct {
 	Topic          string `arg:"" help:"The topic."`
-	ID             string `arg:"" optional:"" help:"The sender's id of a webhook."`
-	IdempotencyKey string `placeholder:"KEY" help:"One of your idempotency keys. That of a batch finds its first record."`
-	Owner          string `placeholder:"NAME" help:"Whose idempotency key it is, if not yours. It needs the scope admin."`
+	ID             string `arg:"" optional:"" help:"The event id that a webhook's sender gave it."`
+	IdempotencyKey string `placeholder:"KEY" help:"An idempotency key that you have used. The key of a batch finds the batch's first record."`
+	Owner          string `placeholder:"NAME" help:"The caller who used the idempotency key, if that was not you. Needs the scope admin."`
 	recordPosition
 	output
 	remote
