@@ -258,7 +258,8 @@ func (c *watchedConsumer) finding(snapshot *letters.Snapshot, pushed bool) *open
 	case c.open > 0:
 		since = time.UnixMilli(c.sinceMs)
 		f.Sentence = fmt.Sprintf("The consumer %s of %s has %s.", consumer, topic, counted(int64(c.open), "open dead letter", "open dead letters"))
-		then := fmt.Sprintf("retry this consumer's letters in %s with the lines on its page, and close them with oncelog dead-letters dismiss", dead)
+		then := fmt.Sprintf("and retry the letters with the lines that the status page shows for this consumer. "+
+			"Do not simply run the handler on %s, which may have the letters of other consumers too", dead)
 		if pushed {
 			then = fmt.Sprintf("and run oncelog push resend %s %s --all", topic, consumer)
 		}

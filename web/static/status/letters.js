@@ -11,6 +11,7 @@ import { h, keyed, replace, setText } from "./dom.js";
 import { ago, count, counted, dateTime } from "./format.js";
 import { labeller } from "./labels.js";
 import { resend, resendNote } from "./resend.js";
+import { retryLines } from "./retry.js";
 import { setting } from "./settings.js";
 import { link } from "./view.js";
 
@@ -34,11 +35,12 @@ export function letters(topic, consumer, refresh) {
   const labelled = labeller(topic);
   let open = 0;
   let pushed = false;
+  let explained = ""; // what the advice was written for
   let stopped = false; // by the user, while all are resent
   const report = h("div", { class: "part", id: "letters-report", role: "status" });
   const total = h("span", { class: "tag wait", id: "letters-open" });
   const about = h("p", { class: "muted" });
-  const place = h("span");
+  const retry = h("div", { class: "part", id: "letters-retry" });
   const list = h("ol", { class: "cases", "aria-label": "Open dead letters" });
   const rest = h("p", { class: "muted small" });
   const rows = keyed(list, row);
@@ -46,7 +48,18 @@ export function letters(topic, consumer, refresh) {
   const all = action("Resend all", report, resendAll);
   const buttons = h("div", { class: "buttons" }, stop, all, action("Dismiss all…", report, dismissAll));
   const element = h("section", { class: "panel", "aria-label": "Dead letters", hidden: true },
-    h("div", { class: "links panel-head" }, h("h2", null, "Dead letters ", total), buttons), about, report, list, rest);
+    h("div", { class: "links panel-head" }, h("h2", null, "Dead letters ", total), buttons), about, retry, report, list, rest);
+
+  // Says where the letters are, and how to retry them.
+  function explain(/** @type {string} */ deadLetterTopic) {
+    const advice = pushed ? ["Resend sends a record again, under its original id."] : [
+      "That topic may have the letters of other consumers too, so do not simply run the worker on it. Mend the handler and run the lines below, " +
+      "which retry and dismiss only this consumer's open letters. They skip letters whose value was omitted. In them, ",
+      h("code", null, "handle"), " is your handler, and ", h("code", null, "log"), " a client with the scope admin.",
+    ];
+    replace(about, "These records were given up, and copied to ", link(deadLetterTopic, "topics", deadLetterTopic), ". ", advice);
+    replace(retry, !pushed && retryLines(topic, consumer, deadLetterTopic));
+  }
 
   function close() {
     stopped = true;
@@ -131,16 +144,13 @@ export function letters(topic, consumer, refresh) {
       [open, pushed] = [now.open, hasPush];
       const none = open === 0 && now.complete;
       element.hidden = none && report.childElementCount === 0;
-      total.hidden = about.hidden = none;
+      total.hidden = about.hidden = retry.hidden = none;
       buttons.hidden = list.hidden = open === 0;
       all.hidden = !pushed;
       setText(total, `${now.complete ? "" : "at least "}${count(open)} open`);
-      if (now.deadLetterTopic !== null && place.textContent !== now.deadLetterTopic) {
-        replace(place, link(now.deadLetterTopic, "topics", now.deadLetterTopic));
-      }
-      const advice = pushed ? "Resend sends a record again, under its original id." : "To handle them, run the worker on that topic, then dismiss them.";
-      if (about.lastChild?.textContent !== advice) {
-        replace(about, "These records were given up, and copied to ", place, ". ", advice);
+      if (now.deadLetterTopic !== null && explained !== `${now.deadLetterTopic} ${pushed}`) {
+        explained = `${now.deadLetterTopic} ${pushed}`;
+        explain(now.deadLetterTopic);
       }
       rows(now.items, (/** @type {Letter} */ letter) => `${letter.partition} ${letter.offset} ${letter.at}`);
       setText(rest, [
