@@ -1,0 +1,153 @@
+"""The loaders and the outbox's relay lose and double nothing, while they and the server are killed."""
+
+import json
+import os
+import random
+import re
+import signal
+import subprocess
+import sys
+import time
+from contextlib import contextmanager, suppress
+from itertools import cycle, islice
+
+from guide import Case, blocks, until
+
+OTHERS = "FROM pg_stat_activity WHERE backend_type = 'client backend' AND application_name <> 'test'"
+
+# While the test holds the lock 1, a transaction that has changed these tables waits in its COMMIT.
+GATE = """
+    CREATE FUNCTION gate() RETURNS trigger LANGUAGE plpgsql AS
+        'BEGIN PERFORM pg_advisory_xact_lock_shared(1); RETURN NULL; END';
+    CREATE CONSTRAINT TRIGGER gate AFTER UPDATE ON cursors INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION gate();
+    CREATE CONSTRAINT TRIGGER gate AFTER DELETE ON outbox INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION gate();
+"""
+
+
+@contextmanager
+def running(command):
+    """Runs a program, and kills it with its children when the block ends."""
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, process_group=0) as program:
+        try:
+            yield
+        finally:
+            with suppress(ProcessLookupError):
+                os.killpg(program.pid, signal.SIGKILL)
+
+
+class KillTest(Case):
+    def setUp(self):
+        super().setUp()
+        self.server, self.log = self.serve()
+        self.log.create_topic("orders", 4)
+        self.db.execute(GATE)
+        self.random, self.count = random.Random(1), 0
+
+    def restart_server(self):
+        self.server.kill()
+        self.server.start()
+
+    def kill_at_work(self, command, copies):
+        """Kills the server while the program works, and then the program."""
+        with running(command), running(command if copies > 1 else ["true"]):
+            until("a transaction", lambda: self.rows(f"SELECT 1 {OTHERS}"))
+            time.sleep(self.random.uniform(0, 0.05))
+            self.restart_server()
+            time.sleep(self.random.uniform(0, 0.3))
+
+    def kill_in_commit(self, command, copies, succeeds):
+        """Kills the program when it has done everything but learn whether its commit succeeds."""
+        self.db.execute("SELECT pg_advisory_lock(1)")
+        with running(command), running(command if copies > 1 else ["true"]):
+            until("a commit", lambda: self.rows(f"SELECT 1 {OTHERS} AND wait_event = 'advisory'"))
+        if not succeeds:
+            self.db.execute(f"SELECT pg_terminate_backend(pid, 60000) {OTHERS}")
+        self.db.execute("SELECT pg_advisory_unlock(1)")
+
+    def run_through_kills(self, command, add_work, is_done, copies=2):
+        kills = (
+            lambda: self.kill_at_work(command, copies),
+            lambda: self.kill_in_commit(command, copies, succeeds=False),
+            lambda: self.kill_in_commit(command, copies, succeeds=True),
+        )
+        for kill in islice(cycle(kills), 9):
+            add_work()
+            kill()
+            until("the end of its sessions", lambda: not self.rows(f"SELECT 1 {OTHERS}"))
+        add_work()
+        with running(command):
+            until("the rest of the work", is_done)
+
+    def append(self):
+        values = [{"n": n, "customer": n % 50} for n in range(self.count, self.count + 1_500)]
+        self.count += self.log.append_each("orders", values, idempotency_key_from="/n", key_from="/customer").count
+
+    def check_loader(self, command, table, value):
+        def is_done():
+            return self.rows(f'SELECT count(DISTINCT (partition, "offset")) FROM {table}') == [(self.count,)]
+
+        self.run_through_kills(command, self.append, is_done)
+        stored = sorted((r.partition, r.offset, r.raw) for r in self.log.read_topic("orders", raw=True))
+        loaded = self.rows(f'SELECT partition, "offset", {value} FROM {table} ORDER BY 1, 2')
+        self.assertEqual((len(loaded), len(stored)), (15_000, 15_000))
+        self.assertTrue(loaded == stored)
+
+    def test_curl_and_psql(self):
+        [script] = blocks("With curl and psql", "sh", self.server.url)
+        again_and_again = ["sh", "-c", 'while :; do sh -c "$0"; done', script]
+        self.check_loader(again_and_again, "orders", "convert_to(value, 'UTF8')")
+
+    def test_two_runs_from_one_cursor(self):
+        self.append()
+        command = ["sh", "-c", blocks("With curl and psql", "sh", self.server.url)[0]]
+        self.db.execute("SELECT pg_advisory_lock(1)")
+        runs = [subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) for _ in "ab"]
+        until("both transactions", lambda: len(self.rows(f"SELECT 1 {OTHERS} AND wait_event_type = 'Lock'")) == 2)
+        self.db.execute("SELECT pg_advisory_unlock(1)")
+        first, second = sorted(run.communicate(timeout=60)[1] for run in runs)
+        self.assertEqual((first, self.rows("SELECT count(*) FROM orders")), ("", [(self.count,)]))
+        self.assertIn("no rows returned for \\gset", second)
+
+    def test_client(self):
+        [program] = blocks("With a client", "python", self.server.url)
+        self.check_loader([sys.executable, "-c", program], "order_values", "value")
+
+    def test_two_clients_from_one_cursor(self):
+        self.append()
+        command = [sys.executable, "-c", blocks("With a client", "python", self.server.url)[0]]
+        self.db.execute("SELECT pg_advisory_lock(1)")
+        with running(command), running(command):
+            until("both transactions", lambda: len(self.rows(f"SELECT 1 {OTHERS} AND wait_event_type = 'Lock'")) == 2)
+            self.db.execute("SELECT pg_advisory_unlock(1)")
+            until("both commits", lambda: len(self.rows(f"SELECT 1 {OTHERS} AND state = 'idle'")) == 2)
+        self.assertEqual(self.rows("SELECT count(*) FROM order_values"), [(self.count,)])
+
+    def test_outbox(self):
+        relay = [sys.executable, "-c", blocks("The outbox", "python", self.server.url)[0]]
+        too_large = {750, 751}
+
+        def add_events():
+            """Adds less than the relay takes at once, so that rows which come back are posted with new ones."""
+            rows = [
+                (f"customer {n % 50}", json.dumps({"n": n, "note": "x" * (1 << 20 if n in too_large else n % 100)}))
+                for n in range(self.count, self.count + 100)
+            ]
+            self.db.cursor().executemany("INSERT INTO outbox (customer, event) VALUES (%s, %s)", rows)
+            self.count += len(rows)
+
+        self.run_through_kills(relay, add_events, lambda: not self.rows("SELECT 1 FROM outbox LIMIT 1"), copies=1)
+        got, partitions = {}, set()
+        for record in self.log.read_topic("orders"):
+            got.setdefault(record.key, []).append(record.value["event"]["n"])
+            partitions.add((record.key, record.partition))
+        expected = {f"customer {c}": [n for n in range(c, 1_000, 50) if n not in too_large] for c in range(50)}
+        self.assertTrue(got == expected, "events are missing, doubled or out of order")
+        self.assertEqual((len(partitions), len({partition for _, partition in partitions})), (50, 4))
+        self.assertEqual(sorted(row["event"]["n"] for (row,) in self.rows("TABLE outbox_too_large")), sorted(too_large))
+
+    def test_outbox_record_is_as_printed(self):
+        self.db.execute(blocks("The outbox", "sql")[1])
+        with running([sys.executable, "-c", blocks("The outbox", "python", self.server.url)[0]]):
+            [record] = until("the record", lambda: list(self.log.read_topic("orders", key="anna", raw=True)))
+        texts = record.raw.decode(), blocks("The outbox", "text")[0].strip()
+        self.assertEqual(*(re.sub("[0-9a-f-]{36}", "UUID", text) for text in texts))
