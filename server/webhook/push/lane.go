@@ -210,8 +210,9 @@ func (l *lane) giveUp(t *Target, r *Record, last *Attempt) bool {
 func (l *lane) bury(topic string, r *Record, a *Attempt) bool {
 	err := l.commit(&DeadLetter{
 		Topic: topic, Record: l.w.o.deadLetter(r, a),
-		// With the generation, a record that is replayed and fails again is not taken for a retry.
-		IdempotencyKey: fmt.Sprintf("%s.%d", a.ID, l.Generation),
+		// With the generation, a record that is replayed and fails again is not taken for a retry. The webhook-id would
+		// not do: two records of one event share it, and the second would get no letter.
+		IdempotencyKey: fmt.Sprintf("%s.%d", l.w.o.recordID(r), l.Generation),
 	})
 	if err != nil {
 		reason := string(store.CodeOf(err))
