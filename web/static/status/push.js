@@ -109,7 +109,7 @@ function attemptTable(topic) {
     { id: "took", name: "Took", by: (a) => a.durationMs, text: (a) => `${count(a.durationMs)} ms`, wide: true },
   ];
   return table({
-    name: "attempts", columns, key: (/** @type {Attempt} */ a) => `${a.at} ${a.id}`, sort: "at", ask: undefined, search: undefined, cards: true,
+    name: "attempts", columns, key: (/** @type {Attempt} */ a) => `${a.at} ${a.partition} ${a.offset}`, sort: "at", ask: undefined, search: undefined, cards: true,
     failed: (/** @type {Attempt} */ a) => !accepted(a), empty: "This server has made none since it started.",
   });
 }

@@ -29,7 +29,7 @@ export function recordPanel(topic, partition, refresh) {
     autocapitalize: "off", spellcheck: "false", placeholder: whole ? "Event id, idempotency key or any text" : "Any text",
     oninput() {
       clearTimeout(typing);
-      typing = setTimeout(search, typingPause);
+      typing = window.setTimeout(search, typingPause);
     },
   });
   const links = whole ? exportLinks(topic) : null; // the server exports only whole topics
