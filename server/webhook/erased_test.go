@@ -89,6 +89,43 @@ func TestAnswerThatArrivesAfterTheErasureIsNotShown(t *testing.T) {
 	})
 }
 
+func TestRecordErasedInItsLastAttemptGetsNoLetter(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.topic("dead", 1)
+		w.quotesAfter(time.Second)
+		w.append(0, "anna", "bert")
+		w.push(oneAttempt)
+		w.sent("anna")
+		w.erase("t", 0)
+		w.after(3 * time.Second) // much less than a lease lasts
+		w.sent("anna bert")
+		if letters := w.records("dead"); len(letters) != 1 || string(letters[0].Value) != "bert" {
+			w.t.Fatalf("the dead letters are %+v", letters)
+		}
+		if p := w.shown().Partitions[0]; p.NextOffset != 2 || p.Failures != 0 {
+			w.t.Errorf("%+v", p)
+		}
+		w.shows("anna", 0, "unknown", "")
+		w.finds("")
+	})
+}
+
+func TestLastRecordErasedInItsLastAttemptLeavesNoLag(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.topic("dead", 1)
+		w.quotesAfter(time.Second)
+		w.append(0, "anna")
+		w.push(oneAttempt)
+		w.sent("anna")
+		w.erase("t", 0)
+		w.after(3 * time.Second)
+		w.sent("anna")
+		if p := w.shown().Partitions[0]; p.Lag != 0 || p.Failures != 0 || len(w.records("dead")) != 0 {
+			w.t.Errorf("%+v, with the letters %+v", p, w.records("dead"))
+		}
+	})
+}
+
 func TestWorkersErrorGoesWithItsRecord(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		w.giveUp("a")
