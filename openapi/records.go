@@ -58,4 +58,6 @@ type RecordList struct {
 	Closed bool `json:"closed,omitzero"`
 	// The cursor at which to continue. It is sent in the header Next-Cursor.
 	Cursor string `json:"-"`
+	// How many records a read with key, where or contains has searched. It is sent in the header Searched-Records.
+	Searched int64 `json:"-"`
 }

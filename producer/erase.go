@@ -38,7 +38,7 @@ func (c *Client) RecordsWithKey(ctx context.Context, topic string, partition int
 		fits: func() error { return r.fits(&out) },
 	}, &out)
 	if err == nil {
-		out.Cursor = a.header.Get("Next-Cursor")
+		takeHeader(&out, a.header)
 	}
 	return out, err
 }

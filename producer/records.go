@@ -44,6 +44,15 @@ type Read struct {
 	Base64 bool
 	// UntilClosed ends the wait at the end of a closed topic. The answer says Closed there in any case.
 	UntilClosed bool
+	// Exact gives JSON values without whitespace, and also as valueBase64 if that has changed their bytes. So [Stored]
+	// has the very bytes of every value, even a byte order mark. It needs a server of release 0.5. Base64 overrides it.
+	Exact bool
+
+	// Where and Contains select records. Contains is a text in the record key, the value or a header's value, in any
+	// letter case, also behind the escapes of JSON and forms. One request searches only a part of a topic, so its
+	// list may be empty before the end. They need a server of release 0.5, and do not work with [Client.ReadBatches].
+	Where    Conditions
+	Contains string
 }
 
 // query returns the parameters of the read. offset names the one for r.Offset, unless that is a time.
@@ -68,6 +77,11 @@ func (r Read) query(offset string) url.Values {
 	}
 	if r.Base64 {
 		q.Set("values", "base64")
+	} else if r.Exact {
+		q.Set("values", "exact")
+	}
+	if r.Where.addTo(q); r.Contains != "" {
+		q.Set("contains", r.Contains)
 	}
 	if r.UntilClosed && r.Wait != 0 {
 		q.Set("untilClosed", "true")
@@ -85,7 +99,7 @@ func (c *Client) Records(ctx context.Context, topic string, partition int, r Rea
 			fits: func() error { return r.fits(&out) },
 		}, &out)
 		if err == nil {
-			out.Cursor = a.header.Get("Next-Cursor")
+			takeHeader(&out, a.header)
 		}
 		return err
 	})
@@ -186,7 +200,9 @@ func ParseRecord(topic string, partition int, r *openapi.StoredRecord) (Stored, 
 	case r.ValueText != nil:
 		out.Value, out.ValueFormat = []byte(*r.ValueText), FormatText
 	case r.ValueBase64 != nil:
-		out.ValueFormat = FormatBytes
+		if out.ValueFormat = FormatBytes; r.Value != nil && r.ContentType == nil { // JSON, with its exact bytes beside it
+			out.ValueFormat = FormatJSON
+		}
 		out.Value, errs[2] = base64.StdEncoding.DecodeString(*r.ValueBase64)
 	case string(r.Value) != "null":
 		out.Value, out.ValueFormat = r.Value, FormatJSON
@@ -236,10 +252,11 @@ func (c *Client) Read(ctx context.Context, topic string, partition int, r Read) 
 			if list.Closed || r.Wait == 0 && list.NextOffset >= list.HighWatermark {
 				return
 			}
+			searching := list.Searched > 0 && list.NextOffset < list.HighWatermark
 			q.Offset, q.Cursor = strconv.FormatInt(list.NextOffset, 10), list.Cursor
 			// An empty answer that came at once has not waited for records: the server is draining, or
 			// no long poll gets through.
-			if len(list.Records) == 0 && (r.Wait == 0 || time.Since(asked) < q.Wait/2) && !sleep(ctx, emptyPause) {
+			if len(list.Records) == 0 && !searching && (r.Wait == 0 || time.Since(asked) < q.Wait/2) && !sleep(ctx, emptyPause) {
 				yield(Stored{}, ctx.Err())
 				return
 			}
@@ -280,35 +297,14 @@ type BatchList struct {
 // ReadBatches is [Client.StoredBatches] with the cursor and the end of the partition. It is the fastest
 // way to read, because the server does not decode the records.
 func (c *Client) ReadBatches(ctx context.Context, topic string, partition int, r Read) (list BatchList, err error) {
-	var body []byte
-	var a answer
-	err = c.withUntilClosed(&r.UntilClosed, func() (err error) {
-		a, err = c.do(ctx, call{
-			method: http.MethodGet, path: partitionPath(topic, partition, "records"),
-			header: http.Header{"Accept": {batch.ContentType + ", application/problem+json"}},
-			query:  r.query("offset"), extra: r.Wait,
-			fits: func() (err error) {
-				list.Batches, err = splitStored(body)
-				return err
-			},
-		}, &body)
+	end, err := c.readAs(ctx, topic, partition, r, batch.ContentType, func(body []byte) (err error) {
+		list.Batches, err = splitStored(body)
 		return err
 	})
 	if err != nil {
-		return list, err
+		return BatchList{}, err
 	}
-	var errs [3]error
-	list.NextOffset, errs[0] = strconv.ParseInt(a.header.Get("Next-Offset"), 10, 64)
-	list.HighWatermark, errs[1] = strconv.ParseInt(a.header.Get("High-Watermark"), 10, 64)
-	list.Cursor, list.Closed = a.header.Get("Next-Cursor"), a.header.Get("Topic-Closed") == "true"
-	if from, err := strconv.ParseInt(r.Offset, 10, 64); err == nil && list.NextOffset < from { // as from a cache
-		errs[2] = fmt.Errorf("it ends before offset %d", from)
-	}
-	if err := errors.Join(errs[:]...); err != nil {
-		return BatchList{}, &Error{
-			Code: CodeForeignAnswer, Status: a.status, Outcome: openapi.NotApplied, Retryable: true, Detail: "the answer cannot be read", Err: err,
-		}
-	}
+	list.NextOffset, list.HighWatermark, list.Cursor, list.Closed = end.NextOffset, end.HighWatermark, end.Cursor, end.Closed
 	return list, nil
 }
 

@@ -89,7 +89,7 @@ func topicOfCursor(ctx context.Context, st store.Engine, p store.Partition, curs
 }
 
 // @Summary		Tidy the store
-// @Description	Starts a round of tidying at once, and answers when it has ended. Then no file of the data directory has a record that was erased, trimmed or deleted before the request, and free space has been given back to the disk. The exception is the batch that contains a partition's earliest offset, which stays whole unless its records are erased. A round also compresses old records for up to ten seconds.
+// @Description	Starts a round of tidying at once, and answers when it has ended. Then no file of the data directory has a record that was erased, trimmed or deleted before the request, and free space has been given back to the disk. A round also compresses old records for up to ten seconds.
 // @Description	Rounds run by themselves, too, at most once a minute. If the client hangs up, the round goes on.
 // @Success		204	"The round has ended"
 // @Failure	default	{object}	openapi.Problem	"malformed-request, unsupported, not-ready, draining, commit-timeout, storage-full, storage-failed, records-damaged"

@@ -71,6 +71,7 @@ func (q *readRequest) writer(x *request.Exchange) *codec.Writer {
 // @Header			200				{string}	Next-Cursor			"Cursor at which to continue"
 // @Header			200				{integer}	High-Watermark		"Offset of the next record that will be appended"
 // @Header			200				{integer}	Earliest-Offset		"Offset of the oldest record that is still stored"
+// @Header			200				{integer}	Searched-Records	"Only with key, where or contains: how many records this request has searched"
 // @Header			200				{string}	Topic-Closed		"true if the topic is closed and the read has reached the end"
 // @Success		304				"Your copy is still current"
 // @Failure	default	{object}	openapi.Problem	"not-acceptable, records-trimmed, position-lost, offset-out-of-range, records-damaged"
@@ -102,6 +103,9 @@ func (s *Server) readRecords(x *request.Exchange, r *http.Request, st store.Engi
 	}
 	end, h := c.End, x.Header()
 	tellPosition(h, &recs.Bounds, q.partition.Number, end)
+	if q.filter != nil {
+		h["Searched-Records"] = []string{decimal(int64(c.Searched))}
+	}
 	if end >= recs.Bounds.HighWatermark {
 		h["Cache-Control"] = request.NoStore
 	} else {
@@ -128,15 +132,20 @@ func (s *Server) readRecords(x *request.Exchange, r *http.Request, st store.Engi
 	if q.filter != nil && c.Records == 0 {
 		from = end // so that the writer does not search the same records again
 	}
+	return q.send(x, &recs, from, end)
+}
+
+// send writes the body of an answer with the records from … end−1 of a partition.
+func (q *readRequest) send(x *request.Exchange, recs *store.Records, from, end int64) error {
 	w := q.writer(x)
 	defer w.Close()
 	switch q.media {
 	case codec.MediaJSON:
-		return w.List(&recs, from, end)
+		return w.List(recs, from, end)
 	case batch.ContentType:
-		return w.Batches(&recs)
+		return w.Batches(recs)
 	}
-	if err := w.Records(&recs, from, end); err != nil {
+	if err := w.Records(recs, from, end); err != nil {
 		return err
 	}
 	return w.Flush()

@@ -5,19 +5,21 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"sort"
+	"slices"
 	"strconv"
 	"time"
+
+	"github.com/alecthomas/kong"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/producer/consumer"
-	"github.com/oncelog/oncelog/store/batch"
 )
 
 type consumeCmd struct {
 	partitionsOf
 	From         string `default:"earliest" placeholder:"OFFSET" help:"Where to start: earliest, latest, an offset, -N for the last N records of each partition, or a time such as 2026-01-02T03:04:05Z. Default ${default}. A new --consumer cannot start at an offset."`
+	Cursor       string `placeholder:"CURSOR" help:"Start at this cursor of a read or an export of the topic, instead of --from and --partition."`
 	Limit        int    `short:"n" placeholder:"N" help:"Stop after N records."`
 	Follow       bool   `short:"f" help:"At the end, wait for new records, until the topic is closed."`
 	Output       string `short:"o" default:"value" enum:"value,json" placeholder:"FORMAT" help:"value: only the values, one per line. json: whole records, which produce --input json can read. Default ${default}."`
@@ -26,12 +28,20 @@ type consumeCmd struct {
 	Raw          bool   `help:"Print the bytes of each value as they are. Default: JSON that has several lines is printed on one."`
 	Consumer     string `placeholder:"NAME" help:"Share the topic with all others who consume under this name. The server remembers what was printed, and later runs continue there, even if the program behind a pipe was killed before it had read all. Implies --follow."`
 	Workers      int    `default:"1" placeholder:"N" help:"How many partitions to read at a time with --consumer. Default ${default}."`
+	searchFlags
 	retrying
 	remote
+
+	exact bool // the server knows values=exact, and the output needs it
 }
 
-func (c *consumeCmd) Validate() error {
+func (c *consumeCmd) Validate(command *kong.Context) error {
+	hasFrom := slices.ContainsFunc(command.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == "from" })
 	switch {
+	case c.Consumer != "" && (c.searches() || c.Cursor != ""):
+		return errors.New("--consumer reads every record, from the position that the server has stored; leave out --where, --contains and --cursor")
+	case c.Cursor != "" && (hasFrom || c.Partition != nil):
+		return errors.New("--cursor says where to start in every partition; leave out --from and --partition")
 	case c.Consumer != "" && (c.Limit != 0 || c.Partition != nil):
 		return errors.New("--consumer reads all partitions until it is interrupted; leave out --limit and --partition")
 	case c.Workers < 1 || c.Limit < 0:
@@ -41,7 +51,7 @@ func (c *consumeCmd) Validate() error {
 	case c.Output == outputJSON && (c.KeySeparator != "" || c.Offsets):
 		return errors.New("--output json has keys and offsets; leave out --key-separator and --offsets")
 	}
-	return nil
+	return c.checkSearch()
 }
 
 // Run prints records. Without --follow it reads one partition after the other, so that the same log always
@@ -53,10 +63,13 @@ func (c *consumeCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 	switch {
 	case c.Consumer != "":
 		read, c.Follow = c.share, true
-	case c.Follow && c.Partition == nil:
-		read = c.follow
+	case c.Cursor != "", c.Follow && c.Partition == nil:
+		read = c.topic
 	}
 	err := c.awaitTopic(ctx, client)
+	if err == nil {
+		err = c.askForExact(ctx, client)
+	}
 	if err == nil {
 		err = read(ctx, client, p)
 	}
@@ -66,9 +79,30 @@ func (c *consumeCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 	return err
 }
 
+// askForExact finds out whether the server can give JSON values with their exact bytes, if the output needs that.
+func (c *consumeCmd) askForExact(ctx context.Context, client *producer.Client) error {
+	if c.Output != outputJSON && (c.Consumer == "" || !c.Raw) {
+		return nil
+	}
+	return c.retry(ctx, func() error {
+		limits, err := client.Limits(ctx)
+		c.exact = slices.Contains(limits.Capabilities, "export") // values=exact came with it
+		return err
+	})
+}
+
+// firstRead returns the parameters that all reads of the command have.
+func (c *consumeCmd) firstRead() producer.Read {
+	read := producer.Read{Limit: 10_000, Base64: c.Output != outputJSON, Exact: c.exact, UntilClosed: true}
+	if c.Limit > 0 {
+		read.Limit = min(read.Limit, c.Limit)
+	}
+	return c.narrow(read)
+}
+
 // awaitTopic lets a follower come before the writer of a topic under a stream prefix. All records are then new to it.
 func (c *consumeCmd) awaitTopic(ctx context.Context, client *producer.Client) error {
-	if !c.Follow {
+	if !c.Follow || c.Cursor != "" {
 		return nil
 	}
 	return c.retry(ctx, func() error {
@@ -83,7 +117,7 @@ func (c *consumeCmd) awaitTopic(ctx context.Context, client *producer.Client) er
 // share reads as one of the workers of a consumer.
 func (c *consumeCmd) share(ctx context.Context, client *producer.Client, p *printer) error {
 	shared := consumer.Consumer{
-		Topic: c.Topic, Name: c.Consumer, Workers: c.Workers, From: c.From, MaxRecords: 1000, Retry: c.retry,
+		Topic: c.Topic, Name: c.Consumer, Workers: c.Workers, From: c.From, MaxRecords: 1000, Exact: c.exact, Retry: c.retry,
 		Trimmed: func(partition int, records int64) {
 			fmt.Fprintf(c.outage.out, "oncelog: partition %d: %s deleted before they could be read\n", partition, counted(records, "record was", "records were"))
 		},
@@ -96,13 +130,11 @@ func (c *consumeCmd) share(ctx context.Context, client *producer.Client, p *prin
 	})
 }
 
-// follow prints the records of all partitions, and then new ones until the topic is closed.
-func (c *consumeCmd) follow(ctx context.Context, client *producer.Client, p *printer) error {
+// topic prints the records of all partitions, which take turns. With --follow, it goes on until the topic is closed.
+func (c *consumeCmd) topic(ctx context.Context, client *producer.Client, p *printer) error {
 	const longPoll = 5 * time.Second // a longer one would notice new partitions late
-	read := producer.Read{Offset: c.From, Limit: 10_000, Base64: c.Output != outputJSON, UntilClosed: true}
-	if c.Limit > 0 {
-		read.Limit = min(read.Limit, c.Limit)
-	}
+	read := c.firstRead()
+	read.Offset, read.Cursor = c.From, c.Cursor
 	for {
 		asked := time.Now()
 		var list openapi.TopicRecordList
@@ -124,13 +156,15 @@ func (c *consumeCmd) follow(ctx context.Context, client *producer.Client, p *pri
 		if err == nil {
 			err = p.print(records)
 		}
-		if err != nil || list.Closed {
+		if err != nil || list.Closed || list.EndOfTopic && !c.Follow {
 			return err
 		}
-		if len(records) == 0 && time.Since(asked) < read.Wait/2 {
+		if len(records) == 0 && list.EndOfTopic && time.Since(asked) < read.Wait/2 {
 			pause(ctx, 200*time.Millisecond) // a stopping server or a proxy has ended the long poll early
 		}
-		read.Cursor, read.Wait = list.Cursor, longPoll // not before there is a cursor, or "latest" would move if the answer is lost
+		if read.Cursor = list.Cursor; c.Follow {
+			read.Wait = longPoll // not before there is a cursor, or "latest" would move if the answer is lost
+		}
 	}
 }
 
@@ -176,20 +210,13 @@ func (c *consumeCmd) partitions(ctx context.Context, client *producer.Client, p 
 // partition prints one partition: up to its end at the start, or until the topic is closed.
 func (c *consumeCmd) partition(ctx context.Context, client *producer.Client, at *openapi.Partition, offset int64, p *printer) error {
 	const longPoll = 25 * time.Second
-	read := producer.Read{Limit: 10_000, UntilClosed: true}
-	next := readValues
-	if c.Output == outputJSON {
-		next = readRecords
-	}
+	read, next := c.firstRead(), c.pageReader()
 	var page readPage
 	end := at.NextOffset
 	if c.Follow {
 		end = math.MaxInt64
 	}
 	for offset < end {
-		if c.Limit > 0 {
-			read.Limit = min(read.Limit, c.Limit)
-		}
 		read.Offset = strconv.FormatInt(offset, 10)
 		asked := time.Now()
 		err := c.retry(ctx, func() error { return next(ctx, client, at, read, &page) })
@@ -211,60 +238,6 @@ func (c *consumeCmd) partition(ctx context.Context, client *producer.Client, at 
 		offset, read.Cursor = page.next, page.cursor
 		if c.Follow {
 			read.Wait = longPoll // not before there is a cursor: the server may be restored during the wait
-		}
-	}
-	return nil
-}
-
-// readPage is the answer to one read of a partition.
-type readPage struct {
-	records             []producer.Stored
-	next, highWatermark int64
-	cursor              string
-	closed              bool // this is the end of a closed topic
-}
-
-// between returns the records with offsets from first to end − 1.
-func (p *readPage) between(first, end int64) []producer.Stored {
-	index := func(offset int64) int {
-		return sort.Search(len(p.records), func(i int) bool { return p.records[i].Offset >= offset })
-	}
-	return p.records[index(first):index(end)]
-}
-
-// readRecords fills a page with whole records, as the server writes them in JSON.
-func readRecords(ctx context.Context, client *producer.Client, at *openapi.Partition, read producer.Read, p *readPage) error {
-	list, err := client.Records(ctx, at.Topic, at.Partition, read)
-	*p = readPage{p.records[:0], list.NextOffset, list.HighWatermark, list.Cursor, list.Closed}
-	for i := 0; i < len(list.Records) && err == nil; i++ {
-		var r producer.Stored
-		r, err = producer.ParseRecord(at.Topic, at.Partition, &list.Records[i])
-		p.records = append(p.records, r)
-	}
-	return err
-}
-
-// readValues fills a page with keys and values only. It takes them from batches as they are stored,
-// which is many times faster than parsing JSON.
-func readValues(ctx context.Context, client *producer.Client, at *openapi.Partition, read producer.Read, p *readPage) error {
-	list, err := client.ReadBatches(ctx, at.Topic, at.Partition, read)
-	if err != nil {
-		return err
-	}
-	*p = readPage{p.records[:0], list.NextOffset, list.HighWatermark, list.Cursor, list.Closed}
-	for _, b := range list.Batches {
-		records, err := batch.NewReader(b.Bytes)
-		if err != nil {
-			return err
-		}
-		var r batch.Record
-		for i := range int64(records.Len()) {
-			if _, err := records.Next(&r); err != nil {
-				return err
-			}
-			p.records = append(p.records, producer.Stored{
-				Offset: b.BaseOffset + i, Record: producer.Record{Partition: &at.Partition, Key: r.Key, Value: r.Value},
-			})
 		}
 	}
 	return nil

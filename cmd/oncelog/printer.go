@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strconv"
 	"sync"
 	"unicode/utf8"
 
@@ -65,6 +66,12 @@ func takeBack(out io.Writer, n int64) {
 
 // record adds one record to the page. The value of a tombstone is an empty line.
 func (p *printer) record(r *producer.Stored) error {
+	if p.Output == outputJSON && r.JSON == nil { // from readJSONLines: the server's line lacks only the partition
+		line := strconv.AppendInt(append(p.page.AvailableBuffer(), `{"partition":`...), int64(*r.Partition), 10)
+		p.page.Write(append(line, ','))
+		_, err := p.page.Write(r.Value[len("{"):])
+		return err
+	}
 	if p.Output == outputJSON {
 		return writeJSON(&p.page, printable(r))
 	}

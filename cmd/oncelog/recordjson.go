@@ -21,20 +21,20 @@ import (
 
 // This file has both directions of the format of consume --output json and produce --input json.
 
-// printable is a record as consume prints it. A JSON value loses its whitespace there, so one that
-// has any also gets valueBase64, with its exact bytes.
+// printable is a record as consume prints it. A JSON value loses its whitespace there, so one that has any also gets
+// valueBase64, with its exact bytes. The server has added that already, unless it is older than 0.5.
 func printable(r *producer.Stored) openapi.TopicRecord {
 	out := openapi.TopicRecord{Partition: *r.Partition, StoredRecord: *r.JSON}
-	if r.ValueFormat == producer.FormatJSON && bytes.ContainsAny(r.Value, " \t\r\n") && len(compact(r.Value)) != len(r.Value) {
+	if out.ValueBase64 == nil && r.ValueFormat == producer.FormatJSON && bytes.ContainsAny(r.Value, " \t\r\n") && len(compact(r.Value)) != len(r.Value) {
 		out.ValueBase64 = new(base64.StdEncoding.EncodeToString(r.Value))
 	}
 	return out
 }
 
-// compact returns JSON without whitespace, or nothing if it is not JSON.
+// compact returns JSON without whitespace and byte order mark, or nothing if it is not JSON.
 func compact(value []byte) []byte {
 	var out bytes.Buffer
-	_ = jsonv1.Compact(&out, value) // writes nothing if it fails
+	_ = jsonv1.Compact(&out, bytes.TrimPrefix(value, []byte("\ufeff"))) // writes nothing if it fails
 	return out.Bytes()
 }
 

@@ -1925,7 +1925,7 @@ paths:
   /tidy:
     post:
       description: |-
-        Starts a round of tidying at once, and answers when it has ended. Then no file of the data directory has a record that was erased, trimmed or deleted before the request, and free space has been given back to the disk. The exception is the batch that contains a partition's earliest offset, which stays whole unless its records are erased. A round also compresses old records for up to ten seconds.
+        Starts a round of tidying at once, and answers when it has ended. Then no file of the data directory has a record that was erased, trimmed or deleted before the request, and free space has been given back to the disk. A round also compresses old records for up to ten seconds.
         Rounds run by themselves, too, at most once a minute. If the client hangs up, the round goes on.
 
         Scope: `admin`.
@@ -6638,6 +6638,14 @@ paths:
                 type: string
             Next-Offset:
               description: Offset at which to continue
+              schema:
+                format: int64
+                maximum: 9007199254740991
+                minimum: 0
+                type: integer
+            Searched-Records:
+              description: 'Only with key, where or contains: how many records this
+                request has searched'
               schema:
                 format: int64
                 maximum: 9007199254740991

@@ -17,6 +17,7 @@ type Selection struct {
 type Cut struct {
 	End            int64 // the offset after the last one
 	Records, Bytes int
+	Searched       int // records before End that a filter has looked at
 }
 
 // CutRecords finds the last record that Limit and MaxBytes allow. The first record may exceed
@@ -55,7 +56,7 @@ func CutRecords(recs *store.Records, from int64, q Selection, room int) (Cut, er
 				c.Records++
 				c.Bytes += rec.PayloadBytes()
 			}
-			c.End = offset + 1
+			c.End, c.Searched = offset+1, c.Searched+1
 			if offset%1024 == 0 {
 				fair.GiveWay()
 			}

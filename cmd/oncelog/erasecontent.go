@@ -1,0 +1,158 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+)
+
+type eraseCmd struct {
+	searchFlags
+	Topic   []string `placeholder:"TOPIC" help:"Search only this topic. Repeat it for more. Default: all topics that your token administers."`
+	Partial bool     `help:"Also erase records in which the text of --contains adjoins a letter or a digit."`
+	DryRun  bool     `help:"Show what matches, and erase nothing."`
+	Yes     bool     `short:"y" help:"Erase without asking."`
+	retrying
+	remote
+}
+
+func (eraseCmd) Help() string {
+	return `Finds the records that mention a person, shows how many there are in each topic, and asks before it erases them for good. It then waits until their bytes have left the server's disk, and lists the places that it could not reach. If it is interrupted, run it again. You need the scope admin.
+
+  oncelog erase --contains anna@example.org
+  oncelog erase --where body:/data/object/customer=cus_17 --topic payments
+
+anna@example.org is also part of joanna@example.org. So --contains skips a match that adjoins a letter or a digit, unless you give --partial. Text that is compressed or in base64 is not found.
+
+Without a terminal and without --yes, the command erases nothing and exits with 2.`
+}
+
+// Validate refuses conditions that would match almost every record, as an empty variable in a script makes them.
+func (c *eraseCmd) Validate() error {
+	const shortest = 3
+	if err := c.checkSearch(); err != nil {
+		return err
+	}
+	switch {
+	case !c.searches():
+		return errors.New("say which records to erase, with --contains or --where")
+	case c.contained() != "" && utf8.RuneCountInString(strings.TrimSpace(c.contained())) < shortest:
+		return fmt.Errorf("--contains needs at least %d characters, or it would match the records of many people", shortest)
+	case slices.Contains(c.Topic, ""):
+		return errors.New("--topic is empty")
+	}
+	for _, condition := range c.Where {
+		if _, text, _ := strings.Cut(condition, "="); text == "" || text == "*" {
+			return fmt.Errorf("--where %q needs a text, or it would match the records of many people", condition)
+		}
+	}
+	return nil
+}
+
+func (c *eraseCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+	c.outage = &outage{out: std.err}
+	var limits openapi.Limits
+	err := c.retry(ctx, func() (err error) {
+		limits, err = client.Limits(ctx)
+		return err
+	})
+	if err == nil {
+		err = needCapabilities(&limits, true)
+	}
+	if err != nil {
+		return err
+	}
+	e := newEraseRun(c, std, client)
+	matches, err := e.preview(ctx)
+	if err != nil {
+		return err
+	}
+	if c.DryRun {
+		return e.damage()
+	}
+	if matches > 0 {
+		if err := c.confirm(ctx, std, matches); err != nil {
+			return err
+		}
+		if err := e.eraseAll(ctx); err != nil {
+			return e.unfinished(err)
+		}
+		fmt.Fprintln(std.out, counted(e.erased, "record", "records"), "erased.")
+	}
+	// Tidying is also due if nothing matches: an earlier run may have been interrupted just before it.
+	limited, err := c.tidy(ctx, std, client)
+	if err != nil {
+		return errors.Join(err, e.damage())
+	}
+	c.listUnreached(std, &limits, limited)
+	return e.damage()
+}
+
+// confirm fails unless the user wants the records erased.
+func (c *eraseCmd) confirm(ctx context.Context, std *stdio, matches int64) error {
+	if c.Yes {
+		return nil
+	}
+	if !isTerminal(std.in) {
+		return &usageError{errors.New("nothing was erased, because there is no terminal to ask on; add --yes to erase these records")}
+	}
+	fmt.Fprintf(std.err, "Erase %s for good? [y/N] ", counted(matches, "record", "records"))
+	typed := make(chan string, 1)
+	go func() { // a read of the terminal does not notice an interrupt
+		line, _ := bufio.NewReader(std.in).ReadString('\n') // no answer is a no
+		typed <- strings.ToLower(strings.TrimSpace(line))
+	}()
+	select {
+	case answer := <-typed:
+		if answer == "y" || answer == "yes" {
+			return nil
+		}
+	case <-ctx.Done():
+		fmt.Fprintln(std.err)
+	}
+	return errors.New("nothing was erased")
+}
+
+// tidy removes erased records from the server's disk. limited means that the token may not ask for that, because it
+// has topic prefixes.
+func (c *eraseCmd) tidy(ctx context.Context, std *stdio, client *producer.Client) (limited bool, err error) {
+	err = c.retry(ctx, func() error { return tidyShowingProgress(ctx, std, client) })
+	switch {
+	case errors.Is(err, producer.CodeForbidden):
+		fmt.Fprintln(std.out, "Your token may not run tidy. The server removes erased records from its disk by itself, usually within two minutes.")
+		return true, nil
+	case err != nil:
+		return false, fmt.Errorf("erased records can no longer be read, but may still be on the disk; run oncelog tidy: %s", explain(err))
+	}
+	fmt.Fprintln(std.out, "Ran tidy: no erased record is left in the server's data directory.")
+	return false, nil
+}
+
+// listUnreached says where records about the person may remain.
+func (c *eraseCmd) listUnreached(std *stdio, limits *openapi.Limits, limited bool) {
+	fmt.Fprintln(std.out, "Not reached:")
+	if len(c.Topic) > 0 {
+		fmt.Fprintln(std.out, "  topics that you did not name, such as dead-letter topics")
+	}
+	if limited {
+		fmt.Fprintln(std.out, "  topics outside your token's prefixes")
+	}
+	if keep := limits.BucketKeepMs; keep != nil {
+		fmt.Fprintf(std.out, "  the bucket, which keeps erased records for up to %s\n", counted(hoursInBucket(time.Duration(*keep)*time.Millisecond), "hour", "hours"))
+	}
+	fmt.Fprintln(std.out, "  older backups, exports, and the copies that consumers and receivers have made")
+}
+
+// hoursInBucket returns for how long a bucket may have an erased record, rounded up. A base without the record is
+// written within --bucket-keep, the older ones are kept for that time again, and the clean-up runs every hour.
+func hoursInBucket(keep time.Duration) int64 {
+	return int64((2*keep+time.Hour-1)/time.Hour) + 1
+}

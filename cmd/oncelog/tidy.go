@@ -1,0 +1,64 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strconv"
+	"time"
+
+	"github.com/vbauerster/mpb/v8"
+	"github.com/vbauerster/mpb/v8/decor"
+
+	"github.com/oncelog/oncelog/producer"
+)
+
+type tidyCmd struct {
+	remote
+}
+
+func (tidyCmd) Help() string {
+	return `Makes a running server tidy its files now, and waits until it is done. After that, no file of its data directory has a record that was erased, trimmed or deleted before, and free space has been given back to the disk. The server also compresses old records for up to ten seconds.
+
+The server does all this by itself, at most once a minute. You need the scope admin for all topics.`
+}
+
+func (c *tidyCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+	return tidyShowingProgress(ctx, std, client)
+}
+
+// tidyShowingProgress waits for a round of tidying. On a terminal, it shows the size of the server's file meanwhile.
+func tidyShowingProgress(ctx context.Context, std *stdio, client *producer.Client) error {
+	if !isTerminal(std.err) {
+		return client.Tidy(ctx)
+	}
+	bar := &progress{bars: mpb.New(mpb.WithOutput(verbatim(std.err)), mpb.WithWidth(1))} // a spinner, because a round does not know its length
+	bar.bar = bar.bars.AddSpinner(0, mpb.PrependDecorators(decor.Name("tidying")),
+		mpb.AppendDecorators(decor.CurrentKibiByte("% .1f on disk"), decor.Elapsed(decor.ET_STYLE_GO, decor.WCSyncSpace)))
+	ended := make(chan error, 1)
+	before := allocatedBytes(ctx, client)
+	go func() { ended <- client.Tidy(ctx) }()
+	for size := before; ; size = allocatedBytes(ctx, client) {
+		bar.set(size, 0)
+		select {
+		case <-time.After(time.Second):
+		case err := <-ended:
+			if bar.end(); err == nil && before > 0 {
+				fmt.Fprintf(std.err, "oncelog.db took % .1f on disk, and now takes % .1f\n", decor.SizeB1024(before), decor.SizeB1024(allocatedBytes(ctx, client)))
+			}
+			return err
+		}
+	}
+}
+
+var allocatedMetric = regexp.MustCompile(`(?m)^oncelog_store_allocated_bytes (\S+)$`)
+
+// allocatedBytes returns what the server's file takes on disk, or 0 if the caller may not know.
+func allocatedBytes(ctx context.Context, client *producer.Client) int64 {
+	text, _ := client.Metrics(ctx)
+	var bytes float64
+	if found := allocatedMetric.FindSubmatch(text); found != nil {
+		bytes, _ = strconv.ParseFloat(string(found[1]), 64)
+	}
+	return int64(bytes)
+}

@@ -1,0 +1,115 @@
+package producer
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+// Conditions say which texts a record must have in which places. The zero value has none. Unlike a slice, they can
+// be compared, and so can a [Read].
+type Conditions struct {
+	query string // the parameters where, as in a URL
+}
+
+// Where returns conditions of the form PLACE=TEXT, such as "body:/type=invoice.*". A place is key, header:NAME, or body:
+// and a JSON pointer. A * at the end of a text matches any rest. Texts for one place are alternatives, and all places
+// must match.
+func Where(conditions ...string) Conditions {
+	return Conditions{url.Values{"where": conditions}.Encode()}
+}
+
+// addTo adds the conditions to the parameters of a read.
+func (c Conditions) addTo(q url.Values) {
+	if own, _ := url.ParseQuery(c.query); own.Has("where") { // Where has encoded it, so it can be parsed
+		q["where"] = own["where"]
+	}
+}
+
+// LineList is the answer of [Client.ReadLines].
+type LineList struct {
+	Lines         []Line
+	NextOffset    int64  // where to go on
+	HighWatermark int64  // the offset of the next record that will be appended
+	Cursor        string // for the next [Read]
+	Closed        bool   // the topic is closed, and this is its end
+}
+
+// Line is a record that has not been parsed.
+type Line struct {
+	Offset int64
+	JSON   []byte // an [openapi.StoredRecord] on one line, with its line feed
+}
+
+// ReadLines is [Client.Records] for programs that pass records on as JSON. It is many times faster, because it does
+// not parse them.
+func (c *Client) ReadLines(ctx context.Context, topic string, partition int, r Read) (LineList, error) {
+	var lines []Line
+	end, err := c.readAs(ctx, topic, partition, r, "application/x-ndjson", func(body []byte) (err error) {
+		lines, err = splitLines(body)
+		return err
+	})
+	if err != nil {
+		return LineList{}, err
+	}
+	return LineList{Lines: lines, NextOffset: end.NextOffset, HighWatermark: end.HighWatermark, Cursor: end.Cursor, Closed: end.Closed}, nil
+}
+
+// splitLines cuts an answer in NDJSON into records. The server writes the offset of each as its first member.
+func splitLines(body []byte) ([]Line, error) {
+	lines := make([]Line, 0, bytes.Count(body, []byte("\n")))
+	last := int64(-1)
+	for line := range bytes.Lines(body) {
+		rest, begins := bytes.CutPrefix(line, []byte(`{"offset":`))
+		digits, _, _ := bytes.Cut(rest, []byte(","))
+		offset, err := strconv.ParseInt(string(digits), 10, 64)
+		if !begins || err != nil || offset <= last || !bytes.HasSuffix(line, []byte("}\n")) {
+			return nil, errors.New("a line is not the next record")
+		}
+		lines, last = append(lines, Line{Offset: offset, JSON: line}), offset
+	}
+	return lines, nil
+}
+
+// readAs reads a partition in a media type that has the position in header fields. It gives the body to parse, and
+// returns the position as a list without records.
+func (c *Client) readAs(ctx context.Context, topic string, partition int, r Read, media string, parse func([]byte) error) (end openapi.RecordList, err error) {
+	var body []byte
+	var a answer
+	err = c.withUntilClosed(&r.UntilClosed, func() (err error) {
+		a, err = c.do(ctx, call{
+			method: http.MethodGet, path: partitionPath(topic, partition, "records"),
+			header: http.Header{"Accept": {media + ", application/problem+json"}},
+			query:  r.query("offset"), extra: r.Wait,
+			fits: func() error { return parse(body) },
+		}, &body)
+		return err
+	})
+	if err != nil {
+		return end, err
+	}
+	var errs [3]error
+	end.NextOffset, errs[0] = strconv.ParseInt(a.header.Get("Next-Offset"), 10, 64)
+	end.HighWatermark, errs[1] = strconv.ParseInt(a.header.Get("High-Watermark"), 10, 64)
+	end.Cursor, end.Closed = a.header.Get("Next-Cursor"), a.header.Get("Topic-Closed") == "true"
+	if from, err := strconv.ParseInt(r.Offset, 10, 64); err == nil && end.NextOffset < from { // as from a cache
+		errs[2] = errors.New("it ends before offset " + r.Offset)
+	}
+	if err := errors.Join(errs[:]...); err != nil {
+		return openapi.RecordList{}, &Error{
+			Code: CodeForeignAnswer, Status: a.status, Outcome: openapi.NotApplied, Retryable: true, Detail: "the answer cannot be read", Err: err,
+		}
+	}
+	return end, nil
+}
+
+// takeHeader fills the members of a list that the server sends as header fields.
+func takeHeader(list *openapi.RecordList, h http.Header) {
+	list.Cursor = h.Get("Next-Cursor")
+	list.Searched, _ = strconv.ParseInt(h.Get("Searched-Records"), 10, 64) // only a search has it
+}
