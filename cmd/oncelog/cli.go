@@ -26,6 +26,7 @@ type cli struct {
 	Topic       topicCmd       `cmd:"" help:"Create, change, look at and delete topics."`
 	Produce     produceCmd     `cmd:"" help:"Store the lines or JSON values of standard input in a topic, each once."`
 	Consume     consumeCmd     `cmd:"" help:"Print the records of a topic."`
+	Erase       eraseCmd       `cmd:"" help:"Erase the records that mention a person, in all topics."`
 	Copy        copyCmd        `cmd:"" help:"Copy topics to another server, each record once."`
 	Source      sourceCmd      `cmd:"" help:"Store a sender's signed webhooks in a topic, each once."`
 	Push        pushCmd        `cmd:"" help:"Let the server post a topic's records to a URL."`
