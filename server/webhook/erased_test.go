@@ -147,6 +147,7 @@ func TestDeliveryOfAnErasedRecordIsStillTold(t *testing.T) {
 }
 
 func TestFloodOfLettersHidesNoOtherTopics(t *testing.T) {
+	t.Parallel()
 	for _, owner := range []string{"anna", "worker"} { // anna also owns the push c
 		t.Run(owner, func(t *testing.T) {
 			inWorld(t, 1, func(w *world) {
