@@ -74,7 +74,7 @@ class WholeExportTest(Case):
         """Stores awkward records among many plain ones, and returns them all in the order of an export."""
         log.create_topic("orders", 3)
         sent = [(str(n % 100), str(n), None) for n in range(25_000)]  # a tool that guesses types sees only numbers
-        sent += [(text, text, None) for text in TEXTS] + [(None, document, "application/json") for document in DOCUMENTS]
+        sent += [(text, text, None) for text in TEXTS] + [(None, text, "application/json") for text in DOCUMENTS]
         sent += [(b"\xff", b"\xff\xfe", None), ("a\0b", "a\0b", None), ("large", '"' * 1_000_000, None)]
         sent += [("gone", "old", None), ("gone", None, None)]
         records, trace = [], 'a,"b"\\'

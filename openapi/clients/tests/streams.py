@@ -260,7 +260,7 @@ with ExitStack() as ends:
     backend.kill(), backend.wait()
     start_backend()
     slow, slow_since = Answer(), time.monotonic()
-    slow.evaluate("states = []; new MutationObserver(() => states.push(state.innerText)).observe(state, {childList: 1})")
+    slow.evaluate("said = []; new MutationObserver(() => said.push(state.innerText)).observe(state, {childList: 1})")
     as_written = Answer()
     as_written.write(None)
     as_written.end()
@@ -280,7 +280,7 @@ with ExitStack() as ends:
     slow.write("At last")
     slow.end()
     slow.shows("At last", "done")
-    assert slow.evaluate("states.join()") == "done"
+    assert slow.evaluate("said.join()") == "done"
     assert Path("backend.log").read_text() == ""
 
     check_crashes(server)

@@ -123,7 +123,7 @@ export class Producer {
   }
 
   async place(topic: string, partition: number): Promise<Place> {
-    if (this.#name === undefined) throw new TypeError("only a named producer has a place: new Client(url, { producer })");
+    if (this.#name === undefined) throw new TypeError("place() needs a named producer; create the client as new Client(url, { producer: NAME })");
     this.#counted = true;
     await this.#topics.get(topic); // records sent before may be waiting for it too
     const lane = this.#lanes.get(topic)?.get(partition);
@@ -241,6 +241,6 @@ function closed(topic: string): OncelogError {
 }
 
 function stopped(failure: unknown): OncelogError {
-  const detail = `an earlier record has failed: ${(failure as Error).message}`;
+  const detail = `this record was not sent, because an earlier record has failed: ${(failure as Error).message}`;
   return new OncelogError({ code: "stopped", detail, outcome: "not-applied", retryable: false });
 }

@@ -20,7 +20,7 @@ export interface ServerOptions {
 
 export function path(...parts: (string | number)[]): string {
   const wrong = parts.find((part) => part === "" || part === "." || part === ".."); // the request would go to another path
-  if (wrong !== undefined) throw invalid(`"${wrong}" cannot be a name`);
+  if (wrong !== undefined) throw invalid(`a name or an id must not be empty, "." or "..", but is "${wrong}"`);
   return parts.map((part) => `/${encodeURIComponent(part)}`).join("");
 }
 

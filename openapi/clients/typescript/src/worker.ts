@@ -62,7 +62,7 @@ export async function runWorkers(
   const { workers = 1, maxAttempts = 10, member = randomName(), leaseMs = 30_000, deadLetterTopic, signal } = options;
   const { topic, consumer } = target;
   if (!(workers >= 1 && maxAttempts >= 1)) throw invalid("workers and maxAttempts must be at least 1");
-  if (deadLetterTopic === topic) throw invalid("the dead-letter topic must be another topic");
+  if (deadLetterTopic === topic) throw invalid("the dead-letter topic must differ from the topic that the worker reads");
   const halt = new AbortController();
   const stop = halt.signal;
   const subscription: Subscription = {
@@ -73,7 +73,8 @@ export async function runWorkers(
       options.onTrimmed ??
       ((partition, n) => console.warn(`${topic}, partition ${partition}: retention has deleted ${n} records before ${consumer} got them`)),
     onLeaseLost:
-      options.onLeaseLost ?? ((partition, { message }) => console.warn(`${topic}, partition ${partition}: records may come again: ${message}`)),
+      options.onLeaseLost ??
+      ((partition, { message }) => console.warn(`${topic}, partition ${partition}: the worker could not commit, so records may come again: ${message}`)),
   };
   const listening = [onInterrupt(() => halt.abort()), onAbort(signal, () => halt.abort())];
   try {

@@ -275,7 +275,7 @@ async def _run(job: Job) -> None:
     job.drive = drive
     outcome: Future[None] = Future()
     if not start_thread("oncelog-worker", partial(settle, outcome, job.run)):
-        raise RuntimeError("the worker needs a thread, and Python can start none; Client.work does without")
+        raise RuntimeError("the worker needs a thread, but Python cannot start one; use Client instead of AsyncClient")
     running = asyncio.wrap_future(outcome)
     try:
         await asyncio.shield(running)

@@ -155,7 +155,8 @@ class Client(Admin):
         `key` is one record key for all values. `key_from` is a JSON pointer to each value's own record key, such as
         "/customer"; each value then goes to the partition of its key.
         """
-        return self._parts.writer.append_each(topic, values, idempotency_key_from, key, key_from, partition, missing_key)
+        writer = self._parts.writer
+        return writer.append_each(topic, values, idempotency_key_from, key, key_from, partition, missing_key)
 
     @contextmanager
     def transaction(self, idempotency_key: str | None = None) -> Iterator[Transaction]:

@@ -35,10 +35,10 @@ def read_token(token: Token | None) -> str:
         raise ValueError("the token seems to be from a UTF-16 file; pass the file's Path instead of its text")
     text = _unwrap(text)
     if not re.fullmatch(r"[!-~]*", text):  # httpx would put it into its error
-        advice = "if it is from a .env file, that must set just one token"
+        advice = "if you pass a .env file, the file must set only one token"
         raise ValueError(f"the token contains a space, a line break or a character that is not ASCII; {advice}")
     if _LOOKS_COPIED.match(text):  # a proxy's token may really look like that
-        logger.warning("the token begins with a quote, # or NAME=, which is sent as a part of it")
+        logger.warning("the token begins with a quote, # or NAME=; these characters are sent as part of the token")
     return text
 
 

@@ -139,7 +139,8 @@ class Leases:
         """Stops renewing a lease. If it was lost before all was committed, says so: that may happen again and again."""
         self.held.remove(lease)
         if lease.lost and lease.records:
-            logger.warning("%s, partition %d: records may come again: %s", self._topic, lease.partition, lease.lost)
+            message = "%s, partition %d: the worker could not commit, so records may come again: %s"
+            logger.warning(message, self._topic, lease.partition, lease.lost)
 
     def _overdue(self) -> bool:
         if self._stopped():

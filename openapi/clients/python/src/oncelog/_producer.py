@@ -206,7 +206,7 @@ class Producer:
 
     def place(self, topic: str, partition: int) -> Place:
         if not self._name:
-            raise ValueError('only a named producer has a place: Client(url, producer="…")')
+            raise ValueError('place() needs a named producer; create the client as Client(url, producer="NAME")')
         self._counted = True
         if not _thread.is_worker:
             wait(list(self._unsettled))  # or the program would send their lines again
@@ -329,4 +329,4 @@ def log_failure(topic: str, records: int, error: Error) -> None:
 
 
 def _stopped(failure: Exception) -> Error:
-    return Error("stopped", f"an earlier record has failed: {failure}", "not-applied")
+    return Error("stopped", f"this record was not sent, because an earlier record has failed: {failure}", "not-applied")

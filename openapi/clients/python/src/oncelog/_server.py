@@ -85,7 +85,7 @@ def parse(text: str | bytes) -> Any:
 def path(*parts: str | int) -> str:
     for part in parts:
         if part in ("", ".", ".."):  # the request would go to another path
-            raise invalid(f"{part!r} cannot be a name")
+            raise invalid(f'a name or an id must not be empty, "." or "..", but is {part!r}')
     return "".join("/" + quote(str(part), "") for part in parts)
 
 

@@ -93,7 +93,7 @@ class Job:
         if min(options.workers, options.max_attempts) < 1:
             raise invalid("workers and max_attempts must be at least 1")
         if options.dead_letter_topic == self.topic:
-            raise invalid("the dead-letter topic must be another topic")
+            raise invalid("the dead-letter topic must differ from the topic that the worker reads")
         try:
             claim = self._prepare()
         except Error as error:
@@ -174,7 +174,7 @@ class Job:
             finally:
                 results = tx._end() if tx else []
             if returned is not None and self.drive is _drive_here and isawaitable(returned):
-                raise TypeError("an async handler needs AsyncClient")  # its record is not done
+                raise TypeError("the handler is async, so use AsyncClient instead of Client")  # its record is not done
             if results:
                 size += sum(len(result.json) for result in results)
             turn.results.append(results)
