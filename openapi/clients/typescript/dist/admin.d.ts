@@ -48,6 +48,10 @@ export declare class Admin {
         partition?: number;
         ttlMs?: number;
     }): Promise<Schemas["Ticket"]>;
+    /** Like `createTicket`, but for a Durable Stream. `stream` is what follows /v1/stream/ in the stream's URL. */
+    createDurableTicket(stream: string, { ttlMs }?: {
+        ttlMs?: number;
+    }): Promise<Schemas["Ticket"]>;
     /**
      * Erases up to 10,000 records for good. `erased` counts those that were readable until now. With the `Next-Cursor`
      * of a read of the partition, it fails if the topic was replaced or restored since.

@@ -51,6 +51,12 @@ export class Admin {
     async createTicket(topic, { partition, ttlMs } = {}) {
         return this.#call("POST", "/tickets", "ticket", { path: recordsPath(topic, partition), ttlMs });
     }
+    /** Like `createTicket`, but for a Durable Stream. `stream` is what follows /v1/stream/ in the stream's URL. */
+    async createDurableTicket(stream, { ttlMs } = {}) {
+        // A ticket opens one spelling of a path, so this escapes only the characters that a browser would escape.
+        const escaped = stream.replace(/^\/v1\/stream\//, "").replace(/[^\w.~/%!$&'()*+,;=:@[\]-]+/g, encodeURIComponent);
+        return this.#call("POST", "/tickets", "ticket", { path: `/v1/stream/${escaped}`, ttlMs });
+    }
     /**
      * Erases up to 10,000 records for good. `erased` counts those that were readable until now. With the `Next-Cursor`
      * of a read of the partition, it fails if the topic was replaced or restored since.

@@ -63,7 +63,7 @@ export interface paths {
         put?: never;
         /**
          * Receive a webhook
-         * @description Checks the signature of a request from the topic's source, and stores the body once for each event id. The signature is the only credential. A repeat gets 200 too. Slack gets an empty body instead of the JSON, and Twilio an empty Response in XML. The handshakes of Slack and of Standard Webhooks are answered, and store nothing.
+         * @description Checks the signature of a request from the topic's source, and stores the body once for each event id. With each: in the source's idempotencyKeyFrom, the body has several events; if the request fails after some of them were stored, the problem has the outcome unknown, and a retry stores the rest. The signature is the only credential. A repeat gets 200 too. Slack gets an empty body instead of the JSON, and Twilio an empty Response in XML. The handshakes of Slack and of Standard Webhooks are answered, and store nothing.
          */
         post: operations["receiveWebhook"];
         delete?: never;
@@ -81,7 +81,7 @@ export interface paths {
         };
         /**
          * List limits
-         * @description Lists the server's limits, in bytes, records and milliseconds, and the capabilities of its storage engine.
+         * @description Lists the server's limits, in bytes, records and milliseconds, and its capabilities.
          */
         get: operations["limits"];
         put?: never;
@@ -305,7 +305,7 @@ export interface paths {
         put?: never;
         /**
          * Get a ticket for an event stream
-         * @description Creates a ticket for GET requests to one path. Browsers need it because their EventSource cannot send an Authorization header, and a token must not be in a URL. Send the ticket as the query parameter ticket. It has the same rights as the caller and can be used repeatedly, so the browser can reconnect. It expires after ttlMs, or when the caller's token is revoked, expires or changes. It survives restarts, and works on all servers with the same secret key and tokens. A server that shares its store and has no --secret-key-file gives tickets for an hour at most, which only it accepts, until it stops.
+         * @description Creates a ticket for GET requests to one path: an event stream, an export or a Durable Stream. Browsers need it because their EventSource and their links cannot send an Authorization header, and a token must not be in a URL. Send the ticket as the query parameter ticket. It has the same rights as the caller and can be used repeatedly, so the browser can reconnect. It expires after ttlMs, or when the caller's token is revoked, expires or changes. It survives restarts, and works on all servers with the same secret key and tokens. A server that shares its store and has no --secret-key-file gives tickets for an hour at most, which only it accepts, until it stops.
          */
         post: operations["createTicket"];
         delete?: never;
@@ -415,7 +415,7 @@ export interface paths {
         put?: never;
         /**
          * Close a topic
-         * @description Closes all partitions of a topic for good: it takes no more records, and readers learn when they have reached its end. It can still be read, changed, trimmed and deleted. Closing it again changes nothing. Under a stream prefix, the scope produce is enough.
+         * @description Closes all partitions of a topic for good: it takes no more records, and readers learn when they have reached its end. It can still be read, changed, trimmed and deleted. Closing it again changes nothing. Under a stream prefix, the scope produce is enough, and a missing topic is created first, as by an append.
          *
          *     Scope: `admin`.
          */
@@ -620,6 +620,52 @@ export interface paths {
          *     Scope: `admin`.
          */
         post: operations["resendRecord"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/topics/{topic}/export.csv": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Export a topic as CSV
+         * @description Returns all selected records in one answer, partition after partition and each in order. The end is fixed before the first byte, and the header Next-Cursor names it; HEAD gets that header without reading records. The same cursor and until give the same rows, except those erased since.
+         *     The columns are partition, offset, timestamp, key, keyBase64, form, value, contentType and headers. form is json, text, base64, or none for a tombstone. A key or value that is not UTF-8 or has a NUL is in base64. What a record does not have is an empty cell without quotes.
+         *     If the export fails after its first byte, it ends with an unfinished line that has an open quote and the byte 0xFF, and the connection is broken off. Programs that parse the export then fail, instead of taking a part for the whole.
+         *
+         *     Scope: `consume`.
+         */
+        get: operations["exportCSV"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/topics/{topic}/export.ndjson": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Export a topic as NDJSON
+         * @description Like the export as CSV, but with one record in JSON on each line, as in a read of the topic with values=exact. `oncelog produce --input json` restores the exact bytes from these lines.
+         *
+         *     Scope: `consume`.
+         */
+        get: operations["exportNDJSON"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -869,7 +915,9 @@ export interface paths {
          * Append one record
          * @description Appends the body as the value of one record: `curl localhost:8080/topics/orders/records -d '{"order":17}'`. JSON is stored as JSON. If the body has no media type, or the default one of curl, it is stored as JSON if it is valid JSON, else as text if it is UTF-8, else as bytes. Any other media type is stored with the record, and so is application/json for JSON that strict parsers refuse. The bytes never change, and the body may be empty.
          *     NDJSON (application/x-ndjson, application/jsonl and the like) is stored as one record for each line that is not blank, in one atomic batch under one idempotency key.
-         *     With idempotencyKeyFrom=each:/id or each:digest, each record has an idempotency key of its own. The records are the lines of NDJSON or the elements of a JSON array; any other JSON is one record. Those whose key is known are left out, and the others are stored as one atomic batch. This needs the capability record-keys.
+         *     With idempotencyKeyFrom=each:/id or each:digest, each record has an idempotency key of its own. The records are the lines of NDJSON, JSON lines that are labelled application/json, or the elements of a JSON array; any other JSON is one record. Those whose key is known are left out, and the others are stored as one atomic batch for each partition. This needs the capability record-keys.
+         *     With keyFrom, each record gets the record key at that place, and goes to the partition of its key. maxBatchBytes applies to the whole request. If the request fails after the records for some partitions were stored, the problem has the outcome unknown, and a retry stores the rest. Older servers ignore the parameter, so check for the capability key-from.
+         *     With missingKey=store, a record without a usable idempotency key is stored too, and so is a line of NDJSON that is not JSON. Its key is made of the request's digest and its position, so only an identical request counts as a retry.
          *     With idempotencyKeyFrom, parameters that the sender adds are ignored, and a GET or HEAD of the same URL is answered with 200 and no records.
          *     The partition is that in the query. If there is none, it is chosen by the record's key, or else by the Idempotency-Key; records with neither are distributed round-robin.
          *     Clients that cannot set an Authorization header, such as webhooks, can send the token as the password of HTTP Basic.
@@ -1084,7 +1132,7 @@ export interface components {
             offset: number | null;
             /**
              * Format: int32
-             * @description The partition.
+             * @description The partition. If the records go to several, that of the record whose offset is given.
              * @example 0
              */
             partition: number;
@@ -1093,6 +1141,12 @@ export interface components {
              * @example orders
              */
             topic: string;
+            /**
+             * Format: int64
+             * @description The number of records that had no usable idempotency key, whether they were stored now or before. count and duplicates include them. Only with missingKey=store.
+             * @example 0
+             */
+            withoutKey?: number;
         };
         /** @description AppendRequest is one batch, which is appended atomically. */
         AppendRequest: {
@@ -1291,10 +1345,10 @@ export interface components {
              */
             untilClosed: boolean;
             /**
-             * @description base64: return every value as valueBase64. both: return valueBase64 beside value or valueText.
+             * @description base64: return every value as valueBase64. both: return valueBase64 beside value or valueText. exact: return JSON without whitespace, and valueBase64 beside it if that has changed its bytes.
              * @enum {string}
              */
-            values?: "base64" | "both";
+            values?: "base64" | "both" | "exact";
             /**
              * Format: int32
              * @description How long to wait until a partition with new records is free, in milliseconds.
@@ -1579,7 +1633,7 @@ export interface components {
         /** @description DeadLetter describes a record that a consumer has given up. */
         DeadLetter: {
             /**
-             * @description The first 200 bytes of the target's last answer; null if there was none.
+             * @description The first 200 bytes of the target's last answer; null if there was none, or if the original record has been erased.
              * @example no such customer
              */
             answer: string | null;
@@ -1590,7 +1644,7 @@ export interface components {
              */
             at: string;
             /**
-             * @description Why. From a push: the status of the last answer, timeout or closed. From a worker: its error.
+             * @description Why. From a push: the status of the last answer, timeout or closed. From a worker: its error, unless the original record has been erased.
              * @example 500
              */
             error: string;
@@ -1839,7 +1893,13 @@ export interface components {
              */
             autoCreateTopics: number;
             /**
-             * @description The optional features that the storage engine supports: keys, record-keys, key-lookup, names, conditions, transactions, consumers, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, streams.
+             * Format: int64
+             * @description How far back a restore from the server's bucket can go, in milliseconds. Erased records leave the bucket within twice that time and an hour. Absent if the server has no bucket.
+             * @example 86400000
+             */
+            bucketKeepMs?: number;
+            /**
+             * @description The optional features that the server and its storage engine support: keys, record-keys, key-lookup, names, conditions, transactions, consumers, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, dead-letters, streams, search, export, key-from.
              * @example [
              *       "roll",
              *       "snapshots",
@@ -3118,7 +3178,7 @@ export interface components {
             idempotencyKeyFrom?: string;
             /** @description More request headers to store with the record. Credentials and signatures are refused. */
             keepHeaders?: string[];
-            /** @description Where the record key is, in the same notation. Default: it is the event id. */
+            /** @description Where the record key is, in the same notation. With each:, it is found in each event, and each event goes to the partition of its key. An event that lacks the place has its event id as its record key, which is also the default. */
             keyFrom?: string;
             /**
              * Format: int64
@@ -3126,6 +3186,11 @@ export interface components {
              * @example 1048576
              */
             maxBytes: number;
+            /**
+             * @description What becomes of an event without a usable id: refuse refuses its whole request, and store stores the event under an id made of the request's digest and the event's position. Default: refuse.
+             * @enum {string}
+             */
+            missingKey?: "refuse" | "store";
             /** @description The last ten periods in which no server was ready, newest first; null on a gateway. Have the sender redeliver them. */
             outages: components["schemas"]["HookOutage"][] | null;
             /** @description For hmac: the text before the signature, such as sha256=. */
@@ -3176,8 +3241,13 @@ export interface components {
             idempotencyKeyFrom?: string;
             /** @description More request headers to store with the record. Credentials and signatures are refused. */
             keepHeaders?: string[];
-            /** @description Where the record key is, in the same notation. Default: it is the event id. */
+            /** @description Where the record key is, in the same notation. With each:, it is found in each event, and each event goes to the partition of its key. An event that lacks the place has its event id as its record key, which is also the default. */
             keyFrom?: string;
+            /**
+             * @description What becomes of an event without a usable id: refuse refuses its whole request, and store stores the event under an id made of the request's digest and the event's position. Default: refuse.
+             * @enum {string}
+             */
+            missingKey?: "refuse" | "store";
             /** @description For hmac: the text before the signature, such as sha256=. */
             prefix?: string;
             /**
@@ -3260,6 +3330,11 @@ export interface components {
             /** @description All pushes, and the other consumers that you may see, sorted by name. */
             consumers: components["schemas"]["StoryConsumer"][];
             /**
+             * @description true: it has been erased. The member is absent otherwise, and also once the offset has been trimmed.
+             * @example false
+             */
+            erased?: boolean;
+            /**
              * Format: int64
              * @description The record's offset.
              * @example 23
@@ -3340,7 +3415,7 @@ export interface components {
             /** @description The record's newest dead letter, open or closed; null if it has none. Its answer needs the right admin. */
             letter: {
                 /**
-                 * @description The first 200 bytes of the target's last answer; null if there was none.
+                 * @description The first 200 bytes of the target's last answer; null if there was none, or if the original record has been erased.
                  * @example no such customer
                  */
                 answer: string | null;
@@ -3351,7 +3426,7 @@ export interface components {
                  */
                 at: string;
                 /**
-                 * @description Why. From a push: the status of the last answer, timeout or closed. From a worker: its error.
+                 * @description Why. From a push: the status of the last answer, timeout or closed. From a worker: its error, unless the original record has been erased.
                  * @example 500
                  */
                 error: string;
@@ -3384,7 +3459,7 @@ export interface components {
              */
             push: boolean;
             /**
-             * @description The first of these that fits. failing: this server's push is retrying the record. dead-letter: its dead letter is open. waiting: the consumer has yet to pass it. unknown: the server has not read all dead letters. resent, dismissed: its dead letter was closed that way. passed: it was handled or skipped.
+             * @description The first of these that fits. failing: this server's push is retrying the record. dead-letter: its dead letter is open. waiting: the consumer has yet to pass it. unknown: the server has not read all dead letters, or the record was erased and the server knows of no delivery. resent, dismissed: its dead letter was closed that way. passed: it was handled or skipped.
              * @example dead-letter
              * @enum {string}
              */
@@ -4342,7 +4417,8 @@ export interface operations {
                      *       "duplicates": 0,
                      *       "offset": 0,
                      *       "partition": 0,
-                     *       "topic": "orders"
+                     *       "topic": "orders",
+                     *       "withoutKey": 0
                      *     }
                      */
                     "application/json": components["schemas"]["AppendRecordResponse"];
@@ -4400,6 +4476,7 @@ export interface operations {
                     /**
                      * @example {
                      *       "autoCreateTopics": 0,
+                     *       "bucketKeepMs": 86400000,
                      *       "capabilities": [
                      *         "roll",
                      *         "snapshots",
@@ -4991,6 +5068,8 @@ export interface operations {
                 };
             };
             404: components["responses"]["UnknownProducerId"];
+            413: components["responses"]["TooLarge"];
+            415: components["responses"]["UnsupportedMediaType"];
             422: components["responses"]["InvalidArgument"];
             429: components["responses"]["RateLimited"];
             431: components["responses"]["HeadersTooLarge"];
@@ -5376,6 +5455,8 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
+            413: components["responses"]["TooLarge"];
+            415: components["responses"]["UnsupportedMediaType"];
             429: components["responses"]["RateLimited"];
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
@@ -6065,6 +6146,8 @@ export interface operations {
             404: components["responses"]["UnknownTopic"];
             409: components["responses"]["TopicDeleting"];
             412: components["responses"]["VersionMismatch"];
+            413: components["responses"]["TooLarge"];
+            415: components["responses"]["UnsupportedMediaType"];
             429: components["responses"]["RateLimited"];
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
@@ -6488,6 +6571,8 @@ export interface operations {
                 };
             };
             409: components["responses"]["ConsumerPushed"];
+            413: components["responses"]["TooLarge"];
+            415: components["responses"]["UnsupportedMediaType"];
             429: components["responses"]["RateLimited"];
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
@@ -7240,6 +7325,8 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
+            413: components["responses"]["TooLarge"];
+            415: components["responses"]["UnsupportedMediaType"];
             429: components["responses"]["RateLimited"];
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
@@ -7480,6 +7567,173 @@ export interface operations {
             };
             504: components["responses"]["CommitTimeout"];
             507: components["responses"]["StorageFull"];
+        };
+    };
+    exportCSV: {
+        parameters: {
+            query?: {
+                /** @description Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later. Default: earliest */
+                from?: string;
+                /** @description Instead of from: the Next-Cursor of an earlier export, or the cursor of a read of the topic */
+                cursor?: string;
+                /** @description The cursor at which to end. Default: the present end of the topic */
+                until?: string;
+                /** @description Only records with this key */
+                key?: string;
+                /** @description PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match */
+                where?: string[];
+                /** @description Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms */
+                contains?: string;
+                /** @description By default, a text that a spreadsheet could take for a formula gets an apostrophe in front, and so does a text that begins with one. none turns that off, for databases */
+                escape?: "none";
+            };
+            header?: never;
+            path: {
+                /**
+                 * @description Topic
+                 * @example orders
+                 */
+                topic: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The records */
+            200: {
+                headers: {
+                    /** @description The cursor at which the export ends, and the next one can begin */
+                    "Next-Cursor"?: string;
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    /**
+                     * @example partition,offset,timestamp,key,keyBase64,form,value,contentType,headers
+                     *     0,0,2026-01-02T03:04:05.678Z,"anna",,json,"{""order"":17}",,"[]"
+                     */
+                    "text/csv": string;
+                };
+            };
+            400: components["responses"]["MalformedRequest"];
+            401: components["responses"]["Unauthenticated"];
+            403: components["responses"]["Forbidden"];
+            404: components["responses"]["UnknownTopic"];
+            /** @description `position-lost`: The position belongs to records that no longer exist. `records-trimmed`: The records are no longer stored. */
+            410: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            429: components["responses"]["RateLimited"];
+            431: components["responses"]["HeadersTooLarge"];
+            /** @description `internal`: An internal error occurred. `records-damaged`: A stored batch fails its checksum. */
+            500: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. */
+            503: {
+                headers: {
+                    "Retry-After": components["headers"]["RetryAfter"];
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            504: components["responses"]["CommitTimeout"];
+        };
+    };
+    exportNDJSON: {
+        parameters: {
+            query?: {
+                /** @description Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later. Default: earliest */
+                from?: string;
+                /** @description Instead of from: the Next-Cursor of an earlier export, or the cursor of a read of the topic */
+                cursor?: string;
+                /** @description The cursor at which to end. Default: the present end of the topic */
+                until?: string;
+                /** @description Only records with this key */
+                key?: string;
+                /** @description PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match */
+                where?: string[];
+                /** @description Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms */
+                contains?: string;
+            };
+            header?: never;
+            path: {
+                /**
+                 * @description Topic
+                 * @example orders
+                 */
+                topic: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The records */
+            200: {
+                headers: {
+                    /** @description The cursor at which the export ends, and the next one can begin */
+                    "Next-Cursor"?: string;
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    /** @example {"contentType":"image/png","headers":[{"name":"trace","value":"4bf92f35"}],"key":"order-17","offset":0,"partition":0,"timestamp":"2026-01-02T03:04:05.678Z","value":{"quantity":2,"sku":"A-17"}} */
+                    "application/x-ndjson": string;
+                };
+            };
+            400: components["responses"]["MalformedRequest"];
+            401: components["responses"]["Unauthenticated"];
+            403: components["responses"]["Forbidden"];
+            404: components["responses"]["UnknownTopic"];
+            /** @description `position-lost`: The position belongs to records that no longer exist. `records-trimmed`: The records are no longer stored. */
+            410: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            429: components["responses"]["RateLimited"];
+            431: components["responses"]["HeadersTooLarge"];
+            /** @description `internal`: An internal error occurred. `records-damaged`: A stored batch fails its checksum. */
+            500: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. */
+            503: {
+                headers: {
+                    "Retry-After": components["headers"]["RetryAfter"];
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            504: components["responses"]["CommitTimeout"];
         };
     };
     describeKey: {
@@ -7835,6 +8089,8 @@ export interface operations {
                 expectedOffset?: number;
                 /** @description true: also close the topic, in the same step. This needs the scope admin, except under a stream prefix */
                 close?: boolean;
+                /** @description true: the body is a binary batch of one record that is copied from another topic. maxBatchBytes and the limit for bodies then apply to its value alone, as they do for a webhook */
+                copied?: boolean;
             };
             header?: {
                 /** @description Like the query parameter pid */
@@ -8375,6 +8631,8 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
+            413: components["responses"]["TooLarge"];
+            415: components["responses"]["UnsupportedMediaType"];
             422: components["responses"]["InvalidArgument"];
             429: components["responses"]["RateLimited"];
             431: components["responses"]["HeadersTooLarge"];
@@ -8406,6 +8664,10 @@ export interface operations {
                 cursor?: string;
                 /** @description Only records with this key. One request searches only a part of the partition, so the list may be empty: continue at nextOffset until it reaches highWatermark */
                 key?: string;
+                /** @description PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match. As with key, the list may be empty */
+                where?: string[];
+                /** @description Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms. As with key, the list may be empty */
+                contains?: string;
                 /** @description Maximum number of records */
                 limit?: number;
                 /** @description Maximum size of keys, values and headers together, in bytes; at least one record is returned */
@@ -8414,8 +8676,8 @@ export interface operations {
                 waitMs?: number;
                 /** @description true: do not wait at the end of a closed topic */
                 untilClosed?: boolean;
-                /** @description base64: return every value as valueBase64. both: return valueBase64 beside value or valueText */
-                values?: "base64" | "both";
+                /** @description base64: return every value as valueBase64. both: return valueBase64 beside value or valueText. exact: return JSON without whitespace, and valueBase64 beside it if that has changed its bytes */
+                values?: "base64" | "both" | "exact";
             };
             header?: {
                 /** @description Event streams only: the id of the last event received, or just the offset of its record; overrides offset and cursor. The id end is answered with 204, which stops an EventSource */
@@ -8616,6 +8878,8 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
+            413: components["responses"]["TooLarge"];
+            415: components["responses"]["UnsupportedMediaType"];
             416: components["responses"]["OffsetOutOfRange"];
             429: components["responses"]["RateLimited"];
             431: components["responses"]["HeadersTooLarge"];
@@ -8738,6 +9002,10 @@ export interface operations {
                 cursor?: string;
                 /** @description Only records with this key. One request searches only a part of the topic, so the list may be empty before endOfTopic */
                 key?: string;
+                /** @description PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match. As with key, the list may be empty */
+                where?: string[];
+                /** @description Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms. As with key, the list may be empty */
+                contains?: string;
                 /** @description Maximum number of records */
                 limit?: number;
                 /** @description Maximum size of keys, values and headers together, in bytes; at least one record is returned */
@@ -8746,8 +9014,8 @@ export interface operations {
                 waitMs?: number;
                 /** @description true: do not wait at the end of a closed topic */
                 untilClosed?: boolean;
-                /** @description base64: return every value as valueBase64. both: return valueBase64 beside value or valueText */
-                values?: "base64" | "both";
+                /** @description base64: return every value as valueBase64. both: return valueBase64 beside value or valueText. exact: return JSON without whitespace, and valueBase64 beside it if that has changed its bytes */
+                values?: "base64" | "both" | "exact";
             };
             header?: {
                 /** @description Event streams only: the id of the last event received; overrides from and cursor. The id end is answered with 204, which stops an EventSource */
@@ -8858,10 +9126,14 @@ export interface operations {
                 partition?: number;
                 /** @description The record's key */
                 key?: string;
+                /** @description Where to find the record key, such as body:/customer; with each:, in each record. A record that has nothing or null there gets no key. It cannot be combined with key or partition, and several records need each: */
+                keyFrom?: string;
                 /** @description Names of request headers to store with the record, separated by commas. A name that ends in * is a prefix, which never matches credentials */
                 headers?: string;
                 /** @description Where to find the idempotency key: header:{name}, body:{JSON pointer}, form:{field}, or digest, with which two equal bodies are one. For each record: each:{JSON pointer} or each:digest. Repeat it for an idempotency key of several parts */
                 idempotencyKeyFrom?: string;
+                /** @description What becomes of a record without a usable idempotency key: refuse refuses the whole request, and store stores the record. It needs idempotencyKeyFrom */
+                missingKey?: "refuse" | "store";
                 /** @description true: also close the topic, in the same step. This needs the scope admin, except under a stream prefix. Ignored beside idempotencyKeyFrom */
                 close?: boolean;
             };
@@ -8909,7 +9181,8 @@ export interface operations {
                      *       "duplicates": 0,
                      *       "offset": 0,
                      *       "partition": 0,
-                     *       "topic": "orders"
+                     *       "topic": "orders",
+                     *       "withoutKey": 0
                      *     }
                      */
                     "application/json": components["schemas"]["AppendRecordResponse"];
@@ -9223,6 +9496,8 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
+            413: components["responses"]["TooLarge"];
+            415: components["responses"]["UnsupportedMediaType"];
             429: components["responses"]["RateLimited"];
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
@@ -9372,6 +9647,7 @@ export interface operations {
                      *           "state": "dead-letter"
                      *         }
                      *       ],
+                     *       "erased": false,
                      *       "offset": 23,
                      *       "partition": 0,
                      *       "stored": true,

@@ -29,7 +29,7 @@ export declare class Client extends Admin {
      * a duplicate.
      */
     append(topic: string, value: unknown, options?: AppendOptions): Promise<Ack>;
-    /** Stores JSON values in one batch, without those whose idempotency keys the topic knows. */
+    /** Stores JSON values with one request, and leaves out those whose idempotency keys the topic knows. */
     appendEach(topic: string, values: Iterable<unknown>, options: AppendEachOptions): Promise<EachAck>;
     /** Stores what `fill` sends, all or nothing, unless it throws. Returns where the records are, in their order. */
     transaction(fill: (tx: Transaction) => unknown, { idempotencyKey }?: {

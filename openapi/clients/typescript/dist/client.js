@@ -43,7 +43,7 @@ export class Client extends Admin {
     async append(topic, value, options = {}) {
         return this.#writer.append(encode(topic, value, options), options.idempotencyKey);
     }
-    /** Stores JSON values in one batch, without those whose idempotency keys the topic knows. */
+    /** Stores JSON values with one request, and leaves out those whose idempotency keys the topic knows. */
     async appendEach(topic, values, options) {
         return this.#writer.appendEach(topic, values, options);
     }

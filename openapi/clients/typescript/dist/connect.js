@@ -22,14 +22,14 @@ function readToken(token) {
         throw new TypeError("the token seems to be from a UTF-16 file; pass the file's bytes instead of its text");
     // fetch would put it into its error.
     if (/[^!-~]/.test(text)) {
-        const advice = "if it is from a .env file, that must set just one token";
+        const advice = "if you pass a .env file, the file must set only one token";
         throw new TypeError(`the token contains a space, a line break or a character that is not ASCII; ${advice}`);
     }
     if (text === "" && typeof token !== "string")
         console.warn("oncelog: the token file is empty");
     // A proxy's token may really look like that.
     if (looksCopied.test(text))
-        console.warn("oncelog: the token begins with a quote, # or NAME=, which is sent as a part of it");
+        console.warn("oncelog: the token begins with a quote, # or NAME=; these characters are sent as part of the token");
     return text;
 }
 /** A line of a .env file, or its value alone, with a token that the server has made. */

@@ -10,6 +10,7 @@ export { OncelogError } from "./errors.js";
 export type { Place } from "./producer.js";
 export type { ReadOptions, ReadTopicOptions, Start, TopicReader } from "./reader.js";
 export type { Ack, SendOptions, StoredRecord } from "./record.js";
+export type { SearchOptions, Where } from "./selection.js";
 export type { ServerOptions } from "./server.js";
 export type { AppendEachOptions, AppendOptions, EachAck, Transaction } from "./transaction.js";
 export type { WorkOptions } from "./worker.js";

@@ -1,5 +1,10 @@
 import { type Outgoing } from "./record.js";
-import type { Schemas } from "./server.js";
+import { type Schemas, type Server } from "./server.js";
+/**
+ * Throws if the topic is missing, and warns if the worker could not write to it. The first dead letter may come months
+ * after the start, and its refusal ends the worker.
+ */
+export declare function checkDeadLetterTopic(server: Server, topic: string, signal: AbortSignal): Promise<void>;
 /**
  * Returns the forms of a letter, to be tried in order. Its headers say where it is from and why.
  * The first is a copy, byte for byte. A record that barely fits leaves no room for those headers, and would block its

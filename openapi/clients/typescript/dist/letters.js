@@ -1,5 +1,25 @@
 // Dead letters: what a worker stores in place of a record that it gives up.
+import { hasCode } from "./errors.js";
 import { encode, fromBase64, jsonType } from "./record.js";
+import { path } from "./server.js";
+/**
+ * Throws if the topic is missing, and warns if the worker could not write to it. The first dead letter may come months
+ * after the start, and its refusal ends the worker.
+ */
+export async function checkDeadLetterTopic(server, topic, signal) {
+    const warn = (cause) => console.warn(`this worker will stop at its first dead letter, because it cannot write to the topic ${topic}: ${cause}`);
+    const { closedAt } = await server.call("GET", path("topics", topic), { member: "partitions", deadline: Infinity, signal });
+    if (closedAt)
+        warn("the topic is closed");
+    try {
+        // Looking up an idempotency key needs the same rights as an append, and stores nothing.
+        await server.call("GET", path("topics", topic, "keys", "oncelog-probe"), { member: "partition", deadline: 0, signal });
+    }
+    catch (error) {
+        if (hasCode(error, "forbidden"))
+            warn(error.message);
+    }
+}
 /**
  * Returns the forms of a letter, to be tried in order. Its headers say where it is from and why.
  * The first is a copy, byte for byte. A record that barely fits leaves no room for those headers, and would block its

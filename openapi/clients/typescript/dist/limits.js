@@ -1,9 +1,18 @@
+// What a server can do. Older ones refuse or ignore the parameters that they do not know.
+import { OncelogError } from "./errors.js";
 export async function askLimits(server, deadline, signal) {
     const answer = await server.call("GET", "/limits", { member: "maxBodyBytes", deadline, signal });
     const isStream = (topic) => (answer.streamPrefixes ?? []).some(({ prefix }) => topic.startsWith(prefix));
+    const capabilities = new Set(answer.capabilities);
     return {
-        closesTopics: answer.capabilities?.some((name) => name === "streams") ?? false,
+        closesTopics: capabilities.has("streams"),
         isStream,
+        require(capability, feature) {
+            if (capabilities.has(capability))
+                return;
+            const detail = `the server does not support ${feature}: its /limits lacks the capability "${capability}"; upgrade it to oncelog 0.5 or newer`;
+            throw new OncelogError({ code: "unsupported", detail, outcome: "not-applied", retryable: false }, 501);
+        },
         newPartitions: (topic) => (isStream(topic) ? 1 : (answer.autoCreateTopics ?? 0)),
     };
 }

@@ -93,7 +93,7 @@ export class Producer {
     }
     async place(topic, partition) {
         if (this.#name === undefined)
-            throw new TypeError("only a named producer has a place: new Client(url, { producer })");
+            throw new TypeError("place() needs a named producer; create the client as new Client(url, { producer: NAME })");
         this.#counted = true;
         await this.#topics.get(topic); // records sent before may be waiting for it too
         const lane = this.#lanes.get(topic)?.get(partition);
@@ -211,6 +211,6 @@ function closed(topic) {
     return new OncelogError({ code: "topic-closed", detail: `the topic ${topic} is closed`, outcome: "not-applied", retryable: false }, 409);
 }
 function stopped(failure) {
-    const detail = `an earlier record has failed: ${failure.message}`;
+    const detail = `this record was not sent, because an earlier record has failed: ${failure.message}`;
     return new OncelogError({ code: "stopped", detail, outcome: "not-applied", retryable: false });
 }

@@ -2,6 +2,7 @@
 import { hasCode, invalid } from "./errors.js";
 import { askLimits } from "./limits.js";
 import { decode } from "./record.js";
+import { searchQuery } from "./selection.js";
 import { path, pause } from "./server.js";
 /** It is below the idle limits that proxies commonly have. */
 const longPollMs = 20_000;
@@ -10,8 +11,11 @@ export const recordsPath = (topic, partition) => path("topics", topic, ...(parti
 /** Returns one answer after the other. */
 async function* pages(server, source, options) {
     const { follow = false, raw, signal } = options;
-    const limits = follow ? await askLimits(server, Infinity, signal) : undefined;
-    const query = `${raw ? "&values=both" : ""}${limits?.closesTopics ? "&untilClosed=true" : ""}`;
+    const search = searchQuery(options);
+    const limits = follow || search ? await askLimits(server, follow ? Infinity : server.deadline(), signal) : undefined;
+    if (search)
+        limits?.require("search", "where and contains");
+    const query = `${search}${raw ? "&values=both" : ""}${follow && limits?.closesTopics ? "&untilClosed=true" : ""}`;
     function read(place, waitMs) {
         const limit = place.startsWith("from=") ? 1 : 1000; // so that there is a cursor from the first record on
         const request = { member: "records", deadline: follow ? Infinity : server.deadline(), signal };
@@ -23,7 +27,7 @@ async function* pages(server, source, options) {
         return read(place, 0); // without a wait, or "latest" would mean another place if the answer is lost after it
     }
     let page = await begin(source.first).catch(async (error) => {
-        const mayCome = limits?.isStream(source.topic) && !source.first.startsWith("cursor=");
+        const mayCome = follow && limits?.isStream(source.topic) && !source.first.startsWith("cursor=");
         if (!hasCode(error, "unknown-topic") || !mayCome)
             throw error;
         await awaitTopic(server, source.topic, signal);
@@ -79,7 +83,7 @@ export async function* readPartition(server, topic, options) {
 export function readTopic(server, topic, options) {
     const { cursor, key, raw, signal } = options;
     if (cursor && !/^[^~]+(~\d+\.\d+)*$/.test(cursor))
-        throw invalid("the cursor is not one that a reader has given");
+        throw invalid("the cursor is malformed; pass the `cursor` of an earlier reader unchanged");
     let [base = "", ...parts] = (cursor ?? "").split("~");
     const further = new Map(parts.map((part) => part.split(".").map(Number)));
     function leave(page) {

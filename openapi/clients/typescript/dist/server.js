@@ -6,7 +6,7 @@ import { parse } from "./json.js";
 export function path(...parts) {
     const wrong = parts.find((part) => part === "" || part === "." || part === ".."); // the request would go to another path
     if (wrong !== undefined)
-        throw invalid(`"${wrong}" cannot be a name`);
+        throw invalid(`a name or an id must not be empty, "." or "..", but is "${wrong}"`);
     return parts.map((part) => `/${encodeURIComponent(part)}`).join("");
 }
 /** Waits, but only until the signal is aborted. */
@@ -113,8 +113,9 @@ const warn = (error) => console.warn(`${error.message}; trying again`);
 function read({ ok, status, type, url, headers }, text, member) {
     if (member === null && status === 204)
         return undefined;
+    const [address] = url.split("?"); // the query may have a text that was searched for
     if (type === "opaqueredirect" || (status >= 300 && status < 400)) {
-        const detail = `${url} answered with a redirect, which is not followed; give the client the server's final address`;
+        const detail = `${address} answered with a redirect, which is not followed; give the client the server's final address`;
         throw new OncelogError({ code: "foreign-answer", detail, outcome: "unknown", retryable: false }, status);
     }
     let body;
@@ -129,7 +130,7 @@ function read({ ok, status, type, url, headers }, text, member) {
         if (!ok && "outcome" in body)
             throw new OncelogError(body, status, body);
     }
-    const detail = `${url} answered ${status}, not as an oncelog server does`;
+    const detail = `${address} answered ${status}, but not in oncelog's format; check the URL, and any proxy in front of the server`;
     const retryable = ok || status >= 500 || [408, 425, 429].includes(status);
     throw new OncelogError({ code: "foreign-answer", detail, outcome: "unknown", retryable }, status);
 }

@@ -10,7 +10,11 @@ export interface AppendEachOptions {
     idempotencyKeyFrom: string;
     /** The record key of all values. */
     key?: string;
+    /** A JSON pointer to each value's own record key, such as "/customer". Each value goes to the partition of its key. */
+    keyFrom?: string;
     partition?: number;
+    /** What happens if a value has no idempotency key: the whole call is refused (the default), or the value is stored. */
+    missingKey?: "refuse" | "store";
 }
 /** What has become of a list of values with an idempotency key in each. */
 export interface EachAck {
@@ -21,6 +25,8 @@ export interface EachAck {
     count: number;
     /** How many were left out, because their idempotency keys were known. */
     duplicates: number;
+    /** Only with `missingKey: "store"`: how many had no idempotency key. `count` and `duplicates` include them. */
+    withoutKey?: number;
 }
 /** Collects records that are stored together or not at all. */
 export interface Transaction {

@@ -1,6 +1,7 @@
 // Writes that an idempotency key makes safe to retry: single records, lists and transactions.
 import { invalid } from "./errors.js";
 import { randomName, stringify } from "./json.js";
+import { askLimits } from "./limits.js";
 import { byteString, encode, partitionOf, route } from "./record.js";
 import { path } from "./server.js";
 /** Returns what a function sends with its transaction. */
@@ -25,6 +26,8 @@ export async function collect(fill) {
 export class Writer {
     #server;
     #topics;
+    /** The server has said that it knows the parameter keyFrom. */
+    #takesKeyFrom = false;
     constructor(server, topics) {
         this.#server = server;
         this.#topics = topics;
@@ -45,10 +48,19 @@ export class Writer {
             query.set("key", options.key);
         if (options.partition !== undefined)
             query.set("partition", String(options.partition));
+        if (options.missingKey !== undefined)
+            query.set("missingKey", options.missingKey);
         const request = { member: "duplicates", deadline: this.#server.deadline(), body: `[${[...values].map(stringify).join()}]` };
+        if (options.keyFrom !== undefined) {
+            query.set("keyFrom", options.keyFrom.replace(/^\//, "body:/"));
+            // An older server would ignore the parameter, and store the records without their record keys.
+            if (!this.#takesKeyFrom)
+                (await askLimits(this.#server, request.deadline)).require("key-from", "keyFrom");
+            this.#takesKeyFrom = true;
+        }
         const url = `${path("topics", topic, "records")}?${query}`;
-        const { partition, offset, count, duplicates } = await this.#server.call("POST", url, request);
-        return { partition, offset, count, duplicates };
+        const { partition, offset, count, duplicates, withoutKey } = await this.#server.call("POST", url, request);
+        return { partition, offset, count, duplicates, ...(withoutKey === undefined ? {} : { withoutKey }) };
     }
     /**
      * Stores records, and a consumer's commit if there is one. Records without a record key follow the commit's

@@ -1,6 +1,6 @@
 import { type Start } from "./reader.js";
 import { type Outgoing, type StoredRecord } from "./record.js";
-import { type Server } from "./server.js";
+import type { Server } from "./server.js";
 import type { Writer } from "./transaction.js";
 export interface WorkOptions {
     /** Where a new consumer starts. Default: "earliest". */

@@ -4,11 +4,10 @@ import { blamesContent, invalid } from "./errors.js";
 import { onInterrupt } from "./interrupt.js";
 import { randomName } from "./json.js";
 import { Leases } from "./leases.js";
-import { deadLetters } from "./letters.js";
+import { checkDeadLetterTopic, deadLetters } from "./letters.js";
 import { askLimits } from "./limits.js";
 import { startText } from "./reader.js";
 import { decode } from "./record.js";
-import { path } from "./server.js";
 /** A turn ends after so much time, or so many results. Then its work is committed, and other partitions get theirs. */
 const turnMs = 1_000;
 const turnChars = 256 << 10;
@@ -22,7 +21,7 @@ export async function runWorkers(target, handle, options) {
     if (!(workers >= 1 && maxAttempts >= 1))
         throw invalid("workers and maxAttempts must be at least 1");
     if (deadLetterTopic === topic)
-        throw invalid("the dead-letter topic must be another topic");
+        throw invalid("the dead-letter topic must differ from the topic that the worker reads");
     const halt = new AbortController();
     const stop = halt.signal;
     const subscription = {
@@ -31,7 +30,8 @@ export async function runWorkers(target, handle, options) {
         stop,
         onTrimmed: options.onTrimmed ??
             ((partition, n) => console.warn(`${topic}, partition ${partition}: retention has deleted ${n} records before ${consumer} got them`)),
-        onLeaseLost: options.onLeaseLost ?? ((partition, { message }) => console.warn(`${topic}, partition ${partition}: records may come again: ${message}`)),
+        onLeaseLost: options.onLeaseLost ??
+            ((partition, { message }) => console.warn(`${topic}, partition ${partition}: the worker could not commit, so records may come again: ${message}`)),
     };
     const listening = [onInterrupt(() => halt.abort()), onAbort(signal, () => halt.abort())];
     try {
@@ -48,10 +48,8 @@ export async function runWorkers(target, handle, options) {
 /** Asks the server what the workers have to know before their first claim. */
 async function prepare({ server, claim, stop }, deadLetterTopic) {
     try {
-        if (deadLetterTopic !== undefined) {
-            // A wrong name should not wait for the first dead letter.
-            await server.call("GET", path("topics", deadLetterTopic), { member: "partitions", deadline: Infinity, signal: stop });
-        }
+        if (deadLetterTopic !== undefined)
+            await checkDeadLetterTopic(server, deadLetterTopic, stop);
         if ((await askLimits(server, Infinity, stop)).closesTopics)
             claim.untilClosed = true;
     }
