@@ -11,7 +11,8 @@ import time
 from contextlib import contextmanager, suppress
 from itertools import cycle, islice
 
-from guide import Case, blocks, until
+import httpx
+from guide import Case, blocks, shell, until
 
 OTHERS = "FROM pg_stat_activity WHERE backend_type = 'client backend' AND application_name <> 'test'"
 
@@ -107,6 +108,29 @@ class KillTest(Case):
         first, second = sorted(run.communicate(timeout=60)[1] for run in runs)
         self.assertEqual((first, self.rows("SELECT count(*) FROM orders")), ("", [(self.count,)]))
         self.assertIn("no rows returned for \\gset", second)
+
+    def test_cursor_that_no_longer_fits(self):
+        self.append()
+        [script], base = blocks("With curl and psql", "sh", self.server.url), f"{self.server.url}/topics/orders"
+
+        def refusal():
+            with self.assertRaises(subprocess.CalledProcessError):
+                shell(script)
+            [(cursor,)] = self.rows("SELECT cursor FROM cursors WHERE name = 'orders'")
+            return httpx.get(f"{base}/export.csv", params={"cursor": cursor}).json()
+
+        shell(script)
+        offset = self.log.append("orders", "trimmed", partition=0).offset
+        self.log.append("orders", "kept", partition=0)
+        httpx.delete(f"{base}/partitions/0/records", params={"before": offset + 1}).raise_for_status()
+        problem = refusal()
+        self.assertEqual(problem["code"], "records-trimmed")
+        self.db.execute("UPDATE cursors SET cursor = %s", [problem["cursor"]])
+        self.assertIn("COPY 1\n", shell(script))
+
+        self.log.delete_topic("orders")
+        self.log.create_topic("orders", 4)
+        self.assertEqual(refusal()["code"], "position-lost")
 
     def test_client(self):
         [program] = blocks("With a client", "python", self.server.url)
