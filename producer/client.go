@@ -142,6 +142,9 @@ func (c *Client) do(ctx context.Context, r call, out any) (answer, error) {
 		_, err = io.Copy(io.Discard, body)
 	case *[]byte:
 		*out, err = io.ReadAll(body)
+	case *bytes.Buffer: // its memory is used again
+		out.Reset()
+		_, err = out.ReadFrom(body)
 	default:
 		err = json.UnmarshalRead(body, out)
 	}
