@@ -30,7 +30,7 @@ The token for <from> needs the scope consume. The token for <to> needs produce a
 
 func (c *copyCmd) Run(ctx context.Context, std *stdio) (err error) {
 	c.outage = &outage{out: std.err}
-	copier := transfer.Copier{From: c.From, To: c.To, Retry: c.retry}
+	copier := transfer.Copier{From: shellWord(c.From), To: shellWord(c.To), Retry: c.retry}
 	server := remote{URL: c.From, credentials: c.credentials}
 	if copier.Source, err = server.client(); err != nil {
 		return err
