@@ -14,12 +14,13 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// BenchmarkProduceFile stores a file of a million JSON lines of 100 bytes in four ways, which take turns:
+// BenchmarkProduceFile stores a file of a million JSON lines of 100 bytes in five ways, which take turns:
 //
 //   - with produce;
 //   - with produce and the server of the release whose program ONCELOG_RELEASE names;
 //   - with produce --idempotency-key-from each:/id;
-//   - with curl, which is run once for each MiB and posts it with idempotencyKeyFrom=each:/id.
+//   - with curl, which is run once for each MiB and posts it with idempotencyKeyFrom=each:/id;
+//   - with a single curl that posts the same requests over one connection.
 //
 // It reports medians over the rounds, so run it with -benchtime 5x or more. With -short, the file is a tenth as long.
 func BenchmarkProduceFile(b *testing.B) {
@@ -37,10 +38,16 @@ func BenchmarkProduceFile(b *testing.B) {
 			runWithInput(b, file, program, append([]string{"produce", "t", "--url", g.url}, flags...)...)
 		}
 	}
-	curl := func(g *gateway) {
-		for _, part := range parts {
-			runWithInput(b, part, "curl", "-sS", "--fail-with-body", "-H", "Content-Type: application/x-ndjson",
-				"--data-binary", "@-", g.url+"/topics/t/records?idempotencyKeyFrom=each:/id")
+	curl := func(requestsPerRun int) func(*gateway) {
+		return func(g *gateway) {
+			for some := range slices.Chunk(parts, requestsPerRun) {
+				var args []string
+				for _, part := range some {
+					args = append(args, "--next", "-sS", "--fail-with-body", "-H", "Content-Type: application/x-ndjson",
+						"--data-binary", "@"+part, g.url+"/topics/t/records?idempotencyKeyFrom=each:/id")
+				}
+				runWithInput(b, os.DevNull, "curl", args[1:]...)
+			}
 		}
 	}
 	// rate starts a new server each time, so that the background work after one turn does not slow down the next.
@@ -61,9 +68,11 @@ func BenchmarkProduceFile(b *testing.B) {
 	results := map[string][]float64{}
 	for b.Loop() {
 		plain, release := rate("", produce("oncelog")), rate(program, produce(program))
-		keyed, posted := rate("", produce("oncelog", "--idempotency-key-from", "each:/id")), rate("", curl)
+		keyed := rate("", produce("oncelog", "--idempotency-key-from", "each:/id"))
+		curls, oneCurl := rate("", curl(1)), rate("", curl(len(parts)))
 		for unit, value := range map[string]float64{
-			"lines/s": plain, "times-the-release": plain / release, "keyed-lines/s": keyed, "keyed-times-curl": keyed / posted,
+			"lines/s": plain, "times-the-release": plain / release,
+			"keyed-lines/s": keyed, "keyed-times-curl": keyed / curls, "keyed-times-one-curl": keyed / oneCurl,
 		} {
 			results[unit] = append(results[unit], value)
 		}

@@ -32,7 +32,7 @@ func (c *produceCmd) newDelivery() (*delivery, error) {
 	d := &delivery{}
 	d.ctx, d.fail = context.WithCancelCause(context.Background())
 	options := []producer.Option{
-		producer.WithBatchBytes(int(c.BatchBytes)),
+		producer.WithBatchBytes(c.batchBytes()),
 		producer.WithLinger(min(linger, c.GiveUpAfter/4)),
 		producer.WithRequestTimeout(min(most, c.GiveUpAfter*3/4)),
 		producer.WithDeliveryTimeout(c.GiveUpAfter),

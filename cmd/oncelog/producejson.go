@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strconv"
 
 	"github.com/go-json-experiment/json"
@@ -55,7 +56,7 @@ func beginsJSON(text []byte) bool {
 		return false
 	}
 	// The line feed makes it an error if the line ends inside a string.
-	return errors.Is(syntaxFault(append(text[:len(text):len(text)], '\n')), io.ErrUnexpectedEOF)
+	return errors.Is(syntaxFault(append(slices.Clip(text), '\n')), io.ErrUnexpectedEOF)
 }
 
 // valueAt returns the value at a pointer in a JSON text, or nil if there is none. Of two members with the same name it
@@ -100,12 +101,12 @@ func enter(d *jsontext.Decoder, want string) bool {
 // recordKeyAt returns the record key at a pointer in a JSON text, as the server's keyFrom does. nil means no key.
 func recordKeyAt(text []byte, at jsontext.Pointer) ([]byte, error) {
 	value := valueAt(text, at)
-	switch value.Kind() {
-	case 0, 'n':
+	switch kind := value.Kind(); {
+	case value == nil || kind == 'n':
 		return nil, nil
-	case '{', '[':
+	case kind == '{' || kind == '[':
 		return nil, fmt.Errorf("has an object or an array at %s, but a record key must be a string or a number", at)
-	case '"':
+	case kind == '"':
 		if key, err := jsontext.AppendUnquote([]byte{}, value); err == nil {
 			return key, nil
 		}
