@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/oncelog/oncelog/store/bolt/internal/clock"
 )
 
 // pending collects changes for the next checkpoint: the newest value of each changed row, and the
@@ -172,7 +174,7 @@ func (s *Store) applyMeta(key, value []byte) error {
 	case string(keyGroup):
 		return decodeRow(value, &s.pending.group)
 	case string(keyClock):
-		s.time = clockRow{} // or decoding could change the list of jumps that the clock still uses
+		s.time = clock.Row{} // or decoding could change the list of jumps that the clock still uses
 		return decodeRow(value, &s.time)
 	case string(keyNextUID):
 		return decodeRow(value, &s.nextUID)

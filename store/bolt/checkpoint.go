@@ -114,7 +114,7 @@ func (s *Store) checkpoint() *saving {
 	c.keyFlush = s.flushKeys(c.pending)
 	s.backlog.save(c.pending)
 	c.takeChores()
-	c.note(inMeta, keyClock, encodeRow(s.clock.row()))
+	c.note(inMeta, keyClock, encodeRow(s.clock.Row()))
 	c.note(inMeta, keyGroup, encodeRow(c.group))
 	c.garbage = slices.Clone(s.garbage)
 	for c.stored < len(c.garbage) && !c.has(inGarbage, uidKey(c.garbage[c.stored].number)) {

@@ -51,7 +51,7 @@ func (c *consumer) position(partition int) positionRow {
 
 // held reports whether a member has the lease.
 func (s *Store) held(p *positionRow, now int64) bool {
-	return p.Holder != "" && s.clock.age(p.Since, now) < p.TTL
+	return p.Holder != "" && s.clock.Age(p.Since, now) < p.TTL
 }
 
 // ends returns when the newest lease ends or ended.
@@ -59,7 +59,7 @@ func (s *Store) ends(p *positionRow) int64 {
 	if p.Holder == "" {
 		return p.Since
 	}
-	return s.clock.after(p.Since, p.TTL)
+	return s.clock.After(p.Since, p.TTL)
 }
 
 // endLease ends the lease if it has not ended yet.
@@ -279,7 +279,7 @@ func (s *Store) Consumers(_ context.Context, topic string) ([]string, error) {
 
 // Consumer describes a consumer; see [store.Consumers].
 func (s *Store) Consumer(_ context.Context, topic, name string) (store.Consumer, error) {
-	now := s.clock.now()
+	now := s.clock.Now()
 	t, err := s.lookTopic(topic)
 	if err != nil {
 		return store.Consumer{}, err
@@ -301,7 +301,7 @@ func (s *Store) describe(t *topic, c *consumer, now int64) store.Consumer {
 			at.CommittedAt = millis(row.CommittedAt)
 		}
 		if s.held(&row, now) {
-			at.Holder, at.ExpiresAt = row.Holder, millis(s.clock.after(row.Since, row.TTL))
+			at.Holder, at.ExpiresAt = row.Holder, millis(s.clock.After(row.Since, row.TTL))
 		}
 		out.Partitions = append(out.Partitions, at)
 		out.Finished = out.Finished && at.Lag == 0

@@ -19,7 +19,7 @@ const mostExpired = 4096
 // was shown as expired. If the disk is full or has failed, nothing expires.
 func (s *Store) expireDue(ctx context.Context, f store.SnapshotFilter) error {
 	for {
-		now := s.clock.now()
+		now := s.clock.Now()
 		s.mu.RLock()
 		parts, err := s.pickDue(f, now)
 		due := slices.ContainsFunc(parts, func(p *partition) bool { return s.mustExpire(p, now) })
@@ -84,12 +84,12 @@ func (s *Store) expireIdle(g *group, f store.SnapshotFilter) error {
 
 // expired reports whether a live producer has been idle for too long.
 func (s *Store) expired(p *partition, st *sequence.State, now int64) bool {
-	return s.clock.age(st.LastTimestamp(), now) >= p.topic.Config.ProducerExpiryMs
+	return s.clock.Age(st.LastTimestamp(), now) >= p.topic.Config.ProducerExpiryMs
 }
 
 // expiresAt returns when a live producer expires unless it sends another batch (ms).
 func (s *Store) expiresAt(p *partition, st *sequence.State) int64 {
-	return s.clock.after(st.LastTimestamp(), p.topic.Config.ProducerExpiryMs)
+	return s.clock.After(st.LastTimestamp(), p.topic.Config.ProducerExpiryMs)
 }
 
 // surplus is by how many producers a partition exceeds the limit of its topic. It is negative below the

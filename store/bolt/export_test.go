@@ -13,7 +13,7 @@ import (
 // does now and then.
 func (s *Store) Crash() error {
 	_ = s.control(context.Background(), func(g *group) error {
-		g.put(inMeta, keyClock, s.clock.row())
+		g.put(inMeta, keyClock, s.clock.Row())
 		return nil
 	})
 	s.closed = func() error { return nil }
@@ -116,7 +116,7 @@ func (s *Store) FillNames(owner string) {
 
 // Due returns how many partitions the next sweep would look at.
 func (s *Store) Due() int {
-	now := s.clock.now()
+	now := s.clock.Now()
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return len(s.due.until(now))

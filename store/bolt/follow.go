@@ -44,7 +44,7 @@ func OpenFollower(dir string, o Options) (*Follower, error) {
 	if err != nil {
 		return nil, errors.Join(err, s.closeFiles())
 	}
-	s.clock.set(s.time)
+	s.clock.Set(s.time)
 	s.place = &at.Place
 	s.upkeep.Go(s.keepTidy)
 	return &Follower{s: s, at: at, saved: s.opts.Steady()}, nil
@@ -137,7 +137,7 @@ func (f *Follower) apply(g *Group, saveTokens func([]byte) error) error {
 		return fmt.Errorf("%w: group %d of the log: %w", ErrDamaged, g.Number, err)
 	}
 	s.pending.group, s.time.Last = g.Number, max(s.time.Last, now)
-	s.clock.set(s.time)
+	s.clock.Set(s.time)
 	return nil
 }
 

@@ -53,9 +53,9 @@ func (g *group) begin(s *Store) *group {
 	clear(g.topicRows)
 	*g = group{
 		states: g.states, keys: g.keys, positions: g.positions, topics: g.topics, topicRows: g.topicRows,
-		now: s.clock.now(), requests: g.requests[:0], records: g.records[:0], parts: g.parts[:0], rows: g.rows,
+		now: s.clock.Now(), requests: g.requests[:0], records: g.records[:0], parts: g.parts[:0], rows: g.rows,
 	}
-	if row := s.clock.row(); !slices.Equal(row.Jumps, s.time.Jumps) {
+	if row := s.clock.Row(); !slices.Equal(row.Jumps, s.time.Jumps) {
 		g.put(inMeta, keyClock, row)
 	}
 	return g
@@ -118,7 +118,7 @@ func (g *group) store(s *Store, p *partition, a *store.Append, at sequence.Attem
 	pl := g.plan(p)
 	length := int64(len(a.Batch.Bytes))
 	if c := &p.topic.Config; pl.active.Batches > 0 &&
-		(pl.active.Bytes+length > c.SegmentBytes || s.clock.age(pl.active.CreatedAt, g.now) >= c.SegmentMs) {
+		(pl.active.Bytes+length > c.SegmentBytes || s.clock.Age(pl.active.CreatedAt, g.now) >= c.SegmentMs) {
 		g.roll(p)
 	}
 	e := event{

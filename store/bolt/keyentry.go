@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/clock"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -102,16 +103,16 @@ func (e *keyEntry) decode(v []byte) error {
 }
 
 // ack returns the answer to a retry of the n-th append of the entry.
-func (e *keyEntry) ack(n int, c *clock) store.Ack {
+func (e *keyEntry) ack(n int, c *clock.Clock) store.Ack {
 	r := &e.ranges[n]
 	return store.Ack{
 		BaseOffset: r.offset, LastOffset: r.offset + int64(r.count) - 1, NextSeq: -1,
-		AppendedAt: millis(e.at), Duplicate: true, KeyExpiresAt: millis(c.after(e.at, e.ttl)),
+		AppendedAt: millis(e.at), Duplicate: true, KeyExpiresAt: millis(c.After(e.at, e.ttl)),
 	}
 }
 
 // alive reports whether an encoded entry is still remembered at a time. nil is not.
-func alive(entry []byte, c *clock, now int64) bool {
+func alive(entry []byte, c *clock.Clock, now int64) bool {
 	if entry == nil {
 		return false
 	}
@@ -121,8 +122,8 @@ func alive(entry []byte, c *clock, now int64) bool {
 }
 
 // expired reports whether the key is forgotten at a time.
-func (e *keyEntry) expired(c *clock, now int64) bool {
-	return now-e.at >= e.ttl && c.age(e.at, now) >= e.ttl // the first is cheaper, and never less than the age
+func (e *keyEntry) expired(c *clock.Clock, now int64) bool {
+	return now-e.at >= e.ttl && c.Age(e.at, now) >= e.ttl // the first is cheaper, and never less than the age
 }
 
 // appendKey encodes a key for a row.

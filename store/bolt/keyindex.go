@@ -187,12 +187,12 @@ func (s *Store) searchSlices(hashes []keyHash, after uint64, found func(i int, e
 }
 
 func (s *Store) readMatches(tx *bbolt.Tx, hashes []keyHash, matches []match, found func(i int, entry []byte)) error {
-	now, c := s.clock.now(), sliceCursor{rows: inKeys.of(tx).Cursor()}
+	now, c := s.clock.Now(), sliceCursor{rows: inKeys.of(tx).Cursor()}
 	for _, m := range matches {
 		if err := c.seek(m.slice, &hashes[m.key]); err != nil {
 			return err
 		}
-		if c.entry != nil && *c.hash == hashes[m.key] && alive(c.entry, &s.clock, now) {
+		if c.entry != nil && *c.hash == hashes[m.key] && alive(c.entry, s.clock, now) {
 			found(m.key, c.entry)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/bbolt"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/oncelog/oncelog/store/bolt/internal/clock"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -155,7 +156,7 @@ func mendKeys(db *bbolt.DB) error {
 		index.lastSlice.Store(all[len(all)-1].number)
 		for _, sl := range all {
 			if sl.load(tx) != nil {
-				err = errors.Join(err, sl.rewrite(tx, &sliceWriter{index: &index, clock: &clock{}}))
+				err = errors.Join(err, sl.rewrite(tx, &sliceWriter{index: &index, clock: &clock.Clock{}}))
 			}
 		}
 		return err

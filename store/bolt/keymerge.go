@@ -60,7 +60,7 @@ func (s *Store) dropSlices() error {
 	k, now := &s.keys, s.keys.now.Load()
 	var expired []*slice
 	for _, sl := range k.trie.Load().all {
-		if last := (keyEntry{at: sl.latest, ttl: sl.ttl}); last.expired(&s.clock, now) {
+		if last := (keyEntry{at: sl.latest, ttl: sl.ttl}); last.expired(s.clock, now) {
 			expired = append(expired, sl)
 		}
 	}
@@ -152,7 +152,7 @@ func (s *Store) planMerge(now int64) *merge {
 			continue
 		case sl.oldFilter != nil:
 			of.class, enough = oldFormat, 1
-		case s.clock.age(sl.latest, now) > sl.ttl/2:
+		case s.clock.Age(sl.latest, now) > sl.ttl/2:
 			continue // merged with newer keys, it would stay much longer
 		}
 		if alike[of] = append(alike[of], sl); len(alike[of]) >= enough && len(alike[of]) > len(most) {

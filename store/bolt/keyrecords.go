@@ -46,7 +46,7 @@ func (s *Store) judgeRecords(g *group, r *request) (stored bool, err error) {
 		return false, err
 	}
 	for i, h := range k.hashes {
-		if k.known[i] = k.known[i] || g.keys.has(h) || alive(s.keys.inMemory(h), &s.clock, g.now); k.known[i] {
+		if k.known[i] = k.known[i] || g.keys.has(h) || alive(s.keys.inMemory(h), s.clock, g.now); k.known[i] {
 			ack.DuplicateRecords++
 		}
 	}
@@ -83,7 +83,7 @@ func (g *group) storeRecordKeys(s *Store, r *request) {
 		g.useKey(keyHash(some), &e)
 		e.ranges[0].offset += keysPerEntry
 	}
-	ack.KeyExpiresAt = millis(s.clock.after(g.now, e.ttl))
+	ack.KeyExpiresAt = millis(s.clock.After(g.now, e.ttl))
 	ack.DuplicateRecords = int32(len(k.hashes) - len(fresh)/hashLen)
 	ack.DuplicateBytes = k.batchLen - len(r.unit.Appends[0].Batch.Bytes)
 }

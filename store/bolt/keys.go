@@ -68,7 +68,7 @@ func (s *Store) judgeKey(g *group, r *request) (stored bool, err error) {
 		if v == nil {
 			v = k.found[i]
 		}
-		if !alive(v, &s.clock, g.now) {
+		if !alive(v, s.clock, g.now) {
 			continue
 		}
 		if entries == nil {
@@ -102,7 +102,7 @@ func (s *Store) answerRetry(r *request, entries []*keyEntry) error {
 				Detail: fmt.Sprintf("the key was used for another payload, which is at offset %d of topic %q partition %d; use a new key for each request", at.Offset, at.Partition.Topic, at.Partition.Number),
 			})
 		}
-		r.acks[i] = e.ack(n, &s.clock)
+		r.acks[i] = e.ack(n, s.clock)
 		if uid := e.ranges[n].uid; uid != r.parts[i].p.uid {
 			r.acks[i].Partition = new(s.partitions[uid].name.Number)
 		}
@@ -128,7 +128,7 @@ func (g *group) storeKey(s *Store, r *request) {
 			if r.key.topics[i] == topic {
 				e.ttl = r.unit.Key.LifetimeMs(&r.parts[i].p.topic.Config)
 				e.ranges = append(e.ranges, keyRange{r.parts[i].p.uid, r.acks[i].BaseOffset, r.unit.Appends[i].Batch.Count})
-				r.acks[i].KeyExpiresAt = millis(s.clock.after(g.now, e.ttl))
+				r.acks[i].KeyExpiresAt = millis(s.clock.After(g.now, e.ttl))
 			}
 		}
 		g.useKey(h, &e)
@@ -159,11 +159,11 @@ func (s *Store) Key(_ context.Context, principal, topic, key string) (store.Part
 		}
 	}
 	var e keyEntry
-	if alive(v, &s.clock, s.clock.now()) && e.decode(v) == nil {
+	if alive(v, s.clock, s.clock.Now()) && e.decode(v) == nil {
 		s.mu.RLock()
 		defer s.mu.RUnlock()
 		if p := s.partitions[e.ranges[0].uid]; p != nil { // or the topic has just been deleted
-			return p.name, e.ack(0, &s.clock), nil
+			return p.name, e.ack(0, s.clock), nil
 		}
 	}
 	return store.Partition{}, store.Ack{}, store.Errorf(store.CodeUnknownKey, "nothing has been stored in topic %q with this key, or too long ago", topic)

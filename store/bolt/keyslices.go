@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/oncelog/oncelog/store/bolt/internal/clock"
 )
 
 // slice is a set of keys that the file has sorted by hash. It is written in one transaction, and deleted in one.
@@ -73,7 +75,7 @@ func lifetimeClass(ttl int64) int { return bits.Len64(uint64(ttl) >> 19) }
 // sliceWriter turns keys into rows, with a slice for each class of lifetimes. It drops keys that have expired.
 type sliceWriter struct {
 	index *keyIndex
-	clock *clock
+	clock *clock.Clock
 	now   int64
 
 	prefix  hashPrefix // of the first key; all must have the same
@@ -90,7 +92,7 @@ type sliceDraft struct {
 
 // newSliceWriter returns a writer of slices for a level of the trie.
 func (s *Store) newSliceWriter(depth int) *sliceWriter {
-	return &sliceWriter{index: &s.keys, clock: &s.clock, now: s.keys.now.Load(), prefix: hashPrefix{depth: depth}}
+	return &sliceWriter{index: &s.keys, clock: s.clock, now: s.keys.now.Load(), prefix: hashPrefix{depth: depth}}
 }
 
 // add adds a key, whose hash must be above all earlier ones.

@@ -12,6 +12,9 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
+// writeTimeEvery is how often an idle store saves the time (ms).
+const writeTimeEvery = 10 * 60 * 1000
+
 // maintain applies retention and expiry, and watches the free space, until the engine closes.
 func (s *Store) maintain() {
 	tick := time.NewTicker(s.opts.RetentionInterval)
@@ -50,7 +53,7 @@ func (s *Store) sweep(ctx context.Context) error {
 	for err == nil && s.manyTombstones() {
 		err = s.control(ctx, s.shareTombstones)
 	}
-	now := s.clock.now()
+	now := s.clock.Now()
 	s.mu.RLock()
 	parts := slices.DeleteFunc(s.due.until(now), func(p *partition) bool { return p.damaged != nil })
 	s.mu.RUnlock()
@@ -58,10 +61,10 @@ func (s *Store) sweep(ctx context.Context) error {
 		s.reschedule(g.now)
 		s.shrinkIndexes()
 		if g.now-s.time.Last >= writeTimeEvery { // so that the next start knows how long the server was down
-			g.put(inMeta, keyClock, s.clock.row())
+			g.put(inMeta, keyClock, s.clock.Row())
 		}
 		s.tendKeys(g.now)
-		old := s.pending.since != 0 && s.clock.age(s.pending.since, g.now) >= checkpointAge
+		old := s.pending.since != 0 && s.clock.Age(s.pending.since, g.now) >= checkpointAge
 		if old || s.saving.Load() != nil || s.full.Load() && len(s.garbage) > 0 {
 			s.checkpoint() // there was no room for the last one, or this one makes some
 		}
@@ -96,10 +99,10 @@ func (s *Store) dueAt(p *partition, now int64) int64 {
 	}
 	at, c := int64(never), &p.topic.Config
 	if active := p.active(); active.Batches > 0 {
-		at = s.clock.after(active.CreatedAt, c.SegmentMs)
+		at = s.clock.After(active.CreatedAt, c.SegmentMs)
 	}
 	if oldest := &p.segments[0]; oldest.Batches > 0 && c.RetentionMs != store.Keep {
-		at = min(at, s.clock.after(oldest.LastAt, c.RetentionMs))
+		at = min(at, s.clock.After(oldest.LastAt, c.RetentionMs))
 	}
 	if idlest := p.producers.idlest(); idlest != nil {
 		at = min(at, s.expiresAt(p, idlest))

@@ -59,7 +59,7 @@ func (s *Store) recover(meta *metaRow) error {
 	}
 	s.pending.group, s.marked = last, meta.Open
 	s.ids.recovered()
-	s.clock.start(s.time.Last, s.time.Jumps)
+	s.clock.Start(s.time)
 	s.survey()
 	return s.view(func(tx *bbolt.Tx) error { boltfile.Release(tx); return nil }) // most of it is not read again
 }
@@ -73,7 +73,7 @@ func (s *Store) survey() {
 		s.totals.add(p, +1)
 		s.eachName(p, (*name).join)
 	}
-	s.reschedule(s.clock.now())
+	s.reschedule(s.clock.Now())
 }
 
 const withoutJournal = "without the files journal.* oncelog.db continues from when it was closed"

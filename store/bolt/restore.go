@@ -15,6 +15,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/bolt/internal/clock"
 	"github.com/oncelog/oncelog/store/journal"
 	"github.com/oncelog/oncelog/store/sequence"
 )
@@ -215,7 +216,7 @@ func renewCounters(tx *bbolt.Tx) error {
 		{inMeta, keyGroup, encodeRow(unreached)},
 		{inMeta, keyNextUID, encodeRow(unreached)},
 		{inMeta, keyGeneration, encodeRow(unreached)},
-		{inMeta, keyClock, encodeRow(clockRow{})},
+		{inMeta, keyClock, encodeRow(clock.Row{})},
 		{inMeta, keyErased, encodeRow(time.Now().UnixMilli())},
 	} {
 		if v := inMeta.of(tx).Get(r.key); v != nil {

@@ -57,10 +57,10 @@ func (s *Store) Roll(ctx context.Context, name store.Partition) (store.Partition
 // which offset records have to be trimmed.
 func (s *Store) retention(p *partition, now int64) (roll bool, before int64) {
 	c, a, total := &p.topic.Config, p.active(), p.bytes()
-	roll, before = a.Batches > 0 && s.clock.age(a.CreatedAt, now) >= c.SegmentMs, p.earliest
+	roll, before = a.Batches > 0 && s.clock.Age(a.CreatedAt, now) >= c.SegmentMs, p.earliest
 	for i := range p.segments {
 		seg := &p.segments[i]
-		tooOld := c.RetentionMs != store.Keep && seg.Batches > 0 && s.clock.age(seg.LastAt, now) > c.RetentionMs
+		tooOld := c.RetentionMs != store.Keep && seg.Batches > 0 && s.clock.Age(seg.LastAt, now) > c.RetentionMs
 		if !tooOld && (seg == a || c.RetentionBytes == store.Keep || total-seg.Bytes < c.RetentionBytes) {
 			break
 		}
@@ -81,7 +81,7 @@ func (s *Store) mustRetain(p *partition, now int64) bool {
 func (s *Store) retain(ctx context.Context, parts []*partition) (err error) {
 	const atOnce = 64 // so that the group fits into the journal's spare room
 	for some := range slices.Chunk(parts, atOnce) {
-		now := s.clock.now()
+		now := s.clock.Now()
 		s.mu.RLock()
 		due := slices.ContainsFunc(some, func(p *partition) bool { return s.mustRetain(p, now) })
 		s.mu.RUnlock()

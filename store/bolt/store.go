@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/clock"
 	"github.com/oncelog/oncelog/store/fair"
 	"github.com/oncelog/oncelog/store/journal"
 )
@@ -48,7 +49,7 @@ type Store struct {
 	db       *bbolt.DB
 	pageSize int
 	journal  *journal.Journal
-	clock    clock
+	clock    *clock.Clock
 	ids      ids
 	claims   sync.Map // member → *context.CancelFunc of its newest claim
 
@@ -88,7 +89,7 @@ type Store struct {
 	nextUID     uint64
 	nextGarbage uint64
 	garbage     []garbage
-	time        clockRow // as last written
+	time        clock.Row // as last written
 	tokens      []byte
 	backlog     backlog
 	erasedAt    int64 // see keyErased
@@ -127,7 +128,7 @@ type Store struct {
 
 func newStore(dir string, db *bbolt.DB, o Options) *Store {
 	s := &Store{
-		opts: o, log: o.Logger, path: dir, db: db, pageSize: db.Info().PageSize, clock: clock{wall: o.Now, steady: o.Steady},
+		opts: o, log: o.Logger, path: dir, db: db, pageSize: db.Info().PageSize, clock: clock.New(o.Now, o.Steady),
 		queue: make(chan *request, o.QueueLength), verifying: semaphore.NewWeighted(1), finished: make(chan struct{}),
 		slow:    fair.NewGate(fair.Limits{Each: maxSlowPerPrincipal, All: maxSlow}),
 		quick:   fair.NewGate(fair.Limits{Each: maxWorkPerPrincipal}),

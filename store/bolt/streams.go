@@ -102,7 +102,7 @@ func (s *Store) topicExpiresAt(t *topic) int64 {
 	if t.Config.ExpireAfterMs == 0 || slices.ContainsFunc(t.partitions, func(p *partition) bool { return p.damaged != nil }) {
 		return never
 	}
-	return s.clock.after(t.lastUse(), t.Config.ExpireAfterMs)
+	return s.clock.After(t.lastUse(), t.Config.ExpireAfterMs)
 }
 
 // describeTopic returns a topic as callers see it. The caller holds mu or is the committer.
@@ -123,7 +123,7 @@ func (s *Store) deleteExpired(ctx context.Context) (err error) {
 	expired := func(p *partition, now int64) bool {
 		return p.name.Number == 0 && !p.gone && s.topicExpiresAt(p.topic) <= now
 	}
-	now := s.clock.now()
+	now := s.clock.Now()
 	s.mu.RLock()
 	due := slices.DeleteFunc(s.due.until(now), func(p *partition) bool { return !expired(p, now) })
 	s.mu.RUnlock()

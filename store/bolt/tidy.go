@@ -205,7 +205,7 @@ func (s *Store) wipeJournal(ctx context.Context) error {
 	}
 	for s.journal.StartWiping(); s.journal.Wiping(); {
 		err := s.control(ctx, func(g *group) error {
-			g.put(inMeta, keyClock, s.clock.row())
+			g.put(inMeta, keyClock, s.clock.Row())
 			return nil
 		})
 		if err == nil {

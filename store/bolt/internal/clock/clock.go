@@ -1,4 +1,8 @@
-package bolt
+// Package clock keeps the time of a store: when a change arrived, and how long ago that really was.
+//
+// Retention and expiry delete data by its age. If ages came from the wall clock, setting it a year ahead for a moment
+// would delete a year of records.
+package clock
 
 import (
 	"slices"
@@ -6,12 +10,12 @@ import (
 	"time"
 )
 
-// clock provides arrival times, which never go back, and ages, which count only time that has really
+// Clock provides arrival times, which never go back, and ages, which count only time that has really
 // passed. It reads two clocks: the wall clock, which may be wrong and may be set, and a steady one,
 // which cannot be set and stops while the machine sleeps. If the wall clock is behind the arrival time,
 // the arrival time runs slightly slower than the steady clock until the wall clock has caught up. If the
 // wall clock gets ahead of the steady one, that is a jump. Nothing ages by a jump.
-type clock struct {
+type Clock struct {
 	wall   func() time.Time
 	steady func() time.Duration
 
@@ -21,20 +25,20 @@ type clock struct {
 	// anchor is an arrival time, and steadyAnchor the steady clock at that time. Since then the arrival
 	// time has gained at most jumpFrom on the steady clock.
 	anchor, steadyAnchor int64
-	jumps                []jump // replaced, never changed
+	jumps                []Jump // replaced, never changed
 }
 
-// jump means that at the arrival time At, arrival times moved ahead by Excess more than the time that
+// Jump means that at the arrival time At, arrival times moved ahead by Excess more than the time that
 // had really passed. Both are in milliseconds.
-type jump struct {
+type Jump struct {
 	At     int64 `json:"at"`
 	Excess int64 `json:"excess"`
 }
 
-// clockRow is the clock's row in the file.
-type clockRow struct {
+// Row is the clock's row in the file.
+type Row struct {
 	Last  int64  `json:"last"`
-	Jumps []jump `json:"jumps"`
+	Jumps []Jump `json:"jumps"`
 }
 
 const (
@@ -49,31 +53,35 @@ const (
 	mostJumps = 1000
 	// endOfTime is the end of the year 9999 (ms). RFC 3339 has no later times, so clients could not read them.
 	endOfTime = 253_402_300_799_999
-	// writeTimeEvery is how often an idle store saves the time.
-	writeTimeEvery = 10 * 60 * 1000
 )
 
-// start starts the clock of a store. latest is the newest arrival time in it.
-func (c *clock) start(latest int64, jumps []jump) {
+// New returns a clock that has not been started.
+func New(wall func() time.Time, steady func() time.Duration) *Clock {
+	return &Clock{wall: wall, steady: steady}
+}
+
+// Start starts the clock of a store from the row that was saved last.
+func (c *Clock) Start(saved Row) {
+	latest, jumps := saved.Last, saved.Jumps
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.read = c.steady()
 	c.last, c.jumps = max(latest, c.wall().UnixMilli()), jumps
 	if stopped := c.last - latest; latest > 0 && stopped > countedStop {
-		c.jump(jump{At: c.last, Excess: stopped - countedStop})
+		c.jump(Jump{At: c.last, Excess: stopped - countedStop})
 	}
 	c.anchor, c.steadyAnchor = c.last, c.read.Milliseconds()
 }
 
-// set makes it the clock of another server, of which only row and age may be asked.
-func (c *clock) set(row clockRow) {
+// Set makes it the clock of another server, of which only Row and Age may be asked.
+func (c *Clock) Set(row Row) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.last, c.jumps = row.Last, row.Jumps
 }
 
-// now returns the current arrival time.
-func (c *clock) now() int64 {
+// Now returns the current arrival time.
+func (c *Clock) Now() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	passed := max(c.steady(), c.read)
@@ -87,7 +95,7 @@ func (c *clock) now() int64 {
 	}
 	switch ahead := c.last - c.anchor - (steady - c.steadyAnchor); {
 	case ahead > jumpFrom:
-		c.jump(jump{At: c.last, Excess: ahead})
+		c.jump(Jump{At: c.last, Excess: ahead})
 		fallthrough
 	case ahead < 0:
 		c.anchor, c.steadyAnchor = c.last, steady
@@ -95,7 +103,7 @@ func (c *clock) now() int64 {
 	return c.last
 }
 
-func (c *clock) jump(j jump) {
+func (c *Clock) jump(j Jump) {
 	jumps := append(slices.Clip(c.jumps), j)
 	if len(jumps) > mostJumps {
 		jumps[1].Excess += jumps[0].Excess
@@ -104,16 +112,16 @@ func (c *clock) jump(j jump) {
 	c.jumps = jumps
 }
 
-// row returns the row for the file.
-func (c *clock) row() clockRow {
+// Row returns the row for the file.
+func (c *Clock) Row() Row {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return clockRow{Last: c.last, Jumps: c.jumps}
+	return Row{Last: c.last, Jumps: c.jumps}
 }
 
-// age returns the time that has really passed between two arrival times (ms).
-func (c *clock) age(from, to int64) int64 {
-	jumps := c.row().Jumps
+// Age returns the time that has really passed between two arrival times (ms).
+func (c *Clock) Age(from, to int64) int64 {
+	jumps := c.Row().Jumps
 	age := to - from
 	for i := len(jumps) - 1; i >= 0 && jumps[i].At > from; i-- {
 		if jumps[i].At <= to {
@@ -123,11 +131,11 @@ func (c *clock) age(from, to int64) int64 {
 	return max(age, 0)
 }
 
-// after returns the arrival time at which something that arrived at from reaches an age, given the jumps
+// After returns the arrival time at which something that arrived at from reaches an age, given the jumps
 // so far (all in ms).
-func (c *clock) after(from, age int64) int64 {
+func (c *Clock) After(from, age int64) int64 {
 	at := from + age
-	for _, j := range c.row().Jumps {
+	for _, j := range c.Row().Jumps {
 		if j.At > from && j.At <= at+j.Excess {
 			at += j.Excess
 		}
