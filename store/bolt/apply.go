@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oncelog/oncelog/store/bolt/internal/clock"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // pending collects changes for the next checkpoint: the newest value of each changed row, and the
@@ -23,7 +24,7 @@ type pending struct {
 }
 
 type rowKey struct {
-	bucket bucket
+	bucket row.Bucket
 	key    string
 }
 
@@ -32,7 +33,7 @@ func newPending(group uint64) *pending {
 }
 
 // note has the next checkpoint write a row, or delete it if value is nil.
-func (c *pending) note(b bucket, key, value []byte) {
+func (c *pending) note(b row.Bucket, key, value []byte) {
 	c.rows[rowKey{b, string(key)}] = value
 	c.bytes += int64(len(key) + len(value))
 }
@@ -44,7 +45,7 @@ func (c *pending) change(p *partition, batches int64) {
 	c.bytes += batches + rest
 }
 
-func (c *pending) has(b bucket, key []byte) bool {
+func (c *pending) has(b row.Bucket, key []byte) bool {
 	_, ok := c.rows[rowKey{b, string(key)}]
 	return ok
 }
@@ -62,12 +63,6 @@ func (c *pending) include(older *pending) {
 		}
 	}
 	c.bytes += older.bytes
-}
-
-// row is a row of the file.
-type row struct {
-	bucket     bucket
-	key, value []byte
 }
 
 // apply makes a durable group visible, all at once. It makes no decisions and reads no clock, so a start
@@ -133,34 +128,34 @@ func (s *Store) applyEvent(p *partition, e *event) {
 }
 
 // applyRow updates the state with a row. A start calls it for each row of the file.
-func (s *Store) applyRow(b bucket, key, value []byte) error {
+func (s *Store) applyRow(b row.Bucket, key, value []byte) error {
 	switch b {
-	case inMeta:
+	case row.InMeta:
 		return s.applyMeta(key, value)
-	case inTopics:
+	case row.InTopics:
 		return s.applyTopic(string(key), value)
-	case inPartitions, inSegments:
-		p := s.partitions[uidOf(key)]
+	case row.InPartitions, row.InSegments:
+		p := s.partitions[row.UIDOf(key)]
 		if p == nil {
 			return errStray
 		}
 		s.due.changed(p)
-		if b == inSegments {
+		if b == row.InSegments {
 			defer s.backlog.rolled(p)
-			return p.applySegment(offsetOf(key), value)
+			return p.applySegment(row.OffsetOf(key), value)
 		}
 		return s.applyPartition(p, value)
-	case inSnapshots:
+	case row.InSnapshots:
 		return s.applySnapshot(key, value)
-	case inErased:
+	case row.InErased:
 		return s.applyErased(key, value)
-	case inOwners:
+	case row.InOwners:
 		return s.ids.apply(key, value)
-	case inNames:
+	case row.InNames:
 		return s.applyName(string(key), value)
-	case inConsumers:
+	case row.InConsumers:
 		return s.applyPosition(key, value)
-	case inSettings:
+	case row.InSettings:
 		return s.applySetting(key, value)
 	default:
 		return fmt.Errorf("bucket %d has no rows of its own", b)
@@ -172,16 +167,16 @@ func (s *Store) applyMeta(key, value []byte) error {
 	case string(keyStore): // was read when the file was opened
 		return nil
 	case string(keyGroup):
-		return decodeRow(value, &s.pending.group)
+		return row.Decode(value, &s.pending.group)
 	case string(keyClock):
 		s.time = clock.Row{} // or decoding could change the list of jumps that the clock still uses
-		return decodeRow(value, &s.time)
+		return row.Decode(value, &s.time)
 	case string(keyNextUID):
-		return decodeRow(value, &s.nextUID)
+		return row.Decode(value, &s.nextUID)
 	case string(keyGeneration):
-		return decodeRow(value, &s.generation)
+		return row.Decode(value, &s.generation)
 	case string(keyErased):
-		return decodeRow(value, &s.erasedAt)
+		return row.Decode(value, &s.erasedAt)
 	case string(keyTokens):
 		s.tokens = slices.Clone(value)
 		return nil
@@ -193,7 +188,7 @@ func (s *Store) applyMeta(key, value []byte) error {
 func (s *Store) applyTopic(name string, value []byte) error {
 	t := s.topics[name]
 	if value == nil && t == nil {
-		delete(s.lost, rowKey{inTopics, name})
+		delete(s.lost, rowKey{row.InTopics, name})
 		return errStray
 	}
 	if value == nil {
@@ -208,7 +203,7 @@ func (s *Store) applyTopic(name string, value []byte) error {
 		return nil
 	}
 	changed := &topic{name: name}
-	if err := decodeRow(value, &changed.topicRow); err != nil {
+	if err := row.Decode(value, &changed.topicRow); err != nil {
 		return err
 	}
 	if t != nil {
@@ -243,8 +238,8 @@ func (s *Store) forget(p *partition) {
 	s.eachName(p, (*name).leave)
 	delete(s.partitions, p.uid)
 	delete(s.pending.parts, p)
-	s.pending.note(inPartitions, uidKey(p.uid), nil)
-	s.discard(garbageRow{Buckets: ofPartition, From: uidKey(p.uid), To: uidKey(p.uid + 1), Bytes: p.storedBytes(p.segments)})
+	s.pending.note(row.InPartitions, row.UIDKey(p.uid), nil)
+	s.discard(garbageRow{Buckets: ofPartition, From: row.UIDKey(p.uid), To: row.UIDKey(p.uid + 1), Bytes: p.storedBytes(p.segments)})
 	s.recordBytes -= p.bytes()
 	s.backlog.deleted(p)
 }
@@ -252,7 +247,7 @@ func (s *Store) forget(p *partition) {
 // applySegment adds a segment, or changes the last one.
 func (p *partition) applySegment(base int64, value []byte) error {
 	seg := segment{base: base}
-	if err := decodeRow(value, &seg.segmentRow); err != nil {
+	if err := row.Decode(value, &seg.segmentRow); err != nil {
 		return err
 	}
 	if n := len(p.segments); n > 0 && p.segments[n-1].base == base {
@@ -264,22 +259,22 @@ func (p *partition) applySegment(base int64, value []byte) error {
 
 // applyPartition moves the start of a partition, and deletes the segments that are completely below it.
 func (s *Store) applyPartition(p *partition, value []byte) error {
-	var row partitionRow
-	if err := decodeRow(value, &row); err != nil {
+	var start partitionRow
+	if err := row.Decode(value, &start); err != nil {
 		return err
 	}
-	trimmed := len(p.segments) > 0 && row.Earliest > p.earliest // a new partition gets its segment later
-	p.earliest, p.ended = row.Earliest, row.Ended
+	trimmed := len(p.segments) > 0 && start.Earliest > p.earliest // a new partition gets its segment later
+	p.earliest, p.ended = start.Earliest, start.Ended
 	drop := 0
 	for drop < len(p.segments)-1 && p.segments[drop].Next <= p.earliest {
-		s.pending.note(inSegments, offsetKey(p.uid, p.segments[drop].base), nil)
+		s.pending.note(row.InSegments, row.OffsetKey(p.uid, p.segments[drop].base), nil)
 		s.recordBytes -= p.segments[drop].Bytes
 		drop++
 	}
 	if drop > 0 {
 		s.discard(garbageRow{
-			Buckets: []bucket{inBatches, inErased}, Bytes: p.storedBytes(p.segments[:drop]),
-			From: offsetKey(p.uid, p.segments[0].base), To: offsetKey(p.uid, p.segments[drop].base),
+			Buckets: []row.Bucket{row.InBatches, row.InErased}, Bytes: p.storedBytes(p.segments[:drop]),
+			From: row.OffsetKey(p.uid, p.segments[0].base), To: row.OffsetKey(p.uid, p.segments[drop].base),
 		})
 		p.segments = slices.Clone(p.segments[drop:])
 		p.erased = p.erased.from(p.segments[0].base)

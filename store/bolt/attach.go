@@ -15,6 +15,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/journal"
 )
 
@@ -219,11 +220,11 @@ func receiveBase(ctx context.Context, path string, base io.Reader, o *LoadOption
 }
 
 func readTokens(tx *bbolt.Tx) ([]byte, error) {
-	v := inMeta.of(tx).Get(keyTokens)
+	v := row.InMeta.Of(tx).Get(keyTokens)
 	if v == nil {
 		return nil, nil
 	}
-	v, err := unseal(keyTokens, v)
+	v, err := row.Unseal(keyTokens, v)
 	return append([]byte(nil), v...), err
 }
 

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // backlog is the work that waits for tidying. apply adds to it, so that a round never has to search for work. Only the
@@ -105,18 +107,18 @@ func (b *backlog) deleted(p *partition) {
 func (b *backlog) save(c *pending) {
 	const mostRanges = 1024 // more are saved as one that contains them all
 	for p := range b.unsaved {
-		row := upkeepRow{Packed: p.packed, Complete: true}
+		upkeep := upkeepRow{Packed: p.packed, Complete: true}
 		if e := b.erasures[p]; e != nil {
-			row.Erased = e.ranges
+			upkeep.Erased = e.ranges
 		}
-		if len(row.Erased) > mostRanges {
-			all := row.Erased[0]
-			for _, r := range row.Erased {
+		if len(upkeep.Erased) > mostRanges {
+			all := upkeep.Erased[0]
+			for _, r := range upkeep.Erased {
 				all = span{min(all.From, r.From), max(all.To, r.To)}
 			}
-			row.Erased = []span{all}
+			upkeep.Erased = []span{all}
 		}
-		c.note(inUpkeep, uidKey(p.uid), encodeRow(row))
+		c.note(row.InUpkeep, row.UIDKey(p.uid), row.Encode(upkeep))
 	}
 	clear(b.unsaved)
 }
@@ -125,15 +127,15 @@ func (b *backlog) save(c *pending) {
 func (s *Store) loadBacklog(tx *bbolt.Tx) {
 	s.backlog = newBacklog()
 	for _, p := range s.partitions {
-		row, err := readUpkeep(tx, p)
+		upkeep, err := readUpkeep(tx, p)
 		if err != nil {
-			s.lose(inUpkeep, uidKey(p.uid), err)
+			s.lose(row.InUpkeep, row.UIDKey(p.uid), err)
 		}
-		if err != nil || !row.Complete && p.erased.nextHole(0) < p.next() {
-			row.Erased = []span{{0, p.next()}} // so that a round looks at everything, and writes a new row
+		if err != nil || !upkeep.Complete && p.erased.nextHole(0) < p.next() {
+			upkeep.Erased = []span{{0, p.next()}} // so that a round looks at everything, and writes a new row
 		}
-		p.packed = row.Packed
-		for _, r := range row.Erased {
+		p.packed = upkeep.Packed
+		for _, r := range upkeep.Erased {
 			s.backlog.erased(p, r)
 		}
 		if p.packed < p.next() {
@@ -145,13 +147,13 @@ func (s *Store) loadBacklog(tx *bbolt.Tx) {
 }
 
 // readUpkeep returns the row of a partition. It is empty if there is none, or if it is damaged.
-func readUpkeep(tx *bbolt.Tx, p *partition) (row upkeepRow, err error) {
-	if rows := inUpkeep.of(tx); rows != nil {
-		if _, err := readRow(rows, uidKey(p.uid), &row); err != nil {
+func readUpkeep(tx *bbolt.Tx, p *partition) (upkeep upkeepRow, err error) {
+	if rows := row.InUpkeep.Of(tx); rows != nil {
+		if _, err := row.Read(rows, row.UIDKey(p.uid), &upkeep); err != nil {
 			return upkeepRow{}, err
 		}
 	}
-	return row, nil
+	return upkeep, nil
 }
 
 // storedBytes returns about how many bytes the rows of some segments take, and rather too few. If it returned too

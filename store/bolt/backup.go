@@ -17,6 +17,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // A backup is a copy of all rows in use after a checkpoint. The client downloads a copy on disk, not the
@@ -133,7 +134,7 @@ func (s *Store) copy(ctx context.Context, isBase bool, prepare func(context.Cont
 
 // describe marks a copy as a backup, and notes how far it goes.
 func (b *Base) describe(tx *bbolt.Tx) error {
-	_, err := readRow(inMeta.of(tx), keyGroup, &b.Group)
+	_, err := row.Read(row.InMeta.Of(tx), keyGroup, &b.Group)
 	return errors.Join(err, editMeta(tx, func(m *metaRow) {
 		if m.Attachment != nil {
 			b.Place = m.Attachment.Place

@@ -12,6 +12,7 @@ import (
 
 	"github.com/oncelog/oncelog/store/batch"
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/journal"
 	"github.com/oncelog/oncelog/store/sequence"
 )
@@ -115,20 +116,20 @@ func (c *checker) file() {
 func (c *checker) strays(tx *bbolt.Tx) error {
 	garbage := garbageByPartition(c.store.garbage)
 	for _, b := range ofPartition {
-		if b.of(tx) == nil {
+		if b.Of(tx) == nil {
 			continue // the store has an older format
 		}
-		cur := b.of(tx).Cursor()
+		cur := b.Of(tx).Cursor()
 		for k, _ := cur.First(); len(k) >= 8; {
-			uid := uidOf(k)
+			uid := row.UIDOf(k)
 			if c.store.partitions[uid] == nil && !discarded(garbage[uid], b, k) {
-				c.report.problem("bucket %q holds data of partition uid %d, which is in no topic", bucketNames[b], uid)
+				c.report.problem("bucket %q holds data of partition uid %d, which is in no topic", b, uid)
 			}
 			if uid == math.MaxUint64 {
 				break
 			}
-			if k, _ = cur.Seek(uidKey(uid + 1)); len(k) >= 8 && uidOf(k) <= uid {
-				c.report.problem("bucket %q: its keys are out of order after partition uid %d", bucketNames[b], uid)
+			if k, _ = cur.Seek(row.UIDKey(uid + 1)); len(k) >= 8 && row.UIDOf(k) <= uid {
+				c.report.problem("bucket %q: its keys are out of order after partition uid %d", b, uid)
 				break // or the loop would never end
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/journal"
 )
 
@@ -40,13 +41,13 @@ const (
 	mostGarbage = 4096
 )
 
-const pieceKeyLen = offsetKeyLen + 4
+const pieceKeyLen = row.OffsetKeyLen + 4
 
 // saving is a checkpoint that is being written.
 type saving struct {
 	*pending
 	snapshots []unsavedSnapshot
-	chunks    []row // of the snapshots, as far as they are not written yet
+	chunks    []row.Row // of the snapshots, as far as they are not written yet
 	garbage   []garbage
 	stored    int           // how many entries of garbage the file has already
 	keyFlush  *keyFlush     // idempotency keys to write as slices, or nil
@@ -109,15 +110,15 @@ func (s *Store) checkpoint() *saving {
 				c.snapshots = append(c.snapshots, unsavedSnapshot{p, sn})
 			}
 		}
-		c.note(inSegments, offsetKey(p.uid, p.active().base), encodeRow(p.active().segmentRow))
+		c.note(row.InSegments, row.OffsetKey(p.uid, p.active().base), row.Encode(p.active().segmentRow))
 	}
 	c.keyFlush = s.flushKeys(c.pending)
 	s.backlog.save(c.pending)
 	c.takeChores()
-	c.note(inMeta, keyClock, encodeRow(s.clock.Row()))
-	c.note(inMeta, keyGroup, encodeRow(c.group))
+	c.note(row.InMeta, keyClock, row.Encode(s.clock.Row()))
+	c.note(row.InMeta, keyGroup, row.Encode(c.group))
 	c.garbage = slices.Clone(s.garbage)
-	for c.stored < len(c.garbage) && !c.has(inGarbage, uidKey(c.garbage[c.stored].number)) {
+	for c.stored < len(c.garbage) && !c.has(row.InGarbage, row.UIDKey(c.garbage[c.stored].number)) {
 		c.stored++
 	}
 	s.pending = newPending(c.group)
@@ -182,7 +183,7 @@ func (s *Store) updateFor(c *saving, fn func(tx *bbolt.Tx) error) error {
 
 // writeAll writes a checkpoint, and returns the garbage that is left.
 func (s *Store) writeAll(tx *bbolt.Tx, c *saving) ([]garbage, error) {
-	if err := errors.Join(c.putEvents(tx), c.putRows(tx), putRows(tx, c.chunks), c.putPlace(tx)); err != nil {
+	if err := errors.Join(c.putEvents(tx), c.putRows(tx), row.Put(tx, c.chunks), c.putPlace(tx)); err != nil {
 		return nil, err
 	}
 	if st := s.db.Stats(); st.FreePageN+st.PendingPageN >= s.opts.enoughFree && len(c.garbage) <= mostGarbage {
@@ -212,8 +213,8 @@ func (s *Store) saved(c *saving, left []garbage) {
 
 // putEvents writes the new events of each partition, and their batches.
 func (c *saving) putEvents(tx *bbolt.Tx) error {
-	history, batches := inHistory.of(tx), inBatches.of(tx)
-	history.FillPercent, batches.FillPercent = full, full
+	history, batches := row.InHistory.Of(tx), row.InBatches.Of(tx)
+	history.FillPercent, batches.FillPercent = row.Full, row.Full
 	parts := make([]*partition, 0, len(c.parts))
 	for p := range c.parts {
 		parts = append(parts, p)
@@ -223,10 +224,10 @@ func (c *saving) putEvents(tx *bbolt.Tx) error {
 		events := c.parts[p]
 		for i := range events {
 			e := &events[i]
-			key := eventKey(p.uid, e.offset, e.number)
-			err := history.Put(key, seal(key, e.append(make([]byte, 0, 96))))
+			key := row.EventKey(p.uid, e.offset, e.number)
+			err := history.Put(key, row.Seal(key, e.append(make([]byte, 0, 96))))
 			if err == nil && e.batch != nil {
-				err = putBatch(batches, key[:offsetKeyLen:offsetKeyLen], e.batch)
+				err = putBatch(batches, key[:row.OffsetKeyLen:row.OffsetKeyLen], e.batch)
 			}
 			if err != nil {
 				return err
@@ -236,10 +237,6 @@ func (c *saving) putEvents(tx *bbolt.Tx) error {
 	return nil
 }
 
-// full is the fill percent of buckets whose keys are written in order. The default would leave half of each
-// page empty.
-const full = 1
-
 // putBatch writes a batch or a pack. A long one is split into pieces: the first has the key of the batch, the
 // others have that key followed by their number.
 func putBatch(batches *bbolt.Bucket, key, b []byte) error {
@@ -248,7 +245,7 @@ func putBatch(batches *bbolt.Bucket, key, b []byte) error {
 	}
 	for n := uint32(1); len(b) > pieceLen; n++ {
 		b = b[pieceLen:]
-		pieceKey := binary.BigEndian.AppendUint32(key[:offsetKeyLen:offsetKeyLen], n)
+		pieceKey := binary.BigEndian.AppendUint32(key[:row.OffsetKeyLen:row.OffsetKeyLen], n)
 		if err := batches.Put(pieceKey, b[:min(len(b), pieceLen)]); err != nil {
 			return err
 		}
@@ -258,19 +255,19 @@ func putBatch(batches *bbolt.Bucket, key, b []byte) error {
 
 // putRows writes rows in the order of their keys.
 func (c *saving) putRows(tx *bbolt.Tx) error {
-	inKeys.of(tx).FillPercent = full
+	row.InKeys.Of(tx).FillPercent = row.Full
 	keys := make([]rowKey, 0, len(c.rows))
 	for k := range c.rows {
 		keys = append(keys, k)
 	}
 	slices.SortFunc(keys, func(a, b rowKey) int { return cmp.Or(cmp.Compare(a.bucket, b.bucket), cmp.Compare(a.key, b.key)) })
 	for _, k := range keys {
-		key, value, b := []byte(k.key), c.rows[k], k.bucket.of(tx)
+		key, value, b := []byte(k.key), c.rows[k], k.bucket.Of(tx)
 		var err error
 		if value == nil {
 			err = b.Delete(key)
 		} else {
-			err = b.Put(key, seal(key, slices.Clip(value)))
+			err = b.Put(key, row.Seal(key, slices.Clip(value)))
 		}
 		if err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // Tidying hands its changes to checkpoints. So a row loses a record in the same transaction that notes the erasure or
@@ -114,7 +115,7 @@ func (s *Store) saveWithChores(c *saving) (left []garbage, ok bool) {
 			left, err = s.collect(tx, left, c.chores.garbage)
 		}
 		if len(c.chores.rewrites) > 0 {
-			inBatches.of(tx).FillPercent = merged
+			row.InBatches.Of(tx).FillPercent = merged
 		}
 		boltfile.Release(tx) // or a round would seem to need as much memory as it has read
 		return err
@@ -148,12 +149,12 @@ func errNoRoomToTidy(cause error) error {
 const merged = 4 * runBytes / boltfile.PageSize
 
 func (c *chores) putRewrites(tx *bbolt.Tx) error {
-	batches := inBatches.of(tx)
+	batches := row.InBatches.Of(tx)
 	var old [][]byte
 	for _, r := range c.rewrites {
 		old = old[:0]
-		cursor, end := batches.Cursor(), offsetKey(r.p.uid, r.keys.To)
-		for k, _ := cursor.Seek(offsetKey(r.p.uid, r.keys.From)); k != nil && bytes.Compare(k, end) < 0; k, _ = cursor.Next() {
+		cursor, end := batches.Cursor(), row.OffsetKey(r.p.uid, r.keys.To)
+		for k, _ := cursor.Seek(row.OffsetKey(r.p.uid, r.keys.From)); k != nil && bytes.Compare(k, end) < 0; k, _ = cursor.Next() {
 			old = append(old, k)
 		}
 		for _, k := range slices.Backward(old) { // from the end, so that bbolt need not move the other rows of a page
@@ -162,7 +163,7 @@ func (c *chores) putRewrites(tx *bbolt.Tx) error {
 			}
 		}
 		if r.pack != nil {
-			if err := putBatch(batches, offsetKey(r.p.uid, r.offset), r.pack); err != nil {
+			if err := putBatch(batches, row.OffsetKey(r.p.uid, r.offset), r.pack); err != nil {
 				return err
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // Claim leases partitions to a member of a consumer; see [store.Consumers].
@@ -202,6 +203,6 @@ var errLeaseEnded = errors.New("a lease has ended")
 // newGeneration returns a number that no lease has had before.
 func (s *Store) newGeneration(g *group) int64 {
 	g.generations++
-	g.put(inMeta, keyGeneration, s.generation+g.generations)
+	g.put(row.InMeta, keyGeneration, s.generation+g.generations)
 	return s.generation + g.generations
 }

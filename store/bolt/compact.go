@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/journal"
 )
 
@@ -100,8 +101,8 @@ func verifyCopy(ctx context.Context, path string, sums uint64) error {
 		return err
 	}
 	err = db.View(func(tx *bbolt.Tx) error {
-		for b := range buckets {
-			err := b.each(tx, func(k, v []byte) error { sums -= uint64(sum(k, v)); return ctx.Err() })
+		for b := range row.Buckets {
+			err := b.Each(tx, func(k, v []byte) error { sums -= uint64(row.Sum(k, v)); return ctx.Err() })
 			if err != nil {
 				return err
 			}
@@ -128,7 +129,7 @@ func copyStore(ctx context.Context, from *bbolt.Tx, path string, o copyOptions) 
 	if err != nil {
 		return 0, err
 	}
-	if err = db.Update(makeBuckets); err == nil {
+	if err = db.Update(row.MakeBuckets); err == nil {
 		err = boltfile.Read(func() (err error) { sums, err = copyRows(ctx, from, db, o); return err })
 	}
 	if err == nil && o.edit != nil {
@@ -150,14 +151,14 @@ func copyRows(ctx context.Context, from *bbolt.Tx, db *bbolt.DB, o copyOptions) 
 	if err != nil {
 		return 0, err
 	}
-	var next []row // of a transaction
+	var next []row.Row // of a transaction
 	var size, done int64
 	write := func() error {
 		err := db.Update(func(tx *bbolt.Tx) error {
 			for _, r := range next {
-				b := r.bucket.of(tx)
+				b := r.Bucket.Of(tx)
 				b.FillPercent = 1 // the rows are in order, and few are added later
-				if err := b.Put(r.key, r.value); err != nil {
+				if err := b.Put(r.Key, r.Value); err != nil {
 					return err
 				}
 			}
@@ -170,22 +171,22 @@ func copyRows(ctx context.Context, from *bbolt.Tx, db *bbolt.DB, o copyOptions) 
 		}
 		return err
 	}
-	for b := range buckets {
-		if b.of(from) == nil {
+	for b := range row.Buckets {
+		if b.Of(from) == nil {
 			continue // the store has an older format, and the copy keeps it
 		}
 		left := slices.DeleteFunc(slices.Clone(all), func(g garbage) bool { return !slices.Contains(g.Buckets, b) })
 		slices.SortFunc(left, func(a, b garbage) int { return bytes.Compare(a.From, b.From) })
-		c := b.of(from).Cursor()
-		for k, v := c.First(); k != nil && b != inGarbage; k, v = c.Next() {
+		c := b.Of(from).Cursor()
+		for k, v := c.First(); k != nil && b != row.InGarbage; k, v = c.Next() {
 			for len(left) > 0 && bytes.Compare(left[0].To, k) <= 0 {
 				left = left[1:]
 			}
-			if len(left) > 0 && bytes.Compare(k, left[0].From) >= 0 || o.withoutTokens && b == inMeta && bytes.Equal(k, keyTokens) {
+			if len(left) > 0 && bytes.Compare(k, left[0].From) >= 0 || o.withoutTokens && b == row.InMeta && bytes.Equal(k, keyTokens) {
 				continue
 			}
-			next = append(next, row{b, k, v})
-			sums += uint64(sum(k, v))
+			next = append(next, row.Row{Bucket: b, Key: k, Value: v})
+			sums += uint64(row.Sum(k, v))
 			if size += int64(len(k) + len(v)); size < copyTx {
 				continue
 			}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/fair"
 	"github.com/oncelog/oncelog/store/internal/deadletter"
 )
@@ -40,7 +41,7 @@ func (c *consumer) lookAgain() {
 	c.freed = make(chan struct{})
 }
 
-func consumerKey(uid uint64, name string) []byte { return append(uidKey(uid), name...) }
+func consumerKey(uid uint64, name string) []byte { return append(row.UIDKey(uid), name...) }
 
 func (c *consumer) position(partition int) positionRow {
 	if partition < len(c.positions) {
@@ -69,7 +70,7 @@ func (s *Store) endLease(p *positionRow, now int64) {
 
 // applyPosition changes the position of a consumer, or deletes the consumer.
 func (s *Store) applyPosition(key, value []byte) error {
-	p := s.partitions[uidOf(key)]
+	p := s.partitions[row.UIDOf(key)]
 	if p == nil {
 		return errStray
 	}
@@ -81,8 +82,8 @@ func (s *Store) applyPosition(key, value []byte) error {
 		}
 		return nil
 	}
-	var row positionRow
-	if err := decodeRow(value, &row); err != nil {
+	var position positionRow
+	if err := row.Decode(value, &position); err != nil {
 		return err
 	}
 	c := t.consumers[name]
@@ -93,13 +94,13 @@ func (s *Store) applyPosition(key, value []byte) error {
 	s.countPositions(c, -1)
 	defer s.countPositions(c, +1)
 	for len(c.positions) <= p.name.Number {
-		c.positions = append(c.positions, positionRow{Owner: row.Owner})
+		c.positions = append(c.positions, positionRow{Owner: position.Owner})
 	}
 	was := &c.positions[p.name.Number]
-	if row.Next < was.Next || s.ends(&row) < s.ends(was) {
+	if position.Next < was.Next || s.ends(&position) < s.ends(was) {
 		c.lookAgain()
 	}
-	c.owner, *was = cmp.Or(row.Owner, c.owner), row // an admin may have written a row before there was an owner
+	c.owner, *was = cmp.Or(position.Owner, c.owner), position // an admin may have written a row before there was an owner
 	return nil
 }
 
@@ -201,9 +202,9 @@ type positionOf struct {
 	consumer  string
 }
 
-func (g *group) putPosition(p *partition, consumer string, row positionRow) {
-	g.positions[positionOf{p, consumer}] = row
-	g.put(inConsumers, consumerKey(p.uid, consumer), row)
+func (g *group) putPosition(p *partition, consumer string, position positionRow) {
+	g.positions[positionOf{p, consumer}] = position
+	g.put(row.InConsumers, consumerKey(p.uid, consumer), position)
 }
 
 // checkPosition checks a position that a unit commits.
@@ -323,7 +324,7 @@ func (s *Store) DeleteConsumer(ctx context.Context, topic, name, owner string) e
 			return err
 		}
 		for _, p := range t.partitions {
-			g.delete(inConsumers, consumerKey(p.uid, name))
+			g.delete(row.InConsumers, consumerKey(p.uid, name))
 		}
 		return nil
 	})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // An erasure only notes ranges of offsets, which reads skip from then on. Tidying removes the bytes (tidy.go).
@@ -57,10 +58,10 @@ func (g *group) erase(p *partition, offsets []int64) (readable int64) {
 		}
 	}
 	for _, r := range ranges {
-		g.put(inErased, offsetKey(p.uid, r.From), r.To)
+		g.put(row.InErased, row.OffsetKey(p.uid, r.From), r.To)
 	}
 	if len(ranges) > 0 || offsets[0] < p.segments[0].base { // a bucket may still have what has left the file
-		g.put(inMeta, keyErased, g.now)
+		g.put(row.InMeta, keyErased, g.now)
 	}
 	return readable
 }
@@ -75,14 +76,14 @@ var errRange = errors.New("the range of erased records does not lie within the p
 
 // applyErased adds a range of erased records to a partition.
 func (s *Store) applyErased(key, value []byte) error {
-	if len(key) != offsetKeyLen {
-		return errRow
+	if len(key) != row.OffsetKeyLen {
+		return row.ErrDamaged
 	}
-	p, r := s.partitions[uidOf(key)], span{From: offsetOf(key)}
+	p, r := s.partitions[row.UIDOf(key)], span{From: row.OffsetOf(key)}
 	if p == nil {
 		return errStray
 	}
-	if err := decodeRow(value, &r.To); err != nil {
+	if err := row.Decode(value, &r.To); err != nil {
 		return err
 	}
 	switch {

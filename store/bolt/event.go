@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -107,95 +108,45 @@ func (e *event) append(b []byte) []byte {
 }
 
 // decode reads an event from the front of b.
-func (e *event) decode(b *reader) {
-	e.kind = eventKind(b.byte())
-	e.at = b.number(sequence.Max)
+func (e *event) decode(b *row.Reader) {
+	e.kind = eventKind(b.Byte())
+	e.at = b.Number(sequence.Max)
 	switch e.kind {
 	case eventExpiry:
-		e.pid = b.number(sequence.Max)
+		e.pid = b.Number(sequence.Max)
 	case eventLimit:
-		e.tombstones = b.number(math.MaxInt32)
+		e.tombstones = b.Number(math.MaxInt32)
 	case eventBatch:
-		flags := b.byte()
-		e.count = int32(b.number(math.MaxInt32))
-		e.length = b.number(math.MaxInt32)
-		e.crc = b.uint32()
+		flags := b.Byte()
+		e.count = int32(b.Number(math.MaxInt32))
+		e.length = b.Number(math.MaxInt32)
+		e.crc = b.Uint32()
 		e.named = flags&flagNamed != 0
 		if flags&flagProducer != 0 {
-			e.producer = &store.ProducerSeq{ID: b.number(sequence.Max), Epoch: b.number(sequence.Max), BaseSeq: b.number(sequence.Max)}
-			copy(e.digest[:], b.bytes(len(e.digest)))
+			e.producer = &store.ProducerSeq{ID: b.Number(sequence.Max), Epoch: b.Number(sequence.Max), BaseSeq: b.Number(sequence.Max)}
+			copy(e.digest[:], b.Bytes(len(e.digest)))
 		}
 		if e.count == 0 || flags > flagProducer|flagNamed {
-			b.fail()
+			b.Fail()
 		}
 	default:
-		b.fail()
+		b.Fail()
 	}
 }
 
 // decodeEvent reads a row of the history.
 func decodeEvent(k, v []byte) (e event, err error) {
-	body, err := unseal(k, v)
-	if err != nil || len(k) != offsetKeyLen+8 {
+	body, err := row.Unseal(k, v)
+	if err != nil || len(k) != row.OffsetKeyLen+8 {
 		return event{}, errEvent
 	}
-	b := reader{rest: body}
+	b := row.Reader{Rest: body}
 	e.decode(&b)
-	e.offset, e.number = offsetOf(k), numberOf(k)
-	if b.failed || len(b.rest) > 0 {
+	e.offset, e.number = row.OffsetOf(k), row.NumberOf(k)
+	if b.Failed || len(b.Rest) > 0 {
 		return event{}, errEvent
 	}
 	return e, nil
-}
-
-// reader reads fields from the front of rest. After a failure it returns zeros.
-type reader struct {
-	rest   []byte
-	failed bool
-}
-
-func (r *reader) fail() { r.failed, r.rest = true, nil }
-
-func (r *reader) bytes(n int) []byte {
-	if n < 0 || n > len(r.rest) {
-		r.fail()
-		return nil
-	}
-	b := r.rest[:n:n]
-	r.rest = r.rest[n:]
-	return b
-}
-
-func (r *reader) byte() byte {
-	if b := r.bytes(1); b != nil {
-		return b[0]
-	}
-	return 0
-}
-
-func (r *reader) uint32() uint32 {
-	if b := r.bytes(4); b != nil {
-		return binary.BigEndian.Uint32(b)
-	}
-	return 0
-}
-
-// number reads a varint of at most limit.
-func (r *reader) number(limit uint64) int64 {
-	v, n := binary.Uvarint(r.rest)
-	if n <= 0 || v > limit {
-		r.fail()
-		return 0
-	}
-	r.rest = r.rest[n:]
-	return int64(v)
-}
-
-// text reads bytes that have their length in front.
-func (r *reader) text() []byte { return r.bytes(int(r.number(math.MaxInt32))) }
-
-func appendText(b, text []byte) []byte {
-	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }
 
 // record is a single change: an event or a snapshot of a partition, a row that is put or deleted, or an
@@ -205,7 +156,7 @@ type record struct {
 	p    *partition // of an event and a snapshot
 	event
 	reason     store.SnapshotReason
-	bucket     bucket
+	bucket     row.Bucket
 	key, value []byte // value is nil for a row that is deleted
 }
 
@@ -232,46 +183,46 @@ func (r *record) append(b []byte) []byte {
 	case stepSnapshot:
 		b = binary.AppendUvarint(b, r.p.uid)
 		b = binary.AppendUvarint(b, uint64(r.at))
-		return appendText(b, []byte(r.reason))
+		return row.AppendText(b, []byte(r.reason))
 	case stepKey:
-		return appendText(append(b, r.key...), r.value)
+		return row.AppendText(append(b, r.key...), r.value)
 	default:
-		b = appendText(append(b, byte(r.bucket)), r.key)
+		b = row.AppendText(append(b, byte(r.bucket)), r.key)
 		if r.step == stepPut {
-			b = appendText(b, r.value)
+			b = row.AppendText(b, r.value)
 		}
 		return b
 	}
 }
 
 // decode reads a record from the front of b.
-func (r *record) decode(s *Store, b *reader) error {
-	r.step = step(b.byte())
+func (r *record) decode(s *Store, b *row.Reader) error {
+	r.step = step(b.Byte())
 	switch r.step {
 	case stepEvent, stepSnapshot:
-		r.p = s.partitions[uint64(b.number(1<<63-1))]
+		r.p = s.partitions[uint64(b.Number(1<<63-1))]
 		if r.step == stepSnapshot {
-			r.at, r.reason = b.number(sequence.Max), store.SnapshotReason(b.text())
+			r.at, r.reason = b.Number(sequence.Max), store.SnapshotReason(b.Text())
 			break
 		}
-		r.offset, r.number = b.number(sequence.Max), uint64(b.number(1<<63-1))
+		r.offset, r.number = b.Number(sequence.Max), uint64(b.Number(1<<63-1))
 		r.event.decode(b)
 		if r.kind == eventBatch {
-			r.batch = b.bytes(int(r.length))
+			r.batch = b.Bytes(int(r.length))
 		}
 	case stepKey:
-		r.key = b.bytes(len(keyHash{}))
-		r.value = b.text()
+		r.key = b.Bytes(len(keyHash{}))
+		r.value = b.Text()
 	case stepPut, stepDelete:
-		r.bucket = bucket(b.byte())
-		r.key = b.text()
+		r.bucket = row.Bucket(b.Byte())
+		r.key = b.Text()
 		if r.step == stepPut {
-			r.value = b.text()
+			r.value = b.Text()
 		}
 	default:
-		b.fail()
+		b.Fail()
 	}
-	if b.failed {
+	if b.Failed {
 		return errEvent
 	}
 	return nil

@@ -7,13 +7,14 @@ import (
 	"reflect"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // Crash ends the engine like a kill: nothing more is written. It saves the time before, as an idle store
 // does now and then.
 func (s *Store) Crash() error {
 	_ = s.control(context.Background(), func(g *group) error {
-		g.put(inMeta, keyClock, s.clock.Row())
+		g.put(row.InMeta, keyClock, s.clock.Row())
 		return nil
 	})
 	s.closed = func() error { return nil }
@@ -45,11 +46,11 @@ func WithAllTombstones(o Options, n int64) Options {
 
 // Reseal changes the value of a row, and updates its checksum.
 func Reseal(key, value []byte, change func(row []byte) []byte) ([]byte, error) {
-	row, err := unseal(key, value)
+	plain, err := row.Unseal(key, value)
 	if err != nil {
 		return nil, err
 	}
-	return seal(key, change(bytes.Clone(row))), nil
+	return row.Seal(key, change(bytes.Clone(plain))), nil
 }
 
 // Checkpoint brings the file up to date.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -122,13 +123,13 @@ func (f *Follower) apply(g *Group, saveTokens func([]byte) error) error {
 		}
 		return c.judge(r)
 	}
-	b := reader{rest: g.Payload}
-	now := b.number(sequence.Max)
+	b := row.Reader{Rest: g.Payload}
+	now := b.Number(sequence.Max)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err := errEvent
-	if !b.failed {
-		err = boltfile.Read(func() error { return s.replayGroup(b.rest, check) })
+	if !b.Failed {
+		err = boltfile.Read(func() error { return s.replayGroup(b.Rest, check) })
 	}
 	if errTokens != nil {
 		return errTokens
@@ -142,7 +143,7 @@ func (f *Follower) apply(g *Group, saveTokens func([]byte) error) error {
 }
 
 func (r *record) changesTokens() bool {
-	return (r.step == stepPut || r.step == stepDelete) && r.bucket == inMeta && bytes.Equal(r.key, keyTokens)
+	return (r.step == stepPut || r.step == stepDelete) && r.bucket == row.InMeta && bytes.Equal(r.key, keyTokens)
 }
 
 // Close writes all that was followed to the file. If it fails, the directory must not lead. Call it once.

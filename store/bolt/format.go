@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // upgrades has the steps from each format to the next one, starting with format 1. Any change to buckets,
@@ -19,11 +20,11 @@ import (
 // look at the format, and could no longer say why they refuse the store.
 //
 // Only a start and a restore upgrade a store. Loading, checking and copying work on all formats, so they
-// read a bucket that a step adds with [bucket.each].
+// read a bucket that a step adds with [row.Bucket.Each].
 var upgrades = [...]upgradeStep{
-	{adds: []bucket{inSettings}},         // to format 2
-	{adds: []bucket{inErased, inUpkeep}}, // to format 3
-	{},                                   // to format 4
+	{adds: []row.Bucket{row.InSettings}},             // to format 2
+	{adds: []row.Bucket{row.InErased, row.InUpkeep}}, // to format 3
+	{}, // to format 4
 }
 
 // format is the version of the layout that FORMAT.md describes.
@@ -34,14 +35,14 @@ const Format = format
 
 // upgradeStep is what a format has that the one before it lacks.
 type upgradeStep struct {
-	adds []bucket
+	adds []row.Bucket
 }
 
 // ErrNewer means that a store or a backup was written by a later version of oncelog.
 var ErrNewer = errors.New("use a newer version of oncelog")
 
-// since returns the first format that has the bucket.
-func (b bucket) since() int {
+// firstFormatWith returns the first format that has the bucket.
+func firstFormatWith(b row.Bucket) int {
 	for i, step := range upgrades {
 		if slices.Contains(step.adds, b) {
 			return i + 2
@@ -53,11 +54,11 @@ func (b bucket) since() int {
 // readMeta reads and checks the description of the store.
 func readMeta(db *bbolt.DB) (meta *metaRow, err error) {
 	read := func(tx *bbolt.Tx) error {
-		if inMeta.of(tx) == nil {
+		if row.InMeta.Of(tx) == nil {
 			return ErrForeign
 		}
 		meta = &metaRow{}
-		found, err := readRow(inMeta.of(tx), keyStore, meta)
+		found, err := row.Read(row.InMeta.Of(tx), keyStore, meta)
 		switch {
 		case meta.Format > format: // even if its other members cannot be decoded
 			return fmt.Errorf("the data has format %d and this version of oncelog reads formats up to %d; %w", meta.Format, format, ErrNewer)
@@ -66,8 +67,8 @@ func readMeta(db *bbolt.DB) (meta *metaRow, err error) {
 		case !found || meta.Format < 1:
 			return ErrForeign
 		}
-		for b := range buckets {
-			if b.since() <= meta.Format && b.of(tx) == nil {
+		for b := range row.Buckets {
+			if firstFormatWith(b) <= meta.Format && b.Of(tx) == nil {
 				return ErrForeign
 			}
 		}
@@ -79,7 +80,7 @@ func readMeta(db *bbolt.DB) (meta *metaRow, err error) {
 
 // upgradeFile takes all steps that a file lacks. They are one transaction, so they happen together or not at all.
 func upgradeFile(tx *bbolt.Tx) error {
-	if err := makeBuckets(tx); err != nil {
+	if err := row.MakeBuckets(tx); err != nil {
 		return err
 	}
 	return editMeta(tx, func(m *metaRow) { m.Format = format })

@@ -6,12 +6,14 @@ import (
 	"slices"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // discard has checkpoints delete rows when their space is needed.
-func (s *Store) discard(row garbageRow) {
-	s.garbage = append(s.garbage, garbage{number: s.nextGarbage, garbageRow: row})
-	s.pending.note(inGarbage, uidKey(s.nextGarbage), encodeRow(row))
+func (s *Store) discard(rows garbageRow) {
+	s.garbage = append(s.garbage, garbage{number: s.nextGarbage, garbageRow: rows})
+	s.pending.note(row.InGarbage, row.UIDKey(s.nextGarbage), row.Encode(rows))
 	s.nextGarbage++
 }
 
@@ -28,13 +30,13 @@ func (s *Store) collect(tx *bbolt.Tx, all []garbage, most int64) ([]garbage, err
 		if err := g.delete(tx, &most); err != nil {
 			return nil, err
 		}
-		key := uidKey(g.number)
+		key := row.UIDKey(g.number)
 		if len(g.Buckets) > 0 {
 			left := slices.Clone(all[i:])
 			left[0] = g
-			return left, inGarbage.of(tx).Put(key, seal(key, encodeRow(g.garbageRow)))
+			return left, row.InGarbage.Of(tx).Put(key, row.Seal(key, row.Encode(g.garbageRow)))
 		}
-		if err := inGarbage.of(tx).Delete(key); err != nil {
+		if err := row.InGarbage.Of(tx).Delete(key); err != nil {
 			return nil, err
 		}
 	}
@@ -45,7 +47,7 @@ func (s *Store) collect(tx *bbolt.Tx, all []garbage, most int64) ([]garbage, err
 // no buckets are left.
 func (g *garbage) delete(tx *bbolt.Tx, most *int64) error {
 	for ; len(g.Buckets) > 0; g.Buckets = g.Buckets[1:] {
-		b := g.Buckets[0].of(tx)
+		b := g.Buckets[0].Of(tx)
 		var doomed [][]byte
 		c := b.Cursor()
 		for k, v := c.Seek(g.From); *most > 0 && k != nil && bytes.Compare(k, g.To) < 0; k, v = c.Next() {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -55,8 +56,8 @@ func (g *group) begin(s *Store) *group {
 		states: g.states, keys: g.keys, positions: g.positions, topics: g.topics, topicRows: g.topicRows,
 		now: s.clock.Now(), requests: g.requests[:0], records: g.records[:0], parts: g.parts[:0], rows: g.rows,
 	}
-	if row := s.clock.Row(); !slices.Equal(row.Jumps, s.time.Jumps) {
-		g.put(inMeta, keyClock, row)
+	if reading := s.clock.Row(); !slices.Equal(reading.Jumps, s.time.Jumps) {
+		g.put(row.InMeta, keyClock, reading)
 	}
 	return g
 }
@@ -156,9 +157,9 @@ func (seg *segment) grow(e *event) {
 // roll closes the active segment, opens a new one, and takes a snapshot.
 func (g *group) roll(p *partition) {
 	active := &g.plan(p).active
-	g.put(inSegments, offsetKey(p.uid, active.base), active.segmentRow)
+	g.put(row.InSegments, row.OffsetKey(p.uid, active.base), active.segmentRow)
 	*active = segment{base: active.Next, segmentRow: segmentRow{CreatedAt: g.now, Next: active.Next, LastAt: active.LastAt, Events: active.Events}}
-	g.put(inSegments, offsetKey(p.uid, active.base), active.segmentRow)
+	g.put(row.InSegments, row.OffsetKey(p.uid, active.base), active.segmentRow)
 	g.snapshot(p, store.SnapshotRoll)
 }
 
@@ -166,12 +167,12 @@ func (g *group) snapshot(p *partition, reason store.SnapshotReason) {
 	g.records = append(g.records, record{step: stepSnapshot, p: p, reason: reason, event: event{at: g.now}})
 }
 
-func (g *group) put(b bucket, key []byte, row any) { g.putBytes(b, key, encodeRow(row)) }
+func (g *group) put(b row.Bucket, key []byte, value any) { g.putBytes(b, key, row.Encode(value)) }
 
-func (g *group) putBytes(b bucket, key, value []byte) {
+func (g *group) putBytes(b row.Bucket, key, value []byte) {
 	g.records = append(g.records, record{step: stepPut, bucket: b, key: key, value: value})
 }
 
-func (g *group) delete(b bucket, key []byte) {
+func (g *group) delete(b row.Bucket, key []byte) {
 	g.records = append(g.records, record{step: stepDelete, bucket: b, key: key})
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -40,7 +41,7 @@ const (
 // apply adds a block, which starts where the last one ends.
 func (a *ids) apply(key, value []byte) error {
 	b := &block{start: int64(binary.BigEndian.Uint64(key))}
-	if err := decodeRow(value, &b.ownerRow); err != nil {
+	if err := row.Decode(value, &b.ownerRow); err != nil {
 		return err
 	}
 	b.next.Store(b.start)
@@ -124,14 +125,14 @@ func (a *ids) reserve(g *group, owner string) error {
 	if start > sequence.Max {
 		return store.Errorf(store.CodeProducersExhausted, "all producer ids have been issued")
 	}
-	g.put(inOwners, uidKey(uint64(start)), ownerRow{End: min(start+store.ProducerBlockSize, sequence.Max+1), Owner: owner})
+	g.put(row.InOwners, row.UIDKey(uint64(start)), ownerRow{End: min(start+store.ProducerBlockSize, sequence.Max+1), Owner: owner})
 	return nil
 }
 
 // lose reserves the ids of a damaged row up to the next block, or all higher ones, so that nobody gets them.
 func (a *ids) lose(key []byte) {
 	if len(key) == 8 {
-		_ = a.apply(key, encodeRow(ownerRow{End: sequence.Max + 1, Owner: unknown})) // cannot fail for this row
+		_ = a.apply(key, row.Encode(ownerRow{End: sequence.Max + 1, Owner: unknown})) // cannot fail for this row
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // keys examines the idempotency keys. Each has to refer to records with the same arrival time, and a look-up has to be
@@ -17,12 +19,12 @@ func (c *checker) keys(tx *bbolt.Tx) error {
 		byRows[string(sl.keyRows())] = sl
 	}
 	var order sliceOrder
-	cur := inKeys.of(tx).Cursor()
+	cur := row.InKeys.Of(tx).Cursor()
 	for k, v := cur.First(); k != nil; k, v = cur.Next() {
-		if discarded(c.store.garbage, inKeys, k) {
+		if discarded(c.store.garbage, row.InKeys, k) {
 			continue
 		}
-		row, err := unseal(k, v)
+		row, err := row.Unseal(k, v)
 		sl := byRows[string(k[:max(len(k)-hashLen, 0)])]
 		if err == nil && (sl != nil || k[0] == keysRecent) {
 			err = eachKey(row, func(h keyHash, entry []byte) {
@@ -102,8 +104,8 @@ func batchWith(tx *bbolt.Tx, p *partition, offset int64) (b *event, known bool) 
 		return nil, false
 	}
 	// Other events have the offset of the next batch, so the last one up to here is a batch.
-	k, v := seekBefore(inHistory.of(tx).Cursor(), offsetKey(p.uid, offset+1))
-	if e, err := decodeEvent(k, v); err == nil && hasUID(k, p.uid) && e.kind == eventBatch {
+	k, v := row.SeekBefore(row.InHistory.Of(tx).Cursor(), row.OffsetKey(p.uid, offset+1))
+	if e, err := decodeEvent(k, v); err == nil && row.HasUID(k, p.uid) && e.kind == eventBatch {
 		return &e, true
 	}
 	return nil, true

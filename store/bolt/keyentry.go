@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt/internal/clock"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -75,29 +76,29 @@ func (e *keyEntry) append(b []byte) []byte {
 }
 
 // decodeTimes reads the beginning of an entry, which is all that its expiry depends on.
-func (e *keyEntry) decodeTimes(b *reader) {
-	e.at, e.ttl = b.number(sequence.Max), b.number(sequence.Max)
+func (e *keyEntry) decodeTimes(b *row.Reader) {
+	e.at, e.ttl = b.Number(sequence.Max), b.Number(sequence.Max)
 	if e.ofRecord = e.ttl == recordMark; e.ofRecord {
-		e.ttl = b.number(sequence.Max)
+		e.ttl = b.Number(sequence.Max)
 	}
 }
 
 // decode reads an entry, which then refers to v. It reuses the memory of the ranges.
 func (e *keyEntry) decode(v []byte) error {
 	const mostUID = 1<<63 - 1
-	b := reader{rest: v}
+	b := row.Reader{Rest: v}
 	*e = keyEntry{ranges: e.ranges[:0]}
 	if e.decodeTimes(&b); e.ofRecord {
-		e.ranges = append(e.ranges, keyRange{uint64(b.number(mostUID)), b.number(sequence.Max), 1})
-		e.following = b.bytes(len(b.rest) / hashLen * hashLen)
+		e.ranges = append(e.ranges, keyRange{uint64(b.Number(mostUID)), b.Number(sequence.Max), 1})
+		e.following = b.Bytes(len(b.Rest) / hashLen * hashLen)
 	} else {
-		copy(e.digest[:], b.bytes(len(e.digest)))
-		for n := b.number(store.MaxAppends); n > 0; n-- {
-			e.ranges = append(e.ranges, keyRange{uint64(b.number(mostUID)), b.number(sequence.Max), int32(b.number(store.MaxBatchRecords))})
+		copy(e.digest[:], b.Bytes(len(e.digest)))
+		for n := b.Number(store.MaxAppends); n > 0; n-- {
+			e.ranges = append(e.ranges, keyRange{uint64(b.Number(mostUID)), b.Number(sequence.Max), int32(b.Number(store.MaxBatchRecords))})
 		}
 	}
-	if b.failed || len(b.rest) > 0 || len(e.ranges) == 0 {
-		return errRow
+	if b.Failed || len(b.Rest) > 0 || len(e.ranges) == 0 {
+		return row.ErrDamaged
 	}
 	return nil
 }
@@ -117,7 +118,7 @@ func alive(entry []byte, c *clock.Clock, now int64) bool {
 		return false
 	}
 	var e keyEntry
-	e.decodeTimes(&reader{rest: entry})
+	e.decodeTimes(&row.Reader{Rest: entry})
 	return !e.expired(c, now)
 }
 
@@ -128,15 +129,15 @@ func (e *keyEntry) expired(c *clock.Clock, now int64) bool {
 
 // appendKey encodes a key for a row.
 func appendKey(b []byte, h keyHash, entry []byte) []byte {
-	return appendText(append(b, h[:]...), entry)
+	return row.AppendText(append(b, h[:]...), entry)
 }
 
 // eachKey visits the keys of a row. The entries refer to it.
-func eachKey(row []byte, visit func(h keyHash, entry []byte)) error {
-	for b := (reader{rest: row}); len(b.rest) > 0; {
-		h, entry := b.bytes(hashLen), b.text()
-		if b.failed {
-			return errRow
+func eachKey(keys []byte, visit func(h keyHash, entry []byte)) error {
+	for b := (row.Reader{Rest: keys}); len(b.Rest) > 0; {
+		h, entry := b.Bytes(hashLen), b.Text()
+		if b.Failed {
+			return row.ErrDamaged
 		}
 		visit(keyHash(h), entry)
 	}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // TendKeys brings the file up to date, and waits until maintenance has nothing left to do with the keys.
@@ -64,7 +66,7 @@ func (n *trieNode) mostFilters() (below int) {
 // KeyBytes returns the bytes of all rows of idempotency keys, and of the pages that they are in.
 func (s *Store) KeyBytes() (rows, pages int) {
 	_ = s.view(func(tx *bbolt.Tx) error {
-		st := inKeys.of(tx).Stats()
+		st := row.InKeys.Of(tx).Stats()
 		rows, pages = st.LeafInuse+st.InlineBucketInuse, st.LeafAlloc+st.BranchAlloc
 		return nil
 	})

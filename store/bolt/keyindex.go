@@ -10,6 +10,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // Memory cannot hold all idempotency keys, and in one tree sorted by hash, each new key would change a page of its
@@ -52,10 +53,10 @@ const (
 	// are, which drops it.
 	staleAfter = 10 * 60 * 1000
 	// keyRowLen is the most bytes of keys in a row, unless it has only one. Eight such rows fill a page.
-	keyRowLen = (boltfile.PageSize-16)/8 - 16 - sliceRowKeyLen - sumLen
+	keyRowLen = (boltfile.PageSize-16)/8 - 16 - sliceRowKeyLen - row.SumLen
 )
 
-// The first byte of a row's key in inKeys says what the row contains.
+// The first byte of a row's key in the bucket keys says what the row contains.
 const (
 	keysRecent    = 0 // number of the row → keys in the order of arrival
 	keysOldSlice  = 1 // number of a slice of format 1 or 2, first hash → keys sorted by hash
@@ -95,7 +96,7 @@ func fitsRow(row, entry []byte) bool {
 // endRow makes a row of the recent keys that are in none yet.
 func (k *keyIndex) endRow(to *pending) {
 	if len(to.keys) > 0 {
-		to.note(inKeys, keysKey(keysRecent, k.next), to.keys)
+		to.note(row.InKeys, keysKey(keysRecent, k.next), to.keys)
 		to.keys = nil
 		k.next++
 	}
@@ -117,7 +118,7 @@ func (s *Store) flushKeys(c *pending) *keyFlush {
 		return nil
 	}
 	for ; k.first < k.next; k.first++ {
-		c.note(inKeys, keysKey(keysRecent, k.first), nil)
+		c.note(row.InKeys, keysKey(keysRecent, k.first), nil)
 	}
 	k.flushing = &keyFlush{keys: k.recent, writer: s.newSliceWriter(0)}
 	k.recent = newKeyTable(min(len(k.recent.keys)*9/8, s.opts.sliceBytes/24)) // the next flush may have a few more
@@ -134,11 +135,11 @@ func (f *keyFlush) addTo(rows map[rowKey][]byte) {
 	for h, entry := range f.keys.sorted() {
 		f.writer.add(&h, entry)
 	}
-	var made []row
+	var made []row.Row
 	f.slices, made = f.writer.finish()
 	f.writer = nil
 	for _, r := range made {
-		rows[rowKey{r.bucket, string(r.key)}] = r.value
+		rows[rowKey{r.Bucket, string(r.Key)}] = r.Value
 	}
 }
 
@@ -161,7 +162,7 @@ func (k *keyIndex) changeTrie(change func(*sliceTrie) *sliceTrie) {
 // flushes it has covered.
 func (s *Store) searchSlices(hashes []keyHash, after uint64, found func(i int, entry []byte)) (flushes uint64, err error) {
 	if s.keys.damaged {
-		return 0, damagedKeys(errRow)
+		return 0, damagedKeys(row.ErrDamaged)
 	}
 	for {
 		trie := s.keys.trie.Load()
@@ -187,7 +188,7 @@ func (s *Store) searchSlices(hashes []keyHash, after uint64, found func(i int, e
 }
 
 func (s *Store) readMatches(tx *bbolt.Tx, hashes []keyHash, matches []match, found func(i int, entry []byte)) error {
-	now, c := s.clock.Now(), sliceCursor{rows: inKeys.of(tx).Cursor()}
+	now, c := s.clock.Now(), sliceCursor{rows: row.InKeys.Of(tx).Cursor()}
 	for _, m := range matches {
 		if err := c.seek(m.slice, &hashes[m.key]); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/oncelog/oncelog/store/bolt/internal/clock"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -26,9 +27,9 @@ func (s *Store) loadKeys(tx *bbolt.Tx) error {
 }
 
 func (k *keyIndex) loadRecent(tx *bbolt.Tx) error {
-	c := inKeys.of(tx).Cursor()
+	c := row.InKeys.Of(tx).Cursor()
 	for key, v := c.First(); key != nil && key[0] == keysRecent; key, v = c.Next() {
-		row, err := unseal(key, v)
+		row, err := row.Unseal(key, v)
 		if err == nil {
 			err = eachKey(row, k.recent.add)
 		}
@@ -46,21 +47,21 @@ func (k *keyIndex) loadRecent(tx *bbolt.Tx) error {
 // loadOldSlices loads the slices of formats 1 and 2. They serve as they are until they are merged.
 func (s *Store) loadOldSlices(tx *bbolt.Tx) (all []*slice, err error) {
 	const keyLen = 50 // usually
-	c := inKeys.of(tx).Cursor()
+	c := row.InKeys.Of(tx).Cursor()
 	for key, v := c.Seek([]byte{keysOldFilter}); key != nil && key[0] == keysOldFilter; key, v = c.Next() {
-		if discarded(s.garbage, inKeys, key) {
+		if discarded(s.garbage, row.InKeys, key) {
 			continue
 		}
-		row, err := unseal(key, v)
+		value, err := row.Unseal(key, v)
 		if err != nil {
 			return nil, err
 		}
-		b := reader{rest: row}
-		sl := &slice{number: numberOfKeys(key), latest: b.number(sequence.Max), ttl: b.number(sequence.Max)}
-		if len(b.rest) == 0 {
-			return nil, errRow
+		b := row.Reader{Rest: value}
+		sl := &slice{number: numberOfKeys(key), latest: b.Number(sequence.Max), ttl: b.Number(sequence.Max)}
+		if len(b.Rest) == 0 {
+			return nil, row.ErrDamaged
 		}
-		sl.oldFilter, sl.bytes = bytes.Clone(b.rest), int64(len(b.rest))*8/oldFilterBits*keyLen
+		sl.oldFilter, sl.bytes = bytes.Clone(b.Rest), int64(len(b.Rest))*8/oldFilterBits*keyLen
 		all = append(all, sl)
 	}
 	return all, nil
@@ -88,11 +89,11 @@ func (s *Store) loadSlices(tx *bbolt.Tx) ([]*slice, error) {
 
 // listSlices returns the slices of the current format that have rows, with nothing but their numbers.
 func listSlices(tx *bbolt.Tx) (all []*slice, err error) {
-	c, from := inKeys.of(tx).Cursor(), keysKey(keysSlice, 0)
+	c, from := row.InKeys.Of(tx).Cursor(), keysKey(keysSlice, 0)
 	for key, _ := c.Seek(from); key != nil; key, _ = c.Seek(from) {
 		// Only damage puts a row here that is out of order, and the loop would never end.
 		if len(key) < len(from) || key[0] != keysSlice || bytes.Compare(key, from) < 0 || numberOfKeys(key) == math.MaxUint64 {
-			return nil, errRow
+			return nil, row.ErrDamaged
 		}
 		all = append(all, &slice{number: numberOfKeys(key)})
 		from = keysKey(keysSlice, numberOfKeys(key)+1)
@@ -103,25 +104,25 @@ func listSlices(tx *bbolt.Tx) (all []*slice, err error) {
 // load reads what description has written.
 func (sl *slice) load(tx *bbolt.Tx) error {
 	const mostBlocks = 1 << 24
-	c, key := inKeys.of(tx).Cursor(), keysKey(keysSlice, sl.number, sliceHeader)
+	c, key := row.InKeys.Of(tx).Cursor(), keysKey(keysSlice, sl.number, sliceHeader)
 	found, v := c.Seek(key)
-	header, err := unseal(key, v)
+	header, err := row.Unseal(key, v)
 	if err != nil || !bytes.Equal(found, key) {
-		return errRow
+		return row.ErrDamaged
 	}
-	b := reader{rest: header}
-	sl.latest, sl.ttl, sl.bytes = b.number(sequence.Max), b.number(sequence.Max), b.number(sequence.Max)
-	sl.prefix.depth = int(b.number(mostDepth))
-	sl.prefix.bits = int(b.number(1<<(sl.prefix.depth*fanOutBits) - 1))
-	length := int(b.number(mostBlocks)) * blockLen
-	if b.failed || length == 0 {
-		return errRow
+	b := row.Reader{Rest: header}
+	sl.latest, sl.ttl, sl.bytes = b.Number(sequence.Max), b.Number(sequence.Max), b.Number(sequence.Max)
+	sl.prefix.depth = int(b.Number(mostDepth))
+	sl.prefix.bits = int(b.Number(1<<(sl.prefix.depth*fanOutBits) - 1))
+	length := int(b.Number(mostBlocks)) * blockLen
+	if b.Failed || length == 0 {
+		return row.ErrDamaged
 	}
 	for sl.filter = make(filter, 0, length); len(sl.filter) < length; {
 		_, v := c.Next()
-		piece, err := unseal(sl.filterKey(len(sl.filter)), v)
+		piece, err := row.Unseal(sl.filterKey(len(sl.filter)), v)
 		if err != nil || len(piece) == 0 || len(sl.filter)+len(piece) > length {
-			return errRow
+			return row.ErrDamaged
 		}
 		sl.filter = append(sl.filter, piece...)
 	}
@@ -133,14 +134,14 @@ func (sl *slice) load(tx *bbolt.Tx) error {
 func mendKeys(db *bbolt.DB) error {
 	err := db.Update(func(tx *bbolt.Tx) error {
 		var damaged [][]byte
-		err := inKeys.of(tx).ForEach(func(k, v []byte) error {
-			if _, err := unseal(k, v); err != nil {
+		err := row.InKeys.Of(tx).ForEach(func(k, v []byte) error {
+			if _, err := row.Unseal(k, v); err != nil {
 				damaged = append(damaged, k)
 			}
 			return nil
 		})
 		for _, k := range damaged {
-			err = errors.Join(err, inKeys.of(tx).Delete(k))
+			err = errors.Join(err, row.InKeys.Of(tx).Delete(k))
 		}
 		return err
 	})
@@ -170,5 +171,5 @@ func (sl *slice) rewrite(tx *bbolt.Tx, w *sliceWriter) error {
 		return err
 	}
 	_, rows := w.finish()
-	return errors.Join(sl.delete(tx), putRows(tx, rows))
+	return errors.Join(sl.delete(tx), row.Put(tx, rows))
 }

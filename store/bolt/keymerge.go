@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // The merger deletes the slices that have expired, and merges the others. It changes nothing that a client can see, so it
@@ -190,8 +191,8 @@ func (s *Store) writeMerged(m *merge) (written []*slice, err error) {
 		}
 		made, rows := w.finish()
 		err = s.transact(func(tx *bbolt.Tx) error {
-			inKeys.of(tx).FillPercent = full
-			return putRows(tx, rows)
+			row.InKeys.Of(tx).FillPercent = row.Full
+			return row.Put(tx, rows)
 		})
 		if err != nil {
 			return written, err
@@ -206,7 +207,7 @@ func (s *Store) writeMerged(m *merge) (written []*slice, err error) {
 func (m *merge) read(tx *bbolt.Tx, from *keyHash, w *sliceWriter, mostBytes int64) (*keyHash, error) {
 	cursors := make([]sliceCursor, len(m.inputs))
 	for i, sl := range m.inputs {
-		cursors[i].rows = inKeys.of(tx).Cursor()
+		cursors[i].rows = row.InKeys.Of(tx).Cursor()
 		if err := cursors[i].seek(sl, from); err != nil {
 			return nil, err
 		}
@@ -253,6 +254,6 @@ func lowest(cursors []sliceCursor) (best *sliceCursor) {
 
 func storedAt(entry []byte) int64 {
 	var e keyEntry
-	e.decodeTimes(&reader{rest: entry})
+	e.decodeTimes(&row.Reader{Rest: entry})
 	return e.at
 }

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/oncelog/oncelog/store/bolt/internal/clock"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // slice is a set of keys that the file has sorted by hash. It is written in one transaction, and deleted in one.
@@ -52,7 +53,7 @@ func (sl *slice) delete(tx *bbolt.Tx) error {
 	if sl.oldFilter != nil {
 		kinds = []byte{keysOldSlice, keysOldFilter}
 	}
-	rows := inKeys.of(tx)
+	rows := row.InKeys.Of(tx)
 	var doomed [][]byte
 	for _, kind := range kinds {
 		c, prefix := rows.Cursor(), keysKey(kind, sl.number)
@@ -87,7 +88,7 @@ type sliceWriter struct {
 type sliceDraft struct {
 	*slice
 	count int // of its keys
-	rows  []row
+	rows  []row.Row
 }
 
 // newSliceWriter returns a writer of slices for a level of the trie.
@@ -98,7 +99,7 @@ func (s *Store) newSliceWriter(depth int) *sliceWriter {
 // add adds a key, whose hash must be above all earlier ones.
 func (w *sliceWriter) add(h *keyHash, entry []byte) {
 	var e keyEntry
-	if e.decodeTimes(&reader{rest: entry}); e.expired(w.clock, w.now) {
+	if e.decodeTimes(&row.Reader{Rest: entry}); e.expired(w.clock, w.now) {
 		return
 	}
 	d := w.byClass[lifetimeClass(e.ttl)]
@@ -107,11 +108,11 @@ func (w *sliceWriter) add(h *keyHash, entry []byte) {
 		d = &sliceDraft{slice: &slice{number: w.index.lastSlice.Add(1), prefix: w.prefix}}
 		w.byClass[lifetimeClass(e.ttl)] = d
 	}
-	if n := len(d.rows); n == 0 || !fitsRow(d.rows[n-1].value, entry) {
-		d.rows = append(d.rows, row{inKeys, append(d.keyRows(), h[:]...), make([]byte, 0, keyRowLen+sumLen)})
+	if n := len(d.rows); n == 0 || !fitsRow(d.rows[n-1].Value, entry) {
+		d.rows = append(d.rows, row.Row{Bucket: row.InKeys, Key: append(d.keyRows(), h[:]...), Value: make([]byte, 0, keyRowLen+row.SumLen)})
 	}
 	last := &d.rows[len(d.rows)-1]
-	last.value = appendKey(last.value, *h, entry)
+	last.Value = appendKey(last.Value, *h, entry)
 	d.count++
 	d.latest, d.ttl = max(d.latest, e.at), max(d.ttl, e.ttl)
 	d.bytes += int64(hashLen + len(entry))
@@ -119,14 +120,14 @@ func (w *sliceWriter) add(h *keyHash, entry []byte) {
 }
 
 // finish returns the slices and their rows.
-func (w *sliceWriter) finish() (made []*slice, rows []row) {
+func (w *sliceWriter) finish() (made []*slice, rows []row.Row) {
 	for _, d := range w.byClass {
 		if d == nil {
 			continue
 		}
 		d.filter = newFilter(d.count)
 		for _, r := range d.rows {
-			_ = eachKey(r.value, func(h keyHash, _ []byte) { d.filter.block(&h).add(&h) }) // add has encoded them
+			_ = eachKey(r.Value, func(h keyHash, _ []byte) { d.filter.block(&h).add(&h) }) // add has encoded them
 		}
 		made, rows = append(made, d.slice), slices.Concat(rows, d.description(), d.rows)
 	}
@@ -134,15 +135,15 @@ func (w *sliceWriter) finish() (made []*slice, rows []row) {
 }
 
 // description returns the rows that a start loads: the header and the filter.
-func (sl *slice) description() []row {
+func (sl *slice) description() []row.Row {
 	var header []byte
 	for _, n := range []int64{sl.latest, sl.ttl, sl.bytes, int64(sl.prefix.depth), int64(sl.prefix.bits), int64(len(sl.filter) / blockLen)} {
 		header = binary.AppendUvarint(header, uint64(n))
 	}
-	rows := []row{{inKeys, keysKey(keysSlice, sl.number, sliceHeader), header}}
+	rows := []row.Row{{Bucket: row.InKeys, Key: keysKey(keysSlice, sl.number, sliceHeader), Value: header}}
 	at := 0
 	for piece := range slices.Chunk(sl.filter, keyRowLen) {
-		rows = append(rows, row{inKeys, sl.filterKey(at), piece})
+		rows = append(rows, row.Row{Bucket: row.InKeys, Key: sl.filterKey(at), Value: piece})
 		at += len(piece)
 	}
 	return rows
@@ -159,14 +160,14 @@ type sliceCursor struct {
 	order uint64 // the first half of the hash; the highest number after the last key
 
 	rows   *bbolt.Cursor
-	prefix []byte // of the slice's rows
-	rest   reader // of the current row
+	prefix []byte     // of the slice's rows
+	rest   row.Reader // of the current row
 }
 
 // seek moves to the first key of a slice whose hash is not below h.
 func (c *sliceCursor) seek(sl *slice, h *keyHash) error {
 	c.prefix = sl.keyRows()
-	k, v := seekBefore(c.rows, slices.Concat(c.prefix, h[:], []byte{0}))
+	k, v := row.SeekBefore(c.rows, slices.Concat(c.prefix, h[:], []byte{0}))
 	if !bytes.HasPrefix(k, c.prefix) { // the first hash of the slice is above h
 		k, v = c.rows.Seek(c.prefix)
 	}
@@ -183,21 +184,21 @@ func (c *sliceCursor) enter(k, v []byte) error {
 	if !bytes.HasPrefix(k, c.prefix) {
 		return nil
 	}
-	keys, err := unseal(k, v)
+	keys, err := row.Unseal(k, v)
 	if err != nil {
 		return err
 	}
-	c.rest = reader{rest: keys}
+	c.rest = row.Reader{Rest: keys}
 	return c.next()
 }
 
 func (c *sliceCursor) next() error {
-	if len(c.rest.rest) == 0 {
+	if len(c.rest.Rest) == 0 {
 		return c.enter(c.rows.Next())
 	}
-	h, entry := c.rest.bytes(hashLen), c.rest.text()
-	if c.rest.failed {
-		return errRow
+	h, entry := c.rest.Bytes(hashLen), c.rest.Text()
+	if c.rest.Failed {
+		return row.ErrDamaged
 	}
 	c.hash, c.entry, c.order = (*keyHash)(h), entry, binary.BigEndian.Uint64(h)
 	return nil

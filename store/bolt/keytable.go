@@ -7,6 +7,8 @@ import (
 	"iter"
 	"math/bits"
 	"slices"
+
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // keyTable is a set of idempotency keys in memory. It has no pointer for each key, so the garbage collector skips it.
@@ -46,7 +48,7 @@ func (t *keyTable) add(h keyHash, entry []byte) {
 	}
 	key, following := tableKey{start: uint32(len(t.entries))}, e.following
 	entry, e.following = entry[:len(entry)-len(following)], nil
-	t.entries = appendText(t.entries, entry)
+	t.entries = row.AppendText(t.entries, entry)
 	t.put(&h, key)
 	for ; len(following) > 0; following = following[hashLen:] {
 		key.nth++
@@ -82,7 +84,7 @@ func (t *keyTable) get(h keyHash) []byte {
 
 // appendEntry appends the entry that a key has on its own.
 func (t *keyTable) appendEntry(b []byte, key tableKey) []byte {
-	entry := (&reader{rest: t.entries[key.start:]}).text()
+	entry := (&row.Reader{Rest: t.entries[key.start:]}).Text()
 	if key.nth == 0 {
 		return append(b, entry...)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // writeTimeEvery is how often an idle store saves the time (ms).
@@ -61,7 +62,7 @@ func (s *Store) sweep(ctx context.Context) error {
 		s.reschedule(g.now)
 		s.shrinkIndexes()
 		if g.now-s.time.Last >= writeTimeEvery { // so that the next start knows how long the server was down
-			g.put(inMeta, keyClock, s.clock.Row())
+			g.put(row.InMeta, keyClock, s.clock.Row())
 		}
 		s.tendKeys(g.now)
 		old := s.pending.since != 0 && s.clock.Age(s.pending.since, g.now) >= checkpointAge

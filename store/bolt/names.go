@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -61,7 +62,7 @@ func (s *Store) eachName(p *partition, visit func(*name, *partition)) {
 func (s *Store) applyName(key string, value []byte) error {
 	n := &name{name: key}
 	if value != nil {
-		if err := decodeRow(value, &n.nameRow); err != nil {
+		if err := row.Decode(value, &n.nameRow); err != nil {
 			return err
 		}
 	}
@@ -94,7 +95,7 @@ func (s *Store) ClaimName(ctx context.Context, key, principal string) (store.Nam
 		switch old := s.names[key]; {
 		case old != nil:
 			n = *old
-		case s.hasLost(inNames): // the name may exist in a damaged row
+		case s.hasLost(row.InNames): // the name may exist in a damaged row
 			return store.Errorf(store.CodeRecordsDamaged, "no name can be created while the stored data of others is damaged; oncelog check tells more")
 		case s.namesOf[principal] >= store.MaxNames:
 			return store.Errorf(store.CodeInvalidArgument, "you have %d named producers already; delete those that you do not need", store.MaxNames)
@@ -111,7 +112,7 @@ func (s *Store) ClaimName(ctx context.Context, key, principal string) (store.Nam
 			return store.Errorf(store.CodeForbidden, "the name %q belongs to somebody else", key)
 		}
 		n.Epoch++
-		g.put(inNames, []byte(key), n.nameRow)
+		g.put(row.InNames, []byte(key), n.nameRow)
 		out = s.describeName(&n) // here, so that nothing comes between it and the claim
 		return nil
 	})
@@ -165,7 +166,7 @@ func (s *Store) DeleteName(ctx context.Context, key, owner string) error {
 				g.expire(p, n.ID, g.now)
 			}
 		}
-		g.delete(inNames, []byte(key))
+		g.delete(row.InNames, []byte(key))
 		return nil
 	})
 }

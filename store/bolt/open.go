@@ -18,6 +18,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/journal"
 )
 
@@ -153,7 +154,7 @@ func create(dir string) error {
 	meta := newMeta()
 	for range 2 { // once for each of bbolt's meta pages
 		err = errors.Join(err, db.Update(func(tx *bbolt.Tx) error {
-			if err := makeBuckets(tx); err != nil {
+			if err := row.MakeBuckets(tx); err != nil {
 				return err
 			}
 			return putMeta(tx, meta)
@@ -165,15 +166,6 @@ func create(dir string) error {
 	return publish(path, dir)
 }
 
-func makeBuckets(tx *bbolt.Tx) error {
-	for _, name := range bucketNames {
-		if _, err := tx.CreateBucketIfNotExists(name); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // newMeta describes a new store, with a journal and a history of its own.
 func newMeta() *metaRow {
 	b := make([]byte, len(journal.ID{})+4)
@@ -182,7 +174,7 @@ func newMeta() *metaRow {
 }
 
 func putMeta(tx *bbolt.Tx, meta *metaRow) error {
-	return inMeta.of(tx).Put(keyStore, seal(keyStore, encodeRow(meta)))
+	return row.InMeta.Of(tx).Put(keyStore, row.Seal(keyStore, row.Encode(meta)))
 }
 
 // mark notes in the file whether the journal may have groups that the file does not.
@@ -210,7 +202,7 @@ func (s *Store) changeMeta(edit func(*metaRow)) error {
 
 func editMeta(tx *bbolt.Tx, edit func(*metaRow)) error {
 	var meta metaRow
-	if _, err := readRow(inMeta.of(tx), keyStore, &meta); err != nil {
+	if _, err := row.Read(row.InMeta.Of(tx), keyStore, &meta); err != nil {
 		return err
 	}
 	edit(&meta)

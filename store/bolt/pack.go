@@ -10,6 +10,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -55,7 +56,7 @@ func (r *run) add(parts []part) {
 		if len(r.contents) == 0 {
 			r.first = p.From
 		}
-		r.contents = appendText(binary.AppendUvarint(r.contents, uint64(p.From)), p.bytes)
+		r.contents = row.AppendText(binary.AppendUvarint(r.contents, uint64(p.From)), p.bytes)
 	}
 }
 
@@ -97,9 +98,9 @@ func unpack(uid uint64, offset int64, value []byte) (*pack, error) {
 		return nil, &packError{offset, err}
 	}
 	p := &pack{uid: uid, span: span{offset, offset}, size: len(contents)}
-	for b := (reader{rest: contents}); len(b.rest) > 0; {
-		from, encoded := b.number(sequence.Max), b.text()
-		if b.failed || from < p.To || len(encoded) < batch.HeaderLen || batch.Count(encoded) <= 0 {
+	for b := (row.Reader{Rest: contents}); len(b.Rest) > 0; {
+		from, encoded := b.Number(sequence.Max), b.Text()
+		if b.Failed || from < p.To || len(encoded) < batch.HeaderLen || batch.Count(encoded) <= 0 {
 			return nil, &packError{offset, errPack}
 		}
 		p.To = from + int64(batch.Count(encoded))

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 const (
@@ -175,7 +176,7 @@ func (s *Store) leaveOpen(scan *runScan) {
 // read adds batches to a run until it is closed, or the file has no more. It follows the rows and not the history, so that
 // a pack replaces no row that it does not contain.
 func (r *runScan) read(tx *bbolt.Tx, into *run) error {
-	rows, events := newRowCursor(tx, r.p.uid, nil), eventCursor{uid: r.p.uid, cursor: inHistory.of(tx).Cursor()}
+	rows, events := newRowCursor(tx, r.p.uid, nil), eventCursor{uid: r.p.uid, cursor: row.InHistory.Of(tx).Cursor()}
 	next := r.next
 	for rows.seek(next); rows.offset() < r.end && r.size < runBytes; {
 		offset := rows.offset()
@@ -241,9 +242,9 @@ func (c *eventCursor) batchAt(offset int64) (e *event, err error) {
 	if c.last.kind == eventBatch && c.last.next() == offset {
 		k, v = c.cursor.Next()
 	} else {
-		k, v = c.cursor.Seek(eventKey(c.uid, offset, 0))
+		k, v = c.cursor.Seek(row.EventKey(c.uid, offset, 0))
 	}
-	for ; hasUID(k, c.uid) && offsetOf(k) == offset; k, v = c.cursor.Next() {
+	for ; row.HasUID(k, c.uid) && row.OffsetOf(k) == offset; k, v = c.cursor.Next() {
 		if c.last, err = decodeEvent(k, v); err != nil || c.last.kind == eventBatch {
 			return &c.last, err
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // topic is a topic in memory.
@@ -142,7 +143,7 @@ func (s *Store) topicNamed(name string) (*topic, error) {
 	if t := s.topics[name]; t != nil {
 		return t, nil
 	}
-	if err := s.lost[rowKey{inTopics, name}]; err != nil {
+	if err := s.lost[rowKey{row.InTopics, name}]; err != nil {
 		return nil, err
 	}
 	return nil, store.UnknownTopic(name)

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // purging is a partition with records that have to leave the file.
@@ -123,7 +124,7 @@ func (s *Store) discardTrimmed(ctx context.Context, all []*purging) error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for p, r := range trimmed {
-			s.discard(garbageRow{Buckets: []bucket{inBatches}, From: offsetKey(p.uid, r.From), To: offsetKey(p.uid, r.To)})
+			s.discard(garbageRow{Buckets: []row.Bucket{row.InBatches}, From: row.OffsetKey(p.uid, r.From), To: row.OffsetKey(p.uid, r.To)})
 			s.backlog.packedTo(p, r.To) // a pack that began in the garbage would be deleted with it
 		}
 	})
@@ -150,7 +151,7 @@ func (job *purging) findStart(tx *bbolt.Tx) error {
 
 // batchEvent returns the event of the batch that contains an offset.
 func batchEvent(tx *bbolt.Tx, uid uint64, offset int64) (event, error) {
-	e, err := decodeEvent(seekBatch(inHistory.of(tx).Cursor(), uid, offset))
+	e, err := decodeEvent(seekBatch(row.InHistory.Of(tx).Cursor(), uid, offset))
 	if err != nil || offset < e.offset || offset >= e.next() {
 		return event{}, fmt.Errorf("the batch of offset %d is missing in the history", offset)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // A batch is among the recent events of its partition, in the file, or in both. Readers find all of them
@@ -193,16 +194,16 @@ var errEnough = errors.New("enough")
 
 // eachStored is like each, for the batches in the file that are below an offset.
 func (w *walk) eachStored(tx *bbolt.Tx, below int64, bodies bool, show func(e *event, parts []part) error) error {
-	history, rows := inHistory.of(tx).Cursor(), newRowCursor(tx, w.p.uid, &w.s.packs)
+	history, rows := row.InHistory.Of(tx).Cursor(), newRowCursor(tx, w.p.uid, &w.s.packs)
 	defer func() { w.pack = rows.pack }()
 	var e event // one for all
 	for k, v := seekBatch(history, w.p.uid, w.next); w.next < below; {
-		if !hasUID(k, w.p.uid) {
+		if !row.HasUID(k, w.p.uid) {
 			return fmt.Errorf("the batch of offset %d is missing", w.next)
 		}
 		var err error
 		if e, err = decodeEvent(k, v); err != nil {
-			return fmt.Errorf("batch at offset %d: %w", offsetOf(k), err)
+			return fmt.Errorf("batch at offset %d: %w", row.OffsetOf(k), err)
 		}
 		if e.kind == eventBatch {
 			var parts []part
@@ -247,21 +248,13 @@ func (w *walk) eachRecent(bodies bool, show func(e *event, parts []part) error) 
 
 // seekBatch finds the event of the batch that contains an offset: the last one that starts at or below it.
 func seekBatch(c *bbolt.Cursor, uid uint64, offset int64) (k, v []byte) {
-	k, v = seekBefore(c, offsetKey(uid, offset+1))
-	for ; hasUID(k, uid); k, v = c.Prev() {
+	k, v = row.SeekBefore(c, row.OffsetKey(uid, offset+1))
+	for ; row.HasUID(k, uid); k, v = c.Prev() {
 		if len(v) > 0 && eventKind(v[0]) == eventBatch {
 			return k, v
 		}
 	}
 	return nil, nil
-}
-
-// seekBefore finds the last row whose key is below the given one. It returns nil if there is none.
-func seekBefore(c *bbolt.Cursor, key []byte) (k, v []byte) {
-	if k, _ = c.Seek(key); k == nil {
-		return c.Last()
-	}
-	return c.Prev()
 }
 
 // outdated reports whether records have been erased or trimmed since the walk began. If the file lacks one that the walk expects,

@@ -15,6 +15,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/journal"
 )
 
@@ -94,8 +95,8 @@ func (s *Store) replay(j *journal.Journal, meta *metaRow, check func(r *record) 
 }
 
 func (s *Store) replayGroup(payload []byte, check func(r *record) error) error {
-	b := reader{rest: slices.Clone(payload)} // batches stay in memory until the next checkpoint
-	for len(b.rest) > 0 {
+	b := row.Reader{Rest: slices.Clone(payload)} // batches stay in memory until the next checkpoint
+	for len(b.Rest) > 0 {
 		var r record
 		if err := r.decode(s, &b); err != nil {
 			return err
@@ -119,19 +120,19 @@ func (s *Store) load(tx *bbolt.Tx) error {
 	s.noteCommit(tx)
 	s.loadGarbage(tx)
 	if err := s.loadKeys(tx); err != nil {
-		s.lose(inKeys, nil, err)
+		s.lose(row.InKeys, nil, err)
 	}
 	garbage := garbageByPartition(s.garbage)
-	for _, b := range []bucket{inMeta, inTopics, inPartitions, inSegments, inSnapshots, inOwners, inNames, inConsumers, inSettings, inErased} {
-		err := b.each(tx, func(k, v []byte) error {
-			row, err := unseal(k, v)
+	for _, b := range []row.Bucket{row.InMeta, row.InTopics, row.InPartitions, row.InSegments, row.InSnapshots, row.InOwners, row.InNames, row.InConsumers, row.InSettings, row.InErased} {
+		err := b.Each(tx, func(k, v []byte) error {
+			value, err := row.Unseal(k, v)
 			if err == nil {
-				err = s.applyRow(b, k, row)
+				err = s.applyRow(b, k, value)
 			}
-			if errors.Is(err, errStray) && (discarded(garbage[uidOf(k)], b, k) || len(s.damages) > 0) {
+			if errors.Is(err, errStray) && (discarded(garbage[row.UIDOf(k)], b, k) || len(s.damages) > 0) {
 				return nil // it is waiting to be deleted, or its topic is damaged
 			}
-			if b == inMeta {
+			if b == row.InMeta {
 				return err
 			}
 			if err != nil {
@@ -164,9 +165,9 @@ func (s *Store) loadGarbage(tx *bbolt.Tx) {
 
 // readGarbage reads the ranges of rows to delete. If one is damaged, it also returns an error.
 func readGarbage(tx *bbolt.Tx) (out []garbage, err error) {
-	errEach := inGarbage.of(tx).ForEach(func(k, _ []byte) error {
-		g := garbage{number: uidOf(k)}
-		if _, errRow := readRow(inGarbage.of(tx), k, &g.garbageRow); errRow != nil {
+	errEach := row.InGarbage.Of(tx).ForEach(func(k, _ []byte) error {
+		g := garbage{number: row.UIDOf(k)}
+		if _, errRow := row.Read(row.InGarbage.Of(tx), k, &g.garbageRow); errRow != nil {
 			err = errRow
 		} else {
 			out = append(out, g)
@@ -177,7 +178,7 @@ func readGarbage(tx *bbolt.Tx) (out []garbage, err error) {
 }
 
 // discarded reports whether a row is in a range that is to be deleted.
-func discarded(all []garbage, b bucket, k []byte) bool {
+func discarded(all []garbage, b row.Bucket, k []byte) bool {
 	return slices.ContainsFunc(all, func(g garbage) bool {
 		return bytes.Compare(k, g.From) >= 0 && bytes.Compare(k, g.To) < 0 && slices.Contains(g.Buckets, b)
 	})
@@ -231,8 +232,8 @@ func (s *Store) loadPartition(tx *bbolt.Tx, p *partition) error {
 		p.floor = p.snapshots[0].Events
 	}
 	end := p.events()
-	if k, _ := seekBefore(inHistory.of(tx).Cursor(), uidKey(p.uid+1)); hasUID(k, p.uid) && numberOf(k) >= end {
-		return fmt.Errorf("its history ends with event %d, its last segment before event %d", numberOf(k), end)
+	if k, _ := row.SeekBefore(row.InHistory.Of(tx).Cursor(), row.UIDKey(p.uid+1)); row.HasUID(k, p.uid) && row.NumberOf(k) >= end {
+		return fmt.Errorf("its history ends with event %d, its last segment before event %d", row.NumberOf(k), end)
 	}
 	var damage error
 	for i, from := range slices.Backward(append([]snapshot{{}}, p.snapshots...)) {
@@ -280,8 +281,8 @@ func rebuild(tx *bbolt.Tx, uid uint64, from *snapshot, upto uint64) (*known, err
 func replayHistory(tx *bbolt.Tx, uid uint64, from *snapshot, upto uint64, each func(e *event)) error {
 	next := from.Events
 	var e event // one for all, because there may be a million
-	c := inHistory.of(tx).Cursor()
-	for k, v := c.Seek(eventKey(uid, from.offset, next)); hasUID(k, uid) && next < upto; k, v = c.Next() {
+	c := row.InHistory.Of(tx).Cursor()
+	for k, v := c.Seek(row.EventKey(uid, from.offset, next)); row.HasUID(k, uid) && next < upto; k, v = c.Next() {
 		var err error
 		if e, err = decodeEvent(k, v); err != nil {
 			return fmt.Errorf("event %d: %w", next, err)
@@ -315,29 +316,29 @@ func (s *Store) damage(format string, args ...any) *store.Error {
 }
 
 // lose notes a row of the file that cannot be used.
-func (s *Store) lose(b bucket, key []byte, cause error) {
-	row := rowKey{b, string(key)}
+func (s *Store) lose(b row.Bucket, key []byte, cause error) {
+	lost := rowKey{b, string(key)}
 	switch {
-	case b == inTopics:
-		s.lost[row] = s.damage("topic %q is out of service: its stored data is damaged: %v", key, cause)
+	case b == row.InTopics:
+		s.lost[lost] = s.damage("topic %q is out of service: its stored data is damaged: %v", key, cause)
 		return
-	case b == inOwners:
+	case b == row.InOwners:
 		s.ids.lose(key)
-	case (b == inPartitions || b == inSegments || b == inConsumers) && len(key) >= 8:
-		if p := s.partitions[uidOf(key)]; p != nil {
-			s.takeOutOfService(p, fmt.Errorf("a row of %s: %w", bucketNames[b], cause))
+	case (b == row.InPartitions || b == row.InSegments || b == row.InConsumers) && len(key) >= 8:
+		if p := s.partitions[row.UIDOf(key)]; p != nil {
+			s.takeOutOfService(p, fmt.Errorf("a row of %s: %w", b, cause))
 			return
 		}
-		if s.hasLost(inTopics) {
+		if s.hasLost(row.InTopics) {
 			return // it belongs to one of them
 		}
 	}
-	s.lost[row] = s.damage("a row of %s: %v", bucketNames[b], cause)
+	s.lost[lost] = s.damage("a row of %s: %v", b, cause)
 }
 
 // hasLost reports whether a row of a bucket cannot be used. Nobody can tell then what else the bucket
 // had.
-func (s *Store) hasLost(b bucket) bool {
+func (s *Store) hasLost(b row.Bucket) bool {
 	for row := range s.lost {
 		if row.bucket == b {
 			return true

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // A store may have a second copy: a log elsewhere that has all of its groups, in numbered slots. Since apply makes
@@ -62,7 +63,7 @@ func (s *Store) tap(g *group, number uint64, payload []byte) {
 		}
 	}
 	out.Reshapes = slices.ContainsFunc(g.records, func(r record) bool {
-		return (r.step == stepPut || r.step == stepDelete) && (r.bucket == inTopics || r.bucket == inPartitions || r.bucket == inErased)
+		return (r.step == stepPut || r.step == stepDelete) && (r.bucket == row.InTopics || r.bucket == row.InPartitions || r.bucket == row.InErased)
 	})
 	s.opts.Replica.Tap(out)
 }
@@ -101,9 +102,9 @@ func (s *Store) PutTokens(ctx context.Context, content []byte) error {
 		switch {
 		case bytes.Equal(content, s.tokens):
 		case len(content) == 0:
-			g.delete(inMeta, keyTokens)
+			g.delete(row.InMeta, keyTokens)
 		default:
-			g.putBytes(inMeta, keyTokens, content)
+			g.putBytes(row.InMeta, keyTokens, content)
 		}
 		return nil
 	})

@@ -16,6 +16,7 @@ import (
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
 	"github.com/oncelog/oncelog/store/bolt/internal/clock"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/journal"
 	"github.com/oncelog/oncelog/store/sequence"
 )
@@ -196,7 +197,7 @@ func adopt(db *bbolt.DB) error {
 		if err := upgradeFile(tx); err != nil {
 			return err
 		}
-		if err := errors.Join(renewCounters(tx), endHistories(tx, old.History), inMeta.of(tx).Delete(keyTokens)); err != nil {
+		if err := errors.Join(renewCounters(tx), endHistories(tx, old.History), row.InMeta.Of(tx).Delete(keyTokens)); err != nil {
 			return err
 		}
 		skip := skipped()
@@ -211,44 +212,44 @@ func adopt(db *bbolt.DB) error {
 // have to be higher than all that was counted before. Of the clock, only its past jumps are lost.
 func renewCounters(tx *bbolt.Tx) error {
 	const unreached int64 = 1 << 52
-	var damaged []row
-	for _, r := range []row{
-		{inMeta, keyGroup, encodeRow(unreached)},
-		{inMeta, keyNextUID, encodeRow(unreached)},
-		{inMeta, keyGeneration, encodeRow(unreached)},
-		{inMeta, keyClock, encodeRow(clock.Row{})},
-		{inMeta, keyErased, encodeRow(time.Now().UnixMilli())},
+	var damaged []row.Row
+	for _, r := range []row.Row{
+		{Bucket: row.InMeta, Key: keyGroup, Value: row.Encode(unreached)},
+		{Bucket: row.InMeta, Key: keyNextUID, Value: row.Encode(unreached)},
+		{Bucket: row.InMeta, Key: keyGeneration, Value: row.Encode(unreached)},
+		{Bucket: row.InMeta, Key: keyClock, Value: row.Encode(clock.Row{})},
+		{Bucket: row.InMeta, Key: keyErased, Value: row.Encode(time.Now().UnixMilli())},
 	} {
-		if v := inMeta.of(tx).Get(r.key); v != nil {
-			if _, err := unseal(r.key, v); err != nil {
+		if v := row.InMeta.Of(tx).Get(r.Key); v != nil {
+			if _, err := row.Unseal(r.Key, v); err != nil {
 				damaged = append(damaged, r)
 			}
 		}
 	}
-	return putRows(tx, damaged)
+	return row.Put(tx, damaged)
 }
 
 // edit changes all rows of a bucket. Damaged ones stay as they are, and Check finds them.
-func edit[T any](tx *bbolt.Tx, b bucket, change func(key []byte, row *T) error) error {
-	var rows []row
-	err := b.of(tx).ForEach(func(k, _ []byte) error {
+func edit[T any](tx *bbolt.Tx, b row.Bucket, change func(key []byte, row *T) error) error {
+	var rows []row.Row
+	err := b.Of(tx).ForEach(func(k, _ []byte) error {
 		var r T
-		_, err := readRow(b.of(tx), k, &r)
+		_, err := row.Read(b.Of(tx), k, &r)
 		if err == nil && change(k, &r) == nil {
-			rows = append(rows, row{b, k, encodeRow(r)})
+			rows = append(rows, row.Row{Bucket: b, Key: k, Value: row.Encode(r)})
 		}
 		return nil
 	})
-	return errors.Join(err, putRows(tx, rows))
+	return errors.Join(err, row.Put(tx, rows))
 }
 
 // endHistories notes where the history of the copy ends in each partition. A reader that has got further
 // has to learn that there are other records now.
 func endHistories(tx *bbolt.Tx, history uint32) error {
-	return edit(tx, inPartitions, func(k []byte, p *partitionRow) error {
+	return edit(tx, row.InPartitions, func(k []byte, p *partitionRow) error {
 		var last segmentRow
-		at, _ := seekBefore(inSegments.of(tx).Cursor(), uidKey(uidOf(k)+1))
-		_, err := readRow(inSegments.of(tx), at, &last)
+		at, _ := row.SeekBefore(row.InSegments.Of(tx).Cursor(), row.UIDKey(row.UIDOf(k)+1))
+		_, err := row.Read(row.InSegments.Of(tx), at, &last)
 		p.Ended = append(p.Ended, store.EndedHistory{ID: history, End: last.Next})
 		return err
 	})
@@ -258,34 +259,34 @@ func endHistories(tx *bbolt.Tx, history uint32) error {
 // made, or got one later.
 func fenceAll(tx *bbolt.Tx, skip int64) error {
 	var generation int64
-	if _, err := readRow(inMeta.of(tx), keyGeneration, &generation); err != nil {
+	if _, err := row.Read(row.InMeta.Of(tx), keyGeneration, &generation); err != nil {
 		return err
 	}
 	generation += skip
 	return errors.Join(
-		putRows(tx, []row{{inMeta, keyGeneration, encodeRow(generation)}}),
-		edit(tx, inTopics, func(_ []byte, t *topicRow) error {
+		row.Put(tx, []row.Row{{Bucket: row.InMeta, Key: keyGeneration, Value: row.Encode(generation)}}),
+		edit(tx, row.InTopics, func(_ []byte, t *topicRow) error {
 			t.Version, t.RestoredAt = t.Version+skip, time.Now().UTC()
 			return nil
 		}),
-		edit(tx, inNames, func(_ []byte, n *nameRow) error { n.Epoch += skip; return nil }),
-		edit(tx, inConsumers, func(_ []byte, p *positionRow) error { p.Holder, p.Generation = "", generation; return nil }),
+		edit(tx, row.InNames, func(_ []byte, n *nameRow) error { n.Epoch += skip; return nil }),
+		edit(tx, row.InConsumers, func(_ []byte, p *positionRow) error { p.Holder, p.Generation = "", generation; return nil }),
 	)
 }
 
 // skipIDs reserves the ids after the last block, so that they are never issued.
 func skipIDs(tx *bbolt.Tx, skip int64) error {
-	owners := inOwners.of(tx)
+	owners := row.InOwners.Of(tx)
 	var last ownerRow
 	if k, _ := owners.Cursor().Last(); k != nil {
-		if _, err := readRow(owners, k, &last); err != nil { // it may be what an earlier restore has skipped
-			last.End = int64(uidOf(k)) + mostSkipped
+		if _, err := row.Read(owners, k, &last); err != nil { // it may be what an earlier restore has skipped
+			last.End = int64(row.UIDOf(k)) + mostSkipped
 		}
 	}
 	if last.End > sequence.Max {
 		return nil
 	}
 	end := min(last.End+skip, sequence.Max+1)
-	key := uidKey(uint64(last.End))
-	return owners.Put(key, seal(key, encodeRow(ownerRow{End: end, Owner: nobody})))
+	key := row.UIDKey(uint64(last.End))
+	return owners.Put(key, row.Seal(key, row.Encode(ownerRow{End: end, Owner: nobody})))
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // Trim removes the records below an offset; see [store.Partitions].
@@ -34,7 +35,7 @@ func (s *Store) Trim(ctx context.Context, name store.Partition, before int64) (i
 // trim moves the start of a partition up to an offset.
 func (g *group) trim(p *partition, before int64) {
 	if before > p.earliest {
-		g.put(inPartitions, uidKey(p.uid), partitionRow{Earliest: before, Ended: p.ended})
+		g.put(row.InPartitions, row.UIDKey(p.uid), partitionRow{Earliest: before, Ended: p.ended})
 	}
 }
 

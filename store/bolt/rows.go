@@ -7,6 +7,8 @@ import (
 	"math"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // errPieces means that the rows of a batch are incomplete or do not match its event.
@@ -26,7 +28,7 @@ type rowCursor struct {
 }
 
 func newRowCursor(tx *bbolt.Tx, uid uint64, cache *packCache) *rowCursor {
-	return &rowCursor{uid: uid, cursor: inBatches.of(tx).Cursor(), cache: cache}
+	return &rowCursor{uid: uid, cursor: row.InBatches.Of(tx).Cursor(), cache: cache}
 }
 
 // noRow is the offset of the row after a partition's last one.
@@ -34,36 +36,36 @@ const noRow = math.MaxInt64
 
 // offset returns the key of the row that comes next.
 func (r *rowCursor) offset() int64 {
-	if !hasUID(r.k, r.uid) {
+	if !row.HasUID(r.k, r.uid) {
 		return noRow
 	}
-	return offsetOf(r.k)
+	return row.OffsetOf(r.k)
 }
 
 // isBatch reports whether the row that comes next is a batch, and not a pack.
 func (r *rowCursor) isBatch() bool { return len(r.v) > 0 && r.v[0] == batchMark }
 
 // seek goes to the first row at or above an offset.
-func (r *rowCursor) seek(offset int64) { r.k, r.v = r.cursor.Seek(offsetKey(r.uid, offset)) }
+func (r *rowCursor) seek(offset int64) { r.k, r.v = r.cursor.Seek(row.OffsetKey(r.uid, offset)) }
 
 // seekBack goes to the only row that can have an offset: the last one at or below it. If there is none, it goes to
 // the first one above it.
 func (r *rowCursor) seekBack(offset int64) {
-	if k, _ := seekBefore(r.cursor, offsetKey(r.uid, offset+1)); hasUID(k, r.uid) {
-		offset = min(offset, offsetOf(k))
+	if k, _ := row.SeekBefore(r.cursor, row.OffsetKey(r.uid, offset+1)); row.HasUID(k, r.uid) {
+		offset = min(offset, row.OffsetOf(k))
 	}
 	r.seek(offset)
 }
 
 // take returns the value of the next row, which is valid until the next call. It moves on even if it fails.
 func (r *rowCursor) take() (value []byte, err error) {
-	key, value := r.k[:offsetKeyLen], r.v
-	if len(r.k) != offsetKeyLen {
+	key, value := r.k[:row.OffsetKeyLen], r.v
+	if len(r.k) != row.OffsetKeyLen {
 		err = errPieces
 	}
 	r.k, r.v = r.cursor.Next()
 	for n := uint32(1); len(r.k) == pieceKeyLen && bytes.HasPrefix(r.k, key); n++ {
-		if binary.BigEndian.Uint32(r.k[offsetKeyLen:]) != n || len(r.v) > pieceLen || len(value) > mostUnpacked {
+		if binary.BigEndian.Uint32(r.k[row.OffsetKeyLen:]) != n || len(r.v) > pieceLen || len(value) > mostUnpacked {
 			err = errPieces
 		}
 		if err == nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/internal/settingtable"
 )
 
@@ -24,7 +25,7 @@ func newSettings() settings {
 // settingKey has a hash of the name, which may be longer than bbolt allows for keys.
 func settingKey(t *topic, name string) []byte {
 	sum := sha256.Sum256([]byte(name))
-	return append(uidKey(t.UIDs[0]), sum[:16]...)
+	return append(row.UIDKey(t.UIDs[0]), sum[:16]...)
 }
 
 // PutSetting replaces or deletes a setting; see [store.Settings].
@@ -33,9 +34,9 @@ func (s *Store) PutSetting(ctx context.Context, setting store.Setting) error {
 		return err
 	}
 	remove := len(setting.Value) == 0
-	row := append(appendText(nil, []byte(setting.Name)), setting.Value...)
+	encoded := append(row.AppendText(nil, []byte(setting.Name)), setting.Value...)
 	// It depends only on the topic, which is never deleted in a group that is shared.
-	return s.share(ctx, 1+len(row)/rowWork, func(g *group) error {
+	return s.share(ctx, 1+len(encoded)/rowWork, func(g *group) error {
 		t, err := s.topicNamed(setting.Topic)
 		if err != nil {
 			return err
@@ -45,13 +46,13 @@ func (s *Store) PutSetting(ctx context.Context, setting store.Setting) error {
 		}
 		key := settingKey(t, setting.Name)
 		if remove {
-			g.delete(inSettings, key)
+			g.delete(row.InSettings, key)
 			return nil
 		}
 		if err := s.room(g, 0); err != nil {
 			return err
 		}
-		g.putBytes(inSettings, key, row)
+		g.putBytes(row.InSettings, key, encoded)
 		return nil
 	})
 }
@@ -75,7 +76,7 @@ func (s *Store) SettingsSince(ctx context.Context, version uint64) (store.Settin
 
 // applySetting adds, replaces or deletes a setting.
 func (s *Store) applySetting(key, value []byte) error {
-	uid := uidOf(key)
+	uid := row.UIDOf(key)
 	p := s.partitions[uid]
 	if p == nil {
 		return errStray
@@ -84,15 +85,15 @@ func (s *Store) applySetting(key, value []byte) error {
 		s.settings.delete(uid, string(key))
 		return nil
 	}
-	row := reader{rest: value}
-	name := string(row.text())
-	if row.failed || !bytes.Equal(key, settingKey(p.topic, name)) {
-		return errRow
+	fields := row.Reader{Rest: value}
+	name := string(fields.Text())
+	if fields.Failed || !bytes.Equal(key, settingKey(p.topic, name)) {
+		return row.ErrDamaged
 	}
 	if s.settings.of[uid] == nil {
 		s.settings.of[uid] = map[string]store.Setting{}
 	}
-	setting := store.Setting{Topic: p.topic.name, TopicID: p.topic.ID, Name: name, Value: bytes.Clone(row.rest)}
+	setting := store.Setting{Topic: p.topic.name, TopicID: p.topic.ID, Name: name, Value: bytes.Clone(fields.Rest)}
 	s.settings.of[uid][string(key)] = setting
 	s.settings.table.Put(setting)
 	return nil
@@ -101,13 +102,13 @@ func (s *Store) applySetting(key, value []byte) error {
 // dropSettings deletes the settings of a deleted topic, including damaged ones. They do not wait as garbage, so
 // that the next backup has none of them.
 func (s *Store) dropSettings(uid uint64) {
-	for row := range s.lost {
-		if row.bucket == inSettings && strings.HasPrefix(row.key, string(uidKey(uid))) {
-			s.pending.note(inSettings, []byte(row.key), nil)
+	for lost := range s.lost {
+		if lost.bucket == row.InSettings && strings.HasPrefix(lost.key, string(row.UIDKey(uid))) {
+			s.pending.note(row.InSettings, []byte(lost.key), nil)
 		}
 	}
 	for key := range s.settings.of[uid] {
-		s.pending.note(inSettings, []byte(key), nil)
+		s.pending.note(row.InSettings, []byte(key), nil)
 		s.settings.delete(uid, key)
 	}
 	delete(s.settings.of, uid)

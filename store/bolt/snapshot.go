@@ -15,6 +15,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -90,7 +91,7 @@ func (s *Store) takeSnapshot(p *partition, reason store.SnapshotReason, at int64
 		if last.Events == p.events() { // nothing has changed since
 			last.Reason, last.CreatedAt = reason, at
 			if last.unsaved == nil {
-				s.pending.note(inSnapshots, offsetKey(p.uid, last.offset), encodeRow(last.snapshotRow))
+				s.pending.note(row.InSnapshots, row.OffsetKey(p.uid, last.offset), row.Encode(last.snapshotRow))
 			}
 			return
 		}
@@ -105,7 +106,7 @@ func (s *Store) takeSnapshot(p *partition, reason store.SnapshotReason, at int64
 
 // chunksOf returns the range of a snapshot's chunks.
 func chunksOf(p *partition, sn *snapshot) garbageRow {
-	return garbageRow{Buckets: []bucket{inChunks}, From: offsetKey(p.uid, int64(sn.Events)), To: offsetKey(p.uid, int64(sn.Events)+1)}
+	return garbageRow{Buckets: []row.Bucket{row.InChunks}, From: row.OffsetKey(p.uid, int64(sn.Events)), To: row.OffsetKey(p.uid, int64(sn.Events)+1)}
 }
 
 // prune deletes snapshots that are not needed, and the history that only they needed. Of those that the
@@ -135,13 +136,13 @@ func (s *Store) prune(p *partition) {
 	for _, sn := range rest {
 		s.discard(chunksOf(p, &sn))
 		if !slices.ContainsFunc(kept, func(o snapshot) bool { return o.offset == sn.offset }) { // which has the same row
-			s.pending.note(inSnapshots, offsetKey(p.uid, sn.offset), nil)
+			s.pending.note(row.InSnapshots, row.OffsetKey(p.uid, sn.offset), nil)
 		}
 	}
 	p.snapshots = kept
 	if base >= 0 && kept[0].Events > p.floor {
 		p.floor = kept[0].Events
-		s.discard(garbageRow{Buckets: []bucket{inHistory}, From: uidKey(p.uid), To: eventKey(p.uid, kept[0].offset, p.floor)})
+		s.discard(garbageRow{Buckets: []row.Bucket{row.InHistory}, From: row.UIDKey(p.uid), To: row.EventKey(p.uid, kept[0].offset, p.floor)})
 	}
 }
 
@@ -162,24 +163,24 @@ func (p *partition) listed() []snapshot {
 // applySnapshot loads a snapshot from the file, or removes one from the list. A removed snapshot stays
 // in the file if a start needs it.
 func (s *Store) applySnapshot(key, value []byte) error {
-	p := s.partitions[uidOf(key)]
+	p := s.partitions[row.UIDOf(key)]
 	if p == nil {
 		return errStray
 	}
 	if value != nil {
-		sn := snapshot{offset: offsetOf(key)}
-		if err := decodeRow(value, &sn.snapshotRow); err != nil {
+		sn := snapshot{offset: row.OffsetOf(key)}
+		if err := row.Decode(value, &sn.snapshotRow); err != nil {
 			return err
 		}
 		p.snapshots = append(p.snapshots, sn) // the file has them in order
 		return nil
 	}
 	for i := range p.snapshots {
-		if sn := &p.snapshots[i]; sn.offset == offsetOf(key) {
+		if sn := &p.snapshots[i]; sn.offset == row.OffsetOf(key) {
 			sn.Reason = ""
 			s.pending.change(p, 0)
 			if sn.unsaved == nil {
-				s.pending.note(inSnapshots, key, encodeRow(sn.snapshotRow))
+				s.pending.note(row.InSnapshots, key, row.Encode(sn.snapshotRow))
 			}
 		}
 	}
@@ -219,11 +220,11 @@ func (s *Store) saveSnapshots(c *saving) error {
 	for i := range c.snapshots {
 		sn := &c.snapshots[i]
 		err := sn.encode(sn.p.uid, func(key, value []byte) error {
-			c.chunks = append(c.chunks, row{inChunks, key, value})
+			c.chunks = append(c.chunks, row.Row{Bucket: row.InChunks, Key: key, Value: value})
 			if size += len(value); size < checkpointBytes {
 				return nil // the checkpoint itself writes the rest
 			}
-			err := s.updateFor(c, func(tx *bbolt.Tx) error { return putRows(tx, c.chunks) })
+			err := s.updateFor(c, func(tx *bbolt.Tx) error { return row.Put(tx, c.chunks) })
 			c.chunks, size = nil, 0
 			return err
 		})
@@ -233,7 +234,7 @@ func (s *Store) saveSnapshots(c *saving) error {
 	}
 	for i := range c.snapshots { // now, because the file must not have them before the events
 		sn := &c.snapshots[i]
-		c.chunks = append(c.chunks, row{inSnapshots, offsetKey(sn.p.uid, sn.offset), encodeRow(sn.snapshotRow)})
+		c.chunks = append(c.chunks, row.Row{Bucket: row.InSnapshots, Key: row.OffsetKey(sn.p.uid, sn.offset), Value: row.Encode(sn.snapshotRow)})
 	}
 	return nil
 }
@@ -276,8 +277,8 @@ func (sn *snapshot) encode(uid uint64, put func(key, value []byte) error) (err e
 	var first int64
 	flush := func() {
 		sn.Bytes += int64(len(chunk))
-		sn.CRC = crc32.Update(sn.CRC, castagnoli, chunk)
-		err = put(eventKey(uid, int64(sn.Events), uint64(first)), chunk)
+		sn.CRC = crc32.Update(sn.CRC, row.Castagnoli, chunk)
+		err = put(row.EventKey(uid, int64(sn.Events), uint64(first)), chunk)
 		chunk = nil
 	}
 	sn.unsaved.all(func(id int64, st *sequence.State) bool {
@@ -306,13 +307,13 @@ func (s *Store) savedSnapshot(sn *unsavedSnapshot) {
 	now := &p.snapshots[slices.IndexFunc(p.snapshots, func(o snapshot) bool { return o.unsaved == sn.unsaved })]
 	now.unsaved, now.Bytes, now.CRC = nil, sn.Bytes, sn.CRC
 	if now.snapshotRow != sn.snapshotRow { // it was listed or removed from the list meanwhile
-		s.pending.rows[rowKey{inSnapshots, string(offsetKey(p.uid, now.offset))}] = encodeRow(now.snapshotRow)
+		s.pending.rows[rowKey{row.InSnapshots, string(row.OffsetKey(p.uid, now.offset))}] = row.Encode(now.snapshotRow)
 	}
 }
 
 // decodeChunk appends the producers of a chunk whose ids are at least from.
 func decodeChunk(out []producer, k, v []byte, from int64) ([]producer, error) {
-	b, err := unseal(k, v)
+	b, err := row.Unseal(k, v)
 	for err == nil && len(b) > 0 {
 		id, n := binary.Uvarint(b)
 		if n <= 0 || id > sequence.Max {
@@ -328,9 +329,9 @@ func decodeChunk(out []producer, k, v []byte, from int64) ([]producer, error) {
 
 // readChunks visits the chunks of a snapshot, starting with the one that may contain the id from.
 func readChunks(tx *bbolt.Tx, uid uint64, sn *snapshot, from int64, each func(k, v []byte) error) error {
-	of := offsetKey(uid, int64(sn.Events))
-	c := inChunks.of(tx).Cursor()
-	k, v := seekBefore(c, eventKey(uid, int64(sn.Events), uint64(from)+1))
+	of := row.OffsetKey(uid, int64(sn.Events))
+	c := row.InChunks.Of(tx).Cursor()
+	k, v := row.SeekBefore(c, row.EventKey(uid, int64(sn.Events), uint64(from)+1))
 	if !bytes.HasPrefix(k, of) { // the first chunk starts above the id
 		k, v = c.Seek(of)
 	}
@@ -344,13 +345,13 @@ func readChunks(tx *bbolt.Tx, uid uint64, sn *snapshot, from int64, each func(k,
 
 // loadSnapshot reads all producers of a snapshot on all processors, and checks that none is missing.
 func loadSnapshot(tx *bbolt.Tx, uid uint64, sn *snapshot) ([][]producer, error) {
-	var chunks []row
+	var chunks []row.Row
 	var size int64
 	var crc uint32
 	err := readChunks(tx, uid, sn, 0, func(k, v []byte) error {
-		chunks = append(chunks, row{inChunks, k, v})
-		size += int64(len(v) - sumLen)
-		crc = crc32.Update(crc, castagnoli, v[:max(0, len(v)-sumLen)])
+		chunks = append(chunks, row.Row{Bucket: row.InChunks, Key: k, Value: v})
+		size += int64(len(v) - row.SumLen)
+		crc = crc32.Update(crc, row.Castagnoli, v[:max(0, len(v)-row.SumLen)])
 		return nil
 	})
 	if err != nil || size != sn.Bytes || crc != sn.CRC {
@@ -361,7 +362,7 @@ func loadSnapshot(tx *bbolt.Tx, uid uint64, sn *snapshot) ([][]producer, error) 
 		return boltfile.Read(func() (err error) {
 			const small = 32 // most producers take more bytes than this
 			c := &chunks[i]
-			out[i], err = decodeChunk(make([]producer, 0, len(c.value)/small), c.key, c.value, 0)
+			out[i], err = decodeChunk(make([]producer, 0, len(c.Value)/small), c.Key, c.Value, 0)
 			return err
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -192,7 +193,7 @@ func (s *Store) DeleteSnapshot(ctx context.Context, name store.Partition, offset
 		if err != nil {
 			return err
 		}
-		g.delete(inSnapshots, offsetKey(p.uid, offset))
+		g.delete(row.InSnapshots, row.OffsetKey(p.uid, offset))
 		return nil
 	})
 }

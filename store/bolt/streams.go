@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // This file has the two ways in which a topic ends: it is closed, or it expires. Both are kept in the topic's row.
@@ -55,9 +56,9 @@ func (g *group) topicRow(t *topic) topicRow {
 	return t.topicRow
 }
 
-func (g *group) putTopicRow(t *topic, row topicRow) {
-	g.topicRows[t] = row
-	g.put(inTopics, []byte(t.name), row)
+func (g *group) putTopicRow(t *topic, changed topicRow) {
+	g.topicRows[t] = changed
+	g.put(row.InTopics, []byte(t.name), changed)
 }
 
 // closeTopic closes a topic, unless it is closed already.
@@ -131,7 +132,7 @@ func (s *Store) deleteExpired(ctx context.Context) (err error) {
 		err = cmp.Or(err, s.control(ctx, func(g *group) error {
 			for _, p := range some {
 				if expired(p, g.now) { // it may have been used or deleted since
-					g.delete(inTopics, []byte(p.name.Topic))
+					g.delete(row.InTopics, []byte(p.name.Topic))
 				}
 			}
 			return nil
@@ -147,7 +148,7 @@ func garbageByPartition(all []garbage) map[uint64][]garbage {
 	byUID := map[uint64][]garbage{}
 	for _, g := range all {
 		if len(g.From) >= uidLen {
-			byUID[uidOf(g.From)] = append(byUID[uidOf(g.From)], g)
+			byUID[row.UIDOf(g.From)] = append(byUID[row.UIDOf(g.From)], g)
 		}
 	}
 	return byUID

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // Tidying removes from the files what clients can no longer read, and makes the rest smaller. A round has five steps:
@@ -205,7 +206,7 @@ func (s *Store) wipeJournal(ctx context.Context) error {
 	}
 	for s.journal.StartWiping(); s.journal.Wiping(); {
 		err := s.control(ctx, func(g *group) error {
-			g.put(inMeta, keyClock, s.clock.Row())
+			g.put(row.InMeta, keyClock, s.clock.Row())
 			return nil
 		})
 		if err == nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
 // CreateTopic creates a topic; see [store.Topics].
@@ -19,19 +20,19 @@ func (s *Store) CreateTopic(ctx context.Context, name string, partitions int, c 
 	}
 	id := make([]byte, 8)
 	rand.Read(id)
-	row := topicRow{ID: hex.EncodeToString(id), Config: c, Version: 1}
+	described := topicRow{ID: hex.EncodeToString(id), Config: c, Version: 1}
 	err := s.share(ctx, 1+partitions, func(g *group) error {
 		if s.topics[name] != nil || g.topics[name] {
 			return store.Errorf(store.CodeTopicExists, "topic %q exists already", name)
 		}
-		if s.hasLost(inTopics) { // the topic may exist in a damaged row
+		if s.hasLost(row.InTopics) { // the topic may exist in a damaged row
 			return store.Errorf(store.CodeRecordsDamaged, "no topic can be created while the stored data of others is damaged; oncelog check tells more")
 		}
 		if err := s.room(g, 0); err != nil {
 			return err
 		}
-		row.CreatedAt, g.topics[name] = g.now, true
-		s.putTopic(g, name, row, partitions)
+		described.CreatedAt, g.topics[name] = g.now, true
+		s.putTopic(g, name, described, partitions)
 		return nil
 	})
 	if err != nil {
@@ -41,18 +42,18 @@ func (s *Store) CreateTopic(ctx context.Context, name string, partitions int, c 
 }
 
 // putTopic writes a topic and its new partitions.
-func (s *Store) putTopic(g *group, name string, row topicRow, partitions int) {
-	uid, had := s.nextUID+g.uids, len(row.UIDs)
-	row.UIDs = slices.Clone(row.UIDs)
-	for ; len(row.UIDs) < partitions; uid++ {
-		row.UIDs = append(row.UIDs, uid)
+func (s *Store) putTopic(g *group, name string, described topicRow, partitions int) {
+	uid, had := s.nextUID+g.uids, len(described.UIDs)
+	described.UIDs = slices.Clone(described.UIDs)
+	for ; len(described.UIDs) < partitions; uid++ {
+		described.UIDs = append(described.UIDs, uid)
 	}
 	g.uids = uid - s.nextUID
-	g.put(inMeta, keyNextUID, uid)
-	g.put(inTopics, []byte(name), row)
-	for _, uid := range row.UIDs[had:] {
-		g.put(inPartitions, uidKey(uid), partitionRow{})
-		g.put(inSegments, offsetKey(uid, 0), segmentRow{CreatedAt: g.now})
+	g.put(row.InMeta, keyNextUID, uid)
+	g.put(row.InTopics, []byte(name), described)
+	for _, uid := range described.UIDs[had:] {
+		g.put(row.InPartitions, row.UIDKey(uid), partitionRow{})
+		g.put(row.InSegments, row.OffsetKey(uid, 0), segmentRow{CreatedAt: g.now})
 	}
 }
 
@@ -105,7 +106,7 @@ func (s *Store) DeleteTopic(ctx context.Context, name string) error {
 		if _, err := s.topicNamed(name); err != nil {
 			return err
 		}
-		g.delete(inTopics, []byte(name))
+		g.delete(row.InTopics, []byte(name))
 		return nil
 	})
 }
