@@ -277,7 +277,7 @@ func (s *Store) applyPartition(p *partition, value []byte) error {
 			From: row.OffsetKey(p.uid, p.segments[0].base), To: row.OffsetKey(p.uid, p.segments[drop].base),
 		})
 		p.segments = slices.Clone(p.segments[drop:])
-		p.erased = p.erased.from(p.segments[0].base)
+		p.erased = p.erased.Since(p.segments[0].base)
 		p.recent = slices.Clone(p.recent) // readers may have the old list
 		for i := range p.recent {
 			if e := &p.recent[i]; e.offset < p.segments[0].base {

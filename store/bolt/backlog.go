@@ -6,6 +6,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/oncelog/oncelog/store/bolt/internal/records"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
@@ -23,14 +24,14 @@ type backlog struct {
 
 // erasures are the erased ranges of a partition whose bytes may still be in some file.
 type erasures struct {
-	ranges    []span // oldest first
-	rewritten int    // how many of them are no longer in any row, but only in the journal and in free pages
+	ranges    []records.Span // oldest first
+	rewritten int            // how many of them are no longer in any row, but only in the journal and in free pages
 }
 
 // upkeepRow is how far tidying has come in a partition. It may lag behind, which only repeats work.
 type upkeepRow struct {
-	Packed int64  `json:"packed"`
-	Erased []span `json:"erased,omitempty"` // ranges that contain its unfinished erasures
+	Packed int64          `json:"packed"`
+	Erased []records.Span `json:"erased,omitempty"` // ranges that contain its unfinished erasures
 	// Complete says that Erased has them all. Format 3 lacks it: release 0.4 could take an erasure for finished that
 	// was not. Without it, the next round looks at all erased records of the partition.
 	Complete bool `json:"complete"`
@@ -43,7 +44,7 @@ func newBacklog() backlog {
 	}
 }
 
-func (b *backlog) erased(p *partition, r span) {
+func (b *backlog) erased(p *partition, r records.Span) {
 	if b.erasures[p] == nil {
 		b.erasures[p] = &erasures{}
 	}
@@ -54,7 +55,7 @@ func (b *backlog) erased(p *partition, r span) {
 
 // appended notes bytes of batches that are not packed.
 func (b *backlog) appended(p *partition, bytes int64) {
-	if p.unpacked < runBytes && p.unpacked+bytes >= runBytes {
+	if p.unpacked < records.RunBytes && p.unpacked+bytes >= records.RunBytes {
 		b.packable[p] = true
 	}
 	p.unpacked += bytes
@@ -114,9 +115,9 @@ func (b *backlog) save(c *pending) {
 		if len(upkeep.Erased) > mostRanges {
 			all := upkeep.Erased[0]
 			for _, r := range upkeep.Erased {
-				all = span{min(all.From, r.From), max(all.To, r.To)}
+				all = records.Span{From: min(all.From, r.From), To: max(all.To, r.To)}
 			}
-			upkeep.Erased = []span{all}
+			upkeep.Erased = []records.Span{all}
 		}
 		c.note(row.InUpkeep, row.UIDKey(p.uid), row.Encode(upkeep))
 	}
@@ -131,8 +132,8 @@ func (s *Store) loadBacklog(tx *bbolt.Tx) {
 		if err != nil {
 			s.lose(row.InUpkeep, row.UIDKey(p.uid), err)
 		}
-		if err != nil || !upkeep.Complete && p.erased.nextHole(0) < p.next() {
-			upkeep.Erased = []span{{0, p.next()}} // so that a round looks at everything, and writes a new row
+		if err != nil || !upkeep.Complete && p.erased.NextHole(0) < p.next() {
+			upkeep.Erased = []records.Span{{From: 0, To: p.next()}} // so that a round looks at everything, and writes a new row
 		}
 		p.packed = upkeep.Packed
 		for _, r := range upkeep.Erased {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/oncelog/oncelog/store/batch"
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/bolt/internal/records"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/journal"
 	"github.com/oncelog/oncelog/store/sequence"
@@ -188,7 +189,7 @@ func inOrder(ps *known, e *event) error {
 type partitionCheck struct {
 	*checker
 	p        *partition
-	reported *packError // the last one, which stands for all batches of its run
+	reported *records.PackError // the last one, which stands for all batches of its run
 }
 
 func (c *partitionCheck) bad(format string, args ...any) {
@@ -208,7 +209,7 @@ func (c *partitionCheck) run(tx *bbolt.Tx) error {
 		return fmt.Errorf("the snapshot at offset %d: %w", from.offset, err)
 	}
 	sums := make([]segment, len(p.segments))
-	next, rows := from.offset, newRowCursor(tx, p.uid, nil)
+	next, rows := from.offset, records.NewCursor(tx, p.uid, nil)
 	err = replayHistory(tx, p.uid, from, p.events(), func(e *event) {
 		if e.offset != next {
 			c.bad("an event is at offset %d, the one before ends at %d", e.offset, next)
@@ -248,7 +249,7 @@ func (c *partitionCheck) run(tx *bbolt.Tx) error {
 }
 
 // batch examines the batch of an event, unless its segment has been deleted.
-func (c *partitionCheck) batch(tx *bbolt.Tx, rows *rowCursor, e *event, sums []segment) {
+func (c *partitionCheck) batch(tx *bbolt.Tx, rows *records.Cursor, e *event, sums []segment) {
 	i := len(c.p.segments) - 1
 	for ; i >= 0 && c.p.segments[i].base > e.offset; i-- {
 	}
@@ -257,8 +258,8 @@ func (c *partitionCheck) batch(tx *bbolt.Tx, rows *rowCursor, e *event, sums []s
 	}
 	sums[i].grow(e)
 	c.report.Batches++
-	c.report.Records += c.p.erased.records(e.span())
-	if c.p.removed().nextRecord(e.offset) < e.next() { // tidying removes the others
+	c.report.Records += c.p.erased.Count(e.span())
+	if c.p.removed().NextRecord(e.offset) < e.next() { // tidying removes the others
 		c.body(rows, e)
 	}
 	if (c.done+e.length)/releaseEvery > c.done/releaseEvery {
@@ -270,12 +271,12 @@ func (c *partitionCheck) batch(tx *bbolt.Tx, rows *rowCursor, e *event, sums []s
 }
 
 // body examines the records of a batch that are neither erased nor trimmed.
-func (c *partitionCheck) body(rows *rowCursor, e *event) {
-	parts, err := rows.parts(e, c.p.removed())
+func (c *partitionCheck) body(rows *records.Cursor, e *event) {
+	parts, err := rows.Parts(e.stored(), c.p.removed())
 	for _, p := range parts {
-		err = cmp.Or(err, batch.Verify(p.bytes, int32(p.To-p.From)))
+		err = cmp.Or(err, batch.Verify(p.Bytes, int32(p.To-p.From)))
 	}
-	if pack, ok := errors.AsType[*packError](err); ok {
+	if pack, ok := errors.AsType[*records.PackError](err); ok {
 		if pack != c.reported {
 			c.reported = pack
 			c.bad("%v", pack)

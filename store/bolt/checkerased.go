@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/oncelog/oncelog/store/bolt/internal/records"
 )
 
 // erasures looks for erased records that are still in the file, although their erasure counts as finished.
@@ -28,16 +30,16 @@ func (c *partitionCheck) erasures(tx *bbolt.Tx) {
 
 // forgottenErasures counts the erased records that rows of a partition still have, apart from those in the unfinished
 // ranges. It ignores trimmed records, because the first round after each start looks at them.
-func forgottenErasures(tx *bbolt.Tx, p *partition, unfinished []span) (count, first int64) {
-	rows := newRowCursor(tx, p.uid, nil)
-	for at := p.erased.nextHole(p.earliest); at < p.next(); at = p.erased.nextHole(max(at+1, rows.offset())) {
-		if rows.seekBack(at); rows.offset() > at {
+func forgottenErasures(tx *bbolt.Tx, p *partition, unfinished []records.Span) (count, first int64) {
+	rows := records.NewCursor(tx, p.uid, nil)
+	for at := p.erased.NextHole(p.earliest); at < p.next(); at = p.erased.NextHole(max(at+1, rows.Offset())) {
+		if rows.SeekBack(at); rows.Offset() > at {
 			continue
 		}
-		parts, _ := takeRow(tx, rows) // a damaged row has none, and is reported if a reader needs it
+		parts, _ := takeRow(tx, p.uid, rows) // a damaged row has none, and is reported if a reader needs it
 		for _, stored := range parts {
-			for hole := p.erased.nextHole(max(at, stored.From)); hole < stored.To; hole = p.erased.nextHole(hole + 1) {
-				if slices.ContainsFunc(unfinished, func(r span) bool { return r.From <= hole && hole < r.To }) {
+			for hole := p.erased.NextHole(max(at, stored.From)); hole < stored.To; hole = p.erased.NextHole(hole + 1) {
+				if slices.ContainsFunc(unfinished, func(r records.Span) bool { return r.From <= hole && hole < r.To }) {
 					continue
 				}
 				if count++; count == 1 {

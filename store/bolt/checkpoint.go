@@ -3,7 +3,6 @@ package bolt
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"log/slog"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/bolt/internal/records"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/journal"
 )
@@ -26,10 +26,6 @@ const (
 	// If more than mostPending is pending, the committer waits for the running checkpoint, or refuses
 	// appends if the disk had no room for it.
 	mostPending = 32 << 20
-	// pieceLen is the length of the pieces of a long batch: four of them fill a page. For a whole
-	// batch bbolt would need many pages in a row, and once they are free again, few other batches would fit
-	// there.
-	pieceLen = (boltfile.PageSize-16)/4 - 16 - pieceKeyLen
 	// A checkpoint deletes at most as much garbage as it writes, plus discardBytes. A row counts as
 	// rowBytes more than it has, for the work.
 	discardBytes = 16 << 20
@@ -40,8 +36,6 @@ const (
 	// mostGarbage is how many ranges may wait to be deleted although enough pages are free.
 	mostGarbage = 4096
 )
-
-const pieceKeyLen = row.OffsetKeyLen + 4
 
 // saving is a checkpoint that is being written.
 type saving struct {
@@ -227,27 +221,11 @@ func (c *saving) putEvents(tx *bbolt.Tx) error {
 			key := row.EventKey(p.uid, e.offset, e.number)
 			err := history.Put(key, row.Seal(key, e.append(make([]byte, 0, 96))))
 			if err == nil && e.batch != nil {
-				err = putBatch(batches, key[:row.OffsetKeyLen:row.OffsetKeyLen], e.batch)
+				err = records.Put(batches, key[:row.OffsetKeyLen:row.OffsetKeyLen], e.batch)
 			}
 			if err != nil {
 				return err
 			}
-		}
-	}
-	return nil
-}
-
-// putBatch writes a batch or a pack. A long one is split into pieces: the first has the key of the batch, the
-// others have that key followed by their number.
-func putBatch(batches *bbolt.Bucket, key, b []byte) error {
-	if err := batches.Put(key, b[:min(len(b), pieceLen)]); err != nil {
-		return err
-	}
-	for n := uint32(1); len(b) > pieceLen; n++ {
-		b = b[pieceLen:]
-		pieceKey := binary.BigEndian.AppendUint32(key[:row.OffsetKeyLen:row.OffsetKeyLen], n)
-		if err := batches.Put(pieceKey, b[:min(len(b), pieceLen)]); err != nil {
-			return err
 		}
 	}
 	return nil

@@ -1,7 +1,6 @@
 package bolt
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/bolt/internal/records"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
@@ -37,9 +37,9 @@ func (c *chores) any() bool { return c != nil && (len(c.rewrites) > 0 || c.garba
 // rewrite replaces rows of batches by a pack.
 type rewrite struct {
 	p      *partition
-	keys   span   // of the rows
-	offset int64  // key of the pack
-	pack   []byte // nil: nothing is left
+	keys   records.Span // of the rows
+	offset int64        // key of the pack
+	pack   []byte       // nil: nothing is left
 }
 
 // asCommitter runs fn between two groups, where it may do what only the committer may.
@@ -146,24 +146,16 @@ func errNoRoomToTidy(cause error) error {
 // merged is the fill percent for a transaction that writes packs. Each pack lands in the page that had the first of its
 // batches, and would leave its own last page half empty. bbolt merges a page that has lost rows into its neighbour if it
 // is smaller than half the fill percent, and then splits the result into full pages.
-const merged = 4 * runBytes / boltfile.PageSize
+const merged = 4 * records.RunBytes / boltfile.PageSize
 
 func (c *chores) putRewrites(tx *bbolt.Tx) error {
 	batches := row.InBatches.Of(tx)
-	var old [][]byte
 	for _, r := range c.rewrites {
-		old = old[:0]
-		cursor, end := batches.Cursor(), row.OffsetKey(r.p.uid, r.keys.To)
-		for k, _ := cursor.Seek(row.OffsetKey(r.p.uid, r.keys.From)); k != nil && bytes.Compare(k, end) < 0; k, _ = cursor.Next() {
-			old = append(old, k)
-		}
-		for _, k := range slices.Backward(old) { // from the end, so that bbolt need not move the other rows of a page
-			if err := batches.Delete(k); err != nil {
-				return err
-			}
+		if err := records.Delete(batches, r.p.uid, r.keys); err != nil {
+			return err
 		}
 		if r.pack != nil {
-			if err := putBatch(batches, row.OffsetKey(r.p.uid, r.offset), r.pack); err != nil {
+			if err := records.Put(batches, row.OffsetKey(r.p.uid, r.offset), r.pack); err != nil {
 				return err
 			}
 		}
@@ -178,13 +170,13 @@ type rewriter struct {
 }
 
 // add packs a run, which replaces some rows with a total size. Call it outside of transactions.
-func (w *rewriter) add(ctx context.Context, p *partition, keys span, size int64, r *run) error {
+func (w *rewriter) add(ctx context.Context, p *partition, keys records.Span, size int64, r *records.Run) error {
 	if w.next.bytes+size > choreBytes {
 		if err := w.flush(ctx); err != nil {
 			return err
 		}
 	}
-	w.next.rewrites = append(w.next.rewrites, rewrite{p: p, keys: keys, offset: r.first, pack: r.pack()})
+	w.next.rewrites = append(w.next.rewrites, rewrite{p: p, keys: keys, offset: r.First, pack: r.Pack()})
 	w.next.bytes += size
 	return nil
 }

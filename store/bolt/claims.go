@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/records"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
@@ -141,7 +142,7 @@ func (s *Store) claim(g *group, c *store.Claim) (out claimed, err error) {
 		since := s.ends(row)
 		row.Generation, row.Holder, row.Since, row.TTL = s.newGeneration(g), c.Member, g.now, c.TTL.Milliseconds()
 		out.leases = append(out.leases, store.Lease{
-			Partition: i, Generation: row.Generation, NextOffset: max(row.Next, p.earliest), Trimmed: p.erased.records(span{row.Next, p.earliest}),
+			Partition: i, Generation: row.Generation, NextOffset: max(row.Next, p.earliest), Trimmed: p.erased.Count(records.Span{From: row.Next, To: p.earliest}),
 			ExpiresAt: millis(s.ends(row)), FreeSince: since,
 		})
 	}

@@ -240,7 +240,7 @@ func (s *Store) checkPosition(g *group, u *store.Unit, c *store.PositionCommit) 
 	case c.NextOffset < row.Next && !c.Rewind:
 		return fail(store.CodeOffsetBehind, `the committed position is %d already; a PUT of the position with "rewind":true moves it back`, row.Next)
 	}
-	return deadletter.Check(u, c, row.Next, func(offset int64) bool { return p.erased.nextRecord(offset) >= c.NextOffset })
+	return deadletter.Check(u, c, row.Next, func(offset int64) bool { return p.erased.NextRecord(offset) >= c.NextOffset })
 }
 
 // commitPosition adds a position that has been checked to the group.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/records"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
@@ -40,9 +41,9 @@ func (s *Store) Erase(ctx context.Context, e store.Erasure) (int, error) {
 
 // erase adds the rows for sorted offsets, and returns how many of their records can be read so far.
 func (g *group) erase(p *partition, offsets []int64) (readable int64) {
-	var ranges []span
+	var ranges []records.Span
 	for _, offset := range slices.Compact(offsets) {
-		if _, erased := p.erased.around(offset); erased || offset < p.segments[0].base {
+		if _, erased := p.erased.Around(offset); erased || offset < p.segments[0].base {
 			continue
 		}
 		if offset >= p.earliest {
@@ -51,10 +52,10 @@ func (g *group) erase(p *partition, offsets []int64) (readable int64) {
 		joins := offset > p.segmentAt(offset).base // a range stays in one segment, because it is deleted with it
 		if n := len(ranges); joins && n > 0 && ranges[n-1].To == offset {
 			ranges[n-1].To++
-		} else if before, ok := p.erased.around(offset - 1); joins && ok {
-			ranges = append(ranges, span{before.From, offset + 1})
+		} else if before, ok := p.erased.Around(offset - 1); joins && ok {
+			ranges = append(ranges, records.Span{From: before.From, To: offset + 1})
 		} else {
-			ranges = append(ranges, span{offset, offset + 1})
+			ranges = append(ranges, records.Span{From: offset, To: offset + 1})
 		}
 	}
 	for _, r := range ranges {
@@ -79,7 +80,7 @@ func (s *Store) applyErased(key, value []byte) error {
 	if len(key) != row.OffsetKeyLen {
 		return row.ErrDamaged
 	}
-	p, r := s.partitions[row.UIDOf(key)], span{From: row.OffsetOf(key)}
+	p, r := s.partitions[row.UIDOf(key)], records.Span{From: row.OffsetOf(key)}
 	if p == nil {
 		return errStray
 	}
@@ -92,7 +93,7 @@ func (s *Store) applyErased(key, value []byte) error {
 	case r.To <= r.From || r.To > p.next() && p.damaged == nil:
 		return errRange
 	}
-	p.erased = p.erased.with(r)
+	p.erased = p.erased.With(r)
 	s.backlog.erased(p, r)
 	return nil
 }

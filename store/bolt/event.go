@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"github.com/oncelog/oncelog/store"
-	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/bolt/internal/records"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/sequence"
 )
@@ -55,7 +55,7 @@ func (e *event) lastOffset() int64 { return e.offset + int64(e.count) - 1 }
 func (e *event) next() int64 { return e.offset + int64(e.count) }
 
 // span returns the offsets of its records.
-func (e *event) span() span { return span{e.offset, e.next()} }
+func (e *event) span() records.Span { return records.Span{From: e.offset, To: e.next()} }
 
 func (e *event) attempt() sequence.Attempt {
 	return sequence.Attempt{
@@ -64,9 +64,9 @@ func (e *event) attempt() sequence.Attempt {
 	}
 }
 
-// describes reports whether e can belong to an encoded batch.
-func (e *event) describes(b []byte) bool {
-	return int64(len(b)) == e.length && len(b) >= batch.HeaderLen && batch.CRC(b) == e.crc
+// stored returns what the rows of its batch have to match.
+func (e *event) stored() records.Batch {
+	return records.Batch{Span: e.span(), Length: e.length, CRC: e.crc}
 }
 
 func (e *event) header() store.BatchHeader {

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/bolt/internal/records"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
@@ -34,7 +35,7 @@ type packing struct {
 	rewriter
 	deadline time.Time
 	reached  map[*partition]int64 // how far each is packed once the rewrites are written
-	run      run                  // its memory is reused
+	run      records.Run          // its memory is reused
 }
 
 // packRuns packs closed runs, oldest first. Only the tidier calls it.
@@ -78,7 +79,7 @@ func (k *packing) partition(ctx context.Context, p *partition) (errRead, errWrit
 		if !ok {
 			return nil, nil
 		}
-		k.run.contents = k.run.contents[:0]
+		k.run.Reset()
 		if err := s.view(func(tx *bbolt.Tx) error { return scan.read(tx, &k.run) }); err != nil {
 			return damageIn(p, err), nil
 		}
@@ -131,15 +132,15 @@ func sleep(ctx context.Context, d time.Duration) error {
 // runScan reads the next run of a partition.
 type runScan struct {
 	p        *partition
-	erased   holes
+	erased   records.Holes
 	next     int64   // the first offset that it has not passed
 	end      int64   // of the segment, as far as the file has it
 	lastRun  bool    // a run that reaches end is closed, because a new segment follows
 	unpacked int64   // of the partition when the scan began
 	recent   []event // likewise
 
-	keys   span  // of the rows in the run
-	size   int64 // of those rows
+	keys   records.Span // of the rows in the run
+	size   int64        // of those rows
 	closed bool
 	damage error // of the batch that has closed it
 }
@@ -168,24 +169,24 @@ func (s *Store) leaveOpen(scan *runScan) {
 	defer s.mu.Unlock()
 	p := scan.p
 	p.unpacked += bytes - scan.unpacked
-	if p.unpacked < runBytes && scan.next >= p.active().base {
+	if p.unpacked < records.RunBytes && scan.next >= p.active().base {
 		delete(s.backlog.packable, p)
 	}
 }
 
 // read adds batches to a run until it is closed, or the file has no more. It follows the rows and not the history, so that
 // a pack replaces no row that it does not contain.
-func (r *runScan) read(tx *bbolt.Tx, into *run) error {
-	rows, events := newRowCursor(tx, r.p.uid, nil), eventCursor{uid: r.p.uid, cursor: row.InHistory.Of(tx).Cursor()}
+func (r *runScan) read(tx *bbolt.Tx, into *records.Run) error {
+	rows, events := records.NewCursor(tx, r.p.uid, nil), eventCursor{uid: r.p.uid, cursor: row.InHistory.Of(tx).Cursor()}
 	next := r.next
-	for rows.seek(next); rows.offset() < r.end && r.size < runBytes; {
-		offset := rows.offset()
-		if !rows.isBatch() { // a pack from step 2, or from before a kill
+	for rows.SeekFrom(next); rows.Offset() < r.end && r.size < records.RunBytes; {
+		offset := rows.Offset()
+		if !rows.IsBatch() { // a pack from step 2, or from before a kill
 			r.next, r.closed = max(next, offset+1), true
 			return nil
 		}
 		e, err := events.batchAt(offset)
-		if err == nil && e.length >= runBytes && r.size > 0 { // or reading a small record would unpack the large one
+		if err == nil && e.length >= records.RunBytes && r.size > 0 { // or reading a small record would unpack the large one
 			r.next, r.closed = max(next, offset), true
 			return nil
 		}
@@ -199,7 +200,7 @@ func (r *runScan) read(tx *bbolt.Tx, into *run) error {
 		next = e.next()
 	}
 	switch {
-	case r.size >= runBytes:
+	case r.size >= records.RunBytes:
 		r.next, r.closed = next, true
 	case r.lastRun:
 		r.next, r.closed = r.end, true
@@ -208,18 +209,18 @@ func (r *runScan) read(tx *bbolt.Tx, into *run) error {
 }
 
 // addBatch verifies the next row and adds it to a run that has got up to an offset.
-func (r *runScan) addBatch(rows *rowCursor, e *event, next int64, into *run) error {
-	parts, err := rows.takeBatch(e)
+func (r *runScan) addBatch(rows *records.Cursor, e *event, next int64, into *records.Run) error {
+	parts, err := rows.TakeBatch(e.stored())
 	if err != nil || e.offset < next {
-		return errPieces
+		return records.ErrPieces
 	}
-	if err := batch.Verify(parts[0].bytes, e.count); err != nil {
+	if err := batch.Verify(parts[0].Bytes, e.count); err != nil {
 		return err
 	}
-	if parts, err = r.erased.cut(parts); err != nil {
+	if parts, err = r.erased.Cut(parts); err != nil {
 		return err
 	}
-	into.add(parts)
+	into.Add(parts)
 	if r.size == 0 {
 		r.keys.From = e.offset
 	}

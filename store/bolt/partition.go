@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/records"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
@@ -64,7 +65,7 @@ type partition struct {
 	snapshots []snapshot
 	floor     uint64 // the first event that the history still has
 
-	erased   holes
+	erased   records.Holes
 	packed   int64 // no batch below this offset waits to be packed
 	unpacked int64 // about how many bytes of batches do
 
@@ -105,7 +106,7 @@ func (p *partition) next() int64      { return p.active().Next }
 func (p *partition) events() uint64   { return p.active().Events }
 
 // removed returns the offsets that nobody may read any more: the erased and the trimmed ones.
-func (p *partition) removed() holes { return p.erased.withAllBelow(p.earliest) }
+func (p *partition) removed() records.Holes { return p.erased.WithAllBelow(p.earliest) }
 
 func (p *partition) bytes() (n int64) {
 	for i := range p.segments {
@@ -115,7 +116,7 @@ func (p *partition) bytes() (n int64) {
 }
 
 func (p *partition) bounds(history uint32) store.Bounds {
-	return store.Bounds{Earliest: p.earliest, HighWatermark: p.next(), TopicID: p.topic.ID, History: history, Ended: p.ended, Holes: p.erased.nextHole(p.earliest) < p.next(), Closed: p.topic.closed()}
+	return store.Bounds{Earliest: p.earliest, HighWatermark: p.next(), TopicID: p.topic.ID, History: history, Ended: p.ended, Holes: p.erased.NextHole(p.earliest) < p.next(), Closed: p.topic.closed()}
 }
 
 // wake wakes everyone who waits for the partition.

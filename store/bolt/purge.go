@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/records"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
@@ -18,13 +19,13 @@ import (
 type purging struct {
 	p       *partition
 	damaged *store.Error
-	stored  span // its segments
+	stored  records.Span // its segments
 	// earliest is its earliest offset if it has been trimmed within a segment, and otherwise 0.
 	earliest int64
-	dead     holes
-	ranges   []span // in which rows may have dead records
-	erasures int    // how many ranges of the backlog that includes
-	err      error  // the first damage that kept such a row
+	dead     records.Holes
+	ranges   []records.Span // in which rows may have dead records
+	erasures int            // how many ranges of the backlog that includes
+	err      error          // the first damage that kept such a row
 }
 
 // purge takes steps 1 and 2 of a round. Afterwards no row has a record that was erased, trimmed or deleted before the
@@ -68,7 +69,7 @@ func (s *Store) toPurge() (all []*purging) {
 		parts[p] = true
 	}
 	for _, p := range slices.SortedFunc(maps.Keys(parts), byName) {
-		job := &purging{p: p, damaged: p.damaged, stored: span{p.segments[0].base, p.next()}, dead: p.removed()}
+		job := &purging{p: p, damaged: p.damaged, stored: records.Span{From: p.segments[0].base, To: p.next()}, dead: p.removed()}
 		if s.backlog.trimmed[p] {
 			job.earliest = p.earliest
 		}
@@ -103,7 +104,7 @@ func (s *Store) purged(all []*purging) (damage error) {
 
 // discardTrimmed makes garbage of the rows that lie wholly below the earliest offset of their partition.
 func (s *Store) discardTrimmed(ctx context.Context, all []*purging) error {
-	trimmed := map[*partition]span{}
+	trimmed := map[*partition]records.Span{}
 	for _, job := range all {
 		if job.damaged != nil {
 			job.err, job.ranges = job.damaged, nil
@@ -113,7 +114,7 @@ func (s *Store) discardTrimmed(ctx context.Context, all []*purging) error {
 				job.err = err
 			}
 			if job.stored.From > from {
-				trimmed[job.p] = span{from, job.stored.From}
+				trimmed[job.p] = records.Span{From: from, To: job.stored.From}
 			}
 		}
 	}
@@ -140,11 +141,11 @@ func (s *Store) keeps(p *partition, offset int64) bool {
 // findStart moves the start of what is stored up to the row that may have the earliest offset. The rows before it are
 // garbage, and that row has to lose its trimmed records.
 func (job *purging) findStart(tx *bbolt.Tx) error {
-	rows := newRowCursor(tx, job.p.uid, nil)
-	if rows.seek(job.stored.From); rows.offset() < job.earliest {
-		rows.seekBack(job.earliest)
-		job.stored.From = max(job.stored.From, min(rows.offset(), job.earliest))
-		job.ranges = append(job.ranges, span{job.stored.From, job.earliest})
+	rows := records.NewCursor(tx, job.p.uid, nil)
+	if rows.SeekFrom(job.stored.From); rows.Offset() < job.earliest {
+		rows.SeekBack(job.earliest)
+		job.stored.From = max(job.stored.From, min(rows.Offset(), job.earliest))
+		job.ranges = append(job.ranges, records.Span{From: job.stored.From, To: job.earliest})
 	}
 	return nil
 }
@@ -183,10 +184,10 @@ func (s *Store) deleteGarbage(ctx context.Context) error {
 
 // rewrite replaces each row that has dead records. It notes damage in the job and goes on.
 func (job *purging) rewrite(ctx context.Context, w *rewriter) error {
-	slices.SortFunc(job.ranges, func(a, b span) int { return cmp.Compare(a.From, b.From) })
+	slices.SortFunc(job.ranges, func(a, b records.Span) int { return cmp.Compare(a.From, b.From) })
 	at := job.stored.From
 	for _, r := range job.ranges {
-		for at = job.dead.nextHole(max(at, r.From)); at < min(r.To, job.stored.To); at = job.dead.nextHole(at) {
+		for at = job.dead.NextHole(max(at, r.From)); at < min(r.To, job.stored.To); at = job.dead.NextHole(at) {
 			if err := ctx.Err(); err != nil {
 				return err
 			}
@@ -195,7 +196,7 @@ func (job *purging) rewrite(ctx context.Context, w *rewriter) error {
 			if err != nil && w.s.keeps(job.p, at) {
 				job.err = cmp.Or(job.err, err)
 			} else if err == nil && row.size > 0 {
-				if err := w.add(ctx, job.p, span{row.offset, row.offset + 1}, row.size, &row.left); err != nil {
+				if err := w.add(ctx, job.p, records.Span{From: row.offset, To: row.offset + 1}, row.size, &row.left); err != nil {
 					return err
 				}
 			}
@@ -210,51 +211,51 @@ type deadRow struct {
 	offset int64
 	end    int64 // it has no offset from here on
 	size   int64 // 0: the row can stay as it is
-	left   run
+	left   records.Run
 }
 
 // examine works out what is left of the row that may have a dead record.
 func (job *purging) examine(tx *bbolt.Tx, dead int64, row *deadRow) error {
-	rows := newRowCursor(tx, job.p.uid, nil)
-	rows.seekBack(dead)
-	if row.offset = rows.offset(); row.offset > dead {
+	rows := records.NewCursor(tx, job.p.uid, nil)
+	rows.SeekBack(dead)
+	if row.offset = rows.Offset(); row.offset > dead {
 		row.end = row.offset
 		return nil
 	}
-	parts, err := takeRow(tx, rows)
-	row.end = max(dead+1, min(rows.offset(), job.stored.To))
+	parts, err := takeRow(tx, job.p.uid, rows)
+	row.end = max(dead+1, min(rows.Offset(), job.stored.To))
 	if row.offset < job.stored.From { // it is garbage
 		return nil
 	}
-	var left []part
+	var left []records.Part
 	if err == nil {
-		left, err = job.dead.cut(parts)
+		left, err = job.dead.Cut(parts)
 	}
 	switch {
-	case err != nil && job.dead.nextRecord(row.offset) < row.end:
+	case err != nil && job.dead.NextRecord(row.offset) < row.end:
 		return fmt.Errorf("offset %d cannot be removed, because it may be stored together with damaged records; erase all offsets from %d to %d to be rid of them: %w",
 			dead, row.offset, row.end-1, err)
 	case err != nil: // nothing in it is needed
 		row.size = rowBytes
-	case recordsIn(left) < recordsIn(parts):
-		row.left.add(left)
+	case records.Count(left) < records.Count(parts):
+		row.left.Add(left)
 		for _, p := range parts {
-			row.size += int64(len(p.bytes))
+			row.size += int64(len(p.Bytes))
 		}
 	}
 	return nil
 }
 
 // takeRow returns the parts of the next row, which may be a batch or a pack.
-func takeRow(tx *bbolt.Tx, rows *rowCursor) ([]part, error) {
-	if !rows.isBatch() {
-		p, err := rows.takePack()
+func takeRow(tx *bbolt.Tx, uid uint64, rows *records.Cursor) ([]records.Part, error) {
+	if !rows.IsBatch() {
+		p, err := rows.TakePack()
 		if err != nil {
 			return nil, err
 		}
-		return p.parts, nil
+		return p.Parts, nil
 	}
-	e, errEvent := batchEvent(tx, rows.uid, rows.offset())
-	parts, err := rows.takeBatch(&e)
+	e, errEvent := batchEvent(tx, uid, rows.Offset())
+	parts, err := rows.TakeBatch(e.stored())
 	return parts, cmp.Or(errEvent, err)
 }

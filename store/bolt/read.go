@@ -13,6 +13,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/bolt/internal/records"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
@@ -45,44 +46,44 @@ func (w *walk) readOrRestart(r *store.Read) (store.Records, error) {
 
 func (w *walk) read(r *store.Read) (store.Records, error) {
 	out := store.Records{Bounds: w.bounds}
-	w.next = w.removed.nextRecord(r.Offset)
+	w.next = w.removed.NextRecord(r.Offset)
 	if w.next < w.bounds.HighWatermark {
 		out.Buffer = r.Buffer[:0]
 		err := w.collect(r, &out)
-		if w.s.packs.put(w.pack); w.pack != nil && len(out.Buffer) >= runBytes {
-			w.s.readAhead(w.pack)
+		if w.s.packs.Put(w.pack); w.pack != nil && len(out.Buffer) >= records.RunBytes {
+			w.s.packs.ReadAhead(w.pack, w.s.view)
 		}
 		if err = cmp.Or(w.verify(&out), err); err != nil && len(out.Batches) == 0 {
 			return store.Records{}, err // otherwise the next read starts with it and fails
 		}
 	}
-	if end := out.End(r.Offset); w.bounds.Holes && w.removed.nextRecord(end) > end {
-		out.Next = w.removed.nextRecord(end)
+	if end := out.End(r.Offset); w.bounds.Holes && w.removed.NextRecord(end) > end {
+		out.Next = w.removed.NextRecord(end)
 	}
 	return out, nil
 }
 
 // collect adds batches to a result until it reaches the limits of a read. Their bytes go to its buffer.
 func (w *walk) collect(r *store.Read, out *store.Records) error {
-	records := 0
-	return w.each(true, func(e *event, parts []part) bool {
-		erased := e.count - int32(recordsIn(parts))
+	count := 0
+	return w.each(true, func(e *event, parts []records.Part) bool {
+		erased := e.count - int32(records.Count(parts))
 		for _, p := range parts {
 			if p.To <= r.Offset {
 				continue
 			}
-			if len(out.Batches) > 0 && (records >= r.MaxRecords || len(out.Buffer)+len(p.bytes) > r.MaxBytes) {
+			if len(out.Batches) > 0 && (count >= r.MaxRecords || len(out.Buffer)+len(p.Bytes) > r.MaxBytes) {
 				return false
 			}
 			h := e.header()
 			if erased > 0 {
-				h = h.Part(p.From, p.bytes, erased)
+				h = h.Part(p.From, p.Bytes, erased)
 			}
-			out.Buffer = append(out.Buffer, p.bytes...)
+			out.Buffer = append(out.Buffer, p.Bytes...)
 			out.Batches = append(out.Batches, store.StoredBatch{BatchHeader: h})
-			records += int(p.To - max(p.From, r.Offset))
+			count += int(p.To - max(p.From, r.Offset))
 		}
-		return records < r.MaxRecords // so that the next pack is not unpacked in vain
+		return count < r.MaxRecords // so that the next pack is not unpacked in vain
 	})
 }
 
@@ -109,9 +110,9 @@ func (s *Store) Headers(_ context.Context, p store.Partition, offset int64, limi
 		return nil, err
 	}
 	var out []store.BatchHeader
-	err = w.each(false, func(e *event, _ []part) bool {
+	err = w.each(false, func(e *event, _ []records.Part) bool {
 		h := e.header()
-		if h.Erased = e.count - int32(w.removed.records(e.span())); h.Erased > 0 {
+		if h.Erased = e.count - int32(w.removed.Count(e.span())); h.Erased > 0 {
 			h.CRC = 0
 		}
 		out = append(out, h)
@@ -130,9 +131,9 @@ type walk struct {
 	offset  int64
 	bounds  store.Bounds
 	recent  []event
-	removed holes
-	next    int64 // the offset that comes next
-	pack    *pack // the last one that it has read from, or nil
+	removed records.Holes
+	next    int64         // the offset that comes next
+	pack    *records.Pack // the last one that it has read from, or nil
 }
 
 func (s *Store) walk(name store.Partition, offset int64) (*walk, error) {
@@ -153,13 +154,13 @@ func (s *Store) walk(name store.Partition, offset int64) (*walk, error) {
 
 // each calls visit for each batch until it returns false. If bodies is true, it skips holes, and visit gets what is left
 // of the batch, which is valid until it returns.
-func (w *walk) each(bodies bool, visit func(e *event, parts []part) (more bool)) error {
-	show := func(e *event, parts []part) error {
+func (w *walk) each(bodies bool, visit func(e *event, parts []records.Part) (more bool)) error {
+	show := func(e *event, parts []records.Part) error {
 		if e.offset > w.next || e.lastOffset() < w.next {
 			return fmt.Errorf("batch at offset %d: the one before it is missing", e.offset)
 		}
 		if w.next = e.next(); bodies {
-			w.next = w.removed.nextRecord(w.next)
+			w.next = w.removed.NextRecord(w.next)
 		}
 		if !visit(e, parts) {
 			return errEnough
@@ -193,9 +194,9 @@ func (w *walk) each(bodies bool, visit func(e *event, parts []part) (more bool))
 var errEnough = errors.New("enough")
 
 // eachStored is like each, for the batches in the file that are below an offset.
-func (w *walk) eachStored(tx *bbolt.Tx, below int64, bodies bool, show func(e *event, parts []part) error) error {
-	history, rows := row.InHistory.Of(tx).Cursor(), newRowCursor(tx, w.p.uid, &w.s.packs)
-	defer func() { w.pack = rows.pack }()
+func (w *walk) eachStored(tx *bbolt.Tx, below int64, bodies bool, show func(e *event, parts []records.Part) error) error {
+	history, rows := row.InHistory.Of(tx).Cursor(), records.NewCursor(tx, w.p.uid, &w.s.packs)
+	defer func() { w.pack = rows.LastPack() }()
 	var e event // one for all
 	for k, v := seekBatch(history, w.p.uid, w.next); w.next < below; {
 		if !row.HasUID(k, w.p.uid) {
@@ -206,9 +207,9 @@ func (w *walk) eachStored(tx *bbolt.Tx, below int64, bodies bool, show func(e *e
 			return fmt.Errorf("batch at offset %d: %w", row.OffsetOf(k), err)
 		}
 		if e.kind == eventBatch {
-			var parts []part
+			var parts []records.Part
 			if bodies {
-				if parts, err = rows.parts(&e, w.removed); err != nil {
+				if parts, err = rows.Parts(e.stored(), w.removed); err != nil {
 					return fmt.Errorf("batch at offset %d: %w", e.offset, err)
 				}
 			}
@@ -226,18 +227,18 @@ func (w *walk) eachStored(tx *bbolt.Tx, below int64, bodies bool, show func(e *e
 }
 
 // eachRecent is like each, for the batches in memory.
-func (w *walk) eachRecent(bodies bool, show func(e *event, parts []part) error) (err error) {
-	var whole [1]part
+func (w *walk) eachRecent(bodies bool, show func(e *event, parts []records.Part) error) (err error) {
+	var whole [1]records.Part
 	from := sort.Search(len(w.recent), func(i int) bool { return w.recent[i].next() > w.next })
 	for i := from; i < len(w.recent) && err == nil; i++ {
 		e := &w.recent[i]
 		if e.kind != eventBatch || e.next() <= w.next {
 			continue
 		}
-		var parts []part
+		var parts []records.Part
 		if bodies {
-			whole[0] = part{e.span(), e.batch}
-			parts, err = w.removed.cut(whole[:])
+			whole[0] = records.Part{Span: e.span(), Bytes: e.batch}
+			parts, err = w.removed.Cut(whole[:])
 		}
 		if err == nil {
 			err = show(e, parts)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt/internal/clock"
+	"github.com/oncelog/oncelog/store/bolt/internal/records"
 	"github.com/oncelog/oncelog/store/fair"
 	"github.com/oncelog/oncelog/store/journal"
 )
@@ -120,7 +121,7 @@ type Store struct {
 	erasing *semaphore.Weighted // held by an erasure, and by a backup while it makes sure that it misses none
 	writer  sync.Mutex          // held during each write transaction, and while pages are punched
 	readers readers
-	packs   packCache
+	packs   records.Cache
 
 	// When the running write to the journal and the one to the file began (ns), 0 if there is none.
 	writing, savingSince atomic.Int64

@@ -1,4 +1,4 @@
-package bolt
+package records
 
 import (
 	"encoding/binary"
@@ -20,9 +20,9 @@ import (
 const (
 	packMark  = 'P'
 	batchMark = 'O' // the first byte of an encoded batch
-	// runBytes is the size at which a run of batches is packed. Longer runs hardly compress better, and reading
+	// RunBytes is the size at which a run of batches is packed. Longer runs hardly compress better, and reading
 	// one record means unpacking all of them.
-	runBytes = 256 << 10
+	RunBytes = 256 << 10
 	// mostUnpacked is far above any pack. It limits the memory that a damaged one can ask for.
 	mostUnpacked = 1 << 30
 )
@@ -30,7 +30,7 @@ const (
 var (
 	packer = sync.OnceValue(func() *zstd.Encoder {
 		return must(zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(true),
-			zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(2*runBytes)))
+			zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(2*RunBytes)))
 	})
 	unpacker = sync.OnceValue(func() *zstd.Decoder {
 		return must(zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecoderMaxMemory(mostUnpacked)))
@@ -44,77 +44,81 @@ func must[T any](codec T, err error) T {
 	return codec
 }
 
-// run collects the contents of a pack.
-type run struct {
-	first    int64 // offset of the first part, which becomes the key
+// Run collects the contents of a pack.
+type Run struct {
+	First    int64 // offset of the first part, which becomes the key
 	contents []byte
 }
 
-// add copies parts into the run.
-func (r *run) add(parts []part) {
+// Reset empties the run, and keeps its memory.
+func (r *Run) Reset() { r.contents = r.contents[:0] }
+
+// Add copies parts into the run.
+func (r *Run) Add(parts []Part) {
 	for _, p := range parts {
 		if len(r.contents) == 0 {
-			r.first = p.From
+			r.First = p.From
 		}
-		r.contents = row.AppendText(binary.AppendUvarint(r.contents, uint64(p.From)), p.bytes)
+		r.contents = row.AppendText(binary.AppendUvarint(r.contents, uint64(p.From)), p.Bytes)
 	}
 }
 
-// pack returns the pack of a run, or nil if it is empty.
-func (r *run) pack() []byte {
+// Pack returns the pack of a run, or nil if it is empty.
+func (r *Run) Pack() []byte {
 	if len(r.contents) == 0 {
 		return nil
 	}
 	return packer().EncodeAll(r.contents, append(make([]byte, 0, len(r.contents)/4), packMark))
 }
 
-// pack is a pack that has been unpacked. It never changes.
-type pack struct {
+// Pack is a pack that has been unpacked. It never changes.
+type Pack struct {
 	uid uint64
-	span
-	parts []part // in order, at least one
+	Span
+	Parts []Part // in order, at least one
 	size  int
 }
 
 var errPack = errors.New("it is not a pack of these records")
 
-// packError says that a pack is damaged, and with it all batches of its run.
-type packError struct {
+// PackError says that a pack is damaged, and with it all batches of its run.
+type PackError struct {
 	offset int64
 	cause  error
 }
 
-func (e *packError) Error() string {
+// Error implements error.
+func (e *PackError) Error() string {
 	return fmt.Sprintf("the pack that begins at offset %d is damaged: %v", e.offset, e.cause)
 }
 
 // unpack decodes the pack that is stored under an offset.
-func unpack(uid uint64, offset int64, value []byte) (*pack, error) {
+func unpack(uid uint64, offset int64, value []byte) (*Pack, error) {
 	if len(value) == 0 || value[0] != packMark {
-		return nil, &packError{offset, errPack}
+		return nil, &PackError{offset, errPack}
 	}
 	contents, err := unpacker().DecodeAll(value[1:], nil)
 	if err != nil {
-		return nil, &packError{offset, err}
+		return nil, &PackError{offset, err}
 	}
-	p := &pack{uid: uid, span: span{offset, offset}, size: len(contents)}
+	p := &Pack{uid: uid, Span: Span{offset, offset}, size: len(contents)}
 	for b := (row.Reader{Rest: contents}); len(b.Rest) > 0; {
 		from, encoded := b.Number(sequence.Max), b.Text()
 		if b.Failed || from < p.To || len(encoded) < batch.HeaderLen || batch.Count(encoded) <= 0 {
-			return nil, &packError{offset, errPack}
+			return nil, &PackError{offset, errPack}
 		}
 		p.To = from + int64(batch.Count(encoded))
-		p.parts = append(p.parts, part{span{from, p.To}, encoded})
+		p.Parts = append(p.Parts, Part{Span{from, p.To}, encoded})
 	}
-	if len(p.parts) == 0 || p.parts[0].From != offset { // the frame's checksum does not cover the key
-		return nil, &packError{offset, errPack}
+	if len(p.Parts) == 0 || p.Parts[0].From != offset { // the frame's checksum does not cover the key
+		return nil, &PackError{offset, errPack}
 	}
 	return p, nil
 }
 
 // within returns the parts that begin in a range.
-func (p *pack) within(r span) []part {
-	parts := p.parts[sort.Search(len(p.parts), func(i int) bool { return p.parts[i].From >= r.From }):]
+func (p *Pack) within(r Span) []Part {
+	parts := p.Parts[sort.Search(len(p.Parts), func(i int) bool { return p.Parts[i].From >= r.From }):]
 	n := 0
 	for n < len(parts) && parts[n].From < r.To {
 		n++
@@ -123,6 +127,6 @@ func (p *pack) within(r span) []part {
 }
 
 // has reports whether a pack, which may be nil, has offsets of a range.
-func (p *pack) has(uid uint64, r span) bool {
+func (p *Pack) has(uid uint64, r Span) bool {
 	return p != nil && p.uid == uid && p.From < r.To && r.From < p.To
 }

@@ -1,4 +1,4 @@
-package bolt
+package records
 
 import (
 	"testing"
@@ -12,21 +12,21 @@ func FuzzPack(f *testing.F) {
 	for _, v := range []string{"a", "b", "c"} {
 		b.Add(&batch.Record{Value: []byte(v), Timestamp: batch.NoTimestamp})
 	}
-	var r run
-	r.add([]part{{span{0, 3}, b.Encode().Bytes}, {span{5, 8}, b.Encode().Bytes}})
+	var r Run
+	r.Add([]Part{{Span{0, 3}, b.Encode().Bytes}, {Span{5, 8}, b.Encode().Bytes}})
 	f.Add(r.contents)
 	f.Add(r.contents[:30])
 	f.Fuzz(func(t *testing.T, contents []byte) {
-		p, err := unpack(1, 0, (&run{contents: contents}).pack())
+		p, err := unpack(1, 0, (&Run{contents: contents}).Pack())
 		if err != nil {
 			return
 		}
-		left, _ := holes{}.with(span{1, 2}).with(span{5, 6}).cut(p.parts)
-		for _, parts := range [][]part{p.parts, left} {
+		left, _ := Holes{}.With(Span{1, 2}).With(Span{5, 6}).Cut(p.Parts)
+		for _, parts := range [][]Part{p.Parts, left} {
 			end := int64(0)
 			for _, part := range parts {
-				if part.From < end || part.To-part.From != int64(batch.Count(part.bytes)) || part.To <= part.From {
-					t.Fatalf("a part has the offsets %v after %d", part.span, end)
+				if part.From < end || part.To-part.From != int64(batch.Count(part.Bytes)) || part.To <= part.From {
+					t.Fatalf("a part has the offsets %v after %d", part.Span, end)
 				}
 				end = part.To
 			}

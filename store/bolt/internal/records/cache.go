@@ -1,4 +1,4 @@
-package bolt
+package records
 
 import (
 	"slices"
@@ -11,36 +11,36 @@ import (
 
 const (
 	// mostCached is the size of the largest pack in the cache, which is that of any run without a large batch.
-	mostCached = 3 * runBytes
+	mostCached = 3 * RunBytes
 	// aheadBytes is how much is unpacked for the next read of a fast reader: as much as it gets by default.
 	aheadBytes = 1 << 20
 )
 
-// packCache has the packs that readers will probably need next, so that one with small pages does not unpack the same
+// Cache has the packs that readers will probably need next, so that one with small pages does not unpack the same
 // pack for each of them. An entry needs no invalidation: a pack is only ever replaced by one with fewer records, and a
 // read hides the erased ones itself.
-type packCache struct {
+type Cache struct {
 	mu    sync.Mutex
-	packs [16]*pack // the newest first
+	packs [16]*Pack // the newest first
 
 	readingAhead atomic.Bool
 }
 
 // get returns a pack that has offsets of a range, or nil. A nil cache has none.
-func (c *packCache) get(uid uint64, r span) *pack {
+func (c *Cache) get(uid uint64, r Span) *Pack {
 	if c == nil {
 		return nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if i := slices.IndexFunc(c.packs[:], func(p *pack) bool { return p.has(uid, r) }); i >= 0 {
+	if i := slices.IndexFunc(c.packs[:], func(p *Pack) bool { return p.has(uid, r) }); i >= 0 {
 		return c.packs[i]
 	}
 	return nil
 }
 
-// put adds a pack, which may be nil.
-func (c *packCache) put(p *pack) {
+// Put adds a pack, which may be nil.
+func (c *Cache) Put(p *Pack) {
 	if p == nil || p.size > mostCached {
 		return
 	}
@@ -52,29 +52,30 @@ func (c *packCache) put(p *pack) {
 	}
 }
 
-// readAhead unpacks the packs that follow one, while the answer to a large read is being sent. Unpacking takes about as
-// long as sending, so the reader would otherwise get half its rate. It serves one reader at a time.
-func (s *Store) readAhead(last *pack) {
-	if !s.packs.readingAhead.CompareAndSwap(false, true) {
+// ReadAhead unpacks the packs that follow one, while the answer to a large read is being sent. Unpacking takes about as
+// long as sending, so the reader would otherwise get half its rate. It serves one reader at a time, in a goroutine
+// that gets its read transaction from view.
+func (c *Cache) ReadAhead(last *Pack, view func(func(*bbolt.Tx) error) error) {
+	if !c.readingAhead.CompareAndSwap(false, true) {
 		return
 	}
 	go func() {
-		defer s.packs.readingAhead.Store(false)
-		_ = s.view(func(tx *bbolt.Tx) error { // the next read meets the same error, and reports it
-			rows := newRowCursor(tx, last.uid, nil)
-			rows.seek(last.To)
-			for size := 0; size < aheadBytes && rows.offset() != noRow && fitsCache(rows.v); {
-				p := s.packs.get(last.uid, span{rows.offset(), rows.offset() + 1})
+		defer c.readingAhead.Store(false)
+		_ = view(func(tx *bbolt.Tx) error { // the next read meets the same error, and reports it
+			rows := NewCursor(tx, last.uid, nil)
+			rows.SeekFrom(last.To)
+			for size := 0; size < aheadBytes && rows.Offset() != noRow && fitsCache(rows.v); {
+				p := c.get(last.uid, Span{rows.Offset(), rows.Offset() + 1})
 				var err error
 				if p != nil {
 					_, err = rows.take()
 				} else {
-					p, err = rows.takePack()
+					p, err = rows.TakePack()
 				}
 				if err != nil {
 					return err
 				}
-				s.packs.put(p)
+				c.Put(p)
 				size += max(p.size, aheadBytes/8) // so that small packs do not displace all others
 			}
 			return nil

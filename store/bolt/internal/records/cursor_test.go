@@ -1,0 +1,162 @@
+package records
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing"
+
+	"go.etcd.io/bbolt"
+
+	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
+)
+
+const uid = 7
+
+// shelf is a partition in a write transaction. The value of each record begins with its offset.
+type shelf struct {
+	t       *testing.T
+	tx      *bbolt.Tx
+	batches []Batch
+}
+
+// newShelf stores batches with the given numbers of records, each of which has about size bytes.
+func newShelf(t *testing.T, size int, counts ...int64) *shelf {
+	t.Helper()
+	db, err := bbolt.Open(filepath.Join(t.TempDir(), "db"), 0o600, &bbolt.Options{NoSync: true})
+	check(t, err)
+	tx, err := db.Begin(true)
+	check(t, err)
+	t.Cleanup(func() { check(t, errors.Join(tx.Rollback(), db.Close())) })
+	check(t, row.MakeBuckets(tx))
+	s, next := &shelf{t: t, tx: tx}, int64(0)
+	for _, count := range counts {
+		var b batch.Builder
+		for offset := next; offset < next+count; offset++ {
+			b.Add(&batch.Record{Value: append(strconv.AppendInt(nil, offset, 10), make([]byte, size)...), Timestamp: batch.NoTimestamp})
+		}
+		encoded := b.Encode().Bytes
+		check(t, Put(row.InBatches.Of(tx), row.OffsetKey(uid, next), encoded))
+		s.batches = append(s.batches, Batch{Span{next, next + count}, int64(len(encoded)), batch.CRC(encoded)})
+		next += count
+	}
+	return s
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// pack replaces the rows of some batches by a pack without the holes.
+func (s *shelf) pack(holes Holes, batches []Batch) {
+	s.t.Helper()
+	var run Run
+	rows := NewCursor(s.tx, uid, nil)
+	for _, b := range batches {
+		if holes.Count(b.Span) > 0 {
+			parts, err := rows.Parts(b, holes)
+			check(s.t, err)
+			run.Add(parts)
+		}
+	}
+	check(s.t, Delete(row.InBatches.Of(s.tx), uid, Span{batches[0].From, batches[len(batches)-1].To}))
+	if pack := run.Pack(); pack != nil {
+		check(s.t, Put(row.InBatches.Of(s.tx), row.OffsetKey(uid, run.First), pack))
+	}
+}
+
+// read returns the offsets that the values of all records name.
+func (s *shelf) read(holes Holes, cache *Cache) (offsets []int64, err error) {
+	rows := NewCursor(s.tx, uid, cache)
+	for _, b := range s.batches {
+		if holes.Count(b.Span) == 0 {
+			continue
+		}
+		parts, err := rows.Parts(b, holes)
+		if err != nil {
+			return offsets, err
+		}
+		for _, p := range parts {
+			reader, err := batch.NewReader(p.Bytes)
+			check(s.t, err)
+			for at := p.From; at < p.To; at++ {
+				var r batch.Record
+				if _, err := reader.Next(&r); err != nil || string(bytes.TrimRight(r.Value, "\x00")) != strconv.FormatInt(at, 10) {
+					s.t.Fatalf("offset %d has the value %.10q, %v", at, r.Value, err)
+				}
+				offsets = append(offsets, at)
+			}
+		}
+	}
+	if cache != nil {
+		cache.Put(rows.LastPack())
+	}
+	return offsets, nil
+}
+
+// TestHolesBeforeAndAfterPacking: a reader gets the records between the holes, whether the rows still have the others
+// or not, and also from a cached pack that is older than the holes.
+func TestHolesBeforeAndAfterPacking(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(10) {
+		rnd := rand.New(rand.NewPCG(seed, 46))
+		s := newShelf(t, 500, 1, 40, 3, 1, 15) // 40 records need several pieces
+		var (
+			holes Holes
+			cache Cache
+			left  []int64
+		)
+		for offset := range int64(60) {
+			left = append(left, offset)
+		}
+		for len(left) > 0 {
+			if at := rnd.IntN(len(left)); rnd.IntN(12) == 0 {
+				holes, left = holes.WithAllBelow(left[at/4]), left[at/4:]
+			} else {
+				holes, left = holes.With(Span{left[at], left[at] + 1}), slices.Delete(left, at, at+1)
+			}
+			if rnd.IntN(8) == 0 {
+				s.pack(holes, [][]Batch{s.batches[:2], s.batches[2:]}[rnd.IntN(2)])
+			}
+			if got, err := s.read(holes, &cache); err != nil || !slices.Equal(got, left) || holes.Count(Span{0, 60}) != int64(len(left)) {
+				t.Fatalf("seed %d: %v, %v; want %v", seed, got, err, left)
+			}
+		}
+	}
+}
+
+// TestLossIsNoHole: a record that is missing without having been erased is an error.
+func TestLossIsNoHole(t *testing.T) {
+	t.Parallel()
+	for name, lose := range map[string]func(*shelf){
+		"a batch":          func(s *shelf) { check(t, Delete(row.InBatches.Of(s.tx), uid, s.batches[1].Span)) },
+		"a piece":          func(s *shelf) { check(t, row.InBatches.Of(s.tx).Delete(append(row.OffsetKey(uid, 2), 0, 0, 0, 1))) },
+		"a part of a pack": func(s *shelf) { s.pack(Holes{}.With(Span{20, 21}), s.batches) },
+	} {
+		s := newShelf(t, 500, 2, 40, 2)
+		lose(s)
+		if got, err := s.read(Holes{}, nil); !errors.Is(err, ErrPieces) || len(got) != 2 {
+			t.Errorf("without %s: %v, %v", name, got, err)
+		}
+	}
+}
+
+// TestDamageGetsNoChecksum: cutting a hole into a batch encodes its records again, which would hide damage.
+func TestDamageGetsNoChecksum(t *testing.T) {
+	t.Parallel()
+	s := newShelf(t, 10, 3)
+	parts, err := NewCursor(s.tx, uid, nil).Parts(s.batches[0], Holes{})
+	check(t, err)
+	damaged := bytes.Clone(parts[0].Bytes)
+	damaged[len(damaged)-2] ^= 1
+	if _, err := (Holes{}).With(Span{0, 1}).Cut([]Part{{parts[0].Span, damaged}}); !errors.Is(err, batch.ErrChecksum) {
+		t.Errorf("a damaged batch is cut: %v", err)
+	}
+}

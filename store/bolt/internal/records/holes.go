@@ -1,0 +1,176 @@
+package records
+
+import (
+	"iter"
+	"math"
+
+	"github.com/tidwall/btree"
+
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+// Span is a range of offsets. To is not part of it.
+type Span struct {
+	From int64 `json:"from"`
+	To   int64 `json:"to"`
+}
+
+// Holes are the erased offsets of a partition. A value never changes, so a read can keep the one that it saw at its
+// start. The zero value has none.
+type Holes struct {
+	ranges *btree.Map[int64, int64] // first offset → end. They do not overlap, and each lies in one segment
+	floor  int64                    // see withAllBelow
+}
+
+// With returns the holes with another range, which replaces one that begins at the same offset.
+func (h Holes) With(r Span) Holes {
+	if h.ranges == nil {
+		h.ranges = btree.NewMap[int64, int64](0)
+	} else {
+		h.ranges = h.ranges.Copy() // shares all nodes that do not change
+	}
+	h.ranges.Set(r.From, r.To)
+	return h
+}
+
+// Since returns the holes without the ranges that begin below an offset.
+func (h Holes) Since(offset int64) Holes {
+	if h.ranges == nil {
+		return h
+	}
+	h.ranges = h.ranges.Copy()
+	for first, _, ok := h.ranges.Min(); ok && first < offset; first, _, ok = h.ranges.Min() {
+		h.ranges.Delete(first)
+	}
+	if h.ranges.Len() == 0 {
+		h.ranges = nil
+	}
+	return h
+}
+
+// WithAllBelow returns holes that also include every offset below the given one. So reads and tidying treat trimmed
+// records like erased ones.
+func (h Holes) WithAllBelow(offset int64) Holes {
+	h.floor = offset
+	return h
+}
+
+// Around returns the range that contains an offset.
+func (h Holes) Around(offset int64) (r Span, ok bool) {
+	if offset < h.floor {
+		return Span{0, h.floor}, true
+	}
+	if h.ranges != nil {
+		h.ranges.Descend(offset, func(from, to int64) bool {
+			r, ok = Span{from, to}, offset < to
+			return false
+		})
+	}
+	return r, ok
+}
+
+// NextRecord returns the first offset from the given one on that is not a hole.
+func (h Holes) NextRecord(offset int64) int64 {
+	for r, ok := h.Around(offset); ok; r, ok = h.Around(offset) {
+		offset = r.To
+	}
+	return offset
+}
+
+// NextHole returns the first offset from the given one on that is a hole, or math.MaxInt64.
+func (h Holes) NextHole(offset int64) int64 {
+	if _, ok := h.Around(offset); ok {
+		return offset
+	}
+	next := int64(math.MaxInt64)
+	if h.ranges != nil {
+		h.ranges.Ascend(offset, func(from, _ int64) bool {
+			next = from
+			return false
+		})
+	}
+	return next
+}
+
+// between returns the unbroken ranges of records in a range of offsets.
+func (h Holes) between(all Span) iter.Seq[Span] {
+	return func(yield func(Span) bool) {
+		for from := h.NextRecord(all.From); from < all.To; {
+			to := min(h.NextHole(from), all.To)
+			if !yield(Span{from, to}) {
+				return
+			}
+			from = h.NextRecord(to)
+		}
+	}
+}
+
+// Count returns how many offsets of a range are not holes.
+func (h Holes) Count(all Span) (n int64) {
+	for r := range h.between(all) {
+		n += r.To - r.From
+	}
+	return n
+}
+
+// Part is a batch, or an unbroken part of a batch that has holes, which is encoded as a batch of its own.
+type Part struct {
+	Span
+	Bytes []byte
+}
+
+// Count counts the records of some parts.
+func Count(parts []Part) (n int64) {
+	for i := range parts {
+		n += parts[i].To - parts[i].From
+	}
+	return n
+}
+
+// Cut returns what is left of some parts. If no hole touches them, that is the same slice.
+func (h Holes) Cut(parts []Part) (left []Part, err error) {
+	if len(parts) == 0 || h.NextHole(parts[0].From) >= parts[len(parts)-1].To {
+		return parts, nil
+	}
+	for _, p := range parts {
+		switch {
+		case h.NextHole(p.From) >= p.To:
+			left = append(left, p)
+		case h.NextRecord(p.From) < p.To:
+			if left, err = h.split(left, p); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return left, nil
+}
+
+// split encodes the records between the holes of a part, and appends them to left. It verifies the part first, or
+// damaged records would get a valid checksum.
+func (h Holes) split(left []Part, p Part) ([]Part, error) {
+	if err := batch.Verify(p.Bytes, int32(p.To-p.From)); err != nil {
+		return nil, err
+	}
+	var (
+		records batch.Reader
+		record  batch.Record
+		builder batch.Builder
+	)
+	if err := records.ResetVerified(p.Bytes); err != nil {
+		return nil, err
+	}
+	offset := p.From
+	for kept := range h.between(p.Span) {
+		builder.Reset()
+		for ; offset < kept.To; offset++ {
+			if _, err := records.Next(&record); err != nil {
+				return nil, err
+			}
+			if offset >= kept.From {
+				builder.Add(&record)
+			}
+		}
+		left = append(left, Part{kept, builder.Encode().Bytes})
+	}
+	return left, nil
+}
