@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oncelog/oncelog/store/bolt/internal/clock"
+	"github.com/oncelog/oncelog/store/bolt/internal/keyindex"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
@@ -14,7 +15,6 @@ import (
 type pending struct {
 	group uint64 // the last group of the journal that it contains
 	rows  map[rowKey][]byte
-	keys  []byte                 // new idempotency keys, until they fill a row
 	parts map[*partition][]event // the events are set when the checkpoint begins
 	bytes int64
 	since int64 // arrival time of its first group (ms), 0 if it is empty
@@ -96,7 +96,7 @@ func (s *Store) applyRecord(r *record) error {
 	case stepSnapshot:
 		s.takeSnapshot(r.p, r.reason, r.at)
 	case stepKey:
-		s.keys.add(s.pending, keyHash(r.key), r.value)
+		s.pending.bytes += s.keys.Add(keyindex.Hash(r.key), r.value)
 	default:
 		s.pending.note(r.bucket, r.key, r.value)
 		return s.applyRow(r.bucket, r.key, r.value)

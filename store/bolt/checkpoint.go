@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/bolt/internal/keyindex"
 	"github.com/oncelog/oncelog/store/bolt/internal/records"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/journal"
@@ -43,11 +44,11 @@ type saving struct {
 	snapshots []unsavedSnapshot
 	chunks    []row.Row // of the snapshots, as far as they are not written yet
 	garbage   []garbage
-	stored    int           // how many entries of garbage the file has already
-	keyFlush  *keyFlush     // idempotency keys to write as slices, or nil
-	place     *Place        // in the log of an attached store, else nil
-	done      chan struct{} // closed at the end
-	err       error         // set before done is closed
+	stored    int             // how many entries of garbage the file has already
+	keyFlush  *keyindex.Flush // idempotency keys to write as slices, or nil
+	place     *Place          // in the log of an attached store, else nil
+	done      chan struct{}   // closed at the end
+	err       error           // set before done is closed
 
 	wipeJournal func() error // call it when the file is written
 }
@@ -91,7 +92,7 @@ func (s *Store) checkpoint() *saving {
 	if last != nil { // the disk had no room for it
 		c.include(last.pending)
 	} else {
-		s.keys.release() // here, because the committer reads them without the lock
+		s.keys.Release() // here, because the committer reads them without the lock
 	}
 	for p := range c.parts {
 		c.parts[p] = p.recent
@@ -106,7 +107,7 @@ func (s *Store) checkpoint() *saving {
 		}
 		c.note(row.InSegments, row.OffsetKey(p.uid, p.active().base), row.Encode(p.active().segmentRow))
 	}
-	c.keyFlush = s.flushKeys(c.pending)
+	c.takeKeys(s.keys)
 	s.backlog.save(c.pending)
 	c.takeChores()
 	c.note(row.InMeta, keyClock, row.Encode(s.clock.Row()))
@@ -133,7 +134,7 @@ func (s *Store) save(c *saving) {
 		return
 	}
 	if c.keyFlush != nil {
-		c.keyFlush.addTo(c.rows)
+		c.putKeys(c.keyFlush.Rows())
 	}
 	var left []garbage
 	write := func(tx *bbolt.Tx) (err error) { left, err = s.writeAll(tx, c); return err }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/keyindex"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -48,8 +49,8 @@ func (s *Store) admit(r *request) error {
 		r.key = newKeyRequest(r)
 	}
 	if u.RecordKeys != nil {
-		r.recordKeys = &recordKeys{scope: newKeyScope(u.Principal, r.parts[0].p.topic.ID), batchLen: len(u.Appends[0].Batch.Bytes)}
-		r.bytes += int64(hashLen * len(u.RecordKeys.Texts))
+		r.recordKeys = &recordKeys{scope: keyindex.NewScope(u.Principal, r.parts[0].p.topic.ID), batchLen: len(u.Appends[0].Batch.Bytes)}
+		r.bytes += int64(keyindex.HashLen * len(u.RecordKeys.Texts))
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/keyindex"
 	"github.com/oncelog/oncelog/store/bolt/internal/records"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/sequence"
@@ -211,7 +212,7 @@ func (r *record) decode(s *Store, b *row.Reader) error {
 			r.batch = b.Bytes(int(r.length))
 		}
 	case stepKey:
-		r.key = b.Bytes(len(keyHash{}))
+		r.key = b.Bytes(len(keyindex.Hash{}))
 		r.value = b.Text()
 	case stepPut, stepDelete:
 		r.bucket = row.Bucket(b.Byte())

@@ -92,13 +92,8 @@ func (s *Store) OpenTx() int { return s.db.Stats().OpenTxN }
 
 // KeysInMemory returns how many idempotency keys are in memory, and how many slices exist.
 func (s *Store) KeysInMemory() (keys, slices int) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	keys = len(s.keys.recent.keys)
-	if s.keys.flushing != nil {
-		keys += len(s.keys.flushing.keys.keys)
-	}
-	return keys, len(s.keys.trie.Load().all)
+	st := s.Slices()
+	return st.InMemory, st.Count
 }
 
 // Garbage returns how many ranges of keys wait to be deleted.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/bolt/internal/keyindex"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/sequence"
 )
@@ -19,7 +20,7 @@ type group struct {
 	parts  []*partition                   // those with a plan
 	states map[producerIn]*sequence.State // new states of producers
 
-	keys        keyTable                   // new idempotency keys
+	keys        keyindex.Table             // new idempotency keys
 	positions   map[positionOf]positionRow // changed positions of consumers
 	topics      map[string]bool            // new topics
 	topicRows   map[*topic]topicRow        // of topics that are closed or renewed
@@ -48,7 +49,7 @@ func (g *group) begin(s *Store) *group {
 	}
 	clear(g.records)
 	clear(g.states)
-	g.keys.reset()
+	g.keys.Reset()
 	clear(g.positions)
 	clear(g.topics)
 	clear(g.topicRows)

@@ -7,6 +7,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/oncelog/oncelog/store/bolt/internal/keyindex"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
@@ -23,44 +24,24 @@ func (s *Store) TendKeys() error {
 
 // WaitForMerger waits until the merger has stopped.
 func (s *Store) WaitForMerger() {
-	for s.keys.merger.running.Load() {
+	for s.merging.Load() {
 		time.Sleep(time.Millisecond)
 	}
 }
 
 // SliceStats describes the slices of idempotency keys.
-type SliceStats struct {
-	Count, Old  int // all, and those of formats 1 and 2
-	Depth       int // of the deepest
-	MostFilters int // that a look-up tries
-}
+type SliceStats = keyindex.Stats
 
-func (s *Store) Slices() (st SliceStats) { return s.keys.trie.Load().stats() }
+func (s *Store) Slices() SliceStats {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.keys.Stats()
+}
 
 // Slices is for a follower, and waits for its merger.
 func (f *Follower) Slices() SliceStats {
 	f.s.WaitForMerger()
 	return f.s.Slices()
-}
-
-func (t *sliceTrie) stats() (st SliceStats) {
-	for _, sl := range t.all {
-		st.Count, st.Depth = st.Count+1, max(st.Depth, sl.prefix.depth)
-		if sl.oldFilter != nil {
-			st.Old++
-		}
-	}
-	st.MostFilters = t.root.mostFilters()
-	return st
-}
-
-func (n *trieNode) mostFilters() (below int) {
-	if n.children != nil {
-		for i := range n.children {
-			below = max(below, n.children[i].mostFilters())
-		}
-	}
-	return len(n.slices) + below
 }
 
 // KeyBytes returns the bytes of all rows of idempotency keys, and of the pages that they are in.

@@ -4,29 +4,27 @@ import (
 	"slices"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/keyindex"
 	"github.com/oncelog/oncelog/store/internal/subbatch"
 )
 
 // recordKeys are the idempotency keys of the records of a unit's only append.
 type recordKeys struct {
-	scope    keyScope
+	scope    keyindex.Scope
 	batchLen int // before records are left out
-	hashes   []keyHash
+	hashes   []keyindex.Hash
 	known    []bool // which records are left out
 	searched uint64 // how many flushes known covers
 }
 
-// keysPerEntry is how many keys of records share an entry at most, so that it fits into a row.
-const keysPerEntry = keyRowLen/hashLen - 4
-
 // prepare does all that needs no committer: it hashes the keys, and finds those that an earlier record of the batch or a
 // slice has.
 func (k *recordKeys) prepare(s *Store, texts []string) error {
-	k.hashes, k.known = make([]keyHash, len(texts)), make([]bool, len(texts))
-	seen := newHashSet(len(texts))
+	k.hashes, k.known = make([]keyindex.Hash, len(texts)), make([]bool, len(texts))
+	seen := keyindex.NewSet(len(texts))
 	for i, text := range texts {
-		k.hashes[i] = k.scope.hash(text)
-		_, first := seen.add(&k.hashes[i])
+		k.hashes[i] = k.scope.Hash(text)
+		_, first := seen.Add(&k.hashes[i])
 		k.known[i] = !first
 	}
 	return k.search(s)
@@ -34,7 +32,7 @@ func (k *recordKeys) prepare(s *Store, texts []string) error {
 
 // search looks the keys up in the slices that it has not searched yet.
 func (k *recordKeys) search(s *Store) (err error) {
-	k.searched, err = s.searchSlices(k.hashes, k.searched, func(i int, _ []byte) { k.known[i] = true })
+	k.searched, err = s.keys.Search(k.hashes, k.searched, func(i int, _ []byte) { k.known[i] = true })
 	return err
 }
 
@@ -46,7 +44,7 @@ func (s *Store) judgeRecords(g *group, r *request) (stored bool, err error) {
 		return false, err
 	}
 	for i, h := range k.hashes {
-		if k.known[i] = k.known[i] || g.keys.has(h) || alive(s.keys.inMemory(h), s.clock, g.now); k.known[i] {
+		if k.known[i] = k.known[i] || g.keys.Has(h) || keyindex.Alive(s.keys.InMemory(h), s.clock, g.now); k.known[i] {
 			ack.DuplicateRecords++
 		}
 	}
@@ -68,22 +66,22 @@ func (s *Store) judgeRecords(g *group, r *request) (stored bool, err error) {
 // storeRecordKeys adds the keys of the records that are stored to the group, and completes the answer.
 func (g *group) storeRecordKeys(s *Store, r *request) {
 	k, p, ack := r.recordKeys, r.parts[0].p, &r.acks[0]
-	fresh := make([]byte, 0, len(k.hashes)*hashLen)
+	fresh := make([]byte, 0, len(k.hashes)*keyindex.HashLen)
 	for i := range k.hashes {
 		if !k.known[i] {
 			fresh = append(fresh, k.hashes[i][:]...)
 		}
 	}
-	e := keyEntry{
-		at: g.now, ttl: r.unit.RecordKeys.LifetimeMs(&p.topic.Config), ofRecord: true,
-		ranges: []keyRange{{p.uid, ack.BaseOffset, 1}},
+	e := keyindex.Entry{
+		At: g.now, TTL: r.unit.RecordKeys.LifetimeMs(&p.topic.Config), OfRecord: true,
+		Ranges: []keyindex.Range{{UID: p.uid, Offset: ack.BaseOffset, Count: 1}},
 	}
-	for some := range slices.Chunk(fresh, keysPerEntry*hashLen) {
-		e.following = some[hashLen:]
-		g.useKey(keyHash(some), &e)
-		e.ranges[0].offset += keysPerEntry
+	for some := range slices.Chunk(fresh, keyindex.KeysPerEntry*keyindex.HashLen) {
+		e.Following = some[keyindex.HashLen:]
+		g.useKey(keyindex.Hash(some), &e)
+		e.Ranges[0].Offset += keyindex.KeysPerEntry
 	}
-	ack.KeyExpiresAt = millis(s.clock.After(g.now, e.ttl))
-	ack.DuplicateRecords = int32(len(k.hashes) - len(fresh)/hashLen)
+	ack.KeyExpiresAt = millis(s.clock.After(g.now, e.TTL))
+	ack.DuplicateRecords = int32(len(k.hashes) - len(fresh)/keyindex.HashLen)
 	ack.DuplicateBytes = k.batchLen - len(r.unit.Appends[0].Batch.Bytes)
 }

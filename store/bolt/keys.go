@@ -8,16 +8,17 @@ import (
 	"slices"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/keyindex"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
 // This file decides about the idempotency key of a unit, and keyrecords.go about those of single records. Both find
-// them in the index (keyindex.go).
+// them in the index (package keyindex).
 
 // keyRequest is the key of a unit. It counts as used in each topic that the unit appends to.
 type keyRequest struct {
-	hashes   []keyHash // one for each topic
-	topics   []int     // for each append, the index of its topic in hashes
+	hashes   []keyindex.Hash // one for each topic
+	topics   []int           // for each append, the index of its topic in hashes
 	digest   sequence.Digest
 	found    [][]byte // the entries in slices by topic, nil if there is none
 	searched uint64   // how many flushes found covers
@@ -27,7 +28,7 @@ type keyRequest struct {
 func newKeyRequest(r *request) *keyRequest {
 	u, k := &r.unit, &keyRequest{}
 	for i := range r.parts {
-		h := newKeyScope(u.Principal, r.parts[i].p.topic.ID).hash(u.Key.Text)
+		h := keyindex.NewScope(u.Principal, r.parts[i].p.topic.ID).Hash(u.Key.Text)
 		at := slices.Index(k.hashes, h)
 		if at < 0 {
 			at = len(k.hashes)
@@ -48,7 +49,7 @@ func newKeyRequest(r *request) *keyRequest {
 
 // search looks the key up in the slices that it has not searched yet.
 func (k *keyRequest) search(s *Store) (err error) {
-	k.searched, err = s.searchSlices(k.hashes, k.searched, func(i int, entry []byte) { k.found[i] = bytes.Clone(entry) })
+	k.searched, err = s.keys.Search(k.hashes, k.searched, func(i int, entry []byte) { k.found[i] = bytes.Clone(entry) })
 	return err
 }
 
@@ -59,24 +60,24 @@ func (s *Store) judgeKey(g *group, r *request) (stored bool, err error) {
 	if err := k.search(s); err != nil {
 		return false, err
 	}
-	var entries []*keyEntry // by topic; nil if none has the key
+	var entries []*keyindex.Entry // by topic; nil if none has the key
 	for i, h := range k.hashes {
-		v := g.keys.get(h)
+		v := g.keys.Get(h)
 		if v == nil {
-			v = s.keys.inMemory(h)
+			v = s.keys.InMemory(h)
 		}
 		if v == nil {
 			v = k.found[i]
 		}
-		if !alive(v, s.clock, g.now) {
+		if !keyindex.Alive(v, s.clock, g.now) {
 			continue
 		}
 		if entries == nil {
-			entries = make([]*keyEntry, len(k.hashes))
+			entries = make([]*keyindex.Entry, len(k.hashes))
 		}
-		entries[i] = &keyEntry{}
-		if err := entries[i].decode(v); err != nil {
-			return false, damagedKeys(err)
+		entries[i] = &keyindex.Entry{}
+		if err := entries[i].Decode(v); err != nil {
+			return false, keyindex.DamageError(err)
 		}
 	}
 	if entries == nil {
@@ -86,7 +87,7 @@ func (s *Store) judgeKey(g *group, r *request) (stored bool, err error) {
 }
 
 // answerRetry acknowledges a unit whose key has entries in some of its topics, or refuses it if it is not the same unit.
-func (s *Store) answerRetry(r *request, entries []*keyEntry) error {
+func (s *Store) answerRetry(r *request, entries []*keyindex.Entry) error {
 	inAll := !slices.Contains(entries, nil)
 	acked := make([]int, len(entries)) // number of acknowledged appends of each topic
 	for i := range r.parts {
@@ -95,15 +96,15 @@ func (s *Store) answerRetry(r *request, entries []*keyEntry) error {
 		if e == nil {
 			continue
 		}
-		if !inAll || !r.unit.Key.AnyPayload && !r.samePayload(e) || n >= len(e.ranges) {
-			at := store.Position{Partition: s.partitions[e.ranges[0].uid].name, Offset: e.ranges[0].offset}
+		if !inAll || !r.unit.Key.AnyPayload && !r.samePayload(e) || n >= len(e.Ranges) {
+			at := store.Position{Partition: s.partitions[e.Ranges[0].UID].name, Offset: e.Ranges[0].Offset}
 			return r.unit.Fault("appends", i, &store.Error{
 				Code: store.CodeKeyReused, Original: &at,
 				Detail: fmt.Sprintf("the key was used for another payload, which is at offset %d of topic %q partition %d; use a new key for each request", at.Offset, at.Partition.Topic, at.Partition.Number),
 			})
 		}
-		r.acks[i] = e.ack(n, s.clock)
-		if uid := e.ranges[n].uid; uid != r.parts[i].p.uid {
+		r.acks[i] = s.ackOf(e, n)
+		if uid := e.Ranges[n].UID; uid != r.parts[i].p.uid {
 			r.acks[i].Partition = new(s.partitions[uid].name.Number)
 		}
 		acked[topic]++
@@ -111,24 +112,33 @@ func (s *Store) answerRetry(r *request, entries []*keyEntry) error {
 	return nil
 }
 
+// ackOf returns the answer to a retry of the n-th append of an entry.
+func (s *Store) ackOf(e *keyindex.Entry, n int) store.Ack {
+	r := &e.Ranges[n]
+	return store.Ack{
+		BaseOffset: r.Offset, LastOffset: r.Offset + int64(r.Count) - 1, NextSeq: -1,
+		AppendedAt: millis(e.At), Duplicate: true, KeyExpiresAt: millis(s.clock.After(e.At, e.TTL)),
+	}
+}
+
 // samePayload reports whether a unit can be a retry of what was stored with its key. Of a record with a key of its
 // own, it is only known that it was one record.
-func (r *request) samePayload(e *keyEntry) bool {
-	if u := &r.unit; e.ofRecord {
+func (r *request) samePayload(e *keyindex.Entry) bool {
+	if u := &r.unit; e.OfRecord {
 		return len(u.Appends) == 1 && u.Appends[0].Batch.Count == 1 && len(u.Positions) == 0
 	}
-	return e.digest == r.key.digest
+	return e.Digest == r.key.digest
 }
 
 // storeKey adds the key of a unit to the group.
 func (g *group) storeKey(s *Store, r *request) {
 	for topic, h := range r.key.hashes {
-		e := keyEntry{at: g.now, digest: r.key.digest}
+		e := keyindex.Entry{At: g.now, Digest: r.key.digest}
 		for i := range r.parts {
 			if r.key.topics[i] == topic {
-				e.ttl = r.unit.Key.LifetimeMs(&r.parts[i].p.topic.Config)
-				e.ranges = append(e.ranges, keyRange{r.parts[i].p.uid, r.acks[i].BaseOffset, r.unit.Appends[i].Batch.Count})
-				r.acks[i].KeyExpiresAt = millis(s.clock.After(g.now, e.ttl))
+				e.TTL = r.unit.Key.LifetimeMs(&r.parts[i].p.topic.Config)
+				e.Ranges = append(e.Ranges, keyindex.Range{UID: r.parts[i].p.uid, Offset: r.acks[i].BaseOffset, Count: r.unit.Appends[i].Batch.Count})
+				r.acks[i].KeyExpiresAt = millis(s.clock.After(g.now, e.TTL))
 			}
 		}
 		g.useKey(h, &e)
@@ -136,12 +146,12 @@ func (g *group) storeKey(s *Store, r *request) {
 }
 
 // useKey adds a key to the group, with those that follow it in its entry.
-func (g *group) useKey(h keyHash, e *keyEntry) {
+func (g *group) useKey(h keyindex.Hash, e *keyindex.Entry) {
 	const usualLen = 48
-	v := e.append(make([]byte, 0, usualLen+len(e.following)))
-	g.keys.add(h, v)
+	v := e.Append(make([]byte, 0, usualLen+len(e.Following)))
+	g.keys.Add(h, v)
 	g.records = append(g.records, record{step: stepKey, key: h[:], value: v})
-	g.bytes += int64(len(e.following))
+	g.bytes += int64(len(e.Following))
 }
 
 // Key returns what was stored with a key; see [store.Keys].
@@ -150,20 +160,20 @@ func (s *Store) Key(_ context.Context, principal, topic, key string) (store.Part
 	if err != nil {
 		return store.Partition{}, store.Ack{}, err
 	}
-	h := newKeyScope(principal, t.ID).hash(key)
-	v := s.keys.inMemory(h)
+	h := keyindex.NewScope(principal, t.ID).Hash(key)
+	v := s.keys.InMemory(h)
 	s.mu.RUnlock()
 	if v == nil {
-		if _, err = s.searchSlices([]keyHash{h}, 0, func(_ int, entry []byte) { v = bytes.Clone(entry) }); err != nil {
+		if _, err = s.keys.Search([]keyindex.Hash{h}, 0, func(_ int, entry []byte) { v = bytes.Clone(entry) }); err != nil {
 			return store.Partition{}, store.Ack{}, err
 		}
 	}
-	var e keyEntry
-	if alive(v, s.clock, s.clock.Now()) && e.decode(v) == nil {
+	var e keyindex.Entry
+	if keyindex.Alive(v, s.clock, s.clock.Now()) && e.Decode(v) == nil {
 		s.mu.RLock()
 		defer s.mu.RUnlock()
-		if p := s.partitions[e.ranges[0].uid]; p != nil { // or the topic has just been deleted
-			return p.name, e.ack(0, s.clock), nil
+		if p := s.partitions[e.Ranges[0].UID]; p != nil { // or the topic has just been deleted
+			return p.name, s.ackOf(&e, 0), nil
 		}
 	}
 	return store.Partition{}, store.Ack{}, store.Errorf(store.CodeUnknownKey, "nothing has been stored in topic %q with this key, or too long ago", topic)

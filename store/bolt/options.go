@@ -39,7 +39,7 @@ type Options struct {
 
 	// enoughFree is the number of free pages from which on no garbage is deleted. 0: enoughFree.
 	enoughFree int
-	// sliceBytes is how many bytes of idempotency keys become a slice. 0: sliceBytes.
+	// sliceBytes is how many bytes of idempotency keys become a slice. 0: the default of the index.
 	sliceBytes int
 	// allTombstones limits the expired producers of all partitions together. 0: see MaxTombstones.
 	allTombstones int64
@@ -59,7 +59,6 @@ func (o Options) withDefaults() Options {
 	o.QueueBytes = cmp.Or(o.QueueBytes, 256<<20)
 	o.MaxTombstones = cmp.Or(o.MaxTombstones, 1_000_000)
 	o.enoughFree = cmp.Or(o.enoughFree, enoughFree)
-	o.sliceBytes = cmp.Or(o.sliceBytes, sliceBytes)
 	o.roundEvery = cmp.Or(o.roundEvery, roundEvery)
 	if o.MaxProducers > 0 {
 		o.allTombstones = cmp.Or(o.allTombstones, max(4*o.MaxProducers, 1_000_000))

@@ -119,7 +119,7 @@ func (s *Store) replayGroup(payload []byte, check func(r *record) error) error {
 func (s *Store) load(tx *bbolt.Tx) error {
 	s.noteCommit(tx)
 	s.loadGarbage(tx)
-	if err := s.loadKeys(tx); err != nil {
+	if err := s.keys.Load(tx); err != nil {
 		s.lose(row.InKeys, nil, err)
 	}
 	garbage := garbageByPartition(s.garbage)

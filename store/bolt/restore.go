@@ -16,6 +16,7 @@ import (
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
 	"github.com/oncelog/oncelog/store/bolt/internal/clock"
+	"github.com/oncelog/oncelog/store/bolt/internal/keyindex"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/journal"
 	"github.com/oncelog/oncelog/store/sequence"
@@ -90,7 +91,7 @@ func Restore(ctx context.Context, dir string, from io.Reader, o RestoreOptions) 
 		if !o.Damaged {
 			return report, nil
 		}
-		if err := change(path, mendKeys); err != nil {
+		if err := change(path, keyindex.Mend); err != nil {
 			return nil, err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt/internal/clock"
+	"github.com/oncelog/oncelog/store/bolt/internal/keyindex"
 	"github.com/oncelog/oncelog/store/bolt/internal/records"
 	"github.com/oncelog/oncelog/store/fair"
 	"github.com/oncelog/oncelog/store/journal"
@@ -84,7 +85,7 @@ type Store struct {
 	namesOf     map[string]int // how many each owner has
 	positions   int            // of all consumers; see countPositions
 	positionsOf map[string]int // by owner
-	keys        keyIndex
+	keys        *keyindex.Index
 	settings    settings
 	generation  int64 // of the newest lease
 	nextUID     uint64
@@ -109,6 +110,7 @@ type Store struct {
 	saving  atomic.Pointer[saving]      // the running checkpoint, or nil
 	failure atomic.Pointer[store.Error] // why nothing more is written
 	full    atomic.Bool                 // whether free space is below the reserve, or the data above MaxBytes
+	merging atomic.Bool                 // whether the merger of keys is running
 	stuck   atomic.Bool                 // whether the disk has no room for a checkpoint, and much is pending
 	refused atomic.Int64                // when the disk last had no room (ns)
 	crowd   atomic.Pointer[places]      // who has named producers, if there are too many
@@ -143,6 +145,7 @@ func newStore(dir string, db *bbolt.DB, o Options) *Store {
 	}
 	closing, cancel := context.WithCancel(context.Background())
 	s.closing, s.close = closing, func() { cancel(); s.settings.table.Close() }
+	s.keys = s.newKeyIndex()
 	s.closed = sync.OnceValue(s.shutdown)
 	return s
 }

@@ -1,4 +1,4 @@
-package bolt
+package keyindex
 
 import (
 	"encoding/binary"
@@ -6,12 +6,12 @@ import (
 	"math/rand/v2"
 )
 
-// hashSet numbers the hashes of keys in the order in which they are added. The zero value is empty.
+// Set numbers the hashes of keys in the order in which they are added. The zero value is empty.
 //
 // A map of this size misses the processor's cache for each key, which was most of the committer's work. Here a new key
 // touches only the slots, which are small, and the end of the list.
-type hashSet struct {
-	hashes []keyHash
+type Set struct {
+	hashes []Hash
 	// slots is a table with linear probing that is at most half full. A slot has the tag of a hash in its upper half, and
 	// one more than its number in the lower. The first bits of the tag say where it belongs.
 	slots []uint64
@@ -20,18 +20,18 @@ type hashSet struct {
 // tagFactor is random, so that nobody can choose keys that crowd the same slots.
 var tagFactor = rand.Uint64() | 1
 
-func tagOf(h *keyHash) uint64 { return binary.BigEndian.Uint64(h[8:]) * tagFactor >> 32 }
+func tagOf(h *Hash) uint64 { return binary.BigEndian.Uint64(h[8:]) * tagFactor >> 32 }
 
-// newHashSet returns a set with room for some hashes. It grows beyond that.
-func newHashSet(room int) hashSet {
-	return hashSet{hashes: make([]keyHash, 0, room), slots: make([]uint64, 1<<bits.Len(uint(2*room)))}
+// NewSet returns a set with room for some hashes. It grows beyond that.
+func NewSet(room int) Set {
+	return Set{hashes: make([]Hash, 0, room), slots: make([]uint64, 1<<bits.Len(uint(2*room)))}
 }
 
 // home returns the first slot in which a tag may be.
-func (s *hashSet) home(tag uint64) int { return int(tag * uint64(len(s.slots)) >> 32) }
+func (s *Set) home(tag uint64) int { return int(tag * uint64(len(s.slots)) >> 32) }
 
 // slotOf returns the slot that has a hash, or the empty one where it belongs.
-func (s *hashSet) slotOf(h *keyHash) *uint64 {
+func (s *Set) slotOf(h *Hash) *uint64 {
 	tag := tagOf(h)
 	for i := s.home(tag); ; i = (i + 1) & (len(s.slots) - 1) {
 		if slot := s.slots[i]; slot == 0 || slot>>32 == tag && s.hashes[uint32(slot)-1] == *h {
@@ -41,15 +41,15 @@ func (s *hashSet) slotOf(h *keyHash) *uint64 {
 }
 
 // find returns the number of a hash, or −1.
-func (s *hashSet) find(h *keyHash) int {
+func (s *Set) find(h *Hash) int {
 	if len(s.hashes) == 0 {
 		return -1
 	}
 	return int(uint32(*s.slotOf(h))) - 1
 }
 
-// add returns the number of a hash, and whether it is new.
-func (s *hashSet) add(h *keyHash) (number int, added bool) {
+// Add returns the number of a hash, and whether it is new.
+func (s *Set) Add(h *Hash) (number int, added bool) {
 	if 2*len(s.hashes) >= len(s.slots) {
 		s.grow()
 	}
@@ -61,7 +61,7 @@ func (s *hashSet) add(h *keyHash) (number int, added bool) {
 	return int(uint32(*slot)) - 1, added
 }
 
-func (s *hashSet) grow() {
+func (s *Set) grow() {
 	old := s.slots
 	s.slots = make([]uint64, max(2*len(old), 16))
 	for _, slot := range old {
@@ -77,11 +77,11 @@ func (s *hashSet) grow() {
 }
 
 // reset empties the set. It keeps the memory, unless clearing that would take long for the few keys that it had.
-func (s *hashSet) reset() {
+func (s *Set) reset() {
 	switch {
 	case len(s.hashes) == 0:
 	case len(s.slots) > 1024+64*len(s.hashes):
-		*s = hashSet{}
+		*s = Set{}
 	default:
 		s.hashes = s.hashes[:0]
 		clear(s.slots)

@@ -1,4 +1,4 @@
-package bolt
+package keyindex
 
 import (
 	"bytes"
@@ -11,21 +11,21 @@ import (
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
-// keyTable is a set of idempotency keys in memory. It has no pointer for each key, so the garbage collector skips it.
+// Table is a set of idempotency keys in memory. It has no pointer for each key, so the garbage collector skips it.
 // The zero value is empty.
-type keyTable struct {
-	set         hashSet
+type Table struct {
+	set         Set
 	keys        []tableKey // by their numbers in set
 	entries     []byte     // encoded, without following hashes, each with its length in front
 	bytes       int        // about how many the keys take in a slice
 	firstExpiry int64      // no key expires before this arrival time
 
-	scratch keyEntry
+	scratch Entry
 }
 
-// newKeyTable returns a table with room for some keys. It grows beyond that.
-func newKeyTable(room int) keyTable {
-	return keyTable{set: newHashSet(room), keys: make([]tableKey, 0, room)}
+// newTable returns a table with room for some keys. It grows beyond that.
+func newTable(room int) Table {
+	return Table{set: NewSet(room), keys: make([]tableKey, 0, room)}
 }
 
 // tableKeyBytes is about how much memory a key takes in a table.
@@ -37,44 +37,45 @@ type tableKey struct {
 	nth   uint32 // how many records after that of the entry the key's own record is
 }
 
-// add adds a key, and those that follow it in its entry. It ignores a malformed entry, which Check reports.
-func (t *keyTable) add(h keyHash, entry []byte) {
+// Add adds a key, and those that follow it in its entry. It ignores a malformed entry, which Check reports.
+func (t *Table) Add(h Hash, entry []byte) {
 	e := &t.scratch
-	if e.decode(entry) != nil {
+	if e.Decode(entry) != nil {
 		return
 	}
-	if len(t.keys) == 0 || e.at+e.ttl < t.firstExpiry {
-		t.firstExpiry = e.at + e.ttl
+	if len(t.keys) == 0 || e.At+e.TTL < t.firstExpiry {
+		t.firstExpiry = e.At + e.TTL
 	}
-	key, following := tableKey{start: uint32(len(t.entries))}, e.following
-	entry, e.following = entry[:len(entry)-len(following)], nil
+	key, following := tableKey{start: uint32(len(t.entries))}, e.Following
+	entry, e.Following = entry[:len(entry)-len(following)], nil
 	t.entries = row.AppendText(t.entries, entry)
 	t.put(&h, key)
-	for ; len(following) > 0; following = following[hashLen:] {
+	for ; len(following) > 0; following = following[HashLen:] {
 		key.nth++
-		t.put((*keyHash)(following), key)
+		t.put((*Hash)(following), key)
 	}
-	t.bytes += int(key.nth+1) * (hashLen + len(entry))
+	t.bytes += int(key.nth+1) * (HashLen + len(entry))
 }
 
-func (t *keyTable) put(h *keyHash, key tableKey) {
-	if number, added := t.set.add(h); added {
+func (t *Table) put(h *Hash, key tableKey) {
+	if number, added := t.set.Add(h); added {
 		t.keys = append(t.keys, key)
 	} else {
 		t.keys[number] = key
 	}
 }
 
-// reset empties the table and keeps its memory.
-func (t *keyTable) reset() {
+// Reset empties the table and keeps its memory.
+func (t *Table) Reset() {
 	t.set.reset()
 	t.keys, t.entries, t.bytes = t.keys[:0], t.entries[:0], 0
 }
 
-func (t *keyTable) has(h keyHash) bool { return t.set.find(&h) >= 0 }
+// Has reports whether the table has a key, even an expired one.
+func (t *Table) Has(h Hash) bool { return t.set.find(&h) >= 0 }
 
-// get returns the entry of a key, or nil.
-func (t *keyTable) get(h keyHash) []byte {
+// Get returns the entry of a key, or nil.
+func (t *Table) Get(h Hash) []byte {
 	number := t.set.find(&h)
 	if number < 0 {
 		return nil
@@ -83,7 +84,7 @@ func (t *keyTable) get(h keyHash) []byte {
 }
 
 // appendEntry appends the entry that a key has on its own.
-func (t *keyTable) appendEntry(b []byte, key tableKey) []byte {
+func (t *Table) appendEntry(b []byte, key tableKey) []byte {
 	entry := (&row.Reader{Rest: t.entries[key.start:]}).Text()
 	if key.nth == 0 {
 		return append(b, entry...)
@@ -97,15 +98,15 @@ func (t *keyTable) appendEntry(b []byte, key tableKey) []byte {
 }
 
 // sorted returns the keys in the order of their hashes. An entry is valid until the next one.
-func (t *keyTable) sorted() iter.Seq2[keyHash, []byte] {
+func (t *Table) sorted() iter.Seq2[Hash, []byte] {
 	type item struct {
-		hash keyHash
+		hash Hash
 		key  tableKey
 	}
 	// Hashes are spread evenly, so distributing them by their first bits leaves little to sort.
 	shift := 32 - bits.Len(uint(len(t.keys)/4))
-	bucket := func(h *keyHash) uint32 { return binary.BigEndian.Uint32(h[:]) >> shift }
-	return func(yield func(keyHash, []byte) bool) {
+	bucket := func(h *Hash) uint32 { return binary.BigEndian.Uint32(h[:]) >> shift }
+	return func(yield func(Hash, []byte) bool) {
 		items, next := make([]item, len(t.keys)), make([]int32, 1<<(32-shift)+1)
 		for _, h := range t.set.hashes {
 			next[bucket(&h)+1]++
@@ -131,7 +132,7 @@ func (t *keyTable) sorted() iter.Seq2[keyHash, []byte] {
 }
 
 // compareHashes orders hashes as bbolt orders keys. Their first halves almost always decide.
-func compareHashes(a, b *keyHash) int {
+func compareHashes(a, b *Hash) int {
 	if x, y := binary.BigEndian.Uint64(a[:]), binary.BigEndian.Uint64(b[:]); x != y {
 		return cmp.Compare(x, y)
 	}

@@ -1,4 +1,4 @@
-package bolt
+package keyindex
 
 import (
 	"bytes"
@@ -12,24 +12,24 @@ import (
 // FuzzKeyEntry: whatever entry a table takes, each of its keys comes out in order, with an entry of its own record.
 func FuzzKeyEntry(f *testing.F) {
 	following := sha256.Sum256(nil)
-	f.Add((&keyEntry{at: 1, ttl: 2, ranges: []keyRange{{3, 4, 5}, {6, 7, 8}}}).append(nil))
-	f.Add((&keyEntry{at: 1, ttl: 2, ranges: []keyRange{{300, 127, 1}}, ofRecord: true, following: following[:]}).append(nil))
+	f.Add((&Entry{At: 1, TTL: 2, Ranges: []Range{{3, 4, 5}, {6, 7, 8}}}).Append(nil))
+	f.Add((&Entry{At: 1, TTL: 2, Ranges: []Range{{300, 127, 1}}, OfRecord: true, Following: following[:]}).Append(nil))
 	f.Fuzz(func(t *testing.T, entry []byte) {
-		var table keyTable
-		var all keyEntry
-		table.add(keyHash{}, entry)
-		if all.decode(entry) != nil {
+		var table Table
+		var all Entry
+		table.Add(Hash{}, entry)
+		if all.Decode(entry) != nil {
 			return
 		}
-		hashes := slices.Concat(make([]byte, hashLen), all.following)
+		hashes := slices.Concat(make([]byte, HashLen), all.Following)
 		var last []byte
 		for h, own := range table.sorted() {
-			var e keyEntry
-			if e.decode(own) != nil { // its offset is beyond the highest
+			var e Entry
+			if e.Decode(own) != nil { // its offset is beyond the highest
 				continue
 			}
-			nth := e.ranges[0].offset - all.ranges[0].offset
-			if bytes.Compare(last, h[:]) >= 0 || e.at != all.at || e.ttl != all.ttl || len(e.following) > 0 || keyHash(hashes[nth*hashLen:]) != h {
+			nth := e.Ranges[0].Offset - all.Ranges[0].Offset
+			if bytes.Compare(last, h[:]) >= 0 || e.At != all.At || e.TTL != all.TTL || len(e.Following) > 0 || Hash(hashes[nth*HashLen:]) != h {
 				t.Errorf("after %x, %x has %+v", last, h, e)
 			}
 			last = h[:]
@@ -41,9 +41,9 @@ func FuzzKeyEntry(f *testing.F) {
 func TestFilter(t *testing.T) {
 	t.Parallel()
 	const keys = 20_000
-	f, scope, others := newFilter(keys), newKeyScope("", "topic"), 0
+	f, scope, others := newFilter(keys), NewScope("", "topic"), 0
 	for n := range 2 * keys {
-		h := scope.hash(strconv.Itoa(n))
+		h := scope.Hash(strconv.Itoa(n))
 		switch block := f.block(&h); {
 		case n < keys:
 			if block.add(&h); !block.has(&h) {
@@ -62,17 +62,17 @@ func TestFilter(t *testing.T) {
 func TestHashSet(t *testing.T) {
 	t.Parallel()
 	rnd := rand.New(rand.NewPCG(40, 3))
-	var set hashSet
+	var set Set
 	for _, adds := range []int{5000, 3, 0, 100, 100} {
-		numbers := map[keyHash]int{}
+		numbers := map[Hash]int{}
 		for range adds {
-			h := keyHash{0: byte(rnd.IntN(4)), 8: byte(rnd.IntN(256)), 15: byte(rnd.IntN(4))}
+			h := Hash{0: byte(rnd.IntN(4)), 8: byte(rnd.IntN(256)), 15: byte(rnd.IntN(4))}
 			want, known := numbers[h]
 			if !known {
 				want, numbers[h] = -1, len(numbers)
 			}
 			found := set.find(&h)
-			if number, added := set.add(&h); found != want || number != numbers[h] || added == known {
+			if number, added := set.Add(&h); found != want || number != numbers[h] || added == known {
 				t.Fatalf("%x: found %d, then %d, %v; want %d, then %d", h, found, number, added, want, numbers[h])
 			}
 		}

@@ -1,4 +1,4 @@
-package bolt
+package keyindex
 
 import (
 	"encoding/binary"
@@ -19,7 +19,7 @@ type hashPrefix struct {
 	bits  int // fanOutBits for each level
 }
 
-func prefixOf(h *keyHash, depth int) hashPrefix {
+func prefixOf(h *Hash, depth int) hashPrefix {
 	return hashPrefix{depth, int(binary.BigEndian.Uint16(h[:])) >> (16 - depth*fanOutBits)}
 }
 
@@ -81,7 +81,7 @@ type match struct {
 //
 // Filters are too large for the processor's caches. So it first collects the blocks for some keys, and has them fetched
 // all at once, which takes little longer than waiting for one.
-func (t *sliceTrie) matches(hashes []keyHash, after uint64) (out []match) {
+func (t *sliceTrie) matches(hashes []Hash, after uint64) (out []match) {
 	if after >= t.flushes {
 		return nil
 	}
@@ -115,7 +115,7 @@ func (t *sliceTrie) matches(hashes []keyHash, after uint64) (out []match) {
 }
 
 // child returns the node at a depth on the path of a hash, or nil. n is the one before it.
-func (n *trieNode) child(h *keyHash, depth int) *trieNode {
+func (n *trieNode) child(h *Hash, depth int) *trieNode {
 	if n.children == nil {
 		return nil
 	}

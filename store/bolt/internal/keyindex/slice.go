@@ -1,4 +1,4 @@
-package bolt
+package keyindex
 
 import (
 	"bytes"
@@ -10,7 +10,6 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/oncelog/oncelog/store/bolt/internal/clock"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
@@ -36,7 +35,7 @@ const (
 	sliceFilter = 1 // position in the filter (4) → a piece of it
 	sliceKeys   = 2 // first hash → keys sorted by hash
 
-	sliceRowKeyLen = 1 + 8 + 1 + hashLen // the longest
+	sliceRowKeyLen = 1 + 8 + 1 + HashLen // the longest
 )
 
 // keyRows returns what precedes the first hash in the rows that have the slice's keys.
@@ -75,8 +74,7 @@ func lifetimeClass(ttl int64) int { return bits.Len64(uint64(ttl) >> 19) }
 
 // sliceWriter turns keys into rows, with a slice for each class of lifetimes. It drops keys that have expired.
 type sliceWriter struct {
-	index *keyIndex
-	clock *clock.Clock
+	index *Index
 	now   int64
 
 	prefix  hashPrefix // of the first key; all must have the same
@@ -92,21 +90,21 @@ type sliceDraft struct {
 }
 
 // newSliceWriter returns a writer of slices for a level of the trie.
-func (s *Store) newSliceWriter(depth int) *sliceWriter {
-	return &sliceWriter{index: &s.keys, clock: s.clock, now: s.keys.now.Load(), prefix: hashPrefix{depth: depth}}
+func (k *Index) newSliceWriter(depth int) *sliceWriter {
+	return &sliceWriter{index: k, now: k.now.Load(), prefix: hashPrefix{depth: depth}}
 }
 
 // add adds a key, whose hash must be above all earlier ones.
-func (w *sliceWriter) add(h *keyHash, entry []byte) {
-	var e keyEntry
-	if e.decodeTimes(&row.Reader{Rest: entry}); e.expired(w.clock, w.now) {
+func (w *sliceWriter) add(h *Hash, entry []byte) {
+	var e Entry
+	if e.decodeTimes(&row.Reader{Rest: entry}); e.expired(w.index.env.Clock, w.now) {
 		return
 	}
-	d := w.byClass[lifetimeClass(e.ttl)]
+	d := w.byClass[lifetimeClass(e.TTL)]
 	if d == nil {
 		w.prefix = prefixOf(h, w.prefix.depth)
 		d = &sliceDraft{slice: &slice{number: w.index.lastSlice.Add(1), prefix: w.prefix}}
-		w.byClass[lifetimeClass(e.ttl)] = d
+		w.byClass[lifetimeClass(e.TTL)] = d
 	}
 	if n := len(d.rows); n == 0 || !fitsRow(d.rows[n-1].Value, entry) {
 		d.rows = append(d.rows, row.Row{Bucket: row.InKeys, Key: append(d.keyRows(), h[:]...), Value: make([]byte, 0, keyRowLen+row.SumLen)})
@@ -114,9 +112,9 @@ func (w *sliceWriter) add(h *keyHash, entry []byte) {
 	last := &d.rows[len(d.rows)-1]
 	last.Value = appendKey(last.Value, *h, entry)
 	d.count++
-	d.latest, d.ttl = max(d.latest, e.at), max(d.ttl, e.ttl)
-	d.bytes += int64(hashLen + len(entry))
-	w.bytes += hashLen + len(entry)
+	d.latest, d.ttl = max(d.latest, e.At), max(d.ttl, e.TTL)
+	d.bytes += int64(HashLen + len(entry))
+	w.bytes += HashLen + len(entry)
 }
 
 // finish returns the slices and their rows.
@@ -127,7 +125,7 @@ func (w *sliceWriter) finish() (made []*slice, rows []row.Row) {
 		}
 		d.filter = newFilter(d.count)
 		for _, r := range d.rows {
-			_ = eachKey(r.Value, func(h keyHash, _ []byte) { d.filter.block(&h).add(&h) }) // add has encoded them
+			_ = eachKey(r.Value, func(h Hash, _ []byte) { d.filter.block(&h).add(&h) }) // add has encoded them
 		}
 		made, rows = append(made, d.slice), slices.Concat(rows, d.description(), d.rows)
 	}
@@ -155,7 +153,7 @@ func (sl *slice) filterKey(at int) []byte {
 
 // sliceCursor reads the keys of a slice in order. What it shows is valid as long as the transaction.
 type sliceCursor struct {
-	hash  *keyHash
+	hash  *Hash
 	entry []byte // nil after the last key
 	order uint64 // the first half of the hash; the highest number after the last key
 
@@ -165,7 +163,7 @@ type sliceCursor struct {
 }
 
 // seek moves to the first key of a slice whose hash is not below h.
-func (c *sliceCursor) seek(sl *slice, h *keyHash) error {
+func (c *sliceCursor) seek(sl *slice, h *Hash) error {
 	c.prefix = sl.keyRows()
 	k, v := row.SeekBefore(c.rows, slices.Concat(c.prefix, h[:], []byte{0}))
 	if !bytes.HasPrefix(k, c.prefix) { // the first hash of the slice is above h
@@ -196,10 +194,10 @@ func (c *sliceCursor) next() error {
 	if len(c.rest.Rest) == 0 {
 		return c.enter(c.rows.Next())
 	}
-	h, entry := c.rest.Bytes(hashLen), c.rest.Text()
+	h, entry := c.rest.Bytes(HashLen), c.rest.Text()
 	if c.rest.Failed {
 		return row.ErrDamaged
 	}
-	c.hash, c.entry, c.order = (*keyHash)(h), entry, binary.BigEndian.Uint64(h)
+	c.hash, c.entry, c.order = (*Hash)(h), entry, binary.BigEndian.Uint64(h)
 	return nil
 }

@@ -1,4 +1,4 @@
-package bolt
+package keyindex
 
 import "encoding/binary"
 
@@ -18,12 +18,12 @@ func newFilter(keys int) filter { return make(filter, (keys*filterBits/8/blockLe
 
 // block returns the block of a key. Neither that nor the bits in it depend on the first two bytes of the hash, which the
 // keys of a slice partly share.
-func (f filter) block(h *keyHash) *filterBlock {
+func (f filter) block(h *Hash) *filterBlock {
 	n := uint64(binary.BigEndian.Uint32(h[8:])) * uint64(len(f)/blockLen) >> 32
 	return (*filterBlock)(f[n*blockLen:])
 }
 
-func (b *filterBlock) add(h *keyHash) {
+func (b *filterBlock) add(h *Hash) {
 	bits := binary.BigEndian.Uint64(h[:])
 	for word := 0; word < blockLen; word, bits = word+8, bits>>6 {
 		b[word+int(bits>>3&7)] |= 1 << (bits & 7)
@@ -31,7 +31,7 @@ func (b *filterBlock) add(h *keyHash) {
 }
 
 // has does not stop at the first missing bit, because the processor could not predict where that is.
-func (b *filterBlock) has(h *keyHash) bool {
+func (b *filterBlock) has(h *Hash) bool {
 	bits := binary.BigEndian.Uint64(h[:])
 	word := func(n int) uint64 { return binary.LittleEndian.Uint64(b[8*n:]) >> (bits >> (6 * n) & 63) }
 	return word(0)&word(1)&word(2)&word(3)&word(4)&word(5)&word(6)&word(7)&1 == 1
@@ -53,7 +53,7 @@ type oldFilter []byte
 const oldFilterBits, oldFilterProbes = 12, 8
 
 // has uses the halves of the hash as two independent hashes.
-func (f oldFilter) has(h *keyHash) bool {
+func (f oldFilter) has(h *Hash) bool {
 	start, step := binary.BigEndian.Uint64(h[:]), binary.BigEndian.Uint64(h[8:])|1
 	for n := range uint64(oldFilterProbes) {
 		if at := (start + n*step) % uint64(len(f)*8); f[at/8]&(1<<(at%8)) == 0 {

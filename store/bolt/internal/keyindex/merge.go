@@ -1,17 +1,18 @@
-package bolt
+package keyindex
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"log/slog"
 	"math"
 	"slices"
-	"sync/atomic"
 
 	"go.etcd.io/bbolt"
 
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
+	"github.com/oncelog/oncelog/store/journal"
 )
 
 // The merger deletes the slices that have expired, and merges the others. It changes nothing that a client can see, so it
@@ -21,8 +22,6 @@ import (
 
 // merger is the state of the goroutine that tends the slices.
 type merger struct {
-	running atomic.Bool
-	// Only that goroutine uses these.
 	retired   []*slice // that are in the file, but no longer in the trie
 	notBefore int64    // the arrival time until which merges pause because the disk was full
 }
@@ -30,38 +29,19 @@ type merger struct {
 // mergePause is how long merges pause after the disk had no room for one (ms).
 const mergePause = 60 * 1000
 
-// tendKeys has expired keys dropped and slices merged, in the background. Only the committer calls it.
-func (s *Store) tendKeys(now int64) {
-	k := &s.keys
-	if k.damaged || s.failed() != nil {
-		return
+// Tend deletes and merges slices until nothing is left to do, or ctx ends.
+func (k *Index) Tend(ctx context.Context) {
+	for more := true; k.dropSlices(ctx) == nil && more && ctx.Err() == nil; {
+		more = k.mergeNext(ctx)
 	}
-	k.now.Store(now)
-	if k.flushing != nil && s.saving.Load() == nil {
-		s.mu.Lock()
-		k.release()
-		s.mu.Unlock()
-	}
-	if k.stale() {
-		s.checkpoint()
-	}
-	if !k.merger.running.CompareAndSwap(false, true) {
-		return
-	}
-	s.upkeep.Go(func() {
-		defer k.merger.running.Store(false)
-		for more := true; s.dropSlices() == nil && more && s.closing.Err() == nil; {
-			more = s.mergeNext()
-		}
-	})
 }
 
 // dropSlices retires the slices whose last key has expired, and deletes all retired ones.
-func (s *Store) dropSlices() error {
-	k, now := &s.keys, s.keys.now.Load()
+func (k *Index) dropSlices(ctx context.Context) error {
+	now := k.now.Load()
 	var expired []*slice
 	for _, sl := range k.trie.Load().all {
-		if last := (keyEntry{at: sl.latest, ttl: sl.ttl}); last.expired(s.clock, now) {
+		if last := (Entry{At: sl.latest, TTL: sl.ttl}); last.expired(k.env.Clock, now) {
 			expired = append(expired, sl)
 		}
 	}
@@ -70,13 +50,13 @@ func (s *Store) dropSlices() error {
 	}
 	for m := &k.merger; len(m.retired) > 0; {
 		some := m.retired[:min(len(m.retired), fanOut)]
-		if err := s.deleteSlices(some); errors.Is(err, boltfile.ErrUnreadable) {
-			s.log.Error("old idempotency keys stay in the file, because a page is damaged; oncelog check tells more", slog.Any("error", err))
+		if err := k.deleteSlices(some); errors.Is(err, boltfile.ErrUnreadable) {
+			k.env.Log.ErrorContext(ctx, "old idempotency keys stay in the file, because a page is damaged; oncelog check tells more", slog.Any("error", err))
 		} else if err != nil {
 			return err
 		}
 		m.retired = slices.Delete(m.retired, 0, len(some))
-		if err := s.closing.Err(); err != nil { // not before: what a merge has left would be in the file twice
+		if err := ctx.Err(); err != nil { // not before: what a merge has left would be in the file twice
 			return err
 		}
 	}
@@ -84,7 +64,7 @@ func (s *Store) dropSlices() error {
 }
 
 // replace puts slices that the file has into the trie, and retires others.
-func (k *keyIndex) replace(old, fresh []*slice) {
+func (k *Index) replace(old, fresh []*slice) {
 	k.changeTrie(func(t *sliceTrie) *sliceTrie { return t.withReplaced(old, fresh) })
 	for _, sl := range old {
 		sl.retired.Store(true)
@@ -92,8 +72,8 @@ func (k *keyIndex) replace(old, fresh []*slice) {
 	k.merger.retired = append(k.merger.retired, old...)
 }
 
-func (s *Store) deleteSlices(all []*slice) error {
-	return s.transact(func(tx *bbolt.Tx) error {
+func (k *Index) deleteSlices(all []*slice) error {
+	return k.env.Transact(func(tx *bbolt.Tx) error {
 		for _, sl := range all {
 			if err := sl.delete(tx); err != nil {
 				return err
@@ -105,23 +85,23 @@ func (s *Store) deleteSlices(all []*slice) error {
 }
 
 // mergeNext does the most urgent merge, and reports whether it is worth looking for another.
-func (s *Store) mergeNext() bool {
-	k, now := &s.keys, s.keys.now.Load()
-	m := s.planMerge(now)
-	if m == nil || now < k.merger.notBefore || s.lookAtDisk() < 2*m.bytes { // the rest of the space is for records
+func (k *Index) mergeNext(ctx context.Context) bool {
+	now := k.now.Load()
+	m := k.planMerge(now)
+	if m == nil || now < k.merger.notBefore || k.env.FreeBytes() < 2*m.bytes { // the rest of the space is for records
 		return false
 	}
-	made, err := s.writeMerged(m)
+	made, err := k.writeMerged(ctx, m)
 	if err == nil {
 		k.replace(m.inputs, made)
 	} else {
 		k.merger.retired = append(k.merger.retired, made...)
 	}
 	switch {
-	case errors.Is(err, errNoRoom):
+	case errors.Is(err, journal.ErrNoSpace):
 		k.merger.notBefore = now + mergePause
-	case err != nil && s.closing.Err() == nil && s.failed() == nil:
-		s.log.Error("stored idempotency keys cannot be read, so they are not merged; oncelog check tells more", slog.Any("error", err))
+	case err != nil && ctx.Err() == nil && k.env.Failed() == nil:
+		k.env.Log.ErrorContext(ctx, "stored idempotency keys cannot be read, so they are not merged; oncelog check tells more", slog.Any("error", err))
 		for _, sl := range m.inputs {
 			sl.unreadable = true
 		}
@@ -138,7 +118,7 @@ type merge struct {
 
 // planMerge finds the node with the most slices of one class of lifetimes, if they are enough, and takes the oldest.
 // Slices of formats 1 and 2 have all lifetimes, and are always merged.
-func (s *Store) planMerge(now int64) *merge {
+func (k *Index) planMerge(now int64) *merge {
 	type kind struct {
 		prefix hashPrefix
 		class  int
@@ -146,14 +126,14 @@ func (s *Store) planMerge(now int64) *merge {
 	const oldFormat = -1
 	alike := map[kind][]*slice{}
 	var most []*slice
-	for _, sl := range s.keys.trie.Load().all {
+	for _, sl := range k.trie.Load().all {
 		of, enough := kind{sl.prefix, lifetimeClass(sl.ttl)}, fanOut
 		switch {
 		case sl.unreadable || sl.prefix.depth == mostDepth:
 			continue
 		case sl.oldFilter != nil:
 			of.class, enough = oldFormat, 1
-		case s.clock.Age(sl.latest, now) > sl.ttl/2:
+		case k.env.Clock.Age(sl.latest, now) > sl.ttl/2:
 			continue // merged with newer keys, it would stay much longer
 		}
 		if alike[of] = append(alike[of], sl); len(alike[of]) >= enough && len(alike[of]) > len(most) {
@@ -168,29 +148,29 @@ func (s *Store) planMerge(now int64) *merge {
 	for _, sl := range m.inputs {
 		m.bytes += sl.bytes
 	}
-	if m.bytes > s.mostSliceBytes() { // small ones become one slice in the same node
+	if m.bytes > k.mostSliceBytes() { // small ones become one slice in the same node
 		m.depth++
 	}
 	return m
 }
 
 // mostSliceBytes limits the slices that a merge writes.
-func (s *Store) mostSliceBytes() int64 { return 2 * int64(s.opts.sliceBytes) }
+func (k *Index) mostSliceBytes() int64 { return 2 * int64(k.env.FlushBytes) }
 
 // writeMerged writes the new slices of a merge, those of one node at a time. It returns those that it has written, even
 // with an error.
-func (s *Store) writeMerged(m *merge) (written []*slice, err error) {
-	for from := new(keyHash); from != nil; {
-		w := s.newSliceWriter(m.depth)
-		err := s.view(func(tx *bbolt.Tx) (err error) {
-			from, err = m.read(tx, from, w, s.mostSliceBytes())
+func (k *Index) writeMerged(ctx context.Context, m *merge) (written []*slice, err error) {
+	for from := new(Hash); from != nil; {
+		w := k.newSliceWriter(m.depth)
+		err := k.env.View(func(tx *bbolt.Tx) (err error) {
+			from, err = m.read(tx, from, w, k.mostSliceBytes())
 			return err
 		})
-		if err = cmp.Or(s.closing.Err(), err); err != nil {
+		if err = cmp.Or(ctx.Err(), err); err != nil {
 			return written, err
 		}
 		made, rows := w.finish()
-		err = s.transact(func(tx *bbolt.Tx) error {
+		err = k.env.Transact(func(tx *bbolt.Tx) error {
 			row.InKeys.Of(tx).FillPercent = row.Full
 			return row.Put(tx, rows)
 		})
@@ -204,7 +184,7 @@ func (s *Store) writeMerged(m *merge) (written []*slice, err error) {
 
 // read gives the keys of the inputs to a writer, from a hash on, until they belong to another node or are more than
 // mostBytes. It returns the hash to go on with, or nil at the end.
-func (m *merge) read(tx *bbolt.Tx, from *keyHash, w *sliceWriter, mostBytes int64) (*keyHash, error) {
+func (m *merge) read(tx *bbolt.Tx, from *Hash, w *sliceWriter, mostBytes int64) (*Hash, error) {
 	cursors := make([]sliceCursor, len(m.inputs))
 	for i, sl := range m.inputs {
 		cursors[i].rows = row.InKeys.Of(tx).Cursor()
@@ -212,7 +192,7 @@ func (m *merge) read(tx *bbolt.Tx, from *keyHash, w *sliceWriter, mostBytes int6
 			return nil, err
 		}
 	}
-	var last *keyHash
+	var last *Hash
 	for {
 		c := lowest(cursors)
 		switch {
@@ -253,7 +233,7 @@ func lowest(cursors []sliceCursor) (best *sliceCursor) {
 }
 
 func storedAt(entry []byte) int64 {
-	var e keyEntry
+	var e Entry
 	e.decodeTimes(&row.Reader{Rest: entry})
-	return e.at
+	return e.At
 }

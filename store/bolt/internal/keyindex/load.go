@@ -1,4 +1,4 @@
-package bolt
+package keyindex
 
 import (
 	"bytes"
@@ -14,24 +14,23 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// loadKeys loads the recent keys and the filters of the slices. If a row is damaged, it returns an error.
-func (s *Store) loadKeys(tx *bbolt.Tx) error {
-	k := &s.keys
+// Load loads the recent keys and the filters of the slices. If a row is damaged, it returns an error.
+func (k *Index) Load(tx *bbolt.Tx) error {
 	errRecent := k.loadRecent(tx)
-	old, errOld := s.loadOldSlices(tx)
-	current, err := s.loadSlices(tx)
+	old, errOld := k.loadOldSlices(tx)
+	current, err := k.loadSlices(tx)
 	k.trie.Store(new(sliceTrie).withFlush(slices.Concat(old, current)))
 	err = errors.Join(errRecent, errOld, err)
 	k.damaged = err != nil
 	return err
 }
 
-func (k *keyIndex) loadRecent(tx *bbolt.Tx) error {
+func (k *Index) loadRecent(tx *bbolt.Tx) error {
 	c := row.InKeys.Of(tx).Cursor()
 	for key, v := c.First(); key != nil && key[0] == keysRecent; key, v = c.Next() {
 		row, err := row.Unseal(key, v)
 		if err == nil {
-			err = eachKey(row, k.recent.add)
+			err = eachKey(row, k.recent.Add)
 		}
 		if err != nil {
 			return err
@@ -45,11 +44,11 @@ func (k *keyIndex) loadRecent(tx *bbolt.Tx) error {
 }
 
 // loadOldSlices loads the slices of formats 1 and 2. They serve as they are until they are merged.
-func (s *Store) loadOldSlices(tx *bbolt.Tx) (all []*slice, err error) {
+func (k *Index) loadOldSlices(tx *bbolt.Tx) (all []*slice, err error) {
 	const keyLen = 50 // usually
 	c := row.InKeys.Of(tx).Cursor()
 	for key, v := c.Seek([]byte{keysOldFilter}); key != nil && key[0] == keysOldFilter; key, v = c.Next() {
-		if discarded(s.garbage, row.InKeys, key) {
+		if k.env.Discarded(key) {
 			continue
 		}
 		value, err := row.Unseal(key, v)
@@ -69,7 +68,7 @@ func (s *Store) loadOldSlices(tx *bbolt.Tx) (all []*slice, err error) {
 
 // loadSlices loads the slices of the current format. It loads several at a time, because after a reboot each page has to
 // come from the disk.
-func (s *Store) loadSlices(tx *bbolt.Tx) ([]*slice, error) {
+func (k *Index) loadSlices(tx *bbolt.Tx) ([]*slice, error) {
 	const atOnce = 16
 	all, err := listSlices(tx)
 	if err != nil {
@@ -78,8 +77,8 @@ func (s *Store) loadSlices(tx *bbolt.Tx) ([]*slice, error) {
 	var loaders errgroup.Group
 	loaders.SetLimit(atOnce)
 	for _, sl := range all {
-		s.keys.lastSlice.Store(sl.number)
-		loaders.Go(func() error { return s.view(sl.load) })
+		k.lastSlice.Store(sl.number)
+		loaders.Go(func() error { return k.env.View(sl.load) })
 	}
 	if err := loaders.Wait(); err != nil {
 		return nil, err
@@ -129,9 +128,9 @@ func (sl *slice) load(tx *bbolt.Tx) error {
 	return nil
 }
 
-// mendKeys deletes the damaged rows of idempotency keys in a restored copy. With them, the store would refuse every key
+// Mend deletes the damaged rows of idempotency keys in a restored copy. With them, the store would refuse every key
 // for ever, because it might be one of theirs. A slice that so loses its header or a part of its filter is written anew.
-func mendKeys(db *bbolt.DB) error {
+func Mend(db *bbolt.DB) error {
 	err := db.Update(func(tx *bbolt.Tx) error {
 		var damaged [][]byte
 		err := row.InKeys.Of(tx).ForEach(func(k, v []byte) error {
@@ -153,11 +152,11 @@ func mendKeys(db *bbolt.DB) error {
 		if len(all) == 0 {
 			return err
 		}
-		var index keyIndex
+		index := New(Env{Clock: &clock.Clock{}}) // whose time is 0, so it drops no key
 		index.lastSlice.Store(all[len(all)-1].number)
 		for _, sl := range all {
 			if sl.load(tx) != nil {
-				err = errors.Join(err, sl.rewrite(tx, &sliceWriter{index: &index, clock: &clock.Clock{}}))
+				err = errors.Join(err, sl.rewrite(tx, index.newSliceWriter(0)))
 			}
 		}
 		return err
@@ -167,7 +166,7 @@ func mendKeys(db *bbolt.DB) error {
 // rewrite replaces a slice by what a writer makes of its keys.
 func (sl *slice) rewrite(tx *bbolt.Tx, w *sliceWriter) error {
 	m := merge{inputs: []*slice{sl}}
-	if _, err := m.read(tx, new(keyHash), w, math.MaxInt64); err != nil {
+	if _, err := m.read(tx, new(Hash), w, math.MaxInt64); err != nil {
 		return err
 	}
 	_, rows := w.finish()
