@@ -2,16 +2,11 @@ package bolt
 
 import (
 	"context"
-	"errors"
-	"io/fs"
 	"log/slog"
-	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"go.etcd.io/bbolt"
-	berrors "go.etcd.io/bbolt/errors"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/oncelog/oncelog/store"
@@ -45,6 +40,33 @@ var (
 
 // Store is an open data directory. Make one with [Open].
 type Store struct {
+	// Its fields are grouped by who may touch them. DESIGN.md has the goroutines, and the order of the locks.
+	fixed
+	admission
+	visible
+	committer
+	health
+
+	// These guard themselves, so any goroutine may use them.
+	claims  sync.Map // member → *context.CancelFunc of its newest claim
+	readers readers
+	packs   records.Cache
+	stats   stats
+	saving  atomic.Pointer[saving] // the running checkpoint, or nil
+	merging atomic.Bool            // whether the merger of keys is running
+	crowd   atomic.Pointer[places] // who has named producers, if there are too many
+
+	tidier tidier // says itself which of its fields are shared
+
+	// These locks guard no field. Each lets one goroutine at a time do something.
+	backup    sync.Mutex          // held while a copy of the file exists
+	erasing   *semaphore.Weighted // held by an erasure, and by a backup while it makes sure that it misses none
+	verifying *semaphore.Weighted // held while a snapshot is verified
+	writer    sync.Mutex          // held during each write transaction, and while pages are punched
+}
+
+// fixed has the fields that do not change once the store is open.
+type fixed struct {
 	opts     Options
 	log      *slog.Logger
 	path     string
@@ -52,96 +74,95 @@ type Store struct {
 	pageSize int
 	journal  *journal.Journal
 	clock    *clock.Clock
-	ids      ids
-	claims   sync.Map // member → *context.CancelFunc of its newest claim
+	history  uint32
+	// committing means that there is a committer. A follower has none.
+	committing bool
 
-	// gate is held for reading while a request is queued, and for writing to close the store. So
-	// everything queued before is served, and nothing is queued after.
-	gate    sync.RWMutex
-	closing context.Context //nolint:containedctx // ends when the store closes
-	close   context.CancelFunc
-	queue   chan *request
+	closing  context.Context //nolint:containedctx // ends when the store closes
+	close    context.CancelFunc
+	closed   func() error   // shuts the store down, once
+	finished chan struct{}  // closed when the committer has ended
+	upkeep   sync.WaitGroup // waits for the tidier, the maintainer and the merger
+}
+
+// admission is the way from the callers' goroutines to the committer.
+type admission struct {
 	// Requests pass one of these gates before they are queued, and leave it with their answer.
 	slow, quick, shared *fair.Gate
-	queued              atomic.Int64 // bytes of the waiting requests
-	finished            chan struct{}
-	upkeep              sync.WaitGroup
-	closed              func() error
+	// gate is held for reading while a request is queued, and for writing to close the store. So
+	// everything queued before is served, and nothing is queued after.
+	gate   sync.RWMutex
+	queue  chan *request
+	queued atomic.Int64 // bytes of the waiting requests
+}
 
-	// mu guards the visible state: the following fields, and the partitions. Only the committer changes
-	// it, so the committer can read it without the lock, except what a checkpoint changes when it ends:
-	// recent events, snapshots and garbage.
+// visible is the state that readers see. mu guards it, together with all topics and partitions.
+//
+// The committer changes it while it holds mu, and therefore reads it without the lock. That does not go for what others
+// change, too: a checkpoint that ends changes recent events, snapshots and garbage, the tidier changes the backlog and how
+// far partitions are packed, and callers add themselves to the waiters.
+type visible struct {
 	mu          sync.RWMutex
-	history     uint32
 	topics      map[string]*topic
 	catalog     catalog
+	partitions  map[uint64]*partition // by uid
+	nextUID     uint64
 	due         schedule
 	totals      totals
-	lost        map[rowKey]*store.Error // rows of the file that cannot be used
-	damages     []string                // what the start found to be damaged
-	partitions  map[uint64]*partition   // by uid
+	recordBytes int64 // of all segments
+
+	ids         ids
 	names       map[string]*name
 	namedIDs    map[int64]*name
 	namesOf     map[string]int // how many each owner has
 	positions   int            // of all consumers; see countPositions
 	positionsOf map[string]int // by owner
+	generation  int64          // of the newest lease
 	keys        *keyindex.Index
 	settings    settings
-	generation  int64 // of the newest lease
-	nextUID     uint64
-	nextGarbage uint64
-	garbage     []garbage
-	time        clock.Row // as last written
 	tokens      []byte
+	time        clock.Row // as last written
+
 	backlog     backlog
 	erasedAt    int64 // see keyErased
-	recordBytes int64 // of all segments
+	garbage     []garbage
+	nextGarbage uint64
 
-	// committing means that there is a committer. Without one, as in a follower, whoever holds following takes its place.
-	committing bool
-	following  sync.Mutex
+	lost    map[rowKey]*store.Error // rows of the file that cannot be used
+	damages []string                // what the start found to be damaged
+}
 
-	// Only the committer uses these.
-	group   *group
-	pending *pending
-	place   *Place // that a follower has reached; nil for others
-	marked  bool   // whether the file says that the journal may have more
-
-	saving  atomic.Pointer[saving]      // the running checkpoint, or nil
-	failure atomic.Pointer[store.Error] // why nothing more is written
-	full    atomic.Bool                 // whether free space is below the reserve, or the data above MaxBytes
-	merging atomic.Bool                 // whether the merger of keys is running
-	stuck   atomic.Bool                 // whether the disk has no room for a checkpoint, and much is pending
-	refused atomic.Int64                // when the disk last had no room (ns)
-	crowd   atomic.Pointer[places]      // who has named producers, if there are too many
-	backup  sync.Mutex                  // held while a copy of the file exists
-	// verifying lets one snapshot be verified at a time.
-	verifying *semaphore.Weighted
-	stats     stats
-
-	tidier  tidier
-	erasing *semaphore.Weighted // held by an erasure, and by a backup while it makes sure that it misses none
-	writer  sync.Mutex          // held during each write transaction, and while pages are punched
-	readers readers
-	packs   records.Cache
-
-	// When the running write to the journal and the one to the file began (ns), 0 if there is none.
-	writing, savingSince atomic.Int64
+// committer has the fields that only the committer uses. In a follower, whoever holds following takes its place.
+type committer struct {
+	following sync.Mutex
+	group     *group
+	pending   *pending // packing also reads its size, under mu
+	place     *Place   // that a follower has reached; nil for others
+	marked    bool     // whether the file says that the journal may have more
 }
 
 func newStore(dir string, db *bbolt.DB, o Options) *Store {
 	s := &Store{
-		opts: o, log: o.Logger, path: dir, db: db, pageSize: db.Info().PageSize, clock: clock.New(o.Now, o.Steady),
-		queue: make(chan *request, o.QueueLength), verifying: semaphore.NewWeighted(1), finished: make(chan struct{}),
-		slow:    fair.NewGate(fair.Limits{Each: maxSlowPerPrincipal, All: maxSlow}),
-		quick:   fair.NewGate(fair.Limits{Each: maxWorkPerPrincipal}),
-		shared:  fair.NewGate(fair.Limits{Each: maxSharedWork / 2, All: maxSharedWork}),
-		backlog: newBacklog(), tidier: tidier{wake: make(chan struct{}, 1), errands: make(chan func())},
-		erasing: semaphore.NewWeighted(1), readers: readers{open: map[int64]int{}},
-		group: newGroup(), pending: newPending(0),
-		topics: map[string]*topic{}, lost: map[rowKey]*store.Error{}, partitions: map[uint64]*partition{},
-		names: map[string]*name{}, namedIDs: map[int64]*name{}, namesOf: map[string]int{}, positionsOf: map[string]int{},
-		ids: ids{open: map[string]*block{}}, settings: newSettings(),
+		fixed: fixed{
+			opts: o, log: o.Logger, path: dir, db: db, pageSize: db.Info().PageSize, clock: clock.New(o.Now, o.Steady),
+			finished: make(chan struct{}),
+		},
+		admission: admission{
+			slow:   fair.NewGate(fair.Limits{Each: maxSlowPerPrincipal, All: maxSlow}),
+			quick:  fair.NewGate(fair.Limits{Each: maxWorkPerPrincipal}),
+			shared: fair.NewGate(fair.Limits{Each: maxSharedWork / 2, All: maxSharedWork}),
+			queue:  make(chan *request, o.QueueLength),
+		},
+		visible: visible{
+			topics: map[string]*topic{}, partitions: map[uint64]*partition{}, lost: map[rowKey]*store.Error{},
+			names: map[string]*name{}, namedIDs: map[int64]*name{}, namesOf: map[string]int{}, positionsOf: map[string]int{},
+			ids: ids{open: map[string]*block{}}, settings: newSettings(), backlog: newBacklog(),
+		},
+		committer: committer{group: newGroup(), pending: newPending(0)},
+		readers:   readers{open: map[int64]int{}},
+		tidier:    tidier{wake: make(chan struct{}, 1), errands: make(chan func())},
+		erasing:   semaphore.NewWeighted(1),
+		verifying: semaphore.NewWeighted(1),
 	}
 	closing, cancel := context.WithCancel(context.Background())
 	s.closing, s.close = closing, func() { cancel(); s.settings.table.Close() }
@@ -266,77 +287,4 @@ func (s *Store) wait(ctx context.Context, parts []*partition, offsets []int64, u
 			return errDraining()
 		}
 	}
-}
-
-const (
-	// tellRefused is how long Ready fails after the disk had no room. A quota, or a file system that
-	// does not report its free space, can only be noticed by trying.
-	tellRefused = 10 * time.Second
-	// slowDisk is how long a write may take before Ready fails.
-	slowDisk = 5 * time.Second
-)
-
-// Ready returns nil while appends are accepted.
-func (s *Store) Ready() error {
-	if err := s.usable(); err != nil {
-		return err
-	}
-	now := time.Now().UnixNano()
-	for _, since := range []*atomic.Int64{&s.writing, &s.savingSince} {
-		if at := since.Load(); at != 0 && now-at > int64(slowDisk) {
-			return store.Errorf(store.CodeStorageFailed, "the disk has not answered for %s", time.Duration(now-at).Round(time.Second))
-		}
-	}
-	if at := s.refused.Load(); at != 0 && now-at < int64(tellRefused) && s.failed() == nil {
-		return store.Errorf(store.CodeStorageFull, "the disk has no room for records; delete or trim topics, or make room on the disk")
-	}
-	return s.writable()
-}
-
-// failed returns why nothing more is written, or nil.
-func (s *Store) failed() error {
-	if f := s.failure.Load(); f != nil {
-		return f
-	}
-	return nil
-}
-
-// writable returns why appends are refused, or nil.
-func (s *Store) writable() error {
-	if err := s.failed(); err != nil {
-		return err
-	}
-	if s.full.Load() || s.stuck.Load() {
-		return store.Errorf(store.CodeStorageFull, "the space for records is used up; delete or trim topics, or make room on the disk")
-	}
-	return nil
-}
-
-// fail notes that a write has failed. If the disk was full, nothing has been written. Otherwise it is
-// unknown what is on the disk, because the system may treat pages as written that never reached it.
-func (s *Store) fail(err error) error {
-	if errors.Is(err, errNoRoom) && s.failed() == nil {
-		s.refused.Store(time.Now().UnixNano())
-		return &store.Error{Code: store.CodeStorageFull, Detail: "the disk has no room for this", Err: err}
-	}
-	failure := &store.Error{
-		Code:   store.CodeStorageFailed,
-		Detail: "a write to disk failed; the server accepts no writes until it is restarted",
-		Err:    err,
-	}
-	if s.failure.CompareAndSwap(nil, failure) {
-		s.log.Error("a write to disk failed; no more writes are accepted", slog.Any("error", err))
-	}
-	return s.failed()
-}
-
-// noSpace reports whether a transaction failed because the disk was full, without changing the store:
-// the system refused to grow the file or to write to a free page. If an fsync reports a full disk, the
-// state of the file is unknown. Such an error comes without the path of a file.
-func noSpace(err error) bool {
-	if errors.Is(err, berrors.ErrMaxSizeReached) || strings.HasPrefix(err.Error(), "file resize error") {
-		return true // bbolt wraps the second as text
-	}
-	pe, ok := errors.AsType[*fs.PathError](err)
-	return ok && pe.Op != "sync" && journal.IsFull(pe)
 }
