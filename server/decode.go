@@ -128,7 +128,7 @@ func ruleText(f validator.FieldError) string {
 	case "topicname":
 		return topicNameRule
 	}
-	return "breaks the rule " + f.Tag()
+	return "does not meet the rule " + f.Tag()
 }
 
 // topicNameRule is the rule for the names of topics, producers and consumers.

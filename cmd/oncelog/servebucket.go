@@ -23,10 +23,10 @@ import (
 
 // bucketFlags are the flags of serve for a second copy in a bucket.
 type bucketFlags struct {
-	Bucket        string        `placeholder:"URL" help:"Keep a second copy at s3://bucket/prefix, and acknowledge only what is there. An empty data directory restores itself, and a second server is a standby. Run oncelog bucket init first."`
-	BucketEvery   time.Duration `default:"100ms" placeholder:"TIME" help:"Least time between two writes to the bucket. Longer is cheaper, and slower. Default ${default}."`
+	Bucket        string        `placeholder:"URL" help:"Keep a second copy of the store at s3://bucket/prefix, and acknowledge a record only once it is there. A server with an empty data directory loads the store from the bucket. A second server with the same bucket becomes a standby. Run oncelog bucket init first."`
+	BucketEvery   time.Duration `default:"100ms" placeholder:"TIME" help:"Shortest time between two writes to the bucket. A longer time costs less, but each append waits longer. Default ${default}."`
 	BucketKeep    time.Duration `default:"24h" placeholder:"TIME" help:"How far back oncelog restore --at can go. Default ${default}."`
-	TakeOverAfter silence       `default:"20s" placeholder:"TIME" help:"How long the writer must be silent before a standby takes over: at least 10s, 0s for at once, or never. Default ${default}."`
+	TakeOverAfter silence       `default:"20s" placeholder:"TIME" help:"How long the writer must be silent before this server, as a standby, takes over. Give at least 10s, or 0s to take over at once, or never. Default ${default}."`
 	s3Flags
 }
 
@@ -44,7 +44,7 @@ func (s *silence) UnmarshalText(text []byte) error {
 	}
 	d, err := parseDuration(string(text))
 	if err != nil || d != 0 && d < minSilence {
-		return fmt.Errorf("%q is none of 0s, a time of at least %v, and never; an idle writer is silent for five seconds", text, minSilence)
+		return fmt.Errorf("%q is not allowed: give at least %v, because an idle writer is silent for five seconds at a time; or give 0s or never", text, minSilence)
 	}
 	*s = silence(d)
 	return nil
@@ -60,7 +60,7 @@ func (s silence) String() string {
 func (f *bucketFlags) validate(kafka bool) error {
 	switch {
 	case f.Bucket != "" && kafka:
-		return errors.New("--bucket and --kafka exclude each other: a cluster keeps copies of its own")
+		return errors.New("--bucket and --kafka exclude each other, because a Kafka cluster keeps its own copies")
 	case f.BucketEvery < 0:
 		return errors.New("--bucket-every is negative")
 	case f.BucketKeep < 0:

@@ -23,7 +23,7 @@ func (tokenCmd) Help() string {
 
 Scopes: produce allows appends; consume allows reads, and without --topic-prefix also /metrics and /events; admin allows everything.
 
-The name says who the caller is. Producer ids belong to the name, so a second token with the same name can continue to use them, and nobody else can.
+The name says who the caller is. Producer ids belong to the name, not to the token. So when you replace a token, give the new one the same name, and the program can go on using its producer ids.
 
 If your servers share a bucket, create and revoke tokens on the writer, which passes them on to the standbys. In the data directory of a running standby, both commands refuse.`
 }

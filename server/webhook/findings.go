@@ -109,8 +109,8 @@ func keyFinding(locked []store.Setting) []openapi.Finding {
 	return []openapi.Finding{{
 		Code: status.CodeSecretKey, Level: status.LevelAttention, Times: int64(len(locked)),
 		Sentence: "This server's secret key does not open " + what + ".",
-		Advice: "Such sources refuse webhooks, and such pushes wait. Start the server with the key that sealed them " +
-			"(--secret-key-file, or secret.key in the data directory; it is in no backup), or set them again.",
+		Advice: "Until it does, these sources refuse webhooks and these pushes wait. Start the server with the key that they were set with " +
+			"(--secret-key-file, or secret.key in the data directory; no backup contains it), or set the sources and pushes again.",
 	}}
 }
 

@@ -38,7 +38,7 @@ func (s *Store) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
 		return nil, store.Errorf(store.CodeUnsupported, "the topics of a Kafka cluster cannot be closed")
 	}
 	if u.RecordKeys != nil {
-		return nil, store.Errorf(store.CodeUnsupported, "a Kafka cluster has no idempotency keys for single records")
+		return nil, store.Errorf(store.CodeUnsupported, "a Kafka cluster cannot keep an idempotency key for each record (each:); use one key for the whole request, such as digest")
 	}
 	do := s.appendOne
 	switch byName := len(u.Appends) > 0 && u.Appends[0].Producer != nil && isNamed(u.Appends[0].Producer.ID); {
@@ -104,7 +104,7 @@ func (s *Store) append(ctx context.Context, u *store.Unit) (ack store.Ack, err e
 		}
 		return ack, &store.Error{
 			Code: store.CodeTooLarge, Limit: limit, Actual: n,
-			Detail: fmt.Sprintf("the batch has %d bytes in Kafka's format, the topic's maxBatchBytes is %d", n, limit),
+			Detail: fmt.Sprintf("the batch has %d bytes in Kafka's format, which is more than the topic's maxBatchBytes of %d; send less at once, or raise that setting", n, limit),
 		}
 	}
 	if at.Producer != nil {
@@ -313,7 +313,7 @@ func newAck(a *store.Append, offset int64, appended time.Time) store.Ack {
 }
 
 func unconfirmed(err error) error {
-	return &store.Error{Code: store.CodeCommitTimeout, Detail: "the cluster did not confirm that it has stored this", Err: err}
+	return &store.Error{Code: store.CodeCommitTimeout, Detail: "the Kafka cluster did not confirm the request, so it may or may not be stored", Err: err}
 }
 
 const firstKeyID = 1 << 62
@@ -326,7 +326,7 @@ func keyID(principal, topic, key string) int64 {
 
 func keyReused(p store.Partition, offset int64) error {
 	return &store.Error{
-		Code: store.CodeKeyReused, Detail: "the key was used for another payload",
+		Code: store.CodeKeyReused, Detail: "the idempotency key was already used for a request with other content",
 		Original: &store.Position{Partition: p, Offset: offset},
 	}
 }

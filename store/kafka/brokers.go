@@ -30,7 +30,7 @@ const pingTimeout = 5 * time.Second
 // inTouch fails if the brokers that still answer may have been replaced.
 func (s *Store) inTouch() error {
 	if last := s.lastPing.Load(); last == nil || time.Since(last.asked) > pingTimeout {
-		return store.Errorf(store.CodeNotReady, "too few brokers of the cluster answer")
+		return store.Errorf(store.CodeNotReady, "this server cannot reach more than half of the Kafka brokers")
 	}
 	return nil
 }

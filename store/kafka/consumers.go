@@ -109,13 +109,13 @@ func (c *consumer) use(principal string) error {
 		c.owner = principal
 		return nil
 	}
-	return store.Errorf(store.CodeForbidden, "consumer %q belongs to another principal", c.name)
+	return store.Errorf(store.CodeForbidden, "consumer %q belongs to another caller; use a token with the name that created it, or choose another consumer name", c.name)
 }
 
 // mayUseConsumer fails if a consumer belongs to somebody else; see [Store.transaction].
 func (s *Store) mayUseConsumer(ctx context.Context, topic, name, principal string, admin bool) error {
 	if !store.ValidTopicName(name) || reserved(name) {
-		return &store.Error{Code: store.CodeInvalidArgument, Detail: "not a valid consumer name", Pointer: "/consumer"}
+		return &store.Error{Code: store.CodeInvalidArgument, Detail: consumerNameRule, Pointer: "/consumer"}
 	}
 	if admin {
 		return nil
@@ -132,6 +132,8 @@ func (s *Store) mayUseConsumer(ctx context.Context, topic, name, principal strin
 		return newConsumer(t, name, make([]store.Bounds, t.Partitions), offsets).use(principal)
 	})
 }
+
+const consumerNameRule = "the name of a consumer must be 1 to 249 of A-Z a-z 0-9 . _ -, and must not begin with " + resultPrefix + " or " + namePrefix
 
 // reserved reports whether a group belongs to an idempotency key or to a named producer.
 func reserved(group string) bool {

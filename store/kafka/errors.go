@@ -19,7 +19,7 @@ var refusals = map[*kerr.Error]struct {
 	code   store.Code
 	detail string
 }{
-	kerr.TopicAlreadyExists:                 {store.CodeTopicExists, "a topic with this name exists, or with one that differs only in dots and underscores"},
+	kerr.TopicAlreadyExists:                 {store.CodeTopicExists, "a topic with this name exists; Kafka takes names that differ only in dots and underscores for the same"},
 	kerr.InvalidTopicException:              {store.CodeInvalidArgument, "the cluster rejects the topic name"},
 	kerr.InvalidPartitions:                  {store.CodeInvalidArgument, "the cluster rejects the number of partitions"},
 	kerr.InvalidReplicationFactor:           {store.CodeInvalidArgument, "the cluster has too few brokers"},
@@ -32,10 +32,10 @@ var refusals = map[*kerr.Error]struct {
 	kerr.InvalidTxnState:                    {store.CodeInvalidArgument, "the producer has an open Kafka transaction in this partition"},
 	kerr.MessageTooLarge:                    {store.CodeTooLarge, "the batch is larger than the cluster allows"},
 	kerr.RecordListTooLarge:                 {store.CodeTooLarge, "the batch is larger than the cluster allows"},
-	kerr.TopicAuthorizationFailed:           {store.CodeForbidden, "the cluster does not allow this to the user of this server"},
-	kerr.ClusterAuthorizationFailed:         {store.CodeForbidden, "the cluster does not allow this to the user of this server"},
-	kerr.GroupAuthorizationFailed:           {store.CodeForbidden, "the cluster does not allow this to the user of this server"},
-	kerr.TransactionalIDAuthorizationFailed: {store.CodeForbidden, "the cluster does not allow this to the user of this server"},
+	kerr.TopicAuthorizationFailed:           {store.CodeForbidden, "the Kafka user of this server lacks a right that this request needs"},
+	kerr.ClusterAuthorizationFailed:         {store.CodeForbidden, "the Kafka user of this server lacks a right that this request needs"},
+	kerr.GroupAuthorizationFailed:           {store.CodeForbidden, "the Kafka user of this server lacks a right that this request needs"},
+	kerr.TransactionalIDAuthorizationFailed: {store.CodeForbidden, "the Kafka user of this server lacks a right that this request needs"},
 	kerr.SaslAuthenticationFailed:           {store.CodeNotReady, "the cluster rejects the login of this server"},
 	kerr.ThrottlingQuotaExceeded:            {store.CodeOverloaded, "a quota of the cluster is exceeded"},
 }

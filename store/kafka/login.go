@@ -65,7 +65,7 @@ func (o *Options) logIn(ctx context.Context, options []kgo.Opt) (kgo.Opt, error)
 			o.Logger.InfoContext(ctx, "logged in to the cluster", slog.String("mechanism", m.Name()))
 			return kgo.SASL(m), nil
 		case errors.Is(err, kerr.IllegalSaslState):
-			return nil, store.Errorf(store.CodeInvalidArgument, "the brokers take no SASL login at this port")
+			return nil, store.Errorf(store.CodeInvalidArgument, "the brokers expect no SASL login at this port; use their SASL port, or give no user or token")
 		case errors.Is(err, kerr.UnsupportedSaslMechanism):
 			reasons = append(reasons, m.Name()+": the brokers do not offer it")
 		case errors.Is(err, kerr.SaslAuthenticationFailed):
@@ -75,7 +75,7 @@ func (o *Options) logIn(ctx context.Context, options []kgo.Opt) (kgo.Opt, error)
 		}
 	}
 	if o.User != "" && o.TLS == nil && o.Mechanism == "" {
-		reasons = append(reasons, Plain+": without TLS it is used only if you choose it")
+		reasons = append(reasons, Plain+": not tried, because it would send the password without TLS; --kafka-sasl PLAIN allows that")
 	}
 	return nil, store.Errorf(store.CodeForbidden, "the cluster rejects the login (%s)", strings.Join(reasons, "; "))
 }

@@ -166,7 +166,7 @@ func (s *Store) claimable(ctx context.Context, text, principal string) (name, er
 		n.Owner = principal
 	}
 	if err == nil && (n.Name != text || n.Owner != principal) {
-		err = store.Errorf(store.CodeForbidden, "the name %q belongs to somebody else", text)
+		err = store.Errorf(store.CodeForbidden, "the name %q belongs to another caller; use a token with the name that claimed it, or choose another producer name", text)
 	}
 	return n, err
 }

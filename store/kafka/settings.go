@@ -124,8 +124,8 @@ func (t *topic) configure(base store.Config, values map[string]string) {
 // warnOfDefaults says that settings are assumed, but only the first time.
 func (s *Store) warnOfDefaults(ctx context.Context, reason error) {
 	s.assuming.Do(func() {
-		s.log.WarnContext(ctx, "settings that this server may not read are assumed to be Kafka's defaults, "+
-			"with which brokers recognise a retry for one day and topics keep records for seven", slog.Any("error", reason))
+		s.log.WarnContext(ctx, "this server may not read some of the cluster's settings, so they are assumed to be Kafka's defaults: "+
+			"brokers recognise a retry for one day, and topics keep records for seven days", slog.Any("error", reason))
 	})
 }
 
@@ -143,7 +143,7 @@ func (s *Store) checkSettings(c *store.Config) error {
 		if of.want != of.has {
 			return &store.Error{
 				Code: store.CodeInvalidArgument, Pointer: "/" + of.member,
-				Detail: fmt.Sprintf("%s is %v for all topics of the Kafka cluster", of.member, of.has),
+				Detail: fmt.Sprintf("%s is %v for all topics of the Kafka cluster, and cannot be changed for one topic", of.member, of.has),
 			}
 		}
 	}
@@ -214,10 +214,10 @@ func (s *Store) readBrokerSettings(ctx context.Context, brokers kadm.BrokerDetai
 		warn(offsetExpiry, "a consumer that is idle for longer starts again from the beginning; 43200 (30 days) is better")
 	}
 	if values[minInSync] == "1" && len(brokers) > 1 {
-		warn(minInSync, "records of topics with this default can be lost when one broker fails; topics created by oncelog are safe if there are 3 brokers")
+		warn(minInSync, "topics that use this default can lose records when one broker fails; topics that oncelog creates have their own setting, and are safe with 3 or more brokers")
 	}
 	if values[uncleanLeaders] == "true" {
-		warn(uncleanLeaders, "a broker without the newest records can become the leader, and they are lost")
+		warn(uncleanLeaders, "a broker that lacks the newest records can become the leader, and those records are then lost")
 	}
 	return nil
 }

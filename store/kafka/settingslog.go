@@ -123,7 +123,7 @@ func (s *Store) prepareSettings(ctx context.Context) error {
 		return err
 	}
 	if t.unread == nil && !t.compacted {
-		return store.Errorf(store.CodeUnsupported, "Kafka would delete the settings: its topic %s needs %s=compact", settingsTopic, cleanupPolicy)
+		return store.Errorf(store.CodeUnsupported, "the topic %s holds all sources and pushes, and Kafka would delete them in time; set its %s to compact", settingsTopic, cleanupPolicy)
 	}
 	return s.readSettings(ctx, 0)
 }
@@ -227,7 +227,7 @@ func (l *settingsLog) catchUp(ctx context.Context, s *Store, upTo int64) error {
 			return nil
 		}
 		if stuck {
-			return store.Errorf(store.CodeNotReady, "the newest settings cannot be read yet")
+			return store.Errorf(store.CodeNotReady, "this server has not yet read the latest sources and pushes from the cluster")
 		}
 	}
 }

@@ -52,7 +52,7 @@ func plan(u *store.Unit, topics []*topic) (r result, id, group string, err error
 // transact stores a unit with several appends or with positions.
 func (s *Store) transact(ctx context.Context, u *store.Unit) (acks []store.Ack, err error) {
 	if len(u.Appends) > 0 && u.Key == nil {
-		return nil, store.Errorf(store.CodeUnsupported, "in a Kafka cluster a transaction needs an Idempotency-Key or the pid of a named producer; with commits only a key")
+		return nil, store.Errorf(store.CodeUnsupported, "in a Kafka cluster a transaction needs an Idempotency-Key; the pid of a named producer will do instead if the transaction commits no consumer's position")
 	}
 	topics, err := s.admitAll(ctx, u)
 	if err != nil {

@@ -59,7 +59,7 @@ func (r *remote) bases(ctx context.Context) (all []base, err error) {
 	return all, nil
 }
 
-var errNoBase = fmt.Errorf("%w: it has no base", ErrDamaged)
+var errNoBase = fmt.Errorf("%w: the bucket has no base (full copy) to start from", ErrDamaged)
 
 // newestAt returns the index of the newest base that is not from after a time, or -1. A base whose slot is gone counts
 // as old, since the log is deleted from its start.

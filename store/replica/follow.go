@@ -52,7 +52,7 @@ func (f *follower) identify(ctx context.Context) error {
 	case errBases != nil && !none:
 		return errBases
 	case o == nil && none:
-		return fmt.Errorf("%w; check the prefix, or make one with oncelog bucket init", ErrNoStore)
+		return fmt.Errorf("%w; check the prefix, or create a store with oncelog bucket init", ErrNoStore)
 	case o == nil: // or init has run just now
 		if o, err = f.read(ctx, 0, anySize); err != nil {
 			return missingIsDamage(0, err)
@@ -81,7 +81,7 @@ func (f *follower) attachment() (*bolt.Attachment, error) {
 	case errors.Is(err, os.ErrNotExist):
 		return nil, nil //nolint:nilnil // an empty directory is no error
 	case err == nil && at.Store != f.store:
-		return nil, fmt.Errorf("data directory %s: %w, but to another one; check the prefix, or use an empty directory", f.dir, bolt.ErrNotAttached)
+		return nil, fmt.Errorf("data directory %s: %w, but to another bucket or prefix; check --bucket, or use an empty directory", f.dir, bolt.ErrNotAttached)
 	}
 	return &at, err
 }
@@ -94,7 +94,7 @@ func (f *follower) open(ctx context.Context, at *bolt.Attachment) error {
 	}
 	o, err := f.read(ctx, at.Place.Slot, anySize)
 	if err == nil && o.place() != at.Place {
-		err = damaged(o.Slot, fmt.Errorf("it is not what the data directory %s has followed", f.dir))
+		err = damaged(o.Slot, fmt.Errorf("this object differs from the one that the data directory %s has applied", f.dir))
 	}
 	if err != nil {
 		return f.skip(ctx, at.Place.Slot+1, missingIsDamage(at.Place.Slot, err))
@@ -256,7 +256,7 @@ func (f *follower) replay(ctx context.Context, step func()) error {
 		case next.err != nil:
 			return next.err
 		case next.Previous != f.last.hash:
-			return damaged(next.Slot, errors.New("it does not continue the slot before it"))
+			return damaged(next.Slot, errors.New("this object does not follow from the one before it"))
 		case !f.until.IsZero() && next.time().After(f.until):
 			return errUntil
 		}
@@ -303,7 +303,7 @@ func (f *follower) survey(ctx context.Context) (outlook, error) {
 	if all[len(all)-1].slot < slot && len(later) == 0 {
 		return atEnd, nil
 	}
-	return skipped, f.skip(ctx, slot, damaged(slot, errors.New("it is missing, and the log goes on after it")))
+	return skipped, f.skip(ctx, slot, damaged(slot, errors.New("this object is missing, although later ones exist")))
 }
 
 // reachEnd follows the log to an end that it had during the call, and reports its progress.

@@ -46,7 +46,7 @@ func (r *remote) probe(ctx context.Context) error {
 		defer cancel()
 	}
 	if err = cmp.Or(err, p.cleanUp(cleaning)); errors.Is(err, bucket.ErrDenied) {
-		return fmt.Errorf("%w; they must allow reading, writing, listing and deleting", err)
+		return fmt.Errorf("%w; the credentials must allow reading, writing, listing and deleting", err)
 	}
 	return err
 }

@@ -26,7 +26,7 @@ type Restored struct {
 // leaves nothing in dir.
 func Restore(ctx context.Context, b bucket.Bucket, dir string, at time.Time, o Options) (Restored, error) {
 	if _, err := bolt.Attached(dir); err == nil || errors.Is(err, bolt.ErrNotAttached) {
-		return Restored{}, fmt.Errorf("there is already a store, which has not been changed: %s", dir)
+		return Restored{}, fmt.Errorf("there is already a store, which has not been changed: %s; choose another directory", dir)
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return Restored{}, err
 	}

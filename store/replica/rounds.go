@@ -314,7 +314,7 @@ func (r *rounds) whyOutage() error {
 // giveUpIfClosing ends the rounds if a store is being closed during an outage. The caller holds mu.
 func (r *rounds) giveUpIfClosing() {
 	if r.closing && r.outage {
-		r.stop(fmt.Errorf("stopped while the bucket cannot be reached (%s); it has all that was acknowledged", r.whyOutage().Error()))
+		r.stop(fmt.Errorf("stopped while the bucket cannot be reached (%s); everything that was acknowledged is in the bucket", r.whyOutage().Error()))
 	}
 }
 

@@ -24,7 +24,7 @@ var (
 	// ErrUsed means that a new store cannot be made at a prefix.
 	ErrUsed = errors.New("the prefix is not empty")
 	// ErrTooEarly means that a restore cannot go back so far.
-	ErrTooEarly = errors.New("the time is before the oldest base")
+	ErrTooEarly = errors.New("the time is before the oldest base (full copy) in the bucket")
 )
 
 // Never as Options.TakeOverAfter makes a server stay a standby.

@@ -104,7 +104,7 @@ func (u *upkeep) report(ctx context.Context, result *error, err error) {
 		return // the server is stopping
 	}
 	if err != nil {
-		u.log.WarnContext(ctx, "the log in the bucket cannot be shortened; this will be tried again", slog.Any("error", err))
+		u.log.WarnContext(ctx, "a base could not be uploaded, or old objects could not be deleted from the bucket; the server will try again", slog.Any("error", err))
 	}
 	u.update(func() { *result = err })
 	u.publish()

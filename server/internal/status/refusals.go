@@ -43,7 +43,7 @@ var remedies = map[store.Code]string{ //nolint:exhaustive // not every code need
 	store.CodeUnknownTopic:           "Create the topic, or correct the sender's URL.",
 	store.CodeUnknownPartition:       "Add partitions to the topic, or correct the sender's URL.",
 	store.CodeUnknownProducerID:      "Let the sender take a producer id with POST /producers.",
-	store.CodeIdempotenceRequired:    "Let the sender send an idempotency key, or add idempotencyKeyFrom to its URL.",
+	store.CodeIdempotenceRequired:    "Have the sender add an idempotency key, or add idempotencyKeyFrom to its URL.",
 	store.CodeKeyReused:              "Give each event an idempotency key of its own.",
 	store.CodeUnsupported:            "GET /limits lists what this server supports.",
 	store.CodeOverloaded:             "Give the server more memory or a faster disk, or let senders slow down.",

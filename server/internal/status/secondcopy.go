@@ -110,7 +110,7 @@ func bucketFindings(r *store.ReplicaStatus) (out []openapi.Finding) {
 	}
 	if r.BaseError != "" {
 		out = append(out, openapi.Finding{
-			Level: LevelAttention, Code: CodeBucketBase, Sentence: "A base is overdue, or the bucket could not be cleaned up.",
+			Level: LevelAttention, Code: CodeBucketBase, Sentence: "A new base (full copy) for the bucket is overdue, or old objects could not be deleted.",
 			Advice: "Nothing is lost, but the bucket grows, keeps erased records, and takes longer to restore. The server keeps trying. The cause: " + r.BaseError,
 		})
 	}
@@ -122,7 +122,7 @@ func outageFinding(r *store.ReplicaStatus) openapi.Finding {
 	remedy := "Check the network, the credentials and the provider."
 	if bad := r.BadCredentials; bad != "" {
 		cause = strings.ToUpper(bad[:1]) + bad[1:] + "."
-		remedy = "Check their permissions, or put new ones into --bucket-credentials-file; new variables need a restart."
+		remedy = "Check what the credentials allow, or put new ones into --bucket-credentials-file. If they come from environment variables, restart the server with new ones."
 	}
 	if r.Role == store.RoleStandby {
 		effect = "This standby can neither follow nor take over."

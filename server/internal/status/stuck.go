@@ -97,8 +97,8 @@ func stuckFinding(c *store.Consumer, p *store.ConsumerPosition, since time.Time)
 		Level: LevelAttention, Code: CodeConsumerStuck, Topic: c.Topic, Consumer: c.Name, Since: codec.FormatTime(since),
 		Partition: new(p.Partition), Offset: new(p.NextOffset),
 		Sentence: fmt.Sprintf("The consumer %s is stuck at offset %d of %s/%d.", c.Name, p.NextOffset, c.Topic, p.Partition),
-		Advice: "Its workers take the partition, but commit no progress, and the later records wait. Look at their log. Mend the handler, " +
-			"give it a dead-letter topic, or skip the record with oncelog consumers seek. If the work takes this long, raise --stuck-after.",
+		Advice: "Its workers take the partition, but commit no progress, so the later records wait. Look at the workers' log. Fix the handler, " +
+			"give the workers a dead-letter topic, or skip the record with oncelog consumers seek. If the work takes this long, raise --stuck-after.",
 	}
 }
 
