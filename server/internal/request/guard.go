@@ -122,7 +122,8 @@ func (p *Pipeline) admit(x *Exchange, r *http.Request, u Rule) error {
 	if _, token, ok := r.BasicAuth(); ok && u.Basic && len(r.Header["Authorization"]) == 1 {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
-	caller, err := p.config.Access.Authenticate(r, u.Stream && r.Method == http.MethodGet)
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead // DuckDB asks with HEAD before it downloads
+	caller, err := p.config.Access.Authenticate(r, u.Stream && reads)
 	if refused, ok := errors.AsType[*access.Error](err); ok && u.Basic && refused.Code == access.CodeUnauthenticated {
 		// Some clients send the password only after this challenge, and Java's see only one in each field.
 		x.Header().Add("WWW-Authenticate", `Basic realm="oncelog"`)
