@@ -33,7 +33,7 @@ type backupCmd struct {
 func (backupCmd) Help() string {
 	return `Writes a copy of the whole store to a file, as it is at one moment. The server keeps working meanwhile. It first makes the copy in its data directory, so that much space must be free there.
 
-The checksum of the copy is written to FILE.sha256, which sha256sum -c can read. If the disk has damaged records, the copy has the damage, too: oncelog verify finds it. You need the scope admin for all topics. Access tokens are not included: they are in access.json in the data directory.`
+The checksum of the copy is written to FILE.sha256, which sha256sum -c can read. If the disk has damaged records, the copy has the damage, too: oncelog verify finds it. You need the scope admin for all topics. The backup has neither the access tokens nor the secret key. Keep copies of access.json and secret.key from the data directory as well.`
 }
 
 // Run copies it. An interrupted backup cannot be mistaken for a complete one.
@@ -129,9 +129,11 @@ type restoreCmd struct {
 func (restoreCmd) Help() string {
 	return `Creates a data directory from a backup, or from the store file of a stopped server. If there is a FILE.sha256, the checksum must match. The data is checked like with oncelog check, and a damaged backup is restored only with --damaged. A backup of an earlier release is upgraded. An existing store in DIR is never touched.
 
-From a bucket, it replays the log up to --at. It only reads the bucket, so the servers can keep running. The result has the access tokens, and is a store of its own: serve it without --bucket, or upload it to a new prefix with oncelog bucket init --from.
+From a bucket, it restores the store as it was at --at, with its access tokens. It only reads the bucket, so the servers can keep running. The new directory does not belong to that bucket: serve it without --bucket, or upload it to a new prefix with oncelog bucket init --from.
 
-Records that were stored after the backup are gone. Producers that have sent more since then are told where to continue. Run this as the user of the server, or as root if DIR exists and belongs to that user.
+The restored store lacks everything that happened after the backup. Newer records are missing, so have webhook senders redeliver them. Records that you erased since then have come back, so erase them again with oncelog erase. All pushes are paused until you run oncelog push resume. Producers that have sent more since then are told where to continue.
+
+Run this as the user of the server, or as root if DIR exists and belongs to that user.
 
 Exit codes: 0 restored; 1 failed; 2 bad flags; 3 the backup is damaged, with one line for each problem, or the bucket has a gap or damage; 5 there is no store at the prefix.`
 }
@@ -168,16 +170,26 @@ func (c *restoreCmd) Run(ctx context.Context, std *stdio) error {
 	return c.done(std, dir)
 }
 
-// done reports the result, and that access tokens may be missing.
+// done reports the result, and what is left to do.
 func (c *restoreCmd) done(std *stdio, dir string) error {
 	_, err := fmt.Fprintf(std.err, "oncelog: restored to %s\n", c.Dir)
 	if err != nil {
 		return err
 	}
-	if _, err := os.Stat(filepath.Join(dir, access.FileName)); err == nil {
-		return nil
+	if _, err := os.Stat(filepath.Join(dir, access.FileName)); err != nil {
+		fmt.Fprintf(std.err, "oncelog: a backup has no access tokens: if the old server had tokens, copy its %s to %s before you start the new server, and give the file the same owner as the directory\n", access.FileName, c.Dir)
 	}
-	_, err = fmt.Fprintf(std.err, "oncelog: a backup has no access tokens: if the server had some, copy its %s to %s, and give it the same owner as the directory, before you start it\n", access.FileName, c.Dir)
+	return remindAfterRestore(std, true)
+}
+
+// remindAfterRestore names what is left to do. wentBack says that the restored store may lack later changes.
+func remindAfterRestore(std *stdio, wentBack bool) error {
+	if wentBack {
+		fmt.Fprintln(std.err, "oncelog: records that were erased after this copy was made have come back; erase them again with oncelog erase")
+	} else { // the servers may still be running, and erase records that this copy keeps
+		fmt.Fprintln(std.err, "oncelog: later erasures do not reach this copy; if you go on with it, repeat them with oncelog erase")
+	}
+	_, err := fmt.Fprintln(std.err, "oncelog: all pushes are paused until you run oncelog push resume; docs/recovery.md lists the steps after a restore")
 	return err
 }
 

@@ -53,7 +53,7 @@ func bucketFailure(err error) error {
 
 type bucketCmd struct {
 	Init  bucketInitCmd  `cmd:"" help:"Make a store in a bucket, empty or from a data directory."`
-	Leave bucketLeaveCmd `cmd:"" help:"Let a data directory go on without its bucket."`
+	Leave bucketLeaveCmd `cmd:"" help:"Detach a data directory from its bucket, so that it can be served alone."`
 }
 
 func (bucketCmd) Help() string {
@@ -67,7 +67,7 @@ type bucketInitCmd struct {
 }
 
 func (bucketInitCmd) Help() string {
-	return `Run this once; oncelog serve --bucket never makes a store, so a mistyped prefix cannot start a new one. It first tests that the bucket honours conditional writes, and refuses one that does not.
+	return `Run this once; oncelog serve --bucket never makes a store, so a mistyped prefix cannot start a new one. The command first tests that the bucket honours conditional writes (If-None-Match), and refuses a bucket that does not, because two servers could then write at once.
 
 Exit codes: 0 done; 1 failed, the prefix is in use, or the bucket is unsafe or unreachable; 2 bad flags, or no credentials; 3 the store in DIR is damaged; 5 there is no such bucket.`
 }
@@ -129,9 +129,9 @@ type bucketLeaveCmd struct {
 }
 
 func (bucketLeaveCmd) Help() string {
-	return `Makes the directory a store of its own, to be served without --bucket. Stop all servers first, and use the directory of the last writer: that of a standby may lack the latest records. It does not need the bucket, and changes nothing there.
+	return `Detaches the directory from its bucket, so that you can serve it without --bucket. Stop all servers first. Use the directory of the last writer, because a standby's directory may lack the latest records. The command does not contact the bucket, so it also works if the bucket is gone.
 
-The store begins a new history, as after a restore.
+This counts as a restore: pushes are paused until you resume them, and named producers must claim their names again.
 
 Exit codes: 0 done; 1 failed, in use by a server, or the directory has no bucket; 2 bad flags; 3 the directory is damaged.`
 }
@@ -149,7 +149,7 @@ func (c *bucketLeaveCmd) Run(std *stdio) error {
 	case err != nil:
 		return bucketFailure(fmt.Errorf("leave the bucket with %s: %w", c.Dir, err))
 	}
-	_, err = fmt.Fprintf(std.err, "oncelog: %s has left its bucket; serve it without --bucket\n", c.Dir)
+	_, err = fmt.Fprintf(std.err, "oncelog: %s has left its bucket; serve it without --bucket, and resume its pushes\n", c.Dir)
 	return err
 }
 
@@ -160,7 +160,7 @@ type moment time.Time
 func (m *moment) UnmarshalText(text []byte) error {
 	t, err := time.Parse(time.RFC3339, strings.ToUpper(strings.Replace(string(text), " ", "T", 1))) // as date --rfc-3339 prints it
 	if err != nil {
-		return fmt.Errorf("%q is no time with a zone, such as 2026-01-02T03:04:05Z or 2026-01-02T04:04:05+01:00", text)
+		return fmt.Errorf("%q is no time with a zone; write one such as 2026-01-02T03:04:05Z or 2026-01-02T04:04:05+01:00", text)
 	}
 	if t.IsZero() {
 		t = t.Add(1) // to package replica, zero means no limit
@@ -197,5 +197,8 @@ func (c *restoreCmd) fromBucket(ctx context.Context, std *stdio) error {
 		return bucketFailure(err)
 	}
 	_, err = fmt.Fprintf(std.err, "oncelog: restored to %s, up to slot %d, which was written at %s\n", c.Dir, last.Slot, last.At.UTC().Format(time.RFC3339Nano))
-	return err
+	if err != nil {
+		return err
+	}
+	return remindAfterRestore(std, !time.Time(c.At).IsZero())
 }
