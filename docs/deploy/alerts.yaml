@@ -27,7 +27,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }}: the disk is full. The server refuses appends; reading works."
-          description: Trim or delete topics, or free space on the disk. Appends then work again by themselves.
+          description: Trim or delete topics, or free space on the disk. Appends then work again by themselves. A standby does not take over from a full writer; docs/recovery.md shows how to hand over.
 
       - alert: OncelogNotReady
         # A standby is never ready, and an outage of the bucket has an alert of its own.
@@ -113,7 +113,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: webhooks may have been turned away while no server was ready."
-          description: oncelog source show prints the period. Have the senders redeliver it; GitHub allows that for three days.
+          description: The status page names the topics and the period. Have their senders redeliver it; GitHub allows that for three days.
 
       - alert: OncelogPushBlocked
         # A failure now and then is normal. Three in a row make a finding.

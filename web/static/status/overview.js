@@ -77,7 +77,8 @@ function list(onSeen, open) {
     element,
     show(findings) {
       const fresh = element.childElementCount === 0;
-      rows(findings, nameOf);
+      // Two outages can begin at the same time and differ only in the topics that their sentences name.
+      rows(findings, (f) => (f.code === "hook-outage" ? f.sentence : nameOf(f)));
       if (open && fresh) {
         element.querySelector("details")?.setAttribute("open", "");
       }
