@@ -297,7 +297,8 @@ type BatchList struct {
 // ReadBatches is [Client.StoredBatches] with the cursor and the end of the partition. It is the fastest
 // way to read, because the server does not decode the records.
 func (c *Client) ReadBatches(ctx context.Context, topic string, partition int, r Read) (list BatchList, err error) {
-	end, err := c.readAs(ctx, topic, partition, r, batch.ContentType, func(body []byte) (err error) {
+	var body []byte
+	end, err := c.readAs(ctx, topic, partition, r, batch.ContentType, &body, func() (err error) {
 		list.Batches, err = splitStored(body)
 		return err
 	})

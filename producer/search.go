@@ -31,13 +31,15 @@ func (c Conditions) addTo(q url.Values) {
 	}
 }
 
-// LineList is the answer of [Client.ReadLines].
+// LineList is an answer of [Client.ReadLines].
 type LineList struct {
 	Lines         []Line
 	NextOffset    int64  // where to go on
 	HighWatermark int64  // the offset of the next record that will be appended
 	Cursor        string // for the next [Read]
 	Closed        bool   // the topic is closed, and this is its end
+
+	body bytes.Buffer // the memory of the lines
 }
 
 // Line is a record that has not been parsed.
@@ -47,22 +49,22 @@ type Line struct {
 }
 
 // ReadLines is [Client.Records] for programs that pass records on as JSON. It is many times faster, because it does
-// not parse them.
-func (c *Client) ReadLines(ctx context.Context, topic string, partition int, r Read) (LineList, error) {
-	var lines []Line
-	end, err := c.readAs(ctx, topic, partition, r, "application/x-ndjson", func(body []byte) (err error) {
-		lines, err = splitLines(body)
+// not parse them, and because it puts them into the memory of the list's previous lines.
+func (c *Client) ReadLines(ctx context.Context, topic string, partition int, r Read, list *LineList) error {
+	end, err := c.readAs(ctx, topic, partition, r, "application/x-ndjson", &list.body, func() (err error) {
+		list.Lines, err = appendLines(list.Lines[:0], list.body.Bytes())
 		return err
 	})
 	if err != nil {
-		return LineList{}, err
+		list.Lines = list.Lines[:0] // their memory has been overwritten
+		return err
 	}
-	return LineList{Lines: lines, NextOffset: end.NextOffset, HighWatermark: end.HighWatermark, Cursor: end.Cursor, Closed: end.Closed}, nil
+	list.NextOffset, list.HighWatermark, list.Cursor, list.Closed = end.NextOffset, end.HighWatermark, end.Cursor, end.Closed
+	return nil
 }
 
-// splitLines cuts an answer in NDJSON into records. The server writes the offset of each as its first member.
-func splitLines(body []byte) ([]Line, error) {
-	lines := make([]Line, 0, bytes.Count(body, []byte("\n")))
+// appendLines cuts an answer in NDJSON into records. The server writes the offset of each as its first member.
+func appendLines(lines []Line, body []byte) ([]Line, error) {
 	last := int64(-1)
 	for line := range bytes.Lines(body) {
 		rest, begins := bytes.CutPrefix(line, []byte(`{"offset":`))
@@ -76,18 +78,17 @@ func splitLines(body []byte) ([]Line, error) {
 	return lines, nil
 }
 
-// readAs reads a partition in a media type that has the position in header fields. It gives the body to parse, and
-// returns the position as a list without records.
-func (c *Client) readAs(ctx context.Context, topic string, partition int, r Read, media string, parse func([]byte) error) (end openapi.RecordList, err error) {
-	var body []byte
+// readAs reads a partition in a media type that has the position in header fields. body is as for do. It returns
+// the position as a list without records.
+func (c *Client) readAs(ctx context.Context, topic string, partition int, r Read, media string, body any, fits func() error) (end openapi.RecordList, err error) {
 	var a answer
 	err = c.withUntilClosed(&r.UntilClosed, func() (err error) {
 		a, err = c.do(ctx, call{
 			method: http.MethodGet, path: partitionPath(topic, partition, "records"),
 			header: http.Header{"Accept": {media + ", application/problem+json"}},
 			query:  r.query("offset"), extra: r.Wait,
-			fits: func() error { return parse(body) },
-		}, &body)
+			fits: fits,
+		}, body)
 		return err
 	})
 	if err != nil {

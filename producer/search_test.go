@@ -5,14 +5,14 @@ import (
 	"testing"
 )
 
-// FuzzSplitLines: an answer is taken whole and in order, or not at all.
-func FuzzSplitLines(f *testing.F) {
+// FuzzLines: an answer is taken whole and in order, or not at all.
+func FuzzLines(f *testing.F) {
 	f.Add([]byte("{\"offset\":3,\"value\":1}\n{\"offset\":7,\"value\":2}\n"))
 	f.Add([]byte("{\"offset\":3,\"value\":1}\n{\"offset\":3,\"value\":2}\n"))
 	f.Add([]byte("{\"offset\":3,\"value\":1}\n{\"offset\":4,\"value\":{}"))
 	f.Add([]byte("<html>\n"))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		lines, err := splitLines(body)
+		lines, err := appendLines(nil, body)
 		if err != nil {
 			return
 		}

@@ -221,9 +221,9 @@ func (c *consumeCmd) partition(ctx context.Context, client *producer.Client, at 
 		asked := time.Now()
 		err := c.retry(ctx, func() error { return next(ctx, client, at, read, &page) })
 		if err == nil {
-			err = p.print(page.between(offset, end))
+			err = page.print(p, at.Partition, offset, end)
 		}
-		if err == nil && len(page.records) == 0 && page.highWatermark < at.NextOffset && !c.Follow {
+		if err == nil && page.isEmpty() && page.highWatermark < at.NextOffset && !c.Follow {
 			err = errors.New("the partition has become shorter; was the server restored from a backup?")
 		}
 		if err != nil {

@@ -23,26 +23,42 @@ func (c *consumeCmd) pageReader() pageReader {
 	return readValues
 }
 
-// readPage is the answer to one read of a partition.
+// readPage is the answer to one read of a partition. It has records or lines.
 type readPage struct {
 	records             []producer.Stored
+	unparsed            producer.LineList
 	next, highWatermark int64
 	cursor              string
 	closed              bool // this is the end of a closed topic
 }
 
-// between returns the records with offsets from first to end − 1.
-func (p *readPage) between(first, end int64) []producer.Stored {
-	index := func(offset int64) int {
-		return sort.Search(len(p.records), func(i int) bool { return p.records[i].Offset >= offset })
+// begin empties the page for an answer that ends at a position.
+func (p *readPage) begin(next, highWatermark int64, cursor string, closed bool) {
+	p.records, p.next, p.highWatermark, p.cursor, p.closed = p.records[:0], next, highWatermark, cursor, closed
+}
+
+func (p *readPage) isEmpty() bool { return len(p.records)+len(p.unparsed.Lines) == 0 }
+
+// print prints the records with offsets from first to end − 1.
+func (p *readPage) print(to *printer, partition int, first, end int64) error {
+	if lines := p.unparsed.Lines; len(lines) > 0 {
+		return to.printLines(partition, withOffsets(lines, first, end, func(l *producer.Line) int64 { return l.Offset }))
 	}
-	return p.records[index(first):index(end)]
+	return to.print(withOffsets(p.records, first, end, func(r *producer.Stored) int64 { return r.Offset }))
+}
+
+// withOffsets returns the part of a sorted list with offsets from first to end − 1.
+func withOffsets[T any](list []T, first, end int64, offsetOf func(*T) int64) []T {
+	index := func(offset int64) int {
+		return sort.Search(len(list), func(i int) bool { return offsetOf(&list[i]) >= offset })
+	}
+	return list[index(first):index(end)]
 }
 
 // readRecords fills a page with whole records, as the server writes them in JSON.
 func readRecords(ctx context.Context, client *producer.Client, at *openapi.Partition, read producer.Read, p *readPage) error {
 	list, err := client.Records(ctx, at.Topic, at.Partition, read)
-	*p = readPage{p.records[:0], list.NextOffset, list.HighWatermark, list.Cursor, list.Closed}
+	p.begin(list.NextOffset, list.HighWatermark, list.Cursor, list.Closed)
 	for i := 0; i < len(list.Records) && err == nil; i++ {
 		var r producer.Stored
 		r, err = producer.ParseRecord(at.Topic, at.Partition, &list.Records[i])
@@ -51,13 +67,11 @@ func readRecords(ctx context.Context, client *producer.Client, at *openapi.Parti
 	return err
 }
 
-// readJSONLines fills a page with records that are not parsed: each has its whole line of JSON in place of its value.
+// readJSONLines fills a page with whole records, without parsing them.
 func readJSONLines(ctx context.Context, client *producer.Client, at *openapi.Partition, read producer.Read, p *readPage) error {
-	list, err := client.ReadLines(ctx, at.Topic, at.Partition, read)
-	*p = readPage{p.records[:0], list.NextOffset, list.HighWatermark, list.Cursor, list.Closed}
-	for _, line := range list.Lines {
-		p.records = append(p.records, producer.Stored{Offset: line.Offset, Record: producer.Record{Partition: &at.Partition, Value: line.JSON}})
-	}
+	list := &p.unparsed
+	err := client.ReadLines(ctx, at.Topic, at.Partition, read, list)
+	p.begin(list.NextOffset, list.HighWatermark, list.Cursor, list.Closed)
 	return err
 }
 
@@ -68,7 +82,7 @@ func readValues(ctx context.Context, client *producer.Client, at *openapi.Partit
 	if err != nil {
 		return err
 	}
-	*p = readPage{p.records[:0], list.NextOffset, list.HighWatermark, list.Cursor, list.Closed}
+	p.begin(list.NextOffset, list.HighWatermark, list.Cursor, list.Closed)
 	for _, b := range list.Batches {
 		records, err := batch.NewReader(b.Bytes)
 		if err != nil {

@@ -26,9 +26,24 @@ type printer struct {
 // errEnough stops reading when --limit is reached.
 var errEnough = errors.New("the limit is reached")
 
-// print writes records at once, or none of them: other commands may append to the same file, and if the disk is
-// full, the next run of a consumer prints them again.
+// print writes records.
 func (p *printer) print(records []producer.Stored) error {
+	return p.write(len(records), func(i int) error { return p.record(&records[i]) })
+}
+
+// printLines writes records that the server has written as JSON already. They lack only their partition.
+func (p *printer) printLines(partition int, lines []producer.Line) error {
+	opening := `{"partition":` + strconv.Itoa(partition) + ","
+	return p.write(len(lines), func(i int) error {
+		p.page.WriteString(opening)
+		_, err := p.page.Write(lines[i].JSON[len("{"):])
+		return err
+	})
+}
+
+// write lets add put each of some records on the page. It writes them at once, or none of them: other commands may
+// append to the same file, and if the disk is full, the next run of a consumer prints them again.
+func (p *printer) write(records int, add func(i int) error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.page.Reset()
@@ -37,7 +52,7 @@ func (p *printer) print(records []producer.Stored) error {
 			break
 		}
 		p.printed++
-		if err := p.record(&records[i]); err != nil {
+		if err := add(i); err != nil {
 			return err
 		}
 	}
@@ -66,12 +81,6 @@ func takeBack(out io.Writer, n int64) {
 
 // record adds one record to the page. The value of a tombstone is an empty line.
 func (p *printer) record(r *producer.Stored) error {
-	if p.Output == outputJSON && r.JSON == nil { // from readJSONLines: the server's line lacks only the partition
-		line := strconv.AppendInt(append(p.page.AvailableBuffer(), `{"partition":`...), int64(*r.Partition), 10)
-		p.page.Write(append(line, ','))
-		_, err := p.page.Write(r.Value[len("{"):])
-		return err
-	}
 	if p.Output == outputJSON {
 		return writeJSON(&p.page, printable(r))
 	}
