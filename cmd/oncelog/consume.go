@@ -25,8 +25,8 @@ type consumeCmd struct {
 	Output       string `short:"o" default:"value" enum:"value,json" placeholder:"FORMAT" help:"value: only the values, one per line. json: whole records, which produce --input json can read. Default ${default}."`
 	KeySeparator string `short:"k" placeholder:"S" help:"Print the key and S before each value."`
 	Offsets      bool   `help:"Print partition and offset before each record, separated by tabs."`
-	Raw          bool   `help:"Print the bytes of each value as they are. Default: JSON that has several lines is printed on one."`
-	Consumer     string `placeholder:"NAME" help:"Share the topic with all others who consume under this name. The server remembers what was printed, and later runs continue there, even if the program behind a pipe was killed before it had read all. Implies --follow."`
+	Raw          bool   `help:"Print the bytes of each value as they are. Without it, a JSON value with several lines is printed on one line."`
+	Consumer     string `placeholder:"NAME" help:"Share the topic with all others who consume under this name. The server remembers which records were printed, and the next run continues after them. If you pipe them into a program that fails, they are not printed again. Implies --follow."`
 	Workers      int    `default:"1" placeholder:"N" help:"How many partitions to read at a time with --consumer. Default ${default}."`
 	searchFlags
 	retrying
@@ -146,7 +146,7 @@ func (c *consumeCmd) topic(ctx context.Context, client *producer.Client, p *prin
 			return c.partitions(ctx, client, p)
 		}
 		if errors.Is(err, producer.CodeRecordsTrimmed) {
-			return errors.New("some records were deleted before they could be read; with --consumer, reading would go on after them")
+			return errors.New("some records were deleted before they could be read; start again with --from earliest, or use --consumer, which skips deleted records")
 		}
 		records := make([]producer.Stored, len(list.Records))
 		for i := 0; i < len(records) && err == nil; i++ {

@@ -49,13 +49,23 @@ func (c *eraseCmd) Validate() error {
 	case slices.Contains(c.Topic, ""):
 		return errors.New("--topic is empty")
 	}
+	texts := slices.Clone(c.Contains)
 	for _, condition := range c.Where {
-		if _, text, _ := strings.Cut(condition, "="); text == "" || text == "*" {
+		_, text, _ := strings.Cut(condition, "=")
+		if text == "" || text == "*" {
 			return fmt.Errorf("--where %q needs a text, or it would match the records of many people", condition)
 		}
+		texts = append(texts, text)
+	}
+	if i := slices.IndexFunc(texts, isPadded); i >= 0 && !c.Partial {
+		return fmt.Errorf("%q begins or ends with an invisible character, so the search would probably miss the records; remove it, or add --partial if you mean it", texts[i])
 	}
 	return nil
 }
+
+// isPadded reports whether a text has whitespace or a byte order mark at either end, as one from a list that was saved
+// on Windows does. An erasure of such a text would find nothing, and report success.
+func isPadded(text string) bool { return strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")) != text }
 
 func (c *eraseCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	c.outage = &outage{out: std.err}
