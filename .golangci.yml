@@ -173,6 +173,33 @@ linters:
           deny:
             - pkg: github.com/oncelog/oncelog/
               desc: these packages depend on no other
+        bolt-leaves:
+          list-mode: lax
+          files:
+            - "${base-path}/store/bolt/internal/clock/**.go"
+            - "${base-path}/store/bolt/internal/row/**.go"
+            - "!$test"
+          deny:
+            - pkg: github.com/oncelog/oncelog/
+              desc: clock and row are below the rest of the engine
+        bolt-rooms:
+          list-mode: lax
+          files:
+            - "${base-path}/store/bolt/internal/records/**.go"
+            - "${base-path}/store/bolt/internal/keyindex/**.go"
+          allow:
+            - github.com/oncelog/oncelog/store$
+            - github.com/oncelog/oncelog/store/batch$
+            - github.com/oncelog/oncelog/store/journal$
+            - github.com/oncelog/oncelog/store/sequence$
+            - github.com/oncelog/oncelog/store/bolt/boltfile$
+            - github.com/oncelog/oncelog/store/bolt/internal/clock$
+            - github.com/oncelog/oncelog/store/bolt/internal/keyindex$
+            - github.com/oncelog/oncelog/store/bolt/internal/records$
+            - github.com/oncelog/oncelog/store/bolt/internal/row$
+          deny:
+            - pkg: github.com/oncelog/oncelog/
+              desc: records and keyindex work without a Store, also in their tests
         store-replica:
           list-mode: lax
           files:
@@ -302,7 +329,6 @@ linters:
             - github.com/oncelog/oncelog/store/sequence$
             - github.com/oncelog/oncelog/server/access$
             - github.com/oncelog/oncelog/server/internal/codec$
-            - github.com/oncelog/oncelog/server/internal/finding$
             - github.com/oncelog/oncelog/server/internal/problem$
             - github.com/oncelog/oncelog/store/observe$
             - github.com/oncelog/oncelog/store/reorder$
@@ -323,7 +349,6 @@ linters:
             - github.com/oncelog/oncelog/server/access$
             - github.com/oncelog/oncelog/server/internal/codec$
             - github.com/oncelog/oncelog/server/internal/match$
-            - github.com/oncelog/oncelog/server/internal/finding$
             - github.com/oncelog/oncelog/server/internal/place$
             - github.com/oncelog/oncelog/server/internal/problem$
             - github.com/oncelog/oncelog/server/internal/status$
