@@ -32,17 +32,18 @@ func (s *Server) withAutoCreate(ctx context.Context, x *request.Exchange, st sto
 	if store.CodeOf(err) != store.CodeUnknownTopic || s.autoPartitions(a.Partition.Topic) == 0 {
 		return err
 	}
-	if _, ok := store.As[store.Topics](st); !ok {
+	topics, ok := store.As[store.Topics](st)
+	if !ok {
 		return err
 	}
-	if err := s.autoCreate(ctx, x.Caller, st, a); err != nil {
+	if err := s.autoCreate(ctx, x.Caller, st, topics, a); err != nil {
 		return err
 	}
 	return try()
 }
 
 // autoCreate creates the topic of an append, unless another request is faster.
-func (s *Server) autoCreate(ctx context.Context, caller *access.Caller, st store.Engine, a *store.Append) error {
+func (s *Server) autoCreate(ctx context.Context, caller *access.Caller, st store.Engine, topics store.Topics, a *store.Append) error {
 	name := a.Partition.Topic
 	partitions, config := s.autoPartitions(name), s.defaultsFor(st, name)
 	if err := checkFirstAppend(ctx, caller, st, a, partitions, config); err != nil {
@@ -56,7 +57,7 @@ func (s *Server) autoCreate(ctx context.Context, caller *access.Caller, st store
 	if s.deleted.has(name, s.options.Now()) {
 		return store.Errorf(store.CodeUnknownTopic, "topic %s was deleted a moment ago", name)
 	}
-	_, err = s.addWithinLimit(ctx, caller, st, name, partitions, config)
+	_, err = s.addWithinLimit(ctx, caller, st, topics, name, partitions, config)
 	switch {
 	case errors.Is(err, errManyPartitions):
 		return store.Errorf(store.CodeUnknownTopic, "topic %s does not exist, and it was not created automatically because %v", name, err)
@@ -97,10 +98,9 @@ func checkFirstAppend(ctx context.Context, caller *access.Caller, st store.Engin
 }
 
 // createLimited creates a topic with one partition. Unless the caller has the scope admin, it fails with invalid-argument
-// at MaxAutoPartitions. The engine must have [store.Topics].
-func (s *Server) createLimited(ctx context.Context, caller *access.Caller, st store.Engine, name string, config store.Config) (store.Topic, error) {
+// at MaxAutoPartitions.
+func (s *Server) createLimited(ctx context.Context, caller *access.Caller, st store.Engine, topics store.Topics, name string, config store.Config) (store.Topic, error) {
 	if caller.May(access.Admin) == nil {
-		topics, _ := store.As[store.Topics](st)
 		return s.addTopic(ctx, topics, name, 1, config)
 	}
 	unlock, err := s.lockTopic(ctx, name)
@@ -108,7 +108,7 @@ func (s *Server) createLimited(ctx context.Context, caller *access.Caller, st st
 		return store.Topic{}, err
 	}
 	defer unlock()
-	t, err := s.addWithinLimit(ctx, caller, st, name, 1, config)
+	t, err := s.addWithinLimit(ctx, caller, st, topics, name, 1, config)
 	if errors.Is(err, errManyPartitions) {
 		err = store.Errorf(store.CodeInvalidArgument, "topic %s was not created because %v", name, err)
 	}
@@ -124,8 +124,7 @@ type limitedCreations struct {
 // addWithinLimit creates a topic whose name the caller has locked, unless that takes the server beyond MaxAutoPartitions.
 // Creations run side by side while there is room for all of them. One that has just finished is counted twice for a
 // moment, so only a creation that runs alone may be refused.
-func (s *Server) addWithinLimit(ctx context.Context, caller *access.Caller, st store.Engine, name string, partitions int, config store.Config) (store.Topic, error) {
-	topics, _ := store.As[store.Topics](st)
+func (s *Server) addWithinLimit(ctx context.Context, caller *access.Caller, st store.Engine, topics store.Topics, name string, partitions int, config store.Config) (store.Topic, error) {
 	ctx = fair.ForAll(ctx) // near the limit, everybody waits for it
 	try := func(lock sync.Locker) (store.Topic, error) {
 		lock.Lock()

@@ -14,7 +14,7 @@ func (s *Server) durableTable() []route {
 	front := durable.New(durable.Config{
 		Commit: s.commit, Create: s.createLimited, Remove: s.removeTopic, Prefix: s.streamPrefix, Wait: s.wait, MatchesTag: matchesTag,
 		Draining: s.draining, Now: s.options.Now, Heartbeat: s.options.Heartbeat, Followers: &s.monitor.Streams,
-		MaxBodyBytes: s.options.MaxBodyBytes, WriterMemory: int(s.options.BodyMemory / 16),
+		MaxBodyBytes: s.options.MaxBodyBytes,
 	})
 	const path = " " + durable.Root + "*"
 	// The front checks the scope of each method against the name of the stream's topic.

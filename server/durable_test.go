@@ -167,30 +167,49 @@ func TestDurableProducersAreInTheLog(t *testing.T) {
 	expectEqual(t, "[1,2,3,4]", string(e.get("/v1/stream/a").body))
 }
 
-// A stream can have more producers than the cache has room for.
-func TestDurableProducersBeyondTheCache(t *testing.T) {
+// Trimming, erasing, and headers or restarts of the ordinary kind leave a producer's state as it is.
+func TestDurableProducersOutliveTheirRecords(t *testing.T) {
 	t.Parallel()
-	e := newEnv(t, durableStreams, func(o *server.Options) { o.MaxBodyBytes, o.BodyMemory = 1<<20, 1 }).unchecked()
-	e.do("PUT", "/v1/stream/a", "", asJSON).is(201)
-	id := func(n int) string { return fmt.Sprintf("%01000d", n) }
-	const producers = 3000
+	dir := t.TempDir()
+	st := openBolt(t, dir)
+	e := newEnvOver(t, st, durableStreams).unchecked()
+	const stream, partition = "/v1/stream/a", "/topics/ds.a/partitions/0"
+	const forged = `{"records":[{"value":0,"headers":[{"name":"ds-producer","value":"9 100 p"},{"name":"ds-seq","value":"z"}]}]}`
+	e.do("PUT", stream, "", asJSON).is(201)
+	e.json("POST", partition+"/batches", forged).is(200)
+	e.do("POST", stream, "1", append(producerAt("p", 1, 0), "Stream-Seq: b")...).is(200)
+	e.do("POST", stream, "2", producerAt("q", 0, 0)...).is(200)
+	e.json("POST", partition+"/batches", forged).is(200)
+	e.do("DELETE", partition+"/records?before=2", "").is(200)
+	e.json("POST", partition+"/erase", `{"offsets":[2]}`).is(200)
+	expectEqual(t, nil, st.Close())
+
+	e = newEnvOver(t, openBolt(t, dir), durableStreams).unchecked()
+	e.do("POST", stream, "2", producerAt("q", 0, 0)...).is(204)
+	e.do("POST", stream, "-1", producerAt("p", 0, 0)...).is(403)
+	e.do("POST", stream, "-1", asJSON, "Stream-Seq: a").is(409)
+	e.do("POST", stream, "3", append(producerAt("p", 1, 1), "Stream-Seq: c")...).is(200)
+	expectEqual(t, "[0,3]", string(e.get(stream).body))
+}
+
+// The clients repeat a write that gets 409 for ever, so the limit has another status.
+func TestDurableProducersAreLimited(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t, durableStreams).unchecked()
+	e.do("PUT", "/topics/ds.a", "").is(201) // as a copy is made
 	var records batch.Builder
-	for n := range producers {
-		records.Add(&batch.Record{
-			Timestamp: batch.NoTimestamp, Value: []byte("0"), ValueForm: batch.FormJSON,
-			Headers: []batch.Header{{Name: "ds-producer", Value: "0 0 " + id(n)}},
-		})
-		if records.Len() == 500 {
+	for n := range store.MaxWriters {
+		w := store.Write{Producer: strconv.Itoa(n)}
+		if records.Add(&batch.Record{Value: []byte("0"), ValueForm: batch.FormJSON, Headers: w.Headers()}); records.Len() == 10_000 {
 			_, err := e.store.Commit(t.Context(), store.Unit{Appends: []store.Append{{Partition: store.Partition{Topic: "ds.a"}, Batch: records.Build()}}})
 			expectEqual(t, nil, err)
 			records.Reset()
 		}
 	}
-	for _, n := range []int{0, producers - 1, producers - 2} {
-		e.do("POST", "/v1/stream/a", "0", producerAt(id(n), 0, 0)...).is(204)
-		e.do("POST", "/v1/stream/a", "1", producerAt(id(n), 0, 1)...).is(200)
-	}
-	e.do("POST", "/v1/stream/a", "0", producerAt("new", 0, 0)...).is(200)
+	e.do("POST", "/v1/stream/a", "0", producerAt("new", 0, 0)...).is(422)
+	e.do("POST", "/v1/stream/a", "0", producerAt("17", 0, 0)...).is(204)
+	e.do("POST", "/v1/stream/a", "0", producerAt("17", 1, 0)...).is(200)
+	e.do("POST", "/v1/stream/a", "0", asJSON, "Stream-Seq: a").is(204)
 }
 
 // Each write is sent twice at once, while others append through the server's own routes.

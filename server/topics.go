@@ -183,7 +183,7 @@ func (s *Server) putTopic(x *request.Exchange, r *http.Request, st store.Engine,
 		}
 		var taken error
 		if partitions == 1 {
-			t, taken = s.createLimited(r.Context(), x.Caller, st, name, config)
+			t, taken = s.createLimited(r.Context(), x.Caller, st, topics, name, config)
 		} else { // only admins get here
 			t, taken = s.addTopic(r.Context(), topics, name, partitions, config)
 		}

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"strings"
 	"unicode"
@@ -114,7 +115,7 @@ func TooDeep(value []byte) bool {
 
 // CheckUnit fails with CodeInvalidArgument if a unit is too large or its parts conflict.
 func CheckUnit(u *Unit) *Error {
-	if err := checkRecordKeys(u); err != nil {
+	if err := cmp.Or(checkRecordKeys(u), checkWrite(u)); err != nil {
 		return err
 	}
 	switch {

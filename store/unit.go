@@ -110,6 +110,9 @@ type Append struct {
 	// Close closes the topic in the step that stores the batch; see [Streams]. A duplicate closes nothing. The append
 	// must be the only part of its unit.
 	Close bool
+	// Write numbers an append to a Durable Stream, and is stored in the same step; see [Writers]. Nil: none. The append
+	// must be the only part of its unit.
+	Write *Write
 }
 
 // ProducerSeq identifies a batch of a producer by the sequence of its first record. All members

@@ -155,6 +155,10 @@ func (s *Store) applyRow(b row.Bucket, key, value []byte) error {
 		return s.applyName(string(key), value)
 	case row.InConsumers:
 		return s.applyPosition(key, value)
+	case row.InStreams:
+		return s.applyStream(key, value)
+	case row.InWriters:
+		return s.applyWriter(key, value)
 	case row.InSettings:
 		return s.applySetting(key, value)
 	default:

@@ -108,6 +108,9 @@ func (c *checker) file() {
 	if err := s.view(c.strays); err != nil {
 		c.report.problem("data of no topic: %v", err)
 	}
+	if err := s.view(c.writers); err != nil {
+		c.report.problem("producers of Durable Streams: %v", err)
+	}
 	if err := s.view(c.keys); err != nil {
 		c.report.problem("idempotency keys: %v", err)
 	}

@@ -1,6 +1,11 @@
 package bolt
 
-import "github.com/oncelog/oncelog/store/sequence"
+import (
+	"go.etcd.io/bbolt"
+
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
+	"github.com/oncelog/oncelog/store/sequence"
+)
 
 // names examines named producers and their states in partitions.
 func (c *checker) names() {
@@ -36,4 +41,23 @@ func (c *checker) positions() {
 			}
 		}
 	}
+}
+
+// writers examines the producers of Durable Streams. A start does not load them, so it would not notice a missing one.
+func (c *checker) writers(tx *bbolt.Tx) error {
+	intact := map[uint64]int64{}
+	err := row.InWriters.Each(tx, func(k, v []byte) error {
+		if value, err := row.Unseal(k, v); err == nil && len(k) == len(writerKey{}) {
+			if _, _, err := decodeWriter(value); err == nil {
+				intact[row.UIDOf(k)]++
+			}
+		}
+		return nil
+	})
+	for _, p := range c.store.serving() {
+		if want := p.streamRow().producers; intact[p.uid] != want {
+			c.report.problem("topic %q: the Durable Stream has %d producers, but the state of %d can be read", p.name.Topic, want, intact[p.uid])
+		}
+	}
+	return err
 }

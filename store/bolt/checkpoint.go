@@ -201,6 +201,7 @@ func (s *Store) saved(c *saving, left []garbage) {
 	for i := range c.snapshots {
 		s.savedSnapshot(&c.snapshots[i])
 	}
+	s.savedWriters(c)
 	s.garbage = append(slices.Clone(left), s.garbage[len(c.garbage):]...)
 	s.saving.Store(nil)
 	s.stuck.Store(false)

@@ -24,6 +24,9 @@ func (s *Store) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
 	if err == nil && r.recordKeys != nil {
 		err = r.recordKeys.prepare(s, u.RecordKeys.Texts)
 	}
+	if err == nil && len(u.Appends) == 1 && u.Appends[0].Write != nil {
+		err = s.prepareWrite(r)
+	}
 	if err == nil {
 		err = s.submit(ctx, r)
 	}
@@ -51,7 +54,8 @@ type request struct {
 	rows  int64       // appends, positions and other rows that it writes
 	key   *keyRequest // nil without a key
 
-	recordKeys *recordKeys // nil unless each record has a key
+	recordKeys *recordKeys   // nil unless each record has a key
+	write      *writeRequest // nil unless it is a numbered write to a Durable Stream
 }
 
 // finish tells the caller that the outcome of the request is durable, or why it is not. A retry is

@@ -95,6 +95,9 @@ func (r *request) decide(s *Store, g *group) error {
 	for i := range r.parts {
 		r.acks[i] = g.store(s, r.parts[i].p, &r.unit.Appends[i], r.parts[i].attempt)
 	}
+	if r.write != nil {
+		g.storeWrite(r.parts[0].p, r.write)
+	}
 	if r.key != nil {
 		g.storeKey(s, r)
 	}
@@ -176,8 +179,13 @@ func (s *Store) judgeSequence(g *group, r *request, i int) error {
 	}
 }
 
-// conditions checks the expected offsets of a unit and the positions that it commits.
+// conditions checks the numbered write of a unit, its expected offsets, and the positions that it commits.
 func (s *Store) conditions(g *group, r *request) error {
+	if r.write != nil {
+		if err := g.checkWrite(r.parts[0].p, r.write); err != nil {
+			return err
+		}
+	}
 	for i := range r.parts {
 		p, want := r.parts[i].p, r.unit.Appends[i].ExpectedOffset
 		if want == nil {

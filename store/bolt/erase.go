@@ -15,8 +15,17 @@ import (
 // An erasure only notes ranges of offsets, which reads skip from then on. Tidying removes the bytes (tidy.go).
 
 // Erase erases records; see [store.Eraser].
-func (s *Store) Erase(ctx context.Context, e store.Erasure) (int, error) {
+func (s *Store) Erase(ctx context.Context, e store.Erasure) (erased int, err error) {
 	e.Offsets = slices.Sorted(slices.Values(e.Offsets))
+	err = s.afterReadingWriters(ctx, e.Partition.Topic, func() (err error) {
+		erased, err = s.erase(ctx, &e)
+		return err
+	})
+	return erased, err
+}
+
+// erase carries out an erasure whose offsets are sorted.
+func (s *Store) erase(ctx context.Context, e *store.Erasure) (int, error) {
 	if err := s.erasing.Acquire(ctx, 1); err != nil {
 		return 0, err
 	}
@@ -26,6 +35,9 @@ func (s *Store) Erase(ctx context.Context, e store.Erasure) (int, error) {
 		p, err := s.inService(e.Partition)
 		if err == nil {
 			err = e.Check(p.bounds(s.history))
+		}
+		if err == nil && p.writersUnread() {
+			err = errWritersUnread
 		}
 		if err == nil {
 			erased = g.erase(p, e.Offsets)

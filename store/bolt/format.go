@@ -22,9 +22,9 @@ import (
 // Only a start and a restore upgrade a store. Loading, checking and copying work on all formats, so they
 // read a bucket that a step adds with [row.Bucket.Each].
 var upgrades = [...]upgradeStep{
-	{adds: []row.Bucket{row.InSettings}},             // to format 2
-	{adds: []row.Bucket{row.InErased, row.InUpkeep}}, // to format 3
-	{}, // to format 4
+	{adds: []row.Bucket{row.InSettings}},               // to format 2
+	{adds: []row.Bucket{row.InErased, row.InUpkeep}},   // to format 3
+	{adds: []row.Bucket{row.InStreams, row.InWriters}}, // to format 4
 }
 
 // format is the version of the layout that FORMAT.md describes.

@@ -8,7 +8,10 @@ import (
 )
 
 // ofPartition has the buckets whose keys begin with the uid of a partition.
-var ofPartition = []row.Bucket{row.InSegments, row.InBatches, row.InHistory, row.InSnapshots, row.InChunks, row.InConsumers, row.InErased, row.InUpkeep}
+var ofPartition = []row.Bucket{
+	row.InSegments, row.InBatches, row.InHistory, row.InSnapshots, row.InChunks, row.InConsumers, row.InErased, row.InUpkeep,
+	row.InStreams, row.InWriters,
+}
 
 // Keys of the bucket meta.
 var (

@@ -63,7 +63,8 @@ type partition struct {
 	segments  []segment // never empty; the last one is being appended to
 	producers producers
 	snapshots []snapshot
-	floor     uint64 // the first event that the history still has
+	stream    *streamRow // of a Durable Stream; nil for other topics, and until it has one
+	floor     uint64     // the first event that the history still has
 
 	erased   records.Holes
 	packed   int64 // no batch below this offset waits to be packed
@@ -92,6 +93,7 @@ type segment struct {
 type plan struct {
 	used   bool
 	active segment
+	stream *streamRow // nil: unchanged
 }
 
 func newPartition(t *topic, number int, uid uint64) *partition {

@@ -123,7 +123,7 @@ func (s *Store) load(tx *bbolt.Tx) error {
 		s.lose(row.InKeys, nil, err)
 	}
 	garbage := garbageByPartition(s.garbage)
-	for _, b := range []row.Bucket{row.InMeta, row.InTopics, row.InPartitions, row.InSegments, row.InSnapshots, row.InOwners, row.InNames, row.InConsumers, row.InSettings, row.InErased} {
+	for _, b := range []row.Bucket{row.InMeta, row.InTopics, row.InPartitions, row.InSegments, row.InSnapshots, row.InOwners, row.InNames, row.InConsumers, row.InSettings, row.InErased, row.InStreams} {
 		err := b.Each(tx, func(k, v []byte) error {
 			value, err := row.Unseal(k, v)
 			if err == nil {
@@ -324,7 +324,7 @@ func (s *Store) lose(b row.Bucket, key []byte, cause error) {
 		return
 	case b == row.InOwners:
 		s.ids.lose(key)
-	case (b == row.InPartitions || b == row.InSegments || b == row.InConsumers) && len(key) >= 8:
+	case (b == row.InPartitions || b == row.InSegments || b == row.InConsumers || b == row.InStreams) && len(key) >= 8:
 		if p := s.partitions[row.UIDOf(key)]; p != nil {
 			s.takeOutOfService(p, fmt.Errorf("a row of %s: %w", b, cause))
 			return

@@ -11,7 +11,7 @@ import (
 
 // Trim removes the records below an offset; see [store.Partitions].
 func (s *Store) Trim(ctx context.Context, name store.Partition, before int64) (int64, error) {
-	err := s.control(ctx, func(g *group) error {
+	trim := func(g *group) error {
 		p, err := s.inService(name)
 		if err != nil {
 			return err
@@ -19,13 +19,16 @@ func (s *Store) Trim(ctx context.Context, name store.Partition, before int64) (i
 		if b := p.bounds(s.history); before > b.HighWatermark {
 			return b.Check(before)
 		}
+		if before > p.earliest && p.writersUnread() {
+			return errWritersUnread
+		}
 		if before == p.next() && p.active().Batches > 0 {
 			g.roll(p) // because the active segment is deleted, too
 		}
 		g.trim(p, before)
 		return nil
-	})
-	if err != nil {
+	}
+	if err := s.afterReadingWriters(ctx, name.Topic, func() error { return s.control(ctx, trim) }); err != nil {
 		return 0, err
 	}
 	b, err := s.Bounds(ctx, name)
@@ -89,20 +92,41 @@ func (s *Store) retain(ctx context.Context, parts []*partition) (err error) {
 		if !due {
 			continue
 		}
-		errSome := s.control(ctx, func(g *group) error {
-			for _, p := range some {
-				if p.gone {
-					continue
-				}
-				roll, before := s.retention(p, g.now)
-				if roll {
-					g.roll(p)
-				}
-				g.trim(p, before)
-			}
-			return nil
-		})
+		unread, errSome := s.retainSome(ctx, some)
+		for _, p := range unread {
+			errSome = cmp.Or(errSome, s.readWriters(ctx, p.name.Topic, skipDamage))
+		}
+		if len(unread) > 0 {
+			_, errAgain := s.retainSome(ctx, unread)
+			errSome = cmp.Or(errSome, errAgain)
+		}
 		err = cmp.Or(err, errSome) // it must not keep the others from freeing space
 	}
 	return err
+}
+
+// retainSome is retain for one group. It leaves out, and returns, the partitions whose writers have to be read first.
+func (s *Store) retainSome(ctx context.Context, parts []*partition) ([]*partition, error) {
+	var unread []*partition
+	err := s.control(ctx, func(g *group) error {
+		for _, p := range parts {
+			if p.gone {
+				continue
+			}
+			roll, before := s.retention(p, g.now)
+			if before > p.earliest && p.writersUnread() {
+				unread = append(unread, p)
+				continue
+			}
+			if roll {
+				g.roll(p)
+			}
+			g.trim(p, before)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err // the committer may still be running the function
+	}
+	return unread, nil
 }

@@ -63,6 +63,8 @@ type Store struct {
 	erasing   *semaphore.Weighted // held by an erasure, and by a backup while it makes sure that it misses none
 	verifying *semaphore.Weighted // held while a snapshot is verified
 	writer    sync.Mutex          // held during each write transaction, and while pages are punched
+	// readingWriters limits how many Durable Streams are read for their writers at once; see writersread.go.
+	readingWriters *semaphore.Weighted
 }
 
 // fixed has the fields that do not change once the store is open.
@@ -99,8 +101,8 @@ type admission struct {
 // visible is the state that readers see. mu guards it, together with all topics and partitions.
 //
 // The committer changes it while it holds mu, and therefore reads it without the lock. That does not go for what others
-// change, too: a checkpoint that ends changes recent events, snapshots and garbage, the tidier changes the backlog and how
-// far partitions are packed, and callers add themselves to the waiters.
+// change, too: a checkpoint that ends changes recent events, new writers, snapshots and garbage, the tidier changes the
+// backlog and how far partitions are packed, and callers add themselves to the waiters.
 type visible struct {
 	mu          sync.RWMutex
 	topics      map[string]*topic
@@ -119,6 +121,7 @@ type visible struct {
 	positionsOf map[string]int // by owner
 	generation  int64          // of the newest lease
 	keys        *keyindex.Index
+	newWriters  map[writerKey][]byte // the rows of producers of Durable Streams that the file does not have yet
 	settings    settings
 	tokens      []byte
 	time        clock.Row // as last written
@@ -163,6 +166,8 @@ func newStore(dir string, db *bbolt.DB, o Options) *Store {
 		tidier:    tidier{wake: make(chan struct{}, 1), errands: make(chan func())},
 		erasing:   semaphore.NewWeighted(1),
 		verifying: semaphore.NewWeighted(1),
+
+		readingWriters: semaphore.NewWeighted(mostReadingWriters),
 	}
 	closing, cancel := context.WithCancel(context.Background())
 	s.closing, s.close = closing, func() { cancel(); s.settings.table.Close() }

@@ -12,6 +12,11 @@ import (
 
 // CreateTopic creates a topic; see [store.Topics].
 func (s *Store) CreateTopic(ctx context.Context, name string, partitions int, c store.Config) (store.Topic, error) {
+	return s.createTopic(ctx, name, partitions, c, nil)
+}
+
+// createTopic creates a topic. stream is its row if it is a Durable Stream, and otherwise nil.
+func (s *Store) createTopic(ctx context.Context, name string, partitions int, c store.Config, stream *streamRow) (store.Topic, error) {
 	if err := store.CheckName("/name", name); err != nil {
 		return store.Topic{}, err
 	}
@@ -32,7 +37,11 @@ func (s *Store) CreateTopic(ctx context.Context, name string, partitions int, c 
 			return err
 		}
 		described.CreatedAt, g.topics[name] = g.now, true
+		uid := s.nextUID + g.uids // of its first partition
 		s.putTopic(g, name, described, partitions)
+		if stream != nil {
+			g.putBytes(row.InStreams, row.UIDKey(uid), stream.encode())
+		}
 		return nil
 	})
 	if err != nil {

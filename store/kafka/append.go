@@ -37,6 +37,9 @@ func (s *Store) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
 	if len(u.Appends) > 0 && u.Appends[0].Close {
 		return nil, store.Errorf(store.CodeUnsupported, "the topics of a Kafka cluster cannot be closed")
 	}
+	if len(u.Appends) > 0 && u.Appends[0].Write != nil {
+		return nil, store.Errorf(store.CodeUnsupported, "a Kafka cluster has no Durable Streams")
+	}
 	if u.RecordKeys != nil {
 		return nil, store.Errorf(store.CodeUnsupported, "a Kafka cluster cannot keep an idempotency key for each record (each:); use one key for the whole request, such as digest")
 	}

@@ -163,9 +163,12 @@ func (s *Store) judge(u *store.Unit, i int) (store.Ack, error) {
 	}
 }
 
-// expected checks an append's condition.
+// expected checks an append's conditions.
 func (s *Store) expected(a *store.Append) error {
 	p, err := s.find(a.Partition)
+	if err == nil {
+		err = p.checkWrite(a.Write)
+	}
 	if err != nil || a.ExpectedOffset == nil || *a.ExpectedOffset == p.next {
 		return err
 	}
@@ -195,6 +198,9 @@ func (s *Store) write(a *store.Append, attempt sequence.Attempt) store.Ack {
 		ack.NextSeq = attempt.LastSeq() + 1
 		state := p.state(a.Producer.ID)
 		p.producers[a.Producer.ID] = state.Apply(attempt, b.BaseOffset, s.clock)
+	}
+	if a.Write != nil {
+		p.writers.note(a.Write)
 	}
 	p.add(b)
 	p.topic.use(s.clock)

@@ -16,6 +16,7 @@ func (s *Store) Erase(ctx context.Context, e store.Erasure) (erased int, err err
 		if err := e.Check(p.bounds()); err != nil {
 			return err
 		}
+		p.readWriters()
 		if p.erased == nil {
 			p.erased = map[int64]bool{}
 		}

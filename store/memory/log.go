@@ -23,6 +23,7 @@ type partition struct {
 	snapshots []*snapshot              // by offset
 	expiries  int64                    // producers that expired since the newest snapshot
 	erased    map[int64]bool           // offsets
+	writers   *writers                 // of a Durable Stream; nil: it has no state yet
 }
 
 type segment struct {

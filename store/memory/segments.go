@@ -31,7 +31,10 @@ func (s *Store) info(p *partition) store.PartitionInfo {
 // cut moves the earliest offset up and drops the segments that are wholly below it, and the
 // snapshots below those that are left.
 func (p *partition) cut(earliest int64) {
-	p.earliest = max(p.earliest, earliest)
+	if earliest > p.earliest {
+		p.readWriters()
+		p.earliest = earliest
+	}
 	for len(p.segments) > 1 && p.end(0) <= p.earliest {
 		p.segments = p.segments[1:]
 	}

@@ -62,6 +62,11 @@ func (s *Store) grow(t *topic, n int) {
 
 // CreateTopic creates an empty topic.
 func (s *Store) CreateTopic(ctx context.Context, name string, partitions int, c store.Config) (store.Topic, error) {
+	return s.createTopic(ctx, name, partitions, c, nil)
+}
+
+// createTopic creates a topic. ws is the state of a Durable Stream, or nil.
+func (s *Store) createTopic(ctx context.Context, name string, partitions int, c store.Config, ws *writers) (store.Topic, error) {
 	if err := s.enter(ctx); err != nil {
 		return store.Topic{}, err
 	}
@@ -83,6 +88,7 @@ func (s *Store) CreateTopic(ctx context.Context, name string, partitions int, c 
 		keys: map[keyOf]used{}, consumers: map[string]*consumer{},
 	}
 	s.grow(t, partitions)
+	t.partitions[0].writers = ws
 	t.use(s.clock)
 	s.topics[name] = t
 	return t.Topic, nil

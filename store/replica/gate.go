@@ -44,6 +44,7 @@ type Gate struct {
 	eraser     store.Eraser
 	tidier     store.Tidier
 	streams    store.Streams
+	writers    store.Writers
 }
 
 func newGate(e store.Engine, s *Server, r *rounds, u *upkeep) (*Gate, error) {
@@ -58,7 +59,7 @@ func newGate(e store.Engine, s *Server, r *rounds, u *upkeep) (*Gate, error) {
 		find(e, &g.topics), find(e, &g.catalog), find(e, &g.partitions), find(e, &g.rolls), find(e, &g.producers),
 		find(e, &g.expiry), find(e, &g.snapshots), find(e, &g.keys), find(e, &g.names), find(e, &g.consumers),
 		find(e, &g.eraser), find(e, &g.tidier),
-		find(e, &g.settings), find(e, &g.backups), find(e, &g.streams),
+		find(e, &g.settings), find(e, &g.backups), find(e, &g.streams), find(e, &g.writers),
 	)
 }
 

@@ -105,6 +105,7 @@ func Run(t *testing.T, f Factory) {
 		{"Claims", testClaims},
 		{"Settings", testSettings},
 		{"Streams", testStreams},
+		{"Writers", testWriters},
 		{"Producers", testProducers},
 		{"Owners", testOwners},
 		{"Expiry", testExpiry},

@@ -9,16 +9,17 @@ import (
 	"github.com/oncelog/oncelog/server/internal/place"
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/store"
-	"github.com/oncelog/oncelog/store/batch"
 )
 
 // write is a POST.
 type write struct {
-	writer
+	store.Write
 	content
 	media  string // "": none was given, or it is not valid
 	closes bool
 }
+
+func (w *write) numbered() bool { return w.Producer != "" || w.StreamSeq != "" }
 
 // append answers a POST.
 func (c *call) append(ctx context.Context) error {
@@ -42,10 +43,10 @@ func (c *call) append(ctx context.Context) error {
 	}
 	defer pass.Leave()
 	for {
-		// Each attempt reads on to the end. So it sees what has got in between: an append through the server's own
-		// routes, the closing of the stream, or an earlier attempt of this write whose client had given up.
+		// Each attempt looks at the stream again. So it sees what has got in between: the closing of the stream, or an
+		// earlier attempt of this write whose client had given up.
 		err := c.tryWrite(ctx, &w)
-		if code := store.CodeOf(err); code != store.CodeOffsetMismatch && code != store.CodeTopicClosed {
+		if code := store.CodeOf(err); code != store.CodeVersionMismatch && code != store.CodeTopicClosed {
 			return err
 		}
 	}
@@ -53,14 +54,14 @@ func (c *call) append(ctx context.Context) error {
 
 // parseWrite reads the header and the body of a POST.
 func (c *call) parseWrite() (w write, err error) {
-	if w.writer, err = parseWriter(c.r.Header); err != nil {
+	if w.Write, err = parseNumbers(c.r.Header); err != nil {
 		return w, err
 	}
 	t, _ := place.ParseType(c.r.Header.Get("Content-Type"))
 	if len(t.Field) > store.MaxContentType {
 		t = place.Type{}
 	}
-	w.media, w.closes, w.content = t.Media, closes(c.r.Header), c.decode(t, w.headers())
+	w.media, w.closes, w.content = t.Media, closes(c.r.Header), c.decode(t, w.Headers())
 	switch {
 	case w.empty && !w.closes:
 		w.fault = problem.Malformed("", "is empty; only a request with "+headerClosed+": true needs none")
@@ -83,58 +84,60 @@ func (c *call) tryWrite(ctx context.Context, w *write) error {
 			return err
 		}
 	}
-	var last history
-	var expected *int64
+	var last store.WriterState
+	a := store.Append{Batch: w.batch, Close: w.closes}
 	if w.numbered() {
-		if last, err = c.historyOf(ctx, s, w.producer); err != nil {
+		if last, err = c.writers.WriterState(store.Peek(ctx), c.name, w.Producer); err != nil {
 			return err
 		}
-		expected = new(s.bounds.HighWatermark)
+		if last.Revision.TopicID != s.topic.ID {
+			return c.missing()
+		}
+		w.After, a.Write = last.Revision, &w.Write
 	}
-	done, err := w.decide(s, last)
+	done, err := w.decide(s, &last)
 	switch {
 	case err != nil:
 		return err
 	case done:
 		c.restartTTL(ctx, s)
-		err = store.Confirm(ctx, c.engine)
+		if err = store.Confirm(ctx, c.engine); err == nil {
+			err = c.refresh(ctx, s) // the first attempt may have been stored a moment ago
+		}
 	default:
-		err = c.store(ctx, s, w.batch, w.closes, expected)
+		err = c.store(ctx, s, a)
 	}
 	if err != nil {
 		return err
 	}
 	status := http.StatusNoContent
-	if w.producer != "" {
-		seq := w.seq
-		if last.known && last.epoch == w.epoch {
-			seq = max(seq, last.seq)
+	if w.Producer != "" {
+		seq := w.Seq
+		if last.Known && last.Epoch == w.Epoch {
+			seq = max(seq, last.Seq)
 		}
-		c.x.Header().Set(headerProducerEpoch, decimal(w.epoch))
+		c.x.Header().Set(headerProducerEpoch, decimal(w.Epoch))
 		c.x.Header().Set(headerProducerSeq, decimal(seq))
 		if !done && !w.empty {
 			status = http.StatusOK
 		}
 	}
-	if w.numbered() && !done {
-		c.stored(s, *expected, &w.writer)
-	}
 	return c.answer(status, s)
 }
 
 // decide applies the protocol's rules to a write, in their order. done means that there is nothing left to do.
-func (w *write) decide(s *stream, last history) (done bool, err error) {
+func (w *write) decide(s *stream, last *store.WriterState) (done bool, err error) {
 	next := int64(0) // the sequence that the producer has to send
-	if last.known && last.epoch == w.epoch {
-		next = last.seq + 1
+	if last.Known && last.Epoch == w.Epoch {
+		next = last.Seq + 1
 	}
 	switch {
-	case last.known && w.epoch < last.epoch:
+	case last.Known && w.Epoch < last.Epoch:
 		return false, &refusal{
-			Status: http.StatusForbidden, header: map[string]string{headerProducerEpoch: decimal(last.epoch)},
-			Detail: fmt.Sprintf("the producer has been fenced: it has epoch %d now", last.epoch),
+			Status: http.StatusForbidden, header: map[string]string{headerProducerEpoch: decimal(last.Epoch)},
+			Detail: fmt.Sprintf("the producer has been fenced: it has epoch %d now", last.Epoch),
 		}
-	case w.seq < next, s.bounds.Closed && w.empty && w.closes:
+	case w.Seq < next, s.bounds.Closed && w.empty && w.closes:
 		return true, nil
 	case s.bounds.Closed:
 		return false, &refusal{
@@ -143,33 +146,31 @@ func (w *write) decide(s *stream, last history) (done bool, err error) {
 		}
 	case !w.empty && w.media != s.media():
 		return false, conflict("the stream has the media type " + s.media() + ", not " + w.media)
-	case last.known && w.epoch > last.epoch && w.seq != 0:
+	case last.Known && w.Epoch > last.Epoch && w.Seq != 0:
 		return false, problem.Malformed(headerProducerSeq, "must be 0 in a new epoch")
-	case w.seq > next:
+	case w.Seq > next:
 		return false, &refusal{
-			Status: http.StatusConflict, header: map[string]string{headerExpectedSeq: decimal(next), headerReceivedSeq: decimal(w.seq)},
-			Detail: fmt.Sprintf("the producer's next sequence is %d, not %d", next, w.seq),
+			Status: http.StatusConflict, header: map[string]string{headerExpectedSeq: decimal(next), headerReceivedSeq: decimal(w.Seq)},
+			Detail: fmt.Sprintf("the producer's next sequence is %d, not %d", next, w.Seq),
 		}
-	case w.streamSeq != "" && w.streamSeq <= last.streamSeq:
+	case w.StreamSeq != "" && w.StreamSeq <= last.StreamSeq:
 		return false, conflict(headerSeq + " must sort after that of the last append")
 	}
 	return false, w.fault
 }
 
-// store appends a batch, if it has records, and closes the stream if asked to. It moves the end of s.
-func (c *call) store(ctx context.Context, s *stream, b batch.Batch, closes bool, expected *int64) error {
-	if b.Count == 0 {
+// store carries out an append to a stream, and moves the end of s. An append without records only closes the stream.
+func (c *call) store(ctx context.Context, s *stream, a store.Append) error {
+	if a.Batch.Count == 0 {
 		if _, err := c.streams.CloseTopic(ctx, c.name); err != nil {
 			return err
 		}
 		return c.refresh(ctx, s)
 	}
-	acks, err := c.config.Commit(ctx, c.x, c.engine, store.Unit{
-		Principal: c.x.Caller.Name,
-		Appends:   []store.Append{{Partition: s.partition(), Batch: b, ExpectedOffset: expected, Close: closes}},
-	})
+	a.Partition = s.partition()
+	acks, err := c.config.Commit(ctx, c.x, c.engine, store.Unit{Principal: c.x.Caller.Name, Appends: []store.Append{a}})
 	if err == nil {
-		s.bounds.HighWatermark, s.bounds.Closed = acks[0].LastOffset+1, closes
+		s.bounds.HighWatermark, s.bounds.Closed = acks[0].LastOffset+1, a.Close
 	}
 	return err
 }

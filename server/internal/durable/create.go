@@ -54,7 +54,7 @@ func (c *call) create(ctx context.Context) error {
 		return err
 	}
 	if wanted.Filled {
-		if err := c.store(ctx, s, content.batch, closed, new(int64(0))); err != nil {
+		if err := c.store(ctx, s, store.Append{Batch: content.batch, Close: closed, ExpectedOffset: new(int64(0))}); err != nil {
 			return err
 		}
 	}
@@ -99,7 +99,7 @@ func (c *call) createEmpty(ctx context.Context, left *stream, wanted *label, b *
 		}
 	}
 	s := &stream{label: *wanted, isStream: true}
-	if s.topic, err = c.config.Create(ctx, c.x.Caller, c.engine, c.name, config); err != nil {
+	if s.topic, err = c.config.Create(ctx, c.x.Caller, c.engine, streamTopics{c.topics, c.writers}, c.name, config); err != nil {
 		return nil, err
 	}
 	return s, c.refresh(ctx, s)

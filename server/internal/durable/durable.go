@@ -1,8 +1,8 @@
 // Package durable offers topics through the Durable Streams protocol (github.com/durable-streams/durable-streams),
 // without its forks and subscriptions.
 //
-// A stream is a topic with one partition. What the protocol knows about a stream and the engine does not is in the
-// topic's label (stream.go). What it knows about writers is in headers of the records (writers.go). The package
+// A stream is a topic with one partition. Its content type and its expiry are in the topic's label (label.go). The engine
+// remembers its writers ([store.Writers]), and this package applies the protocol's rules to them (append.go). The package
 // stores nothing of its own, so backups, restores and standbys need not know of it.
 package durable
 
@@ -55,7 +55,7 @@ type Config struct {
 	// Commit commits a unit, and waits for it no longer than an append does.
 	Commit func(ctx context.Context, x *request.Exchange, st store.Engine, u store.Unit) ([]store.Ack, error)
 	// Create creates a topic with one partition, if the caller may have one more.
-	Create func(ctx context.Context, caller *access.Caller, st store.Engine, name string, c store.Config) (store.Topic, error)
+	Create func(ctx context.Context, caller *access.Caller, st store.Engine, topics store.Topics, name string, c store.Config) (store.Topic, error)
 	// Remove deletes a topic unless check fails.
 	Remove func(ctx context.Context, topics store.Topics, name string, check func(context.Context) error) error
 	// Prefix finds the stream prefix of a topic's name.
@@ -71,8 +71,6 @@ type Config struct {
 	Followers *atomic.Int64 // counts open event streams
 	// MaxBodyBytes is the server's limit of a request's body.
 	MaxBodyBytes int64
-	// WriterMemory limits the memory for what is known about the streams' writers, in bytes.
-	WriterMemory int
 }
 
 // Front answers the requests of the protocol. It is safe for concurrent use.
@@ -80,8 +78,7 @@ type Front struct {
 	config Config
 	// locks has a lock for each topic name that a write is using. The engine knows topics only by name, so without
 	// the lock a PUT could replace a stream between the check of an append and its commit.
-	locks   *fair.Gate
-	writers writerCache
+	locks *fair.Gate
 }
 
 // How much of a stream's lock a request takes.
@@ -92,7 +89,7 @@ const (
 
 // New returns a front.
 func New(c Config) *Front {
-	return &Front{config: c, locks: fair.NewGate(fair.Limits{Each: exclusive}), writers: writerCache{limit: c.WriterMemory}}
+	return &Front{config: c, locks: fair.NewGate(fair.Limits{Each: exclusive})}
 }
 
 // call is a request for one stream.
@@ -104,11 +101,12 @@ type call struct {
 	engine  store.Engine
 	topics  store.Topics
 	streams store.Streams
+	writers store.Writers
 	name    string // of the topic
 }
 
 // Serve answers a request below [Root]. The caller has been authenticated; Serve checks its rights.
-func (f *Front) Serve(x *request.Exchange, r *http.Request, st store.Engine, streams store.Streams) error {
+func (f *Front) Serve(x *request.Exchange, r *http.Request, st store.Engine, writers store.Writers) error {
 	h := x.Header()
 	// Callers choose the media type. Without a sandbox, a stream of HTML could read the status page's token.
 	h.Set("Content-Security-Policy", "sandbox")
@@ -123,8 +121,9 @@ func (f *Front) Serve(x *request.Exchange, r *http.Request, st store.Engine, str
 	if err != nil {
 		return err
 	}
-	c := &call{Front: f, x: x, r: r, engine: st, streams: streams, name: name}
-	c.topics, _ = store.As[store.Topics](st) // an engine that closes topics also creates them
+	c := &call{Front: f, x: x, r: r, engine: st, writers: writers, name: name}
+	c.topics, _ = store.As[store.Topics](st) // an engine with writers also creates and closes topics
+	c.streams, _ = store.As[store.Streams](st)
 
 	handle, scope := c.append, access.Produce
 	switch r.Method {

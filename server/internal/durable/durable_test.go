@@ -3,7 +3,6 @@ package durable
 import (
 	"bytes"
 	"net/http"
-	"strconv"
 	"testing"
 
 	"github.com/go-json-experiment/json"
@@ -13,22 +12,6 @@ import (
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
 )
-
-func TestCacheKeepsItsLimit(t *testing.T) {
-	cache := writerCache{limit: 16 << 10}
-	for topic := range 100 {
-		ws := cache.take(strconv.Itoa(topic))
-		for producer := range 1000 {
-			ws.note(&writer{producer: strconv.Itoa(producer)}, cache.limit/2)
-		}
-		if cache.put(ws); !ws.partial || cache.bytes > cache.limit {
-			t.Fatalf("%d bytes; partial: %t", cache.bytes, ws.partial)
-		}
-	}
-	if len(cache.take("99").producers) == 0 || len(cache.take("0").producers) > 0 {
-		t.Error("the cache must keep the newest stream, and forget the oldest")
-	}
-}
 
 func FuzzTopicName(f *testing.F) {
 	f.Add("chat/a_1", "chat.a_1")
@@ -63,8 +46,8 @@ func FuzzWriter(f *testing.F) {
 		for name, value := range map[string]string{headerProducerID: id, headerProducerEpoch: epoch, headerProducerSeq: seq, headerSeq: streamSeq} {
 			h.Set(name, value)
 		}
-		if w, err := parseWriter(h); err == nil && w != writerOf(w.headers()) {
-			t.Errorf("%+v came back as %+v", w, writerOf(w.headers()))
+		if w, err := parseNumbers(h); err == nil && w != store.WriteOf(w.Headers()) {
+			t.Errorf("%+v came back as %+v", w, store.WriteOf(w.Headers()))
 		}
 	})
 }

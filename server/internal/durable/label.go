@@ -35,7 +35,7 @@ func readLabel(text string) (l label, isStream bool) {
 // CheckLabel fails if a topic may not get a new label, because that would change what the protocol knows of it. Readers
 // of a text stream would, for example, suddenly get JSON, and its writers would be refused.
 func CheckLabel(t *store.Topic, wanted string) error {
-	if !strings.HasPrefix(t.Name, topicPrefix) || wanted == t.Config.Label {
+	if !strings.HasPrefix(t.Name, store.DurablePrefix) || wanted == t.Config.Label {
 		return nil
 	}
 	_, isStream := readLabel(t.Config.Label)

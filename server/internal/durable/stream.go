@@ -13,9 +13,6 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// topicPrefix begins the name of each stream's topic.
-const topicPrefix = "ds."
-
 // TopicAt returns the name of the topic for the path of a URL, and whether that is the path of a stream.
 func TopicAt(path string) (topic string, isStream bool) {
 	if path, isStream = strings.CutPrefix(path, Root); isStream {
@@ -29,7 +26,7 @@ func topicName(path string) (string, error) {
 	if path == "" {
 		return "", problem.New(problem.CodeMalformed, "the stream has no name; add one after "+Root)
 	}
-	name := []byte(topicPrefix)
+	name := []byte(store.DurablePrefix)
 	for _, c := range []byte(path[:min(len(path), store.MaxTopicName)]) {
 		switch {
 		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9', c == '-':
@@ -43,7 +40,7 @@ func topicName(path string) (string, error) {
 	if len(name) > store.MaxTopicName {
 		return "", problem.New(problem.CodeMalformed, fmt.Sprintf(
 			"the stream's path is longer than %d bytes; each byte other than a letter, a digit, - and / counts as three",
-			store.MaxTopicName-len(topicPrefix)))
+			store.MaxTopicName-len(store.DurablePrefix)))
 	}
 	return string(name), nil
 }
@@ -113,7 +110,6 @@ func (c *call) refresh(ctx context.Context, s *stream) (err error) {
 
 // remove deletes a stream, and spares a newer one of the same name.
 func (c *call) remove(ctx context.Context, s *stream) error {
-	c.writers.take(s.topic.ID)
 	return c.config.Remove(ctx, c.topics, c.name, func(ctx context.Context) error { return c.refresh(ctx, s) })
 }
 

@@ -23,6 +23,8 @@ const (
 	InSettings                 // uid, hash of the name → name and value
 	InErased                   // uid, first offset → end of a range of erased records
 	InUpkeep                   // uid → upkeepRow
+	InStreams                  // uid → streamRow of a Durable Stream
+	InWriters                  // uid, hash of a producer's id → its last write to a Durable Stream
 	Buckets                    // how many there are
 )
 
@@ -30,7 +32,7 @@ var bucketNames = [Buckets][]byte{
 	[]byte("meta"), []byte("topics"), []byte("partitions"), []byte("segments"), []byte("batches"),
 	[]byte("history"), []byte("snapshots"), []byte("chunks"), []byte("owners"), []byte("garbage"),
 	[]byte("names"), []byte("consumers"), []byte("keys"), []byte("settings"), []byte("erased"),
-	[]byte("upkeep"),
+	[]byte("upkeep"), []byte("streams"), []byte("writers"),
 }
 
 // String returns the name of the bucket in the file.

@@ -1,0 +1,132 @@
+package bolt_test
+
+import (
+	"bytes"
+	"strconv"
+	"strings"
+	"testing"
+
+	"go.etcd.io/bbolt"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/bolt"
+	"github.com/oncelog/oncelog/store/storetest"
+)
+
+// copiedWrites returns an append as a copy of a Durable Stream has it: one record for the first write of each producer.
+func copiedWrites(p store.Partition, producers ...string) store.Append {
+	records := make([]batch.Record, len(producers))
+	for i, id := range producers {
+		w := store.Write{Producer: id}
+		records[i] = batch.Record{Timestamp: batch.NoTimestamp, Value: []byte("of " + id), ValueForm: batch.FormText, Headers: w.Headers()}
+	}
+	return store.Append{Partition: p, Batch: storetest.Records(records...)}
+}
+
+func (r *rig) writerState(p store.Partition, producer string) store.WriterState {
+	r.t.Helper()
+	state, err := r.WriterState(ctx, p.Topic, producer)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return state
+}
+
+func (r *rig) firstWrite(p store.Partition, producer string) store.Append {
+	r.t.Helper()
+	a := copiedWrites(p, producer)
+	a.Write = &store.Write{Producer: producer, After: r.writerState(p, producer).Revision}
+	return a
+}
+
+// flipIn damages the first row of a bucket that has a text.
+func (r *rig) flipIn(bucket, text string) {
+	r.t.Helper()
+	r.edit(func(tx *bbolt.Tx) error {
+		c := tx.Bucket([]byte(bucket)).Cursor()
+		k, v := c.First()
+		for k != nil && !bytes.Contains(v, []byte(text)) {
+			k, v = c.Next()
+		}
+		v = bytes.Clone(v)
+		v[bytes.Index(v, []byte(text))] ^= 1
+		return c.Bucket().Put(k, v)
+	})
+}
+
+// Two writes that were checked against the same state meet in one group.
+func TestWritesInOneGroup(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	p := r.topic("ds.a", nil)
+	a := r.firstWrite(p, "p")
+	codes := map[store.Code]int{}
+	release := r.Block()
+	group := r.behind(a, a)
+	release()
+	for _, done := range group {
+		codes[store.CodeOf(<-done)]++
+	}
+	if codes[store.CodeVersionMismatch] != 1 || r.ends(p).HighWatermark != 1 {
+		t.Errorf("outcomes %v, and the stream ends at %d", codes, r.ends(p).HighWatermark)
+	}
+}
+
+func TestWritersAreLimited(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	p := r.topic("ds.a", func(c *store.Config) { c.MaxBatchBytes = store.MaxPayloadBytes })
+	ids := make([]string, store.MaxWriters-1)
+	for i := range ids {
+		ids[i] = strconv.Itoa(i)
+	}
+	r.must(copiedWrites(p, ids[:store.MaxBatchRecords]...))
+	r.must(copiedWrites(p, ids[store.MaxBatchRecords-5000:]...)) // those that it has twice count once
+	r.must(r.firstWrite(p, "last"))
+	r.close()
+	r.check()
+	r.open()
+	_ = r.refused(r.firstWrite(p, "one more"), store.CodeInvalidArgument)
+	r.must(r.firstWrite(p, "17"))
+}
+
+// Damage must not make a retry pass for a new write. But it must not keep an operator from trimming it away, either.
+func TestWritersOfDamagedRecords(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	p := r.topic("ds.a", nil)
+	for _, id := range []string{"before", "damaged", "after"} {
+		r.must(copiedWrites(p, id))
+	}
+	r.close()
+	r.flipIn("batches", "of damaged")
+	r.open()
+	if state, err := r.WriterState(ctx, p.Topic, "damaged"); store.CodeOf(err) != store.CodeRecordsDamaged {
+		t.Fatalf("state %+v, %v", state, err)
+	}
+	if _, err := r.Trim(ctx, p, 3); err != nil {
+		t.Fatal(err)
+	}
+	if !r.writerState(p, "before").Known || !r.writerState(p, "after").Known {
+		t.Error("the producers of the intact records are not known")
+	}
+}
+
+func TestDamagedWriter(t *testing.T) {
+	t.Parallel()
+	r := rigIn(t, t.TempDir(), bolt.Options{})
+	t.Cleanup(r.close)
+	p := r.topic("ds.a", nil)
+	r.must(r.firstWrite(p, "p"))
+	r.close()
+	r.flipIn("writers", "\x00")
+	if report, err := bolt.Check(r.dir, nil); err != nil || !strings.Contains(strings.Join(report.Problems, "\n"), "the state of 0 can be read") {
+		t.Errorf("check: %+v, %v", report, err)
+	}
+	r.open()
+	if state, err := r.WriterState(ctx, p.Topic, "p"); store.CodeOf(err) != store.CodeRecordsDamaged {
+		t.Errorf("state %+v, %v", state, err)
+	}
+	r.must(r.firstWrite(p, "another"))
+}

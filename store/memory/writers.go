@@ -1,0 +1,89 @@
+package memory
+
+import (
+	"context"
+	"strings"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+var _ store.Writers = (*Store)(nil)
+
+// writers is what a Durable Stream knows about those who have written to it.
+type writers struct {
+	revision  int64
+	streamSeq string
+	last      map[string]store.Write // by producer
+}
+
+func newWriters() *writers { return &writers{revision: 1, last: map[string]store.Write{}} }
+
+func (ws *writers) note(w *store.Write) {
+	ws.revision++
+	if w.StreamSeq != "" {
+		ws.streamSeq = strings.Clone(w.StreamSeq)
+	}
+	if w.Producer != "" {
+		ws.last[strings.Clone(w.Producer)] = store.Write{Epoch: w.Epoch, Seq: w.Seq}
+	}
+}
+
+// CreateStream creates the topic of a Durable Stream.
+func (s *Store) CreateStream(ctx context.Context, name string, c store.Config) (store.Topic, error) {
+	if err := store.CheckDurable(name, 1); err != nil {
+		return store.Topic{}, err
+	}
+	return s.createTopic(ctx, name, 1, c, newWriters())
+}
+
+// WriterState returns what a write to a Durable Stream is checked against.
+func (s *Store) WriterState(ctx context.Context, topic, producer string) (out store.WriterState, err error) {
+	err = s.on(ctx, store.Partition{Topic: topic}, func(p *partition) error {
+		if err := store.CheckDurable(topic, p.topic.Partitions); err != nil {
+			return err
+		}
+		p.readWriters()
+		out = p.writerState(producer)
+		return nil
+	})
+	return out, err
+}
+
+func (p *partition) writerState(producer string) store.WriterState {
+	last, known := p.writers.last[producer]
+	return store.WriterState{
+		Revision: store.WriterRevision{TopicID: p.topic.ID, Number: p.writers.revision},
+		Known:    known, Epoch: last.Epoch, Seq: last.Seq, StreamSeq: p.writers.streamSeq,
+	}
+}
+
+// readWriters builds the state of a stream that has none from the headers of its records.
+func (p *partition) readWriters() {
+	if p.writers != nil || !store.IsDurable(p.topic.Name, p.topic.Partitions) {
+		return
+	}
+	p.writers = newWriters()
+	var reader batch.Reader
+	var rec batch.Record
+	for b := range p.partsFrom(p.earliest) {
+		_ = reader.ResetVerified(b.Bytes) // batches in memory are never damaged
+		for offset := b.BaseOffset; offset <= b.LastOffset; offset++ {
+			if _, err := reader.Next(&rec); err == nil && offset >= p.earliest {
+				p.writers.note(new(store.WriteOf(rec.Headers)))
+			}
+		}
+	}
+}
+
+// checkWrite checks an append's numbered write, if it has one.
+func (p *partition) checkWrite(w *store.Write) error {
+	if w == nil {
+		return nil
+	}
+	if p.writers == nil {
+		return store.Errorf(store.CodeVersionMismatch, "the stream has no revision yet")
+	}
+	state := p.writerState(w.Producer)
+	return w.Check(state.Revision, int64(len(p.writers.last)), state.Known)
+}
