@@ -275,7 +275,7 @@ func (c *partitionCheck) batch(tx *bbolt.Tx, rows *records.Cursor, e *event, sum
 
 // body examines the records of a batch that are neither erased nor trimmed.
 func (c *partitionCheck) body(rows *records.Cursor, e *event) {
-	parts, err := rows.Parts(e.stored(), c.p.removed())
+	parts, err := rows.Parts(e.stored(), c.p.removed(), e.span())
 	for _, p := range parts {
 		err = cmp.Or(err, batch.Verify(p.Bytes, int32(p.To-p.From)))
 	}

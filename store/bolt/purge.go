@@ -53,6 +53,9 @@ func (s *Store) purge(ctx context.Context) error {
 	if err := w.flush(ctx); err != nil {
 		return err
 	}
+	if len(all) > 0 {
+		s.packs.Clear()
+	}
 	// Once more, because a segment that has gone meanwhile is not rewritten, and is new garbage instead.
 	if err := s.deleteGarbage(ctx); err != nil {
 		return err

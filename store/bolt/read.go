@@ -46,7 +46,7 @@ func (w *walk) readOrRestart(r *store.Read) (store.Records, error) {
 
 func (w *walk) read(r *store.Read) (store.Records, error) {
 	out := store.Records{Bounds: w.bounds}
-	w.next = w.removed.NextRecord(r.Offset)
+	w.next, w.limit = w.removed.NextRecord(r.Offset), r.MaxRecords
 	if w.next < w.bounds.HighWatermark {
 		out.Buffer = r.Buffer[:0]
 		err := w.collect(r, &out)
@@ -67,7 +67,7 @@ func (w *walk) read(r *store.Read) (store.Records, error) {
 func (w *walk) collect(r *store.Read, out *store.Records) error {
 	count := 0
 	return w.each(true, func(e *event, parts []records.Part) bool {
-		erased := e.count - int32(records.Count(parts))
+		erased := e.count - int32(w.removed.Count(e.span()))
 		for _, p := range parts {
 			if p.To <= r.Offset {
 				continue
@@ -129,6 +129,7 @@ type walk struct {
 	s       *Store
 	p       *partition
 	offset  int64
+	limit   int // how many records are wanted
 	bounds  store.Bounds
 	recent  []event
 	removed records.Holes
@@ -153,7 +154,7 @@ func (s *Store) walk(name store.Partition, offset int64) (*walk, error) {
 }
 
 // each calls visit for each batch until it returns false. If bodies is true, it skips holes, and visit gets what is left
-// of the batch, which is valid until it returns.
+// of the batch within the limit, which is valid until it returns.
 func (w *walk) each(bodies bool, visit func(e *event, parts []records.Part) (more bool)) error {
 	show := func(e *event, parts []records.Part) error {
 		if e.offset > w.next || e.lastOffset() < w.next {
@@ -190,6 +191,9 @@ func (w *walk) each(bodies bool, visit func(e *event, parts []records.Part) (mor
 	return w.damaged(err)
 }
 
+// page returns the offsets of a batch that the walk can need.
+func (w *walk) page(e *event) records.Span { return w.removed.Page(e.span(), w.offset, w.limit) }
+
 // errEnough ends a walk.
 var errEnough = errors.New("enough")
 
@@ -209,7 +213,7 @@ func (w *walk) eachStored(tx *bbolt.Tx, below int64, bodies bool, show func(e *e
 		if e.kind == eventBatch {
 			var parts []records.Part
 			if bodies {
-				if parts, err = rows.Parts(e.stored(), w.removed); err != nil {
+				if parts, err = rows.Parts(e.stored(), w.removed, w.page(&e)); err != nil {
 					return fmt.Errorf("batch at offset %d: %w", e.offset, err)
 				}
 			}
@@ -238,7 +242,7 @@ func (w *walk) eachRecent(bodies bool, show func(e *event, parts []records.Part)
 		var parts []records.Part
 		if bodies {
 			whole[0] = records.Part{Span: e.span(), Bytes: e.batch}
-			parts, err = w.removed.Cut(whole[:])
+			parts, err = w.removed.CutPage(whole[:], w.page(e))
 		}
 		if err == nil {
 			err = show(e, parts)

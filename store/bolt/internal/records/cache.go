@@ -10,14 +10,18 @@ import (
 )
 
 const (
-	// mostCached is the size of the largest pack in the cache, which is that of any run without a large batch.
-	mostCached = 3 * RunBytes
+	// cacheBytes limits the memory of all packs in the cache, and mostCached that of one. A batch of 1 MiB can take
+	// three times as much when every second record is a hole.
+	cacheBytes = 12 << 20
+	mostCached = cacheBytes / 3
+	// mostAhead is the size of the largest pack that is read ahead, which is that of any run without a large batch.
+	mostAhead = 3 * RunBytes
 	// aheadBytes is how much is unpacked for the next read of a fast reader: as much as it gets by default.
 	aheadBytes = 1 << 20
 )
 
 // Cache has the packs that readers will probably need next, so that one with small pages does not unpack the same
-// pack for each of them. An entry needs no invalidation: a pack is only ever replaced by one with fewer records, and a
+// pack for each of them. An old entry is never wrong: a pack is only ever replaced by one with fewer records, and a
 // read hides the erased ones itself.
 type Cache struct {
 	mu    sync.Mutex
@@ -41,7 +45,7 @@ func (c *Cache) get(uid uint64, r Span) *Pack {
 
 // Put adds a pack, which may be nil.
 func (c *Cache) Put(p *Pack) {
-	if p == nil || p.size > mostCached {
+	if p == nil || p.memory() > mostCached {
 		return
 	}
 	c.mu.Lock()
@@ -50,6 +54,23 @@ func (c *Cache) Put(p *Pack) {
 		copy(c.packs[1:], c.packs[:])
 		c.packs[0] = p
 	}
+	total := 0
+	for i, cached := range c.packs {
+		if cached == nil {
+			continue
+		}
+		if total += cached.memory(); total > cacheBytes {
+			c.packs[i] = nil
+		}
+	}
+}
+
+// Clear drops all packs. Call it when rows have lost records: a reader would still find their old packs here, and
+// would have to cut the same holes into them for each page.
+func (c *Cache) Clear() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	clear(c.packs[:])
 }
 
 // ReadAhead unpacks the packs that follow one, while the answer to a large read is being sent. Unpacking takes about as
@@ -64,7 +85,7 @@ func (c *Cache) ReadAhead(last *Pack, view func(func(*bbolt.Tx) error) error) {
 		_ = view(func(tx *bbolt.Tx) error { // the next read meets the same error, and reports it
 			rows := NewCursor(tx, last.uid, nil)
 			rows.SeekFrom(last.To)
-			for size := 0; size < aheadBytes && rows.Offset() != noRow && fitsCache(rows.v); {
+			for size := 0; size < aheadBytes && rows.Offset() != noRow && isSmallPack(rows.v); {
 				p := c.get(last.uid, Span{rows.Offset(), rows.Offset() + 1})
 				var err error
 				if p != nil {
@@ -83,8 +104,8 @@ func (c *Cache) ReadAhead(last *Pack, view func(func(*bbolt.Tx) error) error) {
 	}()
 }
 
-// fitsCache reports whether the first piece of a row is that of a pack that the cache would take.
-func fitsCache(piece []byte) bool {
+// isSmallPack reports whether the first piece of a row is that of a pack that is worth reading ahead.
+func isSmallPack(piece []byte) bool {
 	var frame zstd.Header
-	return len(piece) > 0 && piece[0] == packMark && frame.Decode(piece[1:]) == nil && frame.FrameContentSize <= mostCached
+	return len(piece) > 0 && piece[0] == packMark && frame.Decode(piece[1:]) == nil && frame.FrameContentSize <= mostAhead
 }

@@ -119,18 +119,18 @@ func (r *Cursor) TakePack() (*Pack, error) {
 	return unpack(r.uid, offset, value)
 }
 
-// Parts returns the records of a batch that are not holes, of which there must be some. They are valid until
-// the next call. It fails if the file lacks one of them.
-func (r *Cursor) Parts(b Batch, erased Holes) ([]Part, error) {
+// Parts returns the records of a batch that are not holes, of which there must be some. page is the whole batch, or a
+// [Holes.Page] of it. The parts are valid until the next call. It fails if the file lacks one of their records.
+func (r *Cursor) Parts(b Batch, removed Holes, page Span) ([]Part, error) {
 	parts, err := r.stored(b)
 	if err == nil {
-		parts, err = erased.Cut(parts)
+		parts, err = removed.CutPage(parts, page)
 	}
 	if err != nil {
 		return nil, err
 	}
 	n := Count(parts)
-	if n != erased.Count(b.Span) || n == b.To-b.From && !b.describes(parts[0].Bytes) {
+	if n != removed.Count(page) || n == b.To-b.From && !b.describes(parts[0].Bytes) {
 		return nil, ErrPieces
 	}
 	return parts, nil

@@ -61,7 +61,7 @@ func (s *shelf) pack(holes Holes, batches []Batch) {
 	rows := NewCursor(s.tx, uid, nil)
 	for _, b := range batches {
 		if holes.Count(b.Span) > 0 {
-			parts, err := rows.Parts(b, holes)
+			parts, err := rows.Parts(b, holes, b.Span)
 			check(s.t, err)
 			run.Add(parts)
 		}
@@ -79,7 +79,7 @@ func (s *shelf) read(holes Holes, cache *Cache) (offsets []int64, err error) {
 		if holes.Count(b.Span) == 0 {
 			continue
 		}
-		parts, err := rows.Parts(b, holes)
+		parts, err := rows.Parts(b, holes, b.Span)
 		if err != nil {
 			return offsets, err
 		}
@@ -152,11 +152,38 @@ func TestLossIsNoHole(t *testing.T) {
 func TestDamageGetsNoChecksum(t *testing.T) {
 	t.Parallel()
 	s := newShelf(t, 10, 3)
-	parts, err := NewCursor(s.tx, uid, nil).Parts(s.batches[0], Holes{})
+	parts, err := NewCursor(s.tx, uid, nil).Parts(s.batches[0], Holes{}, s.batches[0].Span)
 	check(t, err)
 	damaged := bytes.Clone(parts[0].Bytes)
 	damaged[len(damaged)-2] ^= 1
 	if _, err := (Holes{}).With(Span{0, 1}).Cut([]Part{{parts[0].Span, damaged}}); !errors.Is(err, batch.ErrChecksum) {
 		t.Errorf("a damaged batch is cut: %v", err)
+	}
+}
+
+// TestPageBetweenManyHoles: a page has whole parts, and its cost does not grow with the holes outside of it.
+func TestPageBetweenManyHoles(t *testing.T) {
+	s := newShelf(t, 1, 30_000)
+	b, cache := s.batches[0], &Cache{}
+	var holes Holes
+	for offset := b.From; offset < b.To; offset += 3 {
+		holes = holes.With(Span{offset, offset + 1})
+	}
+	for _, state := range []string{"before packing", "after packing"} {
+		var parts []Part
+		allocations := testing.AllocsPerRun(1, func() {
+			rows := NewCursor(s.tx, uid, cache)
+			var err error
+			parts, err = rows.Parts(b, holes, holes.Page(b.Span, 3002, 4))
+			check(t, err)
+			cache.Put(rows.LastPack())
+		})
+		if len(parts) != 3 || parts[0].Span != (Span{3001, 3003}) || parts[2].Span != (Span{3007, 3009}) || allocations > 100 {
+			t.Errorf("%s: %d parts, %v allocations", state, len(parts), allocations)
+		}
+		s.pack(holes, s.batches)
+	}
+	if cache.get(uid, b.Span) == nil {
+		t.Error("each page has to unpack the batch again")
 	}
 }

@@ -3,6 +3,7 @@ package records
 import (
 	"iter"
 	"math"
+	"sort"
 
 	"github.com/tidwall/btree"
 
@@ -19,7 +20,7 @@ type Span struct {
 // start. The zero value has none.
 type Holes struct {
 	ranges *btree.Map[int64, int64] // first offset → end. They do not overlap, and each lies in one segment
-	floor  int64                    // see withAllBelow
+	floor  int64                    // see WithAllBelow
 }
 
 // With returns the holes with another range, which replaces one that begins at the same offset.
@@ -92,17 +93,47 @@ func (h Holes) NextHole(offset int64) int64 {
 	return next
 }
 
-// between returns the unbroken ranges of records in a range of offsets.
+// between returns the unbroken ranges of records in a range of offsets. It passes through the holes once, because a
+// search for each of them would take ten times as long.
 func (h Holes) between(all Span) iter.Seq[Span] {
 	return func(yield func(Span) bool) {
-		for from := h.NextRecord(all.From); from < all.To; {
-			to := min(h.NextHole(from), all.To)
-			if !yield(Span{from, to}) {
-				return
-			}
-			from = h.NextRecord(to)
+		from, more := h.NextRecord(all.From), true
+		if h.ranges != nil {
+			h.ranges.Ascend(from, func(hole, end int64) bool {
+				if hole >= all.To {
+					return false
+				}
+				more = hole == from || yield(Span{from, hole})
+				from = end
+				return more
+			})
+		}
+		if more && from < all.To {
+			yield(Span{from, all.To})
 		}
 	}
+}
+
+// Page returns the offsets of a batch that a read of some records from an offset needs. The parts at both ends are whole.
+// Without this limit, each small page of a large batch with scattered holes would cost as much as all of its parts.
+func (h Holes) Page(whole Span, offset int64, count int) Span {
+	if h.NextHole(whole.From) >= whole.To {
+		return whole
+	}
+	page := Span{max(whole.From, h.floor), whole.To}
+	if h.ranges != nil {
+		h.ranges.Descend(offset, func(_, end int64) bool {
+			page.From = max(page.From, end)
+			return false
+		})
+	}
+	missing := int64(count)
+	for r := range h.between(Span{max(page.From, offset), whole.To}) {
+		if missing -= r.To - r.From; missing <= 0 {
+			return Span{page.From, r.To}
+		}
+	}
+	return page
 }
 
 // Count returns how many offsets of a range are not holes.
@@ -128,8 +159,11 @@ func Count(parts []Part) (n int64) {
 }
 
 // Cut returns what is left of some parts. If no hole touches them, that is the same slice.
-func (h Holes) Cut(parts []Part) (left []Part, err error) {
-	if len(parts) == 0 || h.NextHole(parts[0].From) >= parts[len(parts)-1].To {
+func (h Holes) Cut(parts []Part) ([]Part, error) { return h.CutPage(parts, Span{0, math.MaxInt64}) }
+
+// CutPage is like Cut, but returns only the parts of a [Holes.Page].
+func (h Holes) CutPage(parts []Part, page Span) (left []Part, err error) {
+	if parts = overlapping(parts, page); len(parts) == 0 || h.NextHole(parts[0].From) >= parts[len(parts)-1].To {
 		return parts, nil
 	}
 	for _, p := range parts {
@@ -137,7 +171,7 @@ func (h Holes) Cut(parts []Part) (left []Part, err error) {
 		case h.NextHole(p.From) >= p.To:
 			left = append(left, p)
 		case h.NextRecord(p.From) < p.To:
-			if left, err = h.split(left, p); err != nil {
+			if left, err = h.split(left, p, Span{max(p.From, page.From), min(p.To, page.To)}); err != nil {
 				return nil, err
 			}
 		}
@@ -145,9 +179,15 @@ func (h Holes) Cut(parts []Part) (left []Part, err error) {
 	return left, nil
 }
 
-// split encodes the records between the holes of a part, and appends them to left. It verifies the part first, or
-// damaged records would get a valid checksum.
-func (h Holes) split(left []Part, p Part) ([]Part, error) {
+// overlapping returns those of some parts that have offsets of a range.
+func overlapping(parts []Part, r Span) []Part {
+	parts = parts[sort.Search(len(parts), func(i int) bool { return parts[i].To > r.From }):]
+	return parts[:sort.Search(len(parts), func(i int) bool { return parts[i].From >= r.To })]
+}
+
+// split encodes the records between the holes in a range of a part, and appends them to left. It verifies the part
+// first. Otherwise damaged records would get a valid checksum.
+func (h Holes) split(left []Part, p Part, wanted Span) ([]Part, error) {
 	if err := batch.Verify(p.Bytes, int32(p.To-p.From)); err != nil {
 		return nil, err
 	}
@@ -160,7 +200,7 @@ func (h Holes) split(left []Part, p Part) ([]Part, error) {
 		return nil, err
 	}
 	offset := p.From
-	for kept := range h.between(p.Span) {
+	for kept := range h.between(wanted) {
 		builder.Reset()
 		for ; offset < kept.To; offset++ {
 			if _, err := records.Next(&record); err != nil {

@@ -119,11 +119,16 @@ func unpack(uid uint64, offset int64, value []byte) (*Pack, error) {
 // within returns the parts that begin in a range.
 func (p *Pack) within(r Span) []Part {
 	parts := p.Parts[sort.Search(len(p.Parts), func(i int) bool { return p.Parts[i].From >= r.From }):]
-	n := 0
-	for n < len(parts) && parts[n].From < r.To {
-		n++
+	if len(parts) > 0 && parts[0].Span == r { // a whole batch, as most are
+		return parts[:1]
 	}
-	return parts[:n]
+	return parts[:sort.Search(len(parts), func(i int) bool { return parts[i].From >= r.To })]
+}
+
+// memory returns about how many bytes a pack takes.
+func (p *Pack) memory() int {
+	const partBytes = 40
+	return p.size + partBytes*len(p.Parts)
 }
 
 // has reports whether a pack, which may be nil, has offsets of a range.
