@@ -1,0 +1,64 @@
+package server_test
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+// TestSmallRequestsDoNotMultiply: each of these requests asks the server to repeat something for each part of a key or each
+// record. It is refused before that work is done. The test is not parallel, because it counts all allocations.
+func TestSmallRequestsDoNotMultiply(t *testing.T) {
+	e := newEnv(t, withWebhooks).unchecked()
+	e.json("PUT", "/topics/t", `{"maxBatchBytes":4194304}`).is(201)
+	e.tokenSource(`"idempotencyKeyFrom":"each:","keyFrom":"header:X-Long"`)
+	const records = "/topics/t/records?"
+	longID, manyLines := `{"id":"`+strings.Repeat("é", 1<<20)+`"}`, strings.Repeat("1\n", 8000)
+	long := "X-Long: " + strings.Repeat("k", 12000)
+	for _, c := range []struct{ path, body, header, code string }{
+		{records + strings.Repeat("idempotencyKeyFrom=each:/id&", 19), longID, long, "too-large"},
+		{records + strings.Repeat("idempotencyKeyFrom=body:/id&", 19), longID, long, "too-large"},
+		{records + "idempotencyKeyFrom=each:&idempotencyKeyFrom=header:X-Long", manyLines, long, "too-large"},
+		{records + "idempotencyKeyFrom=each:&keyFrom=header:X-Long", manyLines, long, "too-large"},
+		{records + "idempotencyKeyFrom=each:&key=" + strings.Repeat("k", 2000), manyLines, long, "too-large"},
+		{records + "headers=a", manyLines, "A: ", "invalid-argument"},
+		{"/hooks/t", manyLines, long, "too-large"},
+	} {
+		headers := []string{linesType, hookToken, c.header}
+		for c.header == "A: " && len(headers) < 1500 {
+			headers = append(headers, c.header)
+		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		e.do("POST", c.path, c.body, headers...).problem(c.code)
+		runtime.ReadMemStats(&after)
+		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 12<<20 {
+			t.Errorf("%.70s allocated %d MiB", c.path, allocated>>20)
+		}
+	}
+	e.holdsBytes("/topics/t/partitions/0")
+}
+
+func TestCopiedRecordCountsOnlyItsValue(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t, func(o *server.Options) { o.MaxBodyBytes = 1000 }).unchecked()
+	e.json("PUT", "/topics/t", `{"maxBatchBytes":1000}`).is(201)
+	encode := func(valueBytes ...int) string {
+		var b batch.Builder
+		for _, n := range valueBytes {
+			b.Add(&batch.Record{Timestamp: batch.NoTimestamp, Key: []byte("k"), Value: make([]byte, n), Headers: []batch.Header{{Name: "a", Value: "b"}}})
+		}
+		return string(b.Encode().Bytes)
+	}
+	const path = "/topics/t/partitions/0/batches?copied=%t"
+	binary := "Content-Type: " + batch.ContentType
+	e.do("POST", fmt.Sprintf(path, false), encode(1000), binary).problem("too-large")
+	e.do("POST", fmt.Sprintf(path, true), encode(1001), binary).problem("too-large")
+	e.do("POST", fmt.Sprintf(path, true), encode(1000, 1000), binary).problem("malformed-request")
+	e.json("POST", fmt.Sprintf(path, true), `{"records":[{"value":1}]}`).problem("malformed-request")
+	e.do("POST", fmt.Sprintf(path, true), encode(1000), binary).is(200)
+}

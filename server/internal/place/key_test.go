@@ -1,0 +1,65 @@
+package place_test
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/server/internal/place"
+	"github.com/oncelog/oncelog/store"
+)
+
+// FuzzJoinedKey: a key of several parts is what all releases have stored, although it is hashed in pieces.
+func FuzzJoinedKey(f *testing.F) {
+	for _, text := range []string{"a", "é", "a😀", "\"\\\n\x7f", "\xff", "\x80", "\xf0\x9f\x98", "a€\x80\x80\x80\x80"} {
+		for _, times := range []uint16{1, 41, 247, 248, 5000} {
+			f.Add(text, times, "b")
+		}
+	}
+	f.Fuzz(func(t *testing.T, piece string, times uint16, last string) {
+		first := strings.Repeat(piece[:min(len(piece), 16)], int(times))
+		places := []place.Place{{Kind: place.Header, Name: "A"}, {Kind: place.Header, Name: "B"}}
+		got, err := place.Key(places, http.Header{"A": {first}, "B": {last}}, nil)
+		first, last = place.Unquote(first), place.Unquote(last)
+		if first == "" || last == "" {
+			return
+		}
+		if want := place.Shorten("[" + strconv.QuoteToASCII(first) + "," + strconv.QuoteToASCII(last) + "]"); got != want || err != nil {
+			t.Errorf("%q, %v; want %q", got, err, want)
+		}
+	})
+}
+
+// TestKeysKeepTheirFormat: a retry is recognised only if its key has the same bytes as the one that is stored.
+func TestKeysKeepTheirFormat(t *testing.T) {
+	t.Parallel()
+	if got, want := place.Shorten(strings.Repeat("x", 256)), "sha256:85e62acd750c4eb56b7b6a1d66dca5bfaac5f062608a1a893410d0288936c09a"; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+	finder, err := place.NewKeyFinder([]place.Place{{Kind: place.Each, Name: "/id"}}, nil, []byte("abc"))
+	if got, want := finder.Substitute(7), "ba7816bf8f01cfea414140de5dae2223-7"; got != want || err != nil {
+		t.Errorf("%s, %v; want %s", got, err, want)
+	}
+}
+
+func TestBodyIsNotSearchedTooOften(t *testing.T) {
+	t.Parallel()
+	body := make([]byte, 8<<20)
+	var places []place.Place
+	for n := 1; n < 20; n++ {
+		places = append(places, place.Place{Kind: place.Body, Name: "/" + strconv.Itoa(n)})
+		if _, err := place.NewKeyFinder(places, nil, body); (store.CodeOf(err) == store.CodeTooLarge) != (n > 16) {
+			t.Errorf("%d parts: %v", n, err)
+		}
+	}
+}
+
+// TestLongPointerIsNotDecodedForShortRecords: only the error is allocated, and nothing as long as the pointer.
+func TestLongPointerIsNotDecodedForShortRecords(t *testing.T) {
+	find := place.Place{Kind: place.Body, Name: "/" + strings.Repeat("~0", 4000)}.RecordKeys(nil)
+	record := []byte(`{"~":1}`)
+	if allocations := testing.AllocsPerRun(100, func() { _, _ = find(record) }); allocations > 1 {
+		t.Errorf("%v allocations", allocations)
+	}
+}
