@@ -17,15 +17,15 @@ import (
 
 const (
 	byCustomer = eachID + "&keyFrom=body:/customer"
-	partitions = 8
+	spread     = 8
 )
 
 func (e *env) spreadTopic() {
 	e.t.Helper()
-	e.json("PUT", "/topics/t", fmt.Sprintf(`{"partitions":%d}`, partitions)).is(201)
+	e.json("PUT", "/topics/t", fmt.Sprintf(`{"partitions":%d}`, spread)).is(201)
 }
 
-func partitionOf(key string) int { return batch.KeyPartition([]byte(key), partitions) }
+func keyPartition(key string) int { return batch.KeyPartition([]byte(key), spread) }
 
 // order returns a line with an id and a customer.
 func order(id any, customer string) string {
@@ -37,13 +37,13 @@ func order(id any, customer string) string {
 func (e *env) idsByKey() map[string]string {
 	e.t.Helper()
 	ids := map[string]string{}
-	for n := range partitions {
+	for n := range spread {
 		for _, r := range e.records(fmt.Sprint("/topics/t/partitions/", n)).Records {
 			var value struct{ ID string }
 			_ = json.Unmarshal(r.Value, &value)
 			key := fmt.Sprint("none in ", n)
 			if r.Key != nil {
-				if key = *r.Key; partitionOf(key) != n {
+				if key = *r.Key; keyPartition(key) != n {
 					e.t.Errorf("the key %q is in partition %d", key, n)
 				}
 			}
@@ -68,7 +68,7 @@ func TestKeyFromSpreadsRecords(t *testing.T) {
 		`{"id":"6","customer":17}` + "\n" + order(7, "") + order(2, "anna") + order(1, "only a repeat")
 	e.do("POST", byCustomer+"&foreign=1", body, linesType).counts(t, 7, 2, 0)
 	e.do("POST", byCustomer, body, linesType).counts(t, 0, 9, -1)
-	e.holdsIDs(map[string]string{"anna": "14", "ben": "2", "17": "6", "": "7", fmt.Sprint("none in ", partitionOf("1")): "35"})
+	e.holdsIDs(map[string]string{"anna": "14", "ben": "2", "17": "6", "": "7", fmt.Sprint("none in ", keyPartition("1")): "35"})
 }
 
 // TestKeyFromAnswersWithTheFirstStoredRecord: in the second request, that record is not in the first partition that gets one.
@@ -76,7 +76,7 @@ func TestKeyFromAnswersWithTheFirstStoredRecord(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t).unchecked()
 	e.spreadTopic()
-	if partitionOf("anna") == partitionOf("ben") {
+	if keyPartition("anna") == keyPartition("ben") {
 		t.Fatal("the customers share a partition")
 	}
 	for _, c := range []struct {
@@ -88,7 +88,7 @@ func TestKeyFromAnswersWithTheFirstStoredRecord(t *testing.T) {
 		{order(1, "anna") + order(6, "anna") + order(7, "ben"), "anna", 2},
 	} {
 		got := as[openapi.AppendRecordResponse](e.do("POST", byCustomer, c.body, linesType).is(200))
-		if got.Partition != partitionOf(c.customer) || *got.Offset != c.offset {
+		if got.Partition != keyPartition(c.customer) || *got.Offset != c.offset {
 			t.Errorf("%q: partition %d, offset %d", c.body, got.Partition, *got.Offset)
 		}
 	}
@@ -103,7 +103,7 @@ func TestKeyFromOfOneRecord(t *testing.T) {
 	e.postTwice(path+"body:/customer&idempotencyKeyFrom=body:/id", order(2, "anna"), linesType)
 	e.postTwice(path+"header:X-Shop", order(3, "anna"), "Idempotency-Key: b", "X-Shop: north")
 	e.postTwice(path+"body:/other", order(4, "anna"), "Idempotency-Key: c")
-	e.holdsIDs(map[string]string{"anna": "12", "north": "3", fmt.Sprint("none in ", partitionOf("c")): "4"})
+	e.holdsIDs(map[string]string{"anna": "12", "north": "3", fmt.Sprint("none in ", keyPartition("c")): "4"})
 }
 
 func TestKeyFromRefusals(t *testing.T) {
@@ -160,7 +160,7 @@ func TestRetryCompletesAPartlyStoredRequest(t *testing.T) {
 			full    string
 			outcome openapi.Outcome
 		}{{"anna", openapi.NotApplied}, {"ben", openapi.Unknown}, {"ben", openapi.NotApplied}} {
-			engine.number.Store(int64(partitionOf(c.full)))
+			engine.number.Store(int64(keyPartition(c.full)))
 			if got := as[openapi.Problem](post().is(507)); got.Outcome != c.outcome || got.Code != "storage-full" {
 				t.Errorf("%s, with no room for %s: %+v", path, c.full, got)
 			}
@@ -191,7 +191,7 @@ func TestSourceSpreadsEventsOnlyWithKeyFrom(t *testing.T) {
 
 	e.tokenSource(`"idempotencyKeyFrom":"each:/id"`)
 	e.json("POST", "/hooks/t", `[{"id":"a"},{"id":"b"},{"id":"c"},{"id":"d"}]`, hookToken).is(200)
-	values := e.storedValues(fmt.Sprint("/topics/t/partitions/", partitionOf("a")))
+	values := e.storedValues(fmt.Sprint("/topics/t/partitions/", keyPartition("a")))
 	if !slices.Equal(values[max(len(values)-4, 0):], []string{`{"id":"a"}`, `{"id":"b"}`, `{"id":"c"}`, `{"id":"d"}`}) {
 		t.Errorf("without keyFrom, the partition of the first event has %q", values)
 	}

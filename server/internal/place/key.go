@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash"
 	"net/http"
+	"slices"
 	"strconv"
 	"unicode/utf8"
 
@@ -146,6 +147,9 @@ func cutBetweenRunes(text []byte, n int) int {
 // appendEscaped appends a text as [strconv.QuoteToASCII] writes it, without the quotation marks. [strconv.Quote] would
 // depend on the version of Unicode.
 func appendEscaped(list, text []byte) []byte {
+	if !slices.ContainsFunc(text, func(c byte) bool { return c < ' ' || c > '~' || c == '"' || c == '\\' }) {
+		return append(list, text...)
+	}
 	start := len(list)
 	list = strconv.AppendQuoteToASCII(list, string(text))
 	return append(list[:start], list[start+1:len(list)-1]...)
