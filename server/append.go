@@ -78,7 +78,7 @@ func decodeUnit(x *request.Exchange, r *http.Request) (store.Unit, error) {
 	}
 	if u.Key, err = requestKey(r); err == nil && u.Key == nil && a.ExpectedOffset != nil {
 		err = problem.New(store.CodeIdempotenceRequired,
-			"expectedOffset needs pid, epoch and baseSeq, or an Idempotency-Key; otherwise a retry fails if the first attempt was stored")
+			"expectedOffset needs either an Idempotency-Key, or pid, epoch and baseSeq; without them, the retry of an append that was stored would be refused")
 	}
 	return u, err
 }

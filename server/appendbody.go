@@ -32,7 +32,7 @@ func decodeAppend(x *request.Exchange, r *http.Request) (a store.Append, err err
 		id, err = identify(r, &q)
 	}
 	if _, ok := r.Header[codec.HeaderRecordKey]; ok && err == nil && (media == codec.MediaNDJSON || media == batch.ContentType) {
-		err = problem.Malformed(codec.HeaderRecordKey, "goes with a body that is the value of one record only")
+		err = problem.Malformed(codec.HeaderRecordKey, "can be used only if the body is the value of one record; in a batch, each record has its own key")
 	}
 	if err != nil {
 		return a, err

@@ -24,12 +24,12 @@ func needsRecordKeys(st store.Engine) error {
 }
 
 // appendEach is appendRecord for a request in which each record has an idempotency key of its own.
-func (s *Server) appendEach(x *request.Exchange, r *http.Request, st store.Engine, q *recordQuery) error {
+func (s *Server) appendEach(x *request.Exchange, r *http.Request, st store.Engine, q recordQuery) error {
 	t, err := recordType(r.Header)
 	if err != nil {
 		return err
 	}
-	in := eachAppend{server: s, x: x, engine: st, query: q, header: r.Header}
+	in := eachAppend{server: s, x: x, engine: st, query: &q, header: r.Header}
 	var bulk codec.Bulk
 	err = x.Decode(func(body []byte) (err error) {
 		bulk, err = in.decode(r.Context(), body, t)
@@ -80,21 +80,21 @@ func (a *eachAppend) decode(ctx context.Context, body []byte, t place.Type) (cod
 	}
 	like := q.record()
 	payload := split.ValueBytes() + like.PayloadBytes()*len(split.Values)
-	if err := a.checkSize(ctx, &topic, payload); err != nil {
+	if err := checkPayload(ctx, a.engine, &topic, payload); err != nil {
 		return codec.Bulk{}, err
 	}
 	finder, err := place.NewKeyFinder(q.idFrom, a.header, body)
 	if err != nil {
 		return codec.Bulk{}, err
 	}
-	records, err := split.FindKeys(finder, q.missing)
+	records, err := split.FindKeys(&finder, q.missing)
 	if err != nil {
 		return codec.Bulk{}, err
 	}
 	keys, keyBytes, err := a.recordKeys(&split)
 	payload += keyBytes
 	if err == nil {
-		err = a.checkSize(ctx, &topic, payload)
+		err = checkPayload(ctx, a.engine, &topic, payload)
 	}
 	if err == nil {
 		err = a.server.reserveForRecords(ctx, a.x, payload, records.Memory()+headerFraming*len(like.Headers)*len(split.Values))
@@ -111,14 +111,14 @@ func (a *eachAppend) decode(ctx context.Context, body []byte, t place.Type) (cod
 	})
 }
 
-// checkSize fails if the topic would not take the payload of the whole request as one batch. The engine cannot check
-// that, because it sees the records of one partition at a time.
-func (a *eachAppend) checkSize(ctx context.Context, t *store.Topic, payload int) error {
+// checkPayload fails if the topic would not take the payload of a whole request as one batch. The engine's own check comes
+// only after all the work, and sees the records of one partition at a time.
+func checkPayload(ctx context.Context, st store.Engine, t *store.Topic, payload int) error {
 	refusal := store.CheckSize(t.Config, &batch.Batch{PayloadBytes: payload})
 	if refusal == nil {
 		return nil
 	}
-	if err := store.Confirm(ctx, a.engine); err != nil { // a takeover may undo the setting
+	if err := store.Confirm(ctx, st); err != nil { // a takeover may undo the setting
 		return err
 	}
 	return refusal

@@ -8,11 +8,13 @@ import (
 
 	"github.com/oncelog/oncelog/server"
 	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // TestSmallRequestsDoNotMultiply: each of these requests asks the server to repeat something for each part of a key or each
 // record. It is refused before that work is done. The test is not parallel, because it counts all allocations.
 func TestSmallRequestsDoNotMultiply(t *testing.T) {
+	testrun.Long(t)
 	e := newEnv(t, withWebhooks).unchecked()
 	e.json("PUT", "/topics/t", `{"maxBatchBytes":4194304}`).is(201)
 	e.tokenSource(`"idempotencyKeyFrom":"each:","keyFrom":"header:X-Long"`)
@@ -41,6 +43,16 @@ func TestSmallRequestsDoNotMultiply(t *testing.T) {
 		}
 	}
 	e.holdsBytes("/topics/t/partitions/0")
+}
+
+// TestSizeIsCheckedBeforeKeysAreSought: these bodies have no id, which the server would have to search them to find out.
+func TestSizeIsCheckedBeforeKeysAreSought(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	e.json("PUT", "/topics/t", `{"maxBatchBytes":5}`).is(201)
+	for _, kind := range []string{"each", "body"} {
+		e.json("POST", "/topics/t/records?idempotencyKeyFrom="+kind+":/a&idempotencyKeyFrom="+kind+":/b", `{"c":1}`).problem("too-large")
+	}
 }
 
 func TestCopiedRecordCountsOnlyItsValue(t *testing.T) {

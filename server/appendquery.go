@@ -42,7 +42,7 @@ func parseRecordQuery(r *http.Request, st store.Engine) (recordQuery, error) {
 	}
 	out.missing = q.missingKey(len(out.idFrom) > 0)
 	out.headers = place.Headers(q.headerPatterns(), r.Header)
-	q.noIdentity(r, "concerns one partition; send it to /topics/{topic}/partitions/{partition}/batches")
+	q.noIdentity(r, "applies to one partition, so send this request to /topics/{topic}/partitions/{partition}/batches")
 	if _, ok := r.Header[codec.HeaderRecordKey]; ok {
 		q.fault(codec.HeaderRecordKey, "is not read on this route; give the record key as the query parameter key")
 	}

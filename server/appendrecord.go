@@ -48,9 +48,9 @@ func (s *Server) appendRecord(x *request.Exchange, r *http.Request, st store.Eng
 		return err
 	}
 	if q.keyForEach() {
-		return s.appendEach(x, r, st, &q)
+		return s.appendEach(x, r, st, q)
 	}
-	u, withoutKey, err := s.decodeRecord(x, r, &q)
+	u, withoutKey, err := s.decodeRecord(x, r, st, &q)
 	if err != nil && problem.CodeOf(err) != store.CodeTooLarge { // an unknown topic or partition takes precedence
 		return err
 	}
@@ -94,7 +94,7 @@ func recordType(h http.Header) (place.Type, error) {
 
 // decodeRecord turns the body into a unit of one append, with its idempotency key. The batch may be empty. If the record
 // key is at keyFrom, it sets q.key. withoutKey is as in the answer.
-func (s *Server) decodeRecord(x *request.Exchange, r *http.Request, q *recordQuery) (u store.Unit, withoutKey *int64, err error) {
+func (s *Server) decodeRecord(x *request.Exchange, r *http.Request, st store.Engine, q *recordQuery) (u store.Unit, withoutKey *int64, err error) {
 	u.Appends = make([]store.Append, 1)
 	t, err := recordType(r.Header)
 	if err != nil {
@@ -119,6 +119,11 @@ func (s *Server) decodeRecord(x *request.Exchange, r *http.Request, q *recordQue
 		if u.Appends[0].Batch = b; b.Count == 0 {
 			return refusal
 		}
+		if len(q.idFrom) > 1 {
+			if err := s.checkBeforeSearching(r.Context(), st, q.target(x), b.PayloadBytes); err != nil {
+				return cmp.Or(refusal, err)
+			}
+		}
 		key, substituted, err := q.idempotencyKey(r, body, b.Count > 1)
 		if u.Key = key; substituted {
 			*withoutKey = int64(b.Count)
@@ -126,6 +131,19 @@ func (s *Server) decodeRecord(x *request.Exchange, r *http.Request, q *recordQue
 		return cmp.Or(err, refusal)
 	})
 	return u, withoutKey, err
+}
+
+// checkBeforeSearching fails if the topic will refuse a payload for its size. That spares reading a large body once for each
+// part of its idempotency key. In a cluster, only the brokers know the limit for certain.
+func (s *Server) checkBeforeSearching(ctx context.Context, st store.Engine, p store.Partition, payload int) error {
+	if _, clustered := store.As[store.Clustered](st); clustered {
+		return nil
+	}
+	t, err := s.destination(ctx, st, p)
+	if err != nil {
+		return err
+	}
+	return checkPayload(ctx, st, &t, payload)
 }
 
 // findRecordKey sets q.key to the record key at keyFrom, if the query has that parameter and the request has the place.
@@ -153,8 +171,8 @@ func (q *recordQuery) idempotencyKey(r *http.Request, body []byte, severalLines 
 		key, err := requestKey(r)
 		return key, false, err
 	case severalLines && slices.ContainsFunc(q.idFrom, func(p place.Place) bool { return p.Kind == place.Body }):
-		return nil, false, problem.Malformed(keySourceName, "cannot be in the body if that has several lines, which share one idempotency key; "+
-			"use each: for a key in each line, or digest or a header for all")
+		return nil, false, problem.Malformed(keySourceName, "cannot be in the body when the body has several lines, because they would share one idempotency key; "+
+			"use each:/POINTER to give each line its own key, or use digest or a header to have one key for all lines")
 	}
 	return keyAt(q.idFrom, r.Header, body, q.missing)
 }

@@ -14,33 +14,35 @@ import (
 
 type sourceCmd struct {
 	Set    sourceSetCmd    `cmd:"" help:"Accept a sender's signed webhooks at /hooks/TOPIC. Creates the topic if necessary."`
-	Show   sourceShowCmd   `cmd:"" help:"Show a topic's source, its last refusals, and the outages to redeliver."`
+	Show   sourceShowCmd   `cmd:"" help:"Show a topic's source, the last requests that it refused, and the periods that the sender should redeliver."`
 	Find   sourceFindCmd   `cmd:"" help:"Tell whether an event has arrived."`
-	Delete sourceDeleteCmd `cmd:"" help:"Refuse a topic's webhooks. Its records stay."`
+	Delete sourceDeleteCmd `cmd:"" help:"Stop accepting webhooks for a topic. The stored events stay."`
 }
 
 type sourceSetCmd struct {
 	Topic              string   `arg:"" help:"The topic."`
 	Preset             string   `required:"" enum:"standard,stripe,github,shopify,slack,twilio,hmac,token" placeholder:"SENDER" help:"One of ${enum}."`
-	SecretFile         string   `required:"" placeholder:"FILE" help:"File with the sender's secret, or with two lines while you change it. - is standard input."`
-	IdempotencyKeyFrom string   `placeholder:"PLACE" help:"Where the event id is, such as header:X-Event-Id or body:/id, or each:/id for an array of events. Default: that of the preset."`
-	KeyFrom            string   `placeholder:"PLACE" help:"Where the record key is, which chooses the partition. Default: it is the event id."`
+	SecretFile         string   `required:"" placeholder:"FILE" help:"File with the sender's secret; - reads standard input. To change the secret, put the new and the old one in the file, each on a line."`
+	IdempotencyKeyFrom string   `placeholder:"PLACE" help:"Where the event id is, such as header:X-Event-Id or body:/id. Use each:/id if a request has several events. Default: where the preset has it."`
+	KeyFrom            string   `placeholder:"PLACE" help:"Where the record key is, such as body:/customer. Events with the same record key go to the same partition, and stay in order. Default: the event id is the record key."`
 	MissingKey         string   `placeholder:"refuse|store" help:"What to do with an event that has no usable id: refuse its whole request, or store the event. Default refuse."`
-	KeepHeaders        []string `placeholder:"NAME" help:"More headers to store with the record."`
+	KeepHeaders        []string `placeholder:"NAME" help:"Request headers to store with each record, besides those that the preset keeps."`
 	PublicURL          string   `name:"public-url" placeholder:"URL" help:"For twilio: the URL that Twilio calls, without a query."`
 	Header             string   `placeholder:"NAME" help:"For hmac: the header with the signature. For token: the header with the secret itself."`
 	Prefix             string   `placeholder:"TEXT" help:"For hmac: the text before the signature, such as sha256=."`
 	Encoding           string   `placeholder:"NAME" help:"For hmac: hex or base64. Default hex."`
 	Hash               string   `placeholder:"NAME" help:"For hmac: sha256, sha1 or sha512. Default sha256."`
 	Signed             string   `placeholder:"TEXT" help:"For hmac: the text that is signed, with {body} once and {timestamp} at most once. Default: the body alone."`
-	TimestampFrom      string   `placeholder:"PLACE" help:"For hmac: where {timestamp} is. header:NAME, or part:NAME for NAME=… in the header with the signature."`
+	TimestampFrom      string   `placeholder:"PLACE" help:"For hmac: where the value of {timestamp} is: header:NAME, or part:NAME if it is written as NAME=… in the signature's header."`
 	VerifyToken        string   `placeholder:"TEXT" help:"For hmac: the hub.verify_token with which the sender tests the URL, as Meta does."`
 	output
 	remote
 }
 
 func (sourceSetCmd) Help() string {
-	return `It replaces all settings of the source. The server checks each request's signature, and stores each event once, however often it is sent.`
+	return `The server checks the signature of each request, and stores each event once, however often it is sent.
+
+This command replaces all settings of the source, so repeat every flag when you run it again.`
 }
 
 func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, client *producer.Client) (err error) {
@@ -136,7 +138,7 @@ type sourceFindCmd struct {
 }
 
 func (sourceFindCmd) Help() string {
-	return `Exit codes: 0 the event is stored; 1 it is not, or the server cannot tell.`
+	return `It exits with 0 if the event is stored, and with 1 if it is not or if the server cannot tell.`
 }
 
 func (c *sourceFindCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {

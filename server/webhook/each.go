@@ -94,7 +94,7 @@ func (r *reader) splitEvents(req *signature.Request) (codec.KeyedRecords, error)
 	if err != nil {
 		return codec.KeyedRecords{}, err
 	}
-	return split.FindKeys(finder, r.missing)
+	return split.FindKeys(&finder, r.missing)
 }
 
 // recordKeys returns the record key of each event, and their bytes together.

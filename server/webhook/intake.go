@@ -41,7 +41,7 @@ func (s *Service) Hook(ctx context.Context, topic string) (Hook, error) {
 	}
 	h := Hook{MaxBytes: s.maxBytes(&t), service: s, topic: t, source: src}
 	if err == nil && src.locked() {
-		err = store.Errorf(store.CodeNotReady, "the server's secret key does not open this source; start it with the right --secret-key-file, or set the source again")
+		err = store.Errorf(store.CodeNotReady, "the server's secret key cannot decrypt the secrets of this source; start the server with the right --secret-key-file, or set the source again")
 	}
 	return h, err
 }
@@ -61,7 +61,7 @@ func (h *Hook) ProbeRequest(method string, req signature.Request) (*signature.Re
 	case reply != nil:
 		return reply, nil
 	case method == http.MethodGet && r.Signed(req.Header):
-		return nil, store.Errorf(problem.CodeMethodNotAllowed, "this is an event, but only POST stores one; set the sender's method to POST")
+		return nil, store.Errorf(problem.CodeMethodNotAllowed, "this GET is signed like an event, but only a POST is stored; set the sender's method to POST")
 	}
 	if reply := r.Greet(&req); reply != nil {
 		return reply, nil
@@ -174,7 +174,7 @@ const (
 
 // eventID returns the id of a request that is one event.
 func (r *reader) eventID(req *signature.Request) (id string, _ idOrigin, err error) {
-	var finder *place.KeyFinder
+	var finder place.KeyFinder
 	for i, at := range r.idFrom {
 		if finder, err = place.NewKeyFinder(r.idFrom[i:i+1], req.Header, req.Body); err != nil {
 			return "", 0, err

@@ -43,8 +43,8 @@ type keyPart struct {
 
 // NewKeyFinder returns the finder for a request whose keys are at the places. It fails with too-large if finding them
 // would take too long.
-func NewKeyFinder(places []Place, h http.Header, body []byte) (*KeyFinder, error) {
-	f := &KeyFinder{header: h, body: body, parts: make([]keyPart, len(places))}
+func NewKeyFinder(places []Place, h http.Header, body []byte) (KeyFinder, error) {
+	f := KeyFinder{header: h, body: body, parts: make([]keyPart, len(places))}
 	searched := 0
 	for i, p := range places {
 		if f.parts[i].Place = p; p.Kind == Header { // it is the same for all records
@@ -54,7 +54,7 @@ func NewKeyFinder(places []Place, h http.Header, body []byte) (*KeyFinder, error
 		}
 	}
 	if searched > mostSearched {
-		return nil, tooMuch("finding the parts of the idempotency key would read %d bytes, because the body is read once for each part", searched, mostSearched)
+		return f, tooMuch("finding the parts of the idempotency key would read %d bytes, because the body is read once for each part", searched, mostSearched)
 	}
 	return f, nil
 }
@@ -170,15 +170,6 @@ func (f *KeyFinder) Substitute(position int) string {
 		f.digest = hex.EncodeToString(h.Sum(nil)[:16])
 	}
 	return f.digest + "-" + strconv.Itoa(position)
-}
-
-// Key is [KeyFinder.Key] for a request with one idempotency key.
-func Key(places []Place, h http.Header, body []byte) (string, error) {
-	f, err := NewKeyFinder(places, h, body)
-	if err != nil {
-		return "", err
-	}
-	return f.Key(body)
 }
 
 // Unquote removes the quotation marks that may surround an idempotency key in a header.

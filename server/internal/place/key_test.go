@@ -20,7 +20,7 @@ func FuzzJoinedKey(f *testing.F) {
 	f.Fuzz(func(t *testing.T, piece string, times uint16, last string) {
 		first := strings.Repeat(piece[:min(len(piece), 16)], int(times))
 		places := []place.Place{{Kind: place.Header, Name: "A"}, {Kind: place.Header, Name: "B"}}
-		got, err := place.Key(places, http.Header{"A": {first}, "B": {last}}, nil)
+		got, err := keyOf(places, http.Header{"A": {first}, "B": {last}}, nil)
 		first, last = place.Unquote(first), place.Unquote(last)
 		if first == "" || last == "" {
 			return

@@ -12,6 +12,14 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
+func keyOf(places []place.Place, h http.Header, body []byte) (string, error) {
+	finder, err := place.NewKeyFinder(places, h, body)
+	if err != nil {
+		return "", err
+	}
+	return finder.Key(body)
+}
+
 func key(t *testing.T, from, body string, h http.Header) (string, error) {
 	t.Helper()
 	var places []place.Place
@@ -22,7 +30,7 @@ func key(t *testing.T, from, body string, h http.Header) (string, error) {
 		}
 		places = append(places, p)
 	}
-	return place.Key(places, h, []byte(body))
+	return keyOf(places, h, []byte(body))
 }
 
 func TestKey(t *testing.T) {
@@ -36,6 +44,9 @@ func TestKey(t *testing.T) {
 		{"body:/id", "\ufeff" + `{"a":"\ud83d","a":"` + "\xff" + `","id":"köp 17"}`, "köp 17"},
 		{"body:/id", `{"id":"a\ud83d"}`, `"a\ud83d"`},
 		{"body:/0/id", `[{"id":9007199254740993}]`, "9007199254740993"},
+		{"body:/10", `[0,1,2,3,4,5,6,7,8,9,"ten"]`, "ten"},
+		{"body:/01", `[0,1]`, "body:/01 is missing"},
+		{"body:/+1", `[0,1]`, "body:/+1 is missing"},
 		{"body:/id", `{"ID":1}`, "body:/id is missing"},
 		{"body:/id", ``, "body:/id is missing"},
 		{"body:/id", `{"id":null}`, "body:/id is null"},
@@ -122,7 +133,7 @@ func FuzzKey(f *testing.F) {
 		if err != nil {
 			return
 		}
-		got, err := place.Key([]place.Place{p}, http.Header{"Content-Type": {contentType}}, body)
+		got, err := keyOf([]place.Place{p}, http.Header{"Content-Type": {contentType}}, body)
 		if (err == nil) != (got != "") || len(got) > store.MaxKey {
 			t.Errorf("%q, %v", got, err)
 		}

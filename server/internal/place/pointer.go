@@ -40,12 +40,16 @@ func (f *finder) valueAt(text []byte, at jsontext.Pointer) (jsontext.Value, erro
 		if !array && dec.PeekKind() != '{' {
 			return nil, nil
 		}
+		index := arrayIndex(want)
+		if array && index < 0 {
+			return nil, nil
+		}
 		_, err := dec.ReadToken()
 		for i := 0; ; i++ {
 			if k := dec.PeekKind(); err != nil || k == ']' || k == '}' {
 				return nil, err
 			}
-			if array && strconv.Itoa(i) == want {
+			if array && i == index {
 				break
 			}
 			if !array {
@@ -66,6 +70,17 @@ func (f *finder) valueAt(text []byte, at jsontext.Pointer) (jsontext.Value, erro
 	}
 	end := int(dec.InputOffset())
 	return text[end-len(v) : end : end], nil
+}
+
+// arrayIndex returns the index that a token of a pointer stands for; −1 unless it is a number without a leading zero.
+func arrayIndex(token string) int {
+	if token == "" || token[0] < '0' || token[0] > '9' || token[0] == '0' && len(token) > 1 {
+		return -1
+	}
+	if n, err := strconv.Atoi(token); err == nil {
+		return n
+	}
+	return -1
 }
 
 // unquote returns the text of a JSON string. It fails if that needs replacement characters.

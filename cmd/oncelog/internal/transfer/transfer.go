@@ -152,7 +152,7 @@ func (c *Copier) planTopic(ctx context.Context, name string, limits *openapi.Lim
 	}
 	// Forget an earlier copy in the other direction. Its next run would copy these records back.
 	if err := c.Target.DeleteConsumer(ctx, name, consumerName(to, from)); err != nil && !errors.Is(err, producer.CodeUnknownConsumer) {
-		return nil, fmt.Errorf("delete the position of an earlier copy in the other direction, which an admin of %s can do too: %w", c.To, err)
+		return nil, fmt.Errorf("cannot delete the consumer that an earlier copy in the other direction has left in %s; an admin of that server can delete it: %w", c.To, err)
 	}
 	return work, nil
 }
@@ -194,8 +194,8 @@ func (c *Copier) checkEmpty(ctx context.Context, p *Partition) error {
 
 // unknownStart returns the error for a partition in which the command cannot know where to go on.
 func (c *Copier) unknownStart(p *Partition, why string) error {
-	return fmt.Errorf(`%s; delete the topic there to copy all, or say which record to begin with:
-  oncelog consumers seek %s %s --partition %d --to OFFSET --url %s`, why, p.Topic, p.Consumer, p.Number, c.From)
+	return fmt.Errorf("%s; to copy everything, delete the topic in %s; to begin at a certain record, run: "+
+		"oncelog consumers seek %s %s --partition %d --to OFFSET --url %s", why, c.To, p.Topic, p.Consumer, p.Number, c.From)
 }
 
 // topic describes a topic on both servers, after creating it in the target if necessary.
@@ -212,7 +212,7 @@ func (c *Copier) topic(ctx context.Context, name string, limits *openapi.Limits)
 	case from.ID == to.ID && from.RestoredAt == to.RestoredAt:
 		err = errors.New("both URLs lead to the same server")
 	case to.Partitions < from.Partitions:
-		err = fmt.Errorf("topic %s has %d partitions, and only %d in %s; add some there first", name, from.Partitions, to.Partitions, c.To)
+		err = fmt.Errorf("topic %s has %d partitions, but only %d in %s; add partitions to it there first", name, from.Partitions, to.Partitions, c.To)
 	}
 	return from, to, err
 }
