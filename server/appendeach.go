@@ -31,7 +31,7 @@ func (s *Server) appendEach(x *request.Exchange, r *http.Request, st store.Engin
 	}
 	in := eachAppend{server: s, x: x, engine: st, query: &q, header: r.Header}
 	var bulk codec.Bulk
-	err = x.Decode(func(body []byte) (err error) {
+	err = x.Decode(func(body []byte) (err error) { //nolint:contextcheck // it uses the request's context
 		bulk, err = in.decode(r.Context(), body, t)
 		return err
 	})

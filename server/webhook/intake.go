@@ -168,8 +168,8 @@ type idOrigin int
 
 const (
 	senderWrote idOrigin = iota // the sender has written it
-	fromDigest                   // it is the digest of the event
-	substituted                  // the event has no usable id, and the source stores it all the same
+	fromDigest                  // it is the digest of the event
+	substituted                 // the event has no usable id, and the source stores it all the same
 )
 
 // eventID returns the id of a request that is one event.
@@ -207,7 +207,9 @@ func (h *Hook) partitionOf(recordKey []byte) store.Partition {
 
 // countOnlyBody makes the topic's maxBatchBytes apply to the body of a webhook, and not to the record keys and headers
 // that were added to it. A sender cannot know about those, and would lose the event.
-func countOnlyBody(b *batch.Batch, body []byte) { b.PayloadBytes, b.LargestRecord = len(body), len(body) }
+func countOnlyBody(b *batch.Batch, body []byte) {
+	b.PayloadBytes, b.LargestRecord = len(body), len(body)
+}
 
 // setBody makes the body of a request the value of a record. A media type that a record cannot have is left out, because
 // a sender cannot mend its request.

@@ -9,8 +9,8 @@ import (
 	"github.com/oncelog/oncelog/server/internal/place"
 )
 
-// FuzzSplitKeyed: an accepted body gives the same records, byte for byte, as a plain reading of it.
-func FuzzSplitKeyed(f *testing.F) {
+// FuzzSplitBody: an accepted body gives the same records, byte for byte, as a plain reading of it.
+func FuzzSplitBody(f *testing.F) {
 	for _, body := range []string{"[1, {\"a\":[2]} ,\"x\"]\n", "\xef\xbb\xbf1\r\n \n\n\xef\xbb\xbf [2] \n3", "[1,]", "{}", " \n", "[1]\n{}\n", "1\n\tat x\n"} {
 		f.Add([]byte(body), false, true)
 		f.Add([]byte(body), true, false)

@@ -93,7 +93,9 @@ func beginsLikeLines(text []byte) bool {
 	return !blank(rest) && isJSON(first)
 }
 
-func looksLikeJSON(text []byte) bool { return bytes.HasPrefix(text, []byte("{")) || bytes.HasPrefix(text, []byte("[")) }
+func looksLikeJSON(text []byte) bool {
+	return bytes.HasPrefix(text, []byte("{")) || bytes.HasPrefix(text, []byte("["))
+}
 
 func isJSON(text []byte) bool { return jsontext.Value(text).IsValid(place.Lenient) }
 
