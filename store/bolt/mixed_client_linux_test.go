@@ -33,6 +33,7 @@ type mixedStore interface {
 	store.Settings
 	store.Eraser
 	store.Streams
+	store.Writers
 }
 
 // mixedSide is the engine or the model, with the ids that it has given to a client. Those differ between the two, so
@@ -51,7 +52,7 @@ const (
 // mixedCall is a call that a client makes to both sides.
 type mixedCall func(s *mixedSide) (answer any, err error)
 
-// mixedClient makes one call after the other. Its name is its principal, and begins the names of its topics.
+// mixedClient makes one call after the other. Its name is its principal, and is part of the names of its topics.
 type mixedClient struct {
 	t             *testing.T
 	name          string
@@ -67,6 +68,8 @@ type mixedClient struct {
 	marks   map[string]string     // of the records that it has sent and not seen removed, with the call that sent them
 	history []string              // of its calls, for the report of a failure
 	last    *lastCall             // where to note the next call; nil unless a power cut follows it
+
+	asksStream bool // it has asked for the state of its Durable Stream, or has created the stream with one
 }
 
 func newMixedClient(m *mixedRun, name string) *mixedClient {
@@ -74,8 +77,8 @@ func newMixedClient(m *mixedRun, name string) *mixedClient {
 		t: m.t, name: name, rnd: rand.New(rand.NewPCG(m.rnd.Uint64(), 0)), removed: m.removed, marks: map[string]string{},
 		engine: &mixedSide{mixedStore: m.rig.Store},
 		model:  &mixedSide{mixedStore: memory.Open(memory.Options{Now: m.clock.Now})},
-		topics: []string{name + ".a", name + ".b", name + ".c"},
 	}
+	c.topics = []string{name + ".a", name + ".b", c.stream().Topic}
 	for i := range namedProducer {
 		c.replaceProducer(i)
 	}
@@ -87,7 +90,11 @@ func newMixedClient(m *mixedRun, name string) *mixedClient {
 func (c *mixedClient) takeTurn() {
 	c.model.mixedStore.(*memory.Store).Sweep() // as the engine has just done
 	for _, name := range c.topics {
-		if _, err := c.model.Topic(ctx, name); err != nil {
+		switch _, err := c.model.Topic(ctx, name); {
+		case err == nil:
+		case name == c.stream().Topic:
+			c.createStream()
+		default:
 			c.createTopic(name)
 		}
 	}
@@ -131,10 +138,10 @@ func (c *mixedClient) expectSame(what, got, want string) {
 	}
 }
 
-// partitions returns all partitions of the client that exist.
-func (c *mixedClient) partitions() (all []store.Partition) {
+// partitions returns all partitions of the client that exist on one side.
+func (c *mixedClient) partitions(s *mixedSide) (all []store.Partition) {
 	for _, name := range c.topics {
-		topic, _ := c.model.Topic(ctx, name) // a missing topic has no partitions
+		topic, _ := s.Topic(ctx, name) // a missing topic has no partitions
 		for n := range topic.Partitions {
 			all = append(all, store.Partition{Topic: name, Number: n})
 		}
@@ -145,7 +152,7 @@ func (c *mixedClient) partitions() (all []store.Partition) {
 // readable returns the marks of the records that the model has.
 func (c *mixedClient) readable() map[string]bool {
 	marks := map[string]bool{}
-	for _, p := range c.partitions() {
+	for _, p := range c.partitions(c.model) {
 		all, _ := readToEnd(c.model, p, c.bounds(p).Earliest, 1000)
 		for _, b := range all {
 			values, _ := storetest.Values(b.Bytes)
@@ -191,7 +198,7 @@ func (c *mixedClient) describe(s *mixedSide) string {
 // describeData returns the part of describe that a restore does not change.
 func (c *mixedClient) describeData(s *mixedSide) string {
 	var d description
-	for _, p := range c.partitions() {
+	for _, p := range c.partitions(s) {
 		b, err := s.Bounds(ctx, p)
 		d.add(b, err)
 		d.add(s.Partition(ctx, p))
@@ -207,6 +214,7 @@ func (c *mixedClient) describeData(s *mixedSide) string {
 			d.add([]any{key.text, p, ack}, err)
 		}
 	}
+	c.describeStream(&d, s)
 	settings, _, err := s.Settings(ctx)
 	settings = slices.DeleteFunc(slices.Clone(settings), func(s store.Setting) bool { return !c.owns(s.Topic) })
 	slices.SortFunc(settings, func(a, b store.Setting) int { return strings.Compare(a.Topic+a.Name, b.Topic+b.Name) })
@@ -214,11 +222,11 @@ func (c *mixedClient) describeData(s *mixedSide) string {
 	return d.String()
 }
 
-func (c *mixedClient) owns(topic string) bool { return strings.HasPrefix(topic, c.name+".") }
+func (c *mixedClient) owns(topic string) bool { return slices.Contains(c.topics, topic) }
 
 // unshown are the fields in which the engine and the model may differ. Most are ids that each side chooses itself. A
 // digest covers the generations of the positions that were committed with a batch.
-var unshown = []string{"ID", "TopicID", "History", "Ended", "Generation", "Digest", "Detail", "Err"}
+var unshown = []string{"ID", "TopicID", "History", "Ended", "Generation", "Revision", "Digest", "Detail", "Err"}
 
 // show returns an answer as text, without the unshown fields.
 func show(answer any, err error) string {

@@ -33,6 +33,8 @@ import (
 //
 //	mixed_linux_test.go             the turns and the chores
 //	mixed_operations_linux_test.go  what the clients do: add a new operation there
+//	mixed_units_linux_test.go       the operations that commit a unit
+//	mixed_streams_linux_test.go     the operations on Durable Streams
 //	mixed_client_linux_test.go      how a client compares the engine with its model
 //	mixed_restarts_linux_test.go    the ways in which the engine stops and starts again
 //	mixed_search_linux_test.go      the search for removed records

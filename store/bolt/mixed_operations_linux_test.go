@@ -33,6 +33,10 @@ var mixedOperations = []mixedOperation{
 	{5, (*mixedClient).commitWithResult, true},
 	{4, (*mixedClient).deadLetter, false},
 
+	// These are in mixed_streams_linux_test.go.
+	{8, (*mixedClient).writeStream, true},
+	{2, (*mixedClient).copyWrite, true},
+
 	{14, (*mixedClient).erase, true},
 	{4, (*mixedClient).trim, true},
 	{3, (*mixedClient).roll, true},
@@ -81,7 +85,7 @@ func (c *mixedClient) recent(n int) int {
 
 // partition draws a partition, which nearly always exists.
 func (c *mixedClient) partition() store.Partition {
-	if all := c.partitions(); len(all) > 0 && !c.oneIn(50) {
+	if all := c.partitions(c.model); len(all) > 0 && !c.oneIn(50) {
 		return oneOf(c, all...)
 	}
 	return store.Partition{Topic: oneOf(c, c.topics...), Number: c.rnd.IntN(4)}
@@ -219,6 +223,9 @@ func (c *mixedClient) createTopic(name string) {
 
 func (c *mixedClient) updateTopic() {
 	name, partitions, config := c.partition().Topic, 1+c.rnd.IntN(2), c.config()
+	if name == c.stream().Topic && !c.oneIn(5) { // with two partitions, it is no longer a stream
+		partitions = 1
+	}
 	c.both(fmt.Sprintf("update %s %d %+v", name, partitions, config), func(s *mixedSide) (any, error) {
 		return s.UpdateTopic(ctx, name, func(t store.Topic) (store.Topic, error) {
 			t.Partitions, t.Config = max(t.Partitions, partitions), config
@@ -234,7 +241,7 @@ func (c *mixedClient) renewTopic() {
 
 // endTopic closes or deletes a topic. It prefers to delete a closed one, so that most topics take records.
 func (c *mixedClient) endTopic() {
-	p, all := c.partition(), c.partitions()
+	p, all := c.partition(), c.partitions(c.model)
 	closed := slices.IndexFunc(all, func(p store.Partition) bool { return c.bounds(p).Closed })
 	if closed >= 0 {
 		p = all[closed]
@@ -256,7 +263,7 @@ func (c *mixedClient) listTopics() {
 		catalog, _ := store.CatalogOf(s.mixedStore)
 		d.add(catalog.SearchTopics(ctx, c.owns, "", len(c.topics)))
 		d.add(catalog.CountPartitions(ctx, c.name+"."))
-		all, err := s.Topics(ctx, c.name, len(c.topics))
+		all, err := s.Topics(ctx, "", 1000)
 		d.add(slices.DeleteFunc(all, func(t store.Topic) bool { return !c.owns(t.Name) }), err)
 		consumed, err := catalog.ConsumedTopics(ctx) // which may have more
 		d.add(slices.DeleteFunc(consumed, func(name string) bool {

@@ -23,7 +23,8 @@ type sentUnit struct {
 }
 
 // send commits a unit. It first replaces the indexes in the unit by each side's own ids: that of a producer in
-// ProducerSeq.ID, and that of a lease, counted from 1, in PositionCommit.Generation.
+// ProducerSeq.ID, and that of a lease, counted from 1, in PositionCommit.Generation. A write to a Durable Stream gets
+// the current revision, so a retry of it is refused once the write has been stored.
 func (c *mixedClient) send(u store.Unit) {
 	u.Principal = c.name
 	sent := sentUnit{what: "commit " + oneLine(show(u, nil)), units: map[*mixedSide]store.Unit{}}
@@ -33,6 +34,9 @@ func (c *mixedClient) send(u store.Unit) {
 		for i, a := range own.Appends {
 			if a.Producer != nil {
 				own.Appends[i].Producer = &store.ProducerSeq{ID: s.producers[a.Producer.ID], Epoch: a.Producer.Epoch, BaseSeq: a.Producer.BaseSeq}
+			}
+			if a.Write != nil {
+				own.Appends[i].Write = checkedBy(s, a.Partition.Topic, *a.Write)
 			}
 		}
 		for i, p := range own.Positions {
