@@ -325,7 +325,7 @@ export interface paths {
         put?: never;
         /**
          * Tidy the store
-         * @description Starts a round of tidying at once, and answers when it has ended. Then no file of the data directory has a record that was erased, trimmed or deleted before the request, and free space has been given back to the disk. The exception is the batch that contains a partition's earliest offset, which stays whole unless its records are erased. A round also compresses old records for up to ten seconds.
+         * @description Starts a round of tidying at once, and answers when it has ended. Then no file of the data directory has a record that was erased, trimmed or deleted before the request, and free space has been given back to the disk. A round also compresses old records for up to ten seconds.
          *     Rounds run by themselves, too, at most once a minute. If the client hangs up, the round goes on.
          *
          *     Scope: `admin`.
@@ -8714,6 +8714,8 @@ export interface operations {
                     "Next-Cursor"?: string;
                     /** @description Offset at which to continue */
                     "Next-Offset"?: number;
+                    /** @description Only with key, where or contains: how many records this request has searched */
+                    "Searched-Records"?: number;
                     /** @description true if the topic is closed and the read has reached the end */
                     "Topic-Closed"?: string;
                     "X-Request-Id": components["headers"]["RequestId"];
