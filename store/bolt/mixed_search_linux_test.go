@@ -12,6 +12,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sys/unix"
+
+	"github.com/oncelog/oncelog/store/bolt/boltfile"
 )
 
 // Each record of TestMixed begins and ends with a mark that no other record has. The test finds removed records in a file
@@ -131,16 +133,41 @@ func unpackFrame(decoder *zstd.Decoder, frame []byte) (text []byte, whole bool) 
 	return text, err == nil || errors.Is(err, zstd.ErrMagicMismatch) // what follows the frame is no other frame
 }
 
-// joinPieces returns a long value that begins at an index, followed by whatever comes after its last piece. In a page of
-// bbolt, each value follows its key. The key of a further piece is that of the first one and a number; see FORMAT.md.
-func joinPieces(content []byte, at int) (value []byte) {
+// joinPieces returns a long pack that begins at an index. In a page of bbolt, each value follows its key. The key of each
+// further piece is that of the first one and a number; see FORMAT.md.
+func joinPieces(content []byte, at int) []byte {
 	const keyLen, pieceLen = 16, 8152
-	key, piece := content[max(at-keyLen, 0):at:at], content[at:]
-	for n, found := uint32(1), true; found; n++ {
-		value = append(value, piece[:min(pieceLen, len(piece))]...)
-		_, piece, found = bytes.Cut(content, binary.BigEndian.AppendUint32(key, n))
+	key, pieces := content[max(at-keyLen, 0):at:at], leafRows(content)
+	pack := bytes.Clone(content[at:min(at+pieceLen, len(content))])
+	for n := uint32(1); ; n++ {
+		piece, found := pieces[string(binary.BigEndian.AppendUint32(key, n))]
+		if !found {
+			return pack
+		}
+		pack = append(pack, piece...)
 	}
-	return value
+}
+
+// leafRows returns the rows in all leaf pages of bbolt, whether these are in use or free.
+func leafRows(content []byte) map[string][]byte {
+	// A page begins with its number (8 bytes), its kind (2), its count of rows (2) and its extra length (4). For each row
+	// follow its flags, the distance to its key, and the lengths of its key and value (4 bytes each).
+	const leaf, headerLen, rowLen = 2, 16, 16
+	rows, order := map[string][]byte{}, binary.NativeEndian
+	for page := content; len(page) >= boltfile.PageSize; page = page[boltfile.PageSize:] {
+		if order.Uint16(page[8:]) != leaf {
+			continue
+		}
+		for i := range min(int(order.Uint16(page[10:])), (boltfile.PageSize-headerLen)/rowLen) {
+			row := page[headerLen+i*rowLen:]
+			key := int(order.Uint32(row[4:]))
+			value := key + int(order.Uint32(row[8:]))
+			if end := value + int(order.Uint32(row[12:])); end <= len(row) { // or it only looks like a leaf
+				rows[string(row[key:value])] = row[value:end]
+			}
+		}
+	}
+	return rows
 }
 
 func indexesOf(content []byte, text string) (all []int) {
