@@ -263,7 +263,9 @@ func TestExportEndsWhereItsHeaderSays(t *testing.T) {
 	e := newEnvOver(t, st)
 	p := e.topic("t")
 	fill(e, p, 3, 1)
-	st.beforeRead(func(context.Context, store.Read) error { return store.Errorf(store.CodeRecordsDamaged, "HEAD has read records") })
+	st.beforeRead(func(context.Context, store.Read) error {
+		return store.Errorf(store.CodeRecordsDamaged, "HEAD has read records")
+	})
 	head := e.do("HEAD", exportPath+"?from=2020-01-01T00:00:00Z", "").is(200)
 	e.get(exportPath).problem("records-damaged")
 	st.beforeRead(func(context.Context, store.Read) error {
