@@ -24,6 +24,7 @@ import (
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt"
 	"github.com/oncelog/oncelog/store/memory"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 const (
@@ -341,6 +342,7 @@ func TestExportThatFails(t *testing.T) {
 
 // TestSlowSearchIsNoStalledReader: the write timeout does not count the time in which an export finds nothing.
 func TestSlowSearchIsNoStalledReader(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	const timeout = 200 * time.Millisecond
 	st := newPagedStore()
@@ -353,6 +355,7 @@ func TestSlowSearchIsNoStalledReader(t *testing.T) {
 }
 
 func TestExportToAStalledReader(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	e := newEnv(t, func(o *server.Options) { o.WriteTimeout = 100 * time.Millisecond }).unchecked()
 	p := e.topic("t")

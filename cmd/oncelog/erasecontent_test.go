@@ -17,6 +17,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // appendTexts appends one batch of texts to the first partition of a topic.
@@ -111,6 +112,7 @@ func TestErasePerson(t *testing.T) {
 
 // TestEraseFindsWhatArrivesMeanwhile: also in a new topic, and although another topic is deleted.
 func TestEraseFindsWhatArrivesMeanwhile(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	g := newGateway(t, "--auto-create-topics", "1")
 	g.appendTexts("a", "anna", "bert")
@@ -134,6 +136,7 @@ func TestEraseFindsWhatArrivesMeanwhile(t *testing.T) {
 
 // TestSearchesOfManyPages: readers go on after empty pages, and an erasure collects the offsets of many pages.
 func TestSearchesOfManyPages(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	g := newGateway(t, "--auto-create-topics", "1")
 	others := strings.Fields(strings.Repeat("x ", 10_000))
@@ -189,6 +192,7 @@ func TestEraseOnOtherServers(t *testing.T) {
 
 // TestEraseGoesOnAfterDamage: a damaged partition makes the command fail, but not before the other topics are done.
 func TestEraseGoesOnAfterDamage(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
 	g := newGateway(t, "--auto-create-topics", "1")
 	g.appendTexts("a", "anna")
