@@ -94,6 +94,22 @@ func TestOneAddressShowsOnlyTheWriter(t *testing.T) {
 	awaitStatus(t, proxy, `"sentence":"Ready."`) // to follow itself is no takeover
 }
 
+func TestPageOfAStandbyThatTakesOver(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	findChromium(t)
+	flags := newStoreInMockS3(t).serving()
+	writer, standby := newGateway(t, flags...), unstarted(t, flags...)
+	standby.launch()
+	awaitAnswer(t, standby.url+"/readyz", "is a standby")
+	p := openPage(t, standby)
+	p.refusals.Store(true) // it asks for the topics
+	p.untilText("#sentence", "Standing by.")
+	writer.stop()
+	p.untilText("#sentence", "This server has taken over")
+	p.untilText("#advice", writer.listen)
+}
+
 // A standby keeps its own --access-file, so it never learns that the writer has revoked a token.
 func TestRevokedTokenFailsBehindOneAddress(t *testing.T) {
 	testrun.Long(t)
