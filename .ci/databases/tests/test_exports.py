@@ -190,15 +190,14 @@ class BrokenExportTest(Case):
         connection.request("GET", f"/topics/orders/export.{suffix}", headers=authorization)
         answer = connection.getresponse()
         self.assertEqual(answer.status, 200)
-        return answer
+        return answer, bytearray(answer.read(30_000))  # the headers can come long before the first rows
 
     def record(self, failure):
-        """Returns the headers and the body of both exports, with a failure after their beginning."""
+        """Returns the headers and the body of both exports, with a failure after their first rows."""
         begun = {suffix: self.begin_export(suffix) for suffix in ("csv", "ndjson")}
         failure()
         answers = {}
-        for suffix, answer in begun.items():
-            body = bytearray()
+        for suffix, (answer, body) in begun.items():
             with self.assertRaises((http.client.IncompleteRead, ConnectionError)):
                 while part := answer.read1():
                     body += part
@@ -241,7 +240,7 @@ class BrokenExportTest(Case):
     def test_trimmed(self):
         url = f"{self.server.url}/topics/orders/partitions/0/records?before=2300"
         authorization = {"Authorization": f"Bearer {self.server.tokens['admin']}"}
-        self.assertNoticed(lambda: httpx.delete(url, headers=authorization).raise_for_status())
+        self.assertNoticed(lambda: httpx.delete(url, headers=authorization, timeout=60).raise_for_status())
 
     def test_revoked(self):
         def revoke():

@@ -122,7 +122,7 @@ class KillTest(Case):
         shell(script)
         offset = self.log.append("orders", "trimmed", partition=0).offset
         self.log.append("orders", "kept", partition=0)
-        httpx.delete(f"{base}/partitions/0/records", params={"before": offset + 1}).raise_for_status()
+        httpx.delete(f"{base}/partitions/0/records", params={"before": offset + 1}, timeout=60).raise_for_status()
         problem = refusal()
         self.assertEqual(problem["code"], "records-trimmed")
         self.db.execute("UPDATE cursors SET cursor = %s", [problem["cursor"]])
