@@ -1,0 +1,101 @@
+package server_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/observe"
+	"github.com/oncelog/oncelog/store/reorder"
+	"github.com/oncelog/oncelog/store/repeat"
+)
+
+// BenchmarkSingleAppend sends records of 1 KiB, each with a new idempotency key, over 64 connections to a server that is
+// put together as the command does it. The senders allocate nothing, so all allocations are those of net/http, the
+// server and the engine, checkpoints included.
+func BenchmarkSingleAppend(b *testing.B) {
+	address := listenAsTheCommandDoes(b)
+	var sent atomic.Int64
+	var senders errgroup.Group
+	b.ReportAllocs()
+	b.ResetTimer()
+	for range 64 {
+		senders.Go(func() error { return sendSingles(address, &sent, int64(b.N)) })
+	}
+	if err := senders.Wait(); err != nil {
+		b.Fatal(err)
+	}
+	b.StopTimer()
+}
+
+// listenAsTheCommandDoes starts a server with the topic t, and returns its address.
+func listenAsTheCommandDoes(b *testing.B) string {
+	b.Helper()
+	log, st := slog.New(slog.DiscardHandler), openBolt(b, b.TempDir())
+	if _, err := st.CreateTopic(b.Context(), "t", 1, store.DefaultConfig()); err != nil {
+		b.Fatal(err)
+	}
+	s, err := server.New(server.Options{Logger: log})
+	if err != nil {
+		b.Fatal(err)
+	}
+	s.Serve(observe.New(reorder.New(repeat.New(st), time.Second), log, ""))
+	socket, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		b.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	ended := make(chan error)
+	go func() { ended <- s.Listen(ctx, socket, server.ListenOptions{}) }()
+	b.Cleanup(func() {
+		stop()
+		if err := <-ended; err != nil {
+			b.Error(err)
+		}
+	})
+	return socket.Addr().String()
+}
+
+// sendSingles sends appends over one connection until all senders together have sent total.
+func sendSingles(address string, sent *atomic.Int64, total int64) error {
+	conn, err := net.Dial("tcp", address)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	const digits = "000000000000"
+	request := fmt.Appendf(nil, "POST /topics/t/records HTTP/1.1\r\nHost: %s\r\nContent-Type: application/octet-stream\r\n"+
+		"Content-Length: 1024\r\nIdempotency-Key: %s\r\n\r\n%s", address, digits, strings.Repeat("v", 1024))
+	key := request[bytes.Index(request, []byte(digits)):][:len(digits)]
+	answer := make([]byte, 4096)
+	for n := sent.Add(1); n <= total; n = sent.Add(1) {
+		for i := range key {
+			key[i], n = '0'+byte(n%10), n/10
+		}
+		if _, err := conn.Write(request); err != nil {
+			return err
+		}
+		got := 0
+		for !bytes.HasSuffix(answer[:got], []byte("}\n")) {
+			more, err := conn.Read(answer[got:])
+			if err != nil {
+				return err
+			}
+			got += more
+		}
+		if !bytes.Contains(answer[:got], []byte(`"duplicate":false`)) {
+			return fmt.Errorf("the record was not stored: %s", answer[:got])
+		}
+	}
+	return nil
+}
