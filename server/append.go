@@ -66,7 +66,7 @@ func (s *Server) appendBatch(x *request.Exchange, r *http.Request, st store.Engi
 	if preferred {
 		x.Header()["Preference-Applied"] = preferenceNoWait
 	}
-	return writeAck(x, x.Partition, ack)
+	return writeAck(x, &ack, codec.AppendAck(x.Scratch[:0], x.Partition, &ack))
 }
 
 // decodeUnit reads an append and its idempotency key.
@@ -128,19 +128,19 @@ func (s *Server) unconfirmed(ctx context.Context, err error) error {
 	}
 }
 
-// writeAck answers an append.
-func writeAck(x *request.Exchange, p store.Partition, a store.Ack) error {
+// writeAck answers an append with a body that describes its ack.
+func writeAck(x *request.Exchange, a *store.Ack, body []byte) error {
 	h := x.Header()
 	h["Content-Type"] = request.TypeJSON
 	if a.Duplicate {
 		h["Idempotent-Replayed"] = valueTrue
 	}
 	x.WriteHeader(http.StatusOK)
-	_, err := x.Write(codec.AppendAck(x.Scratch[:0], p, &a))
+	_, err := x.Write(body)
 	return request.Gone(err)
 }
 
-// appendBody returns what writeAck writes, for use in larger answers.
+// appendBody returns what [codec.AppendAck] writes, for use in larger answers.
 func appendBody(p store.Partition, a *store.Ack) openapi.AppendResponse {
 	if a.Partition != nil {
 		p.Number = *a.Partition

@@ -114,14 +114,18 @@ func firstStored(ctx context.Context, st store.Engine, b *codec.Bulk, acks []sto
 func recordAnswer(u *store.Unit, ack *store.Ack) openapi.AppendRecordResponse {
 	a := &u.Appends[0]
 	where := appendBody(a.Partition, ack)
-	out := openapi.AppendRecordResponse{
-		Topic: where.Topic, Partition: where.Partition, Offset: where.BaseOffset, Count: int64(a.Batch.Count),
+	return openapi.AppendRecordResponse{
+		Topic: where.Topic, Partition: where.Partition, Offset: where.BaseOffset, Count: recordCount(a, ack),
 		Duplicate: where.Duplicate, AppendedAt: where.AppendedAt, KeyExpiresAt: where.KeyExpiresAt,
 	}
-	if ack.BaseOffset >= 0 { // the first attempt may have had other lines
-		out.Count = ack.LastOffset - ack.BaseOffset + 1
+}
+
+// recordCount returns how many records an append stands for. For a retry, the first attempt may have had other lines.
+func recordCount(a *store.Append, ack *store.Ack) int64 {
+	if ack.BaseOffset < 0 {
+		return int64(a.Batch.Count)
 	}
-	return out
+	return ack.LastOffset - ack.BaseOffset + 1
 }
 
 // noRecords returns the answer to a body without records. The number of the partition may be −1.

@@ -78,9 +78,7 @@ func (s *Server) appendRecord(x *request.Exchange, r *http.Request, st store.Eng
 		}
 		return err
 	}
-	answer := recordAnswer(&u, &ack)
-	answer.WithoutKey = withoutKey
-	return writeRecordAnswer(x, answer)
+	return writeAck(x, &ack, codec.AppendRecordAck(x.Scratch[:0], p, &ack, recordCount(&u.Appends[0], &ack), withoutKey))
 }
 
 // recordType returns the type of a body that has the values of records.

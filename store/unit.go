@@ -51,16 +51,38 @@ type Caller interface {
 
 type behalfKey struct{}
 
+// behalfContext is a context with a principal and a caller. Every request makes one, and [context.WithValue] would
+// allocate twice.
+type behalfContext struct {
+	context.Context //nolint:containedctx // it is a context itself
+	principal       string
+	caller          Caller
+}
+
+func (c *behalfContext) Value(key any) any {
+	if key == (behalfKey{}) {
+		return c
+	}
+	return c.Context.Value(key)
+}
+
 // OnBehalf returns a context whose calls count for a principal, so that one cannot take the whole engine. A call
 // that has waited for its turn asks the caller, with an empty unit, before it changes something.
 func OnBehalf(ctx context.Context, principal string, caller Caller) context.Context {
-	return context.WithValue(ctx, behalfKey{}, Unit{Principal: principal, Caller: caller})
+	return &behalfContext{ctx, principal, caller}
 }
 
 // Behalf returns an empty unit with the principal and the caller of ctx, if it has any; see [OnBehalf].
 func Behalf(ctx context.Context) *Unit {
-	u, _ := ctx.Value(behalfKey{}).(Unit)
-	return &u
+	principal, caller := behalfOf(ctx) // a function of its own, so that this one is inlined, and the unit needs no heap
+	return &Unit{Principal: principal, Caller: caller}
+}
+
+func behalfOf(ctx context.Context) (principal string, caller Caller) {
+	if c, ok := ctx.Value(behalfKey{}).(*behalfContext); ok {
+		return c.principal, c.caller
+	}
+	return "", nil
 }
 
 // Fault says in an error which part of the unit it is about, if there are several. parts is "appends"

@@ -207,6 +207,9 @@ func (s *Store) saved(c *saving, left []garbage) {
 	s.stuck.Store(false)
 }
 
+// usualEventLen is enough for the row of most events.
+const usualEventLen = 56
+
 // putEvents writes the new events of each partition, and their batches.
 func (c *saving) putEvents(tx *bbolt.Tx) error {
 	history, batches := row.InHistory.Of(tx), row.InBatches.Of(tx)
@@ -218,10 +221,14 @@ func (c *saving) putEvents(tx *bbolt.Tx) error {
 	slices.SortFunc(parts, func(a, b *partition) int { return cmp.Compare(a.uid, b.uid) })
 	for _, p := range parts {
 		events := c.parts[p]
+		// bbolt copies each key, but keeps each value until the transaction ends. So the values share one buffer.
+		key, values := make([]byte, 0, row.EventKeyLen), make([]byte, 0, len(events)*usualEventLen)
 		for i := range events {
 			e := &events[i]
-			key := row.EventKey(p.uid, e.offset, e.number)
-			err := history.Put(key, row.Seal(key, e.append(make([]byte, 0, 96))))
+			key = row.AppendEventKey(key[:0], p.uid, e.offset, e.number)
+			value := row.Seal(key, e.append(values))
+			values = value[len(value):]
+			err := history.Put(key, value)
 			if err == nil && e.batch != nil {
 				err = records.Put(batches, key[:row.OffsetKeyLen:row.OffsetKeyLen], e.batch)
 			}

@@ -20,7 +20,10 @@ func (s *Store) admit(r *request) error {
 	if err := store.CheckUnit(u); err != nil {
 		return err
 	}
-	r.parts, r.acks = make([]appendPart, len(u.Appends)), make([]store.Ack, len(u.Appends))
+	r.parts, r.acks = r.onePart[:], r.oneAck[:]
+	if n := len(u.Appends); n != 1 {
+		r.parts, r.acks = make([]appendPart, n), make([]store.Ack, n)
+	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for i := range u.Appends { // all topics and partitions before anything else

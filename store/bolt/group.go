@@ -27,7 +27,9 @@ type group struct {
 	uids        uint64                     // number of new partitions
 	generations int64                      // number of new leases
 
-	rows []positionRow // for the claim that is being decided
+	keyBytes []byte           // what the records of idempotency keys refer to; the index and the journal copy it
+	ranges   []keyindex.Range // for the key that is being stored
+	rows     []positionRow    // for the claim that is being decided
 }
 
 type producerIn struct {
@@ -55,7 +57,8 @@ func (g *group) begin(s *Store) *group {
 	clear(g.topicRows)
 	*g = group{
 		states: g.states, keys: g.keys, positions: g.positions, topics: g.topics, topicRows: g.topicRows,
-		now: s.clock.Now(), requests: g.requests[:0], records: g.records[:0], parts: g.parts[:0], rows: g.rows,
+		now: s.clock.Now(), requests: g.requests[:0], records: g.records[:0], parts: g.parts[:0],
+		keyBytes: g.keyBytes[:0], ranges: g.ranges, rows: g.rows,
 	}
 	if reading := s.clock.Row(); !slices.Equal(reading.Jumps, s.time.Jumps) {
 		g.put(row.InMeta, keyClock, reading)

@@ -22,17 +22,23 @@ type keyRequest struct {
 	digest   sequence.Digest
 	found    [][]byte // the entries in slices by topic, nil if there is none
 	searched uint64   // how many flushes found covers
+
+	// Nearly all units have one append. For those, the lists above lie here, and need no memory of their own.
+	oneHash  [1]keyindex.Hash
+	oneTopic [1]int
+	oneFound [1][]byte
 }
 
 // newKeyRequest prepares the key of a unit. The caller holds mu.
 func newKeyRequest(r *request) *keyRequest {
 	u, k := &r.unit, &keyRequest{}
+	k.hashes, k.topics, k.found = k.oneHash[:0], k.oneTopic[:0], k.oneFound[:0]
 	for i := range r.parts {
-		h := keyindex.NewScope(u.Principal, r.parts[i].p.topic.ID).Hash(u.Key.Text)
+		h := keyindex.HashOne(u.Principal, r.parts[i].p.topic.ID, u.Key.Text)
 		at := slices.Index(k.hashes, h)
 		if at < 0 {
 			at = len(k.hashes)
-			k.hashes = append(k.hashes, h)
+			k.hashes, k.found = append(k.hashes, h), append(k.found, nil)
 		}
 		k.topics = append(k.topics, at)
 	}
@@ -43,12 +49,15 @@ func newKeyRequest(r *request) *keyRequest {
 		}
 		copy(k.digest[:], all.Sum(nil))
 	}
-	k.found = make([][]byte, len(k.hashes))
 	return k
 }
 
 // search looks the key up in the slices that it has not searched yet.
 func (k *keyRequest) search(s *Store) (err error) {
+	if flushes, lacks := s.keys.Lacks(k.hashes, k.searched); lacks {
+		k.searched = flushes
+		return nil
+	}
 	k.searched, err = s.keys.Search(k.hashes, k.searched, func(i int, entry []byte) { k.found[i] = bytes.Clone(entry) })
 	return err
 }
@@ -133,7 +142,7 @@ func (r *request) samePayload(e *keyindex.Entry) bool {
 // storeKey adds the key of a unit to the group.
 func (g *group) storeKey(s *Store, r *request) {
 	for topic, h := range r.key.hashes {
-		e := keyindex.Entry{At: g.now, Digest: r.key.digest}
+		e := keyindex.Entry{At: g.now, Digest: r.key.digest, Ranges: g.ranges[:0]}
 		for i := range r.parts {
 			if r.key.topics[i] == topic {
 				e.TTL = r.unit.Key.LifetimeMs(&r.parts[i].p.topic.Config)
@@ -142,15 +151,17 @@ func (g *group) storeKey(s *Store, r *request) {
 			}
 		}
 		g.useKey(h, &e)
+		g.ranges = e.Ranges
 	}
 }
 
 // useKey adds a key to the group, with those that follow it in its entry.
 func (g *group) useKey(h keyindex.Hash, e *keyindex.Entry) {
-	const usualLen = 48
-	v := e.Append(make([]byte, 0, usualLen+len(e.Following)))
-	g.keys.Add(h, v)
-	g.records = append(g.records, record{step: stepKey, key: h[:], value: v})
+	start := len(g.keyBytes)
+	g.keyBytes = e.Append(append(g.keyBytes, h[:]...))
+	key, entry := g.keyBytes[start:][:len(h)], g.keyBytes[start+len(h):]
+	g.keys.Add(h, entry)
+	g.records = append(g.records, record{step: stepKey, key: key, value: entry})
 	g.bytes += int64(len(e.Following))
 }
 
@@ -160,7 +171,7 @@ func (s *Store) Key(_ context.Context, principal, topic, key string) (store.Part
 	if err != nil {
 		return store.Partition{}, store.Ack{}, err
 	}
-	h := keyindex.NewScope(principal, t.ID).Hash(key)
+	h := keyindex.HashOne(principal, t.ID, key)
 	v := s.keys.InMemory(h)
 	s.mu.RUnlock()
 	if v == nil {

@@ -10,34 +10,53 @@ import (
 
 // AppendAck appends an openapi.AppendResponse. It is written by hand because it runs for every append.
 func AppendAck(b []byte, p store.Partition, a *store.Ack) []byte {
+	b = appendWhere(b, p, a)
+	b = appendOffsetOrNull(append(b, `,"baseOffset":`...), a.BaseOffset)
+	b = appendOffsetOrNull(append(b, `,"lastOffset":`...), a.LastOffset)
+	if a.NextSeq >= 0 {
+		b = strconv.AppendInt(append(b, `,"nextSeq":`...), a.NextSeq, 10)
+	}
+	return append(appendWhen(b, a), '}', '\n')
+}
+
+// AppendRecordAck appends an openapi.AppendRecordResponse for count records that share one idempotency key, or have
+// none. It is written by hand for the same reason. withoutKey may be nil.
+func AppendRecordAck(b []byte, p store.Partition, a *store.Ack, count int64, withoutKey *int64) []byte {
+	b = appendWhere(b, p, a)
+	b = appendOffsetOrNull(append(b, `,"offset":`...), a.BaseOffset)
+	b = appendWhen(b, a)
+	b = strconv.AppendInt(append(b, `,"count":`...), count, 10)
+	if withoutKey != nil {
+		b = strconv.AppendInt(append(b, `,"withoutKey":`...), *withoutKey, 10)
+	}
+	return append(b, '}', '\n')
+}
+
+// appendWhere begins the answer to an append with its topic and partition.
+func appendWhere(b []byte, p store.Partition, a *store.Ack) []byte {
 	if a.Partition != nil {
 		p.Number = *a.Partition
 	}
 	b = append(b, `{"topic":"`...)
 	b = append(b, p.Topic...) // topic names need no escapes
-	b = append(b, `","partition":`...)
-	b = strconv.AppendInt(b, int64(p.Number), 10)
-	if a.BaseOffset < 0 {
-		b = append(b, `,"baseOffset":null,"lastOffset":null`...)
-	} else {
-		b = append(b, `,"baseOffset":`...)
-		b = strconv.AppendInt(b, a.BaseOffset, 10)
-		b = append(b, `,"lastOffset":`...)
-		b = strconv.AppendInt(b, a.LastOffset, 10)
-	}
-	if a.NextSeq >= 0 {
-		b = append(b, `,"nextSeq":`...)
-		b = strconv.AppendInt(b, a.NextSeq, 10)
-	}
-	b = append(b, `,"duplicate":`...)
-	b = strconv.AppendBool(b, a.Duplicate)
-	b = append(b, `,"appendedAt":`...)
-	b = appendTimeOrNull(b, a.AppendedAt)
+	return strconv.AppendInt(append(b, `","partition":`...), int64(p.Number), 10)
+}
+
+// appendWhen appends the members that say whether the records were stored before, when, and how long their key lasts.
+func appendWhen(b []byte, a *store.Ack) []byte {
+	b = strconv.AppendBool(append(b, `,"duplicate":`...), a.Duplicate)
+	b = appendTimeOrNull(append(b, `,"appendedAt":`...), a.AppendedAt)
 	if !a.KeyExpiresAt.IsZero() {
-		b = append(b, `,"keyExpiresAt":`...)
-		b = appendTimeOrNull(b, a.KeyExpiresAt)
+		b = appendTimeOrNull(append(b, `,"keyExpiresAt":`...), a.KeyExpiresAt)
 	}
-	return append(b, '}', '\n')
+	return b
+}
+
+func appendOffsetOrNull(b []byte, offset int64) []byte {
+	if offset < 0 {
+		return append(b, "null"...)
+	}
+	return strconv.AppendInt(b, offset, 10)
 }
 
 // TopicAnswer is the answer to a read of a topic.

@@ -55,6 +55,9 @@ func (b *body) Read(p []byte) (int, error) {
 		b.err = errOverLimit
 		return 0, b.err
 	}
+	if b.whole() { // and closed
+		return 0, io.EOF
+	}
 	n, err := b.ReadCloser.Read(p[:min(int64(len(p)), b.left)])
 	b.left -= int64(n)
 	b.took(int64(n), err)
@@ -71,6 +74,7 @@ func (b *body) took(n int64, err error) {
 	b.err = err
 	if b.whole() {
 		b.held.resume(b.x)
+		_ = b.Close() // which saves net/http an attempt to read more before it sends the answer
 	}
 }
 

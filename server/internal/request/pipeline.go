@@ -115,10 +115,7 @@ var (
 // that the client notices that the answer is incomplete.
 func (p *Pipeline) Observe(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		x := &Exchange{ResponseWriter: w, pipeline: p, request: r, control: *http.NewResponseController(w), start: p.config.Now()}
-		x.id[0] = requestID(r)
-		x.answer.pool, x.body.held.pool = p.Answers, p.Bodies
-		x.body.x, x.body.limit = x, p.config.MaxBodyBytes
+		x := p.newExchange(w, r)
 		h := w.Header()
 		h[HeaderRequestID] = x.id[:]
 		h["X-Content-Type-Options"] = noSniff
@@ -147,6 +144,14 @@ func (p *Pipeline) Observe(next http.Handler) http.Handler {
 		x.dropRecords() // what follows may wait for the client
 		x.finishBody()
 	})
+}
+
+func (p *Pipeline) newExchange(w http.ResponseWriter, r *http.Request) *Exchange {
+	x := &Exchange{ResponseWriter: w, pipeline: p, request: r, control: *http.NewResponseController(w), start: p.config.Now()}
+	x.id[0] = requestID(r)
+	x.answer.pool, x.body.held.pool = p.Answers, p.Bodies
+	x.body.x, x.body.limit = x, p.config.MaxBodyBytes
+	return x
 }
 
 // serve calls the handler. It logs a panic, and answers the request if no answer has begun.

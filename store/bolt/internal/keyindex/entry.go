@@ -23,7 +23,19 @@ type Scope []byte
 
 // NewScope returns the scope of a principal in a topic.
 func NewScope(principal, topicID string) Scope {
-	b := strconv.AppendInt(make([]byte, 0, 128), int64(len(principal)), 10)
+	return appendScope(make([]byte, 0, scopeRoom), principal, topicID)
+}
+
+// HashOne returns the hash of a single key. Unlike a [Scope], it needs no memory on the heap.
+func HashOne(principal, topicID, key string) Hash {
+	return appendScope(make([]byte, 0, scopeRoom), principal, topicID).Hash(key)
+}
+
+// scopeRoom is enough for most scopes, with a key behind them.
+const scopeRoom = 128
+
+func appendScope(b []byte, principal, topicID string) Scope {
+	b = strconv.AppendInt(b, int64(len(principal)), 10)
 	b = append(append(append(b, ':'), principal...), topicID...)
 	return append(b, ':')
 }

@@ -210,6 +210,13 @@ func (k *Index) Search(hashes []Hash, after uint64, found func(i int, entry []by
 	}
 }
 
+// Lacks reports whether the filters show that [Index.Search] would find nothing, as they do for nearly every new key. A
+// caller then does not have to allocate the function that Search takes. flushes is as there.
+func (k *Index) Lacks(hashes []Hash, after uint64) (flushes uint64, lacks bool) {
+	trie := k.trie.Load()
+	return trie.flushes, !k.damaged && len(trie.matches(hashes, after)) == 0
+}
+
 func (k *Index) readMatches(tx *bbolt.Tx, hashes []Hash, matches []match, found func(i int, entry []byte)) error {
 	now, c := k.env.Clock.Now(), sliceCursor{rows: row.InKeys.Of(tx).Cursor()}
 	for _, m := range matches {

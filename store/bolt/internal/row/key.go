@@ -14,13 +14,23 @@ func UIDKey(uid uint64) []byte { return binary.BigEndian.AppendUint64(nil, uid) 
 
 // OffsetKey returns the key for an offset of a partition.
 func OffsetKey(uid uint64, offset int64) []byte {
-	k := binary.BigEndian.AppendUint64(make([]byte, 0, OffsetKeyLen+8), uid)
+	k := binary.BigEndian.AppendUint64(make([]byte, 0, OffsetKeyLen), uid)
 	return binary.BigEndian.AppendUint64(k, uint64(offset))
 }
 
 // EventKey returns the key for an event of a partition, which happened when the partition ended at an offset.
 func EventKey(uid uint64, offset int64, number uint64) []byte {
-	return binary.BigEndian.AppendUint64(OffsetKey(uid, offset), number)
+	return AppendEventKey(make([]byte, 0, EventKeyLen), uid, offset, number)
+}
+
+// EventKeyLen is the length of an [EventKey].
+const EventKeyLen = OffsetKeyLen + 8
+
+// AppendEventKey appends an [EventKey] to b.
+func AppendEventKey(b []byte, uid uint64, offset int64, number uint64) []byte {
+	b = binary.BigEndian.AppendUint64(b, uid)
+	b = binary.BigEndian.AppendUint64(b, uint64(offset))
+	return binary.BigEndian.AppendUint64(b, number)
 }
 
 // UIDOf returns the number that a key begins with.
