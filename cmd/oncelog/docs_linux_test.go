@@ -35,9 +35,7 @@ var guides = map[string]guide{
 	"erase":           {before: map[string]string{"oncelog topic erase": "oncelog topic create orders; seq 300 | oncelog produce orders"}},
 	"pushes":          {before: map[string]string{"oncelog story": "oncelog push pause payments shop\n" + eventArrives}},
 	"webhooks":        {before: map[string]string{"oncelog source find": eventArrives}},
-	"shippers": {before: map[string]string{
-		"printf": "oncelog topic create logs", "oncelog produce": `echo '{"id":3}' > events.jsonl`,
-	}},
+	"shippers":        {before: map[string]string{"oncelog produce": `echo '{"id":3}' > events.jsonl`}},
 }
 
 // ranElsewhere are the pages whose examples need more than a server, and have tests of their own.
@@ -58,7 +56,11 @@ func pages(t *testing.T) map[string]string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		all[strings.TrimSuffix(filepath.Base(file), ".md")] = string(text)
+		name := strings.TrimSuffix(filepath.Base(file), ".md")
+		if file == "../../docs/README.md" {
+			name = "./README" // the list of pages, which is not the project's README
+		}
+		all[name] = string(text)
 	}
 	return all
 }
