@@ -347,9 +347,12 @@ func lostMembers(at string, old, now any, loose []string) (lost []string) {
 	case map[string]any:
 		members, _ := now.(map[string]any)
 		for name, v := range old {
-			if !slices.Contains(loose, name) {
+			switch {
+			case name == "crc" && at == ".items[0]" && members["erased"] != nil && members[name] == "00000000":
+				// Since format 4, the trimmed records of the first batch leave the disk, so it is listed like one with erasures.
+			case !slices.Contains(loose, name):
 				lost = append(lost, lostMembers(at+"."+name, v, members[name], loose)...)
-			} else if name == "expiresAt" && v != nil && old["expireAfterMs"] != nil && members[name] == nil {
+			case name == "expiresAt" && v != nil && old["expireAfterMs"] != nil && members[name] == nil:
 				lost = append(lost, at+" is a topic that no longer expires")
 			}
 		}
