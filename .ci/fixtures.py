@@ -1,4 +1,4 @@
-"""Makes the fixtures of a release, which TestReleases in cmd/oncelog opens.
+"""Makes the fixtures of a release, which TestReleases in cmd/oncelog/endtoend opens.
 
 usage: bash .ci/minio -- python3 .ci/fixtures.py COMMIT
 

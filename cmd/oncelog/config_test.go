@@ -64,7 +64,7 @@ func TestVariablesAsContainersLeaveThem(t *testing.T) {
 	for _, c := range []struct{ given, data, warning string }{
 		{"", "./oncelog-data", ""},
 		{` "/no/such/data"` + "\r", "/no/such/data", ""},
-		{old, old, "rename it"},
+		{old, old, "rename that path"},
 		{`"/no/such/data`, `"/no/such/data`, "quote"},
 		{"/no/such/data # disk", "/no/such/data # disk", "comment"},
 	} {

@@ -4,18 +4,27 @@ import (
 	"bytes"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/store/memory"
 )
 
 // TestDeployedGateways: the gateways of docs/deploy start with settings that exist, and their
 // probes ask for something that answers.
 func TestDeployedGateways(t *testing.T) {
-	g := newGateway(t) // before there are settings for it
+	s, err := server.New(server.Options{})
+	must(t, err)
+	s.Serve(memory.Open(memory.Options{}))
+	defer s.Drain()
+	probed := httptest.NewServer(s)
+	defer probed.Close()
 	var compose struct {
 		Gateway struct {
 			Command     []string
@@ -51,7 +60,7 @@ func TestDeployedGateways(t *testing.T) {
 		}
 		checkSettings(t, []string{"serve"}, env)
 		for _, p := range []probe{c.ReadinessProbe, c.LivenessProbe} {
-			resp, err := http.Get(g.url + p.HTTPGet.Path)
+			resp, err := probed.Client().Get(probed.URL + p.HTTPGet.Path)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -99,4 +108,20 @@ func checkSettings(t *testing.T, args []string, env map[string]string) {
 	if len(env) == 0 {
 		t.Error("no settings")
 	}
+}
+
+func TestBucketCompose(t *testing.T) {
+	var compose struct {
+		Server struct {
+			Command     []string
+			Environment map[string]string
+		} `yaml:"x-oncelog"`
+	}
+	readYAML(t, "compose-bucket.yaml", &compose)
+	for name := range compose.Server.Environment {
+		if strings.HasPrefix(name, "AWS_") {
+			delete(compose.Server.Environment, name)
+		}
+	}
+	checkSettings(t, compose.Server.Command, compose.Server.Environment)
 }

@@ -1,60 +1,29 @@
 package main
 
 import (
-	"fmt"
-	"net/http"
-	"os"
 	"testing"
+	"time"
 
-	"github.com/rogpeppe/go-internal/testscript"
 	"go.uber.org/goleak"
 
 	"github.com/oncelog/oncelog/store/storetest"
-	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestMain makes the test binary a second oncelog: under that name it is the command itself.
-// As "transformer" it is a worker of TestExactlyOnceFromEndToEnd.
-//
-// Tests run in parallel, except those that set environment variables, open thousands of
-// connections, or depend on how soon the server reacts.
+// TestMain runs the tests that call parts of the command. Those that start it as a process are in endtoend.
 func TestMain(m *testing.M) {
-	serveFaults()
-	hurryRace()
-	testrun.Overlap()
-	// Servers are killed and started again on the same port, which leaves idle connections dead.
-	http.DefaultClient.Transport = &http.Transport{DisableKeepAlives: true}
-	testscript.Main(leakChecked{m}, map[string]func(){"oncelog": main, "transformer": transformer})
-}
-
-// hurryRace lets processes that the tests start, which are this binary again, end without
-// the second that the race detector waits for at each exit by default.
-func hurryRace() {
-	const name = "GORACE"
-	if _, set := os.LookupEnv(name); !set {
-		_ = os.Setenv(name, "atexit_sleep_ms=20") // without it tests take longer
-	}
-}
-
-// leakChecked fails tests that passed but have left goroutines behind.
-type leakChecked struct{ *testing.M }
-
-func (m leakChecked) Run() int {
-	if err := installPlain(); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
 	storetest.InMemory()
-	code := m.M.Run()
-	if browser.stop != nil {
-		browser.stop()
+	goleak.VerifyTestMain(m)
+}
+
+const (
+	startTimeout = time.Minute
+	// defaultLimit is a topic's maxBatchBytes unless it is set.
+	defaultLimit = 1 << 20
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
-	if code != 0 {
-		return code
-	}
-	if err := goleak.Find(); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	return 0
 }

@@ -36,16 +36,3 @@ func TestMemoryDefaults(t *testing.T) {
 		t.Errorf("%d connections", got)
 	}
 }
-
-// TestGarbageIsLimited: callers without a token could fill the memory with garbage until the system killed the
-// server.
-func TestGarbageIsLimited(t *testing.T) {
-	t.Parallel()
-	limit := newGateway(t).gauge(t, "go_gc_gomemlimit_bytes")
-	if system := float64(maxConnections(0) * 4 * socketBuffer); limit-heapFloor+system > float64(host.MemoryLimit()) {
-		t.Errorf("the heap may take %.0f bytes, connections %.0f more, the process %d", limit, system, host.MemoryLimit())
-	}
-}
-
-// socketBuffer is what the server lets the system keep of a connection in each direction, in bytes.
-const socketBuffer = 128 << 10

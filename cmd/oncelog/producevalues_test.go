@@ -12,7 +12,7 @@ import (
 	"testing/iotest"
 	"testing/synctest"
 
-	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
@@ -42,7 +42,7 @@ func TestValuesHoweverTheyAreSpread(t *testing.T) {
 		`[1,null , [2,[3]],"a",-4e1]`:                                   {"1", "null", "[2,[3]]", `"a"`, "-4e1"},
 		"[1]\n" + textfile.BOM + "[2\n]" + textfile.BOM + "{}\n":        {"1", "2", "{}"},
 	} {
-		for form, saved := range savedForms(input) {
+		for form, saved := range testkit.SavedForms(input) {
 			got, warnings, err := readInput(t, produceCmd{Input: inputValues}, strings.NewReader(saved), 100)
 			if err != nil || warnings != "" || !slices.Equal(got, want) {
 				t.Errorf("%q as %s: got %q, want %q: %s%v", input, form, got, want, warnings, err)
@@ -73,7 +73,7 @@ func TestBadValuesNameTheirCause(t *testing.T) {
 	} {
 		got, _, err := readInput(t, produceCmd{Input: inputValues}, strings.NewReader(c.input), 100)
 		if err == nil || !strings.Contains(err.Error(), c.want) || len(got) != c.before {
-			t.Errorf("%s: %d values, want %d and %q: %v", brief(c.input), len(got), c.before, c.want, err)
+			t.Errorf("%s: %d values, want %d and %q: %v", testkit.Brief(c.input), len(got), c.before, c.want, err)
 		}
 	}
 	if got, _, err := readInput(t, produceCmd{Input: inputValues, Name: "n"}, strings.NewReader("{} 12"), 100); err == nil || len(got) != 1 {
@@ -118,14 +118,14 @@ func TestKeysAtAPointerChooseLinesOrValues(t *testing.T) {
 		{"each:/id", "[17] started\n[INFO] a\n", []string{"[17] started", "[INFO] a"}},
 		{"each:digest", "[1]\n[2]\n", []string{"[1]", "[2]"}},
 	} {
-		forms := savedForms(c.input)
+		forms := testkit.SavedForms(c.input)
 		if c.input == long {
 			forms = map[string]string{"clean": long}
 		}
 		for form, saved := range forms {
 			got, warnings, err := readInput(t, produceCmd{IdempotencyKeyFrom: c.from}, iotest.HalfReader(strings.NewReader(saved)), 100)
 			if err != nil || warnings != "" || !slices.Equal(got, c.want) {
-				t.Errorf("%s, %s as %s: got %.40q: %s%v", c.from, brief(c.input), form, got[:min(len(got), 3)], warnings, err)
+				t.Errorf("%s, %s as %s: got %.40q: %s%v", c.from, testkit.Brief(c.input), form, got[:min(len(got), 3)], warnings, err)
 			}
 		}
 	}
@@ -151,32 +151,6 @@ func TestProduceWarnsIfLinesAreNotRecords(t *testing.T) {
 		if err != nil || len(got) != strings.Count(c.input, "\n") || !strings.Contains(warnings, c.want) || strings.Count(warnings, "\n") != min(len(c.want), 1) {
 			t.Errorf("%q: %d records and %q, want %q: %v", c.input, len(got), warnings, c.want, err)
 		}
-	}
-}
-
-func TestProduceValues(t *testing.T) {
-	t.Parallel()
-	g := newGateway(t)
-	g.createTopic("t", 1, openapi.TopicConfig{})
-	for _, c := range []struct {
-		input, flags string
-		code         int
-		said         string
-	}{
-		{"[\n {\n  \"id\": 1\n }\n]", "-i values --name n", exitOK, "1 record stored"},
-		{"[\n {\n  \"id\": 1\n },\n 2\n]", "-i values --name n", exitOK, "1 of them had been stored before"},
-		{`[{"id":3},{"id":3}]`, "--idempotency-key-from each:/id", exitOK, "1 duplicate left out"},
-		{`[{"id":3},{}]`, "--idempotency-key-from each:/id", exitFailure, "element 2 of the array, in line 1, has no idempotency key"},
-		{"{\"id\":4}\n{\"id\":5,\"price\":NaN}\n", "--idempotency-key-from each:/id", exitFailure, "line 2 is not JSON, which --idempotency-key-from needs: at /price: JSON has no value NaN"},
-		{"[\n1]", "--idempotency-key-from each:digest", exitFailure, "--input values"},
-		{"", "-i values --raw", exitUsage, "does not go with"},
-	} {
-		if code, _, said := g.pipe(c.input, append([]string{"produce", "t"}, strings.Fields(c.flags)...)...); code != c.code || !strings.Contains(said, c.said) {
-			t.Errorf("%s, %q: exit %d and %q, want %d and %q", c.flags, c.input, code, said, c.code, c.said)
-		}
-	}
-	if got := g.mustPipe("", "consume", "t", "--raw"); got != "{\"id\":1}\n2\n{\"id\":3}\n{\"id\":4}\n" {
-		t.Errorf("the topic has %q", got)
 	}
 }
 

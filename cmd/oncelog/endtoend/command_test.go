@@ -1,0 +1,105 @@
+package endtoend
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/bench"
+)
+
+// What the command promises to scripts.
+const (
+	exitOK      = 0
+	exitFailure = 1
+	exitUsage   = 2
+	exitDamaged = 3
+	exitInUse   = 4
+	exitMissing = 5
+
+	tokenVariable = "ONCELOG_TOKEN"
+	digestSuffix  = ".sha256"
+)
+
+// benchReport is what oncelog bench prints as JSON.
+type benchReport struct {
+	Appends, Reads, Claims, NewTopics  *bench.Result
+	Nothing                            []*bench.Result
+	Ratio, ClaimsRatio, NewTopicsRatio float64
+}
+
+// installPlain builds the command as users have it, and puts it into the folder that testscript has added to PATH. It does
+// nothing when no test is to run.
+func installPlain() error {
+	if slices.ContainsFunc(os.Args, func(arg string) bool { return strings.HasPrefix(arg, "-test.list") }) {
+		return nil
+	}
+	return build(filepath.Join(filepath.SplitList(os.Getenv("PATH"))[0], "oncelog"))
+}
+
+func build(path string, flags ...string) error {
+	if filepath.Separator == '\\' {
+		path += ".exe"
+	}
+	args := slices.Concat([]string{"build", "-ldflags=-s -w", "-o", path}, flags, []string{".."})
+	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("go build: %w: %s", err, out)
+	}
+	return nil
+}
+
+// watchSources lists the folders that the command is built from. go test repeats a cached result unless the test has
+// opened something that has changed since, and it cannot see what go build opens. So without this, the tests would still
+// be reported as passed after a change had broken the command.
+var watchSources = sync.OnceFunc(func() {
+	for _, folder := range []string{"cmd", "openapi", "producer", "server", "store", "web"} {
+		_ = filepath.WalkDir(filepath.Join("../../..", folder), func(string, fs.DirEntry, error) error { return nil })
+	}
+})
+
+// plainBinary is the path of the command as users have it.
+func plainBinary(tb testing.TB) string {
+	tb.Helper()
+	watchSources()
+	path, err := exec.LookPath("oncelog")
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return path
+}
+
+// testedBinary is the path of a command that has the race detector if the tests have it. Other tests do without, because
+// such a command is slow to start and takes much memory.
+func testedBinary(tb testing.TB) string {
+	tb.Helper()
+	if info, ok := debug.ReadBuildInfo(); !ok || !slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		return plainBinary(tb)
+	}
+	tb.Log("the server has the race detector")
+	path := filepath.Join(tb.TempDir(), "oncelog")
+	if err := build(path, "-race"); err != nil {
+		tb.Fatal(err)
+	}
+	return path
+}
+
+// run runs the command and returns its exit code. When ctx ends, the command is interrupted as by Ctrl-C.
+func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	watchSources()
+	cmd := exec.CommandContext(ctx, "oncelog", args...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, stdout, stderr
+	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(os.Interrupt) }, startTimeout
+	if err := cmd.Run(); cmd.ProcessState == nil {
+		fmt.Fprintln(stderr, err)
+	}
+	return cmd.ProcessState.ExitCode()
+}

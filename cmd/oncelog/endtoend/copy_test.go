@@ -1,0 +1,436 @@
+package endtoend
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/transfer"
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+// TestCopyThroughKills kills the command, and at times one of the servers, until a run gets to
+// the end. Records come in the meantime.
+func TestCopyThroughKills(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	copyThroughKills(t, newGateway(t), newGateway(t))
+}
+
+func copyThroughKills(t *testing.T, from, to *gateway) {
+	t.Helper()
+	r := rand.New(rand.NewPCG(seed(t), 0))
+	retention, small := int64(1<<40), int64(8<<10)
+	from.createTopic("mixed", 3, openapi.TopicConfig{RetentionBytes: &retention, MaxBatchBytes: &small})
+	appendForms(t, from, "mixed", 1)
+	produceMixed(t, from, 5000)
+	if _, err := from.client.Trim(t.Context(), "mixed", 2, 100); err != nil {
+		t.Fatal(err)
+	}
+	for round := range 6 {
+		c := to.run("copy", from.url, to.url, "mixed")
+		if round > 0 {
+			produceMixed(t, from, 1000)
+		}
+		time.Sleep(time.Duration(r.IntN(150)) * time.Millisecond) // the kill is to come at any moment
+		switch round % 3 {
+		case 1:
+			to.restart(true)
+		case 2:
+			from.restart(true)
+		}
+		if err := c.cmd.Process.Kill(); err != nil {
+			t.Fatal(err)
+		}
+		c.cmd.Wait() //nolint:errcheck // it was killed
+		t.Logf("killed after %d of %d records", appended(t, to, "mixed"), appended(t, from, "mixed"))
+	}
+	to.oncelog("copy", from.url, to.url)
+	expectCopy(t, from, to, "mixed")
+	topic, err := to.client.Topic(t.Context(), "mixed")
+	if err != nil || topic.RetentionBytes != retention || topic.MaxBatchBytes != small {
+		t.Errorf("%+v, %v", topic, err)
+	}
+}
+
+// TestCopyNoticesANewSource: the offsets of a topic that is created again during a copy belong to other records.
+func TestCopyNoticesANewSource(t *testing.T) {
+	t.Parallel()
+	from, to := newGateway(t), newGateway(t)
+	create := func() {
+		from.createTopic("t", 1, openapi.TopicConfig{})
+		appendForms(t, from, "t", 0)
+	}
+	create()
+	f := newFront(t, from, func(_ int, _ http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Query().Get("offset") == "0" {
+			from.oncelog("topic", "delete", "t")
+			create()
+		}
+		return false
+	})
+	if said := to.run("copy", f.URL, to.url).wait(exitFailure); !strings.Contains(said, "position-lost") || appended(t, to, "t") > 0 {
+		t.Error(said)
+	}
+}
+
+// TestCopyAfterARestore: the position of earlier runs no longer says what the target has.
+func TestCopyAfterARestore(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	for i, side := range []string{"source", "target"} {
+		t.Run(side, func(t *testing.T) {
+			from, to := newGateway(t), newGateway(t)
+			g, file := []*gateway{from, to}[i], filepath.Join(t.TempDir(), "backup")
+			from.createTopic("t", 1, openapi.TopicConfig{})
+			appendForms(t, from, "t", 0)
+			to.oncelog("copy", from.url, to.url)
+			appendForms(t, from, "t", 0)
+			g.oncelog("backup", file)
+			to.oncelog("copy", from.url, to.url)
+			g.stop()
+			g.data += "-restored"
+			g.oncelog("restore", file, g.data)
+			g.start()
+			appendForms(t, from, "t", 0)
+			_, advice, _ := strings.Cut(to.run("copy", from.url, to.url).wait(exitFailure), "\n  oncelog ")
+			from.oncelog(strings.Fields(strings.Replace(advice, "OFFSET", fmt.Sprint(appended(t, to, "t")), 1))...)
+			to.oncelog("copy", from.url, to.url)
+			expectCopy(t, from, to, "t")
+		})
+	}
+}
+
+func TestCopyNoticesANewTarget(t *testing.T) {
+	t.Parallel()
+	from, to := newGateway(t), newGateway(t)
+	from.createTopic("t", 1, openapi.TopicConfig{})
+	appendForms(t, from, "t", 0)
+	f := newFront(t, from, func(_ int, _ http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Query().Has("cursor") && appended(t, to, "t") > 0 {
+			to.oncelog("topic", "delete", "t")
+			to.createTopic("t", 1, openapi.TopicConfig{})
+		}
+		return false
+	})
+	if said := to.run("copy", f.URL, to.url).wait(exitFailure); !strings.Contains(said, "created again during the copy") {
+		t.Error(said)
+	}
+
+	c := transfer.Copier{Source: from.client, Target: to.client}
+	work, err := c.Plan(t.Context())
+	must(t, err)
+	to.oncelog("topic", "delete", "t")
+	to.createTopic("t", 1, openapi.TopicConfig{})
+	if _, err := c.Next(t.Context(), &work[0]); err == nil || appended(t, to, "t") > 0 {
+		t.Errorf("it went on: %v", err)
+	}
+}
+
+// TestCopyGoesOn lets the command find what an earlier run has stored but not committed, while
+// the source has grown.
+func TestCopyGoesOn(t *testing.T) {
+	t.Parallel()
+	from, to := newGateway(t), newGateway(t)
+	from.createTopic("t", 2, openapi.TopicConfig{})
+	for range 2 {
+		appendForms(t, from, "t", 0)
+		to.oncelog("copy", from.url, to.url)
+		expectCopy(t, from, to, "t")
+	}
+	topic, err := to.client.Topic(t.Context(), "t")
+	if err != nil {
+		t.Fatal(err)
+	}
+	half := appended(t, from, "t") / 2
+	appendForms(t, from, "t", 0)
+	if _, err := from.client.CommitPosition(t.Context(), "t", "copy-"+topic.ID, 0, openapi.CommitRequest{NextOffset: half, Rewind: true}); err != nil {
+		t.Fatal(err)
+	}
+	to.oncelog("copy", from.url, to.url)
+	expectCopy(t, from, to, "t")
+}
+
+// shortAnswers makes a server return one batch at a time, as if its memory were short.
+type shortAnswers struct{}
+
+func (shortAnswers) RoundTrip(r *http.Request) (*http.Response, error) {
+	q := r.URL.Query()
+	if q.Has("maxBytes") {
+		q.Set("maxBytes", "1")
+		r.URL.RawQuery = q.Encode()
+	}
+	return http.DefaultTransport.RoundTrip(r)
+}
+
+// TestCopyFromShortAnswers interrupts the command between a batch and its commit. Then the source returns less.
+func TestCopyFromShortAnswers(t *testing.T) {
+	t.Parallel()
+	from, to := newGateway(t), newGateway(t)
+	from.createTopic("t", 1, openapi.TopicConfig{})
+	appendForms(t, from, "t", 0)
+	appendForms(t, from, "t", 0)
+	c := transfer.Copier{Source: from.client, Target: to.client}
+	run := func() {
+		t.Helper()
+		work, err := c.Plan(t.Context())
+		must(t, err)
+		for p := &work[0]; p.Offset < p.End; {
+			_, err := c.Next(t.Context(), p)
+			must(t, err)
+		}
+		expectCopy(t, from, to, "t")
+	}
+	run()
+	topic, err := to.client.Topic(t.Context(), "t")
+	must(t, err)
+	_, err = from.client.CommitPosition(t.Context(), "t", "copy-"+topic.ID, 0, openapi.CommitRequest{Rewind: true})
+	must(t, err)
+	c.Source, err = producer.NewClient(from.url, producer.WithTransport(shortAnswers{}))
+	must(t, err)
+	run()
+}
+
+// TestCopyTrimmed trims the source where the copy was interrupted between a batch and its commit.
+func TestCopyTrimmed(t *testing.T) {
+	t.Parallel()
+	from, to := newGateway(t), newGateway(t)
+	from.createTopic("t", 1, openapi.TopicConfig{})
+	var all, want []openapi.StoredRecord
+	grow := func() {
+		t.Helper()
+		appendForms(t, from, "t", 0) // five records
+		now := storedRecords(t, from, "t", 0)
+		all = append(all, now[len(now)-5:]...)
+	}
+	c := transfer.Copier{Source: from.client, Target: to.client}
+	// interrupted copies a batch. The source is trimmed when it is the partition's turn, and the
+	// position is not committed.
+	interrupted := func(trim int64) {
+		t.Helper()
+		work, err := c.Plan(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := work[0]
+		consumer, err := from.client.Consumer(t.Context(), "t", p.Consumer)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := from.client.Trim(t.Context(), "t", 0, trim); err != nil {
+			t.Fatal(err)
+		}
+		for n := int64(0); n == 0; {
+			if n, err = c.Next(t.Context(), &p); err != nil {
+				t.Fatal(err)
+			}
+		}
+		at := openapi.CommitRequest{NextOffset: consumer.Partitions[0].NextOffset, Rewind: true}
+		if _, err := from.client.CommitPosition(t.Context(), "t", p.Consumer, 0, at); err != nil {
+			t.Fatal(err)
+		}
+	}
+	finish := func(trim int64) {
+		t.Helper()
+		if _, err := from.client.Trim(t.Context(), "t", 0, trim); err != nil {
+			t.Fatal(err)
+		}
+		if said := to.run("copy", from.url, to.url).wait(0); !strings.Contains(said, "t/0: records may be missing") {
+			t.Error(said)
+		}
+		if got := storedRecords(t, to, "t", 0); !reflect.DeepEqual(got, want) {
+			t.Errorf("%d records, not %d:\n%+v", len(got), len(want), got)
+		}
+	}
+	grow()
+	interrupted(0)
+	want = all
+	finish(3)
+	grow()
+	interrupted(7) // which copies record 7
+	want = append(want[:5:5], all[7:]...)
+	finish(7)
+	grow()
+	interrupted(11)
+	grow()
+	want = append(want, all[11], all[13], all[14])
+	want = append(want, all[15:]...)
+	finish(13)
+}
+
+// TestCopyBack copies to a server that still has the records that the other one got from it.
+func TestCopyBack(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	old, next := newGateway(t), newGateway(t)
+	old.createTopic("t", 2, openapi.TopicConfig{})
+	appendForms(t, old, "t", 0)
+	appendForms(t, old, "t", 1)
+	next.oncelog("copy", old.url, next.url)
+	appendForms(t, next, "t", 1)
+	for range 2 {
+		if said := old.run("copy", next.url, old.url).wait(exitFailure); !strings.Contains(said, "oncelog consumers seek t copy-") {
+			t.Error(said)
+		}
+	}
+	topic, err := old.client.Topic(t.Context(), "t")
+	if err != nil {
+		t.Fatal(err)
+	}
+	next.oncelog("consumers", "seek", "t", "copy-"+topic.ID, "--partition", "0", "--to", "5")
+	next.oncelog("consumers", "seek", "t", "copy-"+topic.ID, "--partition", "1", "--to", "5")
+	old.oncelog("copy", next.url, old.url)
+	expectCopy(t, next, old, "t")
+	next.run("copy", old.url, next.url).wait(exitFailure) // the position of the first copy would double what came back
+	expectCopy(t, old, next, "t")
+}
+
+// TestCopyOutlastsItsKeys: the source is away between a batch and its commit, until the target has forgotten the key.
+func TestCopyOutlastsItsKeys(t *testing.T) {
+	t.Parallel()
+	from, to := newGateway(t), newGateway(t)
+	short := int64(1000)
+	from.createTopic("t", 1, openapi.TopicConfig{IdempotencyMs: &short})
+	appendForms(t, from, "t", 0)
+	var once sync.Once
+	f := newFront(t, from, func(_ int, w http.ResponseWriter, r *http.Request) (away bool) {
+		if r.Method == http.MethodPut && appended(t, to, "t") > 0 {
+			once.Do(func() {
+				time.Sleep(1500 * time.Millisecond)
+				w.WriteHeader(http.StatusBadGateway)
+				away = true
+			})
+		}
+		return away
+	})
+	to.oncelog("copy", f.URL, to.url)
+	expectCopy(t, from, to, "t")
+}
+
+// TestCopyBySomebodyElse interrupts a copy between a batch and its commit. Only the same caller can go on, because
+// the target knows the batch only by the key of that caller.
+func TestCopyBySomebodyElse(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	from, to := newGateway(t), newLockedGateway(t)
+	from.createTopic("t", 1, openapi.TopicConfig{})
+	appendForms(t, from, "t", 0)
+	first := to.token("--scope", "admin", "--name", "first")
+	c := transfer.Copier{Source: from.client, Target: to.as(first)}
+	work, err := c.Plan(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Next(t.Context(), &work[0]); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := from.client.CommitPosition(t.Context(), "t", work[0].Consumer, 0, openapi.CommitRequest{Rewind: true}); err != nil {
+		t.Fatal(err)
+	}
+	to.run("copy", from.url, to.url).wait(exitFailure)
+	expectCopy(t, from, to, "t")
+	root := to.env
+	to.env = []string{tokenVariable + "=" + to.token("--scope", "consume", "--name", "reader")}
+	if said := to.run("copy", from.url, to.url).wait(exitFailure); !strings.HasPrefix(said, "oncelog: this needs the scope produce") {
+		t.Error(said)
+	}
+	to.env = []string{tokenVariable + "=" + first}
+	to.oncelog("copy", from.url, to.url)
+	expectCopy(t, from, to, "t")
+	appendForms(t, from, "t", 0)
+	to.env = root // whoever it is, once all is copied
+	to.oncelog("copy", from.url, to.url)
+	expectCopy(t, from, to, "t")
+}
+
+// appendForms appends records of every form.
+func appendForms(t *testing.T, g *gateway, topic string, partition int) {
+	t.Helper()
+	text, blob, at := "text", "AP8=", []byte(`"2001-02-03T04:05:06.789Z"`)
+	_, err := g.client.Append(t.Context(), topic, partition, openapi.AppendRequest{Records: []openapi.AppendRecord{
+		{ValueText: &text, Key: &text, Timestamp: at},
+		{ValueBase64: &blob, KeyBase64: &blob, Headers: []openapi.Header{{Name: "a", Value: "1"}, {Name: "a", Value: ""}}},
+		{Value: []byte(`{"a": [1, null]}`)},
+		{Value: []byte("null"), Key: &text},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp, err := http.Post(fmt.Sprintf("%s/topics/%s/partitions/%d/batches", g.url, topic, partition), "image/png", strings.NewReader("\x89PNG"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		t.Error(resp.Status)
+	}
+}
+
+// produceMixed appends n records to the partitions of a topic.
+func produceMixed(t *testing.T, g *gateway, n int) {
+	t.Helper()
+	c := g.run("produce", "mixed", "--key-separator", ":", "--batch-bytes", "2KiB")
+	for i := range n {
+		fmt.Fprintf(c.in, "%d:%s\n", i, strings.Repeat("x", i%200))
+	}
+	c.wait(exitOK)
+}
+
+// appended is the number of records that a topic has had.
+func appended(t *testing.T, g *gateway, topic string) (n int64) {
+	t.Helper()
+	d, err := g.client.Topic(t.Context(), topic)
+	for i := range d.Partitions {
+		p, err := g.client.Partition(t.Context(), topic, i)
+		if err != nil {
+			t.Fatal(err)
+		}
+		n += p.NextOffset
+	}
+	if err != nil && !errors.Is(err, producer.CodeUnknownTopic) {
+		t.Fatal(err)
+	}
+	return n
+}
+
+// expectCopy compares all records of a topic.
+func expectCopy(t *testing.T, from, to *gateway, topic string) {
+	t.Helper()
+	d, err := from.client.Topic(t.Context(), topic)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for n := range d.Partitions {
+		want, got := storedRecords(t, from, topic, n), storedRecords(t, to, topic, n)
+		if len(want) != len(got) || len(want) == 0 && n == 0 {
+			t.Errorf("%s/%d: %d records, not %d", topic, n, len(got), len(want))
+		}
+		for i := range min(len(want), len(got)) {
+			if !reflect.DeepEqual(want[i], got[i]) {
+				t.Fatalf("%s/%d: record %d is\n%+v, not\n%+v", topic, n, i, got[i], want[i])
+			}
+		}
+	}
+}
+
+// storedRecords reads a partition, without the offsets.
+func storedRecords(t *testing.T, g *gateway, topic string, partition int) (all []openapi.StoredRecord) {
+	t.Helper()
+	for r, err := range g.client.Read(t.Context(), topic, partition, producer.Read{Limit: 10_000}) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.JSON.Offset = 0
+		all = append(all, *r.JSON)
+	}
+	return all
+}

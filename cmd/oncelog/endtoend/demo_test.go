@@ -1,0 +1,82 @@
+package endtoend
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"regexp"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+// TestDemo: the demo shows duplicates, held batches, a gap, a fenced producer, transactions, a consumer
+// that lags, a repeated webhook, a push that fails and recovers, and a dead letter that can be resent. It takes
+// another port if its own is taken, and leaves nothing behind.
+func TestDemo(t *testing.T) {
+	testrun.Long(t)
+	g := newGateway(t) // has the port
+	cmd := exec.Command("oncelog", "demo", "--listen", g.listen)
+	dir := t.TempDir()
+	cmd.Env = append(os.Environ(), "TMPDIR="+dir, "ONCELOG_KAFKA=not-for-the-demo:9092")
+	var out said
+	cmd.Stdout, cmd.Stderr = &out, &out
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer cmd.Process.Kill() //nolint:errcheck // it has ended, mostly
+	t.Parallel()             // it takes a minute to show everything, while other tests run
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	var url string
+	for ctx.Err() == nil && url == "" {
+		time.Sleep(10 * time.Millisecond)
+		url = regexp.MustCompile(`http://\S+`).FindString(out.String())
+	}
+	client, err := producer.NewClient(url)
+	if err != nil || url == g.url {
+		t.Fatalf("%v\n%s", err, &out)
+	}
+	defer client.CloseIdleConnections()
+	for _, want := range []string{
+		`_batches_duplicate_total [1-9]`, `_batches_held_total [1-9]`, `_batches_fenced_total [1-9]`, `_gaps_\w+_total [1-9]`,
+		`_hook_requests_total{outcome="duplicate"} [1-9]`, `_push_attempts_total{outcome="failed"} [1-9]`,
+		`_push_attempts_total{outcome="delivered"} [1-9]\d`, // fewer than ten events arrive before the target fails
+	} {
+		for {
+			metrics, err := client.Metrics(ctx)
+			if err != nil {
+				t.Fatalf("never %s: %v\n%s", want, err, &out)
+			}
+			if regexp.MustCompile(want).Match(metrics) {
+				break
+			}
+			time.Sleep(50 * time.Millisecond)
+		}
+	}
+	payments, err := client.Partition(ctx, "payments", 0)
+	billing, err2 := client.Consumer(ctx, "orders", "billing")
+	if err != nil || err2 != nil || payments.NextOffset == 0 || billing.Lag == 0 {
+		t.Errorf("%+v, %v, %+v, %v", payments, err, billing, err2)
+	}
+	letters, err := client.DeadLetters(ctx, "invoices", "accounting", producer.Page{})
+	if err != nil || letters.Open != 1 || letters.Items[0].Answer == nil {
+		t.Fatalf("%+v, %v", letters, err)
+	}
+	if resent, err := client.Resend(ctx, "invoices", "accounting", 0, letters.Items[0].Offset); err != nil || resent.Result != openapi.ResendAccepted {
+		t.Errorf("%+v, %v", resent, err)
+	}
+	if err := cmd.Process.Signal(syscall.SIGINT); err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Wait(); err != nil {
+		t.Errorf("%v\n%s", err, &out)
+	}
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("left behind: %v, %v", left, err)
+	}
+}

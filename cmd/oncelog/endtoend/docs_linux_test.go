@@ -1,0 +1,70 @@
+package endtoend
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
+)
+
+// secretFiles makes the files that the pages ask their readers to save.
+const secretFiles = `for name in stripe linear push; do
+	echo whsec_c2VjcmV0IG9mIGFuIGV4YW1wbGUsIDMyIGJ5dGVzISE= > $name-secret
+done
+`
+
+// eventArrives is a sender's webhook for the topic payments.
+const eventArrives = `oncelog source set payments --preset token --header X-Token --secret-file stripe-secret --idempotency-key-from body:/id
+curl --fail localhost:8080/hooks/payments -H "X-Token: $(cat stripe-secret)" -H 'Content-Type: application/json' -d '{"id":"evt_1"}'
+`
+
+// guide is what a page takes for granted.
+type guide struct {
+	flags string // of its server
+	// before has commands to run before the first example that begins with their key.
+	before map[string]string
+}
+
+var guides = map[string]guide{
+	"durable-streams": {flags: "--durable-streams"},
+	"erase":           {before: map[string]string{"oncelog topic erase": "oncelog topic create orders; seq 300 | oncelog produce orders"}},
+	"pushes":          {before: map[string]string{"oncelog story": "oncelog push pause payments shop\n" + eventArrives}},
+	"webhooks":        {before: map[string]string{"oncelog source find": eventArrives}},
+	"shippers":        {before: map[string]string{"oncelog produce": `echo '{"id":3}' > events.jsonl`}},
+}
+
+// ranElsewhere are the pages whose examples need more than a server, and have tests of their own.
+var ranElsewhere = map[string]bool{"bucket": true, "databases": true, "streams": true}
+
+var shellBlock = regexp.MustCompile("(?ms)^```sh\n(.*?)^```$")
+
+// TestDocs runs the shell examples of each page, in their order, with a new server.
+func TestDocs(t *testing.T) {
+	t.Parallel()
+	for name, text := range testkit.Pages(t) {
+		blocks := shellBlock.FindAllStringSubmatch(text, -1)
+		if name == "README" || ranElsewhere[name] || len(blocks) == 0 {
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r, g := newReader(t), guides[name]
+			r.serve("oncelog serve " + g.flags)
+			r.root = t.TempDir()
+			r.run(secretFiles)
+			prepared := map[string]bool{}
+			for _, block := range blocks {
+				for start, commands := range g.before {
+					if strings.HasPrefix(block[1], start) && !prepared[start] {
+						prepared[start] = true
+						r.run(commands)
+					}
+				}
+				if out := r.run(block[1]); strings.Contains(out, `"status":`) {
+					t.Errorf("%s\nwrites %s", block[1], out)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,178 @@
+package endtoend
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+var exportRecords = flag.Int("export.records", 2_000_000, "records in the topic of BenchmarkExport")
+
+// exportMatches is how many records a search of BenchmarkExport finds.
+const exportMatches = 40
+
+// BenchmarkExport compares exports with other programs that do the same work. A speed of 1 is that of the other program,
+// and more is faster. Run it with -benchtime 1x. It needs curl and zstd, and Postgres for the CSV.
+func BenchmarkExport(b *testing.B) {
+	n := *exportRecords
+	g, values := exportedTopic(b, n)
+	curl := func(path string) string { return "curl -fsS '" + g.url + "/topics/t/" + path + "'" }
+	b.Run("csv", func(b *testing.B) {
+		psql := startPostgres(b)
+		timeCommand(b, psql+` -c 'CREATE TABLE t (partition int, "offset" bigint, timestamp timestamptz, key text, key_base64 text, form text, value text, content_type text, headers text)'`, "")
+		timeCommand(b, curl("export.csv?escape=none")+" | "+psql+` -c 'COPY t FROM STDIN (FORMAT csv, HEADER)' -c 'VACUUM FREEZE t' -c CHECKPOINT`, "")
+		compareSpeeds(b, "postgres", curl("export.csv")+" | wc -l", psql+` -c 'COPY t TO STDOUT (FORMAT csv, HEADER)' | wc -l`, n+1)
+	})
+	grep := "zstdcat " + values + " | grep -cF wanted1"
+	b.Run("contains", func(b *testing.B) {
+		compareSpeeds(b, "grep", curl("export.ndjson?contains=wanted1")+" | wc -l", grep, exportMatches)
+	})
+	b.Run("where", func(b *testing.B) {
+		compareSpeeds(b, "grep", curl("export.ndjson?where=body:/user=wanted1")+" | wc -l", grep, exportMatches)
+	})
+	b.Run("consume", func(b *testing.B) {
+		compareSpeeds(b, "export", "oncelog consume t -o json --url "+g.url+" | wc -l", curl("export.ndjson")+" | wc -l", n)
+	})
+	b.Run("memory", func(b *testing.B) {
+		tenth, _ := exportedTopic(b, n/10)
+		small, large := tenth.memoryOfExport(b), g.memoryOfExport(b)
+		b.ReportMetric(small, "MiB-tenth")
+		b.ReportMetric(large, "MiB-whole")
+		b.ReportMetric(large/small, "whole/tenth")
+	})
+}
+
+// exportedTopic returns a tidied server with n JSON records of 100 bytes in the topic t, and a file of zstd with their values.
+func exportedTopic(b *testing.B, n int) (g *gateway, valuesFile string) {
+	b.Helper()
+	g = newGateway(b)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	rnd := rand.New(rand.NewPCG(1, 2))
+	var values []byte
+	var builder batch.Builder
+	for i := range n {
+		value := smallEvent(rnd)
+		if every := n / exportMatches; i%every == 0 && i/every < exportMatches {
+			copy(value, `{"user":"wanted1"`)
+		}
+		values = append(append(values, value...), '\n')
+		builder.Add(&batch.Record{Value: value, ValueForm: batch.FormJSON, Timestamp: batch.NoTimestamp})
+		if i%100 == 99 || i == n-1 {
+			if _, err := g.client.AppendBatch(b.Context(), "t", 0, nil, builder.Encode().Bytes); err != nil {
+				b.Fatal(err)
+			}
+			builder.Reset()
+		}
+	}
+	g.packAll()
+	valuesFile = filepath.Join(b.TempDir(), "values.zst")
+	compress := exec.Command("zstd", "-q", "-o", valuesFile)
+	compress.Stdin = bytes.NewReader(values)
+	if out, err := compress.CombinedOutput(); err != nil {
+		b.Fatalf("zstd: %v\n%s", err, out)
+	}
+	return g, valuesFile
+}
+
+// compareSpeeds runs two commands in turn, each of which must print a count, and reports the best time of each.
+func compareSpeeds(b *testing.B, other, ours, theirs string, count int) {
+	b.Helper()
+	best := [2]time.Duration{time.Hour, time.Hour}
+	for range 5 {
+		for i, command := range []string{ours, theirs} {
+			best[i] = min(best[i], timeCommand(b, command, fmt.Sprintln(count)))
+		}
+	}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(float64(*exportRecords)/best[0].Seconds(), "records/s")
+	b.ReportMetric(float64(*exportRecords)/best[1].Seconds(), other+"-records/s")
+	b.ReportMetric(best[1].Seconds()/best[0].Seconds(), "speed/"+other)
+}
+
+func timeCommand(b *testing.B, command, want string) time.Duration {
+	b.Helper()
+	start := time.Now()
+	if out, err := exec.Command("bash", "-o", "pipefail", "-c", command).CombinedOutput(); err != nil || string(out) != want {
+		b.Fatalf("%s: %v\n%s", command, err, out)
+	}
+	return time.Since(start)
+}
+
+// memoryOfExport restarts the server, and returns the most MiB that it has during an export. That leaves out the pages
+// of its mapped file, which belong to the kernel's cache.
+func (g *gateway) memoryOfExport(b *testing.B) (most float64) {
+	b.Helper()
+	g.restart(false)
+	curl := exec.Command("curl", "-fsS", g.url+"/topics/t/export.csv")
+	curl.Stdout = io.Discard
+	ended := make(chan error, 1)
+	go func() { ended <- curl.Run() }()
+	for anonymous := regexp.MustCompile(`RssAnon:\s+(\d+)`); ; {
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", g.cmd.Process.Pid))
+		kib, _ := strconv.ParseFloat(string(anonymous.FindSubmatch(status)[1]), 64)
+		most = max(most, kib/1024)
+		select {
+		case <-time.After(5 * time.Millisecond):
+		case err := <-ended:
+			if err != nil {
+				b.Fatal(err)
+			}
+			return most
+		}
+	}
+}
+
+// startPostgres starts an instance of its own, and returns the command line of a psql that talks to it.
+func startPostgres(b *testing.B) string {
+	b.Helper()
+	installed, _ := filepath.Glob("/usr/lib/postgresql/*/bin")
+	if len(installed) == 0 {
+		b.Skip("Debian's postgresql is not installed")
+	}
+	bin := installed[len(installed)-1]
+	dir, err := os.MkdirTemp("", "oncelog-postgres-") //nolint:usetesting // the user postgres cannot enter b.TempDir
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { os.RemoveAll(dir) })
+	var as syscall.SysProcAttr
+	if os.Geteuid() == 0 { // Postgres refuses to run as root
+		owner, err := user.Lookup("postgres")
+		if err != nil {
+			b.Fatal(err)
+		}
+		uid, _ := strconv.Atoi(owner.Uid)
+		gid, _ := strconv.Atoi(owner.Gid)
+		if err := os.Chown(dir, uid, gid); err != nil {
+			b.Fatal(err)
+		}
+		as.Credential = &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
+	}
+	program := func(name string, args ...string) {
+		cmd := exec.Command(filepath.Join(bin, name), append(args, "-D", dir)...)
+		cmd.Dir, cmd.SysProcAttr = dir, &as
+		if out, err := cmd.CombinedOutput(); err != nil {
+			b.Fatalf("%s: %v\n%s", name, err, out)
+		}
+	}
+	_, port, _ := net.SplitHostPort(ownAddress(b))
+	program("initdb", "--no-sync", "--auth=trust", "--username=bench", "--encoding=UTF8", "--locale=C")
+	program("pg_ctl", "start", "-l", filepath.Join(dir, "log"), "-o", "-h 127.0.0.1 -k '' -c shared_buffers=1GB -c fsync=off -p "+port)
+	b.Cleanup(func() { program("pg_ctl", "stop", "-m", "immediate") })
+	return filepath.Join(bin, "psql") + " -Xq -v ON_ERROR_STOP=1 -h 127.0.0.1 -U bench -d postgres -p " + port
+}

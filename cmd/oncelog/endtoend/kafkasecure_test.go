@@ -1,0 +1,359 @@
+package endtoend
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// secureCluster is the broker of ".ci/kafka secure". Its plain port allows everything.
+type secureCluster struct {
+	*cluster
+	admin *kadm.Client
+	name  string // of this test's user, and the start of the names of its topics
+}
+
+func testSecureCluster(t *testing.T) *secureCluster {
+	t.Helper()
+	if _, err := os.Stat(filepath.Join(os.Getenv("ONCELOG_TEST_KAFKA_DIR"), "sasl")); err != nil {
+		t.Skip("this needs a broker with logins and rights: run .ci/kafka-secure")
+	}
+	k := testCluster(t)
+	return &secureCluster{k, kadm.NewClient(k.client), fmt.Sprintf("test%x", rand.Uint64())}
+}
+
+// at returns the flags for the port "sasl" or "tls", followed by more.
+func (k *secureCluster) at(port string, more ...string) []string {
+	k.t.Helper()
+	address, err := os.ReadFile(filepath.Join(k.dir, port))
+	if err != nil {
+		k.t.Fatal(err)
+	}
+	return append([]string{"--kafka", strings.TrimSpace(string(address)), "--kafka-ca", filepath.Join(k.dir, "ca.pem")}, more...)
+}
+
+// save replaces a file in one step, and returns its path.
+func (k *secureCluster) save(path, text string) string {
+	k.t.Helper()
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(k.t.TempDir(), path)
+	}
+	if err := os.WriteFile(path+".new", []byte(text), 0o600); err != nil {
+		k.t.Fatal(err)
+	}
+	if err := os.Rename(path+".new", path); err != nil {
+		k.t.Fatal(err)
+	}
+	return path
+}
+
+// password returns the flags of a login. The file is as Notepad saves it.
+func (k *secureCluster) password(user, password string, more ...string) []string {
+	k.t.Helper()
+	return k.at("sasl", append(more, "--kafka-user", user, "--kafka-password-file", k.save("password", "\xef\xbb\xbf"+password+"\r\n\r\n"))...)
+}
+
+// addUser gives this test's user a password for one mechanism, and returns the flags of its login.
+func (k *secureCluster) addUser(mechanism kadm.ScramMechanism) []string {
+	k.t.Helper()
+	done, err := k.admin.AlterUserSCRAMs(k.t.Context(), nil, []kadm.UpsertSCRAM{{User: k.name, Mechanism: mechanism, Iterations: 4096, Password: "secret"}})
+	if err != nil || !done.Ok() {
+		k.t.Fatal(err, done.Error())
+	}
+	k.addTopic(k.name+"-later", nil) // the broker learns of changes in their order
+	return k.password(k.name, "secret")
+}
+
+// addTopic creates a topic with one partition, and waits until the broker has it.
+func (k *secureCluster) addTopic(name string, settings map[string]*string) string {
+	k.t.Helper()
+	if _, err := k.admin.CreateTopic(k.t.Context(), 1, 1, settings, name); err != nil {
+		k.t.Fatal(err)
+	}
+	eventually(k.t, func() error {
+		if all := k.partitions(name); len(all) == 0 || all[0].Leader < 0 {
+			return fmt.Errorf("topic %s has no leader", name)
+		}
+		return nil
+	})
+	return "/topics/" + name
+}
+
+// grant allows operations to a user, and waits until the broker knows that.
+func (k *secureCluster) grant(user string, on *kadm.ACLBuilder, operations ...kadm.ACLOperation) {
+	k.t.Helper()
+	results, err := k.admin.CreateACLs(k.t.Context(), on.Allow("User:"+user).Operations(operations...))
+	for i := 0; err == nil && i < len(results); i++ {
+		err = results[i].Err
+	}
+	if err != nil {
+		k.t.Fatal(err)
+	}
+	k.addTopic(fmt.Sprintf("later%x", rand.Uint64()), nil)
+}
+
+func aclsStarting() *kadm.ACLBuilder {
+	return kadm.NewACLs().ResourcePatternType(kadm.ACLPatternPrefixed)
+}
+
+func aclsNamed() *kadm.ACLBuilder { return kadm.NewACLs().ResourcePatternType(kadm.ACLPatternLiteral) }
+
+// kafkaCall is a request as "METHOD PATH BODY", with what its answer must contain.
+type kafkaCall struct {
+	request, key string
+	status       int
+	contains     string
+}
+
+// to tries again while the gateway is not ready: on a busy machine it can lose touch with the broker for a moment.
+func (c kafkaCall) to(g *gateway) error {
+	for deadline := time.Now().Add(startTimeout); ; time.Sleep(50 * time.Millisecond) {
+		if err := c.once(g); err == nil || !strings.Contains(err.Error(), "/problems/not-ready") || time.Now().After(deadline) {
+			return err
+		}
+	}
+}
+
+func (c kafkaCall) once(g *gateway) error {
+	parts := append(strings.SplitN(c.request, " ", 3), "")
+	r, err := http.NewRequestWithContext(g.tb.Context(), parts[0], g.url+parts[1], strings.NewReader(parts[2]))
+	if err != nil {
+		return err
+	}
+	r.Header.Set("Content-Type", "application/json")
+	if c.key != "" {
+		r.Header.Set("Idempotency-Key", c.key)
+	}
+	resp, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if err == nil && (resp.StatusCode != c.status || !strings.Contains(strings.ReplaceAll(string(body), `\"`, `"`), c.contains)) {
+		err = fmt.Errorf("%.200s: got %d %.500s, want %d with %s", c.request, resp.StatusCode, body, c.status, c.contains)
+	}
+	return err
+}
+
+func (g *gateway) answersKafkaCalls(calls ...kafkaCall) {
+	g.tb.Helper()
+	for _, c := range calls {
+		if err := c.to(g); err != nil {
+			g.tb.Error(err)
+		}
+	}
+}
+
+// The rights are those that Kafka's own tool grants to producers and consumers.
+func TestSecureKafkaUsualRights(t *testing.T) {
+	t.Parallel()
+	k := testSecureCluster(t)
+	k.tool("", "AclCommand", "--bootstrap-server", k.addresses, "--add", "--allow-principal", "User:"+k.name,
+		"--producer", "--consumer", "--topic", k.name, "--group", k.name, "--resource-pattern-type", "prefixed")
+	topic := k.addTopic(k.name, nil)
+	stamped := k.addTopic(k.name+"-stamped", map[string]*string{"message.timestamp.type": new("LogAppendTime")})
+	roomy := k.addTopic(k.name+"-roomy", map[string]*string{"max.message.bytes": new("4000000")})
+	g := newGateway(t, k.addUser(kadm.ScramSha512)...)
+	large := ` {"records":[` + strings.Repeat(`{"valueText":"`+strings.Repeat("x", 1<<19)+`"},`, 3) + `{"value":1}]}`
+	g.answersKafkaCalls(
+		kafkaCall{"POST " + topic + `/records {"n":1}`, "a", 200, `"duplicate":false`},
+		kafkaCall{"POST " + topic + `/records {"n":1}`, "a", 200, `"duplicate":true`},
+		kafkaCall{"POST " + topic + `/records {"n":2}`, "a", 422, "key-reused"},
+		kafkaCall{"POST " + stamped + `/records {"n":1}`, "a", 200, `"duplicate":false`},
+		kafkaCall{"POST " + roomy + "/partitions/0/batches" + large, "a", 200, `"duplicate":false`},
+		kafkaCall{"POST " + topic + "/partitions/0/batches" + large, "b", 413, "too-large"},
+		kafkaCall{"GET " + topic + "/records", "", 200, `{"n":1}`},
+		kafkaCall{"GET " + topic, "", 200, `"idempotencyMs":86400000`},
+		kafkaCall{"GET " + topic, "", 200, `"retentionMs":604800000`},
+		kafkaCall{"GET /topics?totals=true", "", 200, `"totals"`},
+		kafkaCall{"GET " + topic + "/partitions", "", 200, `"nextOffset":1`},
+		kafkaCall{"GET " + topic + "/consumers", "", 200, `"items"`},
+		kafkaCall{"GET /producers", "", 200, `"items"`},
+		kafkaCall{"PUT " + topic + "-new", "", 201, k.name},
+	)
+	produce := exec.CommandContext(t.Context(), "oncelog", "produce", k.name+"-new", "--url", g.url)
+	produce.Stdin = strings.NewReader("one\ntwo\n")
+	if out, err := produce.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	if got := g.oncelog("consume", k.name+"-new"); got != "one\ntwo\n" {
+		t.Errorf("numbered batches came back as %q", got)
+	}
+	if log := g.logs.tail(10_000); strings.Count(log, "assumed to be Kafka's defaults") != 1 || strings.Contains(log, "can cause lost") {
+		t.Errorf("there is not exactly one warning about settings:\n%s", log)
+	}
+}
+
+// Each feature names the rights that it lacks, one after the other, and works with those in docs/cluster.md.
+func TestSecureKafkaNamesMissingRights(t *testing.T) {
+	t.Parallel()
+	k := testSecureCluster(t)
+	topic := k.addTopic(k.name, nil)
+	g := newGateway(t, k.addUser(kadm.ScramSha512)...)
+	needs := func(c kafkaCall, right string, on *kadm.ACLBuilder, operation kadm.ACLOperation) {
+		t.Helper()
+		if err := (kafkaCall{c.request, c.key, 403, "lacks the right " + right}).to(g); err != nil {
+			t.Fatal(err)
+		}
+		k.grant(k.name, on, operation)
+	}
+	onTopic := func(c kafkaCall, name string, operation kadm.ACLOperation) {
+		t.Helper()
+		needs(c, fmt.Sprintf("%s on topic %q", name, k.name), aclsNamed().Topics(k.name), operation)
+	}
+
+	c := kafkaCall{"POST " + topic + "/records 1", "a", 200, `"duplicate":false`}
+	onTopic(c, "Describe", kadm.OpDescribe)
+	needs(kafkaCall{request: "POST /producers"}, "Write on any topic", aclsNamed().Topics(k.name+"-later"), kadm.OpWrite)
+	onTopic(c, "Write", kadm.OpWrite)
+	g.answersKafkaCalls(c, kafkaCall{c.request, c.key, 200, `"duplicate":true`}) // although it cannot be compared
+
+	c = kafkaCall{"GET " + topic + "/records", "", 200, `"value":1`}
+	onTopic(c, "Read", kadm.OpRead)
+	g.answersKafkaCalls(c)
+
+	c = kafkaCall{"POST " + topic + "/consumers/" + k.name + `/claim {"member":"m"}`, "", 200, `"generation"`}
+	needs(c, `Describe on group "`+k.name, aclsNamed().Groups(k.name), kadm.OpDescribe)
+	needs(c, `Write on transactional id "oncelog-consumer-`, aclsStarting().TransactionalIDs("oncelog-consumer-"), kadm.OpWrite)
+	needs(c, `Read on group "`+k.name, aclsNamed().Groups(k.name), kadm.OpRead)
+	g.answersKafkaCalls(c)
+
+	c = kafkaCall{"DELETE " + topic + "/consumers/" + k.name, "", 204, ""}
+	needs(c, `Delete on group "`+k.name, aclsNamed().Groups(k.name), kadm.OpDelete)
+	g.answersKafkaCalls(c)
+
+	c = kafkaCall{`POST /transactions {"appends":[{"topic":"` + k.name + `","partition":0,"records":[{"value":2}]},` +
+		`{"topic":"` + k.name + `-later","partition":0,"records":[{"value":3}]}]}`, "b", 200, `"baseOffset"`}
+	needs(c, `Write on transactional id "oncelog-key-`, aclsStarting().TransactionalIDs("oncelog-key-"), kadm.OpWrite)
+	needs(c, `Describe on group "oncelog-key-`, aclsStarting().Groups("oncelog-key-"), kadm.OpRead)
+	needs(c, `Read on topic "`+k.name+`-later"`, aclsNamed().Topics(k.name+"-later"), kadm.OpRead)
+	g.answersKafkaCalls(c)
+
+	c = kafkaCall{"PUT /producers/" + k.name, "", 201, `"epoch":0`}
+	needs(c, `Describe on group "oncelog-name-`, aclsStarting().Groups("oncelog-name-"), kadm.OpRead)
+	needs(c, `Write on transactional id "oncelog-name-`, aclsStarting().TransactionalIDs("oncelog-name-"), kadm.OpWrite)
+	needs(c, `Read on topic "__consumer_offsets"`, aclsNamed().Topics("__consumer_offsets"), kadm.OpRead)
+	g.answersKafkaCalls(c)
+
+	c = kafkaCall{"PATCH " + topic + ` {"retentionMs":-1,"partitions":2}`, "", 200, `"partitions":2`}
+	onTopic(c, "DescribeConfigs", kadm.OpDescribeConfigs)
+	onTopic(c, "AlterConfigs", kadm.OpAlterConfigs)
+	onTopic(c, "Alter", kadm.OpAlter)
+	g.answersKafkaCalls(c)
+
+	c = kafkaCall{"DELETE " + topic + "/partitions/0/records?before=1", "", 200, ""}
+	onTopic(kafkaCall{request: c.request}, "Delete", kadm.OpDescribe)
+	onTopic(kafkaCall{request: "DELETE " + topic}, "Delete", kadm.OpDelete)
+	g.answersKafkaCalls(c, kafkaCall{"DELETE " + topic, "", 204, ""})
+
+	c = kafkaCall{"PUT " + topic, "", 201, ""}
+	onTopic(c, "Create", kadm.OpCreate)
+	g.answersKafkaCalls(c)
+
+	eventually(t, func() error { // the log leaves out refusals while there are many
+		g.answersKafkaCalls(kafkaCall{"GET /topics/foreign", "", 403, ""})
+		if !strings.Contains(g.logs.tail(100), `lacks the right Describe on topic \"foreign`) {
+			return errors.New("the log does not name the missing right")
+		}
+		return nil
+	})
+}
+
+// A gateway needs rights for the topic of settings only when it is given a source.
+func TestSecureKafkaRightsForSources(t *testing.T) {
+	t.Parallel()
+	k := testSecureCluster(t)
+	g := k.appendsAs(k.name, append(k.addUser(kadm.ScramSha512), "--secret-key-file", k.save("key", strings.Repeat("k", 32))))
+	put := "PUT /topics/" + k.name + `/source {"preset":"github","secrets":["a long enough secret"]}`
+	g.answersKafkaCalls(
+		kafkaCall{"GET /hooks/" + k.name, "", 404, "unknown-source"},
+		kafkaCall{put, "", 403, `lacks the right Describe on topic "__oncelog-settings"`},
+	)
+	k.grant(k.name, aclsNamed().Topics("__oncelog-settings"), kadm.OpRead, kadm.OpWrite, kadm.OpCreate)
+	g.answersKafkaCalls(
+		kafkaCall{put, "", 201, `"secretCount":1`},
+		kafkaCall{"GET /hooks/" + k.name, "", 200, ""},
+		kafkaCall{"GET /topics/__oncelog-settings/records", "", 404, "unknown-topic"},
+	)
+}
+
+// appendsAs expects that a gateway with these flags acts as a user of the cluster.
+func (k *secureCluster) appendsAs(user string, flags []string) *gateway {
+	k.t.Helper()
+	topic := k.addTopic(k.name, nil)
+	k.grant(user, aclsNamed().Topics(k.name), kadm.OpWrite)
+	g := newGateway(k.t, flags...)
+	g.answersKafkaCalls(kafkaCall{"POST " + topic + "/records 1", "a", 200, `"offset":0`})
+	return g
+}
+
+func TestSecureKafkaLogins(t *testing.T) {
+	t.Parallel()
+	for name, login := range map[string]func(*secureCluster) (user string, flags []string){
+		"only SCRAM-SHA-256": func(k *secureCluster) (string, []string) { return k.name, k.addUser(kadm.ScramSha256) },
+		"only PLAIN":         func(k *secureCluster) (string, []string) { return "plain", k.password("plain", "secret") },
+		"chosen": func(k *secureCluster) (string, []string) {
+			return k.name, append(k.addUser(kadm.ScramSha256), "--kafka-sasl", "scram-sha-256")
+		},
+		"certificate": func(k *secureCluster) (string, []string) {
+			return "CN=client", k.at("tls", "--kafka-cert", filepath.Join(k.dir, "client.pem"), "--kafka-key", filepath.Join(k.dir, "client.key"))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k := testSecureCluster(t)
+			k.appendsAs(login(k))
+		})
+	}
+}
+
+// A gateway that cannot log in ends at once, and says why.
+func TestSecureKafkaRejectedLogins(t *testing.T) {
+	t.Parallel()
+	k := testSecureCluster(t)
+	for want, flags := range map[string][]string{
+		"PLAIN: SASL_AUTHENTICATION_FAILED":         k.password("plain", "wrong"),
+		"SCRAM-SHA-512: SASL_AUTHENTICATION_FAILED": k.password("plain", "secret", "--kafka-sasl", "SCRAM-SHA-512"),
+		"OAUTHBEARER: SASL_AUTHENTICATION_FAILED":   k.at("sasl", "--kafka-token-file", k.save("token", unsignedToken("x", -time.Hour))),
+		"begins or ends with a space":               k.password("plain", "secret "),
+		"no SASL login at this port":                {"--kafka", k.addresses, "--kafka-user", "plain", "--kafka-password-file", k.save("password", "secret")},
+	} {
+		ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
+		out, err := exec.CommandContext(ctx, "oncelog", append([]string{"serve", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, flags...)...).CombinedOutput()
+		if err == nil || ctx.Err() != nil || !strings.Contains(string(out), want) {
+			t.Errorf("want an end with %q, got %v\n%s", want, err, out)
+		}
+		cancel()
+	}
+}
+
+// unsignedToken returns a JSON Web Token that expires after a time.
+func unsignedToken(user string, lifetime time.Duration) string {
+	claims := fmt.Appendf(nil, `{"sub":%q,"exp":%d}`, user, time.Now().Add(lifetime).Unix())
+	return base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`)) + "." + base64.RawURLEncoding.EncodeToString(claims) + ".\n"
+}
+
+// The broker ends sessions after three seconds, so the gateway has to read the file again.
+func TestSecureKafkaTokenIsReadAgain(t *testing.T) {
+	t.Parallel()
+	k := testSecureCluster(t)
+	file := k.save("token", unsignedToken(k.name, time.Hour))
+	g := k.appendsAs(k.name, k.at("sasl", "--kafka-token-file", file))
+	k.save(file, unsignedToken(k.name, -time.Hour))
+	eventually(t, func() error { return kafkaCall{"GET /readyz", "", 503, ""}.to(g) })
+	k.save(file, unsignedToken(k.name, time.Hour))
+	eventually(t, func() error { return kafkaCall{"POST /topics/" + k.name + "/records 2", "b", 200, `"offset":1`}.to(g) })
+}

@@ -1,0 +1,66 @@
+package endtoend
+
+import (
+	"bytes"
+	"crypto/rand"
+	"io"
+	"net/http"
+	"path/filepath"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+// TestLargestRecord follows a record of the largest size through the journal, a crash, a checkpoint, a backup and
+// a restore, on a server with little memory for requests.
+func TestLargestRecord(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	flags := []string{"--max-body-bytes", "32MiB", "--request-memory", "16MiB"}
+	g := newGateway(t, flags...)
+	g.createTopic("t", 1, openapi.TopicConfig{MaxBatchBytes: new(int64(store.MaxPayloadBytes))})
+	value := make([]byte, store.MaxPayloadBytes)
+	rand.Read(value)
+	ask := func(g *gateway, method, path string, body []byte) []byte {
+		t.Helper()
+		r, err := http.NewRequestWithContext(t.Context(), method, g.url+"/topics/t"+path, bytes.NewReader(body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Header.Set("Accept", batch.ContentType)
+		r.Close = true
+		answer, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer answer.Body.Close()
+		got, err := io.ReadAll(answer.Body)
+		if err != nil || answer.StatusCode != http.StatusOK {
+			t.Fatalf("%s %s: %s, %v: %.300s", method, path, answer.Status, err, got)
+		}
+		return got
+	}
+	const send = "/records?idempotencyKeyFrom=digest"
+	holdsItOnce := func(g *gateway, when string) {
+		t.Helper()
+		if got := ask(g, "POST", send, value); !bytes.Contains(got, []byte(`"offset":0,"duplicate":true`)) {
+			t.Errorf("%s: a retry is answered with %s", when, got)
+		}
+		if got := ask(g, "GET", "/partitions/0/records", nil); !bytes.HasSuffix(got, value) {
+			t.Errorf("%s: %d other bytes came back", when, len(got))
+		}
+	}
+
+	ask(g, "POST", send, value)
+	g.restart(true)
+	holdsItOnce(g, "after a crash")
+	backup := filepath.Join(t.TempDir(), "backup")
+	g.oncelog("backup", backup)
+	restored := unstarted(t, flags...)
+	restored.oncelog("restore", backup, restored.data)
+	restored.start()
+	holdsItOnce(restored, "after a restore")
+}

@@ -1,0 +1,60 @@
+package endtoend
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+	"go.uber.org/goleak"
+
+	"github.com/oncelog/oncelog/store/storetest"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+// TestMain puts the command into PATH, and also the test binary itself: under the name "transformer",
+// that is a worker of TestExactlyOnceFromEndToEnd.
+//
+// Tests run in parallel, except those that set environment variables, open thousands of
+// connections, or depend on how soon the server reacts.
+func TestMain(m *testing.M) {
+	serveFaults()
+	hurryRace()
+	testrun.Overlap()
+	// Servers are killed and started again on the same port, which leaves idle connections dead.
+	http.DefaultClient.Transport = &http.Transport{DisableKeepAlives: true}
+	testscript.Main(leakChecked{m}, map[string]func(){"transformer": transformer})
+}
+
+// hurryRace lets processes that the tests start, which are this binary again, end without
+// the second that the race detector waits for at each exit by default.
+func hurryRace() {
+	const name = "GORACE"
+	if _, set := os.LookupEnv(name); !set {
+		_ = os.Setenv(name, "atexit_sleep_ms=20") // without it tests take longer
+	}
+}
+
+// leakChecked fails tests that passed but have left goroutines behind.
+type leakChecked struct{ *testing.M }
+
+func (m leakChecked) Run() int {
+	if err := installPlain(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	storetest.InMemory()
+	code := m.M.Run()
+	if browser.stop != nil {
+		browser.stop()
+	}
+	if code != 0 {
+		return code
+	}
+	if err := goleak.Find(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,84 @@
+package endtoend
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+func TestMinIOWithTwoPoolsIsRefused(t *testing.T) {
+	p := newPrefixAt(t, "ONCELOG_TEST_MINIO_POOLS")
+	for i := range 25 {
+		p.exits(exitFailure, "several pools", "bucket", "init", p.url+strconv.Itoa(i))
+	}
+	if left := p.objects(); len(left) > 0 {
+		t.Errorf("the probes have left %v", left)
+	}
+}
+
+// halfMiBPerSecond is the body of a request on a slow link, which all requests share.
+type halfMiBPerSecond struct {
+	io.ReadCloser
+	link *sync.Mutex
+}
+
+func (b halfMiBPerSecond) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	b.link.Lock()
+	defer b.link.Unlock()
+	time.Sleep(time.Duration(n) * 2 * time.Second >> 20)
+	return n, err
+}
+
+func TestMinIOOverASlowLink(t *testing.T) {
+	p := newStoreInMinIO(t)
+	to, err := url.Parse(p.endpoint)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var link sync.Mutex
+	proxy := httputil.NewSingleHostReverseProxy(to)
+	proxy.Transport = &http.Transport{DisableKeepAlives: true}
+	slow := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Body = halfMiBPerSecond{r.Body, &link}
+		proxy.ServeHTTP(w, r)
+	}))
+	t.Cleanup(slow.Close)
+	far := *p
+	far.endpoint = slow.URL
+	g := far.writer()
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	standby := p.standby()
+
+	var appends sync.WaitGroup
+	for i := range 16 {
+		noise := make([]byte, 750<<10)
+		rand.Read(noise)
+		appends.Go(func() {
+			err := until(t.Context(), func() error { // the last ones need longer than an append waits
+				_, err := g.client.AppendKeyed(t.Context(), "orders", 0, fmt.Sprint(i), textBatch(base64.StdEncoding.EncodeToString(noise)))
+				return err
+			})
+			if err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	appends.Wait()
+	if g.logs.find("the bucket cannot be used; requests are refused until it can", new(any)) == nil {
+		t.Error("the writer took the slow link for an outage")
+	}
+	awaitAnswer(t, standby.url+"/readyz", "is a standby")
+	standby.stop()
+}

@@ -1,0 +1,49 @@
+//go:build unix
+
+package endtoend
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+func TestMinIOPausedWriterWakesUp(t *testing.T) {
+	const silence = 10 * time.Second
+	p := newStoreInMinIO(t)
+	old := p.writer()
+	next := p.standby("--take-over-after", silence.String())
+	l := startBlindLoad(t, old, next)
+	l.await(100)
+
+	old.freeze()
+	paused := time.Now()
+	awaitAnswer(t, next.url+"/readyz", "200 ")
+	t.Logf("the takeover took the silence and %v", (time.Since(paused) - silence).Round(time.Millisecond))
+	l.await(100)
+	if _, err := next.client.AppendKeyed(t.Context(), blindTopic, 0, "1-0", textBatch("1-0")); err != nil {
+		t.Errorf("the new writer does not know a record of the old one: %v", err)
+	}
+	next.createTopic("later", 1, openapi.TopicConfig{})
+
+	// The old writer knows no such topic, but must not say so.
+	answer := make(chan string, 1)
+	go func() { answer <- fetchText(old.url + "/topics/later") }()
+	l.await(50)
+	old.thaw()
+	if got := <-answer; strings.Contains(got, "unknown-topic") {
+		t.Errorf("the replaced writer answered %s", got)
+	}
+	if code := old.exitCode(); code != exitFailure || !strings.Contains(old.logs.tail(3), "taken over") {
+		t.Errorf("the replaced writer ended with code %d\n%s", code, old.logs.tail(10))
+	}
+
+	// Its journal has records that the bucket never got. It drops them, follows, and leads again after a clean stop.
+	old.launch()
+	awaitAnswer(t, old.url+"/readyz", "is a standby")
+	next.stop()
+	l.await(100)
+	l.check(old)
+}

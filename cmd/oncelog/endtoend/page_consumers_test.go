@@ -1,0 +1,106 @@
+package endtoend
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+func TestPageNamesTheRecordsOfLettersAndAttempts(t *testing.T) {
+	g := newPageGateway(t, "--push-allow", "127.0.0.1")
+	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Oncelog-Offset") != "3" {
+			http.Error(w, "no customer "+r.Header.Get("Oncelog-Key"), http.StatusUnprocessableEntity)
+		}
+	}))
+	t.Cleanup(target.Close)
+	g.createTopic("payments", 1, openapi.TopicConfig{})
+	g.createTopic("payments-failed", 1, openapi.TopicConfig{})
+	g.appendRecords("payments", 0, jsonRecord("evt_0", `{"type":"invoice.paid"}`), jsonRecord("anna", `{"mail":"anna@example.org"}`),
+		textRecord(markup), jsonRecord("evt_3", `{"type":"charge.refunded"}`))
+	g.putPush("payments", "shop", openapi.PushRequest{URL: target.URL, DeadLetterTopic: "payments-failed", MaxAttempts: new(1)})
+	p := openPage(t, g)
+	p.refusals.Store(true) // of the trimmed record
+	p.visit("#/consumers/payments/shop", "shop – oncelog")
+	const letters, attempts = `[aria-label="Open dead letters"] li`, `[aria-label="attempts"] tbody tr`
+	has := func(selector string, want ...string) {
+		t.Helper()
+		p.until(fmt.Sprintf(`[...document.querySelectorAll(%q)].map((e) => e.textContent).sort().join("|") === %q`, selector, strings.Join(want, "|")))
+	}
+	has(letters+" > a", "0:2", "anna", "evt_0")
+	has(letters+" .record-about", markup, "invoice.paid", `{"mail":"anna@example.org"}`)
+	has(attempts+".failed a", "0:2", "anna", "evt_0")
+	has(attempts+`:not(.failed) :is(a, [data-column="event"], [data-column="answer"])`, "Delivered (200)", "charge.refunded", "evt_3")
+	p.looksRight("labels")
+
+	if _, err := g.client.Erase(t.Context(), "payments", 0, openapi.EraseRequest{Offsets: []int64{1}}); err != nil {
+		t.Fatal(err)
+	}
+	p.until(`!document.querySelector("main").textContent.includes("anna")`)
+	p.click(letters + ` a[href="#/story/payments/0/1"]`)
+	p.untilText(".story-head", "It has been erased since.")
+	if text := p.text("main"); strings.Contains(text, "anna") {
+		t.Errorf("the story of the erased record says %q", text)
+	}
+
+	g.oncelog("topic", "trim", "payments", "--partition", "0", "--before", "1")
+	p.visit("#/consumers/payments/shop", "shop – oncelog")
+	has(letters+" > a", "0:1", "0:2", "evt_0") // from the copy
+}
+
+func TestPageLinksAStuckConsumerToItsRecord(t *testing.T) {
+	g := newPageGateway(t, "--stuck-after", "1s")
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	g.appendRecords("orders", 0, textRecord("fine"), textRecord("poison"))
+	if _, err := g.client.CommitPosition(t.Context(), "orders", "mail", 0, openapi.CommitRequest{NextOffset: 1}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := g.client.Claim(t.Context(), "orders", "mail", openapi.ClaimRequest{Member: "worker", TTLMs: new(int64(300_000))}); err != nil {
+		t.Fatal(err)
+	}
+	p := openPage(t, g)
+	const story = `a[href="#/story/orders/0/1"]`
+	p.until(`document.querySelector('.urgent ` + story + `')`)
+	p.visit("#/consumers/orders/mail", "mail – oncelog")
+	p.untilText("#consumer-findings", "is stuck at offset 1")
+	p.click("#consumer-findings " + story)
+	p.untilText(".story .record-value", "poison")
+}
+
+func TestPageShowsHowToRetryAWorkersLetters(t *testing.T) {
+	g := newPageGateway(t)
+	g.createTopic("refunds", 1, openapi.TopicConfig{})
+	g.createTopic("failed", 1, openapi.TopicConfig{})
+	g.appendRecords("refunds", 0, textRecord("a refund"))
+	claimed, err := g.client.Claim(t.Context(), "refunds", "orders", openapi.ClaimRequest{Member: "worker"}) // a name that the example has too
+	if err != nil {
+		t.Fatal(err)
+	}
+	giveUp := fmt.Sprintf(`{
+		"appends": [{"topic": "failed", "partition": 0, "records": [{"value": 1, "headers": [
+			{"name": "oncelog-origin", "value": "refunds/0/0"}, {"name": "oncelog-error", "value": "KeyError"}]}]}],
+		"commits": [{"topic": "refunds", "consumer": "orders", "partition": 0, "nextOffset": 1, "generation": %d}]}`, claimed[0].Generation)
+	r, err := http.NewRequest(http.MethodPost, g.url+"/transactions", strings.NewReader(giveUp))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Header = http.Header{"Content-Type": {"application/json"}, "Idempotency-Key": {"letter"}}
+	answer, err := http.DefaultClient.Do(r)
+	if err != nil || answer.StatusCode/100 != 2 {
+		t.Fatalf("%+v, %v", answer, err)
+	}
+	answer.Body.Close()
+	p := openPage(t, g)
+	p.visit("#/consumers/refunds/orders", "orders – oncelog")
+	p.until(`document.querySelector('[data-language="Python"]')`)
+	p.click(`[data-language="Python"] summary`)
+	for _, words := range []string{`read_topic("failed")`, `== "orders" and`, `list_dead_letters("refunds", "orders")`, `f"refunds/{`, "handle(letter)"} {
+		p.untilText(`[data-language="Python"] pre`, words)
+	}
+	p.untilText(`[data-language="TypeScript"] pre`, "`refunds/${item.partition}/")
+	p.looksRight("retry")
+}

@@ -1,0 +1,64 @@
+package endtoend
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+func TestPageShowsRefusals(t *testing.T) {
+	g := newPageGateway(t)
+	g.createTopic("payments", 1, openapi.TopicConfig{})
+	p := openPage(t, g)
+	p.refusals.Store(true)
+	p.untilText("#sentence", "Ready.")
+	eval[chromedp.Void](p, `(async () => {
+		await fetch("wp-login.php", { method: "POST" });
+		await fetch("topics/payments/batches", { method: "POST" });
+		await fetch("topics/payments/partitions/0/batches", { method: "POST", headers: { "Content-Type": "application/json" }, body: '{"<b>bold</b>":1}' });
+		for (let i = 0; i < 40; i++) await fetch("topics/paymnets/records", { method: "POST", body: "x" });
+	})()`)
+	p.untilText("#sentence", "42 appends were refused.")
+	p.untilText(".urgent", "40 appends to paymnets were refused: 404 unknown-topic.")
+	p.untilText(".urgent", "<b>bold</b>")
+	p.untilText(`[data-total="refused"]`, "42")
+	p.untilText(`[aria-label="Out of the ordinary"]`, "One request of a stranger")
+	eval[chromedp.Void](p, axe(t))
+	for _, width := range []int64{1440, 390} {
+		for _, theme := range []string{"light", "dark"} {
+			p.screen(width, 900)
+			p.theme(theme)
+			p.fits("refusals")
+			p.picture(fmt.Sprintf("refusals-%d-%s", width, theme))
+		}
+	}
+	p.accessible("refusals")
+	p.until(`(document.querySelector(".urgent button")?.click(), document.querySelector("#verdict").dataset.level === "ok")`)
+	p.untilText("#sentence", "Nothing new needs attention.")
+}
+
+// TestPageSearchesAllTopics: the page loads 1,000 topics at most.
+func TestPageSearchesAllTopics(t *testing.T) {
+	g := newPageGateway(t)
+	var all sync.WaitGroup
+	for i := range 50 {
+		all.Go(func() {
+			for j := range 21 {
+				g.createTopic(fmt.Sprintf("customer-%02d-%02d", i, j), 1, openapi.TopicConfig{})
+			}
+		})
+	}
+	all.Wait()
+	p := openPage(t, g)
+	p.visit("#/topics", "Topics – oncelog")
+	p.untilText("main", "The first 100.")
+	search := chromedp.CSS(`[aria-label="Search topics"]`)
+	p.do(chromedp.SendKeys(search, "R-49-20"))
+	p.until(`document.querySelector("tbody").rows.length === 1 && document.querySelector("tbody th").textContent === "customer-49-20"`)
+	p.do(chromedp.SendKeys(search, "x"))
+	p.untilText("main", "Nothing matches.")
+}

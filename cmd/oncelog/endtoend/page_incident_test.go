@@ -1,0 +1,241 @@
+package endtoend
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+// brokenHandler is a push's target that refuses all records, with markup in its answer, until it is mended.
+type brokenHandler struct {
+	mu                sync.Mutex
+	mended            bool
+	refused, accepted []string // ids
+}
+
+const handlerSays = "no customer " + markup + " in the database, so the payment cannot be booked"
+
+func (b *brokenHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if id := r.Header.Get("Webhook-Id"); b.mended {
+		b.accepted = append(b.accepted, id)
+	} else {
+		b.refused = append(b.refused, id)
+		w.WriteHeader(http.StatusUnprocessableEntity)
+		fmt.Fprint(w, handlerSays)
+	}
+}
+
+func (b *brokenHandler) mend() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.mended = true
+}
+
+// expectResent waits until it has accepted exactly the records that it had refused at these places, under the same ids.
+func (b *brokenHandler) expectResent(t *testing.T, places ...int) {
+	t.Helper()
+	eventually(t, func() error {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		var want []string
+		for _, i := range places {
+			want = append(want, b.refused[i])
+		}
+		if !slices.Equal(b.accepted, want) {
+			return fmt.Errorf("the handler has accepted %q, want %q", b.accepted, want)
+		}
+		return nil
+	})
+}
+
+// incident starts a server with tokens, on which the push shop has given up the events evt_0, evt_1 and so on of the
+// topic payments. The page shows it to an admin.
+func incident(t *testing.T, events int) (*gateway, *page, *brokenHandler) {
+	t.Helper()
+	testrun.Long(t)
+	findChromium(t)
+	t.Parallel()
+	g, handler := newLockedGateway(t, "--push-allow", "127.0.0.1"), &brokenHandler{}
+	target := httptest.NewServer(handler)
+	t.Cleanup(target.Close)
+	g.createTopic("payments", 1, openapi.TopicConfig{})
+	g.createTopic("payments-failed", 1, openapi.TopicConfig{})
+	g.putSource("payments", openapi.SourceSettings{Preset: "standard"})
+	g.putPush("payments", "shop", openapi.PushRequest{URL: target.URL, DeadLetterTopic: "payments-failed", MaxAttempts: new(1)})
+	sender := newHookSender(t, "standard")
+	for i := range events {
+		sender.expect(http.StatusOK, g.url+"/hooks/payments", fmt.Sprint("evt_", i), paid, time.Now())
+	}
+	p := openPage(t, g)
+	p.refusals.Store(true) // of requests without the right token
+	p.useToken(g.token("--scope", "admin", "--name", "anna"))
+	return g, p, handler
+}
+
+// useToken gives the page the token that it asks for.
+func (p *page) useToken(token string) {
+	p.tb.Helper()
+	p.untilText("#sentence", "This server wants a token.")
+	eval[string](p, `document.querySelector("#token").value = "`+token+`"`)
+	p.click("main form button")
+	p.untilText("#live", "live")
+}
+
+// press clicks the visible button with a name inside an element.
+func (p *page) press(within, name string) {
+	p.tb.Helper()
+	p.until(fmt.Sprintf(`(document.querySelector("[data-press]")?.removeAttribute("data-press"),
+		[...document.querySelectorAll(%q)].find((b) => b.textContent === %q && b.checkVisibility()).toggleAttribute("data-press"))`, within+" button", name))
+	p.click("[data-press]")
+}
+
+// TestPageResendsAnEvent follows an incident from the amber headline to the green one.
+func TestPageResendsAnEvent(t *testing.T) {
+	t.Parallel()
+	for _, width := range []int64{1440, 390} {
+		t.Run(fmt.Sprint(width), func(t *testing.T) {
+			g, p, handler := incident(t, 1)
+			if _, err := g.client.CommitPosition(t.Context(), "payments", "audit", 0, openapi.CommitRequest{NextOffset: 1}); err != nil {
+				t.Fatal(err)
+			}
+			step := func(name string) {
+				p.fits(name)
+				p.picture(fmt.Sprintf("incident-%s-%d", name, width))
+			}
+			p.screen(width, 900)
+			p.untilText(`[data-level="attention"] #sentence`, "Dead letters are waiting.")
+			p.until(`document.querySelector('[data-total="deadLetters"]').checkVisibility() && !document.querySelector('[data-total="gaps"]').checkVisibility()`)
+			step("amber")
+			p.click(`.urgent a[href="#/topics/payments"]`)
+			p.untilText(`[data-fact="Event ids are kept"]`, "31 d")
+			p.untilText(`[aria-label="consumers"]`, "its push")
+			p.findEvent("evt_0", " arrived on ")
+			const shop = `#event-found [data-consumer="shop"]`
+			p.untilText(shop+" .tag.wait", "dead letter")
+			p.untilText(shop+" samp", handlerSays)
+			p.untilText(`#event-found [data-consumer="audit"] .tag:not(.good)`, "passed")
+			if found := p.texts("main img, main b, #event-found .good"); len(found) > 0 {
+				t.Errorf("the answer became markup, or the story looks like a success: %q", found)
+			}
+			step("story")
+			p.press(shop, "Resend")
+			p.untilText("#event-found .note.wait", "has failed again (422)")
+			handler.mend()
+			p.press(shop, "Resend")
+			p.untilText(shop+" .tag.good", "resent")
+			p.untilText(shop, "Delivered")
+			handler.expectResent(t, 0)
+			step("resent")
+			p.visit("#/", "oncelog")
+			p.until(`document.querySelector("#verdict").dataset.level === "ok"`)
+			step("green")
+		})
+	}
+}
+
+func TestPageListsDeadLetters(t *testing.T) {
+	g, p, handler := incident(t, 4)
+	const letters = `[aria-label="Dead letters"]`
+	p.visit("#/consumers/payments/shop", "shop – oncelog")
+	p.untilText("#letters-open", "4 open")
+	p.untilText("#push-state", "has dead letters")
+	p.untilText(letters+" li samp", handlerSays)
+	p.looksRight("letters")
+
+	p.press(letters+" li:first-child", "Dismiss")
+	p.untilText("#letters-open", "3 open")
+	p.press(letters, "Dismiss all…")
+	p.untilText("dialog", "Dismiss 3 dead letters of shop?")
+	p.press("dialog", "Cancel")
+	handler.mend()
+	p.press(letters+" li:last-child", "Resend")
+	p.untilText("#letters-open", "2 open")
+	p.press(letters, "Resend all")
+	p.untilText("#letters-report", "2 of 2 dead letters were delivered.")
+	p.untilText("#push-state", "up to date")
+	handler.expectResent(t, 3, 1, 2)
+
+	p.press("main", "Move…")
+	p.until(`document.querySelector("#move-offset")`)
+	eval[bool](p, `{ const input = document.querySelector("#move-offset"); input.value = 2; input.dispatchEvent(new Event("input")) }`)
+	p.untilText("#move-consequence", "shop gets 2 records again.")
+	p.looksRight("move")
+	p.press("dialog", "Move")
+	handler.expectResent(t, 3, 1, 2, 2, 3)
+
+	// Without admin, there are neither answers nor buttons.
+	eval[chromedp.Void](p, `sessionStorage.clear()`)
+	p.do(chromedp.Reload())
+	p.useToken(g.token("--scope", "consume", "--name", "ben"))
+	p.visit("#/story/payments/0/0", "Story of offset 0 – oncelog")
+	p.untilText(`[data-consumer="shop"]`, "dismissed")
+	if shown := eval[[]string](p, `[...document.querySelectorAll("main :is(button, samp)")].filter((e) => e.checkVisibility()).map((e) => e.textContent)`); !slices.Equal(shown, []string{"Use another token"}) {
+		t.Errorf("a reader sees %q", shown)
+	}
+}
+
+func TestPageDismissesAndErases(t *testing.T) {
+	g, p, _ := incident(t, 2)
+	p.visit("#/consumers/payments/shop", "shop – oncelog")
+	p.untilText("#letters-open", "2 open")
+	p.press("main", "Dismiss all…")
+	p.press("dialog", "Dismiss all")
+	p.untilText("#letters-report", "2 dead letters were dismissed.")
+
+	p.visit("#/topics/payments", "payments – oncelog")
+	p.until(`document.querySelectorAll(".records li").length === 2`)
+	p.click(`.records a[href="#/story/payments/0/1"]`)
+	p.untilText(".story .record-value", "paid")
+	p.looksRight("story")
+	expectStored := func(want int) {
+		t.Helper()
+		if list, err := g.client.Records(t.Context(), "payments", 0, producer.Read{}); err != nil || len(list.Records) != want || list.Records[0].Offset != 0 {
+			t.Fatalf("got %+v, %v; want %d records from offset 0", list.Records, err, want)
+		}
+	}
+	p.press("main", "Erase…")
+	p.untilText("dialog", "Its dead letter has a copy")
+	p.picture("erase")
+	p.press("dialog", "Cancel")
+	expectStored(2)
+	p.press("main", "Erase…")
+	p.press("dialog", "Erase")
+	p.untilText(".story-head", "It has been erased since.")
+	p.until(`!document.querySelector(".story .record-value") && document.querySelector(".story-foot").hidden`)
+	expectStored(1)
+}
+
+func TestPageShowsEndsAndOutages(t *testing.T) {
+	g := newPageGateway(t)
+	g.createTopic("chat.17", 1, openapi.TopicConfig{ExpireAfterMs: new((24 * time.Hour).Milliseconds())})
+	g.newSender("chat.17", 0).stored(0, 0, paid)
+	if _, err := g.client.CloseTopic(t.Context(), "chat.17"); err != nil {
+		t.Fatal(err)
+	}
+	g.createTopic("pulls", 1, openapi.TopicConfig{})
+	g.putSource("pulls", openapi.SourceSettings{Preset: "github"})
+	g.restart(false)
+	p := openPage(t, g)
+	p.untilText(`[data-level="attention"] #sentence`, "Webhooks may have been missed.")
+	p.until(`["Records amount to", "Taken on the disk"].every((name) => /^[1-9].*B$/.test(document.querySelector('[data-fact="' + name + '"]').textContent))`)
+	p.visit("#/topics", "Topics – oncelog")
+	p.untilText("tbody tr .tag", "closed, expires in 24 h")
+	p.looksRight("closed-list")
+	p.visit("#/topics/chat.17", "chat.17 – oncelog")
+	p.untilText("#topic-end", "It takes no more records. It expires in 24 h")
+	p.visit("#/topics/pulls", "pulls – oncelog")
+	p.until(`document.querySelector(".outages li").checkVisibility()`)
+	p.looksRight("outages")
+}

@@ -1,0 +1,290 @@
+package endtoend
+
+import (
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+// lostAnswer is a proxy that lets the first append through and cuts the connection
+// instead of giving its answer back.
+func lostAnswer(t *testing.T, g *gateway) *producer.Client {
+	t.Helper()
+	target, err := url.Parse(g.url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pass := httputil.NewSingleHostReverseProxy(target)
+	pass.ErrorLog = log.New(io.Discard, "", 0)
+	lost := false
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/batches") && !lost {
+			lost = true
+			pass.ServeHTTP(httptest.NewRecorder(), r)
+			panic(http.ErrAbortHandler)
+		}
+		pass.ServeHTTP(w, r)
+	}))
+	t.Cleanup(s.Close)
+	c, err := producer.NewClient(s.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.CloseIdleConnections)
+	return c
+}
+
+// TestPageShowsWhatHappens plays what clients do to a log while a browser looks at it:
+// a retry after a lost answer, an overtaking request, a batch that was dropped, a fenced
+// instance, a sequence that is used twice.
+func TestPageShowsWhatHappens(t *testing.T) {
+	g := newPageGateway(t, "--reorder-wait", "29s")
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	p := openPage(t, g)
+	p.untilText("#sentence", "Ready.")
+
+	s := g.newSender("orders", 0)
+	// A lost answer: the client knows nothing and sends the same again.
+	direct := g.client
+	g.client = lostAnswer(t, g)
+	if _, err := s.send(0, 0, `1`, `2`); err == nil {
+		t.Fatal("the answer was not lost")
+	}
+	if again := s.stored(0, 0, `1`, `2`); !again.Duplicate || *again.BaseOffset != 0 {
+		t.Fatalf("retry: %+v", again)
+	}
+	g.client = direct
+	p.untilText(`[data-total="duplicates"]`, "1")
+	p.untilText("main", "1 batch came in again. Only the first copy is stored.")
+	p.untilText("#sentence", "Nothing lost, nothing doubled.")
+
+	// An overtaking request is held, and committed when its predecessor comes.
+	p.visit("#/producers/0", "Producer 0 – oncelog")
+	ahead := make(chan error, 1)
+	go func() {
+		_, err := s.send(0, 4, `5`)
+		ahead <- err
+	}()
+	p.untilText(".blocks .held", "4held")
+	p.untilText(".blocks .gap", "2–3missing")
+	s.stored(0, 2, `3`, `4`)
+	if err := <-ahead; err != nil {
+		t.Fatal(err)
+	}
+	p.untilText(".blocks .next", "5next")
+	p.visit("#/", "oncelog")
+	p.untilText(`[data-total="held"]`, "1")
+
+	// A dropped batch: nobody sends what is missing. However often the next one is refused, it is
+	// one gap, and the server itself is well.
+	for range 3 {
+		s.refused(producer.CodeOutOfOrderSequence, 0, 100_000, `9`)
+	}
+	p.untilText(".urgent", "Producer 0 left a gap in orders/0: sequences 5 to 99,999 are missing.")
+	p.untilText("#sentence", "1 producer needs attention.")
+	p.until(`document.title === "(1) oncelog" && document.querySelector("#verdict").dataset.level === "attention"`)
+	p.untilText(`[data-total="gaps"]`, "1")
+	p.click(".urgent button")
+	p.until(`document.title === "oncelog" && document.querySelector(".urgent").hidden && document.querySelector("#verdict").dataset.level === "ok"`)
+	p.untilText(`[data-level="seen"]`, "left a gap")
+	p.do(chromedp.Reload())
+	p.untilText(`[data-level="seen"]`, "left a gap") // seen is seen
+	s.stored(0, 5, `6`)
+	p.untilText("main", "The gap is closed.")
+
+	// A new instance fences the old one; a sequence is used for other records.
+	s.stored(1, 0, `10`)
+	s.refused(producer.CodeProducerFenced, 0, 6, `7`)
+	s.refused(producer.CodeSequenceReused, 1, 0, `11`)
+	p.untilText(".urgent", "reused sequence 0 in orders/0")
+	p.untilText(".urgent", "An old instance of producer 0 wrote to orders/0.")
+	p.sameTotals(g)
+}
+
+// sameTotals fails unless the counts of the last minutes, in which all has happened, are those of
+// the metrics.
+func (p *page) sameTotals(g *gateway) {
+	p.tb.Helper()
+	metrics := g.metrics()
+	for id, name := range map[string]string{
+		"records": "records_stored", "duplicates": "batches_duplicate", "held": "batches_held", "gaps": "gaps_lasting", "fenced": "batches_fenced", "reused": "batches_reused",
+	} {
+		p.until(fmt.Sprintf(`document.querySelector('[data-total=%q]').textContent === %q`, id, commas(metrics["oncelog_"+name+"_total"])))
+	}
+}
+
+// metrics are those without labels.
+func (g *gateway) metrics() map[string]int64 {
+	g.tb.Helper()
+	r, err := http.Get(g.url + "/metrics")
+	if err != nil {
+		g.tb.Fatal(err)
+	}
+	defer r.Body.Close()
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		g.tb.Fatal(err)
+	}
+	out := map[string]int64{}
+	for line := range strings.Lines(string(body)) {
+		if name, value, ok := strings.Cut(strings.TrimSpace(line), " "); ok && !strings.Contains(name, "{") {
+			if f, err := strconv.ParseFloat(value, 64); err == nil {
+				out[name] = int64(f)
+			}
+		}
+	}
+	return out
+}
+
+// TestPageComesBack: the page notices that the server has gone, finds the one that was
+// started anew, and begins its counts with it. Where only the connection broke, nothing is
+// missing. A gap that was open still is.
+func TestPageComesBack(t *testing.T) {
+	g := newPageGateway(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	p := openPage(t, g)
+	p.refusals.Store(true)
+	p.untilText("#live", "live")
+	s := g.newSender("orders", 0)
+	s.stored(0, 0, `1`)
+	s.stored(0, 0, `1`)
+	p.untilText(`[data-total="duplicates"]`, "1")
+	g.kill()
+	p.untilText("#sentence", "The server does not answer.")
+	p.until(`document.title === "✕ oncelog"`)
+	g.start()
+	p.untilText("#live", "live")
+	p.untilText("#sentence", "Ready.")
+	s.stored(0, 0, `1`)
+	p.untilText(`[data-total="duplicates"]`, "1") // known again after the kill
+	s.refused(producer.CodeOutOfOrderSequence, 0, 100_000, `9`)
+	g.kill()
+	g.start()
+	p.untilText("#live", "live")
+	p.untilText(".urgent", "Producer 0 left a gap in orders/0: sequences 1 to 99,999 are missing.")
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if last := p.requests[len(p.requests)-1]; last.Headers["Last-Event-ID"] == nil {
+		t.Errorf("the stream does not say where it was: %v", last.Headers)
+	}
+}
+
+// openPageBehindProxy opens the page through a proxy that answers in its own words while the server is away.
+func openPageBehindProxy(t *testing.T, g *gateway) (p *page, setAway func(bool)) {
+	t.Helper()
+	target, err := url.Parse(g.url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pass, away := httputil.NewSingleHostReverseProxy(target), atomic.Bool{}
+	pass.ErrorLog = log.New(io.Discard, "", 0)
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if away.Load() {
+			w.WriteHeader(http.StatusBadGateway)
+			fmt.Fprint(w, "<h1>502 Bad Gateway</h1>")
+			return
+		}
+		pass.ServeHTTP(w, r)
+	}))
+	t.Cleanup(s.Close)
+	t.Cleanup(s.CloseClientConnections) // Close waits for event streams
+	p = openPage(t, &gateway{url: s.URL})
+	p.refusals.Store(true)
+	return p, func(now bool) {
+		away.Store(now)
+		s.CloseClientConnections()
+	}
+}
+
+// TestPageBehindAProxy: a view comes back after a proxy has answered for the server.
+func TestPageBehindAProxy(t *testing.T) {
+	g := newPageGateway(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	p, setAway := openPageBehindProxy(t, g)
+	p.visit("#/topics", "Topics – oncelog")
+	p.untilText("main", "orders")
+	setAway(true)
+	p.untilText("main .lost", "The server does not answer.")
+	g.createTopic("payments", 1, openapi.TopicConfig{})
+	setAway(false)
+	p.untilText("main", "payments")
+}
+
+// TestFollowExample: the example in the docs gets each record once, also with a token, through failures and
+// restarts. If it was away for too long, it goes on with what is left.
+func TestFollowExample(t *testing.T) {
+	testrun.Long(t)
+	findChromium(t)
+	t.Parallel()
+	g := newLockedGateway(t)
+	g.createTopic("parcels", 1, openapi.TopicConfig{})
+	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "http.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, example, _ := strings.Cut(string(text), "```js\n")
+	example, _, _ = strings.Cut(example, "```")
+	p, setAway := openPageBehindProxy(t, g)
+	s := g.newSender("parcels", 0)
+	s.stored(0, 0, `"one"`)
+	eval[chromedp.Void](p, `(() => {
+		window.seen = [];
+		const setTimeout = (f, ms, ...all) => { window.failed = ms > 0; window.setTimeout(f, ms, ...all); };
+		const fetch = (url) => window.fetch(url, { headers: { Authorization: "Bearer `+g.token("--scope", "consume")+`" } });
+		const console = { log: (records) => seen.push(...records.map((r) => r.value)) };
+		`+example+`
+		follow();
+	})()`)
+	p.until(`seen.join() === "one"`)
+	setAway(true)
+	p.until(`window.failed`)
+	s.stored(0, 1, `"two"`)
+	setAway(false)
+	p.until(`seen.join() === "one,two"`)
+	g.restart(false)
+	s.stored(0, 2, `"three"`)
+	p.until(`seen.join() === "one,two,three"`)
+	setAway(true)
+	s.stored(0, 3, `"four"`)
+	g.oncelog("topic", "trim", "parcels", "--partition", "0", "--before", "4")
+	s.stored(0, 4, `"five"`)
+	setAway(false)
+	p.until(`seen.join() === "one,two,three,five"`)
+}
+
+// TestPageWithToken: a server with access control is looked at with a token.
+func TestPageWithToken(t *testing.T) {
+	testrun.Long(t)
+	findChromium(t)
+	t.Parallel()
+	g := newLockedGateway(t)
+	token := g.token("--scope", "consume", "--name", "screen")
+	p := openPage(t, g)
+	p.refusals.Store(true)
+	p.untilText("#sentence", "This server wants a token.")
+	eval[string](p, `document.querySelector("#token").value = "nonsense…"`)
+	p.click("main form button")
+	p.untilText("#sentence", "The server does not take this token.")
+	eval[string](p, `document.querySelector("#token").value = "`+token+`"`)
+	p.click("main form button")
+	p.untilText("#live", "live")
+	p.untilText("#sentence", "Ready.")
+	p.visit("#/topics", "Topics – oncelog")
+	p.untilText("main", "There is no topic yet.")
+}

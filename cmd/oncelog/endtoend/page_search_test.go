@@ -1,0 +1,137 @@
+package endtoend
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+// search puts a text into the search box of the records, and presses Enter.
+func (p *page) search(text string) {
+	p.tb.Helper()
+	p.until(`document.querySelector("#records-search")`)
+	eval[string](p, fmt.Sprintf(`document.querySelector("#records-search").value = %q`, text))
+	p.do(chromedp.SendKeys(chromedp.CSS("#records-search"), kb.Enter))
+}
+
+// finds waits until the search has ended with a summary, and the list has the records at these positions.
+func (p *page) finds(summary string, positions ...string) {
+	p.tb.Helper()
+	p.untilText("#search-progress", summary)
+	if got := p.texts("#search-results .record-place"); !slices.Equal(got, positions) {
+		p.tb.Errorf("%s The list has %q, want %q", summary, got, positions)
+	}
+}
+
+// download returns what the link to an export gives a browser, which sends no token with it.
+func (p *page) download(format string) string {
+	p.tb.Helper()
+	link := fmt.Sprintf(`document.querySelector('[data-export="%s"]')`, format)
+	p.until(link + `.checkVisibility()`)
+	return eval[string](p, `fetch(`+link+`.href).then((answer) => answer.text())`)
+}
+
+func jsonRecord(key, value string) batch.Record {
+	return batch.Record{Key: []byte(key), KeyForm: batch.FormText, Value: []byte(value), ValueForm: batch.FormJSON}
+}
+
+func TestPageSearchesAndExports(t *testing.T) {
+	testrun.Long(t)
+	findChromium(t)
+	t.Parallel()
+	g := newLockedGateway(t)
+	g.createTopic("orders", 2, openapi.TopicConfig{})
+	g.appendRecords("orders", 0, jsonRecord("anna", `{"type":"invoice.paid","mail":"Anna+shop@example.org"}`), jsonRecord("bert", `{"type":"refund"}`))
+	g.appendRecords("orders", 1, jsonRecord("carl", fmt.Sprintf(`{"type":"invoice.sent","padding":"%s","note":%q}`, strings.Repeat("x", 500), markup)))
+	token := g.token("--scope", "produce,consume", "--name", "support")
+	var note batch.Builder
+	note.Add(&batch.Record{Value: []byte("a note"), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp})
+	if _, err := g.as(token).AppendKeyed(t.Context(), "orders", 1, "note-17", note.Encode().Bytes); err != nil {
+		t.Fatal(err)
+	}
+	p := openPage(t, g)
+	p.refusals.Store(true) // of texts that are no event id
+	p.useToken(token)
+
+	p.visit("#/topics/orders", "orders – oncelog")
+	p.until(`document.querySelector(".view .panel").ariaLabel === "Records" && document.querySelectorAll(".records li").length === 4`)
+	if all := p.download("ndjson"); strings.Count(all, "\n") != 4 {
+		t.Errorf("the export of all records is %q", all)
+	}
+
+	p.do(chromedp.SendKeys(chromedp.CSS("#records-search"), "anna+SHOP@")) // without Enter
+	p.finds("1 match in 4 records.", "0:0")
+	p.untilText("mark", "Anna+shop@")
+	if csv := p.download("csv"); strings.Count(csv, "\r\n") != 2 || !strings.Contains(csv, "Anna+shop@") {
+		t.Errorf("the export of the matches is %q", csv)
+	}
+	p.search("body:/type=invoice.*")
+	p.finds("2 matches in 4 records.", "0:0", "1:0")
+	p.do(chromedp.Reload()) // the fragment has the search
+	p.finds("2 matches in 4 records.", "0:0", "1:0")
+	p.visit("#/topics/orders?q=anna+shop", "orders – oncelog")
+	p.finds("1 match in 4 records.", "0:0")
+
+	p.visit("#/topics/orders?q="+url.PathEscape(markup), "orders – oncelog")
+	p.finds("1 match in 4 records.", "1:0")
+	p.search("<img src=x>")
+	p.untilText("mark", "<img src=x>") // far into the value
+	p.looksRight("search")
+
+	p.search("note-17")
+	p.untilText("#event-found", "at offset 1 of orders/1.")
+	p.search("body:type=x")
+	p.untilText(`[aria-label="Records"] [role="alert"]`, "body:")
+	p.search("")
+	p.until(`location.hash === "#/topics/orders" && document.querySelectorAll(".records li").length === 4`)
+}
+
+func TestPageSearchesAMillionRecords(t *testing.T) {
+	g := newPageGateway(t)
+	g.createTopic("orders", 2, openapi.TopicConfig{})
+	const perBatch, perPartition = 5000, 500_000
+	var want []string
+	for first := 0; first < 2*perPartition; first += perBatch {
+		records := make([]batch.Record, perBatch)
+		for i := range records {
+			n := first + i
+			if records[i] = jsonRecord(fmt.Sprint("order-", n), fmt.Sprintf(`{"order":%d,"mail":"customer%d@example.org"}`, n, n%25_000)); n%25_000 == 24_999 {
+				want = append(want, fmt.Sprintf("%d:%d", n/perPartition, n%perPartition))
+			}
+		}
+		g.appendRecords("orders", first/perPartition, records...)
+	}
+	p := openPage(t, g)
+	p.refusals.Store(true) // of texts that are no event id
+	p.screen(390, 844)
+	p.visit("#/topics/orders", "orders – oncelog")
+	// The script presses Stop at the first match, because the test's mouse could be slower than the search.
+	eval[chromedp.Void](p, `new MutationObserver((_, observer) => {
+		if (document.querySelector("#search-results mark")) {
+			observer.disconnect();
+			document.querySelector("#search-stop").click();
+		}
+	}).observe(document.querySelector("main"), { childList: true, subtree: true })`)
+	p.search("customer24999@")
+	p.untilText("#search-progress", "Stopped: ")
+	p.untilText("#search-progress", " of 1,000,000 records.")
+	if share := eval[float64](p, `document.querySelector("progress").value`); share <= 0 || share >= 0.5 {
+		t.Errorf("the progress is %v after the first match", share)
+	}
+	p.fits("stopped search")
+	p.picture("search-stopped-390")
+	p.press("main", "Go on")
+	p.finds("40 matches in 1,000,000 records.", want...)
+
+	p.search("example.org") // every record matches, so the search pauses
+	p.untilText("#search-progress", "Stopped: 100 matches in 100 of 1,000,000 records.")
+}

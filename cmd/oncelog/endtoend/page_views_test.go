@@ -1,0 +1,376 @@
+package endtoend
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+)
+
+// busy starts producers that write, repeat and overtake until stop is called.
+func (g *gateway) busy(topic string, partitions int) (stop func()) {
+	g.tb.Helper()
+	g.createTopic(topic, partitions, openapi.TopicConfig{})
+	done := make(chan struct{})
+	var wg sync.WaitGroup
+	for i := range 2 * partitions {
+		s := g.newSender(topic, i%partitions)
+		r := rand.New(rand.NewPCG(1, uint64(i)))
+		wg.Go(func() {
+			for seq := int64(0); ; {
+				select {
+				case <-done:
+					return
+				default:
+				}
+				n := 1 + r.IntN(4)
+				values := slices.Repeat([]string{fmt.Sprintf(`{"order":%d,"state":"paid"}`, r.IntN(1e6))}, n)
+				if _, err := s.send(0, seq, values...); err != nil {
+					g.tb.Error(err)
+					return
+				}
+				if r.IntN(5) == 0 {
+					if _, err := s.send(0, seq, values...); err != nil {
+						g.tb.Error(err)
+						return
+					}
+				}
+				seq += int64(n)
+			}
+		})
+	}
+	var once sync.Once
+	stop = func() { once.Do(func() { close(done); wg.Wait() }) }
+	g.tb.Cleanup(stop)
+	return stop
+}
+
+// commas writes a number as the page does.
+func commas(n int64) string {
+	s := strconv.FormatInt(n, 10)
+	for i := len(s) - 3; i > 0; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return s
+}
+
+// TestPageViews loads each view with traffic running, and compares what it says with the
+// API when the traffic has ended.
+func TestPageViews(t *testing.T) {
+	g := newPageGateway(t)
+	stop := g.busy("orders", 3)
+	if _, err := g.client.Claim(t.Context(), "orders", "billing", openapi.ClaimRequest{Member: "worker-1", TTLMs: new(time.Hour.Milliseconds())}); err != nil {
+		t.Fatal(err)
+	}
+	p := openPage(t, g)
+	p.until(`Number(document.querySelector('[data-total="records"]').textContent.replaceAll(",", "")) > 0`)
+	for _, v := range []struct{ hash, title, shows string }{
+		{"#/topics", "Topics", `[data-column="name"]`},
+		{"#/topics/orders", "orders", `.records li`},
+		{"#/topics/orders/1", "orders/1", ".records li"},
+		{"#/producers", "Producers", `[data-column="pid"]`},
+		{"#/producers/0", "Producer 0", ".blocks .stored"},
+		{"#/try", "Try it", "#try-again"},
+	} {
+		p.visit(v.hash, v.title+" – oncelog")
+		p.until(fmt.Sprintf(`document.querySelector(%q)`, v.shows))
+	}
+	stop()
+	parts := make([]openapi.Partition, 3)
+	var records int64
+	for n := range parts {
+		var err error
+		if parts[n], err = g.client.Partition(t.Context(), "orders", n); err != nil {
+			t.Fatal(err)
+		}
+		records += parts[n].NextOffset
+	}
+	p.visit("#/topics", "Topics – oncelog")
+	p.untilText(`[data-column="records"]`, commas(records))
+	p.untilText(`[data-column="consumers"]`, "1")
+	p.visit("#/topics/orders", "orders – oncelog")
+	for n := range parts {
+		p.until(fmt.Sprintf(`document.querySelectorAll('td[data-column="next"]')[%d]?.textContent === %q`, n, commas(parts[n].NextOffset)))
+	}
+	p.visit("#/consumers", "Consumers – oncelog")
+	p.untilText(`td[data-column="lag"]`, commas(records))
+	p.untilText(`td[data-column="holders"]`, "worker-1")
+	p.untilText(`td[data-column="committed"]`, "never")
+	p.click(`th[data-column="name"] a`)
+	p.until(`document.title === "billing – oncelog"`)
+	p.until(`[...document.querySelectorAll('td[data-column="holder"]')].map((e) => e.textContent).sort().join(" ") === "nobody nobody worker-1"`)
+
+	list, err := g.client.Producers(t.Context(), producer.Page{Limit: 100})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.visit("#/producers", "Producers – oncelog")
+	p.click("thead button")
+	p.until(`document.querySelector("thead th").ariaSort === "ascending"`)
+	for i, s := range list.Items {
+		p.until(fmt.Sprintf(`["pid", "accepted", "duplicate"].map((c) => document.querySelectorAll('tbody [data-column="' + c + '"]')[%d].textContent).join(" ") === %q`,
+			i, commas(s.PID)+" "+commas(s.Counters.Accepted)+" "+commas(s.Counters.Duplicate)))
+	}
+	p.visit("#/", "oncelog")
+	p.sameTotals(g)
+}
+
+// TestPageStandsStill: while somebody points at a table, its texts change and its rows do not move.
+func TestPageStandsStill(t *testing.T) {
+	g := newPageGateway(t)
+	for _, topic := range []string{"a", "b", "c"} {
+		g.createTopic(topic, 1, openapi.TopicConfig{})
+	}
+	a, c := g.newSender("a", 0), g.newSender("c", 0)
+	a.stored(0, 0, `1`)
+	p := openPage(t, g)
+	p.visit("#/topics", "Topics – oncelog")
+	p.until(`document.querySelectorAll("tbody tr").length === 3`)
+	p.click(`thead th:nth-child(3) button`) // by records
+	names := `[...document.querySelectorAll("tbody th")].map((e) => e.textContent).join("")`
+	p.until(names + ` === "abc"`)
+	p.do(chromedp.MouseClickXY(700, eval[float64](p, `document.querySelector("tbody tr:last-child").getBoundingClientRect().y + 8`)))
+	c.stored(0, 0, `1`, `2`, `3`)
+	p.until(`document.querySelector('tbody tr:last-child [data-column="records"]').textContent === "3"`)
+	if got := eval[string](p, names); got != "abc" {
+		t.Errorf("under the pointer: %s", got)
+	}
+	p.do(chromedp.MouseClickXY(700, 5))
+	p.until(names + ` === "cab"`)
+}
+
+// TestPageRecords: values are shown as they were sent, whatever JSON.parse would make of
+// them, a line each, and found by offset and by key.
+func TestPageRecords(t *testing.T) {
+	g := newPageGateway(t)
+	g.createTopic("orders", 2, openapi.TopicConfig{})
+	s := g.newSender("orders", 1)
+	for i := range int64(30) {
+		s.stored(0, 2*i, fmt.Sprintf(`{"n":%d}`, i), `[1.0,{}]`)
+	}
+	big := `{"id":9007199254740993,"n":1e400,"text":"<b>&amp;</b>"}`
+	s.stored(0, 60, big)
+	p := openPage(t, g)
+	for _, view := range []string{"orders/1", "orders"} {
+		p.visit("#/topics/"+view, view+" – oncelog")
+		p.until(`document.querySelectorAll(".records li").length === 20`)
+		if got := p.text(".record-value"); got != big {
+			t.Errorf("%s, the newest: %q", view, got)
+		}
+		if got := strings.Join(p.texts(".record-heads:not([hidden]) span"), ", "); !strings.HasSuffix(got, ", Time, Record key, Value") {
+			t.Errorf("%s, the heads: %q", view, got)
+		}
+		if tall := eval[float64](p, `document.querySelector(".records").offsetHeight`); tall > 700 {
+			t.Errorf("20 records take %.0f px", tall)
+		}
+		p.click(".records summary")
+		p.untilText(".record-more pre", "{\n  \"id\": 9007199254740993,\n  \"n\": 1e400,\n  \"text\": \"<b>&amp;</b>\"\n}")
+		p.untilText(".record-more", "1 record in its batch")
+		p.untilText(".record-more", "producer 0, epoch 0, sequence 60")
+		p.search("key=order-7")
+		p.until(`document.querySelectorAll(".records li").length === 1`)
+		p.untilText(".record-place", "7")
+	}
+	p.visit("#/topics/orders/1", "orders/1 – oncelog")
+	p.search("from=0:00")
+	p.until(`document.querySelector(".record-place")?.textContent === "0"`)
+	p.search("from=7")
+	p.until(`[...document.querySelectorAll(".record-place")].map((e) => e.textContent).join(" ").startsWith("7 8 9 ")`)
+	p.search("")
+	p.press("main", "Show older ones")
+	p.until(`document.querySelectorAll(".records li").length === 40`)
+}
+
+// TestPageRecordsOfANewTopic: the page goes on with a topic that is deleted and created again while it is open.
+func TestPageRecordsOfANewTopic(t *testing.T) {
+	g := newPageGateway(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	g.newSender("orders", 0).stored(0, 0, `"old"`)
+	p := openPage(t, g)
+	p.refusals.Store(true)
+	p.visit("#/topics/orders", "orders – oncelog")
+	p.untilText(".record-value", "old")
+	must(t, g.client.DeleteTopic(t.Context(), "orders"))
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	g.newSender("orders", 0).stored(0, 0, `"new"`)
+	p.untilText(".record-value", "new")
+}
+
+// TestPageSnapshots takes a snapshot and compares it with the log.
+func TestPageSnapshots(t *testing.T) {
+	g := newPageGateway(t)
+	g.createTopic("orders", 2, openapi.TopicConfig{})
+	g.newSender("orders", 1).stored(0, 0, `1`, `2`)
+	p := openPage(t, g)
+	p.visit("#/topics/orders/1", "orders/1 – oncelog")
+	p.click("details.panel > summary")
+	p.click("details.panel p button")
+	p.untilText(`[aria-label="snapshots"] [data-column="offset"]`, "2")
+	p.click(`[aria-label="snapshots"] tbody button`)
+	p.untilText(`[aria-label="snapshots"] tbody`, "The same")
+}
+
+// TestPageFirstRun: a server without topics offers the commands of a first append, and no empty
+// charts. The commands work as they stand, the last of them twice.
+func TestPageFirstRun(t *testing.T) {
+	g := newPageGateway(t)
+	p := openPage(t, g)
+	p.until(`!document.querySelector(".first-run").hidden && document.querySelector(".lanes").hidden`)
+	p.screen(390, 900)
+	p.fits("the first run")
+	commands := p.texts(".first-run pre")
+	if len(commands) != 2 {
+		t.Fatalf("%d commands: %q", len(commands), commands)
+	}
+	for _, command := range append(commands, commands[1]) {
+		if out, err := exec.Command("sh", "-c", strings.Replace(command, "curl", "curl -sS --fail-with-body", 1)).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", command, err, out)
+		}
+	}
+	p.untilText(`[data-total="duplicates"]`, "1")
+	p.until(`document.querySelector(".first-run").hidden && !document.querySelector(".lanes").hidden`)
+	p.sameTotals(g)
+}
+
+// TestPageTryIt does what the view offers. It leaves nothing behind, and the server has nothing to
+// say of it.
+func TestPageTryIt(t *testing.T) {
+	g := newPageGateway(t)
+	p := openPage(t, g)
+	p.refusals.Store(true)
+	p.visit("#/try", "Try it – oncelog")
+	for _, try := range []struct {
+		id       string
+		verdicts string
+		answer   string
+	}{
+		{"key", "stored duplicate", "Idempotency-Key: order-17"},
+		{"key-reuse", "stored refused", `"code": "key-reused"`},
+		{"again", "stored duplicate", `"baseOffset": 0`},
+		{"gap", "stored refused", `"expectedSeq": 2`},
+		{"reuse", "stored refused", `"code": "sequence-reused"`},
+		{"fence", "stored stored refused", `"code": "producer-fenced"`},
+	} {
+		p.click("#try-" + try.id)
+		p.untilText("#outcome", "it is deleted again")
+		p.until(`!document.querySelector("#try-` + try.id + `").disabled`)
+		if got := strings.Join(p.texts(".answer .tag"), " "); got != try.verdicts || !strings.Contains(p.text(".answer:last-child"), try.answer) {
+			t.Errorf("%s: %s: %s", try.id, got, p.text(".answer:last-child"))
+		}
+	}
+	if list, err := g.client.Topics(t.Context(), producer.Page{Limit: 10}); err != nil || len(list.Items) != 0 {
+		t.Errorf("left behind: %+v, %v", list, err)
+	}
+	p.visit("#/", "oncelog")
+	time.Sleep(1100 * time.Millisecond) // the server has looked at itself
+	p.untilText("#sentence", "Ready.")
+}
+
+// TestPageOfNowhere: whoever mistypes an address gets a page, with the way back.
+func TestPageOfNowhere(t *testing.T) {
+	g := newPageGateway(t)
+	p := openPage(t, g)
+	p.refusals.Store(true)
+	p.visit("#/nowhere", "There is nothing here – oncelog")
+	p.do(chromedp.Navigate(p.url + "/topcis"))
+	p.untilText("h1", "There is nothing here")
+	p.click("main a")
+	p.until(`location.pathname === "/" && document.querySelector("#sentence").textContent === "Ready."`)
+}
+
+// many is how much TestPageOfMany puts on the page, "1000x10000" say: partitions, producers.
+const many = "ONCELOG_MANY"
+
+// longestTask is how many milliseconds of the browser's main thread the page may take at a
+// time, with so much on it. Up to 200 ms a page is felt to answer at once.
+const longestTask = 200
+
+// fill creates a topic and lets producers write to it. It gives their number.
+func fill(t *testing.T, g *gateway, topic string) (partitions, producers int) {
+	t.Helper()
+	partitions, producers = 120, 130
+	if text := os.Getenv(many); text != "" {
+		if _, err := fmt.Sscanf(text, "%dx%d", &partitions, &producers); err != nil {
+			t.Fatalf("%s=%s: %v", many, text, err)
+		}
+	}
+	g.createTopic(topic, partitions, openapi.TopicConfig{})
+	for range producers { // one after the other, for ids in the order of partitions
+		g.newSender(topic, 0)
+	}
+	next := make(chan int64)
+	var wg sync.WaitGroup
+	for range 64 {
+		wg.Go(func() {
+			for pid := range next {
+				s := &sender{g: g, topic: topic, partition: int(pid) % partitions, pid: pid}
+				if _, err := s.send(0, 0, `1`); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	for pid := range int64(producers) {
+		next <- pid
+	}
+	close(next)
+	wg.Wait()
+	return partitions, producers
+}
+
+// TestPageOfMany: lists are paged by the server, so the page stays small and quick, however
+// much there is.
+func TestPageOfMany(t *testing.T) {
+	g := newPageGateway(t)
+	partitions, producers := fill(t, g, "orders")
+	again := &sender{g: g, topic: "orders", partition: 77 % partitions, pid: 77}
+	again.stored(0, 0, `1`)
+	shop, err := g.client.ClaimProducer(t.Context(), "shop")
+	if err != nil {
+		t.Fatal(err)
+	}
+	named := &sender{g: g, topic: "orders", pid: shop.PID}
+	named.stored(0, 0, `1`)
+	p := openPage(t, g)
+	eval[chromedp.Void](p, `(() => {
+		window.tasks = [];
+		new PerformanceObserver((l) => l.getEntries().forEach((e) => window.tasks.push([e.duration, location.hash]))).observe({ type: "longtask" });
+	})()`)
+	p.visit("#/topics/orders", "orders – oncelog")
+	rows := `document.querySelectorAll('[aria-label="partitions"] tbody tr').length`
+	p.until(rows + ` === 100`)
+	p.do(chromedp.SendKeys(chromedp.CSS(`[aria-label="Search partitions"]`), "77"))
+	p.until(`document.querySelector('[aria-label="partitions"] tbody th').textContent === "77"`)
+
+	p.visit("#/producers", "Producers – oncelog")
+	first := `document.querySelector("tbody th").textContent`
+	p.until(`document.querySelectorAll("tbody tr").length === 100`)
+	eval[chromedp.Void](p, `[...document.querySelectorAll("thead button")].find((b) => b.textContent === "Duplicates").click()`)
+	p.until(first + ` === "77"`)
+	p.do(chromedp.SendKeys(chromedp.CSS("#filter-producer"), "123"))
+	p.until(first + ` === "123" && document.querySelectorAll("tbody tr").length === 1`)
+	eval[chromedp.Void](p, `(() => { const f = document.querySelector("#filter-producer"); f.value = "shop"; f.dispatchEvent(new Event("input", { bubbles: true })); })()`)
+	p.until(first + ` === "shop" && document.querySelectorAll("tbody tr").length === 1`)
+	eval[chromedp.Void](p, `(() => { const s = document.querySelector("#filter-state"); s.value = "refused"; s.dispatchEvent(new Event("input", { bubbles: true })); })()`)
+	p.untilText("main", "There are none.")
+	if n := eval[int](p, `document.querySelectorAll("*").length`); n > 3000 {
+		t.Errorf("%d elements on the page", n)
+	}
+	if os.Getenv(many) != "" { // when nothing else keeps the machine busy
+		t.Logf("%d partitions, %d producers: tasks of more than 50 ms: %s", partitions, producers, eval[string](p, `JSON.stringify(window.tasks)`))
+		if took := eval[float64](p, `Math.max(0, ...window.tasks.map(([ms]) => ms))`); took > longestTask {
+			t.Errorf("the page did not answer for %.0f ms", took)
+		}
+	}
+}

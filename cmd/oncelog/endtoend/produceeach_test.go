@@ -1,0 +1,115 @@
+package endtoend
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+// TestProduceEach: an import may run again with other lines, in another order, however the file was saved.
+func TestProduceEach(t *testing.T) {
+	t.Parallel()
+	g := newGateway(t, "--max-body-bytes", "64KiB")
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	produce := func(input string, code int, said string, more ...string) {
+		t.Helper()
+		if got, _, out := g.pipe(input, append([]string{"produce", "t", "--idempotency-key-from", "each:/id"}, more...)...); got != code || !strings.Contains(out, said) {
+			t.Errorf("%q: exit %d and %q, want %d and %q", input, got, out, code, said)
+		}
+	}
+	const a, b, c, d = `{"id":"a"}` + "\n", `{"id":"ö"}` + "\n", `{"id":3}` + "\n", `{"id":4}` + "\n"
+	produce("\n"+a+b+"\n"+a, exitOK, "2 records stored in 1 batch, 1 duplicate left out")
+	produce(c+b, exitOK, "1 record stored")
+	for _, input := range testkit.SavedForms(b + c + a) {
+		produce(input, exitOK, "0 records stored in 0 batches, 3 duplicates left out")
+	}
+	produce(a+"\n"+b+c+"{}\n", exitFailure, "line 5 has no idempotency key: each:/id is missing", "--batch-bytes", "22")
+	produce(d+"text\n", exitFailure, "line 2 is not JSON")
+	produce(a, exitUsage, "does not go with --name", "--name", "n")
+	if got := g.oncelog("consume", "t"); got != a+b+c+d {
+		t.Errorf("the topic has %q", got)
+	}
+
+	produce(strings.Repeat(a, 20_000), exitOK, "20000 duplicates left out") // more than a request may have
+
+	running := g.run("produce", "t", "--idempotency-key-from", "each:digest")
+	fmt.Fprintln(running.in, `"a line of a pipe that stays open"`)
+	stored, err := g.client.Records(t.Context(), "t", 0, producer.Read{Offset: "4", Wait: 30 * time.Second})
+	if err != nil || len(stored.Records) != 1 {
+		t.Errorf("while the input is open: %+v, %v", stored, err)
+	}
+	running.in.Close()
+	running.wait(exitOK)
+}
+
+func TestAppendEach(t *testing.T) {
+	t.Parallel()
+	g := newGateway(t)
+	g.createTopic("t", 2, openapi.TopicConfig{})
+	send := func(from string, values ...string) (openapi.AppendRecordResponse, error) {
+		r := producer.EachRequest{KeyFrom: from, Partition: new(1)}
+		for _, v := range values {
+			r.Values = append(r.Values, []byte(v))
+		}
+		return g.client.AppendEach(t.Context(), "t", r)
+	}
+	for _, c := range []struct {
+		values          []string
+		stored, leftOut int64
+	}{{nil, 0, 0}, {[]string{`{"id":1}`}, 1, 0}, {[]string{"{\n\"id\":2}", `{"id":1}`}, 1, 1}} {
+		if got, err := send("each:/id", c.values...); err != nil || got.Count != c.stored || *got.Duplicates != c.leftOut || got.Partition != 1 {
+			t.Errorf("%q: %+v, %v", c.values, got, err)
+		}
+	}
+	for from, value := range map[string]string{"digest": "1", "each:digest": "1\n2"} {
+		if _, err := send(from, value); producer.OutcomeOf(err) != openapi.NotApplied {
+			t.Errorf("%s, %q: %v", from, value, err)
+		}
+	}
+}
+
+// TestEachThroughKills: senders whose requests overlap store each record once, while the server is killed.
+func TestEachThroughKills(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	const senders, records, kills = 3, 450_000, 4 // enough for two flushes of keys
+	g := newGateway(t)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	values := make([][]byte, records)
+	for n := range values {
+		values[n] = fmt.Appendf(nil, `{"id":%d}`, n)
+	}
+	var all sync.WaitGroup
+	for s := range senders {
+		all.Go(func() {
+			for some := range slices.Chunk(values, 700+300*s) {
+				err := producer.Retry(t.Context(), func() error {
+					_, err := g.client.AppendEach(t.Context(), "t", producer.EachRequest{KeyFrom: "each:/id", Values: some})
+					return err
+				})
+				if err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	for kill := int64(1); kill <= kills && !t.Failed(); time.Sleep(10 * time.Millisecond) {
+		if p, err := g.client.Partition(t.Context(), "t", 0); err == nil && p.NextOffset >= kill*records/(kills+1) {
+			g.restart(true)
+			kill++
+		}
+	}
+	all.Wait()
+	if got, want := strings.Fields(g.oncelog("consume", "t")), values; !slices.EqualFunc(got, want, func(a string, b []byte) bool { return a == string(b) }) {
+		t.Errorf("the topic has %d records, want each of %d once and in order", len(got), len(want))
+	}
+}

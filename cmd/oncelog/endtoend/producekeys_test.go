@@ -1,0 +1,104 @@
+package endtoend
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+// TestProduceKeyFrom: with idempotency keys the server finds the record keys, and without them produce does. Both must
+// find the same.
+func TestProduceKeyFrom(t *testing.T) {
+	t.Parallel()
+	const partitions = 4
+	keys := [][2]string{{`"anna"`, "anna"}, {`"\u00f6"`, "ö"}, {"1.50", "1.50"}, {"true", "true"}, {`""`, ""}, {`"ben","c":"later"`, "ben"}, {`"anna"`, "anna"}}
+	input, want := "", make([]string, partitions)
+	for id, key := range keys {
+		value := fmt.Sprintf(`{"id":%d,"c":%s}`+"\n", id, key[0])
+		input += value
+		want[batch.KeyPartition([]byte(key[1]), partitions)] += key[1] + "|" + value
+	}
+	g := newGateway(t)
+	for topic, flags := range map[string][]string{"plain": nil, "each": {"--idempotency-key-from", "each:/id"}} {
+		// The values fit into one batch, but not with their keys.
+		g.createTopic(topic, partitions, openapi.TopicConfig{MaxBatchBytes: new(int64(len(input)))})
+		produce := append([]string{"produce", topic, "--key-from", "body:/c"}, flags...)
+		g.mustPipe(input, produce...)
+		for p := range partitions {
+			if got := g.mustPipe("", "consume", topic, "-k", "|", "--partition", fmt.Sprint(p)); got != want[p] {
+				t.Errorf("%s/%d: got %q, want %q", topic, p, got, want[p])
+			}
+		}
+		g.mustPipe("{\"id\":10}\n{\"id\":11,\"c\":null}\n", produce...)
+		if got := g.mustPipe("", "consume", topic, "-o", "json"); strings.Count(got, "\n") != len(keys)+2 || strings.Count(got, `"key":"`) != len(keys) {
+			t.Errorf("%s: two more records must have no key: %s", topic, got)
+		}
+		if code, _, said := g.pipe("\n{\"id\":12,\"c\":{}}\n", produce...); code != exitFailure || !strings.Contains(said, "line 2 ") {
+			t.Errorf("%s: an object as a key: exit %d, %s", topic, code, said)
+		}
+	}
+	for _, flags := range []string{"--key-from /c", "--key-from body:/c --partition 0", "--key-from body:/c -k ,", "--missing-key store"} {
+		if code, _, said := g.pipe("", append([]string{"produce", "plain"}, strings.Fields(flags)...)...); code != exitUsage {
+			t.Errorf("%s: exit %d, %s", flags, code, said)
+		}
+	}
+}
+
+// TestKeyFromNeedsTheCapability: an older server would ignore keyFrom, so nothing may be sent to it.
+func TestKeyFromNeedsTheCapability(t *testing.T) {
+	t.Parallel()
+	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet {
+			t.Errorf("%s %s was sent", r.Method, r.URL)
+		}
+		fmt.Fprint(w, `{"name":"t","partitions":2,"maxBatchBytes":1000,"capabilities":["record-keys"]}`) // for the topic and /limits
+	}))
+	defer old.Close()
+	g := &gateway{tb: t, url: old.URL}
+	code, _, said := g.pipe(`{"id":1}`, "produce", "t", "--idempotency-key-from", "each:/id", "--key-from", "body:/id")
+	if code != exitFailure || !strings.Contains(said, "lacks the capability key-from") {
+		t.Errorf("exit %d, %s", code, said)
+	}
+}
+
+func TestProduceStoresLinesWithoutKey(t *testing.T) {
+	t.Parallel()
+	g := newGateway(t)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	produce := []string{"produce", "t", "--idempotency-key-from", "each:/id"}
+	if code, _, said := g.pipe("{}\n", produce...); code != exitFailure || !strings.Contains(said, "--missing-key store") {
+		t.Errorf("the refusal does not name the way out: exit %d, %s", code, said)
+	}
+
+	// Each line fills a batch, so without a mark, the batches of equal lines would be identical.
+	const log = "[1] Traceback\n{\"id\":1}\n{}\n{}\n  again\n  again\n"
+	file := filepath.Join(t.TempDir(), "log")
+	must(t, os.WriteFile(file, []byte(log+"\n{\"id\":1}\n"), 0o600))
+	for _, want := range []string{"6 records stored", "0 records stored"} {
+		in, err := os.Open(file)
+		must(t, err)
+		defer in.Close()
+		var said strings.Builder
+		code := run(t.Context(), append(produce, "--missing-key", "store", "--batch-bytes", "1", "--url", g.url), in, io.Discard, &said)
+		if code != exitOK || !strings.HasPrefix(said.String(), want) || !strings.Contains(said.String(), "5 records had no idempotency key") {
+			t.Errorf("exit %d and %q, want %q", code, &said, want)
+		}
+	}
+	if got := g.mustPipe("", "consume", "t"); got != log {
+		t.Errorf("the topic has %q", got)
+	}
+
+	mixed := producer.EachRequest{KeyFrom: "each:/id", MissingKey: "store", Values: [][]byte{[]byte("{\n}"), []byte("text")}}
+	if _, err := g.client.AppendEach(t.Context(), "t", mixed); producer.OutcomeOf(err) != openapi.NotApplied {
+		t.Errorf("text beside a value of several lines: %v", err)
+	}
+}

@@ -1,0 +1,301 @@
+package endtoend
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+// TestREADME runs the commands of the README as written and in its order. Only their
+// environment is special: git and go find the project in this folder, curl finds
+// localhost:8080 at the port of this test, shop.example is on this machine, and go says what it would build instead of building.
+func TestREADME(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	text, err := os.ReadFile("../../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := newReader(t)
+	var proof []string
+	sawGap := false
+	for _, block := range regexp.MustCompile("(?ms)^```(sh|console)\n(.*?)^```$").FindAllStringSubmatch(string(text), -1) {
+		switch commands := block[2]; {
+		case block[1] == "console":
+			proof = append(proof, commands)
+		case strings.HasPrefix(commands, "oncelog "):
+			r.run("cd " + r.dir + "\n" + secretFiles + commands)
+		case strings.HasPrefix(commands, "go run "):
+			r.serve(commands)
+		case strings.HasPrefix(commands, "go "):
+			r.run(commands, "GOFLAGS=-n -modcacherw", "GOMODCACHE="+moduleCache(t))
+		default:
+			out := r.run(commands)
+			if strings.Contains(out, `"gap":1`) {
+				sawGap = true
+				r.waitForPage(false)
+			} else if strings.Contains(out, `"/problems/`) {
+				t.Errorf("%s\nwrites %s", commands, out)
+			}
+		}
+		if strings.HasPrefix(block[2], "curl -X PUT localhost:8080/topics/") {
+			for _, p := range proof { // it needs the topic
+				r.prove(p)
+			}
+			proof = nil
+		}
+	}
+	if !sawGap || proof != nil {
+		t.Errorf("the quickstart leaves a gap: %t; not proved: %q", sawGap, proof)
+	}
+	r.waitForPage(true)
+}
+
+// TestExamplesInREADME: the code is that of the examples, which have tests of their own.
+// openapi/clients/run installs the clients.
+func TestExamplesInREADME(t *testing.T) {
+	text, err := os.ReadFile("../../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range []string{"producer/example/main.go", "openapi/clients/python/example.py", "openapi/clients/typescript/example.ts"} {
+		source, err := os.ReadFile(filepath.Join("../../..", file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if filepath.Ext(file) == ".go" { // what main does
+			_, body, _ := strings.Cut(string(source), "ctx := context.Background()\n")
+			body, _, _ = strings.Cut(body, "\n}\n")
+			source = []byte(strings.ReplaceAll("\n"+body, "\n\t", "\n"))
+		}
+		if !bytes.Contains(text, source) {
+			t.Errorf("the README does not have the code of %s", file)
+		}
+	}
+	for _, install := range regexp.MustCompile("`((?:pip|npm) .*?)`").FindAllStringSubmatch(string(text), -1) {
+		testkit.NamesFiles(t, install[1])
+	}
+}
+
+// TestCurlRetries: the documented command sends a record again if its answer is lost or the disk is full.
+func TestCurlRetries(t *testing.T) {
+	testrun.Long(t)
+	text, err := os.ReadFile("../../../docs/http.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var requests atomic.Int32
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		switch requests.Add(1) {
+		case 1:
+			panic(http.ErrAbortHandler)
+		case 2:
+			w.WriteHeader(http.StatusInsufficientStorage)
+		}
+	}))
+	defer s.Close()
+	command := regexp.MustCompile("curl --retry .*").Find(text)
+	newReader(t).run(strings.Replace(string(command), "localhost:8080", s.URL, 1))
+	if n := requests.Load(); n != 3 {
+		t.Errorf("%s\nsends %d requests", command, n)
+	}
+}
+
+// reader does what a page says.
+type reader struct {
+	t    *testing.T
+	root string
+	dir  string
+	env  []string
+	url  string
+	shop string // stands in for shop.example
+
+	variables string // that earlier blocks have set
+}
+
+func newReader(t *testing.T) *reader {
+	t.Helper()
+	for _, program := range []string{"bash", "curl", "git", "go"} {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skip(err)
+		}
+	}
+	root, err := filepath.Abs("../../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(filepath.Join(root, ".git")); err != nil {
+		t.Skip("this is no clone: ", err)
+	}
+	dir := t.TempDir()
+	shop := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	t.Cleanup(shop.Close)
+	return &reader{t: t, root: root, dir: dir, shop: shop.URL, env: append(os.Environ(),
+		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+root+".insteadOf",
+		"GIT_CONFIG_VALUE_0=https://github.com/oncelog/oncelog",
+		"GOPROXY=off", "GONOPROXY=github.com/oncelog", "GOSUMDB=off", "GOTOOLCHAIN=local",
+		"CURL_HOME="+dir, "ONCELOG_DATA="+filepath.Join(dir, "data"), "ONCELOG_PUSH_ALLOW=127.0.0.0/8",
+	)}
+}
+
+// moduleCache has all modules of this machine's cache but this one, so that go fetches it.
+func moduleCache(t *testing.T) string {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), "go", "env", "GOMODCACHE").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	from, to := strings.TrimSpace(string(out)), t.TempDir()
+	for _, dir := range []string{"", "github.com", "cache/download", "cache/download/github.com"} {
+		entries, err := os.ReadDir(filepath.Join(from, dir))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := os.MkdirAll(filepath.Join(to, dir), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		for _, e := range entries {
+			if slices.Contains([]string{"cache", "github.com", "oncelog"}, e.Name()) {
+				continue
+			}
+			if err := os.Symlink(filepath.Join(from, dir, e.Name()), filepath.Join(to, dir, e.Name())); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	return to
+}
+
+// run runs a block, and returns what it wrote.
+func (r *reader) run(commands string, env ...string) string {
+	r.t.Helper()
+	cmd := r.command(commands, env...)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		r.t.Fatalf("%v:\n%s\n%.2000s", err, commands, out)
+	}
+	for line := range strings.SplitSeq(commands, "\n") {
+		if regexp.MustCompile(`^\w+=\S+$`).MatchString(line) { // the reader stays in one shell
+			r.variables += line + "\n"
+		}
+	}
+	return string(out)
+}
+
+func (r *reader) command(commands string, env ...string) *exec.Cmd {
+	script := strings.ReplaceAll(r.variables+commands, "https://shop.example", r.shop)
+	cmd := exec.CommandContext(r.t.Context(), "bash", "-euc", script)
+	cmd.Dir, cmd.Env = r.root, append(slices.Clone(r.env), env...)
+	if strings.HasPrefix(commands, "git clone ") {
+		cmd.Dir = r.t.TempDir()
+	}
+	return cmd
+}
+
+// serve starts the server, which ends with the test.
+func (r *reader) serve(commands string) {
+	r.t.Helper()
+	file := filepath.Join(r.dir, "url")
+	cmd := r.command(commands, "ONCELOG_LISTEN=127.0.0.1:0", "ONCELOG_LISTEN_FILE="+file)
+	log := filepath.Join(r.dir, "log")
+	out, err := os.Create(log)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	defer out.Close()
+	cmd.Stdout, cmd.Stderr = out, out
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // go run passes no signal on
+	if err := cmd.Start(); err != nil {
+		r.t.Fatal(err)
+	}
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		_ = cmd.Wait() // go run has its own opinion of SIGTERM
+	}()
+	r.t.Cleanup(func() {
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM)
+		<-ended
+	})
+	for {
+		if url, err := os.ReadFile(file); err == nil && len(url) > 0 {
+			r.url = strings.TrimSpace(string(url))
+			r.env = append(r.env, "ONCELOG_URL="+r.url)
+			break
+		}
+		select {
+		case <-ended:
+			text, _ := os.ReadFile(log)
+			r.t.Fatalf("the server does not start:\n%s", text)
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+	curl := "silent\nshow-error\nconnect-to = localhost:8080:" + strings.TrimPrefix(r.url, "http://") + "\n"
+	if err := os.WriteFile(filepath.Join(r.dir, ".curlrc"), []byte(curl), 0o600); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// prove runs the commands behind each $, and compares what they write.
+func (r *reader) prove(text string) {
+	r.t.Helper()
+	for _, step := range strings.Split(text, "$ ")[1:] {
+		command, want, _ := strings.Cut(step, "\n{")
+		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta("{"+strings.TrimSpace(want)), "…", ".*") + "\\s*$"
+		if out := r.run(command); !regexp.MustCompile(pattern).MatchString(out) {
+			r.t.Errorf("%s\nwrites %s\nnot    {%s", command, out, want)
+		}
+	}
+}
+
+// waitForPage waits until the status page says that all is well, or that it is not.
+func (r *reader) waitForPage(well bool) {
+	r.t.Helper()
+	ctx, cancel := context.WithTimeout(r.t.Context(), startTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, r.url+"/events", http.NoBody)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	lines := bufio.NewReader(resp.Body)
+	for {
+		line, err := lines.ReadBytes('\n')
+		if err != nil {
+			r.t.Fatalf("the page never says that all is well = %t: %v", well, err)
+		}
+		data, ok := bytes.CutPrefix(line, []byte("data: "))
+		if !ok {
+			continue
+		}
+		var status openapi.ServerStatus // and of the events between them nothing
+		if err := json.Unmarshal(data, &status); err != nil {
+			r.t.Fatal(err)
+		}
+		needed := slices.ContainsFunc(status.Findings, func(f openapi.Finding) bool { return f.Level != "over" })
+		if status.Level != "" && needed != well {
+			return
+		}
+	}
+}

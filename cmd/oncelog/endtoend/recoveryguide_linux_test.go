@@ -1,0 +1,257 @@
+package endtoend
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+// The tests in this file follow docs/recovery.md, and check that its steps do what it promises.
+
+// bucketWalkthrough follows a guide whose s3://logs/orders is p, and whose s3://new-logs is an unused prefix beside it.
+func bucketWalkthrough(p *prefixInMinIO, page string) *walkthrough {
+	w := newWalkthrough(p.t, page)
+	w.real = []string{"s3://logs/orders", p.url, "s3://new-logs/", "s3://" + p.bucket + "/new-"}
+	w.env = append(w.env, "ONCELOG_BUCKET_ENDPOINT="+p.endpoint, "ONCELOG_BUCKET_CREDENTIALS_FILE="+p.credentials)
+	w.serveFlags = p.reaching()
+	return w
+}
+
+// shopWithBucket starts a writer in oncelog-data, whose topic payments has a source and the event 1.
+func shopWithBucket(t *testing.T) (*prefixInMinIO, *walkthrough, *gateway) {
+	t.Helper()
+	p := newStoreInMinIO(t)
+	w := bucketWalkthrough(p, "recovery")
+	g := p.server("--secret-key-file", w.save("secret.key", strings.Repeat("k", 32)))
+	g.data = filepath.Join(w.dir, "oncelog-data")
+	g.start()
+	g.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", fileWith(t, "secret"))
+	deliverEvents(t, g, "1")
+	return p, w, g
+}
+
+func deliverEvents(t *testing.T, g *gateway, ids ...string) {
+	t.Helper()
+	for _, id := range ids {
+		if status := postGitHubHook(t, g.url+"/hooks/payments", "secret", id); status != http.StatusOK {
+			t.Fatalf("the event %s gets %d", id, status)
+		}
+	}
+}
+
+func hasEvents(t *testing.T, g *gateway, want string) {
+	t.Helper()
+	if got := strings.Join(strings.Fields(g.oncelog("consume", "payments")), " "); got != want {
+		t.Fatalf("the topic has the events %q, want %q", got, want)
+	}
+}
+
+// atThisMoment lets the time in the guide's examples be now.
+func (w *walkthrough) atThisMoment() {
+	w.real = append(w.real, "2026-01-02T03:04:05Z", time.Now().UTC().Format(time.RFC3339Nano))
+	time.Sleep(10 * time.Millisecond)
+}
+
+func TestMinIORecoveryOfALostMachine(t *testing.T) {
+	_, w, g := shopWithBucket(t)
+	g.loseMachine()
+	w.follow("A machine is lost")
+	deliverEvents(t, w.served, "1", "2")
+	hasEvents(t, w.served, "1 2")
+}
+
+func TestMinIORecoveryOfOneTopic(t *testing.T) {
+	_, w, g := shopWithBucket(t)
+	w.atThisMoment()
+	must(t, g.client.DeleteTopic(t.Context(), "payments"))
+	g.createTopic("newer", 1, openapi.TopicConfig{})
+	w.real, w.serveFlags = append(w.real, "127.0.0.1:8080", g.listen, "127.0.0.1:8081", ownAddress(t)), nil
+	w.follow("Get one topic back")
+	hasEvents(t, g, "1")
+	g.oncelog("consume", "newer")
+}
+
+func TestMinIORecoveryByGoingBackInTime(t *testing.T) {
+	p, w, g := shopWithBucket(t)
+	w.atThisMoment()
+	deliverEvents(t, g, "regretted")
+	g.stop()
+	w.follow("Go back in time")
+	deliverEvents(t, w.served, "1", "2")
+
+	p.url += "-2"
+	standby := p.standby()
+	w.served.stop()
+	awaitAnswer(t, standby.url+"/readyz", "200 ")
+	hasEvents(t, standby, "1 2")
+}
+
+func TestMinIORecoveryOfALostBucket(t *testing.T) {
+	_, w, g := shopWithBucket(t)
+	g.kill()
+	w.follow("The bucket is lost")
+	deliverEvents(t, w.served, "2", "1")
+	hasEvents(t, w.served, "1 2")
+	w.served.stop() // before the check of the directory, which g has too
+}
+
+func TestMinIORecoveryFromABackup(t *testing.T) {
+	p, w, g := shopWithBucket(t)
+	g.oncelog("backup", filepath.Join(w.dir, "monday.db"))
+	token := strings.TrimSpace(w.run("oncelog token create --access-file saved/access.json --scope admin 2>/dev/null"))
+	g.loseMachine()
+	w.follow("Only a backup is left")
+
+	p.url = "s3://" + p.bucket + "/new-orders"
+	standby := p.standby()
+	w.served.stop()
+	awaitAnswer(t, standby.url+"/readyz", "200 ")
+	awaitAnswer(t, standby.url+"/topics", "401 ")
+	standby.env = []string{"ONCELOG_TOKEN=" + token}
+	hasEvents(t, standby, "1")
+}
+
+func TestMinIORecoveryFromAFullDisk(t *testing.T) {
+	p := newStoreInMinIO(t)
+	w, disk := bucketWalkthrough(p, "recovery"), smallDisk(t)
+	key := w.save("secret.key", strings.Repeat("k", 32))
+	writer := p.server("--secret-key-file", key, "--disk-reserve", "1MiB")
+	writer.data = filepath.Join(disk, "data")
+	writer.start()
+	writer.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", fileWith(t, "secret"))
+	deliverEvents(t, writer, "1")
+	standby := p.standby("--secret-key-file", key)
+
+	ballast := filepath.Join(disk, "another program's log")
+	if os.WriteFile(ballast, make([]byte, 32<<20), 0o600) == nil {
+		t.Fatal("the disk is not full")
+	}
+	awaitAnswer(t, writer.url+"/readyz", "storage-full")
+	full := time.Now()
+	if status := postGitHubHook(t, writer.url+"/hooks/payments", "secret", "2"); status != http.StatusInsufficientStorage {
+		t.Fatalf("a webhook gets %d", status)
+	}
+
+	w.real = append(w.real, "10.0.0.1:8080", writer.listen, "10.0.0.2:8080", standby.listen)
+	w.instead = map[string]func(){
+		"systemctl stop oncelog": writer.stop,
+		"systemctl start oncelog": func() {
+			must(t, os.Remove(ballast))
+			writer.launch()
+			awaitAnswer(t, writer.url+"/readyz", "is a standby")
+		},
+	}
+	w.follow("The writer's disk is full")
+	awaitStatus(t, standby.url, "which had stopped") // so the standby did not have to wait for silence
+	listsOutageFrom(t, standby, full)
+	deliverEvents(t, standby, "1", "2")
+	hasEvents(t, standby, "1 2")
+}
+
+// listsOutageFrom expects the newest period to redeliver to include a time.
+func listsOutageFrom(t *testing.T, g *gateway, at time.Time) {
+	t.Helper()
+	_, periods, _ := strings.Cut(g.oncelog("source", "show", "payments"), "redeliver them:\n")
+	var from, to string
+	_, err := fmt.Sscanf(periods, "from %s to %s", &from, &to)
+	must(t, err)
+	if now := at.UTC().Format("2006-01-02T15:04:05.000Z"); from > now || to < now {
+		t.Errorf("the period from %s to %s lacks %s", from, to, now)
+	}
+}
+
+// workerGets runs a worker of the consumer books until it has handled some events.
+func workerGets(t *testing.T, g *gateway, events ...string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
+	defer cancel()
+	worker := exec.CommandContext(ctx, "oncelog", "consume", "payments", "--consumer", "books", "--url", g.url)
+	worker.Env = append(os.Environ(), g.env...)
+	out, err := worker.StdoutPipe()
+	must(t, err)
+	must(t, worker.Start())
+	lines := bufio.NewScanner(out)
+	for _, want := range events {
+		if lines.Scan(); lines.Text() != want {
+			t.Errorf("the worker gets %q, want %q", lines.Text(), want)
+		}
+	}
+	must(t, worker.Process.Signal(os.Interrupt)) // it commits, and ends
+	must(t, worker.Wait())
+}
+
+func TestStepsAfterARestore(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	const annasOld, annasNew = "old:anna@example.org", "new:anna@example.org"
+	w, shop := newWalkthrough(t, "recovery"), newInbox(t)
+	w.serveFlags = []string{"--push-allow", "127.0.0.0/8", "--secret-key-file", w.save("secret.key", strings.Repeat("k", 32))}
+	token := func(name string) string {
+		return strings.TrimSpace(w.run("oncelog token create --data old-data --scope admin --name " + name + " 2>/dev/null"))
+	}
+	admin, contractor := []string{"ONCELOG_TOKEN=" + token("admin")}, token("former-contractor")
+	w.run("cp -r old-data saved")
+	w.serve([]string{"--data", "old-data"}, "")
+	old := w.served
+	old.env = admin
+	old.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", fileWith(t, "secret"))
+	old.oncelog("push", "set", "payments", "shop", shop.URL, "--secret-file", fileWith(t, commandSecret))
+	old.oncelog("push", "pause", "payments", "shop")
+	deliverEvents(t, old, "1")
+	workerGets(t, old, "1")
+	deliverEvents(t, old, annasOld, "2")
+	old.oncelog("backup", filepath.Join(w.dir, "monday.db"))
+
+	// All of this is about to be forgotten.
+	lostAt := time.Now()
+	deliverEvents(t, old, "3", annasNew, "4")
+	old.oncelog("erase", "--contains", "anna@example.org", "--yes")
+	old.oncelog("push", "resume", "payments", "shop")
+	ids := map[string]string{}
+	for _, event := range []string{"1", "2", "3", "4"} {
+		ids[event] = shop.gets("application/json " + event)
+	}
+	workerGets(t, old, "2", "3", "4")
+	old.loseMachine()
+
+	if said := w.run("oncelog restore monday.db new-data; cp saved/access.json new-data"); !strings.Contains(said, "erase them again with oncelog erase") {
+		t.Errorf("restore does not remind of erased records: %s", said)
+	}
+	w.serve([]string{"--data", "new-data"}, "")
+	g := w.served
+	g.env = admin
+	w.talkTo(g)
+	hasEvents(t, g, "1 "+annasOld+" 2")
+
+	w.follow("1. Revoke tokens again")
+	soon(t, startTimeout, "the token is refused", func() bool {
+		answer, _ := askThrough(t, http.DefaultClient, http.MethodGet, g.url+"/topics", "Authorization: Bearer "+contractor)
+		return answer.StatusCode == http.StatusUnauthorized
+	})
+	w.follow("2. Have the senders redeliver")
+	listsOutageFrom(t, g, lostAt)
+	deliverEvents(t, g, "2", "4", annasNew, "3") // more than was lost, and in another order
+	w.follow("3. Erase again")
+	hasEvents(t, g, "1 2 4 3")
+	if len(shop.got) > 0 {
+		t.Fatalf("the paused push has sent %s", <-shop.got)
+	}
+	w.follow("4. Resume the pushes")
+	for _, event := range []string{"1", "2", "4", "3"} {
+		if id := shop.gets("application/json " + event); id != ids[event] {
+			t.Errorf("the event %s had the webhook-id %s, and now has %s", event, ids[event], id)
+		}
+	}
+	w.follow("5. Start the workers")
+	workerGets(t, g, "2", "4", "3")
+}

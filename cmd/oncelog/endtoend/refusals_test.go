@@ -1,0 +1,55 @@
+package endtoend
+
+import (
+	"bufio"
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+// TestRefusalsAreProblems: net/http itself refuses these, on a new connection and on one in use.
+func TestRefusalsAreProblems(t *testing.T) {
+	t.Parallel()
+	g := newGateway(t)
+	const get, localhost = "GET /limits HTTP/1.1\r\n", "Host: localhost\r\n"
+	for name, c := range map[string]struct {
+		request, code string
+		status        int
+	}{
+		"a large field":          {get + localhost + "X: " + strings.Repeat("x", 70_000) + "\r\n\r\n", "headers-too-large", 431},
+		"a large target":         {"GET /" + strings.Repeat("x", 70_000) + " HTTP/1.1\r\n" + localhost + "\r\n", "headers-too-large", 431},
+		"no host":                {get + "\r\n", "malformed-request", 400},
+		"a broken escape":        {"GET /%zz HTTP/1.1\r\n" + localhost + "\r\n", "malformed-request", 400},
+		"an unknown expectation": {get + localhost + "Expect: much\r\n\r\n", "malformed-request", 400},
+	} {
+		t.Run(name, func(t *testing.T) {
+			conn := g.connect()
+			in := bufio.NewReader(conn)
+			for _, used := range []bool{false, true} {
+				if used {
+					conn = g.connect()
+					in.Reset(conn)
+					say(t, conn, get+localhost+"\r\n")
+					if resp, _, err := hear(conn, in, startTimeout); err != nil || resp.StatusCode != 200 {
+						t.Fatal(resp, err)
+					}
+				}
+				say(t, conn, c.request)
+				resp, body, err := hear(conn, in, startTimeout)
+				if err != nil {
+					t.Fatal(err)
+				}
+				var p openapi.Problem
+				if err := json.Unmarshal(body, &p); err != nil {
+					t.Fatalf("%s: %v", body, err)
+				}
+				if resp.StatusCode != c.status || p.Status != c.status || p.Code != c.code || p.Outcome != openapi.NotApplied || p.Instance == "" ||
+					!resp.Close || p.RequestID == "" || p.RequestID != resp.Header.Get("X-Request-Id") || resp.Header.Get("Content-Type") != "application/problem+json" {
+					t.Errorf("used %v: %v %s", used, resp, body)
+				}
+			}
+		})
+	}
+}

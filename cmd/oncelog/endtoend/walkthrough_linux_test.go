@@ -1,0 +1,129 @@
+package endtoend
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
+)
+
+// walkthrough types the console examples of a guide, and compares what they print with what the guide shows.
+type walkthrough struct {
+	t    *testing.T
+	page string
+	dir  string   // the working directory of commands and servers
+	env  []string // of commands
+	// real has pairs of a text in the guide, such as an address, and what stands for it in this test.
+	real []string
+	// instead has what to do for commands that cannot be run, such as those of systemd.
+	instead map[string]func()
+	// serveFlags are added to each oncelog serve. served is the server that the last one has started.
+	serveFlags []string
+	served     *gateway
+}
+
+func newWalkthrough(t *testing.T, page string) *walkthrough {
+	t.Helper()
+	for _, program := range []string{"bash", "curl"} {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skip(err)
+		}
+	}
+	w := &walkthrough{t: t, page: page, dir: t.TempDir()}
+	w.env = append(os.Environ(), "CURL_HOME="+w.dir, "no_proxy=*")
+	w.save(".curlrc", "silent\nshow-error\n")
+	return w
+}
+
+// save writes a file in the working directory, and returns its path.
+func (w *walkthrough) save(name, content string) string {
+	w.t.Helper()
+	path := filepath.Join(w.dir, name)
+	must(w.t, os.MkdirAll(filepath.Dir(path), 0o700))
+	must(w.t, os.WriteFile(path, []byte(content), 0o600))
+	return path
+}
+
+// talkTo makes g the server that commands use by default.
+func (w *walkthrough) talkTo(g *gateway) {
+	w.env = append(append(w.env, "ONCELOG_URL="+g.url), g.env...)
+}
+
+var (
+	anyHeading   = regexp.MustCompile(`(?m)^##+ `)
+	consoleBlock = regexp.MustCompile("(?ms)^```console\n(.*?)^```$")
+	logMessage   = regexp.MustCompile(`msg=("[^"]*"|\w+)`)
+	prompt       = regexp.MustCompile(`(?m)^\$ `)
+)
+
+// follow runs the examples between a heading and the next one.
+func (w *walkthrough) follow(heading string) {
+	w.t.Helper()
+	_, section, _ := strings.Cut(testkit.Pages(w.t)[w.page], "# "+heading+"\n")
+	blocks := consoleBlock.FindAllStringSubmatch(anyHeading.Split(section, 2)[0], -1)
+	if len(blocks) == 0 {
+		w.t.Fatalf("%s.md has no examples under %q", w.page, heading)
+	}
+	for _, block := range blocks {
+		for _, step := range prompt.Split(strings.NewReplacer(w.real...).Replace(block[1]), -1)[1:] {
+			command, shown, _ := strings.Cut(step, "\n")
+			if flags, ok := strings.CutPrefix(command, "oncelog serve "); ok {
+				w.compare(command, shown, w.serve(strings.Fields(flags), shown))
+			} else {
+				w.compare(command, shown, w.run(command))
+			}
+		}
+	}
+}
+
+// run returns what a command prints.
+func (w *walkthrough) run(command string) string {
+	w.t.Helper()
+	if do := w.instead[command]; do != nil {
+		do()
+		return ""
+	}
+	cmd := exec.CommandContext(w.t.Context(), "bash", "-euc", command)
+	cmd.Dir, cmd.Env = w.dir, w.env
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		w.t.Fatalf("%s: %v\n%s", command, err, out)
+	}
+	return string(out)
+}
+
+// serve starts a server, and waits for the last log line that the guide shows of it.
+func (w *walkthrough) serve(flags []string, shown string) (log string) {
+	w.t.Helper()
+	until := "ready"
+	if lines := logMessage.FindAllStringSubmatch(shown, -1); lines != nil {
+		until = strings.Trim(lines[len(lines)-1][1], `"`)
+	}
+	g := unstarted(w.t, slices.Concat(flags, w.serveFlags)...)
+	g.dir = w.dir
+	if at := slices.Index(flags, "--data"); at >= 0 {
+		g.data = filepath.Join(w.dir, flags[at+1])
+	}
+	g.launch()
+	w.served = g
+	soon(w.t, startTimeout, "the server logs "+until, func() bool { return g.logs.find(until, &struct{}{}) == nil })
+	// The harness needs the log as JSON, and a terminal gets it as text.
+	return strings.NewReplacer(`"msg":"ready"`, " msg=ready ", `"msg":`, " msg=", `",`, `" `).Replace(g.logs.tail(100_000))
+}
+
+// compare expects each line that the guide shows among the lines that were printed. … stands for any text, and the
+// widths of columns do not matter.
+func (w *walkthrough) compare(command, shown, printed string) {
+	w.t.Helper()
+	for line := range strings.Lines(shown) {
+		pattern := regexp.QuoteMeta(strings.Join(strings.Fields(line), " "))
+		if !regexp.MustCompile("(?m)^" + strings.NewReplacer("…", ".*", " ", " +").Replace(pattern) + " *$").MatchString(printed) {
+			w.t.Errorf("%s\nprints\n%s\nwithout the line\n%s", command, printed, line)
+		}
+	}
+}
