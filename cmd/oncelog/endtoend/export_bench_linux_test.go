@@ -12,6 +12,7 @@ import (
 	"os/user"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"syscall"
 	"testing"
@@ -50,7 +51,10 @@ func BenchmarkExport(b *testing.B) {
 	})
 	b.Run("memory", func(b *testing.B) {
 		tenth, _ := exportedTopic(b, n/10)
-		small, large := tenth.memoryOfExport(b), g.memoryOfExport(b)
+		// Both servers export equally many records. After one export of the small topic, the server has not yet made
+		// enough garbage for its first collection (see heapFloor), and so would seem to need less.
+		small, large := tenth.memoryOfExports(b, 10), g.memoryOfExports(b, 1)
+		b.ReportMetric(0, "ns/op")
 		b.ReportMetric(small, "MiB-tenth")
 		b.ReportMetric(large, "MiB-whole")
 		b.ReportMetric(large/small, "whole/tenth")
@@ -113,12 +117,12 @@ func timeCommand(b *testing.B, command, want string) time.Duration {
 	return time.Since(start)
 }
 
-// memoryOfExport restarts the server, and returns the most MiB that it has during an export. That leaves out the pages
-// of its mapped file, which belong to the kernel's cache.
-func (g *gateway) memoryOfExport(b *testing.B) (most float64) {
+// memoryOfExports restarts the server, and returns the most MiB that it has during some exports in a row. That leaves
+// out the pages of its mapped file, which belong to the kernel's cache.
+func (g *gateway) memoryOfExports(b *testing.B, times int) (most float64) {
 	b.Helper()
 	g.restart(false)
-	curl := exec.Command("curl", "-fsS", g.url+"/topics/t/export.csv")
+	curl := exec.Command("curl", append([]string{"-fsS"}, slices.Repeat([]string{g.url + "/topics/t/export.csv"}, times)...)...)
 	curl.Stdout = io.Discard
 	ended := make(chan error, 1)
 	go func() { ended <- curl.Run() }()
