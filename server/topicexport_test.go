@@ -315,7 +315,7 @@ func TestExportThatFails(t *testing.T) {
 					l.json("POST", p+"/batches", `{"records":[{"value":1}]}`, l.root).is(200)
 				}
 				path := "/topics/t/export." + format
-				ticket := as[openapi.Ticket](l.unchecked().json("POST", "/tickets", `{"path":"`+path+`"}`, l.token(t, "reader", "consume", "t")).is(201))
+				ticket := as[openapi.Ticket](l.json("POST", "/tickets", `{"path":"`+path+`"}`, l.token(t, "reader", "consume", "t")).is(201))
 				st.beforeRead(func(ctx context.Context, r store.Read) error {
 					if r.Offset != 1 {
 						return nil
