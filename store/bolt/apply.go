@@ -8,6 +8,7 @@ import (
 	"github.com/oncelog/oncelog/store/bolt/internal/clock"
 	"github.com/oncelog/oncelog/store/bolt/internal/keyindex"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
+	"github.com/oncelog/oncelog/store/internal/deletions"
 )
 
 // pending collects changes for the next checkpoint: the newest value of each changed row, and the
@@ -204,6 +205,7 @@ func (s *Store) applyTopic(name string, value []byte) error {
 		}
 		delete(s.topics, name)
 		s.catalog.remove(t)
+		deletions.Tell(&s.notices, name)
 		return nil
 	}
 	changed := &topic{name: name}

@@ -14,6 +14,7 @@ import (
 	"github.com/oncelog/oncelog/store/bolt/internal/keyindex"
 	"github.com/oncelog/oncelog/store/bolt/internal/records"
 	"github.com/oncelog/oncelog/store/fair"
+	"github.com/oncelog/oncelog/store/internal/deletions"
 	"github.com/oncelog/oncelog/store/journal"
 )
 
@@ -52,6 +53,7 @@ type Store struct {
 	readers readers
 	packs   records.Cache
 	stats   stats
+	notices
 	saving  atomic.Pointer[saving] // the running checkpoint, or nil
 	merging atomic.Bool            // whether the merger of keys is running
 	crowd   atomic.Pointer[places] // who has named producers, if there are too many
@@ -66,6 +68,9 @@ type Store struct {
 	// readingWriters limits how many Durable Streams are read for their writers at once; see writersread.go.
 	readingWriters *semaphore.Weighted
 }
+
+// notices is embedded under this name so that it is no exported field.
+type notices = deletions.Notices
 
 // fixed has the fields that do not change once the store is open.
 type fixed struct {

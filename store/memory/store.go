@@ -46,6 +46,7 @@ type Store struct {
 	stats   store.Stats
 
 	settings settingtable.Table
+	notices
 	data
 }
 

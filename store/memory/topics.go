@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/internal/deletions"
 )
 
 type topic struct {
@@ -169,5 +170,9 @@ func (s *Store) DeleteTopic(ctx context.Context, name string) error {
 func (s *Store) remove(topic string) {
 	s.settings.DeleteTopic(s.topics[topic].ID)
 	delete(s.topics, topic)
+	deletions.Tell(&s.notices, topic)
 	s.wake()
 }
+
+// notices is embedded under this name so that it is no exported field.
+type notices = deletions.Notices

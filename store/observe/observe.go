@@ -1,15 +1,14 @@
 // Package observe counts, times and remembers what becomes of appends, for any engine.
 //
-// It needs nothing of an engine but its answers. All of it is in memory, bounded, and begins
-// anew with the process, except for gaps that are still open.
+// It works from the engine's answers. What it remembers is in memory, is bounded, and begins anew
+// with the process, except for gaps that are still open.
 package observe
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"log/slog"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +17,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/internal/deletions"
 )
 
 // Engine observes another engine. It implements [store.Outcomes].
@@ -33,7 +33,7 @@ type Engine struct {
 	mu        sync.Mutex
 	counts    store.Counts
 	producers cache[producer, outcomes]
-	inStreams cache[producer, outcomes] // see outcomesOf
+	deleted   map[string]bool // topics that are gone, but whose producers are still in the cache
 	refusals  cache[int64, []store.RefusedAppend]
 	troubles  map[store.Code]*cache[producer, store.Trouble]
 }
@@ -70,9 +70,10 @@ func New(e store.Engine, log *slog.Logger, file string) *Engine {
 	o := &Engine{
 		Engine: e, log: log, file: file, warnings: rate.NewLimiter(rate.Every(3*time.Second), 20), troubles: make(map[store.Code]*cache[producer, store.Trouble]),
 		producers: cache[producer, outcomes]{keep: countedProducers},
-		inStreams: cache[producer, outcomes]{keep: countedInStreams},
+		deleted:   map[string]bool{},
 		refusals:  cache[int64, []store.RefusedAppend]{keep: refusedProducers},
 	}
+	deletions.Listen(e, o.topicDeleted)
 	if file != "" {
 		o.load()
 	}
@@ -93,11 +94,11 @@ func (e *Engine) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) 
 		e.refused(ctx, &u, err)
 		return nil, err
 	}
-	e.stored(ctx, &u, acks, time.Since(start))
+	e.stored(&u, acks, time.Since(start))
 	return acks, nil
 }
 
-func (e *Engine) stored(ctx context.Context, u *store.Unit, acks []store.Ack, took time.Duration) {
+func (e *Engine) stored(u *store.Unit, acks []store.Ack, took time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	held, duplicate := time.Duration(0), false
@@ -117,7 +118,7 @@ func (e *Engine) stored(ctx context.Context, u *store.Unit, acks []store.Ack, to
 		if a.Producer == nil {
 			continue
 		}
-		for _, o := range e.of(ctx, a) {
+		for _, o := range e.of(a) {
 			if ack.Duplicate {
 				o.Duplicate++
 			} else {
@@ -148,9 +149,10 @@ func (e *Engine) closeGap(stored *store.Append) {
 
 // of returns the outcomes that an append counts towards: those of its producer in its partition,
 // and in all of them.
-func (e *Engine) of(ctx context.Context, a *store.Append) [2]*outcomes {
+func (e *Engine) of(a *store.Append) [2]*outcomes {
+	delete(e.deleted, a.Partition.Topic) // a new topic has the name
 	id := a.Producer.ID
-	return [2]*outcomes{e.outcomesOf(ctx, producer{a.Partition, id}, a), e.outcomesOf(ctx, producer{id: id}, a)}
+	return [2]*outcomes{e.producers.touch(producer{a.Partition, id}), e.producers.touch(producer{id: id})}
 }
 
 // refused records a refusal by the append rule. Other refusals do not concern a single producer.
@@ -179,7 +181,7 @@ func (e *Engine) refused(ctx context.Context, u *store.Unit, err error) {
 	if refusal.Code == store.CodeOutOfOrderSequence || refusal.Code == store.CodeSequenceOverlap {
 		r.ExpectedSeq = s.ExpectedSeq
 	}
-	first, opened := e.count(ctx, a, &r)
+	first, opened := e.count(a, &r)
 	if opened {
 		e.save(ctx)
 	}
@@ -193,7 +195,7 @@ func (e *Engine) refused(ctx context.Context, u *store.Unit, err error) {
 
 // count counts and remembers a refusal. It reports whether it is the producer's first gap in the
 // partition, and whether a lasting gap has opened.
-func (e *Engine) count(ctx context.Context, a *store.Append, r *store.RefusedAppend) (first, opened bool) {
+func (e *Engine) count(a *store.Append, r *store.RefusedAppend) (first, opened bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	last := e.refusals.touch(r.Producer.ID)
@@ -201,7 +203,7 @@ func (e *Engine) count(ctx context.Context, a *store.Append, r *store.RefusedApp
 		*last = slices.Delete(*last, 0, 1)
 	}
 	*last = append(*last, *r)
-	both := e.of(ctx, a)
+	both := e.of(a)
 	here, all := both[0], both[1]
 	switch r.Code {
 	case store.CodeOutOfOrderSequence:
@@ -276,7 +278,7 @@ func (e *Engine) Counters(id int64, p *store.Partition) store.Counters {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if o := cmp.Or(e.producers.get(key), e.inStreams.get(key)); o != nil {
+	if o := e.producers.get(key); o != nil {
 		return o.Counters
 	}
 	return store.Counters{}
@@ -346,12 +348,24 @@ func (c *cache[K, V]) touch(k K) *V {
 	return v
 }
 
-// all returns what is remembered.
-func (c *cache[K, V]) all() map[K]*V {
-	all := maps.Clone(c.old)
-	if all == nil {
-		return c.young
+// delete forgets a key.
+func (c *cache[K, V]) delete(k K) {
+	delete(c.young, k)
+	delete(c.old, k)
+}
+
+// all visits each key once. The visitor may delete keys.
+func (c *cache[K, V]) all() iter.Seq2[K, *V] {
+	return func(yield func(K, *V) bool) {
+		for k, v := range c.old {
+			if c.young[k] == nil && !yield(k, v) {
+				return
+			}
+		}
+		for k, v := range c.young {
+			if !yield(k, v) {
+				return
+			}
+		}
 	}
-	maps.Copy(all, c.young)
-	return all
 }
