@@ -107,8 +107,10 @@ func (k *packing) partition(ctx context.Context, p *partition) (errRead, errWrit
 func (k *packing) giveWay(ctx context.Context, worked time.Duration, commits int64) error {
 	s := k.s
 	for rest := restFactor * worked; s.stats.commits.Load() != commits && time.Now().Before(k.deadline); rest = 10 * time.Millisecond {
-		if err := sleep(ctx, min(rest, time.Until(k.deadline))); err != nil {
-			return err
+		select {
+		case <-time.After(min(rest, time.Until(k.deadline))):
+		case <-ctx.Done():
+			return ctx.Err()
 		}
 		s.mu.RLock()
 		behind := s.pending.bytes > checkpointBytes
@@ -118,15 +120,6 @@ func (k *packing) giveWay(ctx context.Context, worked time.Duration, commits int
 		}
 	}
 	return ctx.Err()
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // runScan reads the next run of a partition.

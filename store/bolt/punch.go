@@ -40,7 +40,7 @@ func (s *Store) punchFreePages(ctx context.Context, removed bool) (err error) {
 	for done := false; !done; {
 		var waits bool
 		if done, waits, err = s.punchSome(puncher); err == nil && waits {
-			err = sleep(ctx, 10*time.Millisecond)
+			time.Sleep(10 * time.Millisecond)
 		}
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return cmp.Or(errCommit, err)
