@@ -1,0 +1,72 @@
+package main
+
+import (
+	"os"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+)
+
+// raceRelease gives the same work to today's program and to the one that ONCELOG_RELEASE names, in turns. Each has a
+// topic t, and has been prepared.
+func raceRelease(b *testing.B, prepare, work func(*gateway)) {
+	b.Helper()
+	program := os.Getenv("ONCELOG_RELEASE")
+	if program == "" {
+		b.Skip("ONCELOG_RELEASE does not name the program of a release")
+	}
+	today, release := newGateway(b), unstarted(b)
+	release.program = program
+	release.start()
+	for _, g := range []*gateway{today, release} {
+		g.createTopic("t", 1, openapi.TopicConfig{})
+		prepare(g)
+	}
+	took := map[*gateway]time.Duration{}
+	for b.Loop() {
+		for _, g := range []*gateway{today, release, release, today} {
+			start := time.Now()
+			work(g)
+			took[g] += time.Since(start)
+		}
+	}
+	b.ReportMetric(took[release].Seconds()/took[today].Seconds(), "times-as-fast")
+}
+
+// BenchmarkEachAgainstRelease stores new records with an idempotency key each.
+func BenchmarkEachAgainstRelease(b *testing.B) {
+	const requests = 50 // of each connection in one turn
+	var ids atomic.Int64
+	raceRelease(b, func(*gateway) {}, func(g *gateway) {
+		var senders errgroup.Group
+		for range eachConnections {
+			senders.Go(func() error { return sendEach(g.listen, requests, &ids) })
+		}
+		if err := senders.Wait(); err != nil {
+			b.Fatal(err)
+		}
+	})
+}
+
+// BenchmarkPackedReadsAgainstRelease reads a packed topic from its start, as binary batches.
+func BenchmarkPackedReadsAgainstRelease(b *testing.B) {
+	batches, _ := someBatches(scaled(5000), 1, webhookEvents(b))
+	pack := func(g *gateway) {
+		g.load(batches, false, func(n int) bool { return n < len(batches) }, func(int) {})
+		g.packAll()
+	}
+	raceRelease(b, pack, func(g *gateway) {
+		for cursor, more := "", true; more; {
+			page, err := g.client.ReadBatches(b.Context(), "t", 0, producer.Read{Cursor: cursor, Limit: 10_000})
+			if err != nil {
+				b.Fatal(err)
+			}
+			cursor, more = page.Cursor, page.NextOffset < page.HighWatermark
+		}
+	})
+}
