@@ -11,13 +11,16 @@
 // All else is in the packages below it:
 //
 //   - access authenticates callers. A request's context ends when its caller's rights do.
-//   - webhook verifies signed webhooks, and pushes records to URLs.
+//   - webhook verifies signed webhooks, pushes records to URLs, and keeps track of dead letters.
+//   - search finds a text in a record. The command line uses it, too.
 //   - internal/conns serves the socket, and decides who gets a connection.
 //   - internal/request checks the rule of the route, reads bodies, limits memory and time, and logs.
 //   - internal/codec turns bodies into batches, and records into answers.
+//   - internal/match decides which records a read, an export or a push selects.
+//   - internal/durable offers topics through the Durable Streams protocol.
 //   - internal/place finds idempotency keys and headers in the requests of senders such as webhooks.
 //   - internal/problem turns errors into problems (RFC 9457).
-//   - internal/status makes the events of the status page, and the metrics.
+//   - internal/status makes the findings and events of the status page, and the metrics.
 //
 // net/http cannot distinguish a client that has only closed its sending side from one that has
 // disconnected. Such a client gets no answer, and its append may or may not be stored. A retry

@@ -1,19 +1,28 @@
 // Package store defines the types and errors of oncelog's storage, and the interfaces that a
-// storage engine implements. store/bolt is the embedded engine. store/memory is a simple model
-// of it in memory, and store/storetest has the tests that both must pass.
+// storage engine implements.
+//
+// There are three engines. store/bolt is the embedded one, store/kafka is a gateway to a Kafka
+// cluster, and store/memory is a simple model in memory. store/storetest has the tests that all
+// of them must pass.
 //
 // All engines implement [Engine], which is small. Optional features are separate interfaces,
-// called capabilities; [As] finds them. Two decorators work with any engine: store/reorder
-// holds batches that arrive too early, and store/observe counts the outcomes of appends.
+// called capabilities, such as [Consumers], [Eraser], [Streams] and [Writers]. [As] finds them.
+//
+// A decorator wraps an engine and is an engine itself. From the inside out, a server has these:
+//
+//   - store/repeat compares a retry with the stored records. A gateway does that itself.
+//   - store/reorder holds batches that arrive too early.
+//   - store/observe counts the outcomes of appends.
+//   - The gate of store/replica holds each answer until a bucket has its changes, if there is a bucket.
 //
 // # Terms
 //
 // A topic has one or more partitions; the number can grow but not shrink. A partition is a log:
-// its records have the offsets 0, 1, 2, … and never change. Clients append records in batches,
-// which are stored atomically. All records below the high watermark are durable and visible. In
-// an embedded engine there are none above it, so the high watermark is also the offset of the
-// next record. The earliest offset is that of the oldest record that retention and trimming have
-// not deleted.
+// its records have the offsets 0, 1, 2, … and never change, but an erased record leaves a hole.
+// Clients append records in batches, which are stored atomically. All records below the high
+// watermark are durable and visible. In an embedded engine there are none above it, so the high
+// watermark is also the offset of the next record. The earliest offset is that of the oldest record
+// that retention and trimming have not deleted.
 //
 // A unit is committed atomically. It consists of one append, or of several appends to different
 // partitions, and may have conditions.

@@ -2,8 +2,8 @@ package store
 
 import "context"
 
-// Engine is the interface of all storage engines. Optional features are the interfaces in
-// capabilities.go, which [As] finds.
+// Engine is the interface of all storage engines. Optional features have interfaces of their own in
+// this package, which [As] finds. [Capabilities] names those that clients can ask for.
 //
 // All methods are safe for concurrent use. They fail with an [*Error] that has one of the codes
 // in errors.go, or with the error of ctx if that ends first. A cancelled call may still take

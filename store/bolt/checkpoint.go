@@ -18,7 +18,8 @@ import (
 )
 
 // A checkpoint writes all pending changes to the file, while the committer writes the next groups to the
-// journal and collects their changes for the next checkpoint. Nothing else writes to the file.
+// journal and collects their changes for the next checkpoint. The merger of keys also writes to the file, in
+// transactions of its own; DESIGN.md lists all writers.
 
 const (
 	// A checkpoint begins when this much is pending, or when the oldest change is this old.

@@ -168,7 +168,7 @@ func (s *Store) enqueue(r *request) error {
 	return store.Errorf(store.CodeOverloaded, "too many requests are waiting to be written")
 }
 
-// run is the committer. Nothing else changes the contents of the store.
+// run is the committer. Nothing else changes what clients can see of the store.
 func (s *Store) run() {
 	defer close(s.finished)
 	for r := s.next(); r != nil; {

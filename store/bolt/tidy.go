@@ -85,7 +85,7 @@ func (s *Store) Tidy(ctx context.Context) error {
 func (s *Store) asTidier(ctx context.Context, fn func(context.Context) error) error {
 	errand, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stop := context.AfterFunc(s.closing, cancel)
+	stop := context.AfterFunc(s.closing, cancel) //nolint:contextcheck // the errand ends with either context
 	defer stop()
 	done := make(chan error, 1)
 	var err error
