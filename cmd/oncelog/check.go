@@ -105,7 +105,7 @@ type compactCmd struct {
 }
 
 func (compactCmd) Help() string {
-	return `The file of a store never shrinks by itself; new records reuse the space of deleted ones. This command writes a smaller copy next to it, reads the copy again, and then replaces the file. Both must fit on the disk. Stop the server first.
+	return `The file of a store never gets shorter by itself, although a running server gives its free pages back to the file system where it can. This command writes a shorter copy next to the file, verifies the copy, and then replaces the file with it. The disk must have room for both. Stop the server first.
 
 Exit codes: 0 done; 1 failed, and the file is unchanged; 2 bad flags; 4 in use by a server; 5 there is no store in the directory.`
 }

@@ -135,7 +135,7 @@ func Attach(ctx context.Context, dir string, o Options, id string, tokens []byte
 // complete fails if the file was not closed properly.
 func (m *metaRow) complete() error {
 	if m.Open {
-		return errors.New("oncelog.db lacks what is in the journal; make room on the disk, and try again")
+		return errors.New("the newest changes could not be moved from the journal to oncelog.db; make room on the disk, and try again")
 	}
 	return nil
 }

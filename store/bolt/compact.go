@@ -110,7 +110,7 @@ func verifyCopy(ctx context.Context, path string, sums uint64) error {
 		return nil
 	})
 	if err == nil && sums != 0 {
-		err = errors.New("the new file is not the same as the old one, which stays")
+		err = errors.New("the compacted copy differs from the original file, so the original has been kept")
 	}
 	return errors.Join(err, db.Close())
 }

@@ -132,7 +132,7 @@ func (s *Store) roomForPositions(principal string) error {
 	if s.opts.MaxProducers == 0 || fair.HasRoom(max(int(s.opts.MaxProducers/2), least), s.positions, own) {
 		return nil
 	}
-	return store.Errorf(store.CodeInvalidArgument, "consumers take up all the memory for them; delete those that nobody needs, or raise --max-producers")
+	return store.Errorf(store.CodeInvalidArgument, "there is no memory left for another consumer; delete consumers that nobody needs, or raise --max-producers")
 }
 
 // consumer finds a consumer that a principal wants to change. If there is none, it creates one that

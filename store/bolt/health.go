@@ -63,7 +63,7 @@ func (s *Store) writable() error {
 		return err
 	}
 	if s.full.Load() || s.stuck.Load() {
-		return store.Errorf(store.CodeStorageFull, "the space for records is used up; delete or trim topics, or make room on the disk")
+		return store.Errorf(store.CodeStorageFull, "the space for records is used up, because the disk is full or the store has reached --max-store-bytes; delete or trim topics, or make room on the disk")
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func (c *checker) key(tx *bbolt.Tx, entry []byte) error {
 		p := c.store.partitions[r.UID]
 		switch {
 		case p == nil && r.UID >= c.store.nextUID:
-			return fmt.Errorf("it was used in partition uid %d, which there has never been", r.UID)
+			return fmt.Errorf("it refers to partition uid %d, which has never existed", r.UID)
 		case p == nil || p.damaged != nil: // its topic has been deleted
 			continue
 		}

@@ -187,5 +187,5 @@ func (s *Store) Key(_ context.Context, principal, topic, key string) (store.Part
 			return p.name, s.ackOf(&e, 0), nil
 		}
 	}
-	return store.Partition{}, store.Ack{}, store.Errorf(store.CodeUnknownKey, "nothing has been stored in topic %q with this key, or too long ago", topic)
+	return store.Partition{}, store.Ack{}, store.Errorf(store.CodeUnknownKey, "topic %q does not know this idempotency key: it was never used there, or it has expired", topic)
 }

@@ -96,7 +96,7 @@ func (s *Store) ClaimName(ctx context.Context, key, principal string) (store.Nam
 		case old != nil:
 			n = *old
 		case s.hasLost(row.InNames): // the name may exist in a damaged row
-			return store.Errorf(store.CodeRecordsDamaged, "no name can be created while the stored data of others is damaged; oncelog check tells more")
+			return store.Errorf(store.CodeRecordsDamaged, "no producer name can be created while the stored data of another name is damaged; oncelog check tells more")
 		case s.namesOf[principal] >= store.MaxNames:
 			return store.Errorf(store.CodeInvalidArgument, "you have %d named producers already; delete those that you do not need", store.MaxNames)
 		default:
@@ -226,7 +226,7 @@ func (s *Store) roomForName(principal string) error {
 	if c == nil || c.of[principal]*int64(len(c.of)) < c.all {
 		return nil
 	}
-	return store.Errorf(store.CodeInvalidArgument, "named producers take up all the memory for producers; delete names that you do not need, or raise --max-producers")
+	return store.Errorf(store.CodeInvalidArgument, "there is no memory left for another named producer; delete names that you do not need, or raise --max-producers")
 }
 
 func unknownName(key string) error {

@@ -236,7 +236,7 @@ func (job *purging) examine(tx *bbolt.Tx, dead int64, row *deadRow) error {
 	}
 	switch {
 	case err != nil && job.dead.NextRecord(row.offset) < row.end:
-		return fmt.Errorf("offset %d cannot be removed, because it may be stored together with damaged records; erase all offsets from %d to %d to be rid of them: %w",
+		return fmt.Errorf("offset %d cannot be removed, because it may be stored together with damaged records; erase all offsets from %d to %d to remove it together with them: %w",
 			dead, row.offset, row.end-1, err)
 	case err != nil: // nothing in it is needed
 		row.size = rowBytes

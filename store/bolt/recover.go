@@ -77,7 +77,7 @@ func (s *Store) survey() {
 	s.reschedule(s.clock.Now())
 }
 
-const withoutJournal = "without the files journal.* oncelog.db continues from when it was closed"
+const withoutJournal = "to continue from the moment when oncelog.db was closed, move the files journal.* out of the directory"
 
 // replay applies the groups of the journal that the file does not have, and returns the last one. If
 // check is not nil, it sees each record first.

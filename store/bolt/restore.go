@@ -192,7 +192,7 @@ func adopt(db *bbolt.DB) error {
 	case err != nil:
 		return err
 	case old.Open:
-		return fmt.Errorf("%w: it is the bare file of a server that is running or was killed, without the journal that has the newest records; use oncelog backup, or start the server and stop it", ErrApart)
+		return fmt.Errorf("%w: this file was copied from a server that was running or had been killed, so it lacks the newest records, which are in the journal; use oncelog backup, or stop the server normally before you copy the file", ErrApart)
 	}
 	return db.Update(func(tx *bbolt.Tx) error {
 		if err := upgradeFile(tx); err != nil {

@@ -31,7 +31,7 @@ func (s *Store) createTopic(ctx context.Context, name string, partitions int, c 
 			return store.Errorf(store.CodeTopicExists, "topic %q exists already", name)
 		}
 		if s.hasLost(row.InTopics) { // the topic may exist in a damaged row
-			return store.Errorf(store.CodeRecordsDamaged, "no topic can be created while the stored data of others is damaged; oncelog check tells more")
+			return store.Errorf(store.CodeRecordsDamaged, "no topic can be created while the stored data of another topic is damaged; oncelog check tells more")
 		}
 		if err := s.room(g, 0); err != nil {
 			return err

@@ -168,5 +168,5 @@ func (e *Engine) enter(ctx context.Context, principal string) (leave func(), err
 // code will do that says it is not.
 func later() error {
 	return store.Errorf(store.CodeCommitTimeout,
-		"sequences of this request were used before, and it takes longer to compare it with what is stored; send the same again, and the comparison goes on")
+		"this request has sequences that were used before, and the server is still comparing it with the stored records; send the same request again to continue the comparison")
 }

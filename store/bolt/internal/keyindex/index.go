@@ -234,6 +234,6 @@ func (k *Index) readMatches(tx *bbolt.Tx, hashes []Hash, matches []match, found 
 func DamageError(cause error) error {
 	return &store.Error{
 		Code: store.CodeRecordsDamaged, Err: cause,
-		Detail: "the stored data of idempotency keys is damaged, so this one may have been used before; oncelog check tells more",
+		Detail: "the stored data of idempotency keys is damaged, so the server cannot tell whether this key has been used; oncelog check tells more",
 	}
 }
