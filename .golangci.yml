@@ -93,6 +93,7 @@ linters:
           allow:
             - $gostd
             - github.com/oncelog/oncelog/store$
+            - github.com/oncelog/oncelog/store/internal/deletions
             - github.com/oncelog/oncelog/store/sequence
             - golang.org/x/time/rate
         store-sequence:

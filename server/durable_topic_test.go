@@ -153,7 +153,7 @@ func TestDurableEventsJoinWhatAppendsSplit(t *testing.T) {
 		for i, piece := range pieces {
 			if resp == nil {
 				var err error
-				resp, err = e.client.Get(e.url + "/v1/stream/a?live=sse&offset=" + offset) //nolint:bodyclose // see below
+				resp, err = e.client.Get(e.url + "/v1/stream/a?live=sse&offset=" + offset)
 				expectEqual(t, nil, err)
 				lines = bufio.NewScanner(resp.Body)
 			}

@@ -164,7 +164,7 @@ func (w *writersStep) note(b *store.StoredBatch) error {
 
 // skip goes past a damaged batch. If it cannot tell where that ends, it gives up on the rest of the stream.
 func (w *writersStep) skip(ctx context.Context, s *Store, cause error) {
-	s.log.Warn("a Durable Stream may not know the last writes of its producers, because some of its records are damaged", slog.Any("error", cause))
+	s.log.WarnContext(ctx, "a Durable Stream may not know the last writes of its producers, because some of its records are damaged", slog.Any("error", cause))
 	headers, err := s.Headers(ctx, store.Partition{Topic: w.topic}, w.stream.readTo, 1)
 	if w.stream.readTo = w.end; err == nil && len(headers) == 1 {
 		w.stream.readTo = headers[0].LastOffset + 1

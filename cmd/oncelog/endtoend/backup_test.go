@@ -235,7 +235,7 @@ func TestBackupThatDoesNotCome(t *testing.T) {
 		left       int
 	}{
 		{name: "cut off", said: "broke off after", then: func(http.ResponseWriter, io.Reader) { panic(http.ErrAbortHandler) }, code: exitFailure},
-		{name: "a bit is another", said: "its SHA-256 is", then: func(w http.ResponseWriter, rest io.Reader) {
+		{name: "a bit is another", said: "the backup's SHA-256 is", then: func(w http.ResponseWriter, rest io.Reader) {
 			b, _ := io.ReadAll(rest)
 			b[len(b)-1] ^= 1
 			_, _ = w.Write(b)
