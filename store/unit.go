@@ -74,15 +74,14 @@ func OnBehalf(ctx context.Context, principal string, caller Caller) context.Cont
 
 // Behalf returns an empty unit with the principal and the caller of ctx, if it has any; see [OnBehalf].
 func Behalf(ctx context.Context) *Unit {
-	principal, caller := behalfOf(ctx) // a function of its own, so that this one is inlined, and the unit needs no heap
-	return &Unit{Principal: principal, Caller: caller}
+	return new(behalfOf(ctx)) // short enough to be inlined, so that the unit can stay off the heap
 }
 
-func behalfOf(ctx context.Context) (principal string, caller Caller) {
+func behalfOf(ctx context.Context) Unit {
 	if c, ok := ctx.Value(behalfKey{}).(*behalfContext); ok {
-		return c.principal, c.caller
+		return Unit{Principal: c.principal, Caller: c.caller}
 	}
-	return "", nil
+	return Unit{}
 }
 
 // Fault says in an error which part of the unit it is about, if there are several. parts is "appends"

@@ -57,9 +57,10 @@ type request struct {
 	recordKeys *recordKeys   // nil unless each record has a key
 	write      *writeRequest // nil unless it is a numbered write to a Durable Stream
 
-	// Nearly all units have one append. For those, parts and acks lie here, and need no memory of their own.
+	// Nearly all units have one append. For those, parts, acks and key lie here, and need no memory of their own.
 	onePart [1]appendPart
 	oneAck  [1]store.Ack
+	oneKey  keyRequest
 }
 
 // finish tells the caller that the outcome of the request is durable, or why it is not. A retry is

@@ -31,7 +31,7 @@ type keyRequest struct {
 
 // newKeyRequest prepares the key of a unit. The caller holds mu.
 func newKeyRequest(r *request) *keyRequest {
-	u, k := &r.unit, &keyRequest{}
+	u, k := &r.unit, &r.oneKey
 	k.hashes, k.topics, k.found = k.oneHash[:0], k.oneTopic[:0], k.oneFound[:0]
 	for i := range r.parts {
 		h := keyindex.HashOne(u.Principal, r.parts[i].p.topic.ID, u.Key.Text)
