@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -27,11 +28,18 @@ func holdsValues(in *bufio.Reader, key jsontext.Pointer, most int) bool {
 		return true
 	}
 	if fault := syntaxFault(first); fault != nil {
-		return errors.Is(fault, errSeveralValues) && !looksLikeLog(first)
+		if errors.Is(fault, errSeveralValues) {
+			return !looksLikeLog(first)
+		}
+		// One NaN must not turn a whole array into a line of text, which --missing-key store would make one record.
+		return arrayOfObjects.Match(first)
 	}
 	kind := valueAt(first, key).Kind()
 	return first[0] == '[' && kind != '"' && kind != '0'
 }
+
+// arrayOfObjects matches the beginning of a JSON array whose first element is an object with a member.
+var arrayOfObjects = regexp.MustCompile(`^\[\s*\{\s*"`)
 
 // looksLikeLog reports whether text follows the first JSON value of a line, as in "[17] started".
 func looksLikeLog(text []byte) bool {

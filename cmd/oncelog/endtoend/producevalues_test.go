@@ -21,6 +21,8 @@ func TestProduceValues(t *testing.T) {
 		{`[{"id":3},{"id":3}]`, "--idempotency-key-from each:/id", exitOK, "1 duplicate left out"},
 		{`[{"id":3},{}]`, "--idempotency-key-from each:/id", exitFailure, "element 2 of the array, in line 1, has no idempotency key"},
 		{"{\"id\":4}\n{\"id\":5,\"price\":NaN}\n", "--idempotency-key-from each:/id", exitFailure, "line 2 is not JSON, which --idempotency-key-from needs: at /price: JSON has no value NaN"},
+		{`[{"id":4}, {"id":5,"price":NaN}]`, "--idempotency-key-from each:/id", exitFailure, "element 2 of the array, in line 1, is not valid JSON: at /price: JSON has no value NaN"},
+		{`[{"id":4}, {"id":5,"note":"cut o`, "--idempotency-key-from each:/id --missing-key store", exitFailure, "element 2 of the array, in line 1, is not valid JSON"},
 		{"[\n1]", "--idempotency-key-from each:digest", exitFailure, "--input values"},
 		{"", "-i values --raw", exitUsage, "does not go with"},
 	} {
