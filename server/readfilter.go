@@ -31,6 +31,8 @@ func (q *query) filter() *match.Filter {
 			q.fault("where", "must be PLACE=TEXT, such as body:/type=invoice.paid")
 		} else if len(text) > maxSearchText {
 			q.fault("where", tooLong)
+		} else if name == "body" { // a push's filter takes it for body:, the whole JSON value, which would silently find nothing
+			q.fault("where", "has a wrong place; "+match.ErrPlace.Error()+"; to search the whole value, use contains")
 		} else if err := f.Where(name, text); err != nil {
 			q.fault("where", "has a wrong place; "+err.Error())
 		}

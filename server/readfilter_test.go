@@ -107,6 +107,7 @@ func TestSearchRefusals(t *testing.T) {
 			"where=secret":                     "where: must be PLACE=TEXT",
 			"where=secret=secret":              "where: has a wrong place",
 			"where=body:secret=secret":         "where: has a wrong place",
+			"where=body=secret":                "where: has a wrong place",
 			"where=form:secret=secret":         "where: has a wrong place",
 			"contains=secret%zz":               "is not a query parameter",
 			"contains=secret;":                 "is not a query parameter",
