@@ -11,13 +11,16 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"github.com/oncelog/oncelog/store"
 )
 
 // An idempotency key may have several parts, and a request may have a key for each record. Both multiply the work that
 // a few kilobytes of compressed body cause, so each request has these limits.
 const (
-	// mostSearched limits the length of the body times the number of parts that are looked for in it.
+	// mostSearched limits the length of the body times the number of parts that are looked for in it. The body is
+	// searched only once, but each part may be a digest of it, or a string that fills it and has to be decoded.
 	mostSearched = 4 * store.MaxPayloadBytes
 	// mostJoined limits the bytes of all parts of all keys together. A key of one part is not limited, because it is
 	// not longer than the request.
@@ -29,9 +32,10 @@ type KeyFinder struct {
 	header http.Header
 	body   []byte
 	parts  []keyPart
-	joined int    // bytes of the parts of all keys so far
-	list   []byte // the end of the list of parts that join is writing
-	digest string // see [KeyFinder.Substitute]; "": not computed yet
+	sought *together // finds the parts that are in the body; nil if there is at most one
+	joined int       // bytes of the parts of all keys so far
+	list   []byte    // the end of the list of parts that join is writing
+	digest string    // see [KeyFinder.Substitute]; "": not computed yet
 }
 
 // keyPart is one place of a key, and what was found there last.
@@ -48,14 +52,15 @@ func NewKeyFinder(places []Place, h http.Header, body []byte) (KeyFinder, error)
 	searched := 0
 	for i, p := range places {
 		if f.parts[i].Place = p; p.Kind == Header { // it is the same for all records
-			f.parts[i].read(h, nil)
+			f.parts[i].take(p.find(h, nil))
 		} else {
 			searched += len(body)
 		}
 	}
 	if searched > mostSearched {
-		return f, tooMuch("finding the parts of the idempotency key would read %d bytes, because the body is read once for each part", searched, mostSearched)
+		return f, tooMuch("the length of the body times the number of parts of the idempotency key is %d bytes", searched, mostSearched)
 	}
+	f.sought = newTogether(places)
 	return f, nil
 }
 
@@ -66,8 +71,8 @@ func tooMuch(format string, actual, limit int) error {
 	}
 }
 
-func (p *keyPart) read(h http.Header, record []byte) {
-	text, kind, err := p.find(h, record)
+// take notes the result of a search for the part.
+func (p *keyPart) take(text []byte, kind jsontext.Kind, err error) {
 	if p.Kind == Header {
 		text = Unquote(text)
 	}
@@ -84,10 +89,17 @@ func (p *keyPart) read(h http.Header, record []byte) {
 // their quoted texts, such as ["/shop","17"], so that different parts never make the same key. The error is an [*Error]
 // if the record has no usable key, and too-large if the keys of the request are too long.
 func (f *KeyFinder) Key(record []byte) (string, error) {
+	if f.sought != nil {
+		f.sought.search(f.header, record)
+	}
 	for i := range f.parts {
 		p := &f.parts[i]
-		if p.Kind != Header {
-			p.read(f.header, record)
+		switch {
+		case p.Kind == Header:
+		case f.sought == nil || p.IsDigest():
+			p.take(p.find(f.header, record))
+		default:
+			p.take(f.sought.result(i))
 		}
 		switch {
 		case p.err != nil:

@@ -12,6 +12,7 @@ import (
 	"mime/multipart"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -92,29 +93,42 @@ func (p Place) find(h http.Header, body []byte) (text []byte, kind jsontext.Kind
 	if p.IsDigest() {
 		return digest(body), '"', nil
 	}
-	var found []string
-	switch p.Kind { //nolint:exhaustive // digests are dealt with above
-	case Each: // the body is one record
-		return p.inJSON(body)
-	case Header:
-		found = h.Values(p.Name)
-	case Form:
-		found = fields(h, body, p.Name)
-	case Body:
-		if text := bytes.TrimLeft(TrimBOM(body), space); len(text) == 0 || bytes.IndexByte([]byte(`{["`), text[0]) >= 0 || p.Name == "" {
-			return p.inJSON(text)
-		}
-		if found = fields(h, body, p.Name[1:]); len(found) == 0 { // a form is like an object of strings
-			return nil, 0, &Error{p, noSuchField}
-		}
+	if p.Kind == Header {
+		return p.onlyOf(h.Values(p.Name))
 	}
-	switch len(found) {
-	case 0:
-		return nil, 0, &Error{p, missing}
-	case 1:
+	if name, inForm := p.field(body); inForm {
+		return p.onlyOf(fields(h, body, name)[name])
+	}
+	if p.Kind == Body {
+		body = trimStart(body)
+	}
+	f := finders.Get().(*finder) //nolint:errcheck,forcetypeassert // nothing else is put there
+	defer f.release()
+	return p.textOf(f.valueAt(body, jsontext.Pointer(p.Name)))
+}
+
+func trimStart(body []byte) []byte { return bytes.TrimLeft(TrimBOM(body), space) }
+
+// field returns the name of the form field that the place stands for, unless the body has to be searched as JSON.
+func (p Place) field(body []byte) (name string, inForm bool) {
+	if p.Kind != Body || p.Name == "" {
+		return p.Name, p.Kind == Form
+	}
+	text := trimStart(body)
+	return p.Name[1:], len(text) > 0 && bytes.IndexByte([]byte(`{["`), text[0]) < 0 // a form is like an object of strings
+}
+
+// onlyOf returns the result of find, given the values of a header or of a form's field.
+func (p Place) onlyOf(found []string) ([]byte, jsontext.Kind, error) {
+	switch {
+	case len(found) == 1:
 		return []byte(found[0]), '"', nil
+	case len(found) > 1:
+		return nil, 0, &Error{p, repeated}
+	case p.Kind == Body:
+		return nil, 0, &Error{p, noSuchField}
 	}
-	return nil, 0, &Error{p, repeated}
+	return nil, 0, &Error{p, missing}
 }
 
 // IsDigest reports whether the text at the place is the digest of a body or a record, and not something that the
@@ -126,10 +140,8 @@ func digest(body []byte) []byte {
 	return hex.AppendEncode(nil, sum[:])
 }
 
-func (p Place) inJSON(text []byte) ([]byte, jsontext.Kind, error) {
-	f := finders.Get().(*finder) //nolint:errcheck,forcetypeassert // nothing else is put there
-	defer f.release()
-	v, err := f.valueAt(text, jsontext.Pointer(p.Name))
+// textOf returns the result of find, given that of a search in JSON.
+func (p Place) textOf(v jsontext.Value, err error) ([]byte, jsontext.Kind, error) {
 	switch kind := v.Kind(); {
 	case err != nil:
 		return nil, 0, &Error{p, notJSON}
@@ -149,36 +161,34 @@ func (p Place) inJSON(text []byte) ([]byte, jsontext.Kind, error) {
 	return unquoted, '"', nil
 }
 
-// fields returns up to two values of a form's field. It skips other fields, even malformed ones.
-func fields(h http.Header, body []byte, name string) (found []string) {
+// fields returns up to two values for each of the named fields of a form. It skips other fields, even malformed ones.
+func fields(h http.Header, body []byte, names ...string) map[string][]string {
 	if t, _ := ParseType(h.Get("Content-Type")); t.Media == "multipart/form-data" {
-		return parts(multipart.NewReader(bytes.NewReader(body), t.boundary), name)
+		return parts(multipart.NewReader(bytes.NewReader(body), t.boundary), names)
 	}
+	found := map[string][]string{}
 	for field := range bytes.SplitSeq(bytes.TrimRight(TrimBOM(body), "\r\n"), []byte("&")) {
-		n, value, _ := bytes.Cut(field, []byte("="))
-		if unescape(n) == name {
-			if found = append(found, unescape(value)); len(found) > 1 {
-				break
-			}
+		escaped, value, _ := bytes.Cut(field, []byte("="))
+		if name := unescape(escaped); slices.Contains(names, name) && len(found[name]) < 2 {
+			found[name] = append(found[name], unescape(value))
 		}
 	}
 	return found
 }
 
-func parts(form *multipart.Reader, name string) (found []string) {
-	for len(found) < 2 {
+func parts(form *multipart.Reader, names []string) map[string][]string {
+	found := map[string][]string{}
+	for {
 		part, err := form.NextPart()
 		if err != nil {
-			break
+			return found
 		}
-		if part.FormName() != name {
-			continue
-		}
-		if value, err := io.ReadAll(part); err == nil {
-			found = append(found, string(value))
+		if name := part.FormName(); slices.Contains(names, name) && len(found[name]) < 2 {
+			if value, err := io.ReadAll(part); err == nil {
+				found[name] = append(found[name], string(value))
+			}
 		}
 	}
-	return found
 }
 
 // unescape decodes a name or value of a form. One with a stray percent sign stays as it is.
