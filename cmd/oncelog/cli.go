@@ -35,7 +35,7 @@ type cli struct {
 	Story       storyCmd       `cmd:"" help:"Show what each consumer has done with a record."`
 	Consumers   consumersCmd   `cmd:"" help:"Show how far consumers have read, and move them."`
 	Producers   producersCmd   `cmd:"" help:"Show what the server knows of producers, and expire them."`
-	Snapshots   snapshotsCmd   `cmd:"" help:"List, take and check snapshots of producer state."`
+	Snapshots   snapshotsCmd   `cmd:"" help:"List, take and check snapshots. A snapshot is a stored copy of what a partition knows about its producers."`
 	Token       tokenCmd       `cmd:"" help:"Make, list and revoke tokens of a server."`
 	Health      healthCmd      `cmd:"" help:"Ask a server whether it takes appends."`
 	Verify      verifyCmd      `cmd:"" help:"Check the stored data of a running server."`

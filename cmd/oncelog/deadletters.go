@@ -11,14 +11,14 @@ import (
 )
 
 type deadLettersCmd struct {
-	List    deadLettersListCmd    `cmd:"" help:"List the records that a consumer has given up, and that nobody has resent or dismissed."`
+	List    deadLettersListCmd    `cmd:"" help:"List the records that a consumer has given up on, and that nobody has resent or dismissed."`
 	Dismiss deadLettersDismissCmd `cmd:"" help:"Close dead letters without sending them."`
 }
 
 // recordPosition has the flags that name a record by where it is.
 type recordPosition struct {
-	Partition *int   `placeholder:"P" help:"The partition of the original record."`
-	Offset    *int64 `placeholder:"N" help:"The offset of the original record."`
+	Partition *int   `placeholder:"P" help:"The partition of the record in its own topic."`
+	Offset    *int64 `placeholder:"N" help:"The offset of the record in its own topic."`
 }
 
 // given reports whether the flags name a record. It fails if they are incomplete or wrong.

@@ -25,7 +25,7 @@ type sending struct {
 	Preset         string         `default:"standard" enum:"standard,stripe,github,shopify,slack" placeholder:"SENDER" help:"How to sign the requests: one of ${enum}. Default ${default}."`
 	HeaderFile     string         `placeholder:"FILE" help:"File with headers for each request, one on each line, such as Authorization: Bearer abc."`
 	ForwardHeaders []string       `placeholder:"NAME" help:"Headers of the record to send along. Those that a source's preset keeps are always sent."`
-	Filter         []string       `sep:"none" placeholder:"PLACE=TEXT" help:"Send only records that have TEXT in PLACE, which is key, header:NAME or body:/POINTER. A * at the end of TEXT matches any rest. If you repeat the flag for one place, any of its texts may match; different places must all match."`
+	Filter         []string       `sep:"none" placeholder:"PLACE=TEXT" help:"Send only records that have TEXT in PLACE, which is key, header:NAME or body:/POINTER. A TEXT that ends in * matches as a prefix. If you repeat the flag for one place, any of its texts may match; different places must all match."`
 	Timeout        *time.Duration `placeholder:"TIME" help:"How long to wait for an answer. Default 15s."`
 }
 
@@ -60,7 +60,7 @@ type pushSetCmd struct {
 	consumerName
 	Target string `arg:"" help:"The URL to post each record to."`
 	sending
-	From            string         `placeholder:"PLACE" help:"Where a new consumer starts: earliest, latest, -N for the last N records, or a time. Default earliest."`
+	From            string         `placeholder:"POSITION" help:"Where a new consumer starts: earliest, latest, -N for the last N records, or a time. Default earliest."`
 	MaxDelay        *time.Duration `placeholder:"TIME" help:"The longest wait before a retry. Default 5m."`
 	DeadLetterTopic string         `placeholder:"TOPIC" help:"The topic that takes a copy of each record that keeps failing, so that the push can go on. Default: such a record blocks its partition."`
 	MaxAttempts     *int           `placeholder:"N" help:"How many failures make a record a dead letter. Only 400, 413, 415, 422, 431, 500 and a missing answer count. Default 10."`

@@ -10,9 +10,9 @@ import (
 
 // searchFlags select records by their content.
 type searchFlags struct {
-	Where []string `sep:"none" placeholder:"PLACE=TEXT" help:"Only records with this text at key, header:NAME or body:/POINTER. A final * matches any rest. Repeat it for more texts, of which one must match, or for more places, which must all match."`
+	Where []string `sep:"none" placeholder:"PLACE=TEXT" help:"Only records with this text at key, header:NAME or body:/POINTER. A TEXT that ends in * matches as a prefix. If you repeat the flag for one place, any of its texts may match; different places must all match."`
 	// Contains is a list only so that a second one is refused, instead of replacing the first without a word.
-	Contains []string `sep:"none" placeholder:"TEXT" help:"Only records with this text in their key, their value or a header's value, in any letter case, and also behind the escapes of JSON and forms."`
+	Contains []string `sep:"none" placeholder:"TEXT" help:"Only records with this text in their key, their value or a header's value, in any letter case. The escapes of JSON and of forms are decoded too."`
 }
 
 // searches reports whether any of the flags is given.

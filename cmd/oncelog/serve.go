@@ -40,7 +40,7 @@ type serveCmd struct {
 	ReorderWait      time.Duration  `group:"Limits:" default:"100ms" placeholder:"TIME" help:"How long a batch that arrives early waits for the ones before it. 0s refuses it at once. Default ${default}."`
 	MaxBodyBytes     byteSize       `group:"Limits:" default:"0" placeholder:"BYTES" help:"Largest request body, after decompression. Default: 16MiB, or less if the server has under 512MiB of memory. For records of up to 32MiB, raise both this limit and the topic's --max-batch-bytes."`
 	AutoCreateTopics int            `default:"0" placeholder:"N" help:"Create a missing topic with N partitions on its first append. Default 0: do not."`
-	StreamPrefix     []streamPrefix `placeholder:"PREFIX[=TIME]" help:"Treat topics whose names begin with this prefix as short-lived streams. The first append creates such a topic, and a token with the scope produce may create, close and delete it. The topic is deleted TIME after its last append. TIME is 24h by default, and 0s means never. Can be repeated."`
+	StreamPrefix     []streamPrefix `placeholder:"PREFIX[=TIME]" help:"Treat topics whose names begin with this prefix as short-lived streams. The first append creates such a topic, and a token with the scope produce may create, close and delete it. The topic is deleted TIME after its last append or change. TIME is 24h by default, and 0s means never. Can be repeated."`
 	DurableStreams   bool           `help:"Also offer topics through the Durable Streams protocol, at /v1/stream/."`
 	CORSOrigin       []string       `name:"cors-origin" placeholder:"ORIGIN" help:"Allow web pages from this origin to use the API; * allows all. Can be repeated."`
 

@@ -21,7 +21,7 @@ type topicCmd struct {
 	List     topicListCmd     `cmd:"" help:"List topics."`
 	Describe topicDescribeCmd `cmd:"" help:"Show a topic and its partitions."`
 	Trim     topicTrimCmd     `cmd:"" help:"Delete the oldest records of a topic."`
-	Close    topicCloseCmd    `cmd:"" help:"End a topic for good: it takes no more records, and its followers stop at its end."`
+	Close    topicCloseCmd    `cmd:"" help:"Close a topic for good: appends are refused, and readers that follow it stop at its end."`
 	Erase    topicEraseCmd    `cmd:"" help:"Erase single records, by record key or by offset."`
 	Delete   topicDeleteCmd   `cmd:"" help:"Delete a topic with all its records and producer state."`
 }

@@ -102,7 +102,7 @@ func TestCopyAfterARestore(t *testing.T) {
 			g.oncelog("restore", file, g.data)
 			g.start()
 			appendForms(t, from, "t", 0)
-			_, advice, _ := strings.Cut(to.run("copy", from.url, to.url).wait(exitFailure), "\n  oncelog ")
+			_, advice, _ := strings.Cut(to.run("copy", from.url, to.url).wait(exitFailure), "run: oncelog ")
 			from.oncelog(strings.Fields(strings.Replace(advice, "OFFSET", fmt.Sprint(appended(t, to, "t")), 1))...)
 			to.oncelog("copy", from.url, to.url)
 			expectCopy(t, from, to, "t")

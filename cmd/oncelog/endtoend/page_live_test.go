@@ -234,7 +234,7 @@ func TestFollowExample(t *testing.T) {
 	t.Parallel()
 	g := newLockedGateway(t)
 	g.createTopic("parcels", 1, openapi.TopicConfig{})
-	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "http.md"))
+	text, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "http.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

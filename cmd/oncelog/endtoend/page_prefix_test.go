@@ -35,7 +35,7 @@ func runProxyRecipe(t *testing.T, name string, recipe int, upstreams ...string) 
 		}
 		t.Skip(err)
 	}
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "proxy.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "proxy.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
