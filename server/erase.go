@@ -47,7 +47,7 @@ func (s *Server) eraseRecords(x *request.Exchange, r *http.Request, st store.Eng
 		s.webhooks().Erased(ctx, x.Partition.Topic) // the erasure may still happen
 		return err
 	}
-	s.webhooks().ForgetErased(&e)
+	s.webhooks().ForgetErased(ctx, &e)
 	s.options.Logger.InfoContext(ctx, "records erased", slog.String("principal", x.Caller.Name),
 		slog.String("topic", x.Partition.Topic), slog.Int("partition", x.Partition.Number), slog.Int("count", erased))
 	return x.JSON(http.StatusOK, openapi.EraseResponse{Erased: erased})

@@ -90,7 +90,7 @@ func (s *Service) DeadLetters(ctx context.Context, topic, consumer string, parti
 			break
 		}
 		item := letterBody(l)
-		if originals.Of(ctx, item.Partition, item.Offset) == pages.Erased {
+		if box.RecordErased(l) || originals.Of(ctx, item.Partition, item.Offset) == pages.Erased {
 			hideQuotes(&item)
 		}
 		list.Items = append(list.Items, item)
@@ -131,18 +131,28 @@ func (s *Service) Dismiss(ctx context.Context, topic, consumer string, which ope
 func (s *Service) closeLetters(
 	ctx context.Context, t *store.Topic, consumer string, snapshot *letters.Snapshot, mark letters.Mark, choose func(letters.Mailbox) []letters.Position,
 ) error {
+	return s.markLetters(ctx, t, consumer, snapshot, func(box letters.Mailbox) *letters.Marks {
+		if originals := choose(box); len(originals) > 0 {
+			return box.Close(originals, mark)
+		}
+		return nil
+	})
+}
+
+// markLetters stores the marks that change makes from a consumer's mailbox, unless they are nil.
+func (s *Service) markLetters(
+	ctx context.Context, t *store.Topic, consumer string, snapshot *letters.Snapshot, change func(letters.Mailbox) *letters.Marks,
+) error {
 	return s.changeMarks(ctx, t, consumer, func(v *view, id pushID) *letters.Marks {
 		old := v.marks(id)
 		box := snapshot.Mailbox(letterOwner(t, consumer), old)
 		if box.Topic() != v.deadLetterTopic(id) { // it has changed meanwhile, and the marks may be those of the new one
 			return nil
 		}
-		originals := choose(box)
-		if len(originals) == 0 {
-			return nil
+		marks := change(box)
+		if marks != nil {
+			marks.Worker = old != nil && old.Worker && old.Topic == marks.Topic
 		}
-		marks := box.Close(originals, mark)
-		marks.Worker = old != nil && old.Worker && old.Topic == marks.Topic
 		return marks
 	})
 }

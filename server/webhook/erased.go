@@ -2,6 +2,8 @@ package webhook
 
 import (
 	"context"
+	"errors"
+	"log/slog"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/webhook/internal/letters"
@@ -36,16 +38,40 @@ func hideQuotes(l *openapi.DeadLetter) {
 }
 
 // ForgetErased makes the server forget the dead letters that an erasure has removed, if its topic is a dead-letter
-// topic. Call it when the erasure has succeeded.
-func (s *Service) ForgetErased(e *store.Erasure) {
+// topic, and what the dead letters of the erased records quote. Call it when the erasure has succeeded.
+func (s *Service) ForgetErased(ctx context.Context, e *store.Erasure) {
+	erased := make([]letters.Position, len(e.Offsets))
+	for i, offset := range e.Offsets {
+		erased[i] = letters.Position{Partition: e.Partition.Number, Offset: offset}
+	}
 	if index := s.letters.existingIndex(e.Partition.Topic); index != nil {
-		erased := make([]letters.Position, len(e.Offsets))
-		for i, offset := range e.Offsets {
-			erased[i] = letters.Position{Partition: e.Partition.Number, Offset: offset}
-		}
 		index.Forget(erased)
 		s.letters.readSoon()
 	}
+	if err := s.noteErased(ctx, e.Partition.Topic, erased); err != nil { // as in a full store, which must not fail the erasure
+		s.o.Logger.WarnContext(ctx, "dead letters of erased records will show their answers again after the records' offsets are trimmed; "+
+			"erase those letters too", slog.String("topic", e.Partition.Topic), slog.Any("error", err))
+	}
+}
+
+// noteErased marks the dead letters of erased records. After a trim, the log no longer tells that a record was erased.
+// Without the mark, its letter would then show the answer again, and a resend would send the letter's copy of it.
+func (s *Service) noteErased(ctx context.Context, topic string, erased []letters.Position) error {
+	if s.settings == nil {
+		return nil
+	}
+	t, v, err := s.find(store.Peek(ctx), topic)
+	if err != nil {
+		return err
+	}
+	consumers, _ := v.consumersWithLetters()
+	for id := range consumers {
+		if id.topicID == t.ID {
+			snapshot := s.readLetters(ctx, v, &t, id.consumer)
+			err = errors.Join(err, s.markLetters(ctx, &t, id.consumer, snapshot, func(box letters.Mailbox) *letters.Marks { return box.NoteErased(erased) }))
+		}
+	}
+	return err
 }
 
 // Erased makes the server read a dead-letter topic again, and so forget its erased letters. It is for an erasure

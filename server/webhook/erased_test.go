@@ -19,7 +19,7 @@ func (w *world) erase(topic string, offsets ...int64) {
 	e := store.Erasure{Partition: store.Partition{Topic: topic}, Offsets: offsets}
 	_, err := w.engine.Erase(w.t.Context(), e)
 	w.must(err)
-	w.ForgetErased(&e)
+	w.ForgetErased(w.t.Context(), &e)
 }
 
 // quotesAfter makes the target refuse each record after a delay, and quote it in its answer.
@@ -69,6 +69,30 @@ func TestAnswersGoWithTheirRecord(t *testing.T) {
 		w.shows("anna", 0, "dead-letter", "list story")
 		w.erase("dead", 0)
 		w.shows("anna", 0, "passed", "")
+	})
+}
+
+func TestTrimBringsNoErasedRecordBackFromItsLetter(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.topic("dead", 1)
+		w.quotesAfter(0)
+		w.append(0, "anna", "bert", "carl", "dora")
+		w.push(oneAttempt)
+		w.after(time.Second)
+		w.erase("t", 0)
+		w.trim("t", 4)
+		w.erase("t", 2) // an offset that is trimmed already
+		_, err := w.Dismiss(w.t.Context(), "t", "c", openapi.DismissRequest{Partition: new(0), Offset: new(int64(3))})
+		w.must(err)
+		w.restart()
+		w.after(time.Second)
+
+		w.open("0 1 2")
+		w.shows("anna", 0, "dead-letter", "")
+		w.shows("bert", 1, "dead-letter", "list story")
+		w.shows("carl", 2, "dead-letter", "")
+		w.resend(0, "gone")
+		w.resend(1, "failed")
 	})
 }
 

@@ -29,6 +29,7 @@ type resend struct {
 	passed   bool // the push's position is beyond the record
 	snapshot *letters.Snapshot
 	letter   *letters.Letter // nil: the record has none
+	erased   bool            // the record of the letter was erased, so its copy must not be sent either
 }
 
 // Resend makes one attempt to send a record of a push again, under its original id. If the target accepts it, its
@@ -100,7 +101,9 @@ func (s *Service) prepareResend(ctx context.Context, topic, consumer string, ori
 	}
 	r.passed = hasPassed(&c, original)
 	r.snapshot = s.readLetters(ctx, v, &t, consumer)
-	r.letter, _ = r.snapshot.Mailbox(letterOwner(&t, consumer), nil).Find(original)
+	box := r.snapshot.Mailbox(letterOwner(&t, consumer), v.marks(id))
+	r.letter, _ = box.Find(original)
+	r.erased = box.RecordErased(r.letter)
 	return r, nil
 }
 
@@ -123,7 +126,7 @@ func (s *Service) checkOffset(ctx context.Context, p store.Partition, offset int
 // record is nil if there is neither. Unless it fails, the caller must call release.
 func (s *Service) recordToResend(ctx context.Context, r *resend) (_ *push.Record, id string, release func(), err error) {
 	stored, release, err := s.readForResend(ctx, r, r.topic.Name, r.original)
-	if l := r.letter; store.CodeOf(err) == store.CodeRecordsTrimmed && l != nil && l.ID != "" && !l.Omitted {
+	if l := r.letter; store.CodeOf(err) == store.CodeRecordsTrimmed && l != nil && l.ID != "" && !l.Omitted && !r.erased {
 		id = l.ID
 		if stored, release, err = s.readForResend(ctx, r, r.setting.shown.Settings.DeadLetterTopic, l.Stored); stored != nil {
 			stored.Record = letters.Unwrap(stored.Record)

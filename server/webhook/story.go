@@ -155,7 +155,7 @@ func (s *Service) consumerStory(ctx context.Context, st *story, c storyConsumer)
 	if letter != nil {
 		out.Letter = new(letterBody(letter))
 	}
-	st.hideAnswers(&out)
+	st.hideAnswers(&out, st.erased || box.RecordErased(letter))
 	return out
 }
 
@@ -164,14 +164,14 @@ func wasAccepted(a *openapi.PushAttempt) bool {
 }
 
 // hideAnswers removes the answers that the caller may not see, and those that may quote a deleted record.
-func (st *story) hideAnswers(c *openapi.StoryConsumer) {
+func (st *story) hideAnswers(c *openapi.StoryConsumer, erased bool) {
 	if c.Attempt != nil && (!st.answers || st.record == nil) {
 		c.Attempt.Answer = nil
 	}
 	if c.Letter != nil && !st.answers {
 		c.Letter.Answer = nil
 	}
-	if c.Letter != nil && st.erased {
+	if c.Letter != nil && erased {
 		hideQuotes(c.Letter)
 	}
 }

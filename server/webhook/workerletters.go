@@ -60,7 +60,7 @@ func (s *Service) noteDeadLetterTopic(ctx context.Context, principal string, com
 	return s.changeMarks(ctx, &t, commit.Consumer, func(v *view, id pushID) *letters.Marks {
 		marks := letters.Marks{Topic: dead.Name, TopicID: dead.ID, Worker: true}
 		if old := v.marks(id); old != nil && old.TopicID == dead.ID {
-			marks.Runs = old.Runs
+			marks.Runs, marks.Erased = old.Runs, old.Erased
 		}
 		return &marks
 	})

@@ -60,7 +60,7 @@ func (m Mailbox) of(original Position) iter.Seq[*Letter] {
 // Find returns a record's newest letter and its mark. The letter is nil if there is none.
 func (m Mailbox) Find(original Position) (*Letter, Mark) {
 	for l := range m.of(original) {
-		return l, m.marks.at(l.Stored)
+		return l, markAt(m.marks.Runs, l.Stored)
 	}
 	return nil, Open
 }
@@ -73,7 +73,7 @@ func (m Mailbox) Open(from Position) iter.Seq[*Letter] {
 			if !m.owner.has(l) || newest != nil && newest.Original == l.Original {
 				continue
 			}
-			if newest = l; m.marks.at(l.Stored) == Open && !yield(l) {
+			if newest = l; markAt(m.marks.Runs, l.Stored) == Open && !yield(l) {
 				return
 			}
 		}
@@ -93,16 +93,21 @@ func (m Mailbox) Count() (open int, sinceMs int64) {
 // Close returns the marks with the letters of some records marked. Their older letters are marked too, so that
 // none reopens when the newest is erased.
 func (m Mailbox) Close(originals []Position, mark Mark) *Marks {
+	return &Marks{Topic: m.snapshot.topic, TopicID: m.snapshot.topicID, Runs: m.marked(m.marks.Runs, originals, mark), Erased: m.marks.Erased}
+}
+
+// marked returns a copy of some runs in which all letters of some records have a mark.
+func (m Mailbox) marked(old map[int][]run, originals []Position, mark Mark) map[int][]run {
 	offsets := map[int][]int64{}
 	for _, original := range originals {
 		for l := range m.of(original) {
 			offsets[l.Stored.Partition] = append(offsets[l.Stored.Partition], l.Stored.Offset)
 		}
 	}
-	out := &Marks{Topic: m.snapshot.topic, TopicID: m.snapshot.topicID, Runs: map[int][]run{}}
-	for number, runs := range m.marks.Runs {
+	out := map[int][]run{}
+	for number, runs := range old {
 		if number >= len(m.snapshot.partitions) { // another gateway knows more partitions
-			out.Runs[number] = runs
+			out[number] = runs
 		}
 	}
 	for number := range m.snapshot.partitions {
@@ -110,11 +115,11 @@ func (m Mailbox) Close(originals []Position, mark Mark) *Marks {
 		slices.Sort(offsets[number])
 		// Runs reach across other records, such as the letters of other consumers. Otherwise two consumers that share a
 		// dead-letter topic would need a run for each letter, and so would any consumer on Kafka.
-		runs := compact(overlay(m.marks.Runs[number], offsets[number], mark), p.earliest, func(after, before int64) bool {
+		runs := compact(overlay(old[number], offsets[number], mark), p.earliest, func(after, before int64) bool {
 			return before <= p.next && !slices.ContainsFunc(p.between(after, before), m.owner.has)
 		})
 		if len(runs) > 0 {
-			out.Runs[number] = runs
+			out[number] = runs
 		}
 	}
 	return out

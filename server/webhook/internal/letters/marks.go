@@ -14,6 +14,8 @@ const (
 	Open      Mark = 0 // the letter has no mark
 	Resent    Mark = 1
 	Dismissed Mark = 2
+
+	recordErased Mark = 3 // only in [Marks.Erased], because it closes no letter
 )
 
 // Marks are the closed letters of one consumer. They are stored as JSON, and do not change.
@@ -25,6 +27,8 @@ type Marks struct {
 	Worker bool `json:"worker,omitzero"`
 	// Runs has the sorted runs of each partition of the dead-letter topic.
 	Runs map[int][]run `json:"runs,omitempty"`
+	// Erased has, in the same form, the letters whose record was erased; see [Mailbox.NoteErased].
+	Erased map[int][]run `json:"erased,omitempty"`
 }
 
 // run gives one mark to all of the consumer's letters from one offset to another, both included.
@@ -55,8 +59,9 @@ func ParseMarks(stored []byte) *Marks {
 	return &m
 }
 
-func (m *Marks) at(p Position) Mark {
-	runs := m.Runs[p.Partition]
+// markAt returns the mark of the letter at a position of the dead-letter topic.
+func markAt(all map[int][]run, p Position) Mark {
+	runs := all[p.Partition]
 	if i := sort.Search(len(runs), func(i int) bool { return runs[i].last >= p.Offset }); i < len(runs) && runs[i].first <= p.Offset {
 		return runs[i].mark
 	}
