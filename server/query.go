@@ -16,11 +16,10 @@ import (
 // query parses the parameters of a request one by one. done reports all errors at once, including
 // parameters that were not asked for.
 type query struct {
-	params  []param
-	errs    []openapi.MemberError
-	known   [maxParams]string // known[:asked] are the parameters of this operation
-	asked   int
-	private bool // see privateQueryError
+	params []param
+	errs   []openapi.MemberError
+	known  [maxParams]string // known[:asked] are the parameters of this operation
+	asked  int
 }
 
 type param struct {
@@ -33,7 +32,7 @@ const maxParams = 20
 
 // parseQuery parses a raw query. Each name may be given only once, except those that are repeatable.
 func parseQuery(raw string, repeatable ...string) query {
-	q := query{private: mayHaveSearchText(raw)}
+	var q query
 	if raw != "" {
 		n := 1 + strings.Count(raw, "&")
 		if n > maxParams { // each costs time, and maybe an error in the answer
@@ -146,11 +145,7 @@ func (q *query) done() error {
 	if len(q.errs) == 0 {
 		return nil
 	}
-	refusal := problem.Members(problem.CodeMalformed, q.errs)
-	if q.private {
-		return privateQueryError{refusal}
-	}
-	return refusal
+	return problem.Members(problem.CodeMalformed, q.errs)
 }
 
 const (

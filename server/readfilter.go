@@ -58,19 +58,3 @@ func (q *query) filterParameter() string {
 	}
 	return "key"
 }
-
-// mayHaveSearchText reports whether a raw query may say what somebody searches for, even if it cannot be parsed.
-func mayHaveSearchText(raw string) bool {
-	return strings.Contains(raw, "contains") || strings.Contains(raw, "where")
-}
-
-// privateQueryError is the refusal of a query with a search text. The client gets the whole problem, but the log does
-// not: the problem quotes a parameter that cannot be parsed, and takes the rest of a text with an unescaped & for the
-// name of an unknown one. That text may be the address of a person who has asked to be erased.
-type privateQueryError struct{ problem error }
-
-func (e privateQueryError) Error() string {
-	return "malformed-request: the query is wrong; the cause is not logged, because it may quote a search text"
-}
-
-func (e privateQueryError) Unwrap() error { return e.problem }
