@@ -76,7 +76,8 @@ func sendSingles(address string, sent *atomic.Int64, total int64) error {
 	const digits = "000000000000"
 	request := fmt.Appendf(nil, "POST /topics/t/records HTTP/1.1\r\nHost: %s\r\nContent-Type: application/octet-stream\r\n"+
 		"Content-Length: 1024\r\nIdempotency-Key: %s\r\n\r\n%s", address, digits, strings.Repeat("v", 1024))
-	key := request[bytes.Index(request, []byte(digits)):][:len(digits)]
+	before, _, _ := bytes.Cut(request, []byte(digits))
+	key := request[len(before):][:len(digits)]
 	answer := make([]byte, 4096)
 	for n := sent.Add(1); n <= total; n = sent.Add(1) {
 		for i := range key {
