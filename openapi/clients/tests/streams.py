@@ -192,7 +192,7 @@ def check_stop():
     early.await_cancellation()  # although its model has never made a piece
 
 
-def check_crashes(server):
+def check_crashes(server, backend):
     answer = Answer()
     answer.write("Each ", "of ")
     answer.shows("Each of ", "writing")
@@ -216,6 +216,9 @@ def check_crashes(server):
     answer.shows("Each of these words arrives once. ", "done")
     assert "&cursor=" in browser.streams[-1], browser.streams
 
+    # A heartbeat from the outage may still wait for its next attempt, which would create the expired topic again.
+    backend.kill(), backend.wait()
+    start_backend()
     assert admin.get(answer.topic).json()["expireAfterMs"] == 3_600_000
     admin.patch(answer.topic, json={"expireAfterMs": 1000}).raise_for_status()
     until("the expiry", lambda: admin.get(answer.topic).status_code == 404)
@@ -258,7 +261,7 @@ with ExitStack() as ends:
     abandoned.write("Half ")
     abandoned.shows("Half ", "writing")
     backend.kill(), backend.wait()
-    start_backend()
+    backend = start_backend()
     slow, slow_since = Answer(), time.monotonic()
     slow.evaluate("said = []; new MutationObserver(() => said.push(state.innerText)).observe(state, {childList: 1})")
     as_written = Answer()
@@ -283,5 +286,5 @@ with ExitStack() as ends:
     assert slow.evaluate("said.join()") == "done"
     assert Path("backend.log").read_text() == ""
 
-    check_crashes(server)
+    check_crashes(server, backend)
 print("docs/streams.md: the example works")
