@@ -15,7 +15,7 @@ func TestNamedTestsExist(t *testing.T) {
 	name := regexp.MustCompile("`(?:([a-z/]+)\\.)?((?:Test|Fuzz)[A-Z]\\w*)`")
 	// The value is the package of a test that is named without one.
 	for page, home := range map[string]string{"CLAIMS.md": "", "FAULTS.md": "producer", "THREATS.md": "server/access"} {
-		lines := strings.Split(read(t, page), "\n")
+		lines := strings.Split(read(t, "internals/"+page), "\n")
 		for n, line := range lines {
 			named := name.FindAllStringSubmatch(line, -1)
 			for _, m := range named {
@@ -36,7 +36,7 @@ func TestNamedTestsExist(t *testing.T) {
 
 // TestScenariosAreListed: FAULTS.md has every numbered scenario of the Go client's tests.
 func TestScenariosAreListed(t *testing.T) {
-	faults := read(t, "FAULTS.md")
+	faults := read(t, "internals/FAULTS.md")
 	scenario := regexp.MustCompile(`^producer\.(TestC\d\d.*)`)
 	for test := range testFunctions(t) {
 		if m := scenario.FindStringSubmatch(test); m != nil && !strings.Contains(faults, "`"+m[1]+"`") {

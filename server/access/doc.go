@@ -12,5 +12,5 @@
 // The name of a caller is its principal. Producer ids belong to a principal, not to a
 // token, so a new token with the same name can continue with the same producer ids.
 //
-// docs/THREATS.md lists the threats and the tests that cover them.
+// docs/internals/THREATS.md lists the threats and the tests that cover them.
 package access

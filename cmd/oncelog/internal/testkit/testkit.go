@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -42,7 +43,8 @@ func SavedForms(text string) map[string]string {
 	}
 }
 
-// Pages returns the text of each page in docs by its name, and that of the project's README as "README".
+// Pages returns the text of each page in docs by its name, such as "http" or "internals/design", and that of the
+// project's README as "README".
 func Pages(tb testing.TB) map[string]string {
 	tb.Helper()
 	read := func(file string) string {
@@ -52,17 +54,16 @@ func Pages(tb testing.TB) map[string]string {
 		}
 		return string(text)
 	}
-	files, err := filepath.Glob(filepath.Join(root(tb), "docs", "*.md"))
-	if err != nil {
-		tb.Fatal(err)
-	}
+	docs := os.DirFS(filepath.Join(root(tb), "docs"))
+	guides, _ := fs.Glob(docs, "*.md") // only a bad pattern fails
+	internals, _ := fs.Glob(docs, "internals/*.md")
 	all := map[string]string{"README": read(filepath.Join(root(tb), "README.md"))}
-	for _, file := range files {
-		name := strings.TrimSuffix(filepath.Base(file), ".md")
+	for _, file := range append(guides, internals...) {
+		name := strings.TrimSuffix(file, ".md")
 		if name == "README" { // the list of the pages
 			name = "./README"
 		}
-		all[name] = read(file)
+		all[name] = read(filepath.Join(root(tb), "docs", file))
 	}
 	return all
 }
