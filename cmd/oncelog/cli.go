@@ -62,23 +62,28 @@ func (cli) Help() string {
 Exit codes: 0 success; 1 failure, also a partial one; 2 bad flags, environment or config file. The help of a command lists further codes.`
 }
 
-// parse reads args, the environment and the config file. done means that args asked for help or
-// the version, which it has printed.
-func parse(args []string, std *stdio) (command *kong.Context, done bool, err error) {
-	parser, err := kong.New(&cli{},
+// newParser returns the parser of the command line. It calls printed after it has printed help or the version.
+func newParser(std *stdio, printed func()) (*kong.Kong, error) {
+	return kong.New(&cli{},
 		kong.Name("oncelog"),
 		kong.Description(description),
 		kong.Vars{"version": readBuild().String()},
 		kong.PostBuild(nameSettings),
+		kong.PostBuild(noteRepeats),
 		kong.NamedMapper("bytes", limitMapper(parseBytes)),
 		kong.NamedMapper("age", limitMapper(parseAge)),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(decodeDuration)),
 		kong.WithHyphenPrefixedParameters(true), // --from -5
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true, FlagsLast: true, WrapUpperBound: 100}),
 		kong.Writers(verbatim(std.out), verbatim(std.err)),
-		// kong calls this after printing, and then goes on parsing.
-		kong.Exit(func(int) { done = true }),
+		kong.Exit(func(int) { printed() }), // kong then goes on parsing
 	)
+}
+
+// parse reads args, the environment and the config file. done means that args asked for help or
+// the version, which it has printed.
+func parse(args []string, std *stdio) (command *kong.Context, done bool, err error) {
+	parser, err := newParser(std, func() { done = true })
 	if err != nil {
 		return nil, false, err
 	}
@@ -91,6 +96,9 @@ func parse(args []string, std *stdio) (command *kong.Context, done bool, err err
 	command, err = parser.Parse(replaceAliases(parser.Model.Node, args))
 	if err == nil {
 		err = checkValues(command)
+	}
+	if err == nil && !done {
+		err = checkRepeats(command, std.err)
 	}
 	return command, done, err
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/oncelog/oncelog/producer"
@@ -23,6 +24,7 @@ func (f *searchFlags) contained() string { return strings.Join(f.Contains, "") }
 
 func (f *searchFlags) checkSearch() error {
 	const maxText = 1 << 10 // as in the server
+	f.Contains = slices.Compact(f.Contains)
 	switch {
 	case len(f.Contains) > 1:
 		return errors.New("--contains may be given only once; run the command once for each text")

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"bytes"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/alecthomas/kong"
+)
+
+// commandModel returns the root of all commands.
+func commandModel(t *testing.T) *kong.Node {
+	t.Helper()
+	parser, err := newParser(newStdio(strings.NewReader(""), io.Discard, io.Discard), func() {})
+	must(t, err)
+	return parser.Model.Node
+}
+
+// parseLine parses a command line without running it.
+func parseLine(line string) (command *kong.Context, warnings string, err error) {
+	var said bytes.Buffer
+	command, _, err = parse(strings.Fields(line), newStdio(strings.NewReader(""), io.Discard, &said))
+	return command, said.String(), err
+}
+
+func TestRepeatedFlags(t *testing.T) {
+	for _, c := range []struct{ line, refused, warned string }{
+		{line: "topic erase t --partition 0 --offset 0 --partition 1 --offset 2", refused: "--partition"},
+		{line: "topic erase t --key a --key=b", refused: "--key"},
+		{line: "topic erase --topic t --key a --key b --key a", refused: "--key"},
+		{line: "topic trim t --before 1 --before -1", refused: "--before"},
+		{line: "consumers seek t c --to earliest --to latest", refused: "--to"},
+		{line: "dead-letters dismiss t c --partition 0 --offset 1 --offset 2", refused: "--offset"},
+		{line: "push resend t c --all=false --all", refused: "--all"},
+		{line: "erase --contains anna --contains bert", refused: "--contains"},
+		{line: "consume t --contains anna --contains bert", refused: "--contains"},
+
+		{line: "consume t --partition 0 --partition 1", warned: "--partition"},
+		{line: "consume t -fn3 --limit=4", warned: "--limit"},
+		{line: "consumers -o json -otext", warned: "--output"},
+		{line: "topic trim t --before 1 -o json -o text", warned: "--output"},
+		{line: "topic create t --retention-ms 1000 --retention 2s", warned: "--retention"},
+		{line: "topic update t --require-idempotence --no-require-idempotence", warned: "--require-idempotence"},
+
+		{line: "topic erase t --key a --key=a --partition 1 --partition=1"},
+		{line: "topic erase t --partition 0 --offset 0 --offset 2"},
+		{line: "topic erase t --key a --url http://127.0.0.1:1 --url http://127.0.0.1:2"},
+		{line: "erase --contains anna --contains anna --topic a --topic b -y --yes"},
+		{line: "topic create t --retention-ms 1000 --retention 1s --segment-bytes 1024 --segment-bytes 1KiB"},
+		{line: "consume t -o json --where key=a --where key=b"},
+		{line: "consume --topic t"},
+		{line: "serve --listen 127.0.0.1:1 --listen 127.0.0.1:2"},
+	} {
+		_, warnings, err := parseLine(c.line)
+		if (err != nil) != (c.refused != "") || err != nil && !strings.Contains(err.Error(), c.refused+" ") {
+			t.Errorf("%s: error %v, want one about %q", c.line, err, c.refused)
+		}
+		want := ""
+		if c.warned != "" {
+			want = "oncelog: " + c.warned + " is given with different values; only the last one counts\n"
+		}
+		if warnings != want {
+			t.Errorf("%s: warned %q, want %q", c.line, warnings, want)
+		}
+	}
+}
+
+// A command that is added or renamed fails this test, until somebody has decided whether it must be strict.
+func TestEachCommandIsStrictOrNot(t *testing.T) {
+	lenient := strings.Split("demo,serve,produce,consume,copy,forward,story,health,verify,backup,restore,tidy,check,compact,bench,"+
+		"completion,topic create,topic update,topic list,topic describe,topic close,topic delete,source set,source list,source show,"+
+		"source find,source delete,push set,push list,push show,push pause,push resume,push delete,dead-letters list,consumers list,"+
+		"consumers show,consumers delete,producers list,producers show,producers expire,snapshots list,snapshots take,snapshots show,"+
+		"snapshots verify,snapshots delete,token create,token list,token revoke,bucket init,bucket leave,help", ",")
+	strict := 0
+	for _, command := range commandModel(t).Leaves(true) {
+		isStrict := slices.Contains(strictCommands, command.Path())
+		if isStrict == slices.Contains(lenient, command.Path()) {
+			t.Errorf("add %q either to strictCommands, if it erases, trims, seeks, dismisses or resends, or to this test", command.Path())
+		}
+		if !isStrict {
+			continue
+		}
+		strict++
+		for _, f := range command.Flags {
+			_, noted := f.Mapper.(*notingMapper)
+			if !noted && !f.IsCumulative() && (f.Group == nil || f.Group.Title != "Connection:") {
+				t.Errorf("%s would keep the last --%s without a word", command.Path(), f.Name)
+			}
+		}
+	}
+	if strict != len(strictCommands) {
+		t.Errorf("only %d of %q exist", strict, strictCommands)
+	}
+}
