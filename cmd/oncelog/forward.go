@@ -78,6 +78,9 @@ func (c *forwardCmd) targetClient() (*push.Client, error) {
 
 func (c *forwardCmd) target(std *stdio) (*push.Target, error) {
 	r, err := c.request(std, withScheme(c.Target))
+	if errors.As(err, new(*placeError)) {
+		return nil, &usageError{err}
+	}
 	if err != nil {
 		return nil, err
 	}

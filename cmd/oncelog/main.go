@@ -11,6 +11,8 @@ import (
 	"os/signal"
 	"syscall"
 	"time"
+
+	"github.com/alecthomas/kong"
 )
 
 // Exit codes. Scripts rely on them.
@@ -66,8 +68,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		return exitOK
 	}
 	if err == nil {
-		command.BindTo(ctx, (*context.Context)(nil))
-		err = command.Run(std)
+		err = execute(ctx, command, std)
 	} else {
 		err = &usageError{err: err}
 	}
@@ -83,4 +84,16 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		return exit.code
 	}
 	return exitFailure
+}
+
+// execute runs a command that has been parsed.
+func execute(ctx context.Context, command *kong.Context, std *stdio) error {
+	// Flags that several commands embed get their turn here, so that no command can forget them.
+	if flags, ok := command.Selected().Target.Addr().Interface().(interface{ beforeRun(std *stdio) error }); ok {
+		if err := flags.beforeRun(std); err != nil {
+			return err
+		}
+	}
+	command.BindTo(ctx, (*context.Context)(nil))
+	return command.Run(std)
 }

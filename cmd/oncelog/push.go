@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 type pushCmd struct {
 	Set    pushSetCmd    `cmd:"" help:"Make the server post a consumer's records to a URL."`
+	List   pushListCmd   `cmd:"" help:"List the pushes of all topics or of one."`
 	Show   pushShowCmd   `cmd:"" help:"Show a push, its progress and its last attempts."`
 	Pause  pushPauseCmd  `cmd:"" help:"Pause a push, so that it starts no more requests."`
 	Resume pushResumeCmd `cmd:"" help:"Continue a paused push, or make a failing one retry at once."`
@@ -25,7 +27,7 @@ type sending struct {
 	Preset         string         `default:"standard" enum:"standard,stripe,github,shopify,slack" placeholder:"SENDER" help:"How to sign the requests: one of ${enum}. Default ${default}."`
 	HeaderFile     string         `placeholder:"FILE" help:"File with headers for each request, one on each line, such as Authorization: Bearer abc."`
 	ForwardHeaders []string       `placeholder:"NAME" help:"Headers of the record to send along. Those that a source's preset keeps are always sent."`
-	Filter         []string       `sep:"none" placeholder:"PLACE=TEXT" help:"Send only records that have TEXT in PLACE, which is key, header:NAME or body:/POINTER. A TEXT that ends in * matches as a prefix. If you repeat the flag for one place, any of its texts may match; different places must all match."`
+	Filter         []string       `sep:"none" placeholder:"PLACE=TEXT" help:"Send only records that have TEXT in PLACE, which is key, header:NAME or body:/POINTER. A TEXT that ends in * matches as a prefix. If you repeat the flag for one place, any of its texts may match; different places must all match. Only = exists, not != or >=."`
 	Timeout        *time.Duration `placeholder:"TIME" help:"How long to wait for an answer. Default 15s."`
 }
 
@@ -40,14 +42,35 @@ func (s *sending) request(std *stdio, url string) (r openapi.PushRequest, err er
 	}
 	r.Filter = map[string][]string{}
 	for _, f := range s.Filter {
-		place, text, ok := strings.Cut(f, "=")
-		if !ok {
-			return r, &usageError{fmt.Errorf("--filter %q must be PLACE=TEXT, such as body:/type=invoice.*", f)}
+		if err := checkFilter(std, condition(f)); err != nil {
+			return r, err
 		}
+		place, text, _ := strings.Cut(f, "=")
 		r.Filter[place] = append(r.Filter[place], text)
 	}
 	return r, nil
 }
+
+// checkFilter refuses a filter that is wrong, or clearly not meant. One that matches nothing would make a push skip
+// every record, and show a lag of 0.
+func checkFilter(std *stdio, c condition) error {
+	const flag = "--filter"
+	err := c.check(flag)
+	switch operator, isClear := c.operator(); {
+	case !strings.Contains(string(c), "="):
+		return &usageError{err}
+	case err != nil:
+		return &placeError{err}
+	case isClear:
+		return &usageError{errors.New(c.misreading(flag, operator))}
+	case operator != "":
+		fmt.Fprintln(std.err, "oncelog: "+c.misreading(flag, operator))
+	}
+	return nil
+}
+
+// placeError is a wrong place in a filter. It ends push set with the exit code 1, and forward with 2.
+type placeError struct{ error }
 
 func milliseconds(d *time.Duration) *int64 {
 	if d == nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,7 +12,7 @@ import (
 
 // searchFlags select records by their content.
 type searchFlags struct {
-	Where []string `sep:"none" placeholder:"PLACE=TEXT" help:"Only records with this text at key, header:NAME or body:/POINTER. A TEXT that ends in * matches as a prefix. If you repeat the flag for one place, any of its texts may match; different places must all match."`
+	Where []string `sep:"none" placeholder:"PLACE=TEXT" help:"Only records with this text at key, header:NAME or body:/POINTER. A TEXT that ends in * matches as a prefix. If you repeat the flag for one place, any of its texts may match; different places must all match. Only = exists, not != or >=."`
 	// Contains is a list only so that a second one is refused, instead of replacing the first without a word.
 	Contains []string `sep:"none" placeholder:"TEXT" help:"Only records with this text in their key, their value or a header's value, in any letter case. The escapes of JSON and of forms are decoded too."`
 }
@@ -33,14 +34,29 @@ func (f *searchFlags) checkSearch() error {
 	case len(f.contained()) > maxText:
 		return fmt.Errorf("--contains has more than %d bytes", maxText)
 	}
-	for _, condition := range f.Where {
-		place, text, ok := strings.Cut(condition, "=")
+	for _, where := range f.Where {
+		place, text, ok := strings.Cut(where, "=")
 		kind, name, _ := strings.Cut(place, ":")
 		switch known := place == "key" || kind == "header" && name != "" || place == "body:" || kind == "body" && strings.HasPrefix(name, "/"); {
 		case !ok || !known:
-			return fmt.Errorf("--where %q must be key=TEXT, header:NAME=TEXT or body:/POINTER=TEXT, such as body:/type=invoice.*", condition)
+			return cmp.Or(condition(where).check("--where"), fmt.Errorf("--where %q: a colon and a JSON pointer must follow body", where))
 		case len(text) > maxText:
 			return fmt.Errorf("--where has a text of more than %d bytes", maxText)
+		}
+	}
+	return nil
+}
+
+// beforeRun refuses the places that the server would, and so with the exit code 1, unlike checkSearch. It warns about
+// conditions that are probably not meant.
+func (f *searchFlags) beforeRun(std *stdio) error {
+	for _, where := range f.Where {
+		c := condition(where)
+		if err := c.check("--where"); err != nil {
+			return err
+		}
+		if operator, _ := c.operator(); operator != "" {
+			fmt.Fprintln(std.err, "oncelog: "+c.misreading("--where", operator))
 		}
 	}
 	return nil

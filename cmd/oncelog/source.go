@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 type sourceCmd struct {
 	Set    sourceSetCmd    `cmd:"" help:"Accept a sender's signed webhooks at /hooks/TOPIC. Creates the topic if necessary."`
+	List   sourceListCmd   `cmd:"" help:"List the sources of all topics or of one."`
 	Show   sourceShowCmd   `cmd:"" help:"Show a topic's source, the last requests that it refused, and the periods that the sender should redeliver."`
 	Find   sourceFindCmd   `cmd:"" help:"Tell whether an event has arrived."`
 	Delete sourceDeleteCmd `cmd:"" help:"Stop accepting webhooks for a topic. The stored events stay."`
@@ -45,7 +47,37 @@ func (sourceSetCmd) Help() string {
 This command replaces all settings of the source, so repeat every flag when you run it again.`
 }
 
+// checkPlaces is not a part of Validate, because scripts expect the exit code of a refusal by the server.
+func (c *sourceSetCmd) checkPlaces() error {
+	inRequest := []string{headerPlace, bodyPlace, formPlace, digestPlace, eachPlace, eachDigestPlace}
+	check := func(flag, place string, forms ...string) error {
+		if place == "" {
+			return nil
+		}
+		return checkPlace(flag, place, forms...)
+	}
+	return cmp.Or(
+		check("--idempotency-key-from", c.IdempotencyKeyFrom, inRequest...),
+		check("--key-from", c.KeyFrom, inRequest...),
+		check("--timestamp-from", c.TimestampFrom, headerPlace, partPlace),
+	)
+}
+
+// withPlaceFlags names the flags in a refusal of a source, where the server has named the members of the API.
+func withPlaceFlags(err error) error {
+	flags := strings.NewReplacer("idempotencyKeyFrom ", "--idempotency-key-from ", "keyFrom ", "--key-from ", "timestampFrom ", "--timestamp-from ")
+	if e, ok := errors.AsType[*producer.Error](err); ok {
+		e.Detail = flags.Replace(e.Detail)
+	} else if e, ok := errors.AsType[*store.Error](err); ok {
+		return errors.New(flags.Replace(e.Detail))
+	}
+	return err
+}
+
 func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, client *producer.Client) (err error) {
+	if err := c.checkPlaces(); err != nil {
+		return err
+	}
 	request := openapi.SourceRequest{SourceSettings: openapi.SourceSettings{
 		Preset: c.Preset, IdempotencyKeyFrom: c.IdempotencyKeyFrom, KeyFrom: c.KeyFrom, MissingKey: c.MissingKey, KeepHeaders: c.KeepHeaders,
 		PublicURL: c.PublicURL, Header: c.Header, Prefix: c.Prefix, Encoding: c.Encoding, Hash: c.Hash,
@@ -57,7 +89,7 @@ func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, client *producer.Cli
 	source, err := client.PutSource(ctx, c.Topic, request)
 	if errors.Is(err, producer.CodeUnknownTopic) {
 		if e, wrong := errors.AsType[*store.Error](webhook.CheckSource(&request)); wrong { // before a topic is left behind
-			return errors.New(e.Detail)
+			return withPlaceFlags(e)
 		}
 		if _, _, err = client.PutTopic(ctx, c.Topic, openapi.PutTopicRequest{}); err != nil {
 			return err
@@ -66,7 +98,7 @@ func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, client *producer.Cli
 		source, err = client.PutSource(ctx, c.Topic, request)
 	}
 	if err != nil {
-		return err
+		return withPlaceFlags(err)
 	}
 	fmt.Fprintf(std.err, "oncelog: give the sender this server's public address with the path /hooks/%s\n", c.Topic)
 	const githubBytes = 25 << 20

@@ -1,0 +1,75 @@
+// Package inventory finds the sources and pushes of a server. The API describes them only one at a time.
+package inventory
+
+import (
+	"context"
+	"errors"
+
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/paging"
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+)
+
+// Sources returns the sources of the topics. Without the scope admin, it fails with [producer.CodeForbidden].
+func Sources(ctx context.Context, client *producer.Client, topics ...string) (all []openapi.Source, err error) {
+	for _, topic := range topics {
+		switch source, err := client.Source(ctx, topic); {
+		case err == nil:
+			all = append(all, source)
+		case !isAbsent(err):
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// Pushes returns the pushes of the topics. Without the scope admin, it fails with [producer.CodeForbidden].
+func Pushes(ctx context.Context, client *producer.Client, topics ...string) (all []openapi.Push, err error) {
+	// A list of consumers silently leaves out those of other callers, unless an admin asks. So first ask for
+	// something that only an admin gets.
+	if _, err := Sources(ctx, client, topics[:min(len(topics), 1)]...); err != nil {
+		return nil, err
+	}
+	for _, topic := range topics {
+		consumers, err := paging.All(func(p producer.Page) ([]openapi.ConsumerSummary, *string, error) {
+			list, err := client.Consumers(ctx, topic, p)
+			return list.Items, list.NextPageToken, err
+		})
+		if err != nil && !isAbsent(err) {
+			return nil, err
+		}
+		for _, c := range consumers {
+			if !c.Push {
+				continue
+			}
+			switch push, err := client.Push(ctx, topic, c.Name); {
+			case err == nil:
+				all = append(all, push)
+			case !isAbsent(err):
+				return nil, err
+			}
+		}
+	}
+	return all, nil
+}
+
+// isAbsent reports whether an error only says that there is no such thing. A topic may expire after it was listed.
+func isAbsent(err error) bool {
+	return errors.Is(err, producer.CodeUnknownSource) || errors.Is(err, producer.CodeUnknownPush) ||
+		errors.Is(err, producer.CodeUnknownConsumer) || errors.Is(err, producer.CodeUnknownTopic)
+}
+
+// SeesAllTopics reports whether the token may read every topic. If it has topic prefixes, the list of topics
+// silently leaves out the others.
+func SeesAllTopics(ctx context.Context, client *producer.Client) (bool, error) {
+	// The API has no way to ask for a token's rights. This is a cheap request that concerns all topics. A gateway
+	// has no snapshots, but checks the rights first.
+	_, err := client.Snapshots(ctx, producer.SnapshotFilter{}, producer.Page{Limit: 1})
+	switch {
+	case errors.Is(err, producer.CodeForbidden):
+		return false, nil
+	case errors.Is(err, producer.CodeUnsupported):
+		return true, nil
+	}
+	return err == nil, err
+}

@@ -1,0 +1,99 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/inventory"
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+)
+
+// listing is what source list and push list have in common.
+type listing struct {
+	Topic string `arg:"" optional:"" help:"Only this topic."`
+	output
+	remote
+}
+
+func (listing) Help() string {
+	return `You need the scope admin. If your token has topic prefixes, the list covers only those topics, and the command says so.`
+}
+
+// listIn returns what find finds in the chosen topics. It warns if the token hides some topics.
+func listIn[T any](ctx context.Context, std *stdio, client *producer.Client, topic string,
+	find func(context.Context, *producer.Client, ...string) ([]T, error),
+) ([]T, error) {
+	topics, err := topicsOf(ctx, client, topic)
+	if err != nil {
+		return nil, err
+	}
+	names := make([]string, len(topics))
+	for i := range topics {
+		names[i] = topics[i].Name
+	}
+	found, err := find(ctx, client, names...)
+	if err != nil || topic != "" {
+		return found, err
+	}
+	seesAll, err := inventory.SeesAllTopics(ctx, client)
+	if err == nil && !seesAll {
+		fmt.Fprintln(std.err, "oncelog: your token may not look at all topics; those outside its prefixes are not listed")
+	}
+	return found, err
+}
+
+type sourceListCmd struct{ listing }
+
+// listedSource is a part of [openapi.Source]. It leaves out settings that may hold a password, such as verifyToken.
+type listedSource struct {
+	Topic              string `json:"topic"`
+	Preset             string `json:"preset"`
+	SecretCount        int    `json:"secretCount"`
+	MaxBytes           int64  `json:"maxBytes"`
+	IdempotencyKeyFrom string `json:"idempotencyKeyFrom,omitzero"`
+	KeyFrom            string `json:"keyFrom,omitzero"`
+}
+
+func (c *sourceListCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+	sources, err := listIn(ctx, std, client, c.Topic, inventory.Sources)
+	if err != nil {
+		return err
+	}
+	rows := make([]listedSource, len(sources))
+	for i, s := range sources {
+		rows[i] = listedSource{s.Topic, s.Preset, s.SecretCount, s.MaxBytes, s.IdempotencyKeyFrom, s.KeyFrom}
+	}
+	return writeItems(std, c.output, rows, sourceColumns+" idempotencyKeyFrom keyFrom")
+}
+
+type pushListCmd struct{ listing }
+
+// listedPush is a part of [openapi.Push], with the lag of all its partitions.
+type listedPush struct {
+	Topic           string  `json:"topic"`
+	Consumer        string  `json:"consumer"`
+	Target          string  `json:"target"`
+	Paused          bool    `json:"paused"`
+	Lag             int64   `json:"lag"`
+	DeadLetterTopic *string `json:"deadLetterTopic"`
+}
+
+func (c *pushListCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+	pushes, err := listIn(ctx, std, client, c.Topic, inventory.Pushes)
+	if err != nil {
+		return err
+	}
+	rows := make([]listedPush, len(pushes))
+	for i, p := range pushes {
+		rows[i] = listedPush{p.Topic, p.Consumer, p.Target, p.Paused, totalLag(p.Partitions), p.DeadLetterTopic}
+	}
+	return writeItems(std, c.output, rows, "topic consumer target paused lag deadLetterTopic")
+}
+
+func totalLag(partitions []openapi.PushPartition) (lag int64) {
+	for _, p := range partitions {
+		lag += p.Lag
+	}
+	return lag
+}
