@@ -9,12 +9,15 @@ type DeadLetter struct {
 	// When it was given up.
 	At string `json:"at" validate:"required" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
 	// Why. From a push: the status of the last answer, timeout or closed. From a worker: its error, unless the
-	// original record has been erased.
+	// original record has been erased or differs.
 	Error string `json:"error" validate:"required" example:"500"`
 	// The id that the push has sent as webhook-id; null if the letter does not have it.
 	ID *string `json:"id" validate:"required" extensions:"x-nullable" example:"msg_5d41402abc4b2a76b9719d911017c592"`
-	// The first 200 bytes of the target's last answer; null if there was none, or if the original record has been erased.
+	// The first 200 bytes of the target's last answer; null if there was none, or if the original record has been erased or differs.
 	Answer *string `json:"answer" validate:"required" extensions:"x-nullable" example:"no such customer"`
+	// true: the letter's record is not at this partition and offset, as after a copy from another server. Another record
+	// is there, or the partition is shorter, or the letter is a copy and no record is left to compare it with. Absent otherwise.
+	Differs bool `json:"differs,omitzero" example:"false"`
 }
 
 // DeadLetterList is a page of a consumer's open dead letters, sorted by partition and offset.
@@ -67,9 +70,11 @@ const (
 // ResendResponse says what came of a resend.
 type ResendResponse struct {
 	// accepted: the target has answered 2xx, and the record's dead letter is closed. failed: it has not, and
-	// nothing has changed. The others have sent nothing. gone: the record is deleted. filtered: the push's filter
-	// excludes it. waiting: the push has yet to send it.
+	// nothing has changed. The others have sent nothing. gone: the record is deleted, or is not at the offset that its
+	// dead letter names. filtered: the push's filter excludes it. waiting: the push has yet to send it.
 	Result string `json:"result" validate:"required" enums:"gone,filtered,waiting,accepted,failed" example:"accepted"`
+	// Why the result is gone, in words that may change. Absent for other results.
+	Reason string `json:"reason,omitzero" example:"the record has been erased"`
 	// The request; null if nothing was sent.
 	Attempt *PushAttempt `json:"attempt" validate:"required" extensions:"x-nullable"`
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/paging"
 	"github.com/oncelog/oncelog/openapi"
@@ -76,7 +77,12 @@ func (c *deadLettersListCmd) Run(ctx context.Context, std *stdio, client *produc
 	if !list.Complete {
 		fmt.Fprintln(std.err, "oncelog: "+moreLetters)
 	}
-	return writeItems(std, c.output, list.Items, "partition offset at id error answer")
+	columns := "partition offset at id error answer"
+	if slices.ContainsFunc(list.Items, func(l openapi.DeadLetter) bool { return l.Differs }) {
+		columns += " differs"
+		fmt.Fprintln(std.err, "oncelog: the record of a letter that differs is not at that offset, as after a copy from another server, so it cannot be resent")
+	}
+	return writeItems(std, c.output, list.Items, columns)
 }
 
 // textOf returns "" for null.

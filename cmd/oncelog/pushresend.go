@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +21,7 @@ type pushResendCmd struct {
 }
 
 func (pushResendCmd) Help() string {
-	return `Makes one attempt to send each record, under its original id, and prints a line with the result. If the target accepts a record, its dead letter is closed. The consumer's positions do not move.
+	return `Makes one attempt to send each record, under its original id, and prints a line with the result. If the target accepts a record, its dead letter is closed. The consumer's positions do not move. If another record is at a letter's offset, as after oncelog copy, nothing is sent, and the letter stays open.
 
 The command exits with 1 unless all records were accepted. You can safely run it again.`
 }
@@ -79,7 +80,7 @@ func (c *pushResendCmd) writeResult(std *stdio, line resendLine) error {
 		return writeJSON(std.out, line)
 	}
 	detail := map[string]string{
-		openapi.ResendGone:     "the record has been deleted",
+		openapi.ResendGone:     cmp.Or(line.Reason, "the record has been deleted"), // an older server gives no reason
 		openapi.ResendFiltered: "the push's filter excludes it",
 		openapi.ResendWaiting:  "the push has yet to send it",
 	}[line.Result]

@@ -84,14 +84,20 @@ func (s *Service) DeadLetters(ctx context.Context, topic, consumer string, parti
 	box := s.readLetters(ctx, v, &t, consumer).Mailbox(letterOwner(&t, consumer), v.marks(id))
 	list := openapi.DeadLetterList{DeadLetterTopic: orNil(box.Topic()), Complete: box.Complete(), Items: []openapi.DeadLetter{}}
 	list.Open = s.letters.countOpen(id, box)
-	originals := s.pages.Lookup(topic)
+	var listed []*letters.Letter
 	for l := range box.Open(letters.Position{Partition: partition, Offset: offset}) {
-		if len(list.Items) == limit {
+		if len(listed) == limit {
 			break
 		}
+		listed = append(listed, l)
+	}
+	differing, originals := s.findDiffering(ctx, &t, listed), s.pages.Lookup(topic)
+	for _, l := range listed {
 		item := letterBody(l)
-		if box.RecordErased(l) || originals.Of(ctx, item.Partition, item.Offset) == pages.Erased {
-			hideQuotes(&item)
+		if item.Differs = differing[l]; item.Differs {
+			hideQuotes(&item, differsError)
+		} else if box.RecordErased(l) || originals.Of(ctx, item.Partition, item.Offset) == pages.Erased {
+			hideQuotes(&item, erasedError)
 		}
 		list.Items = append(list.Items, item)
 	}
@@ -113,30 +119,18 @@ func (s *Service) Dismiss(ctx context.Context, topic, consumer string, which ope
 		return 0, err
 	}
 	snapshot := s.readLetters(ctx, v, &t, consumer)
-	err = s.closeLetters(ctx, &t, consumer, snapshot, letters.Dismissed, func(box letters.Mailbox) (originals []letters.Position) {
+	err = s.markLetters(ctx, &t, consumer, snapshot, func(box letters.Mailbox) *letters.Marks {
 		if which.All {
-			for l := range box.Open(letters.Position{}) {
-				originals = append(originals, l.Original)
+			if dismissed, _ = box.Count(); dismissed > 0 {
+				return box.DismissAll()
 			}
 		} else if l, mark := box.Find(letters.Position{Partition: *which.Partition, Offset: *which.Offset}); l != nil && mark == letters.Open {
-			originals = append(originals, l.Original)
-		}
-		dismissed = len(originals)
-		return originals
-	})
-	return dismissed, err
-}
-
-// closeLetters durably marks the letters of the records that choose returns.
-func (s *Service) closeLetters(
-	ctx context.Context, t *store.Topic, consumer string, snapshot *letters.Snapshot, mark letters.Mark, choose func(letters.Mailbox) []letters.Position,
-) error {
-	return s.markLetters(ctx, t, consumer, snapshot, func(box letters.Mailbox) *letters.Marks {
-		if originals := choose(box); len(originals) > 0 {
-			return box.Close(originals, mark)
+			dismissed = 1
+			return box.Close(l, letters.Dismissed)
 		}
 		return nil
 	})
+	return dismissed, err
 }
 
 // markLetters stores the marks that change makes from a consumer's mailbox, unless they are nil.

@@ -39,7 +39,7 @@ func (w *world) giveUp(texts ...string) {
 	w.answers(nil)
 }
 
-// storeLetters appends records with these headers to the topic dead.
+// storeLetters appends records with the value copy and these headers to the topic dead.
 func (w *world) storeLetters(each ...[]batch.Header) {
 	w.t.Helper()
 	var b batch.Builder
@@ -151,7 +151,7 @@ func TestWhichLettersBelongToAConsumer(t *testing.T) {
 		w.after(time.Second)
 		w.must(w.engine.DeleteTopic(w.t.Context(), "t"))
 		w.topic("t", 1)
-		w.append(0, "a", "b", "c")
+		w.append(0, "copy", "b", "c")
 		w.push(oneAttempt)
 		w.storeLetters(
 			headers("oncelog-origin", "t/0/2", "oncelog-consumer", "c"),
@@ -167,7 +167,7 @@ func TestWhichLettersBelongToAConsumer(t *testing.T) {
 		if attempt := w.resend(0, "accepted"); attempt.ID != idOf(w.requests()[0]) {
 			w.t.Errorf("an old letter was resent as %s", attempt.ID)
 		}
-		w.sent("a b c a")
+		w.sent("copy b c copy")
 		w.open("2")
 	})
 }

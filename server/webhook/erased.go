@@ -15,8 +15,11 @@ import (
 // disappear with the record. Whether it is still there is checked each time they are shown. Deleting them at the
 // erasure would miss the answer to a request that is under way, and the answer in the record's dead letter.
 
-// erasedError replaces a worker's error in the dead letter of an erased record.
-const erasedError = "not shown, because the record was erased"
+// These replace a worker's error in the description of a dead letter.
+const (
+	erasedError  = "not shown, because the record was erased"
+	differsError = "not shown, because the record may have been erased on another server"
+)
 
 // hideAnswersOfDeleted removes the answers from the attempts whose records are no longer stored. That includes
 // trimmed records, because a person who is erased after a trim can only be found in the dead-letter topic.
@@ -30,10 +33,10 @@ func (s *Service) hideAnswersOfDeleted(ctx context.Context, topic string, attemp
 }
 
 // hideQuotes removes what may quote the record from the description of its dead letter.
-func hideQuotes(l *openapi.DeadLetter) {
+func hideQuotes(l *openapi.DeadLetter, instead string) {
 	l.Answer = nil
 	if l.ID == nil { // a worker has written the error; that of a push is only a status
-		l.Error = erasedError
+		l.Error = instead
 	}
 }
 

@@ -19,6 +19,16 @@ const (
 	markTime = 30 * time.Second
 )
 
+// Why a resend finds nothing to send.
+const (
+	goneErased  = "the record has been erased"
+	goneInKafka = "there is no record at this offset"
+	goneTrimmed = "the record has been trimmed, and no dead letter has both its value and its id"
+	goneDiffers = "the record at this offset is not the dead letter's, as after a copy from another server; the letter stays open"
+	goneBeyond  = "the dead letter's offset is beyond the end of the partition, as after a copy from another server"
+	goneCopied  = "the record has been trimmed, and its dead letter comes from another server, where the record may have been erased"
+)
+
 // resend is one request to send a record again.
 type resend struct {
 	topic    store.Topic
@@ -28,8 +38,14 @@ type resend struct {
 	worker   *worker
 	passed   bool // the push's position is beyond the record
 	snapshot *letters.Snapshot
-	letter   *letters.Letter // nil: the record has none
-	erased   bool            // the record of the letter was erased, so its copy must not be sent either
+	box      letters.Mailbox
+}
+
+// resendable is what a resend has found at its position.
+type resendable struct {
+	record *push.Record    // nil: there is nothing to send
+	gone   string          // why not
+	letter *letters.Letter // of the record; nil: it has none
 }
 
 // Resend makes one attempt to send a record of a push again, under its original id. If the target accepts it, its
@@ -39,35 +55,38 @@ func (s *Service) Resend(ctx context.Context, topic, consumer string, in openapi
 	if err != nil {
 		return openapi.ResendResponse{}, err
 	}
-	record, id, release, err := s.recordToResend(ctx, r)
-	if err != nil {
-		return openapi.ResendResponse{}, err
-	}
+	found, release, err := s.findResendable(ctx, r)
 	defer release()
 	switch {
-	case record == nil:
-		return openapi.ResendResponse{Result: openapi.ResendGone}, nil
-	case !r.setting.target.Matches(&record.Record):
+	case err != nil:
+		return openapi.ResendResponse{}, err
+	case found.record == nil:
+		return openapi.ResendResponse{Result: openapi.ResendGone, Reason: found.gone}, nil
+	case !r.setting.target.Matches(&found.record.Record):
 		return openapi.ResendResponse{Result: openapi.ResendFiltered}, nil
-	case r.letter == nil && !r.passed:
+	case found.letter == nil && !r.passed:
 		return openapi.ResendResponse{Result: openapi.ResendWaiting}, nil
 	}
-	attempt := r.worker.Resend(ctx, r.setting.target, record, id)
+	id := ""
+	if found.letter != nil {
+		id = found.letter.ID // in a copy of the topic, the record itself may have another one
+	}
+	attempt := r.worker.Resend(ctx, r.setting.target, found.record, id)
 	out := openapi.ResendResponse{Result: openapi.ResendFailed, Attempt: new(attemptBody(&attempt))}
 	if !attempt.Delivered() {
 		return out, nil
 	}
 	out.Result = openapi.ResendAccepted
-	if r.letter == nil {
+	if found.letter == nil {
 		return out, nil
 	}
 	marking, cancel := context.WithTimeout(context.WithoutCancel(ctx), markTime) // it was delivered, even if the caller has gone
 	defer cancel()
-	return out, s.closeLetters(marking, &r.topic, consumer, r.snapshot, letters.Resent, func(box letters.Mailbox) []letters.Position {
-		if _, mark := box.Find(r.original); mark == letters.Resent {
+	return out, s.markLetters(marking, &r.topic, consumer, r.snapshot, func(box letters.Mailbox) *letters.Marks {
+		if box.MarkOf(found.letter) == letters.Resent {
 			return nil
 		}
-		return []letters.Position{r.original}
+		return box.Close(found.letter, letters.Resent)
 	})
 }
 
@@ -91,9 +110,6 @@ func (s *Service) prepareResend(ctx context.Context, topic, consumer string, ori
 	case r.worker == nil:
 		return nil, store.Errorf(store.CodeNotReady, "the push is not running on this server at the moment")
 	}
-	if err := s.checkOffset(ctx, store.Partition{Topic: topic, Number: original.Partition}, original.Offset); err != nil {
-		return nil, err
-	}
 	// The position comes first. A letter is stored together with it, so none that it has passed is then missed.
 	c, err := s.consumers.Consumer(store.Peek(ctx), topic, consumer)
 	if err != nil && store.CodeOf(err) != store.CodeUnknownConsumer {
@@ -101,9 +117,7 @@ func (s *Service) prepareResend(ctx context.Context, topic, consumer string, ori
 	}
 	r.passed = hasPassed(&c, original)
 	r.snapshot = s.readLetters(ctx, v, &t, consumer)
-	box := r.snapshot.Mailbox(letterOwner(&t, consumer), v.marks(id))
-	r.letter, _ = box.Find(original)
-	r.erased = box.RecordErased(r.letter)
+	r.box = r.snapshot.Mailbox(letterOwner(&t, consumer), v.marks(id))
 	return r, nil
 }
 
@@ -122,26 +136,61 @@ func (s *Service) checkOffset(ctx context.Context, p store.Partition, offset int
 	return err
 }
 
-// recordToResend returns the original record, or after a trim the copy in its letter together with the id. The
-// record is nil if there is neither. Unless it fails, the caller must call release.
-func (s *Service) recordToResend(ctx context.Context, r *resend) (_ *push.Record, id string, release func(), err error) {
-	stored, release, err := s.readForResend(ctx, r, r.topic.Name, r.original)
-	if l := r.letter; store.CodeOf(err) == store.CodeRecordsTrimmed && l != nil && l.ID != "" && !l.Omitted && !r.erased {
-		id = l.ID
-		if stored, release, err = s.readForResend(ctx, r, r.setting.shown.Settings.DeadLetterTopic, l.Stored); stored != nil {
-			stored.Record = letters.Unwrap(stored.Record)
+// findResendable returns the original record, or after a trim the copy in its letter. The caller must call release, even
+// after an error.
+func (s *Service) findResendable(ctx context.Context, r *resend) (_ resendable, release func(), err error) {
+	letter, mark := r.box.Find(r.original)
+	if err := s.checkOffset(ctx, store.Partition{Topic: r.topic.Name, Number: r.original.Partition}, r.original.Offset); err != nil {
+		if letter != nil && store.CodeOf(err) == store.CodeOffsetOutOfRange {
+			err = nil
 		}
+		return resendable{gone: goneBeyond}, func() {}, err
 	}
+	stored, release, err := s.readForResend(ctx, r, r.topic.Name, r.original)
 	switch {
 	case store.CodeOf(err) == store.CodeRecordsTrimmed:
-		return nil, "", func() {}, nil
-	case err != nil || stored == nil:
-		return nil, "", release, err
+		return s.findCopy(ctx, r, letter)
+	case err != nil:
+		return resendable{}, release, err
+	case stored == nil && s.clustered:
+		return resendable{gone: goneInKafka}, release, nil
+	case stored == nil:
+		return resendable{gone: goneErased}, release, nil
+	case letter != nil && mark == letters.Open && !letter.StandsFor(&stored.Record):
+		// The request may mean the letter's record. Once the letter is dismissed, it can only mean the stored one.
+		return resendable{gone: goneDiffers}, release, nil
 	}
-	return push.NewRecord(stored.Record, r.original.Partition, r.original.Offset, stored.AppendedAt), id, release, nil
+	letter, _ = r.box.FindFor(r.original, &stored.Record)
+	return resendable{record: r.asPushed(stored), letter: letter}, release, nil
 }
 
-// readForResend reads one record within the memory of the push. It is nil if it has been erased.
+// findCopy is findResendable for a record that has been trimmed. Its letter may be nil.
+func (s *Service) findCopy(ctx context.Context, r *resend, letter *letters.Letter) (_ resendable, release func(), err error) {
+	switch {
+	case r.box.RecordErased(letter):
+		return resendable{gone: goneErased}, func() {}, nil
+	case letter == nil || letter.ID == "" || letter.Omitted:
+		return resendable{gone: goneTrimmed}, func() {}, nil
+	case !letter.StandsFor(nil):
+		return resendable{gone: goneCopied}, func() {}, nil
+	}
+	stored, release, err := s.readForResend(ctx, r, r.setting.shown.Settings.DeadLetterTopic, letter.Stored)
+	if stored == nil {
+		if store.CodeOf(err) == store.CodeRecordsTrimmed {
+			err = nil
+		}
+		return resendable{gone: goneTrimmed}, release, err
+	}
+	stored.Record = letters.Unwrap(stored.Record)
+	return resendable{record: r.asPushed(stored), letter: letter}, release, nil
+}
+
+func (r *resend) asPushed(stored *pages.Record) *push.Record {
+	return push.NewRecord(stored.Record, r.original.Partition, r.original.Offset, stored.AppendedAt)
+}
+
+// readForResend reads one record within the memory of the push. It is nil if it has been erased. The caller must call
+// release, even after an error.
 func (s *Service) readForResend(ctx context.Context, r *resend, topic string, at letters.Position) (_ *pages.Record, release func(), err error) {
 	limited, cancel := context.WithTimeout(ctx, resendWait)
 	defer cancel()
@@ -150,11 +199,8 @@ func (s *Service) readForResend(ctx context.Context, r *resend, topic string, at
 		err = store.Errorf(store.CodeOverloaded, "the records that pushes are sending use all the memory set aside for them; try again later")
 	}
 	if err != nil {
-		return nil, nil, err
+		return nil, func() {}, err
 	}
 	record, err := pages.Find(&page, at.Offset)
-	if err != nil {
-		release()
-	}
 	return record, release, err
 }

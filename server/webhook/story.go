@@ -133,7 +133,7 @@ func (s *Service) consumerStory(ctx context.Context, st *story, c storyConsumer)
 		st.snapshots[dead] = s.readLetters(ctx, st.view, &st.topic, c.name)
 	}
 	box := st.snapshots[dead].Mailbox(letterOwner(&st.topic, c.name), st.view.marks(id))
-	letter, mark := box.Find(st.position)
+	letter, mark := box.FindFor(st.position, st.record)
 	switch {
 	case failing:
 		out.State = openapi.StoryFailing
@@ -172,7 +172,7 @@ func (st *story) hideAnswers(c *openapi.StoryConsumer, erased bool) {
 		c.Letter.Answer = nil
 	}
 	if c.Letter != nil && erased {
-		hideQuotes(c.Letter)
+		hideQuotes(c.Letter, erasedError)
 	}
 }
 

@@ -30,8 +30,7 @@ func (n *Name) id(r *Record) string {
 	if !ok {
 		return n.recordID(r)
 	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "event %q %q %q", n.Topic, n.Consumer, digest))
-	return "msg_" + hex.EncodeToString(sum[:16])
+	return event.PushID(n.Topic, n.Consumer, digest)
 }
 
 // recordID returns an id that no other record has. It covers the content, because a restore gives an offset to

@@ -8,6 +8,8 @@ package event
 import (
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/hex"
+	"fmt"
 	"strings"
 
 	"github.com/oncelog/oncelog/store/batch"
@@ -48,4 +50,10 @@ func (m Marker) Find(headers []batch.Header) (digest string, ok bool) {
 		return "", false
 	}
 	return strings.CutPrefix(headers[len(headers)-1].Value, m.prefix)
+}
+
+// PushID returns the webhook-id under which a consumer's push sends the event whose id has a digest.
+func PushID(topic, consumer, digest string) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "event %q %q %q", topic, consumer, digest))
+	return "msg_" + hex.EncodeToString(sum[:16])
 }

@@ -21,7 +21,11 @@ func (m Mailbox) NoteErased(originals []Position) *Marks {
 		return nil
 	}
 	slices.SortFunc(originals, Position.Compare)
-	erased, count := m.marked(m.marks.Erased, slices.Compact(originals), recordErased), 0
+	var theirs []*Letter
+	for _, original := range slices.Compact(originals) {
+		theirs = slices.AppendSeq(theirs, m.of(original))
+	}
+	erased, count := m.marked(m.marks.Erased, theirs, recordErased), 0
 	for _, runs := range erased {
 		count += len(runs)
 	}

@@ -281,7 +281,7 @@ func (u *update) add(number int, r *pages.Record) error {
 	if !ok {
 		return nil
 	}
-	l := &Letter{Headers: headers, Stored: Position{Partition: number, Offset: r.Offset}, AtMs: r.AppendedAt.UnixMilli()}
+	l := &Letter{Headers: headers, Stored: Position{Partition: number, Offset: r.Offset}, AtMs: r.AppendedAt.UnixMilli(), content: contentOf(&r.Record)}
 	if u.count >= MaxLetters {
 		return ErrTooMany
 	}
@@ -303,7 +303,7 @@ func (l *Letter) texts() [5]*string {
 
 // size returns about how many bytes a letter takes in an index.
 func (l *Letter) size() int64 {
-	bytes := 160 // the struct, and the pointers to it
+	bytes := 176 // the struct, and the pointers to it
 	for _, text := range l.texts() {
 		bytes += len(*text)
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
@@ -121,11 +122,14 @@ func parseOrigin(text string) (topic string, p Position, ok bool) {
 	return topic, Position{Partition: int(partition), Offset: int64(offset)}, true
 }
 
-// Letter is a stored dead letter, without its value. It does not change.
+// Letter is a stored dead letter, without its value. It does not change, except that it remembers a comparison.
 type Letter struct {
 	Headers
 	Stored Position // in the dead-letter topic
 	AtMs   int64    // when it was stored
+
+	content  content
+	compared atomic.Pointer[Verdict]
 }
 
 // compareLetters orders the letters of one topic's records by the original's position, and then newest first.

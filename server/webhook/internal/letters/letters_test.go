@@ -61,6 +61,12 @@ func (d *deadTopic) mailbox(marks *Marks) Mailbox {
 	return d.index.CatchUp(d.t.Context()).Mailbox(Owner{Topic: "t", Consumer: "c"}, marks)
 }
 
+func (d *deadTopic) close(marks *Marks, record int64, mark Mark) *Marks {
+	box := d.mailbox(marks)
+	l, _ := box.Find(Position{Offset: record})
+	return box.Close(l, mark)
+}
+
 func storedAndParsed(t *testing.T, m *Marks) *Marks {
 	t.Helper()
 	text, err := json.Marshal(m)
@@ -93,7 +99,7 @@ func TestMailboxAgainstAModel(t *testing.T) {
 			case !exists:
 			case action < 19:
 				letter.mark = []Mark{Resent, Dismissed}[action%2]
-				model[record], marks = letter, storedAndParsed(t, d.mailbox(marks).Close([]Position{{Offset: record}}, letter.mark))
+				model[record], marks = letter, storedAndParsed(t, d.close(marks, record, letter.mark))
 			default:
 				d.trim(partition, letter.offset)
 				for other, l := range model {
@@ -129,14 +135,14 @@ func TestRunsReachAcrossTheLettersOfOthers(t *testing.T) {
 	for record := range int64(10) {
 		d.add(0, "c", record, 1)
 		d.add(0, "other", record, 1)
-		marks = d.mailbox(marks).Close([]Position{{Offset: record}}, Resent)
+		marks = d.close(marks, record, Resent)
 	}
 	d.add(0, "c", 10, 1)
 	if got := fmt.Sprint(marks.Runs); got != "map[0:[{0 18 1}]]" {
 		t.Errorf("runs %s", got)
 	}
 	d.trim(0, 19)
-	if got := fmt.Sprint(d.mailbox(marks).Close([]Position{{Offset: 10}}, Dismissed).Runs); got != "map[0:[{20 20 2}]]" {
+	if got := fmt.Sprint(d.close(marks, 10, Dismissed).Runs); got != "map[0:[{20 20 2}]]" {
 		t.Errorf("after a trim: runs %s", got)
 	}
 }

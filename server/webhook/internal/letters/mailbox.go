@@ -4,6 +4,8 @@ import (
 	"iter"
 	"slices"
 	"sort"
+
+	"github.com/oncelog/oncelog/store/batch"
 )
 
 // Owner is a consumer, as far as that decides which letters are its own.
@@ -46,7 +48,8 @@ func (m Mailbox) from(original Position) []*Letter {
 	return all[sort.Search(len(all), func(i int) bool { return all[i].Original.Compare(original) >= 0 }):]
 }
 
-// of yields the letters of one record, newest first.
+// of yields the letters with one origin, newest first. After a copy from another server, they may be about different
+// records.
 func (m Mailbox) of(original Position) iter.Seq[*Letter] {
 	return func(yield func(*Letter) bool) {
 		for _, l := range m.from(original) {
@@ -57,23 +60,60 @@ func (m Mailbox) of(original Position) iter.Seq[*Letter] {
 	}
 }
 
-// Find returns a record's newest letter and its mark. The letter is nil if there is none.
+// MarkOf returns the mark of one of the mailbox's letters.
+func (m Mailbox) MarkOf(l *Letter) Mark { return markAt(m.marks.Runs, l.Stored) }
+
+// Find returns the newest open letter with an origin, or else the newest closed one, and its mark. The letter is nil if
+// there is none.
 func (m Mailbox) Find(original Position) (*Letter, Mark) {
-	for l := range m.of(original) {
-		return l, markAt(m.marks.Runs, l.Stored)
-	}
-	return nil, Open
+	return m.find(original, func(*Letter) bool { return true })
 }
 
-// Open yields the open letters in the order of their originals, from a position on.
+// FindFor is like [Mailbox.Find], but takes only the letters that [Letter.StandsFor] a record, which may be nil.
+func (m Mailbox) FindFor(original Position, record *batch.Record) (*Letter, Mark) {
+	var c *comparison // made once, because the record may be large and have many letters
+	return m.find(original, func(l *Letter) bool {
+		if c == nil {
+			c = compare(m.owner.Topic, record)
+		}
+		return c.fits(l)
+	})
+}
+
+func (m Mailbox) find(original Position, counts func(*Letter) bool) (newest *Letter, _ Mark) {
+	newestMark := Open
+	for l := range m.of(original) {
+		switch mark := m.MarkOf(l); {
+		case !counts(l):
+		case mark == Open:
+			return l, Open
+		case newest == nil:
+			newest, newestMark = l, mark
+		}
+	}
+	return newest, newestMark
+}
+
+// allOpen yields the open letters in the order of their origins, from a position on. One origin may have several.
+func (m Mailbox) allOpen(from Position) iter.Seq[*Letter] {
+	return func(yield func(*Letter) bool) {
+		for _, l := range m.from(from) {
+			if m.owner.has(l) && m.MarkOf(l) == Open && !yield(l) {
+				return
+			}
+		}
+	}
+}
+
+// Open yields the newest open letter of each origin, in the order of the origins, from a position on.
 func (m Mailbox) Open(from Position) iter.Seq[*Letter] {
 	return func(yield func(*Letter) bool) {
-		var newest *Letter
-		for _, l := range m.from(from) {
-			if !m.owner.has(l) || newest != nil && newest.Original == l.Original {
+		var last *Letter
+		for l := range m.allOpen(from) {
+			if last != nil && last.Original == l.Original {
 				continue
 			}
-			if newest = l; markAt(m.marks.Runs, l.Stored) == Open && !yield(l) {
+			if last = l; !yield(l) {
 				return
 			}
 		}
@@ -90,19 +130,26 @@ func (m Mailbox) Count() (open int, sinceMs int64) {
 	return open, sinceMs
 }
 
-// Close returns the marks with the letters of some records marked. Their older letters are marked too, so that
-// none reopens when the newest is erased.
-func (m Mailbox) Close(originals []Position, mark Mark) *Marks {
-	return &Marks{Topic: m.snapshot.topic, TopicID: m.snapshot.topicID, Runs: m.marked(m.marks.Runs, originals, mark), Erased: m.marks.Erased}
+// Close returns the marks with a letter marked. The other letters of its record are marked too, so that none takes its
+// place. A letter that has the same origin, but is about another record, stays as it is.
+func (m Mailbox) Close(letter *Letter, mark Mark) *Marks {
+	return m.closed(slices.DeleteFunc(slices.Collect(m.of(letter.Original)), func(l *Letter) bool { return !l.sameRecord(letter) }), mark)
 }
 
-// marked returns a copy of some runs in which all letters of some records have a mark.
-func (m Mailbox) marked(old map[int][]run, originals []Position, mark Mark) map[int][]run {
+// DismissAll returns the marks with all open letters dismissed.
+func (m Mailbox) DismissAll() *Marks {
+	return m.closed(slices.Collect(m.allOpen(Position{})), Dismissed)
+}
+
+func (m Mailbox) closed(some []*Letter, mark Mark) *Marks {
+	return &Marks{Topic: m.snapshot.topic, TopicID: m.snapshot.topicID, Runs: m.marked(m.marks.Runs, some, mark), Erased: m.marks.Erased}
+}
+
+// marked returns a copy of some runs in which some letters have a mark.
+func (m Mailbox) marked(old map[int][]run, some []*Letter, mark Mark) map[int][]run {
 	offsets := map[int][]int64{}
-	for _, original := range originals {
-		for l := range m.of(original) {
-			offsets[l.Stored.Partition] = append(offsets[l.Stored.Partition], l.Stored.Offset)
-		}
+	for _, l := range some {
+		offsets[l.Stored.Partition] = append(offsets[l.Stored.Partition], l.Stored.Offset)
 	}
 	out := map[int][]run{}
 	for number, runs := range old {
