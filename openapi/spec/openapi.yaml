@@ -3481,6 +3481,7 @@ paths:
                 items:
                   - answer: no such customer
                     at: "2026-01-02T03:04:05.678Z"
+                    differs: false
                     error: "500"
                     id: msg_5d41402abc4b2a76b9719d911017c592
                     offset: 23
@@ -4485,6 +4486,7 @@ paths:
             application/json:
               example:
                 attempt: null
+                reason: the record has been erased
                 result: accepted
               schema:
                 $ref: '#/components/schemas/ResendResponse'
@@ -10199,7 +10201,7 @@ components:
       properties:
         answer:
           description: The first 200 bytes of the target's last answer; null if there
-            was none, or if the original record has been erased.
+            was none, or if the original record has been erased or differs.
           examples:
             - no such customer
           type:
@@ -10211,10 +10213,18 @@ components:
             - "2026-01-02T03:04:05.678Z"
           format: date-time
           type: string
+        differs:
+          description: 'true: the letter''s record is not at this partition and offset,
+            as after a copy from another server. Another record is there, or the partition
+            is shorter, or the letter is a copy and no record is left to compare it
+            with. Absent otherwise.'
+          examples:
+            - false
+          type: boolean
         error:
           description: 'Why. From a push: the status of the last answer, timeout or
             closed. From a worker: its error, unless the original record has been
-            erased.'
+            erased or differs.'
           examples:
             - "500"
           type: string
@@ -12272,11 +12282,18 @@ components:
           type:
             - object
             - "null"
+        reason:
+          description: Why the result is gone, in words that may change. Absent for
+            other results.
+          examples:
+            - the record has been erased
+          type: string
         result:
           description: 'accepted: the target has answered 2xx, and the record''s dead
             letter is closed. failed: it has not, and nothing has changed. The others
-            have sent nothing. gone: the record is deleted. filtered: the push''s
-            filter excludes it. waiting: the push has yet to send it.'
+            have sent nothing. gone: the record is deleted, or is not at the offset
+            that its dead letter names. filtered: the push''s filter excludes it.
+            waiting: the push has yet to send it.'
           enum:
             - gone
             - filtered
@@ -13057,7 +13074,7 @@ components:
           properties:
             answer:
               description: The first 200 bytes of the target's last answer; null if
-                there was none, or if the original record has been erased.
+                there was none, or if the original record has been erased or differs.
               examples:
                 - no such customer
               type:
@@ -13069,10 +13086,18 @@ components:
                 - "2026-01-02T03:04:05.678Z"
               format: date-time
               type: string
+            differs:
+              description: 'true: the letter''s record is not at this partition and
+                offset, as after a copy from another server. Another record is there,
+                or the partition is shorter, or the letter is a copy and no record
+                is left to compare it with. Absent otherwise.'
+              examples:
+                - false
+              type: boolean
             error:
               description: 'Why. From a push: the status of the last answer, timeout
                 or closed. From a worker: its error, unless the original record has
-                been erased.'
+                been erased or differs.'
               examples:
                 - "500"
               type: string
