@@ -31,6 +31,8 @@ archives:
       - README.md
       - docs/*.md
       - docs/*.png
+      - docs/*.svg
+      - docs/internals/*
       - docs/deploy/*
 
 nfpms:

@@ -1,6 +1,22 @@
 // Package store defines the types and errors of oncelog's storage, and the interfaces that a
 // storage engine implements.
 //
+// # What you need of it
+//
+// To talk to a server, you need nothing from here: use package producer.
+//
+// To run the server inside your own program, open an engine with bolt.Open, give it to
+// server.Server.Serve, and close it after the server has stopped. The example of
+// server.Server.Listen does that.
+//
+// To use an engine without HTTP, create a topic through [Topics], append with [Engine.Commit],
+// and read with [Engine.Read]. Package store/batch encodes and decodes the records. A failure is an
+// [*Error], whose code says what went wrong.
+//
+// The rest of the package is for those who write an engine or a decorator.
+//
+// # Engines
+//
 // There are three engines. store/bolt is the embedded one, store/kafka is a gateway to a Kafka
 // cluster, and store/memory is a simple model in memory. store/storetest has the tests that all
 // of them must pass.

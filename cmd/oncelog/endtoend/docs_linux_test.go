@@ -29,13 +29,12 @@ type guide struct {
 var guides = map[string]guide{
 	"durable-streams": {flags: "--durable-streams"},
 	"erase":           {before: map[string]string{"oncelog topic erase": "oncelog topic create orders; seq 300 | oncelog produce orders"}},
-	"pushes":          {before: map[string]string{"oncelog story": "oncelog push pause payments shop\n" + eventArrives}},
 	"webhooks":        {before: map[string]string{"oncelog source find": eventArrives}},
 	"shippers":        {before: map[string]string{"oncelog produce": `echo '{"id":3}' > events.jsonl`}},
 }
 
 // ranElsewhere are the pages whose examples need more than a server, and have tests of their own.
-var ranElsewhere = map[string]bool{"bucket": true, "databases": true, "streams": true}
+var ranElsewhere = map[string]bool{"bucket": true, "databases": true, "dead-letters": true, "streams": true, "tutorial": true}
 
 var shellBlock = regexp.MustCompile("(?ms)^```sh\n(.*?)^```$")
 

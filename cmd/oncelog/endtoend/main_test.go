@@ -1,6 +1,7 @@
 package endtoend
 
 import (
+	"flag"
 	"fmt"
 	"net/http"
 	"os"
@@ -15,6 +16,8 @@ import (
 
 // TestMain puts the command into PATH, and also the test binary itself: under the name "transformer",
 // that is a worker of TestExactlyOnceFromEndToEnd.
+//
+// With -short, only the tests and benchmarks that -run or -bench names are run.
 //
 // Tests run in parallel, except those that set environment variables, open thousands of
 // connections, or depend on how soon the server reacts.
@@ -40,6 +43,11 @@ func hurryRace() {
 type leakChecked struct{ *testing.M }
 
 func (m leakChecked) Run() int {
+	flag.Parse()
+	if testing.Short() && flag.Lookup("test.run").Value.String()+flag.Lookup("test.bench").Value.String() == "" {
+		fmt.Println("-short skips the end-to-end tests")
+		return 0
+	}
 	if err := installPlain(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1

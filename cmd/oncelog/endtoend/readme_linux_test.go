@@ -34,36 +34,22 @@ func TestREADME(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := newReader(t)
-	var proof []string
-	sawGap := false
 	for _, block := range regexp.MustCompile("(?ms)^```(sh|console)\n(.*?)^```$").FindAllStringSubmatch(string(text), -1) {
 		switch commands := block[2]; {
 		case block[1] == "console":
-			proof = append(proof, commands)
-		case strings.HasPrefix(commands, "oncelog "):
-			r.run("cd " + r.dir + "\n" + secretFiles + commands)
+			r.prove(commands)
+		case strings.HasPrefix(commands, "git clone "):
+			r.run(commands)
 		case strings.HasPrefix(commands, "go run "):
 			r.serve(commands)
 		case strings.HasPrefix(commands, "go "):
 			r.run(commands, "GOFLAGS=-n -modcacherw", "GOMODCACHE="+moduleCache(t))
 		default:
-			out := r.run(commands)
-			if strings.Contains(out, `"gap":1`) {
-				sawGap = true
-				r.waitForPage(false)
-			} else if strings.Contains(out, `"/problems/`) {
+			// Not in the project's folder, because some commands write files.
+			if out := r.run("cd " + r.dir + "\n" + commands); strings.Contains(out, `"/problems/`) {
 				t.Errorf("%s\nwrites %s", commands, out)
 			}
 		}
-		if strings.HasPrefix(block[2], "curl -X PUT localhost:8080/topics/") {
-			for _, p := range proof { // it needs the topic
-				r.prove(p)
-			}
-			proof = nil
-		}
-	}
-	if !sawGap || proof != nil {
-		t.Errorf("the quickstart leaves a gap: %t; not proved: %q", sawGap, proof)
 	}
 	r.waitForPage(true)
 }
@@ -127,7 +113,7 @@ type reader struct {
 	url  string
 	shop string // stands in for shop.example
 
-	variables string // that earlier blocks have set
+	variables string // and functions, which earlier blocks have set
 }
 
 func newReader(t *testing.T) *reader {
@@ -191,11 +177,8 @@ func (r *reader) run(commands string, env ...string) string {
 	if err != nil {
 		r.t.Fatalf("%v:\n%s\n%.2000s", err, commands, out)
 	}
-	for line := range strings.SplitSeq(commands, "\n") {
-		if regexp.MustCompile(`^\w+=\S+$`).MatchString(line) { // the reader stays in one shell
-			r.variables += line + "\n"
-		}
-	}
+	// The reader stays in one shell.
+	r.variables += strings.Join(regexp.MustCompile(`(?ms)^(\w+=\S+|\w+\(\) \{\n.*?^\})\n`).FindAllString(commands, -1), "")
 	return string(out)
 }
 

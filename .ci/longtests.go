@@ -1,0 +1,98 @@
+//go:build ignore
+
+// Prints a pattern for go test -run with the tests of some packages that ONCELOG_TEST_LONG changes, so that
+// the full-size pass does not repeat the others.
+//
+//	go run .ci/longtests.go FOLDER...
+//
+// A test counts if it reaches one of the roots below through any declarations in its package's test files.
+// Declarations are matched by name alone, so a test may count needlessly, but none is missed.
+package main
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"log"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// roots are the calls that do more in a long run. The number of rapid's checks is set in TestMain,
+// and the conformance suite uses rapid.
+var roots = []string{"testrun.Long", "testrun.Size", "rapid.Check", "rapid.MakeCheck", "storetest.Run"}
+
+func main() {
+	var tests []string
+	for _, folder := range os.Args[1:] {
+		users, err := usersOfNames(folder)
+		if err != nil {
+			log.Fatal(err)
+		}
+		tests = append(tests, testsThatReachRoots(users)...)
+	}
+	if len(tests) == 0 {
+		log.Fatal("no test of these packages has a full size")
+	}
+	slices.Sort(tests)
+	fmt.Printf("^(%s)$\n", strings.Join(slices.Compact(tests), "|"))
+}
+
+// usersOfNames maps each name in a folder's test files to the declarations that mention it.
+func usersOfNames(folder string) (map[string][]string, error) {
+	files, err := filepath.Glob(filepath.Join(folder, "*_test.go"))
+	if err != nil {
+		return nil, err
+	}
+	users := map[string][]string{}
+	note := func(user *ast.Ident, declaration ast.Node) {
+		for node := range ast.Preorder(declaration) {
+			switch n := node.(type) {
+			case *ast.Ident:
+				users[n.Name] = append(users[n.Name], user.Name)
+			case *ast.SelectorExpr:
+				name := fmt.Sprint(n.X, ".", n.Sel)
+				users[name] = append(users[name], user.Name)
+			}
+		}
+	}
+	for _, name := range files {
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
+		if err != nil {
+			return nil, err
+		}
+		ast.Inspect(file, func(node ast.Node) bool {
+			switch n := node.(type) {
+			case *ast.FuncDecl:
+				note(n.Name, n)
+			case *ast.ValueSpec:
+				for _, variable := range n.Names {
+					note(variable, n)
+				}
+			default:
+				return true
+			}
+			return false
+		})
+	}
+	return users, nil
+}
+
+func testsThatReachRoots(users map[string][]string) (tests []string) {
+	seen := map[string]bool{"_": true, "TestMain": true}
+	for next := slices.Clone(roots); len(next) > 0; next = next[1:] {
+		name := next[0]
+		if seen[name] {
+			continue
+		}
+		seen[name] = true
+		next = append(next, users[name]...)
+		if strings.HasPrefix(name, "Test") || strings.HasPrefix(name, "Fuzz") || strings.HasPrefix(name, "Example") {
+			tests = append(tests, name)
+		}
+	}
+	return tests
+}

@@ -1,0 +1,57 @@
+# Pull requests get the README's tests, the linters and the checks of compatibility. Main gets every step
+# of .ci/run, in parallel jobs. .ci/workflow checks that each step belongs to exactly one job.
+name: CI
+
+on:
+  pull_request:
+  push:
+    branches: [main]
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  always:
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - name: tests
+            steps: "go build|README"
+          - name: linters
+            steps: "golangci|ruff|go mod tidy|actionlint|redocly|generated files|length of"
+          - name: compatibility
+            steps: "compatibility"
+    uses: ./.github/workflows/steps.yml
+    with:
+      pattern: ${{ matrix.steps }}
+
+  main:
+    if: github.event_name == 'push'
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - name: full size
+            steps: "full size"
+          - name: race detector
+            steps: "race detector"
+          - name: longer tests
+            steps: "longer tests"
+          - name: Kafka and MinIO
+            steps: "Kafka cluster|logins and rights|MinIO"
+          - name: clients
+            steps: "^clients|eventsource|Durable Streams"
+          - name: recipes
+            steps: "senders|databases|schemathesis"
+          - name: release
+            steps: "govulncheck|goreleaser|systemd unit"
+    uses: ./.github/workflows/steps.yml
+    with:
+      pattern: ${{ matrix.steps }}

@@ -1,0 +1,38 @@
+# One job of ci.yml: the steps of .ci/run whose names match a pattern.
+name: Steps of .ci/run
+
+on:
+  workflow_call:
+    inputs:
+      pattern:
+        type: string
+        required: true
+
+permissions:
+  contents: read
+
+jobs:
+  run:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the checks of compatibility build earlier releases
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26"
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.11"
+      - uses: mamba-org/setup-micromamba@v2 # for MinIO, Caddy and actionlint
+      - name: Run the steps
+        # As root, so that the script can install the Debian packages that are missing.
+        run: |
+          sudo --preserve-env env "PATH=$PATH" bash .ci/run "Debian packages|$PATTERN"
+        env:
+          PATTERN: ${{ inputs.pattern }}
