@@ -1,0 +1,100 @@
+"""The receiver of docs/pushes.md, as it is printed there, behind real pushes."""
+
+import json
+import os
+import re
+import socket
+import sqlite3
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+import urllib.request
+from contextlib import closing
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / "openapi" / "clients" / "python" / "tests"))
+
+from faults import Server  # noqa: E402
+
+SECRET = "whsec_c2VjcmV0IG9mIGFuIGV4YW1wbGUsIDMyIGJ5dGVzISE="
+BODIES = [
+    (b'{"paid":1e999}', "application/json"),
+    (b"paid", "text/plain"),
+    (b"command=%2Fship&text=17", "application/x-www-form-urlencoded"),
+    (b"\xff\xfe\x00\x80", "application/octet-stream"),
+    (b"", "text/plain"),
+]
+
+
+def call(server, method, path, body=None, headers=None):
+    body = json.dumps(body).encode() if isinstance(body, dict) else body
+    headers = {"Content-Type": "application/json", **(headers or {})}
+    request = urllib.request.Request(server.url + path, body, headers, method=method)
+    with urllib.request.urlopen(request, timeout=60) as answer:
+        return json.load(answer)
+
+
+class Receiver(unittest.TestCase):
+    def setUp(self):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        guide = (ROOT / "docs" / "pushes.md").read_text()
+        (self.folder / "app.py").write_text(re.search(r"^```python\n(.*?)^```", guide, re.S | re.M)[1])
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            self.port = free.getsockname()[1]
+        self.start()
+
+    def start(self):
+        command = [sys.executable, "-m", "flask", "run", "--port", str(self.port)]
+        self.flask = subprocess.Popen(command, cwd=self.folder, env=os.environ | {"PUSH_SECRET": SECRET})
+        self.addCleanup(self.flask.wait)
+        self.addCleanup(self.flask.kill)
+
+    def serve(self, consumer):
+        server = Server("--push-allow", "127.0.0.1/32")
+        self.addCleanup(server.close)
+        call(server, "PUT", "/topics/payments")
+        push = {"url": f"http://127.0.0.1:{self.port}/events", "secrets": [SECRET], "maxDelayMs": 1000}
+        call(server, "PUT", f"/topics/payments/consumers/{consumer}/push", push)
+        return server
+
+    def handled(self, server, consumer):
+        """Waits until the push has delivered everything, and returns the bodies that the receiver has handled."""
+        deadline = time.monotonic() + 60
+        while call(server, "GET", f"/topics/payments/consumers/{consumer}")["lag"]:
+            self.assertLess(time.monotonic(), deadline, "the push is blocked")
+            time.sleep(0.05)
+        with closing(sqlite3.connect(self.folder / "shop.db")) as db:
+            return [body for (body,) in db.execute("select body from events order by rowid")]
+
+    def test_any_body_once_through_kills(self):
+        server, sent = self.serve("shop"), []
+        for _ in range(2):
+            for body, media_type in BODIES:
+                call(server, "POST", "/topics/payments/records", body, {"Content-Type": media_type})
+                sent.append(body)
+            self.assertEqual(self.handled(server, "shop"), sent)
+            self.flask.kill()
+            self.flask.wait()
+            server.kill()
+            server.start()
+            self.start()
+        seek = ["consumers", "seek", "payments", "shop", "--to", "earliest", "--url", server.url]
+        subprocess.run([os.environ["ONCELOG_BINARY"], *seek], check=True)
+        self.assertEqual(self.handled(server, "shop"), sent)
+
+    def test_two_servers_with_different_consumers(self):
+        sent = []
+        for consumer in "shop-eu", "shop-us":
+            server = self.serve(consumer)
+            source = {"preset": "token", "header": "X-Token", "secrets": [SECRET], "idempotencyKeyFrom": "body:/id"}
+            call(server, "PUT", "/topics/payments/source", source)
+            sent.append(json.dumps({"id": 1001, "for": consumer}).encode())
+            call(server, "POST", "/hooks/payments", sent[-1], {"X-Token": SECRET})
+            self.assertEqual(self.handled(server, consumer), sent)
+
+
+if __name__ == "__main__":
+    unittest.main()
