@@ -3,7 +3,6 @@ package search
 import (
 	"bytes"
 	"encoding/hex"
-	"iter"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -11,60 +10,32 @@ import (
 
 // escaping is a way to write characters. Its escapes are undone wherever they occur, without parsing the data, so
 // that a text is also found in broken JSON, or under a wrong media type. What is not a valid escape stays as it is.
-type escaping int
+type escaping uint8
 
 const (
 	asJSON escaping = iota // \" \n \u00eb
+	asURL                  // %C3%AB
 	asForm                 // %C3%AB, and + for a space
+	asHTML                 // &euml; &#235; &#xEB;
 )
 
-var escapings = [...]escaping{asJSON, asForm}
-
-// readings yields data, and then what it means after one and after two levels of escapes are undone. It leaves out
-// the readings for which data has no escapes. They are written to an empty buffer, which the caller may overwrite.
-func readings(data, buffer []byte) iter.Seq[[]byte] {
-	return func(yield func([]byte) bool) {
-		if !yield(data) {
-			return
-		}
-		for _, outer := range escapings {
-			if !outer.mayBeIn(data) {
-				continue
-			}
-			once := outer.undo(buffer, data)
-			deeper := [...]bool{asJSON: asJSON.mayBeIn(once), asForm: asForm.mayBeIn(once)}
-			if !yield(once) {
-				return
-			}
-			for _, inner := range escapings {
-				// Undoing the outer level again is cheaper than a second buffer, because few records get here.
-				if deeper[inner] && !yield(inner.undo(buffer, outer.undo(buffer, data))) {
-					return
-				}
-			}
-		}
-	}
-}
-
-func (e escaping) mayBeIn(data []byte) bool {
-	if e == asJSON {
-		return bytes.IndexByte(data, '\\') >= 0
-	}
-	return bytes.IndexByte(data, '%') >= 0 || bytes.IndexByte(data, '+') >= 0
-}
-
-// undo appends data without its escapes to an empty buffer. The buffer may be the memory of data.
+// undo appends data without its escapes to an empty buffer. The buffer may be the memory of data, because no escape
+// is shorter than what it means.
 func (e escaping) undo(buffer, data []byte) []byte {
-	if e == asJSON {
-		return undoJSON(buffer, data)
+	switch e {
+	case asJSON:
+		return undoEach(buffer, data, '\\', jsonEscape)
+	case asHTML:
+		return undoEach(buffer, data, '&', entity)
+	default:
+		return undoPercents(buffer, data, e == asForm)
 	}
-	return undoForm(buffer, data)
 }
 
-func undoForm(buffer, data []byte) []byte {
+func undoPercents(buffer, data []byte, plusIsSpace bool) []byte {
 	for i := 0; i < len(data); i++ {
 		c := data[i]
-		if c == '+' {
+		if c == '+' && plusIsSpace {
 			c = ' '
 		} else if c == '%' && i+2 < len(data) {
 			var meant [1]byte
@@ -77,13 +48,14 @@ func undoForm(buffer, data []byte) []byte {
 	return buffer
 }
 
-func undoJSON(buffer, data []byte) []byte {
+// undoEach replaces each escape that begins with the byte first by the character that parse returns for it.
+func undoEach(buffer, data []byte, first byte, parse func([]byte) (meant rune, length int)) []byte {
 	for {
-		at := bytes.IndexByte(data, '\\')
+		at := bytes.IndexByte(data, first)
 		if at < 0 {
 			return append(buffer, data...)
 		}
-		meant, n := jsonEscape(data[at:])
+		meant, n := parse(data[at:])
 		buffer, data = utf8.AppendRune(append(buffer, data[:at]...), meant), data[at+n:]
 	}
 }

@@ -1,55 +1,168 @@
 package search
 
 import (
+	"bytes"
 	"encoding/binary"
 	"slices"
 	"unicode"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/charmap"
 )
 
-// folder gives all cases of a letter one form: the lowest code point among them, which is also the shortest in
-// UTF-8. Outside of ASCII it changes only the letters of one text, because no other letter can be part of a match,
-// and [unicode.SimpleFold] is slow.
-type folder struct {
+// alphabet has the characters of a text, in all their cases.
+type alphabet struct {
+	ascii [utf8.RuneSelf]bool
+	// lowest has the lowest code point among the cases of each character outside of ASCII. That is also the shortest
+	// in UTF-8.
 	lowest map[rune]rune
-	begins [256]bool // the first bytes of the runes in lowest
 }
 
-func newFolder(text string) folder {
-	f := folder{lowest: map[rune]rune{}}
-	for _, r := range text {
-		cases := []rune{r}
-		for c := unicode.SimpleFold(r); c != r; c = unicode.SimpleFold(c) {
-			cases = append(cases, c)
-		}
-		lowest := slices.Min(cases)
-		for _, c := range cases {
-			if c != lowest && c >= utf8.RuneSelf {
-				f.lowest[c], f.begins[string(c)[0]] = lowest, true
+func newAlphabet(spellings []string) alphabet {
+	a := alphabet{lowest: map[rune]rune{}}
+	for _, spelling := range spellings {
+		for _, r := range spelling {
+			if !a.has(r) {
+				a.add(r)
 			}
 		}
 	}
+	return a
+}
+
+func (a *alphabet) add(r rune) {
+	cases := []rune{r}
+	for c := unicode.SimpleFold(r); c != r; c = unicode.SimpleFold(c) {
+		cases = append(cases, c)
+	}
+	for _, c := range cases {
+		if c < utf8.RuneSelf {
+			a.ascii[c] = true
+		} else {
+			a.lowest[c] = slices.Min(cases)
+		}
+	}
+}
+
+func (a *alphabet) has(r rune) bool {
+	if r < utf8.RuneSelf {
+		return a.ascii[r]
+	}
+	return a.lowest[r] != 0
+}
+
+// folder gives all cases of a letter one form, which is never longer than the letter. Outside of ASCII it changes
+// only the letters of one text, because no other letter can be part of a match, and [unicode.SimpleFold] is slow.
+type folder struct {
+	runes  map[rune]string
+	begins [256]bool // the first bytes of those runes
+	bytes  [256]byte // for all that is not one of the runes
+
+	spellings [][]byte // of the text, folded
+}
+
+// newFolder returns the folder for data in UTF-8.
+func newFolder(a *alphabet, spellings []string) *folder {
+	f := asciiFolder()
+	for r, lowest := range a.lowest {
+		if r != lowest {
+			f.turn(r, string(lowest))
+		}
+	}
+	f.learn(spellings)
 	return f
+}
+
+// newLegacyFolder returns the folder for data that is not UTF-8, or nil if the text needs none. It folds a letter of
+// windows-1252, which includes Latin-1, to one byte, whether the data has the letter as such a byte or in UTF-8. Data
+// can mix the two: a browser sends Dvořák from a Latin-1 page with an entity for ř, and a byte for á.
+func newLegacyFolder(a *alphabet, spellings []string) *folder {
+	f, needed := asciiFolder(), false
+	for r, lowest := range a.lowest {
+		folded, ok := charmap.Windows1252.EncodeRune(lowest)
+		if !ok {
+			f.turn(r, string(lowest))
+			continue
+		}
+		f.turn(r, string([]byte{folded}))
+		if b, ok := charmap.Windows1252.EncodeRune(r); ok {
+			f.bytes[b], needed = folded, true
+		}
+	}
+	if !needed {
+		return nil
+	}
+	f.learn(spellings)
+	return f
+}
+
+func asciiFolder() *folder {
+	f := &folder{runes: map[rune]string{}}
+	for c := range f.bytes {
+		f.bytes[c] = byte(c)
+	}
+	copy(f.bytes['a':], f.bytes['A':'Z'+1])
+	return f
+}
+
+func (f *folder) turn(r rune, into string) { f.runes[r], f.begins[string(r)[0]] = into, true }
+
+// learn notes the spellings that differ after folding.
+func (f *folder) learn(spellings []string) {
+	for _, spelling := range spellings {
+		f.spellings = append(f.spellings, f.fold(nil, []byte(spelling)))
+	}
+	slices.SortFunc(f.spellings, bytes.Compare)
+	f.spellings = slices.CompactFunc(f.spellings, bytes.Equal)
+}
+
+// finds reports whether data has one of the spellings. It folds data into an empty buffer.
+func (f *folder) finds(buffer, data []byte) bool {
+	folded := f.fold(buffer, data)
+	for _, spelling := range f.spellings {
+		if bytes.Contains(folded, spelling) {
+			return true
+		}
+	}
+	return false
 }
 
 // fold appends the folded form of data to an empty buffer. The buffer may be the memory of data.
 func (f *folder) fold(buffer, data []byte) []byte {
-	const tops = 0x8080808080808080
-	for len(data) > 0 {
-		for ; len(data) >= 8; data = data[8:] {
-			word := binary.LittleEndian.Uint64(data)
-			if word&tops != 0 {
-				break
+	buffer = slices.Grow(buffer, len(data))[:len(data)]
+	read, written := 0, 0
+	for read < len(data) {
+		n := foldASCII(buffer[written:], data[read:])
+		read, written = read+n, written+n
+		for stop := min(read+asciiStep, len(data)); read < stop; {
+			if c := data[read]; f.begins[c] {
+				folded, n := f.foldFirst(buffer[:written], data[read:])
+				read, written = read+n, len(folded)
+			} else {
+				buffer[written] = f.bytes[c]
+				read, written = read+1, written+1
 			}
-			buffer = binary.LittleEndian.AppendUint64(buffer, upperASCII(word))
-		}
-		for stop := max(len(data)-8, 0); len(data) > stop; {
-			var n int
-			buffer, n = f.foldFirst(buffer, data)
-			data = data[n:]
 		}
 	}
-	return buffer
+	return buffer[:written]
+}
+
+// asciiStep is the number of bytes that foldASCII takes at a time.
+const asciiStep = 16
+
+// foldASCII folds data in whole steps for as long as it is ASCII, and returns how many bytes it has written to out.
+func foldASCII(out, data []byte) (n int) {
+	const tops = 0x8080808080808080
+	for ; n+asciiStep <= len(data); n += asciiStep {
+		from, to := (*[asciiStep]byte)(data[n:]), (*[asciiStep]byte)(out[n:])
+		first, second := binary.LittleEndian.Uint64(from[:8]), binary.LittleEndian.Uint64(from[8:])
+		if (first|second)&tops != 0 {
+			break
+		}
+		binary.LittleEndian.PutUint64(to[:8], upperASCII(first))
+		binary.LittleEndian.PutUint64(to[8:], upperASCII(second))
+	}
+	return n
 }
 
 // upperASCII turns eight ASCII characters into upper case. Each sum sets the top bit of the bytes from a letter on.
@@ -61,16 +174,13 @@ func upperASCII(word uint64) uint64 {
 
 // foldFirst appends the folded form of the first letter, or else the first byte, and returns how many bytes it took.
 func (f *folder) foldFirst(buffer, data []byte) ([]byte, int) {
-	c := data[0]
-	if 'a' <= c && c <= 'z' {
-		c -= 'a' - 'A'
-	} else if f.begins[c] {
+	if f.begins[data[0]] {
 		r, n := utf8.DecodeRune(data)
-		if lowest, ok := f.lowest[r]; ok {
-			return utf8.AppendRune(buffer, lowest), n
+		if folded, ok := f.runes[r]; ok && n > 1 { // a stray byte is not the character U+FFFD
+			return append(buffer, folded...), n
 		}
 	}
-	return append(buffer, c), 1
+	return append(buffer, f.bytes[data[0]]), 1
 }
 
 // prefix reports whether data begins with a folded text, and how many bytes the text takes there.
@@ -78,7 +188,7 @@ func (f *folder) prefix(data, folded []byte) (length int, ok bool) {
 	var memory [utf8.UTFMax]byte
 	for len(folded) > 0 && length < len(data) {
 		letter, n := f.foldFirst(memory[:0], data[length:])
-		if len(letter) > len(folded) || string(letter) != string(folded[:len(letter)]) {
+		if !bytes.HasPrefix(folded, letter) {
 			return 0, false
 		}
 		folded, length = folded[len(letter):], length+n

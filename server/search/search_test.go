@@ -2,12 +2,17 @@ package search_test
 
 import (
 	"fmt"
+	"html"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/oncelog/oncelog/server/search"
 )
@@ -17,12 +22,16 @@ func occurrences(t *testing.T, text, data string) (found, whole bool) {
 	t.Helper()
 	s, given := search.New(text), []byte(data)
 	for m := range s.Matches(given) {
-		if !strings.EqualFold(string(m.Found), text) {
+		if !sameText(string(m.Found), text) && utf8.Valid(slices.Concat(m.Before, m.Found, m.After)) {
 			t.Errorf("%q in %q: found %q", text, data, m.Found)
+		}
+		if m.Accented() && !m.Partial() {
+			t.Errorf("%q in %q: the match is accented, but not partial", text, data)
 		}
 		found, whole = true, whole || !m.Partial()
 	}
-	if in := s.In(given); in != found {
+	// Among bytes that are not UTF-8, In may also take half of one of the text's letters for another of them.
+	if in := s.In(given); in != found && (found || len(text) == utf8.RuneCountInString(text)) {
 		t.Errorf("%q in %q: In says %v, and Matches %v", text, data, in, found)
 	}
 	if string(given) != data {
@@ -31,9 +40,31 @@ func occurrences(t *testing.T, text, data string) (found, whole bool) {
 	return found, whole
 }
 
+func sameText(a, b string) bool {
+	return strings.EqualFold(a, b) || strings.EqualFold(norm.NFD.String(a), norm.NFD.String(b)) || strings.EqualFold(norm.NFC.String(a), norm.NFC.String(b))
+}
+
+const absent, partial, whole = "absent", "partial", "whole"
+
+type occurrence struct{ text, data, want string }
+
+func expect(t *testing.T, cases []occurrence) {
+	t.Helper()
+	for _, c := range cases {
+		got := absent
+		if found, apart := occurrences(t, c.text, c.data); apart {
+			got = whole
+		} else if found {
+			got = partial
+		}
+		if got != c.want || search.New(c.text).In([]byte(c.data)) != (c.want != absent) {
+			t.Errorf("%+q in %+.80q is %s, want %s", c.text, c.data, got, c.want)
+		}
+	}
+}
+
 func TestOccurrences(t *testing.T) {
-	const absent, partial, whole = "absent", "partial", "whole"
-	for _, c := range []struct{ text, data, want string }{
+	expect(t, []occurrence{
 		{"anna@example.org", `{"to":"Anna@Example.ORG"}`, whole},
 		{"zoë@example.org", `"zo\u00eb\u0040example.org"`, whole},
 		{"zoë@example.org", `"ZO\u00CB@example.org"`, whole},
@@ -51,7 +82,7 @@ func TestOccurrences(t *testing.T) {
 		{"😀", `"\ud83d\ude00"`, whole},
 		{"anna", `"\ud83d\u0020anna" 100% \x \u12 %`, whole},
 		{"\ufffd", "\xff \\ud83d", absent},
-		{"anna", "\x00\xff\xc3anna\xfe", whole},
+		{"anna", "\x00\xff\xa4anna\xa1", whole},
 		{"σοφός", "ΣΟΦΌΣ", whole},
 		{"kiss", "\u212ai\u017fS", whole},
 		{"\u212ai\u017fS", "kiss", whole},
@@ -74,15 +105,122 @@ func TestOccurrences(t *testing.T) {
 		{"anna", `"Dear\\nanna\\n"`, whole},
 		{"anna", `%3Canna%3E`, whole},
 		{"anna", `\u003canna\u003e`, whole},
+	})
+}
+
+// TestSpellings: the same text is found however it is written, and no other text is.
+func TestSpellings(t *testing.T) {
+	nfd := norm.NFD.String
+	expect(t, []occurrence{
+		{"Zoë", nfd("ZOË.pdf"), whole},
+		{nfd("Zoë"), "ZOË", whole},
+		{"Zoë", `"Zoe\u0308"`, whole},
+		{"Zoë", `Zoe%CC%88`, whole},
+		{"김하늘", nfd("김하늘"), whole},
+		{nfd("김하늘"), "김하늘", whole},
+		{"Nguyễn", nfd("NGUYỄN"), whole},
+		{"İpek", nfd("İPEK"), whole},
+		{"J\u030cana", "ǰana", whole},
+		{"Müller", "Muller", absent},
+		{"Muller", nfd("Müller"), absent},
+
+		{"Zoë", "Zo&euml;", whole},
+		{"zoë", "ZO&Euml;", whole},
+		{"Zoë", "Zo&#235;", whole},
+		{"Zoë", "Zo&#X00eb;", whole},
+		{"Zoë", "Zoe&#776;", whole},
+		{"Zoë", "Zo&amp;euml;", whole},
+		{"Zoë", `"Zo\u0026euml;"`, whole},
+		{"Zoë", `"{\"html\":\"Zo\\u0026euml;\"}"`, whole},
+		{"Zoë", `payload=%22Zo%5Cu0026euml%3B%22`, whole},
+		{"Zoë", `Zo&#92;u00eb`, whole},
+		{"O'Brien", "O&#x27;Brien", whole},
+		{"O'Brien", "O&#039;Brien", whole},
+		{"O'Dowd", "&lt;O&apos;Dowd&gt;", whole},
+		{"O’Dowd", "O&#146;Dowd", whole},
+		{"Smith & Sons", "Smith &amp; Sons", whole},
+		{"anna@example.org", "anna&commat;example&period;org", whole},
+		{"regina@example.org", "a=&#49;&regina@example.org;", whole},
+		{"regina", "&#49;&regina;", whole},
+		{"®ina", "&regina;", absent},
+		{"Zoë", "Zo&euml Zo&#235 Zo&#; Zo&#x; Zo&#4294967531;", absent},
+
+		{"a+b@example.org", "a+b%40example.org", whole},
+		{"a+b@example.org", "a%2Bb%2540example.org", whole},
+		{"a+b@example.org", "a%20b%40example.org", absent},
+		{"+49 170", "tel:+49%20170", whole},
+		{"+49 170", "tel=%2B49+170", whole},
+
+		{"Renée Müller", "Dear Ren\xe9e M\xfcller,", whole},
+		{nfd("Renée Müller"), "REN\xc9E M\xdcLLER", whole},
+		{"Renée Müller", "name=Ren%E9e+M%FCller", whole},
+		{"Renée Müller", "Ren\xe9e M&uuml;ller", whole},
+		{"Renée Müller", "\xff\x00RENÉE Müller", whole},
+		{"Renée Müller", nfd("\xff\x00Renée Müller"), whole},
+		{"Šimon Œuf", "\x93\x9aimon \x9cuf\x94", whole},
+		{"Dvořák", "name=Dvo%26%23345%3B%E1k", whole},
+		{"Zoë", "Zo\xeb", whole},
+		{"Zoë", "Zo\xe9", absent},
+		{"José", "Jos金", absent},
+		{"José", "\xff Jos金", partial},
+		{"Ã©", "é", absent},
+
+		// These are equal only under the rules of one language.
+		{"Groß", "GROSS", absent},
+		{"Yılmaz", "YILMAZ Yilmaz", absent},
+		{"YILMAZ", "Yılmaz", absent},
+		{"İpek", "ipek IPEK", absent},
+		{"ipek", "İpek " + nfd("İpek"), absent},
+		{"Γιώργος", "ΓΙΩΡΓΟΣ", absent},
+	})
+}
+
+// TestNeighbours: a match is partial next to a letter in any spelling, and inside an escape.
+func TestNeighbours(t *testing.T) {
+	for _, letter := range []string{
+		"é", "\xe9", "\x9a", "%E9", "%25C3%25A9", "&eacute;", "&#233;", "&#xE9;", "&#769;", "&#48;", "&amp;eacute;", "&amp;amp;amp;amp;eacute;",
+		`\u0026eacute;`, `\\u0026#233;`, `\\\\\\\\u00e9`, "%26eacute%3B", "%26eacute;", "\ufffd", "=C3=A9", `\xc3\xa9`, `\303\251`, "%u00E9",
+		"\u00ade\u00ad", "&shy;e&shy;", "\u200cر\u200c",
 	} {
-		got := absent
-		if found, apart := occurrences(t, c.text, c.data); apart {
-			got = whole
-		} else if found {
-			got = partial
+		expect(t, []occurrence{{"Ren", "Ren" + letter, partial}, {"Ren", letter + "Ren", partial}})
+	}
+	for _, gap := range []string{"&nbsp;", "&amp;", "&#39;", `\u0026quot;`, "\xa0", "\x93", "%A0", "\u200b", "\u200e", "&", ";", "&unknown;", `\\`} {
+		expect(t, []occurrence{{"Ren", gap + "Ren" + gap, whole}})
+	}
+	expect(t, []occurrence{
+		{"8217", "it&#8217;s", partial},
+		{"8217", `"it\u0026#8217;s"`, partial},
+		{"8217", "order #8217;", whole},
+		{"Delta", "&amp;Delta;", partial},
+		{"22123", "%22123%22", partial},
+		{"david", "LIKE '%david%'", whole},
+		{"nanna", `{"text":"Dear\nanna"}`, partial},
+		{"nanna", `{"user":"CORP\\nanna"}`, whole},
+		{"nanna", `CORP\nanna`, whole},
+		{"/anna", `"\/anna"`, whole},
+	})
+}
+
+func TestAccented(t *testing.T) {
+	for _, c := range []struct {
+		text, data string
+		want       bool
+	}{
+		{"Rene", "Rene\u0301", true},
+		{"Rene", `Rene\u0301`, true},
+		{"Rene", "Rene&#769;", true},
+		{"Lê", norm.NFD.String("Lễ"), true},
+		{"하나", norm.NFD.String("하난"), true},
+		{"하나", norm.NFD.String("하나님"), false},
+		{"Ren", "Rene\u0301", false},
+		{"राम", "रामू", false},
+	} {
+		var got []bool
+		for m := range search.New(c.text).Matches([]byte(c.data)) {
+			got = append(got, m.Accented())
 		}
-		if got != c.want {
-			t.Errorf("%q in %.80q is %s, want %s", c.text, c.data, got, c.want)
+		if len(got) == 0 || slices.Contains(got, !c.want) {
+			t.Errorf("%+q in %+q: %v, want %v", c.text, c.data, got, c.want)
 		}
 	}
 }
@@ -91,8 +229,11 @@ func TestOccurrences(t *testing.T) {
 var escapers = []func(string) string{
 	func(s string) string { return s },
 	url.QueryEscape,
+	url.PathEscape,
 	func(s string) string { return escapeJSON(s, func(r rune) bool { return r > '~' }) },
 	func(s string) string { return escapeJSON(s, func(rune) bool { return true }) },
+	html.EscapeString,
+	escapeAsNumbers,
 }
 
 func escapeJSON(s string, escaped func(rune) bool) string {
@@ -112,22 +253,82 @@ func escapeJSON(s string, escaped func(rune) bool) string {
 	return b.String()
 }
 
-// FuzzSearch: a text is found in another case, between any neighbours, and under any two levels of escapes.
+// escapeAsNumbers writes an entity for each character that is no control character, in turns decimal and hexadecimal.
+func escapeAsNumbers(s string) string {
+	var b strings.Builder
+	for i, r := range s {
+		if unicode.IsControl(r) {
+			b.WriteRune(r)
+		} else {
+			fmt.Fprintf(&b, []string{"&#%d;", "&#x%X;"}[i%2], r)
+		}
+	}
+	return b.String()
+}
+
+// eachEscaped calls try with data under any two levels of escapes.
+func eachEscaped(data string, try func(string)) {
+	for _, inner := range escapers {
+		for _, outer := range escapers {
+			try(outer(inner(data)))
+		}
+	}
+}
+
+// FuzzSearch: a text is found in another case, composed and decomposed, in windows-1252, between any neighbours, and
+// under any two levels of escapes.
 func FuzzSearch(f *testing.F) {
 	f.Add("zoë@example.org", `{"to":"`, `"}`)
 	f.Add(`K\%41+😀`, `\`, `%4`)
 	f.Add("ſ", "\xe2\x84", `\ud83d`)
+	f.Add("O'Šea & 김+Zoe\u0308", "&amp;#x", "&regina;")
+	f.Add("ÿ€ß", "&#", "\x93")
 	f.Fuzz(func(t *testing.T, text, before, after string) {
 		if text == "" || !utf8.ValidString(text) {
 			return
 		}
 		occurrences(t, text, before+after) // any bytes, on which In and Matches must agree
-		data := strings.ToValidUTF8(before, "") + strings.Map(unicode.SimpleFold, text) + strings.ToValidUTF8(after, "")
-		for _, inner := range escapers {
-			for _, outer := range escapers {
-				if found, _ := occurrences(t, text, outer(inner(data))); !found {
-					t.Errorf("%q is not found in %q", text, outer(inner(data)))
-				}
+		mustFind := func(data string) {
+			if found, _ := occurrences(t, text, data); !found {
+				t.Errorf("%+q is not found in %+q", text, data)
+			}
+		}
+		for _, spelling := range []string{text, norm.NFC.String(text), norm.NFD.String(text)} {
+			eachEscaped(strings.ToValidUTF8(before, "")+strings.Map(unicode.SimpleFold, spelling)+strings.ToValidUTF8(after, ""), mustFind)
+		}
+		// A text whose bytes happen to be UTF-8 has another meaning.
+		legacy, err := charmap.Windows1252.NewEncoder().String(norm.NFC.String(text))
+		if err == nil && strings.ToValidUTF8(legacy, "") == strings.Map(onlyASCII, legacy) {
+			mustFind(before + " " + legacy + " " + after)
+			mustFind(url.QueryEscape(legacy))
+		}
+	})
+}
+
+func onlyASCII(r rune) rune {
+	if r >= utf8.RuneSelf {
+		return -1
+	}
+	return r
+}
+
+// FuzzNeighbours: a number next to a letter is never a whole match, however both are escaped.
+func FuzzNeighbours(f *testing.F) {
+	for _, letter := range "eé\u0301김𐐀" {
+		f.Add(letter)
+	}
+	f.Fuzz(func(t *testing.T, letter rune) {
+		const text = "9081726354"
+		if !unicode.In(letter, unicode.Letter, unicode.Digit, unicode.Mark) {
+			return
+		}
+		for _, data := range []string{text + string(letter), string(letter) + text} {
+			for _, innermost := range []string{data, strings.Replace(data, string(letter), escapeAsNumbers(string(letter)), 1)} {
+				eachEscaped(innermost, func(data string) {
+					if _, whole := occurrences(t, text, data); whole {
+						t.Errorf("the match in %+q is whole", data)
+					}
+				})
 			}
 		}
 	})
