@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +19,8 @@ import (
 
 type consumeCmd struct {
 	partitionsOf
-	From         string `default:"earliest" placeholder:"OFFSET" help:"Where to start: earliest, latest, an offset, -N for the last N records of each partition, or a time such as 2026-01-02T03:04:05Z. Default ${default}. A new --consumer cannot start at an offset."`
+	From         string `default:"earliest" placeholder:"OFFSET" help:"Where to start: earliest, latest, an offset, -N for the last N records of each partition, or a time of arrival such as 2026-01-02T03:04:05Z. Default ${default}. A new --consumer cannot start at an offset."`
+	Until        string `placeholder:"TIME" help:"Stop before the first record of each partition that arrived at this time or later. Like --from, it goes by the time of arrival, not by a record's own timestamp."`
 	Cursor       string `placeholder:"CURSOR" help:"Start at this cursor of a read or an export of the topic, instead of --from and --partition."`
 	Limit        int    `short:"n" placeholder:"N" help:"Stop after N records."`
 	Follow       bool   `short:"f" help:"At the end, wait for new records, until the topic is closed."`
@@ -51,13 +53,14 @@ func (c *consumeCmd) Validate(command *kong.Context) error {
 	case c.Output == outputJSON && (c.KeySeparator != "" || c.Offsets):
 		return errors.New("--output json has keys and offsets; leave out --key-separator and --offsets")
 	}
-	return c.checkSearch()
+	return cmp.Or(c.checkUntil(), c.checkSearch())
 }
 
 // Run prints records. Without --follow it reads one partition after the other, so that the same log always
 // gives the same output.
 func (c *consumeCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	c.outage, c.From = &outage{out: std.err}, standardTime(c.From)
+	c.warnOfFuture(std)
 	p := &printer{consumeCmd: c, out: verbatim(std.out)}
 	read := c.partitions
 	switch {
@@ -135,6 +138,10 @@ func (c *consumeCmd) topic(ctx context.Context, client *producer.Client, p *prin
 	const longPoll = 5 * time.Second // a longer one would notice new partitions late
 	read := c.firstRead()
 	read.Offset, read.Cursor = c.From, c.Cursor
+	ends, err := c.endsOfTopic(ctx, client)
+	if err != nil {
+		return err
+	}
 	for {
 		asked := time.Now()
 		var list openapi.TopicRecordList
@@ -153,10 +160,11 @@ func (c *consumeCmd) topic(ctx context.Context, client *producer.Client, p *prin
 			r := &list.Records[i]
 			records[i], err = producer.ParseRecord(c.Topic, r.Partition, &r.StoredRecord)
 		}
-		if err == nil {
-			err = p.print(records)
+		if err != nil {
+			return err
 		}
-		if err != nil || list.Closed || list.EndOfTopic && !c.Follow {
+		records, done := ends.cut(records)
+		if err := p.print(records); err != nil || done || list.Closed || list.EndOfTopic && !c.Follow {
 			return err
 		}
 		if len(records) == 0 && list.EndOfTopic && time.Since(asked) < read.Wait/2 {
@@ -207,12 +215,15 @@ func (c *consumeCmd) partitions(ctx context.Context, client *producer.Client, p 
 	})
 }
 
-// partition prints one partition: up to its end at the start, or until the topic is closed.
+// partition prints one partition: up to its end at the start, up to --until, or until the topic is closed.
 func (c *consumeCmd) partition(ctx context.Context, client *producer.Client, at *openapi.Partition, offset int64, p *printer) error {
 	const longPoll = 25 * time.Second
 	read, next := c.firstRead(), c.pageReader()
 	var page readPage
-	end := at.NextOffset
+	end, err := c.endOf(ctx, client, at)
+	if err != nil {
+		return err
+	}
 	if c.Follow {
 		end = math.MaxInt64
 	}

@@ -64,7 +64,7 @@ func (c *consumersShowCmd) Run(ctx context.Context, std *stdio, client *producer
 
 type consumersSeekCmd struct {
 	consumerName
-	To        string `required:"" placeholder:"POSITION" help:"The new position: earliest, latest, an offset, -N for the last N records of each partition, or a time such as 2026-01-02T03:04:05Z."`
+	To        string `required:"" placeholder:"POSITION" help:"The new position: earliest, latest, an offset, -N for the last N records of each partition, or a time of arrival such as 2026-01-02T03:04:05Z."`
 	Partition *int   `placeholder:"P" help:"The partition. Default: all."`
 	output
 	remote

@@ -24,7 +24,7 @@ type forwardCmd struct {
 	Topic    string `arg:"" help:"The topic."`
 	Target   string `arg:"" help:"The URL to post each record to, such as localhost:3000/events. Without a scheme it is http."`
 	Consumer string `placeholder:"NAME" help:"The consumer that remembers the position. Default forward-USER-HOST."`
-	From     string `default:"latest" placeholder:"POSITION" help:"Where a new consumer starts: earliest, latest, -N for the last N records, or a time. Default ${default}."`
+	From     string `default:"latest" placeholder:"POSITION" help:"Where a new consumer starts: earliest, latest, -N for the last N records, or a time of arrival. Default ${default}."`
 	sending
 	SkipAfter *int `placeholder:"N" help:"Skip a record after N failures that the record itself may have caused: the status 400, 413, 415, 422, 431 or 500, or no answer. Default: never."`
 	remote

@@ -83,7 +83,7 @@ type pushSetCmd struct {
 	consumerName
 	Target string `arg:"" help:"The URL to post each record to."`
 	sending
-	From            string         `placeholder:"POSITION" help:"Where a new consumer starts: earliest, latest, -N for the last N records, or a time. Default earliest."`
+	From            string         `placeholder:"POSITION" help:"Where a new consumer starts: earliest, latest, -N for the last N records, or a time of arrival. Default earliest."`
 	MaxDelay        *time.Duration `placeholder:"TIME" help:"The longest wait before a retry. Default 5m."`
 	DeadLetterTopic string         `placeholder:"TOPIC" help:"The topic that takes a copy of each record that keeps failing, so that the push can go on. Default: such a record blocks its partition."`
 	MaxAttempts     *int           `placeholder:"N" help:"How many failures make a record a dead letter. Only 400, 413, 415, 422, 431, 500 and a missing answer count. Default 10."`
