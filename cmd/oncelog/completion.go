@@ -3,13 +3,12 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/alecthomas/kong"
-
-	"github.com/oncelog/oncelog/producer"
 )
 
 // completionCmd prints a script that lets a shell call [completeCmd].
@@ -27,10 +26,7 @@ func (completionCmd) Help() string {
 
 func (c *completionCmd) Run(std *stdio) error {
 	_, err := fmt.Fprintln(verbatim(std.out), map[string]string{
-		"bash": `_oncelog() {
-	mapfile -t COMPREPLY < <(oncelog complete -- "${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)
-}
-complete -o default -F _oncelog oncelog`,
+		"bash": bashCompletion,
 		"zsh": `_oncelog() {
 	local found=(${(f)"$(oncelog complete -- "${(@)words[2,CURRENT]}" 2>/dev/null)"})
 	(( $#found )) && compadd -- $found || _files
@@ -42,58 +38,87 @@ compdef _oncelog oncelog`,
 	return err
 }
 
+// bashCompletion joins the words that bash has split at = and :, as in --url=http://host. Bash replaces only the last
+// piece, which is $2, so the answers must lose what comes before it.
+const bashCompletion = `_oncelog() {
+	local rest=${COMP_LINE:0:COMP_POINT} words=() i n=-1 piece
+	for ((i = 0; i <= COMP_CWORD; i++)); do
+		piece=${COMP_WORDS[i]}
+		if ((i == 0)) || [[ -z $COMP_LINE || $rest == [[:space:]]* ]]; then ((++n)); fi
+		rest=${rest#"${rest%%[![:space:]]*}"}
+		if ((i == COMP_CWORD)) && [[ -n $COMP_LINE ]]; then piece=$rest; fi
+		words[n]+=$piece
+		rest=${rest#"$piece"}
+	done
+	local typed=${words[n]%"${2-${words[n]}}"}
+	mapfile -t COMPREPLY < <(oncelog complete -- "${words[@]:1}" 2>/dev/null)
+	COMPREPLY=("${COMPREPLY[@]#"$typed"}")
+}
+complete -o default -F _oncelog oncelog`
+
+// completeCmd prints the words that the last of its arguments can be completed to.
 type completeCmd struct {
 	Words []string `arg:"" optional:""`
 	remote
 }
 
-func (c *completeCmd) Run(ctx context.Context, std *stdio, app *kong.Kong, client *producer.Client) error {
+func (c *completeCmd) Run(ctx context.Context, std *stdio, app *kong.Kong) error {
 	if len(c.Words) == 0 {
 		return nil
 	}
 	before, last := c.Words[:len(c.Words)-1], c.Words[len(c.Words)-1]
-	node, arguments := app.Model.Node, 0
-	var value *kong.Value // the flag's value that the next word is
-	for _, word := range before {
-		switch {
-		case value != nil:
-			value = nil
-		case strings.HasPrefix(word, "-"):
-			value = valueOf(node, word)
-		default:
+	if len(before) > 0 && before[0] == "help" {
+		before = before[1:]
+	}
+	node, typed := splitWords(app.Model.Node, before)
+	arguments := -len(strings.Fields(node.Path()))
+	for _, w := range typed {
+		if w.flag == "" {
 			arguments++
-			for _, child := range node.Children {
-				if child.Name == word {
-					node, arguments = child, 0
-				}
-			}
 		}
+		c.adopt(w)
 	}
 	var words []string
-	switch {
-	case value == nil && strings.HasPrefix(last, "-"):
+	switch flag, _, joined := strings.Cut(last, "="); {
+	case len(typed) > 0 && len(typed[len(typed)-1].args) == 1 && valueOf(node, before[len(before)-1]) != nil:
+		words = c.possible(ctx, valueOf(node, before[len(before)-1]), "")
+	case joined && valueOf(node, flag) != nil:
+		words = c.possible(ctx, valueOf(node, flag), flag+"=")
+	case strings.HasPrefix(last, "-"):
 		for _, f := range slices.Concat(node.AllFlags(true)...) {
 			words = append(words, "--"+f.Name)
 		}
-	case value == nil && arguments < len(node.Positional):
-		value = node.Positional[arguments]
-	case value == nil:
+	case arguments < len(node.Positional):
+		words = c.possible(ctx, node.Positional[arguments], "")
+	default:
 		for _, child := range node.Children {
 			if !child.Hidden {
 				words = append(words, child.Name)
 			}
 		}
 	}
-	if value != nil {
-		words = possible(ctx, value, client)
-	}
-	words = slices.DeleteFunc(words, func(word string) bool { return word == "" || !strings.HasPrefix(word, last) })
+	words = slices.DeleteFunc(words, func(word string) bool { return !strings.HasPrefix(word, last) })
 	for _, word := range words {
 		if _, err := fmt.Fprintln(std.out, word); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// adopt takes over a flag that says how to reach the server, so that the topics are those that the command will see.
+func (c *completeCmd) adopt(w word) {
+	settings := map[string]*string{
+		"--url": &c.URL, "--token-file": &c.TokenFile, "--ca-file": &c.CAFile, "--client-cert": &c.ClientCert, "--client-key": &c.ClientKey,
+	}
+	if setting := settings[w.flag]; setting != nil {
+		// The shell passes words as they were typed.
+		value := strings.Trim(w.value, `"'`)
+		if file, ok := strings.CutPrefix(value, "~/"); ok {
+			value = "$HOME/" + file
+		}
+		*setting = os.ExpandEnv(value)
+	}
 }
 
 // valueOf is the value that follows a flag, or nil for flags without one.
@@ -106,16 +131,25 @@ func valueOf(node *kong.Node, word string) *kong.Value {
 	return nil
 }
 
-// possible lists the possible values of enums and the existing topics.
-func possible(ctx context.Context, v *kong.Value, client *producer.Client) (words []string) {
+// possible lists the possible values of enums and the existing topics, each after a prefix.
+func (c *completeCmd) possible(ctx context.Context, v *kong.Value, prefix string) (words []string) {
 	if v.Name != "topic" {
-		return v.EnumSlice()
+		for _, value := range v.EnumSlice() {
+			if value != "" {
+				words = append(words, prefix+value)
+			}
+		}
+		return words
+	}
+	client, err := c.client()
+	if err != nil {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	topics, _ := topicsOf(ctx, client, "") // without a server there are none
 	for i := range topics {
-		words = append(words, topics[i].Name)
+		words = append(words, prefix+topics[i].Name)
 	}
 	return words
 }
