@@ -189,7 +189,7 @@ func remindAfterRestore(std *stdio, wentBack bool) error {
 	} else { // the servers may still be running, and erase records that this copy keeps
 		fmt.Fprintln(std.err, "oncelog: later erasures do not reach this copy; if you go on with it, repeat them with oncelog erase")
 	}
-	_, err := fmt.Fprintln(std.err, "oncelog: all pushes are paused until you run oncelog push resume; docs/recovery.md lists the steps after a restore")
+	_, err := fmt.Fprintln(std.err, "oncelog: all pushes are paused until you run oncelog push resume; the steps after a restore are at "+manualURL+"recovery.md")
 	return err
 }
 

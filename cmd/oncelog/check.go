@@ -23,7 +23,7 @@ type checkCmd struct {
 }
 
 func (checkCmd) Help() string {
-	return `Reads the whole store and checks the pages of the file, the checksums of the records, that no offset or sequence is missing, that the snapshots match the log, and that every erased record has left the file or is going to. It changes nothing. Stop the server first, or check a copy.
+	return `Reads the whole store and checks the pages of the file, the checksums of the records, that no offset or sequence is missing, that the snapshots match the log, and that every erased record has left the file or is going to. It changes nothing. Stop the server first, or check a copy. To check a server while it runs, use oncelog verify, which sees the records but not the file.
 
 Exit codes: 0 no problems; 1 failed; 2 bad flags; 3 damaged, with one line for each problem; 4 in use by a server; 5 there is no store in the directory.`
 }
@@ -105,7 +105,7 @@ type compactCmd struct {
 }
 
 func (compactCmd) Help() string {
-	return `The file of a store never gets shorter by itself, although a running server gives its free pages back to the file system where it can. This command writes a shorter copy next to the file, verifies the copy, and then replaces the file with it. The disk must have room for both. Stop the server first.
+	return `The file of a store never gets shorter by itself, although a running server gives its free pages back to the file system where it can. This command writes a shorter copy next to the file, verifies the copy, and then replaces the file with it. The disk must have room for both. Stop the server first. To remove deleted records and free their space while the server runs, use oncelog tidy.
 
 Exit codes: 0 done; 1 failed, and the file is unchanged; 2 bad flags; 4 in use by a server; 5 there is no store in the directory.`
 }

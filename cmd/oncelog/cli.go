@@ -21,36 +21,51 @@ type cli struct {
 	Config configFile       `group:"General:" env:"ONCELOG_CONFIG" placeholder:"FILE" help:"JSON file with settings."`
 	About  kong.VersionFlag `group:"General:" name:"version" help:"Print the version."`
 
-	Demo        demoCmd        `cmd:"" help:"Try it: a server with lively traffic. Leaves nothing behind."`
-	Serve       serveCmd       `cmd:"" help:"Run the server."`
-	Topic       topicCmd       `cmd:"" help:"Create, change, look at and delete topics."`
-	Produce     produceCmd     `cmd:"" help:"Store the lines or JSON values of standard input in a topic, each once."`
-	Consume     consumeCmd     `cmd:"" help:"Print the records of a topic."`
-	Erase       eraseCmd       `cmd:"" help:"Erase the records that mention a person, in all topics."`
-	Copy        copyCmd        `cmd:"" help:"Copy topics to another server, each record once."`
-	Source      sourceCmd      `cmd:"" help:"Store a sender's signed webhooks in a topic, each once."`
-	Push        pushCmd        `cmd:"" help:"Let the server post a topic's records to a URL."`
-	Forward     forwardCmd     `cmd:"" help:"Post a topic's records to a URL from this computer."`
-	DeadLetters deadLettersCmd `cmd:"" help:"List and dismiss the records that a consumer has given up on."`
-	Story       storyCmd       `cmd:"" help:"Show what each consumer has done with a record."`
-	Consumers   consumersCmd   `cmd:"" help:"Show how far consumers have read, and move them."`
-	Producers   producersCmd   `cmd:"" help:"Show what the server knows of producers, and expire them."`
-	Snapshots   snapshotsCmd   `cmd:"" help:"List, take and check snapshots. A snapshot is a stored copy of what a partition knows about its producers."`
-	Token       tokenCmd       `cmd:"" help:"Make, list and revoke tokens of a server."`
-	Health      healthCmd      `cmd:"" help:"Ask a server whether it takes appends."`
-	Verify      verifyCmd      `cmd:"" help:"Check the stored data of a running server."`
-	Backup      backupCmd      `cmd:"" help:"Copy the store of a running server to a file."`
-	Restore     restoreCmd     `cmd:"" help:"Make a data directory from a backup, or from a store in a bucket."`
-	Bucket      bucketCmd      `cmd:"" help:"Give a store a second copy in a bucket, or detach it from the bucket."`
-	Tidy        tidyCmd        `cmd:"" help:"Remove deleted records from the disk of a running server now."`
-	Check       checkCmd       `cmd:"" help:"Check a data directory, without a server."`
-	Compact     compactCmd     `cmd:"" help:"Make the file of a store smaller, without a server."`
-	Bench       benchCmd       `cmd:"" help:"Measure how fast a server is."`
-	Completion  completionCmd  `cmd:"" help:"Let your shell complete commands, flags and topics."`
+	Demo       demoCmd       `cmd:"" group:"start" help:"Try it: a server with lively traffic. Leaves nothing behind."`
+	Serve      serveCmd      `cmd:"" group:"start" help:"Run the server."`
+	Completion completionCmd `cmd:"" group:"start" help:"Let your shell complete commands, flags and topics."`
 
-	Version   versionCmd   `cmd:"" hidden:""`
-	Complete  completeCmd  `cmd:"" hidden:""`
-	BenchPeer benchPeerCmd `cmd:"" hidden:""`
+	Topic   topicCmd   `cmd:"" group:"records" help:"Create, change, look at and delete topics."`
+	Produce produceCmd `cmd:"" group:"records" help:"Store the lines or JSON values of standard input in a topic, each once."`
+	Consume consumeCmd `cmd:"" group:"records" help:"Print the records of a topic."`
+	Erase   eraseCmd   `cmd:"" group:"records" help:"Erase the records that mention a person, in all topics."`
+	Copy    copyCmd    `cmd:"" group:"records" help:"Copy topics to another server, each record once."`
+
+	Source      sourceCmd      `cmd:"" group:"webhooks" help:"Store a sender's signed webhooks in a topic, each once."`
+	Push        pushCmd        `cmd:"" group:"webhooks" help:"Let the server post a topic's records to a URL."`
+	Forward     forwardCmd     `cmd:"" group:"webhooks" help:"Post a topic's records to a URL from this computer."`
+	DeadLetters deadLettersCmd `cmd:"" group:"webhooks" help:"List and dismiss the records that a consumer has given up on."`
+	Story       storyCmd       `cmd:"" group:"webhooks" help:"Show what each consumer has done with a record."`
+
+	Consumers consumersCmd `cmd:"" group:"state" help:"Show how far consumers have read, and move them."`
+	Producers producersCmd `cmd:"" group:"state" help:"Show what the server knows of producers, and expire them."`
+	Snapshots snapshotsCmd `cmd:"" group:"state" help:"List, take and check snapshots. A snapshot is a stored copy of what a partition knows about its producers."`
+
+	Token  tokenCmd  `cmd:"" group:"running" help:"Make, list and revoke tokens of a server."`
+	Health healthCmd `cmd:"" group:"running" help:"Ask a server whether it takes appends."`
+	Backup backupCmd `cmd:"" group:"running" help:"Copy the store of a running server to a file."`
+	Verify verifyCmd `cmd:"" group:"running" help:"Check the stored records of a running server, over the network."`
+	Tidy   tidyCmd   `cmd:"" group:"running" help:"Remove deleted records from the disk of a running server now."`
+	Bench  benchCmd  `cmd:"" group:"running" help:"Measure how fast a server is."`
+
+	Restore restoreCmd `cmd:"" group:"stopped" help:"Make a data directory from a backup, or from a store in a bucket."`
+	Check   checkCmd   `cmd:"" group:"stopped" help:"Check the data directory of a stopped server, including the pages of its file."`
+	Compact compactCmd `cmd:"" group:"stopped" help:"Rewrite the file of a stopped server, to make it shorter."`
+	Bucket  bucketCmd  `cmd:"" group:"stopped" help:"Give a store a second copy in a bucket, or detach it from the bucket."`
+
+	Version   versionCmd   `cmd:"" group:"start" hidden:""`
+	Complete  completeCmd  `cmd:"" group:"start" hidden:""`
+	BenchPeer benchPeerCmd `cmd:"" group:"start" hidden:""`
+}
+
+// commandGroups has the titles under which the help lists the commands.
+var commandGroups = kong.Groups{
+	"start":    "Getting started:",
+	"records":  "Topics and records:",
+	"webhooks": "Webhooks:",
+	"state":    "Consumers and producers:",
+	"running":  "Looking after a running server:",
+	"stopped":  "Working on a data directory, without a server:",
 }
 
 const description = "An append-only log that you write to over plain HTTP, where a retry never adds a record twice."
@@ -59,7 +74,13 @@ const description = "An append-only log that you write to over plain HTTP, where
 func (cli) Help() string {
 	return `Sizes can have units, such as 64KiB, 16MiB or 1GiB. Times need one, such as 100ms, 30s, 12h or 7d.
 
-Exit codes: 0 success; 1 failure, also a partial one; 2 bad flags, environment or config file. The help of a command lists further codes.`
+Exit codes: 0 success; 1 failure, also a partial one; 2 bad flags, environment or config file. The help of a command lists further codes.
+
+oncelog help COMMAND explains a command.
+
+Tutorial: ` + manualURL + `tutorial.md
+
+Manual: ` + manualURL + `README.md`
 }
 
 // newParser returns the parser of the command line. It calls printed after it has printed help or the version.
@@ -70,6 +91,11 @@ func newParser(std *stdio, printed func()) (*kong.Kong, error) {
 		kong.Vars{"version": readBuild().String()},
 		kong.PostBuild(nameSettings),
 		kong.PostBuild(noteRepeats),
+		kong.PostBuild(func(k *kong.Kong) error {
+			completeHelp(k.Model.Node)
+			return nil
+		}),
+		commandGroups,
 		kong.NamedMapper("bytes", limitMapper(parseBytes)),
 		kong.NamedMapper("age", limitMapper(parseAge)),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(decodeDuration)),
@@ -93,7 +119,7 @@ func parse(args []string, std *stdio) (command *kong.Context, done bool, err err
 		_, _ = parser.Parse([]string{"--help"}) // it misses a command, as it should
 		return nil, false, errNoCommand
 	}
-	command, err = parser.Parse(replaceAliases(parser.Model.Node, args))
+	command, err = parser.Parse(replaceAliases(parser.Model.Node, replaceHelpCommand(args)))
 	if err == nil {
 		err = checkValues(command)
 	}

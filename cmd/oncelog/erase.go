@@ -22,9 +22,9 @@ type topicEraseCmd struct {
 }
 
 func (topicEraseCmd) Help() string {
-	return `Erases records of one topic for good. Readers skip them from then on, all other records keep their offsets, and a retry of the append does not bring them back. --key erases the records that exist when the command starts, and not those that arrive later. If the command is interrupted, run it again. You need the scope admin for the topic.
+	return `Erases records of one topic for good. Readers skip them from then on, all other records keep their offsets, and a retry of the append does not bring them back while the topic remembers its idempotency key or its producer. --key erases the records that exist when the command starts, and not those that arrive later. If the command is interrupted, run it again. You need the scope admin for the topic.
 
-The bytes leave the server's disk within a minute or two; oncelog tidy waits for that. Copies of the records stay, such as those in dead-letter topics and older backups. To search all topics for a text, use oncelog erase.`
+The bytes leave the server's disk within a minute or two; oncelog tidy waits for that. Copies of the records stay, such as those in dead-letter topics and older backups. To find records by their content in all topics, and to see them before they are erased, use oncelog erase.`
 }
 
 // Validate checks which records are meant.

@@ -73,7 +73,7 @@ func TestEachCommandIsStrictOrNot(t *testing.T) {
 		"completion,topic create,topic update,topic list,topic describe,topic close,topic delete,source set,source list,source show,"+
 		"source find,source delete,push set,push list,push show,push pause,push resume,push delete,dead-letters list,consumers list,"+
 		"consumers show,consumers delete,producers list,producers show,producers expire,snapshots list,snapshots take,snapshots show,"+
-		"snapshots verify,snapshots delete,token create,token list,token revoke,bucket init,bucket leave,help", ",")
+		"snapshots verify,snapshots delete,token create,token list,token revoke,bucket init,bucket leave", ",")
 	strict := 0
 	for _, command := range commandModel(t).Leaves(true) {
 		isStrict := slices.Contains(strictCommands, command.Path())

@@ -20,7 +20,9 @@ type tidyCmd struct {
 func (tidyCmd) Help() string {
 	return `Makes a running server tidy its files now, and waits until it is done. After that, no file of its data directory has a record that was erased, trimmed or deleted before, and free space has been given back to the disk. The server also compresses old records for up to ten seconds.
 
-The server does all this by itself, at most once a minute. You need the scope admin for all topics.`
+The server does all this by itself, at most once a minute. You need the scope admin for all topics.
+
+The file of the store keeps its length, although it takes up less of the disk. To make it shorter, stop the server and use oncelog compact.`
 }
 
 func (c *tidyCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {

@@ -49,19 +49,23 @@ func settings(s openapi.TopicSettings) string {
 		if v.Equal(defaults.FieldByIndex(f.Index)) {
 			continue
 		}
-		text := fmt.Sprint(v)
 		tag := names.FieldByIndex(f.Index).Tag
-		switch {
-		case v.CanInt() && v.Int() == store.Keep:
-			text = unlimited
-		case tag.Get("type") == "bytes":
-			text = byteSize(v.Int()).String()
-		case tag.Get("type") == "age":
-			text = formatDuration(time.Duration(v.Int()) * time.Millisecond)
-		}
-		flags = append(flags, "--"+tag.Get("name")+"="+shellWord(text))
+		flags = append(flags, "--"+tag.Get("name")+"="+shellWord(settingText(tag, v)))
 	}
 	return strings.Join(flags, " ")
+}
+
+// settingText formats the value of a setting for the flag with the tag.
+func settingText(tag reflect.StructTag, v reflect.Value) string {
+	switch {
+	case v.CanInt() && v.Int() == store.Keep:
+		return unlimited
+	case tag.Get("type") == "bytes":
+		return byteSize(v.Int()).String()
+	case tag.Get("type") == "age":
+		return formatDuration(time.Duration(v.Int()) * time.Millisecond)
+	}
+	return fmt.Sprint(v)
 }
 
 // described is a topic in a table.

@@ -23,7 +23,7 @@ type verifyCmd struct {
 }
 
 func (verifyCmd) Help() string {
-	return `Reads all batches over the network and checks that no offset is missing, that the checksums are right, that no producer has a sequence missing or twice, and that the snapshots match the log. The server keeps working meanwhile. You need the scope admin. To check the data of a stopped server, use oncelog check.
+	return `Reads all batches over the network and checks that no offset is missing, that the checksums are right, that no producer has a sequence missing or twice, and that the snapshots match the log. The server keeps working meanwhile. You need the scope admin. To check the data of a stopped server, use oncelog check, which also examines the pages of the file.
 
 Exit codes: 0 no problems; 1 failed; 2 bad flags; 3 problems were found, with one line for each.`
 }

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/alecthomas/kong"
+)
+
+// manualURL is where the pages of the manual are. The binary does not have them.
+const manualURL = "https://github.com/oncelog/oncelog/blob/main/docs/"
+
+// guides has the page of the manual that explains a command and its subcommands. The others link to the reference.
+var guides = map[string]string{
+	"demo":         "tutorial.md",
+	"serve":        "operation.md",
+	"topic erase":  "erase.md",
+	"topic close":  "streams.md",
+	"produce":      "commands.md",
+	"consume":      "commands.md",
+	"erase":        "erase.md",
+	"copy":         "cluster.md",
+	"source":       "webhooks.md",
+	"push":         "pushes.md",
+	"push resend":  "dead-letters.md",
+	"forward":      "pushes.md",
+	"dead-letters": "dead-letters.md",
+	"story":        "dead-letters.md",
+	"token":        "access.md",
+	"backup":       "backup.md",
+	"restore":      "recovery.md",
+	"bucket":       "bucket.md",
+	"tidy":         "disk.md",
+	"compact":      "disk.md",
+	"bench":        "benchmarks.md",
+}
+
+// examples has command lines for the help of the main commands.
+var examples = map[string][]string{
+	"serve":        {"oncelog serve --data /var/lib/oncelog --auto-create-topics 1"},
+	"topic create": {"oncelog topic create orders --partitions 4 --retention 30d"},
+	"topic trim":   {"oncelog topic trim orders --before 2026-01-01T00:00:00Z"},
+	"topic erase":  {"oncelog topic erase orders --key customer-17", "oncelog topic erase orders --partition 0 --offset 41,42"},
+	"produce": {
+		"oncelog produce orders --idempotency-key-from each:/id < orders.jsonl",
+		"oncelog produce logs --name app-log < app.log",
+	},
+	"consume": {
+		"oncelog consume orders --from -10 --follow",
+		"oncelog consume orders --where body:/status=paid -o json",
+		"oncelog consume orders --from 2026-01-01T00:00:00Z --until 2026-01-02T00:00:00Z",
+	},
+	"copy":           {"oncelog copy https://old.example.org https://new.example.org orders"},
+	"source set":     {"oncelog source set payments --preset stripe --secret-file stripe-secret"},
+	"push set":       {"oncelog push set payments shop https://shop.example.org/events \\\n\t  --secret-file push-secret --dead-letter-topic payments-failed"},
+	"push resend":    {"oncelog push resend payments shop --all"},
+	"forward":        {"oncelog forward payments localhost:3000/events"},
+	"story":          {"oncelog story payments evt_1"},
+	"consumers seek": {"oncelog consumers seek payments shop --to 2026-01-02T03:04:05Z"},
+	"token create":   {"oncelog token create --name shop --scope produce --topic-prefix shop."},
+	"backup":         {"oncelog backup monday.db"},
+	"restore":        {"oncelog restore monday.db ./restored-data"},
+}
+
+// guideOf returns the page of the manual that explains a command, or "".
+func guideOf(command *kong.Node) string {
+	if page := guides[command.Path()]; page != "" || command.Parent == nil {
+		return page
+	}
+	return guideOf(command.Parent)
+}
+
+// completeHelp adds the examples and a link to the manual to the help of all commands below a node.
+func completeHelp(parent *kong.Node) {
+	for _, command := range parent.Children {
+		if parent.Parent != nil { // or they would be listed under the title of their parent's group
+			command.Group = &kong.Group{Key: "commands", Title: "Commands:"}
+		}
+		if lines := examples[command.Path()]; lines != nil {
+			command.Detail += "\n\nFor example:\n\n\t" + strings.Join(lines, "\n\t")
+		}
+		page := guideOf(command)
+		if page == "" {
+			page = "reference.md#" + strings.ReplaceAll(command.Path(), " ", "-")
+		}
+		command.Detail = strings.TrimSpace(command.Detail + "\n\nManual: " + manualURL + page)
+		completeHelp(command)
+	}
+}
+
+// replaceHelpCommand rewrites help COMMAND… to COMMAND… --help.
+func replaceHelpCommand(args []string) []string {
+	if len(args) == 0 || args[0] != "help" {
+		return args
+	}
+	for len(args) > 0 && args[0] == "help" {
+		args = args[1:]
+	}
+	return slices.Concat([]string{"--help"}, args) // first, where neither -- nor a flag can take it for a value
+}

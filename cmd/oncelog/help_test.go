@@ -1,0 +1,51 @@
+package main
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/alecthomas/kong"
+)
+
+// visibleCommands returns the commands below a node that the help shows, each before its subcommands.
+func visibleCommands(parent *kong.Node) (all []*kong.Node) {
+	for _, command := range parent.Children {
+		if !command.Hidden {
+			all = append(append(all, command), visibleCommands(command)...)
+		}
+	}
+	return all
+}
+
+func TestExamplesInHelpAreValid(t *testing.T) {
+	for path, lines := range examples {
+		for _, line := range lines {
+			args, _, _ := strings.Cut(strings.ReplaceAll(strings.TrimPrefix(line, "oncelog "), "\\\n", ""), "<")
+			if command, warnings, err := parseLine(args); err != nil || warnings != "" || command.Selected().Path() != path {
+				t.Errorf("%s: %s: %v %s", path, line, err, warnings)
+			}
+		}
+	}
+}
+
+func TestHelpLinksToPagesThatExist(t *testing.T) {
+	commands := visibleCommands(commandModel(t))
+	for path, page := range guides {
+		if !slices.ContainsFunc(commands, func(c *kong.Node) bool { return c.Path() == path }) {
+			t.Errorf("there is no command %s", path)
+		}
+		if _, err := os.Stat("../../docs/" + page); err != nil {
+			t.Errorf("%s: %v", path, err)
+		}
+	}
+}
+
+func TestEachCommandHasAGroup(t *testing.T) {
+	for _, command := range commandModel(t).Children {
+		if command.Group == nil || commandGroups[command.Group.Key] == "" {
+			t.Errorf("%s is in none of commandGroups", command.Name)
+		}
+	}
+}
