@@ -34,7 +34,7 @@ type cli struct {
 	Source      sourceCmd      `cmd:"" group:"webhooks" help:"Store a sender's signed webhooks in a topic, each once."`
 	Push        pushCmd        `cmd:"" group:"webhooks" help:"Let the server post a topic's records to a URL."`
 	Forward     forwardCmd     `cmd:"" group:"webhooks" help:"Post a topic's records to a URL from this computer."`
-	DeadLetters deadLettersCmd `cmd:"" group:"webhooks" help:"List and dismiss the records that a consumer has given up on."`
+	DeadLetters deadLettersCmd `cmd:"" group:"webhooks" help:"List and dismiss the records that a consumer has given up on. To send them again, use push resend."`
 	Story       storyCmd       `cmd:"" group:"webhooks" help:"Show what each consumer has done with a record."`
 
 	Consumers consumersCmd `cmd:"" group:"state" help:"Show how far consumers have read, and move them."`

@@ -14,7 +14,7 @@ import (
 type searchFlags struct {
 	Where []string `sep:"none" placeholder:"PLACE=TEXT" help:"Only records with this text at key, header:NAME or body:/POINTER. A TEXT that ends in * matches as a prefix. If you repeat the flag for one place, any of its texts may match; different places must all match. Only = exists, not != or >=."`
 	// Contains is a list only so that a second one is refused, instead of replacing the first without a word.
-	Contains []string `sep:"none" placeholder:"TEXT" help:"Only records with this text in their key, their value or a header's value, in any letter case. The escapes of JSON and of forms are decoded too."`
+	Contains []string `sep:"none" placeholder:"TEXT" help:"Only records with this text in their key, their value or a header's value, in any letter case. JSON escapes, percent-encoding and HTML entities are decoded too."`
 }
 
 // searches reports whether any of the flags is given.
