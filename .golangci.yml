@@ -128,7 +128,7 @@ linters:
             - "!$test"
           allow:
             - $gostd
-            - github.com/go-json-experiment/json/jsontext
+            - github.com/go-json-experiment/json
             - github.com/oncelog/oncelog/store/sequence
         producer:
           files:

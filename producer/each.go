@@ -2,6 +2,7 @@ package producer
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,17 +12,21 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store/batch"
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
 // EachRequest is a list of values in which each has an idempotency key of its own.
 type EachRequest struct {
-	// KeyFrom says where the idempotency key of a value is: "each:" and a JSON pointer, such as "each:/id", or
-	// "each:digest" for its bytes. For the record key, see RecordKeyFrom.
+	// IdempotencyKeyFrom says where the idempotency key of a value is: "each:" and a JSON pointer, such as "each:/id",
+	// or "each:digest" for its bytes. For the record key, see RecordKeyFrom.
+	IdempotencyKeyFrom string
+	// KeyFrom is another name for IdempotencyKeyFrom.
+	//
+	// Deprecated: Everywhere else, keyFrom is the place of the record key. Use IdempotencyKeyFrom.
 	KeyFrom string
 	// Values are JSON, unless MissingKey is "store". Each becomes a record.
 	Values [][]byte
@@ -69,7 +74,7 @@ func (c *Client) AppendEach(ctx context.Context, topic string, e EachRequest) (o
 }
 
 func (e *EachRequest) query() url.Values {
-	query := url.Values{"idempotencyKeyFrom": {e.KeyFrom}}
+	query := url.Values{"idempotencyKeyFrom": {cmp.Or(e.IdempotencyKeyFrom, e.KeyFrom)}}
 	if e.Partition != nil {
 		query.Set("partition", strconv.Itoa(*e.Partition))
 	}
@@ -85,13 +90,13 @@ func (e *EachRequest) query() url.Values {
 	return query
 }
 
-// onlySyntax takes JSON with doubled names or broken UTF-8, which the server stores too.
-var onlySyntax = json.JoinOptions(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
-
 // encode checks the request, gives r its body, and returns the number of records in it.
 func (e *EachRequest) encode(r *call) (records int, err error) {
-	if !strings.HasPrefix(e.KeyFrom, "each:") {
-		return 0, fmt.Errorf("KeyFrom is %q; it must be each: and a JSON pointer such as each:/id, or each:digest", e.KeyFrom)
+	switch from := cmp.Or(e.IdempotencyKeyFrom, e.KeyFrom); {
+	case e.KeyFrom != "" && e.KeyFrom != from:
+		return 0, errors.New("KeyFrom differs from IdempotencyKeyFrom, for which it is another name; for the record key, use RecordKeyFrom")
+	case !strings.HasPrefix(from, "each:"):
+		return 0, fmt.Errorf("IdempotencyKeyFrom is %q; it must be each: and a JSON pointer such as each:/id, or each:digest", from)
 	}
 	r.header = http.Header{"Content-Type": {"application/x-ndjson"}} // which keeps the white space around a value
 	r.body = bytes.Join(e.Values, []byte("\n"))
@@ -103,7 +108,7 @@ func (e *EachRequest) encode(r *call) (records int, err error) {
 			if len(bytes.Trim(bytes.TrimPrefix(v, []byte(textfile.BOM)), " \t\r")) == 0 {
 				continue
 			}
-		case jsontext.Value(v).IsValid(onlySyntax):
+		case jsontext.Value(v).IsValid(batch.LenientJSON()):
 		case mayBeText:
 			return 0, fmt.Errorf("value %d is not JSON, which is allowed only if no value of the request has a line feed", i+1)
 		default:

@@ -1,7 +1,6 @@
 package producer
 
 import (
-	"bytes"
 	"fmt"
 	"time"
 	"unicode/utf8"
@@ -51,7 +50,6 @@ const (
 	maxRecordBytes = 32 << 20
 	maxContentType = 256
 	maxKeyBytes    = 32 << 10
-	maxDepth       = 500 // of JSON
 	maxHeaders     = 64
 	maxHeaderName  = 256
 	maxHeaderValue = 8 << 10
@@ -117,20 +115,7 @@ func form(member string, v []byte, f Format) (batch.Form, *Error) {
 // ValidJSON reports whether a value can be stored as [FormatJSON]. The server refuses doubled names and more than
 // 500 levels of nesting.
 func ValidJSON(v []byte) bool {
-	return jsontext.Value(v).IsValid() && !tooDeep(v)
-}
-
-// tooDeep reports whether valid JSON has more than maxDepth levels of nesting.
-func tooDeep(v []byte) bool {
-	if len(v) <= 2*maxDepth || bytes.Count(v, []byte("["))+bytes.Count(v, []byte("{")) <= maxDepth {
-		return false // it has too few brackets
-	}
-	for d := jsontext.NewDecoder(bytes.NewBuffer(v)); d.StackDepth() <= maxDepth; {
-		if _, err := d.ReadToken(); err != nil {
-			return false
-		}
-	}
-	return true
+	return jsontext.Value(v).IsValid() && !batch.TooDeep(v)
 }
 
 func checkHeaders(hs []Header) *Error {

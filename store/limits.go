@@ -1,7 +1,6 @@
 package store
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"strings"
@@ -89,29 +88,7 @@ func CheckSize(c Config, b *batch.Batch) *Error {
 }
 
 // TooDeep reports whether valid JSON is nested more than MaxDepth levels deep. Many readers cannot parse that.
-func TooDeep(value []byte) bool {
-	// Fast path: few values have that many brackets.
-	if bytes.Count(value, []byte{'['})+bytes.Count(value, []byte{'{'}) <= MaxDepth {
-		return false
-	}
-	depth, quoted := 0, false
-	for i := 0; i < len(value); i++ {
-		switch c := value[i]; {
-		case quoted && c == '\\':
-			i++
-		case c == '"':
-			quoted = !quoted
-		case quoted:
-		case c == '[', c == '{':
-			if depth++; depth > MaxDepth {
-				return true
-			}
-		case c == ']', c == '}':
-			depth--
-		}
-	}
-	return false
-}
+func TooDeep(value []byte) bool { return batch.TooDeep(value) }
 
 // CheckUnit fails with CodeInvalidArgument if a unit is too large or its parts conflict.
 func CheckUnit(u *Unit) *Error {

@@ -58,7 +58,7 @@ type keyedImport struct {
 func (c *produceCmd) importKeyed(ctx context.Context, std *stdio, client *producer.Client, most int) error {
 	m := &keyedImport{
 		client: client, topic: c.Topic, retrying: retrying{c.GiveUpAfter, &outage{out: std.err}}, mostBytes: min(c.batchBytes(), most),
-		request: producer.EachRequest{KeyFrom: c.IdempotencyKeyFrom, RecordKeyFrom: c.KeyFrom, Partition: c.Partition},
+		request: producer.EachRequest{IdempotencyKeyFrom: c.IdempotencyKeyFrom, RecordKeyFrom: c.KeyFrom, Partition: c.Partition},
 	}
 	if c.KeyFrom != "" { // record keys count towards the topic's limit, and one may be almost as long as its value
 		m.mostBytes = min(m.mostBytes, most/2)

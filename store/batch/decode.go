@@ -104,9 +104,6 @@ func split(data []byte) (forms, records []byte, err error) {
 	return data[HeaderLen : HeaderLen+formsLen], data[HeaderLen+formsLen:], nil
 }
 
-// onlySyntax makes jsontext take the same texts as encoding/json, which needs twice as long to check them.
-var onlySyntax = []jsontext.Options{jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)}
-
 // checkText holds text and JSON to what their forms promise, so that a read can
 // always give them back.
 func checkText(r *Record) error {
@@ -118,7 +115,7 @@ func checkText(r *Record) error {
 	}
 	if r.ValueForm == FormJSON && r.Value != nil {
 		switch {
-		case !utf8.Valid(r.Value) || !jsontext.Value(r.Value).IsValid(onlySyntax...):
+		case !utf8.Valid(r.Value) || !jsontext.Value(r.Value).IsValid(lenient):
 			return malformed("the JSON value is not JSON")
 		case isNull(r.Value):
 			return malformed("the JSON value null must be a tombstone")

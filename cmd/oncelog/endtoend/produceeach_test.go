@@ -55,7 +55,7 @@ func TestAppendEach(t *testing.T) {
 	g := newGateway(t)
 	g.createTopic("t", 2, openapi.TopicConfig{})
 	send := func(from string, values ...string) (openapi.AppendRecordResponse, error) {
-		r := producer.EachRequest{KeyFrom: from, Partition: new(1)}
+		r := producer.EachRequest{IdempotencyKeyFrom: from, Partition: new(1)}
 		for _, v := range values {
 			r.Values = append(r.Values, []byte(v))
 		}
@@ -92,7 +92,7 @@ func TestEachThroughKills(t *testing.T) {
 		all.Go(func() {
 			for some := range slices.Chunk(values, 700+300*s) {
 				err := producer.Retry(t.Context(), func() error {
-					_, err := g.client.AppendEach(t.Context(), "t", producer.EachRequest{KeyFrom: "each:/id", Values: some})
+					_, err := g.client.AppendEach(t.Context(), "t", producer.EachRequest{IdempotencyKeyFrom: "each:/id", Values: some})
 					return err
 				})
 				if err != nil {

@@ -97,7 +97,7 @@ func TestProduceStoresLinesWithoutKey(t *testing.T) {
 		t.Errorf("the topic has %q", got)
 	}
 
-	mixed := producer.EachRequest{KeyFrom: "each:/id", MissingKey: "store", Values: [][]byte{[]byte("{\n}"), []byte("text")}}
+	mixed := producer.EachRequest{IdempotencyKeyFrom: "each:/id", MissingKey: "store", Values: [][]byte{[]byte("{\n}"), []byte("text")}}
 	if _, err := g.client.AppendEach(t.Context(), "t", mixed); producer.OutcomeOf(err) != openapi.NotApplied {
 		t.Errorf("text beside a value of several lines: %v", err)
 	}

@@ -6,23 +6,21 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
-	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
 )
 
 // space is the white space of JSON.
 const space = " \t\r\n"
 
-// Lenient makes a decoder check only the syntax. A strict one also remembers the names of an object, and very
-// many names take 20 times the memory of their text.
-var Lenient = json.JoinOptions(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+// Lenient makes a decoder check only the syntax.
+var Lenient = batch.LenientJSON()
 
 // Portable reports whether a text is JSON that every reader can parse: it is [Strict], and not nested too deeply.
 // Only such a text can be part of an answer as it is.
 func Portable(text []byte) bool {
-	return jsontext.Value(text).IsValid(Lenient) && Strict(text) && !store.TooDeep(text)
+	return jsontext.Value(text).IsValid(Lenient) && Strict(text) && !batch.TooDeep(text)
 }
 
 // Unchanged reports whether a text is stored as JSON and keeps its bytes. That is true of [Portable] texts other

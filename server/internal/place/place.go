@@ -16,6 +16,8 @@ import (
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/oncelog/oncelog/store/batch"
 )
 
 // Kind is the part of a request that a place is in.
@@ -102,9 +104,7 @@ func (p Place) find(h http.Header, body []byte) (text []byte, kind jsontext.Kind
 	if p.Kind == Body {
 		body = trimStart(body)
 	}
-	f := finders.Get().(*finder) //nolint:errcheck,forcetypeassert // nothing else is put there
-	defer f.release()
-	return p.textOf(f.valueAt(body, jsontext.Pointer(p.Name)))
+	return p.textOf(batch.ValueAt(body, p.Name))
 }
 
 func trimStart(body []byte) []byte { return bytes.TrimLeft(TrimBOM(body), space) }
