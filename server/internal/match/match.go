@@ -18,7 +18,10 @@ import (
 type Filter struct {
 	Key      []byte       // the record key; nil: any
 	Contains *search.Text // is in the record key, the value or a header's value; nil: anything
-	places   []condition
+
+	outside []condition // at the record key or a header
+	inBody  []condition
+	body    *place.Set // the places of inBody
 }
 
 // condition is met by a record that has one of the texts in a place.
@@ -47,12 +50,28 @@ func (f *Filter) Where(name, text string) error {
 		}
 	}
 	prefix, open := strings.CutSuffix(text, "*")
-	i := slices.IndexFunc(f.places, func(c condition) bool { return c.at == at })
-	if i < 0 {
-		i, f.places = len(f.places), append(f.places, condition{at: at})
-	}
-	f.places[i].texts = append(f.places[i].texts, pattern{[]byte(prefix), open})
+	c := f.conditionAt(at)
+	c.texts = append(c.texts, pattern{[]byte(prefix), open})
 	return nil
+}
+
+// conditionAt returns the condition of a place, and adds it if there is none yet.
+func (f *Filter) conditionAt(at place.Place) *condition {
+	list := &f.outside
+	if at.Kind == place.Body {
+		list = &f.inBody
+	}
+	if i := slices.IndexFunc(*list, func(c condition) bool { return c.at == at }); i >= 0 {
+		return &(*list)[i]
+	}
+	if at.Kind == place.Body {
+		if f.body == nil {
+			f.body = new(place.Set)
+		}
+		f.body.Add(at)
+	}
+	*list = append(*list, condition{at: at})
+	return &(*list)[len(*list)-1]
 }
 
 // Matches reports whether the filter selects a record.
@@ -63,30 +82,26 @@ func (f *Filter) Matches(r *batch.Record) bool {
 	if f.Key != nil && (r.Key == nil || !bytes.Equal(f.Key, r.Key)) {
 		return false
 	}
-	for i := range f.places {
-		if !f.places[i].metBy(r) {
+	for i := range f.outside {
+		if !f.outside[i].metBy(r) {
 			return false
 		}
+	}
+	if f.body != nil && !f.bodyMatches(r) {
+		return false
 	}
 	return f.Contains == nil || f.Contains.In(r.Value) || f.Contains.In(r.Key) ||
 		slices.ContainsFunc(r.Headers, func(h batch.Header) bool { return f.Contains.In([]byte(h.Value)) })
 }
 
+// metBy reports whether a record meets a condition outside its value.
 func (c *condition) metBy(r *batch.Record) bool {
-	switch c.at.Kind {
-	case place.Header:
-		return slices.ContainsFunc(r.Headers, func(h batch.Header) bool {
-			return strings.EqualFold(h.Name, c.at.Name) && c.accepts([]byte(h.Value))
-		})
-	case place.Body:
-		if !c.mayBeIn(r) {
-			return false
-		}
-		text, err := c.at.Text(headerOf(r), r.Value)
-		return err == nil && c.accepts([]byte(text))
-	default:
+	if c.at.Kind != place.Header {
 		return r.Key != nil && c.accepts(r.Key)
 	}
+	return slices.ContainsFunc(r.Headers, func(h batch.Header) bool {
+		return strings.EqualFold(h.Name, c.at.Name) && c.accepts([]byte(h.Value))
+	})
 }
 
 func (c *condition) accepts(found []byte) bool {
@@ -95,13 +110,24 @@ func (c *condition) accepts(found []byte) bool {
 	})
 }
 
-// mayBeIn rules most records out without parsing them: a value without escapes must have the very bytes of a text.
-func (c *condition) mayBeIn(r *batch.Record) bool {
+// bodyMatches reports whether the value of a record meets all conditions in it. It parses the value at most once.
+func (f *Filter) bodyMatches(r *batch.Record) bool {
+	return f.mayBeIn(r) && f.body.All(headerOf(r), r.Value, func(i int, text []byte) bool { return f.inBody[i].accepts(text) })
+}
+
+// mayBeIn rules most records out without parsing them: a value without escapes must have the very bytes of a text of
+// each condition.
+func (f *Filter) mayBeIn(r *batch.Record) bool {
 	has := func(b byte) bool { return bytes.IndexByte(r.Value, b) >= 0 }
 	if has('\\') || r.ValueForm != batch.FormJSON && (has('%') || has('+') || has('=')) { // = escapes in a multipart form
 		return true
 	}
-	return slices.ContainsFunc(c.texts, func(p pattern) bool { return bytes.Contains(r.Value, p.text) })
+	for i := range f.inBody {
+		if !slices.ContainsFunc(f.inBody[i].texts, func(p pattern) bool { return bytes.Contains(r.Value, p.text) }) {
+			return false
+		}
+	}
+	return true
 }
 
 // headerOf returns what [place.Place.Text] needs to know besides the value: the boundary of a multipart form.

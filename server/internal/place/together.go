@@ -3,6 +3,7 @@ package place
 import (
 	"bytes"
 	"net/http"
+	"sync"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -41,6 +42,13 @@ func newTogether(places []Place) *together {
 	if len(places) < 2 {
 		return nil
 	}
+	if t := togetherOf(places); len(t.inBody) >= 2 {
+		return t
+	}
+	return nil
+}
+
+func togetherOf(places []Place) *together {
 	t := &together{targets: make([]target, len(places))}
 	for i, p := range places {
 		if p.Kind == Header || p.IsDigest() {
@@ -53,10 +61,42 @@ func newTogether(places []Place) *together {
 			}
 		}
 	}
-	if len(t.inBody) < 2 {
-		return nil
-	}
 	return t
+}
+
+// Set is a list of places in the body, which it finds in one pass. It is safe for concurrent use once all are added.
+type Set struct {
+	places   []Place
+	searches sync.Pool // of *together
+}
+
+// Add adds a place of the kind [Body]. Its number is that of the places before it.
+func (s *Set) Add(p Place) { s.places = append(s.places, p) }
+
+// All reports whether a body has a text at every place, and accept takes each of them. The texts are those of [Place.Text].
+func (s *Set) All(h http.Header, body []byte, accept func(number int, text []byte) bool) bool {
+	t, _ := s.searches.Get().(*together)
+	if t == nil {
+		t = togetherOf(s.places)
+	}
+	defer s.searches.Put(t)
+	defer t.forget()
+	t.search(h, body)
+	for i := range t.targets {
+		if text, _, err := t.result(i); err != nil || !accept(i, text) {
+			return false
+		}
+	}
+	return true
+}
+
+// forget drops what points into the last body, which would keep a whole page of records in memory.
+func (t *together) forget() {
+	t.source, t.form = bytes.Buffer{}, nil
+	t.decoder.Reset(&t.source, Lenient)
+	for _, at := range t.inBody {
+		at.value = nil
+	}
 }
 
 // search looks for all places in a body, or in one of its records.
