@@ -42,6 +42,8 @@ type connection struct {
 	refuse refuser
 	next   atomic.Uint32 // what the next write is
 	closed atomic.Bool
+	failed atomic.Bool // a write has failed
+	resets atomic.Bool // closing resets it; see SetLinger
 	large  atomic.Bool // it has large buffers
 
 	table *table // its lock guards what follows
@@ -66,8 +68,20 @@ func (c *connection) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write implements [net.Conn].
+// Write implements [net.Conn]. Nothing is written after a failure or after Close. Otherwise TLS would wait another five
+// seconds to say goodbye to a client that has stopped reading, or would mark an answer that was cut short as complete.
 func (c *connection) Write(b []byte) (int, error) {
+	if c.failed.Load() || c.closed.Load() {
+		return 0, net.ErrClosed
+	}
+	n, err := c.write(b)
+	if err != nil {
+		c.failed.Store(true)
+	}
+	return n, err
+}
+
+func (c *connection) write(b []byte) (int, error) {
 	c.transferred(len(b))
 	if c.next.Load() != startOfAnswer {
 		return c.TCPConn.Write(b)
@@ -87,6 +101,22 @@ func (c *connection) Write(b []byte) (int, error) {
 	return len(b), c.refuse(c.TCPConn, status, string(reason), c.RemoteAddr().String())
 }
 
+// SetLinger is [net.TCPConn.SetLinger]. With 0, the connection can only end with a reset, which tells the client that
+// its answer is incomplete. Close still waits until what was written has arrived.
+func (c *connection) SetLinger(seconds int) error {
+	c.resets.Store(seconds == 0)
+	return c.TCPConn.SetLinger(seconds)
+}
+
+// CloseWrite is [net.TCPConn.CloseWrite], unless the connection must end with a reset: the client would see the orderly
+// end first, and stop reading.
+func (c *connection) CloseWrite() error {
+	if c.resets.Load() {
+		return nil
+	}
+	return c.TCPConn.CloseWrite()
+}
+
 // Close implements [net.Conn]. Answers that the client has not read yet stay in the memory of the system, which
 // keeps them for minutes. So the connection counts until they have arrived, and is reset if the client stops
 // reading.
@@ -102,7 +132,6 @@ func (c *connection) Close() error {
 	go func() {
 		defer c.remove()
 		for wait := time.Millisecond; wait < 30*time.Second; wait *= 2 {
-			// Closing one direction fails when the client has reset the connection.
 			before := left
 			if left = unacknowledged(c.TCPConn); c.CloseWrite() != nil || left == 0 {
 				c.TCPConn.Close() //nolint:errcheck // the client has all
@@ -120,7 +149,7 @@ func (c *connection) Close() error {
 
 // reset closes the connection and drops what the client has not read yet.
 func (c *connection) reset() {
-	_ = c.SetLinger(0)
+	_ = c.TCPConn.SetLinger(0)
 	_ = c.CloseWrite()
 	go c.TCPConn.Close() //nolint:errcheck // it waits for a read in progress, which may have to wait for a processor
 }

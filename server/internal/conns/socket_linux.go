@@ -6,9 +6,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unacknowledged is how many bytes were written to a connection and have not arrived yet.
+// unacknowledged is how many bytes were written to a connection and have not arrived yet. It is 0 if they never
+// will, because the client has reset the connection.
 func unacknowledged(conn *net.TCPConn) (n int) {
-	control(conn, func(socket int) { n, _ = unix.IoctlGetInt(socket, unix.TIOCOUTQ) })
+	control(conn, func(socket int) {
+		if n, _ = unix.IoctlGetInt(socket, unix.TIOCOUTQ); n == 0 {
+			return
+		}
+		if _, err := unix.Getpeername(socket); err != nil {
+			n = 0
+		}
+	})
 	return n
 }
 
