@@ -51,7 +51,7 @@ var theContract = sync.OnceValues(func() (*contract, error) {
 		return nil, err
 	}
 	// Streams are strings in the document; what is in them is checked apart.
-	for _, media := range []string{"application/x-ndjson", "text/event-stream", "text/html", "application/openmetrics-text", "application/vnd.oncelog.batch", "application/x-www-form-urlencoded"} {
+	for _, media := range []string{"application/gzip", "application/x-ndjson", "text/event-stream", "text/html", "application/openmetrics-text", "application/vnd.oncelog.batch", "application/x-www-form-urlencoded"} {
 		openapi3filter.RegisterBodyDecoder(media, openapi3filter.PlainBodyDecoder)
 	}
 	schemas, err := compileSchemas(doc)

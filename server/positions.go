@@ -39,10 +39,7 @@ func (q *query) position() position {
 // start takes the parameter from.
 func (q *query) start() position {
 	v, given := q.text("from")
-	p, ok := parseStart(v, given)
-	if at := strings.LastIndexByte(v, ' '); !ok && at >= 0 { // a plus sign in a query is a space
-		p, ok = parseStart(v[:at]+"+"+v[at+1:], given)
-	}
+	p, ok := parseStart(withPlus(v), given)
 	if !ok {
 		q.fault("from", startRule)
 	}
@@ -51,11 +48,28 @@ func (q *query) start() position {
 
 const startRule = "must be earliest, latest, -N for N before the end, or a time with its zone, such as 2026-01-02T03:04:05Z; an offset only makes sense in one partition"
 
+// withPlus restores the plus sign in the zone of a time, which a query turns into a space unless it is escaped.
+func withPlus(v string) string {
+	at := strings.LastIndexByte(v, ' ')
+	if at < 0 {
+		return v
+	}
+	if _, isTime := parseArrival(v); isTime {
+		return v
+	}
+	return v[:at] + "+" + v[at+1:]
+}
+
 // parseStart parses the value of from.
 func parseStart(v string, given bool) (position, bool) {
 	if p, ok := relative(v, given); ok {
 		return p, true
 	}
+	return parseArrival(v)
+}
+
+// parseArrival parses a time, as the position of the first record that arrived then or later.
+func parseArrival(v string) (position, bool) {
 	t, err := batch.ParseTime([]byte(v))
 	return position{since: t, earliest: t.IsZero()}, err == nil // the zero time would count as none
 }

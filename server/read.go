@@ -33,16 +33,20 @@ type readRequest struct {
 	whole       bool          // see answerIn
 	filter      *match.Filter // nil: all records
 	several     bool          // the answer needs several reads, so they cannot share the buffer
+	uncut       bool          // limit and maxBytes only say how much to read; the answer may have all of that
 }
 
 // selection says which records the answer may have.
 func (q *readRequest) selection() codec.Selection {
+	if q.uncut {
+		return codec.Selection{Filter: q.filter, Limit: math.MaxInt, MaxBytes: math.MaxInt}
+	}
 	return codec.Selection{Filter: q.filter, Limit: q.limit, MaxBytes: q.maxBytes}
 }
 
 // writer returns a writer of the answer. Close it afterwards.
-func (q *readRequest) writer(x *request.Exchange) *codec.Writer {
-	return codec.NewWriter(x, q.media, q.values, q.filter)
+func (q *readRequest) writer(to codec.Sink) *codec.Writer {
+	return codec.NewWriter(to, q.media, q.values)
 }
 
 // @Summary		Read records
@@ -53,7 +57,7 @@ func (q *readRequest) writer(x *request.Exchange) *codec.Writer {
 // @Description	Under a stream prefix, a read or event stream with waitMs and without cursor or Last-Event-ID also waits for a missing topic. It then begins at the first record, unless offset names another by number.
 // @Produce		json,application/x-ndjson,text/event-stream,application/vnd.oncelog.batch
 // @Param			offset			query		int					false	"An offset; -N for N records before the end; or earliest or latest. Default: earliest"	minimum(-9007199254740991)	maximum(9007199254740991)	format(int64)
-// @Param			from			query		string				false	"Instead of offset: earliest, latest, -N, or a time, which means the first record that arrived at that time or later"	example(2026-01-02T03:04:05Z)
+// @Param			from			query		string				false	"Instead of offset: earliest, latest, -N, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says"	example(2026-01-02T03:04:05Z)
 // @Param			cursor			query		string				false	"Instead of offset: the header Next-Cursor of the previous answer"
 // @Param			key				query		string				false	"Only records with this key. One request searches only a part of the partition, so the list may be empty: continue at nextOffset until it reaches highWatermark"
 // @Param			where			query		[]string			false	"PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match. As with key, the list may be empty"	collectionFormat(multi)
@@ -91,20 +95,15 @@ func (s *Server) readRecords(x *request.Exchange, r *http.Request, st store.Engi
 	if q.media == codec.MediaEventStream {
 		return s.follow(x, r, st, q)
 	}
-	recs, from, err := s.fetch(r.Context(), x, st, q)
+	q.uncut = q.media == batch.ContentType
+	p, err := s.fetch(r.Context(), x, st, q)
 	if err != nil {
 		return err
 	}
-	c := codec.Cut{End: recs.End(from)}
-	if q.media != batch.ContentType {
-		if c, err = codec.CutRecords(&recs, from, q.selection(), math.MaxInt); err != nil {
-			return err
-		}
-	}
-	end, h := c.End, x.Header()
+	recs, end, h := &p.Stored, p.End, x.Header()
 	tellPosition(h, &recs.Bounds, q.partition.Number, end)
 	if q.filter != nil {
-		h["Searched-Records"] = []string{decimal(int64(c.Searched))}
+		h["Searched-Records"] = []string{decimal(int64(p.Searched))}
 	}
 	if end >= recs.Bounds.HighWatermark {
 		h["Cache-Control"] = request.NoStore
@@ -112,7 +111,7 @@ func (s *Server) readRecords(x *request.Exchange, r *http.Request, st store.Engi
 		// No max-age: if the topic is deleted and created again, only a new request shows
 		// that the cached records are from the old topic.
 		h["Cache-Control"] = privateImmutable
-		tag := recordsTag(&recs, q, from, end)
+		tag := recordsTag(recs, q, p.From, end)
 		h["Etag"] = []string{tag}
 		if matchesTag(r.Header["If-None-Match"], tag) {
 			x.WriteHeader(http.StatusNotModified)
@@ -121,7 +120,7 @@ func (s *Server) readRecords(x *request.Exchange, r *http.Request, st store.Engi
 	}
 	h["Content-Type"] = []string{q.media}
 	if q.media == batch.ContentType {
-		h["Content-Length"] = []string{decimal(codec.SizeOf(&recs, codec.StoredPrefix))}
+		h["Content-Length"] = []string{decimal(codec.SizeOf(recs, codec.StoredPrefix))}
 	}
 	if !q.whole {
 		x.WriteHeader(http.StatusOK)
@@ -129,23 +128,20 @@ func (s *Server) readRecords(x *request.Exchange, r *http.Request, st store.Engi
 	if r.Method == http.MethodHead {
 		return nil
 	}
-	if q.filter != nil && c.Records == 0 {
-		from = end // so that the writer does not search the same records again
-	}
-	return q.send(x, &recs, from, end)
+	return q.send(x, &p)
 }
 
-// send writes the body of an answer with the records from … end−1 of a partition.
-func (q *readRequest) send(x *request.Exchange, recs *store.Records, from, end int64) error {
+// send writes the body of an answer with the records of one partition.
+func (q *readRequest) send(x *request.Exchange, p *codec.Part) error {
 	w := q.writer(x)
 	defer w.Close()
 	switch q.media {
 	case codec.MediaJSON:
-		return w.List(recs, from, end)
+		return w.List(p)
 	case batch.ContentType:
-		return w.Batches(recs)
+		return w.Batches(&p.Stored)
 	}
-	if err := w.Records(recs, from, end); err != nil {
+	if err := w.Records(p); err != nil {
 		return err
 	}
 	return w.Flush()
@@ -221,22 +217,21 @@ func (q *query) read(x *request.Exchange) readRequest {
 	return req
 }
 
-// fetch reads. At the end of the partition it waits up to q.wait for new records. from is the
-// offset that q.from resolved to.
-func (s *Server) fetch(ctx context.Context, x *request.Exchange, st store.Engine, q readRequest) (recs store.Records, from int64, err error) {
+// fetch reads. At the end of the partition it waits up to q.wait for new records.
+func (s *Server) fetch(ctx context.Context, x *request.Exchange, st store.Engine, q readRequest) (p codec.Part, err error) {
 	read := func(offset int64) (err error) {
-		recs, err = q.read(ctx, x, st, offset)
-		return q.from.check(&recs.Bounds, err)
+		p, err = q.read(ctx, x, st, offset, math.MaxInt)
+		return err
 	}
-	from, err = s.resolve(ctx, x, st, q.partition, q.from, read)
-	if err != nil || len(recs.Batches) > 0 || q.wait == 0 {
-		return recs, from, err
+	from, err := s.resolve(ctx, x, st, q.partition, q.from, read)
+	if err != nil || len(p.Stored.Batches) > 0 || q.wait == 0 {
+		return p, err
 	}
 	x.Idle() // a waiting request must not hold memory
-	if err = s.wait(ctx, st, q.wait, q.untilClosed, q.partition, recs.End(from)); err == nil {
+	if err = s.wait(ctx, st, q.wait, q.untilClosed, q.partition, p.End); err == nil {
 		err = read(from)
 	}
-	return recs, from, err
+	return p, err
 }
 
 // wait waits up to d for a record at or after one of the offsets, as in [store.Engine]. It returns
@@ -285,11 +280,30 @@ const (
 	searchBytes   = 8 << 20
 )
 
-// read reads from an offset as much as the request asks for, or as much as a search looks at.
-func (q *readRequest) read(ctx context.Context, x *request.Exchange, st store.Engine, offset int64) (store.Records, error) {
+// read reads from an offset as much as the request asks for, or as much as a search looks at, and selects the records
+// of the answer. room is as for [codec.CutRecords]. All matching happens here, so that it is over, and its slot is free,
+// before the first record is written to the client.
+func (q *readRequest) read(ctx context.Context, x *request.Exchange, st store.Engine, offset int64, room int) (p codec.Part, err error) {
+	p = codec.Part{Partition: q.partition.Number, From: offset}
 	r := store.Read{Partition: q.partition, Offset: offset, MaxRecords: q.limit, MaxBytes: q.maxBytes}
 	if q.filter != nil {
-		r.MaxRecords, r.MaxBytes = searchRecords, searchBytes
+		end, err := x.BeginSearch(ctx)
+		if err != nil {
+			return p, err
+		}
+		defer end()
+		if !q.uncut {
+			r.MaxRecords, r.MaxBytes = searchRecords, searchBytes
+		}
 	}
-	return x.ReadRecords(ctx, st, r, q.several)
+	p.Stored, err = x.ReadRecords(ctx, st, r, q.several)
+	if err = q.from.check(&p.Stored.Bounds, err); err != nil {
+		return p, err
+	}
+	if q.uncut && q.filter == nil { // the records need not be decoded
+		p.End = p.Stored.End(offset)
+		return p, nil
+	}
+	p.Cut, err = codec.CutRecords(ctx, &p.Stored, offset, q.selection(), room)
+	return p, err
 }

@@ -55,6 +55,8 @@ var routeAccess = map[string]string{
 	"POST /topics/{topic}/records":                                  "produce topic",
 	"GET /topics/{topic}/records":                                   "consume topic",
 	"GET /topics/{topic}/export.csv":                                "consume topic",
+	"GET /topics/{topic}/export.csv.gz":                             "consume topic",
+	"GET /topics/{topic}/export.ndjson.gz":                          "consume topic",
 	"GET /topics/{topic}/export.ndjson":                             "consume topic",
 	"GET /topics/{topic}/keys/{key}":                                "produce topic",
 	"GET /topics/{topic}/partitions":                                "produce,consume topic",

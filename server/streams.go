@@ -69,6 +69,7 @@ func (s *Server) beginStream(x *request.Exchange, q readRequest) (w *codec.Write
 	h["Content-Type"] = []string{codec.MediaEventStream}
 	h["Cache-Control"] = request.NoStore
 	h["X-Accel-Buffering"] = []string{"no"} // nginx would hold events back
+	x.EndsAtDrain()
 	x.WriteHeader(http.StatusOK)
 	s.monitor.Streams.Add(1)
 	w = q.writer(x)
@@ -84,19 +85,18 @@ func (s *Server) follow(x *request.Exchange, r *http.Request, st store.Engine, q
 	if err := resumeFrom(r, &q); err != nil {
 		return err
 	}
-	q.limit, q.maxBytes, q.wait = followRecords, followBytes, 0
-	var recs store.Records
-	var from int64
+	q.limit, q.maxBytes, q.wait, q.uncut = followRecords, followBytes, 0, true
+	var p codec.Part
 	return s.stream(x, r, st, q, func(ctx context.Context) (err error) {
-		recs, from, err = s.fetch(ctx, x, st, q)
+		p, err = s.fetch(ctx, x, st, q)
 		return err
 	}, func(w *codec.Writer) ([]int64, error) {
-		behind, err := w.PartitionEvents(&recs, q.partition.Number, from)
+		behind, err := w.PartitionEvents(&p)
 		next := behind.Offsets[0]
-		if err == nil && recs.Bounds.EndsAt(next) {
+		if err == nil && p.Stored.Bounds.EndsAt(next) {
 			w.EndEvent()
 		}
-		recs.Batches = nil                          // the memory is free while the stream waits
+		p = codec.Part{}                            // the memory is free while the stream waits
 		q.from = position{offset: next, of: behind} // fails if the topic is deleted and created again
 		return []int64{next}, err
 	})

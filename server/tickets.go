@@ -29,7 +29,7 @@ func (s *Server) createTicket(x *request.Exchange, r *http.Request) error {
 	if !s.streams(body.Path) {
 		return problem.Invalid("/path", "must be the path of an event stream, an export or a Durable Stream, without a query: /events, "+
 			"/topics/{topic}/records, /topics/{topic}/partitions/{partition}/records, /topics/{topic}/export.csv, "+
-			"/topics/{topic}/export.ndjson or /v1/stream/{path}")
+			"/topics/{topic}/export.ndjson, either of those two with .gz, or /v1/stream/{path}")
 	}
 	life := time.Duration(or(body.TTLMs, access.TicketLife.Milliseconds())) * time.Millisecond
 	text, until, err := s.access.TicketFor(r, x.Caller, body.Path, life)

@@ -292,7 +292,8 @@ func TestExportBeginsAfterWhatRetentionRemoves(t *testing.T) {
 	}
 }
 
-// TestExportThatFails: after its first byte, a failure leaves an unfinished line and a broken connection.
+// TestExportThatFails: after its first byte, a failure leaves an unfinished line and a broken connection, and a gzip
+// file without its end.
 func TestExportThatFails(t *testing.T) {
 	t.Parallel()
 	for cause, happen := range map[string]func(l *lockedEnv) error{
@@ -306,7 +307,7 @@ func TestExportThatFails(t *testing.T) {
 		"draining":        func(l *lockedEnv) error { l.server.Drain(); return nil },
 		"access-ended":    func(l *lockedEnv) error { l.revoke(l.t, "reader"); return nil },
 	} {
-		for format, opening := range map[string]string{"csv": "\r\n\"", "ndjson": "\n" + `{"error":"`} {
+		for format, opening := range map[string]string{"csv": "\r\n\"", "csv.gz": "\r\n\"", "ndjson": "\n" + `{"error":"`} {
 			t.Run(cause+" "+format, func(t *testing.T) {
 				st := newPagedStore()
 				l := newLockedEnvOver(t, st, access.Options{})
@@ -332,6 +333,9 @@ func TestExportThatFails(t *testing.T) {
 				}
 				defer resp.Body.Close()
 				body, err := io.ReadAll(resp.Body)
+				if err != nil && strings.HasSuffix(format, ".gz") {
+					body, err = gunzip(body) // what a proxy leaves of it if it hides the broken connection
+				}
 				if want := opening + "the export is incomplete: " + cause + " \xff"; err == nil || !bytes.HasSuffix(body, []byte(want)) {
 					t.Errorf("status %d, %q, %v", resp.StatusCode, body, err)
 				}

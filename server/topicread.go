@@ -19,7 +19,7 @@ import (
 // @Description	Under a stream prefix, a read or event stream with waitMs and without cursor or Last-Event-ID also waits for a missing topic. It then begins at the first record.
 // @Description	With the parameter idempotencyKeyFrom, the request is a webhook sender's test of its URL. It needs only the credentials of an append, and the answer has no records.
 // @Produce		json,application/x-ndjson,text/event-stream
-// @Param			from			query		string					false	"Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later"
+// @Param			from			query		string					false	"Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says"
 // @Param			cursor			query		string					false	"Instead of from: the cursor of the previous answer"
 // @Param			key				query		string					false	"Only records with this key. One request searches only a part of the topic, so the list may be empty before endOfTopic"
 // @Param			where			query		[]string			false	"PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match. As with key, the list may be empty"	collectionFormat(multi)
@@ -228,12 +228,7 @@ func (s *Server) readPart(ctx context.Context, x *request.Exchange, st store.Eng
 	fair.GiveWay()
 	part := *q
 	part.several = true
-	p := codec.Part{Partition: q.partition.Number, From: from}
-	var err error
-	p.Stored, err = part.read(ctx, x, st, from)
-	if err = q.from.check(&p.Stored.Bounds, err); err == nil {
-		p.Cut, err = codec.CutRecords(&p.Stored, from, q.selection(), room)
-	}
+	p, err := part.read(ctx, x, st, from, room)
 	if x.Keeps() && problem.CodeOf(err) == store.CodeOverloaded { // the answer has all the memory that there is, and more records do not fit
 		p.Stored, p.End, err = store.Records{Bounds: store.Bounds{HighWatermark: math.MaxInt64}}, from, nil
 	}

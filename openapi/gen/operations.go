@@ -126,6 +126,11 @@ func fixContent(operation string, content openapi3.Content) error {
 			if err := stream(name, m); err != nil {
 				return err
 			}
+			if operation == "exportNDJSON" { // the generated Python client decodes only JSON, text/* and this format
+				m.Schema.Value.Format = "binary"
+			}
+		case name == "application/gzip":
+			m.Schema = text("binary", "The export as a gzip file (RFC 1952).")
 		case name == "application/vnd.oncelog.batch" && operation == "readRecords":
 			m.Schema = text("binary", "Batches in the binary format of docs/BATCH.md. Before each batch are its base offset and arrival time (section Reading).")
 		case name == "application/vnd.oncelog.batch":

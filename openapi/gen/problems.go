@@ -12,7 +12,9 @@ import (
 )
 
 // needNoCapability are the operations that every storage engine supports.
-var needNoCapability = []string{"allocateProducer", "describeTopic", "exportCSV", "exportNDJSON", "readRecords", "readTopic"}
+var needNoCapability = []string{
+	"allocateProducer", "describeTopic", "exportCSV", "exportCSVGzip", "exportNDJSON", "exportNDJSONGzip", "readRecords", "readTopic",
+}
 
 // commonCodes returns the codes that follow from an operation's method, path and tag. Its
 // annotations name only the others. Operations without credentials can also fail with forbidden,

@@ -23,7 +23,7 @@ const (
 	hex32     = `^[0-9a-f]{8}$`
 
 	// streamPath is a path for which the server gives tickets: an event stream, an export or a Durable Stream.
-	streamPath = `^(/events|/topics/[A-Za-z0-9._-]{1,249}((/partitions/[0-9]{1,4})?/records|/export\.(csv|ndjson))|/v1/stream/.+)$`
+	streamPath = `^(/events|/topics/[A-Za-z0-9._-]{1,249}((/partitions/[0-9]{1,4})?/records|/export\.(csv|ndjson)(\.gz)?)|/v1/stream/.+)$`
 )
 
 // schemaRef refers to a named schema.

@@ -94,7 +94,7 @@ func (w *Writer) Topic(a *TopicAnswer) error {
 // Part writes the records of a part, each with the number of its partition.
 func (w *Writer) Part(p *Part) error {
 	w.of = p.Partition
-	return w.Records(&p.Stored, p.From, p.End)
+	return w.Records(p)
 }
 
 // Claims writes an openapi.ClaimResponse, with a part for each lease.
@@ -106,7 +106,7 @@ func (w *Writer) Claims(leases []store.Lease, parts []Part, finished bool) error
 			w.buf = append(w.buf, ',')
 		}
 		w.buf, w.comma = fmt.Appendf(w.buf, `{"partition":%d,"generation":%d,"records":[`, l.Partition, l.Generation), false
-		if err := w.Records(&p.Stored, p.From, p.End); err != nil {
+		if err := w.Records(p); err != nil {
 			return err
 		}
 		w.buf = fmt.Appendf(w.buf, `],"nextOffset":%d,"trimmed":%d,"expiresAt":`, p.End, l.Trimmed)
@@ -130,14 +130,14 @@ func (w *Writer) TopicEvent(a *TopicAnswer) error {
 	return err
 }
 
-// PartitionEvents writes an event for each record from an offset on, and returns the position after them.
-func (w *Writer) PartitionEvents(recs *store.Records, partition int, from int64) (*Cursor, error) {
+// PartitionEvents writes an event for each record of a part, and returns the position after them.
+func (w *Writer) PartitionEvents(p *Part) (*Cursor, error) {
 	if w.behind.Offsets == nil {
-		w.behind = NewCursor(&recs.Bounds, partition, from)
-		w.position("from " + strconv.FormatInt(from, 10)) // for a client that reconnects before the first record
+		w.behind = NewCursor(&p.Stored.Bounds, p.Partition, p.From)
+		w.position("from " + strconv.FormatInt(p.From, 10)) // for a client that reconnects before the first record
 	}
-	err := w.Records(recs, from, recs.End(from))
-	w.behind.Offsets[0] = recs.End(from)
+	err := w.Records(p)
+	w.behind.Offsets[0] = p.End
 	return &w.behind, err
 }
 

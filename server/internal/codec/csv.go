@@ -18,10 +18,22 @@ const MediaCSV = "text/csv; charset=utf-8"
 
 const csvHeader = "partition,offset,timestamp,key,keyBase64,form,value,contentType,headers\r\n"
 
-// BeginExport writes what comes before the records of an export. With escape, no cell of a CSV file looks like a
-// formula to a spreadsheet.
-func (w *Writer) BeginExport(escape bool) {
-	if w.escape = escape; w.media == MediaCSV {
+// Escape is the parameter escape of an export as CSV. It says how spreadsheets are kept from running a text as a formula.
+type Escape string
+
+// The values of the parameter.
+const (
+	EscapeStarts      Escape = ""            // an apostrophe before a cell that begins like a formula
+	EscapeNone        Escape = "none"        // not at all
+	EscapeSpreadsheet Escape = "spreadsheet" // also inside cells; see spreadsheet.go
+)
+
+// BeginExport writes what comes before the records of an export.
+func (w *Writer) BeginExport(escape Escape) {
+	if w.escape = escape; escape == EscapeSpreadsheet {
+		w.buf = append(w.buf, byteOrderMark...)
+	}
+	if w.media == MediaCSV {
 		w.buf = append(w.buf, csvHeader...)
 	}
 }
@@ -55,7 +67,7 @@ func (w *Writer) row(offset int64, appended time.Time) {
 	case form == formNone:
 		b = append(b, ",none,"...)
 	case form == formJSON:
-		b = append(w.appendDoubled(append(b, `,json,"`...), r.Value), '"')
+		b = append(w.appendJSONInCell(append(b, `,json,"`...), r.Value), '"')
 	case form == formText && !hasNUL(r.Value):
 		b = w.textCell(append(b, ",text,"...), r.Value)
 	default:
@@ -74,15 +86,36 @@ func hasNUL(text []byte) bool { return bytes.IndexByte(text, 0) >= 0 }
 const formulaStarts = "=+-@\t\r\n'"
 
 func (w *Writer) textCell(b, text []byte) []byte {
-	if b = append(b, '"'); w.escape && len(text) > 0 && strings.IndexByte(formulaStarts, text[0]) >= 0 {
+	if b = append(b, '"'); w.needsApostrophe(text) {
 		b = append(b, '\'')
+	}
+	if w.escape == EscapeSpreadsheet {
+		return append(w.appendGuarded(b, text), '"')
 	}
 	return append(w.appendDoubled(b, text), '"')
 }
 
+// needsApostrophe reports whether the cell of a text must begin with an apostrophe.
+func (w *Writer) needsApostrophe(text []byte) bool {
+	if w.escape == EscapeSpreadsheet {
+		if _, formula := formulaAt(text); formula {
+			return true
+		}
+	}
+	return w.escape != EscapeNone && len(text) > 0 && strings.IndexByte(formulaStarts, text[0]) >= 0
+}
+
+// appendJSONInCell appends valid JSON to a cell that has its opening quote.
+func (w *Writer) appendJSONInCell(b, v []byte) []byte {
+	if w.escape == EscapeSpreadsheet {
+		return w.appendOneLine(b, v)
+	}
+	return w.appendDoubled(b, v)
+}
+
 func (w *Writer) base64Cell(b, data []byte) []byte {
 	const plus = 62 // the digit + of base64, its only one that begins a formula
-	if b = append(b, '"'); w.escape && len(data) > 0 && data[0]>>2 == plus {
+	if b = append(b, '"'); w.escape != EscapeNone && len(data) > 0 && data[0]>>2 == plus {
 		b = append(b, '\'')
 	}
 	return append(w.appendEncoded(b, data), '"')
@@ -98,7 +131,8 @@ func (w *Writer) headersCell(b []byte) []byte {
 		// AppendQuote fails only for invalid UTF-8, which appends refuse.
 		w.header, _ = jsontext.AppendQuote(append(w.header[:0], `{"name":`...), h.Name)
 		w.header, _ = jsontext.AppendQuote(append(w.header, `,"value":`...), h.Value)
-		b = append(w.appendDoubled(b, w.header), '}')
+		w.header = append(w.header, '}')
+		b = w.appendJSONInCell(b, w.header)
 	}
 	return append(b, `]"`...)
 }

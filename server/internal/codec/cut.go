@@ -1,6 +1,8 @@
 package codec
 
 import (
+	"context"
+
 	"github.com/oncelog/oncelog/server/internal/match"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
@@ -18,15 +20,27 @@ type Cut struct {
 	End            int64 // the offset after the last one
 	Records, Bytes int
 	Searched       int // records before End that a filter has looked at
+
+	Selected []int64 // the offsets of the records that the filter has selected; nil: there is no filter
 }
 
-// CutRecords finds the last record that Limit and MaxBytes allow. The first record may exceed
-// MaxBytes, but not room.
-func CutRecords(recs *store.Records, from int64, q Selection, room int) (Cut, error) {
+// A search lets others go first, and looks whether its request has ended, after every strideBytes. Each record counts as
+// perRecord bytes more than it has, because even an empty one takes time.
+const (
+	strideBytes = 128 << 10
+	perRecord   = 64
+)
+
+// CutRecords selects records until Limit or MaxBytes allows no more. The first record may exceed
+// MaxBytes, but not room. It fails with the error of ctx soon after that has ended.
+func CutRecords(ctx context.Context, recs *store.Records, from int64, q Selection, room int) (Cut, error) {
 	if c, ok := wholeBatches(recs, from, q); ok {
 		return c, nil
 	}
-	c := Cut{End: from}
+	c, stride := Cut{End: from}, 0
+	if q.Filter != nil {
+		c.Selected = []int64{}
+	}
 	var rd batch.Reader
 	var rec batch.Record
 	for i := range recs.Batches {
@@ -45,20 +59,25 @@ func CutRecords(recs *store.Records, from int64, q Selection, room int) (Cut, er
 			if offset < from {
 				continue
 			}
+			size := rec.PayloadBytes()
 			if q.Filter.Matches(&rec) {
 				most := q.MaxBytes
 				if c.Records == 0 {
 					most = room
 				}
-				if c.Records == q.Limit || c.Bytes+rec.PayloadBytes() > most {
+				if c.Records == q.Limit || c.Bytes+size > most {
 					return c, nil
 				}
-				c.Records++
-				c.Bytes += rec.PayloadBytes()
+				if c.Records, c.Bytes = c.Records+1, c.Bytes+size; q.Filter != nil {
+					c.Selected = append(c.Selected, offset)
+				}
 			}
 			c.End, c.Searched = offset+1, c.Searched+1
-			if offset%1024 == 0 {
+			if stride += size + perRecord; stride >= strideBytes {
 				fair.GiveWay()
+				if stride = 0; ctx.Err() != nil {
+					return c, ctx.Err()
+				}
 			}
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oncelog/oncelog/server/internal/match"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
 	"github.com/oncelog/oncelog/store/fair"
@@ -37,26 +36,25 @@ type Writer struct {
 	media   string
 	values  ValueStyle
 	buf     []byte
-	kept    *[]byte       // the element of answers that buf came from
-	filter  *match.Filter // nil: all records
-	listed  bool          // Records are elements of a JSON array
-	comma   bool          // the next element needs a comma before it
-	of      int           // partition number to write in each record; −1: none
-	behind  Cursor        // the id of the next event: the position after its record
-	ended   bool          // the event stream has its last event
+	kept    *[]byte // the element of answers that buf came from
+	listed  bool    // Records are elements of a JSON array
+	comma   bool    // the next element needs a comma before it
+	of      int     // partition number to write in each record; −1: none
+	behind  Cursor  // the id of the next event: the position after its record
+	ended   bool    // the event stream has its last event
 	rec     batch.Record
 	ofText  string // the last media type that isText was asked for, and the answer
 	text    bool
 	stamp   []byte // stampOf as text: consecutive records often have the same time
 	stampOf time.Time
-	escape  bool   // see BeginExport
+	escape  Escape // see BeginExport
 	header  []byte // a record's header in JSON, on its way into a cell
 }
 
-// NewWriter returns a writer of the records that a filter selects. Close it afterwards.
-func NewWriter(to Sink, media string, values ValueStyle, filter *match.Filter) *Writer {
+// NewWriter returns a writer of one answer. Close it afterwards.
+func NewWriter(to Sink, media string, values ValueStyle) *Writer {
 	kept := answers.Get().(*[]byte) //nolint:errcheck,forcetypeassert // nothing else is put there
-	return &Writer{to: to, media: media, values: values, filter: filter, listed: media == MediaJSON, of: -1, buf: (*kept)[:0], kept: kept}
+	return &Writer{to: to, media: media, values: values, listed: media == MediaJSON, of: -1, buf: (*kept)[:0], kept: kept}
 }
 
 // Close returns the buffer to the pool, unless a large record has made it too large.
@@ -67,26 +65,31 @@ func (w *Writer) Close() {
 	}
 }
 
-// List writes an openapi.RecordList of the records from … end−1.
-func (w *Writer) List(recs *store.Records, from, end int64) error {
+// List writes an openapi.RecordList of a part.
+func (w *Writer) List(p *Part) error {
 	w.buf = append(w.buf, `{"records":[`...)
-	if err := w.Records(recs, from, end); err != nil {
+	if err := w.Records(p); err != nil {
 		return err
 	}
+	b := &p.Stored.Bounds
 	w.buf = fmt.Appendf(w.buf, `],"nextOffset":%d,"highWatermark":%d,"earliestOffset":%d%s}`+"\n",
-		end, recs.Bounds.HighWatermark, recs.Bounds.Earliest, flag("closed", recs.Bounds.EndsAt(end)))
+		p.End, b.HighWatermark, b.Earliest, flag("closed", b.EndsAt(p.End)))
 	return w.Flush()
 }
 
-// Records writes the records from … end−1.
-func (w *Writer) Records(recs *store.Records, from, end int64) error {
+// Records writes the records of a part.
+func (w *Writer) Records(p *Part) error {
 	var rd batch.Reader
-	for i := range recs.Batches {
-		b := &recs.Batches[i]
+	selected := p.Selected // those that are still to be written
+	for i := range p.Stored.Batches {
+		b := &p.Stored.Batches[i]
 		if err := rd.ResetVerified(b.Bytes); err != nil {
 			return err
 		}
-		for offset := b.BaseOffset; offset < end; offset++ {
+		for offset := b.BaseOffset; offset < p.End; offset++ {
+			if selected != nil && (len(selected) == 0 || selected[0] > b.LastOffset) {
+				break
+			}
 			ok, err := rd.Next(&w.rec)
 			if err != nil {
 				return err
@@ -94,11 +97,11 @@ func (w *Writer) Records(recs *store.Records, from, end int64) error {
 			if !ok {
 				break
 			}
-			if offset%1024 == 0 && w.filter != nil {
-				fair.GiveWay()
-			}
-			if offset < from || !w.filter.Matches(&w.rec) {
+			if offset < p.From || selected != nil && offset != selected[0] {
 				continue
+			}
+			if selected != nil {
+				selected = selected[1:]
 			}
 			if w.listed && w.comma {
 				w.buf = append(w.buf, ',')

@@ -49,6 +49,7 @@ func (c *call) follow(ctx context.Context, s *stream, q *readQuery) error {
 	if isBinary(media) {
 		h.Set(headerEncoding, "base64")
 	}
+	c.x.EndsAtDrain()
 	c.x.WriteHeader(http.StatusOK)
 	c.config.Followers.Add(1)
 	defer c.config.Followers.Add(-1)

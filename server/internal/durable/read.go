@@ -135,7 +135,7 @@ func (c *call) readPage(ctx context.Context, s *stream, at offset, maxBytes int)
 	if p.records.Bounds.TopicID != s.topic.ID {
 		return p, c.missing()
 	}
-	cut, err := codec.CutRecords(&p.records, at.record, codec.Selection{Limit: math.MaxInt, MaxBytes: maxBytes}, math.MaxInt)
+	cut, err := codec.CutRecords(ctx, &p.records, at.record, codec.Selection{Limit: math.MaxInt, MaxBytes: maxBytes}, math.MaxInt)
 	p.from, p.end, p.count = at.record, cut.End, cut.Records
 	return p, err
 }

@@ -39,9 +39,12 @@ type Exchange struct {
 	idle      atomic.Bool             // it waits for records, and loses nothing if it is cut off
 	neverIdle bool                    // see NeverIdle
 
+	endsAtDrain atomic.Bool // see EndsAtDrain
+
 	body   body
 	answer holding // memory for the records that were read
 	kept   int64   // bytes from earlier reads that the answer still needs
+	extra  int64   // see NeedsBesideRecords
 	buffer *[]byte // from readBuffers; nil: none
 
 	// For the log.
@@ -97,7 +100,10 @@ func (x *Exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
 // extendWrite gives the next write the full write timeout. Without a deadline, a client that
 // never reads its answers would block a request for ever. net/http removes the deadline when
 // the answer is complete.
-func (x *Exchange) extendWrite() { x.writeBy(time.Now().Add(x.pipeline.config.WriteTimeout)) }
+func (x *Exchange) extendWrite() {
+	x.writeBy(time.Now().Add(x.pipeline.config.WriteTimeout))
+	x.limitToGrace() // second, or the line above could undo what hurry does at the same time
+}
 
 // writeBy and readBy set the deadlines of the connection. They fail only for writers without one.
 func (x *Exchange) writeBy(t time.Time) { _ = x.control.SetWriteDeadline(t) }

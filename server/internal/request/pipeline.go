@@ -63,12 +63,15 @@ type Pipeline struct {
 	config    Config
 	usage     sync.Map   // the name of a caller → *usage
 	slots     *fair.Gate // see slotsPerCaller
+	searches  *fair.Gate // see [Exchange.BeginSearch]
 	waiting   waitList
 	unpacker  *unpacker
 	strangers *strangers
 	// These limit the log lines of successful requests, of refused requests, and of refused
 	// requests without valid credentials.
 	successes, refusals, unauthenticated lineLimiter
+
+	endOfGrace func() time.Time // see drainGrace; it is fixed by the first call
 }
 
 // New returns a pipeline.
@@ -78,9 +81,12 @@ func New(c Config) (p *Pipeline, err error) {
 		Answers:   newPool(c.ReadMemory, 0, c.SlowAfter, "there is no memory for the answer, because too many reads are in progress"),
 		config:    c,
 		slots:     fair.NewGate(fair.Limits{Each: slotsPerCaller}),
+		searches:  fair.NewGate(fair.Limits{Each: slotsPerCaller, Anonymous: slotsPerCaller}),
 		strangers: newStrangers(c.BodyMemory),
 		waiting:   waitList{callers: map[string][]*Exchange{}},
 	}
+	p.endOfGrace = sync.OnceValue(func() time.Time { return time.Now().Add(drainGrace) })
+	context.AfterFunc(c.Draining, p.hurry)
 	lines := rate.Limit(c.SuccessLines)
 	if lines < 0 {
 		lines = rate.Inf

@@ -50,6 +50,7 @@ func (x *Exchange) ReadRecords(ctx context.Context, st store.Engine, r store.Rea
 		}
 	}
 	if err == nil {
+		size += x.extra
 		err = x.answer.grow(ctx, x.kept+min(size, x.answer.pool.size), x.kept == 0) // a batch may be larger than expected, even than the pool
 	}
 	if err != nil {
@@ -66,7 +67,7 @@ func (x *Exchange) reserveRead(ctx context.Context, st store.Engine, r *store.Re
 	r.MaxBytes = int(min(int64(r.MaxBytes), max(left, 1)))
 	// A read may exceed MaxBytes by one batch. Counting that keeps many reads from loading very large ones at once.
 	t, _ := st.Topic(ctx, r.Partition.Topic) // if this fails, so does the read
-	besides := x.kept + max(1<<20, min(t.Config.MaxBatchBytes, pool.size/16))
+	besides := x.kept + x.extra + max(1<<20, min(t.Config.MaxBatchBytes, pool.size/16))
 	switch {
 	case left > 0 && !pool.Scarce() && x.answer.try(int64(r.MaxBytes)+besides):
 		return nil
@@ -86,6 +87,9 @@ func memoryOf(recs *store.Records) (n int64) {
 	}
 	return n
 }
+
+// NeedsBesideRecords makes n more bytes count with each read, for as long as its records do.
+func (x *Exchange) NeedsBesideRecords(n int64) { x.extra = n }
 
 // Keep makes the records of the last read count until the answer is written, beside those of further reads.
 func (x *Exchange) Keep(recs *store.Records) { x.kept += memoryOf(recs) }

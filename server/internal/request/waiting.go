@@ -18,12 +18,25 @@ const slotsPerCaller = 8
 func (x *Exchange) hasSlot() bool { return x.slot != fair.Pass{} }
 
 // takeSlot waits for one of the caller's slots. The request keeps it until releaseSlot, or until its answer begins.
-func (x *Exchange) takeSlot(ctx context.Context) (err error) {
+func (x *Exchange) takeSlot(ctx context.Context) error { return x.enter(ctx, x.pipeline.slots) }
+
+// BeginSearch waits for a slot in which the request reads one page and matches its records. Call end before anything
+// is written to the client, who may be slow.
+//
+// Searches have slots of their own, so that their caller's other requests do not wait behind them. Unlike the others,
+// these are also limited without access control, because a search keeps a processor busy for much longer than a read.
+func (x *Exchange) BeginSearch(ctx context.Context) (end func(), err error) {
+	x.releaseSlot()
+	return x.releaseSlot, x.enter(ctx, x.pipeline.searches)
+}
+
+// enter waits for one of the caller's slots at a gate.
+func (x *Exchange) enter(ctx context.Context, gate *fair.Gate) (err error) {
 	if x.Caller == nil {
 		return nil
 	}
 	p := x.pipeline
-	if slot, free := p.slots.TryEnter(x.Caller.Name, 1); free {
+	if slot, free := gate.TryEnter(x.Caller.Name, 1); free {
 		x.slot = slot
 		return nil
 	}
@@ -34,7 +47,7 @@ func (x *Exchange) takeSlot(ctx context.Context) (err error) {
 		return problem.Overloaded(p.Answers.full) // the answer has some records already
 	}
 	defer p.waiting.enter(x)() //nolint:revive // only the function that it returns is deferred
-	if x.slot, err = p.slots.Enter(ctx, x.Caller.Name, 1); err != nil {
+	if x.slot, err = gate.Enter(ctx, x.Caller.Name, 1); err != nil {
 		return Gone(access.Err(ctx))
 	}
 	fair.GiveWay() // otherwise it runs at once, before requests of others that have waited longer

@@ -1,0 +1,100 @@
+package codec
+
+import (
+	"bytes"
+	"encoding/binary"
+	"hash/crc32"
+	"sync"
+
+	"github.com/klauspost/compress/flate"
+)
+
+// MediaGzip is the media type of a compressed export.
+const MediaGzip = "application/gzip"
+
+// GzipMemory is how many bytes a [Gzip] needs from its first Send until its next Push.
+const GzipMemory = 1 << 20
+
+// gzipHeader begins a file without a name or a time (RFC 1952).
+const gzipHeader = "\x1f\x8b\x08\x00\x00\x00\x00\x00\x04\xff"
+
+// gzipEnd is an empty last block of a deflate stream (RFC 1951).
+const gzipEnd = "\x03\x00"
+
+// compressor is the memory of a [Gzip].
+type compressor struct {
+	deflate *flate.Writer
+	out     []byte // compressed, and not sent yet
+}
+
+// Write implements [io.Writer] for deflate. It never fails, and so neither does deflate.
+func (c *compressor) Write(b []byte) (int, error) {
+	c.out = append(c.out, b...)
+	return len(b), nil
+}
+
+var compressors = sync.Pool{New: func() any {
+	c := new(compressor)
+	c.deflate, _ = flate.NewWriter(c, flate.BestSpeed) // fails only for an unknown level
+	return c
+}}
+
+// Gzip is a [Sink] that turns an answer that has begun into a gzip file.
+//
+// It writes the frame of the file itself, because a gzip.Writer would keep its memory while an export waits for its
+// turn or its quota. Here each Push gives the compressor back, and the next Send continues the same deflate stream with
+// another one. The file has only one member: if each page were a member, a cut between two would go unnoticed.
+type Gzip struct {
+	to        Sink
+	held      *compressor // nil: all that was written has been sent
+	started   bool        // the header has been written
+	sum, size uint32      // of the bytes before compression
+}
+
+// NewGzip returns a sink that compresses into another. Only [Gzip.End] makes the file complete.
+func NewGzip(to Sink) *Gzip { return &Gzip{to: to} }
+
+// Begun implements [Sink].
+func (g *Gzip) Begun() bool { return g.to.Begun() }
+
+// Send implements [Sink].
+func (g *Gzip) Send(b []byte) error {
+	c := g.compress(b)
+	if len(c.out) < FlushAt/2 {
+		return nil
+	}
+	err := g.to.Send(c.out)
+	c.out = c.out[:0]
+	return err
+}
+
+// Push implements [Sink]. Afterwards the client can unpack all that was written.
+func (g *Gzip) Push(b []byte) error {
+	c := g.compress(b)
+	_ = c.deflate.Flush()
+	rest := bytes.Clone(c.out) // so that the compressor is free while the client is slow
+	g.held = nil
+	compressors.Put(c)
+	return g.to.Push(rest)
+}
+
+// End sends the end of the file. It must follow a Push.
+func (g *Gzip) End() error {
+	end := binary.LittleEndian.AppendUint32([]byte(gzipEnd), g.sum)
+	return g.to.Push(binary.LittleEndian.AppendUint32(end, g.size))
+}
+
+// compress passes b to the compressor, and takes one first if there is none.
+func (g *Gzip) compress(b []byte) *compressor {
+	if g.held == nil {
+		g.held = compressors.Get().(*compressor) //nolint:errcheck,forcetypeassert // nothing else is put there
+		g.held.out = g.held.out[:0]
+		g.held.deflate.Reset(g.held)
+	}
+	if !g.started {
+		g.held.out, g.started = append(g.held.out, gzipHeader...), true
+	}
+	g.sum, g.size = crc32.Update(g.sum, crc32.IEEETable, b), g.size+uint32(len(b)) // the format counts modulo 2³²
+	_, _ = g.held.deflate.Write(b)
+	return g.held
+}

@@ -1,0 +1,61 @@
+package request
+
+import (
+	"crypto/tls"
+	"net"
+	"time"
+)
+
+// drainGrace is how long an export or an event stream may still write when the server drains. That is enough to tell
+// a client that reads. One that does not read would otherwise delay the stop for the whole write timeout.
+const drainGrace = 2 * time.Second
+
+// EndsAtDrain marks an answer that the server does not complete when it drains: an export or an event stream. Its writes
+// fail after drainGrace. The route's rule must have Stream.
+func (x *Exchange) EndsAtDrain() { x.endsAtDrain.Store(true) }
+
+// hurry limits the writes that are in progress when the server begins to drain; extendWrite limits later ones.
+func (p *Pipeline) hurry() {
+	p.waiting.mu.Lock()
+	defer p.waiting.mu.Unlock()
+	for _, of := range p.waiting.callers {
+		for _, x := range of {
+			x.limitToGrace()
+		}
+	}
+}
+
+// limitToGrace sets the deadline for writes to the end of drainGrace, if that applies. Any goroutine may call it.
+func (x *Exchange) limitToGrace() {
+	if p := x.pipeline; x.endsAtDrain.Load() && p.config.Draining.Err() != nil {
+		x.writeBy(p.endOfGrace())
+	}
+}
+
+// tcpConn is what [net.TCPConn] has in common with the connections of package conns.
+type tcpConn interface {
+	SetLinger(seconds int) error
+	Close() error
+}
+
+// ResetUnlessComplete lets a client notice if an answer without a length is cut short. HTTP/1.0, which nginx speaks by
+// default, marks the end of an answer only by closing the connection, and the system also closes it when the server
+// crashes. So until end is called, closing resets the connection instead. Call end after the last Push.
+func (x *Exchange) ResetUnlessComplete() (end func(complete bool)) {
+	conn, _ := x.request.Context().Value(connectionKey{}).(net.Conn)
+	if secure, ok := conn.(*tls.Conn); ok {
+		conn = secure.NetConn()
+	}
+	tcp, ok := conn.(tcpConn)
+	if !ok || x.request.ProtoAtLeast(1, 1) {
+		return func(bool) {}
+	}
+	_ = tcp.SetLinger(0) // fails only if the connection is closed
+	return func(complete bool) {
+		if complete || !x.Begun() { // a problem has a length
+			_ = tcp.SetLinger(-1) // a reset would drop what the client has not read yet
+		} else {
+			_ = tcp.Close() // beneath TLS, whose own closing would mark the answer as complete
+		}
+	}
+}

@@ -1,0 +1,237 @@
+package server
+
+import (
+	"context"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/server/internal/problem"
+	"github.com/oncelog/oncelog/server/internal/request"
+	"github.com/oncelog/oncelog/store"
+)
+
+// export answers with all selected records of a topic.
+func (s *Server) export(x *request.Exchange, r *http.Request, st store.Engine, media string, compressed bool) error {
+	q, err := parseExport(x, r, media)
+	if err != nil {
+		return err
+	}
+	ctx, done := s.untilDrain(r.Context())
+	defer done()
+	x.NeverIdle()
+	x.EndsAtDrain()
+	e := exporter{s: s, x: x, st: st, q: &q, fileName: x.Partition.Topic + strings.TrimPrefix(path.Base(r.URL.Path), "export")}
+	var to codec.Sink = x
+	if compressed {
+		x.NeedsBesideRecords(codec.GzipMemory)
+		e.gzip = codec.NewGzip(x)
+		to = e.gzip
+	}
+	e.w = q.writer(to)
+	defer e.w.Close()
+	complete, end := false, x.ResetUnlessComplete()
+	defer func() { end(complete) }()
+	for range readAttempts {
+		if err = e.findRange(ctx); err == nil && r.Method != http.MethodHead {
+			err = e.sendRecords(ctx)
+		}
+		// If retention has just removed the first records, an export without a cursor begins after them.
+		if store.CodeOf(err) != store.CodeRecordsTrimmed || x.Begun() || q.cursor != nil {
+			break
+		}
+	}
+	if problem.IsContext(err) && r.Context().Err() == nil && s.draining.Err() != nil {
+		err = problem.Draining()
+	}
+	err = e.finish(r, withoutBounds(err))
+	complete = err == nil
+	return err
+}
+
+// exporter sends one export. It holds one page of records at a time.
+type exporter struct {
+	s        *Server
+	x        *request.Exchange
+	st       store.Engine
+	q        *exportRequest
+	fileName string
+	w        *codec.Writer
+	gzip     *codec.Gzip // between w and x; nil: the export is not compressed
+
+	start, end codec.Cursor // each has an offset for every partition
+}
+
+// findRange fixes where the export begins and ends.
+func (e *exporter) findRange(ctx context.Context) (err error) {
+	at := e.q.cursor
+	if at == nil {
+		if at, err = e.s.startOfTopic(ctx, e.x, e.st, &e.q.readRequest); err != nil {
+			return err
+		}
+	}
+	t, err := e.st.Topic(ctx, e.q.partition.Topic)
+	if err != nil {
+		return err
+	}
+	if _, e.start, err = pendingPartitions(ctx, e.st, &t, at); err != nil {
+		return err
+	}
+	e.end = e.start
+	e.end.Partition, e.end.Offsets = 0, make([]int64, t.Partitions)
+	for number := range e.end.Offsets {
+		if e.end.Offsets[number], err = e.endOf(ctx, number); err != nil {
+			return err
+		}
+	}
+	if e.q.until == nil {
+		return nil
+	}
+	return e.checkUntil(t.Partitions)
+}
+
+// endOf returns the offset before which the export of a partition ends.
+func (e *exporter) endOf(ctx context.Context, number int) (int64, error) {
+	p := store.Partition{Topic: e.q.partition.Topic, Number: number}
+	if e.q.untilTime != nil {
+		offset, err := e.s.locate(ctx, e.x, e.st, p, *e.q.untilTime)
+		if e.q.cursor != nil { // if Next-Cursor led back, the next export would repeat records
+			offset = max(offset, e.start.Offsets[number])
+		}
+		return offset, err
+	}
+	b, err := e.st.Bounds(ctx, p)
+	if err != nil {
+		return 0, err
+	}
+	if e.q.until == nil {
+		// On a gateway, the cursor may come from another one that knows of later records.
+		return max(b.HighWatermark, e.start.Offsets[number]), nil
+	}
+	offset := e.q.until.Offset(number)
+	if lost := e.q.until.Lost(&b, offset); lost != nil {
+		return 0, lost
+	}
+	if _, clustered := store.As[store.Clustered](e.st); offset > b.HighWatermark && !clustered {
+		return 0, beyondTheEnd()
+	}
+	return offset, nil
+}
+
+// checkUntil fails if until lies before the cursor, or has records in partitions that this server does not have.
+func (e *exporter) checkUntil(partitions int) error {
+	until := e.q.until
+	if beyond := until.Offsets[min(len(until.Offsets), partitions):]; len(beyond) > 0 && slices.Max(beyond) > 0 {
+		if _, clustered := store.As[store.Clustered](e.st); clustered {
+			return notSeenYet()
+		}
+		return beyondTheEnd()
+	}
+	if e.q.cursor == nil {
+		return nil
+	}
+	for number, offset := range e.q.cursor.Offsets {
+		if until.Offset(number) < offset {
+			return problem.Malformed("until", "lies before cursor in partition "+decimal(int64(number)))
+		}
+	}
+	return nil
+}
+
+func notSeenYet() error {
+	return problem.New(store.CodeNotReady, "this gateway cannot see all records before the end of the export yet; ask again")
+}
+
+// sendRecords sends the records between the start and the end.
+func (e *exporter) sendRecords(ctx context.Context) error {
+	for number, offset := range e.start.Offsets {
+		e.q.partition.Number = number
+		for end := e.end.Offsets[number]; offset < end; {
+			p, err := e.readPage(ctx, offset)
+			if err != nil {
+				return err
+			}
+			e.begin() // only now, so that a failure of the first read is answered with a problem
+			p.End = min(p.End, end)
+			if err := e.w.Part(&p); err != nil {
+				return err
+			}
+			if err := e.w.Push(); err != nil {
+				return err
+			}
+			offset = p.End
+		}
+	}
+	return nil
+}
+
+// gatewayLag is how long an export waits for records that another gateway has seen, but this one has not.
+const gatewayLag = 5 * time.Second
+
+// readPage reads from an offset on. The page ends after that offset.
+func (e *exporter) readPage(ctx context.Context, offset int64) (codec.Part, error) {
+	e.x.NextPage(ctx)
+	q := e.q.readRequest
+	q.from = position{offset: offset, of: &e.start}
+	p, err := e.s.fetch(ctx, e.x, e.st, q)
+	if err == nil && p.End == offset {
+		q.wait, q.untilClosed = gatewayLag, true
+		p, err = e.s.fetch(ctx, e.x, e.st, q)
+	}
+	if err == nil && p.End == offset {
+		err = notSeenYet()
+	}
+	return p, err
+}
+
+// begin sends the header of the answer, unless that has been done.
+func (e *exporter) begin() {
+	if e.x.Begun() {
+		return
+	}
+	end := &e.end
+	if e.q.until != nil {
+		end = e.q.until
+	}
+	h := e.x.Header()
+	h["Content-Type"], h["Cache-Control"] = []string{e.q.media}, request.NoStore
+	if e.gzip != nil { // no Content-Encoding: clients would unpack the file on the way, and many ignore a missing end
+		h["Content-Type"] = []string{codec.MediaGzip}
+	}
+	h["Content-Disposition"] = []string{`attachment; filename="` + e.fileName + `"`} // topic names need no escapes
+	h["Accept-Ranges"] = []string{"none"}
+	h["X-Accel-Buffering"] = []string{"no"} // nginx would copy the export to its disk
+	h["Next-Cursor"] = []string{end.String()}
+	e.x.WriteHeader(http.StatusOK)
+	e.w.BeginExport(e.q.escape)
+}
+
+// finish ends the answer. If the export has failed after its first byte, the error that finish returns breaks
+// the connection.
+func (e *exporter) finish(r *http.Request, failure error) error {
+	switch {
+	case failure == nil:
+		if e.begin(); r.Method == http.MethodHead {
+			return nil
+		}
+		if err := e.w.Push(); err != nil || e.gzip == nil {
+			return err
+		}
+		return e.gzip.End()
+	case e.x.Begun():
+		e.w.BreakOff(causeOfBreak(failure))
+		_ = e.w.Push() // if the client has gone, there is nobody to tell
+	}
+	return failure
+}
+
+// causeOfBreak returns the code of the problem that ends an export.
+func causeOfBreak(err error) store.Code {
+	if problem.IsContext(err) { // if the client can still read this, its token was revoked or changed
+		return "access-ended"
+	}
+	return problem.CodeOf(err)
+}
