@@ -4596,7 +4596,7 @@ paths:
   /topics/{topic}/export.csv:
     get:
       description: |-
-        Returns all selected records in one answer, partition after partition and each in order. The end is fixed before the first byte, and the header Next-Cursor names it; HEAD gets that header without reading records. The same cursor and until give the same rows, except those erased since.
+        Returns all selected records in one answer, partition after partition and each in order. The end is fixed before the first byte, and the header Next-Cursor names it; HEAD gets that header without exporting anything. The same cursor and until give the same rows, except those erased since.
         The columns are partition, offset, timestamp, key, keyBase64, form, value, contentType and headers. form is json, text, base64, or none for a tombstone. A key or value that is not UTF-8 or has a NUL is in base64. What a record does not have is an empty cell without quotes.
         If the export fails after its first byte, it ends with an unfinished line that has an open quote and the byte 0xFF, and the connection is broken off. Programs that parse the export then fail, instead of taking a part for the whole.
 
@@ -4615,7 +4615,8 @@ paths:
             type: string
         - description: 'Where to start: earliest, latest, -N for N records before
             the end of each partition, or a time, which means the first record that
-            arrived at that time or later. Default: earliest'
+            arrived at that time or later, whatever its own timestamp says. Default:
+            earliest'
           in: query
           name: from
           schema:
@@ -4626,8 +4627,9 @@ paths:
           name: cursor
           schema:
             type: string
-        - description: 'The cursor at which to end. Default: the present end of the
-            topic'
+        - description: 'Where to end: a cursor, or a time, which means before the
+            first record that arrived at that time or later. Like from, it goes by
+            arrival. Default: the present end of the topic'
           in: query
           name: until
           schema:
@@ -4656,14 +4658,18 @@ paths:
             maxLength: 1024
             minLength: 1
             type: string
-        - description: By default, a text that a spreadsheet could take for a formula
+        - description: 'By default, a text that a spreadsheet could take for a formula
             gets an apostrophe in front, and so does a text that begins with one.
-            none turns that off, for databases
+            none turns that off, for databases. spreadsheet is for Excel and the like:
+            it adds a byte order mark, puts JSON on one line with its semicolons escaped,
+            and also guards a formula after a semicolon, a tab or a line break in
+            a text'
           in: query
           name: escape
           schema:
             enum:
               - none
+              - spreadsheet
             type: string
       responses:
         "200":
@@ -4754,6 +4760,167 @@ paths:
         - records
       x-scopes:
         - consume
+  /topics/{topic}/export.csv.gz:
+    get:
+      description: The export as CSV in a gzip file, without Content-Encoding. The
+        file gets its end only if the export is complete, so gunzip notices a cut
+        behind any proxy.
+      operationId: exportCSVGzip
+      parameters:
+        - description: Topic
+          example: orders
+          in: path
+          name: topic
+          required: true
+          schema:
+            maxLength: 249
+            minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
+            type: string
+        - description: 'Where to start: earliest, latest, -N for N records before
+            the end of each partition, or a time, which means the first record that
+            arrived at that time or later, whatever its own timestamp says. Default:
+            earliest'
+          in: query
+          name: from
+          schema:
+            type: string
+        - description: 'Instead of from: the Next-Cursor of an earlier export, or
+            the cursor of a read of the topic'
+          in: query
+          name: cursor
+          schema:
+            type: string
+        - description: 'Where to end: a cursor, or a time, which means before the
+            first record that arrived at that time or later. Like from, it goes by
+            arrival. Default: the present end of the topic'
+          in: query
+          name: until
+          schema:
+            type: string
+        - description: Only records with this key
+          in: query
+          name: key
+          schema:
+            type: string
+        - description: 'PLACE=TEXT: only records with this text at key, header:NAME
+            or body:/JSON/POINTER. A * at the end matches any rest. Texts for one
+            place are alternatives, and all places must match'
+          explode: true
+          in: query
+          name: where
+          schema:
+            items:
+              type: string
+            type: array
+          style: form
+        - description: Only records whose key, value or a header's value contains
+            this text, in any letter case, also behind the escapes of JSON and forms
+          in: query
+          name: contains
+          schema:
+            maxLength: 1024
+            minLength: 1
+            type: string
+        - description: 'By default, a text that a spreadsheet could take for a formula
+            gets an apostrophe in front, and so does a text that begins with one.
+            none turns that off, for databases. spreadsheet is for Excel and the like:
+            it adds a byte order mark, puts JSON on one line with its semicolons escaped,
+            and also guards a formula after a semicolon, a tab or a line break in
+            a text'
+          in: query
+          name: escape
+          schema:
+            enum:
+              - none
+              - spreadsheet
+            type: string
+      responses:
+        "200":
+          content:
+            application/gzip:
+              schema:
+                description: The export as a gzip file (RFC 1952).
+                format: binary
+                type: string
+          description: The records
+          headers:
+            Next-Cursor:
+              description: The cursor at which the export ends, and the next one can
+                begin
+              schema:
+                type: string
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "400":
+          $ref: '#/components/responses/MalformedRequest'
+        "401":
+          $ref: '#/components/responses/Unauthenticated'
+        "403":
+          $ref: '#/components/responses/Forbidden'
+        "404":
+          $ref: '#/components/responses/UnknownTopic'
+        "410":
+          content:
+            application/problem+json:
+              examples:
+                position-lost:
+                  $ref: '#/components/examples/position-lost'
+                records-trimmed:
+                  $ref: '#/components/examples/records-trimmed'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`position-lost`: The position belongs to records that no longer
+            exist. `records-trimmed`: The records are no longer stored.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "429":
+          $ref: '#/components/responses/RateLimited'
+        "431":
+          $ref: '#/components/responses/HeadersTooLarge'
+        "500":
+          content:
+            application/problem+json:
+              examples:
+                internal:
+                  $ref: '#/components/examples/internal'
+                records-damaged:
+                  $ref: '#/components/examples/records-damaged'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`internal`: An internal error occurred. `records-damaged`:
+            A stored batch fails its checksum.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "503":
+          content:
+            application/problem+json:
+              examples:
+                draining:
+                  $ref: '#/components/examples/draining'
+                not-ready:
+                  $ref: '#/components/examples/not-ready'
+                overloaded:
+                  $ref: '#/components/examples/overloaded'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`draining`: The server is shutting down. `not-ready`: The
+            server is starting. `overloaded`: The server is overloaded.'
+          headers:
+            Retry-After:
+              $ref: '#/components/headers/RetryAfter'
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "504":
+          $ref: '#/components/responses/CommitTimeout'
+      security:
+        - {}
+        - bearer: []
+      summary: Export a topic as compressed CSV
+      tags:
+        - records
   /topics/{topic}/export.ndjson:
     get:
       description: |-
@@ -4774,7 +4941,8 @@ paths:
             type: string
         - description: 'Where to start: earliest, latest, -N for N records before
             the end of each partition, or a time, which means the first record that
-            arrived at that time or later. Default: earliest'
+            arrived at that time or later, whatever its own timestamp says. Default:
+            earliest'
           in: query
           name: from
           schema:
@@ -4785,8 +4953,9 @@ paths:
           name: cursor
           schema:
             type: string
-        - description: 'The cursor at which to end. Default: the present end of the
-            topic'
+        - description: 'Where to end: a cursor, or a time, which means before the
+            first record that arrived at that time or later. Like from, it goes by
+            arrival. Default: the present end of the topic'
           in: query
           name: until
           schema:
@@ -4823,6 +4992,7 @@ paths:
                 {"contentType":"image/png","headers":[{"name":"trace","value":"4bf92f35"}],"key":"order-17","offset":0,"partition":0,"timestamp":"2026-01-02T03:04:05.678Z","value":{"quantity":2,"sku":"A-17"}}
               schema:
                 description: One TopicRecord in JSON on each line.
+                format: binary
                 type: string
               x-itemSchema:
                 $ref: '#/components/schemas/TopicRecord'
@@ -4907,6 +5077,154 @@ paths:
         - records
       x-scopes:
         - consume
+  /topics/{topic}/export.ndjson.gz:
+    get:
+      description: The export as NDJSON in a gzip file, without Content-Encoding.
+        The file gets its end only if the export is complete, so gunzip notices a
+        cut behind any proxy.
+      operationId: exportNDJSONGzip
+      parameters:
+        - description: Topic
+          example: orders
+          in: path
+          name: topic
+          required: true
+          schema:
+            maxLength: 249
+            minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
+            type: string
+        - description: 'Where to start: earliest, latest, -N for N records before
+            the end of each partition, or a time, which means the first record that
+            arrived at that time or later, whatever its own timestamp says. Default:
+            earliest'
+          in: query
+          name: from
+          schema:
+            type: string
+        - description: 'Instead of from: the Next-Cursor of an earlier export, or
+            the cursor of a read of the topic'
+          in: query
+          name: cursor
+          schema:
+            type: string
+        - description: 'Where to end: a cursor, or a time, which means before the
+            first record that arrived at that time or later. Like from, it goes by
+            arrival. Default: the present end of the topic'
+          in: query
+          name: until
+          schema:
+            type: string
+        - description: Only records with this key
+          in: query
+          name: key
+          schema:
+            type: string
+        - description: 'PLACE=TEXT: only records with this text at key, header:NAME
+            or body:/JSON/POINTER. A * at the end matches any rest. Texts for one
+            place are alternatives, and all places must match'
+          explode: true
+          in: query
+          name: where
+          schema:
+            items:
+              type: string
+            type: array
+          style: form
+        - description: Only records whose key, value or a header's value contains
+            this text, in any letter case, also behind the escapes of JSON and forms
+          in: query
+          name: contains
+          schema:
+            maxLength: 1024
+            minLength: 1
+            type: string
+      responses:
+        "200":
+          content:
+            application/gzip:
+              schema:
+                description: The export as a gzip file (RFC 1952).
+                format: binary
+                type: string
+          description: The records
+          headers:
+            Next-Cursor:
+              description: The cursor at which the export ends, and the next one can
+                begin
+              schema:
+                type: string
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "400":
+          $ref: '#/components/responses/MalformedRequest'
+        "401":
+          $ref: '#/components/responses/Unauthenticated'
+        "403":
+          $ref: '#/components/responses/Forbidden'
+        "404":
+          $ref: '#/components/responses/UnknownTopic'
+        "410":
+          content:
+            application/problem+json:
+              examples:
+                position-lost:
+                  $ref: '#/components/examples/position-lost'
+                records-trimmed:
+                  $ref: '#/components/examples/records-trimmed'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`position-lost`: The position belongs to records that no longer
+            exist. `records-trimmed`: The records are no longer stored.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "429":
+          $ref: '#/components/responses/RateLimited'
+        "431":
+          $ref: '#/components/responses/HeadersTooLarge'
+        "500":
+          content:
+            application/problem+json:
+              examples:
+                internal:
+                  $ref: '#/components/examples/internal'
+                records-damaged:
+                  $ref: '#/components/examples/records-damaged'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`internal`: An internal error occurred. `records-damaged`:
+            A stored batch fails its checksum.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "503":
+          content:
+            application/problem+json:
+              examples:
+                draining:
+                  $ref: '#/components/examples/draining'
+                not-ready:
+                  $ref: '#/components/examples/not-ready'
+                overloaded:
+                  $ref: '#/components/examples/overloaded'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`draining`: The server is shutting down. `not-ready`: The
+            server is starting. `overloaded`: The server is overloaded.'
+          headers:
+            Retry-After:
+              $ref: '#/components/headers/RetryAfter'
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "504":
+          $ref: '#/components/responses/CommitTimeout'
+      security:
+        - {}
+        - bearer: []
+      summary: Export a topic as compressed NDJSON
+      tags:
+        - records
   /topics/{topic}/keys/{key}:
     get:
       description: |-
@@ -6466,7 +6784,8 @@ paths:
             minimum: -9007199254740991
             type: integer
         - description: 'Instead of offset: earliest, latest, -N, or a time, which
-            means the first record that arrived at that time or later'
+            means the first record that arrived at that time or later, whatever its
+            own timestamp says'
           in: query
           name: from
           schema:
@@ -6903,7 +7222,7 @@ paths:
             type: string
         - description: 'Where to start: earliest, latest, -N for N records before
             the end of each partition, or a time, which means the first record that
-            arrived at that time or later'
+            arrived at that time or later, whatever its own timestamp says'
           in: query
           name: from
           schema:
@@ -13231,7 +13550,7 @@ components:
           examples:
             - /events
           maxLength: 1024
-          pattern: ^(/events|/topics/[A-Za-z0-9._-]{1,249}((/partitions/[0-9]{1,4})?/records|/export\.(csv|ndjson))|/v1/stream/.+)$
+          pattern: ^(/events|/topics/[A-Za-z0-9._-]{1,249}((/partitions/[0-9]{1,4})?/records|/export\.(csv|ndjson)(\.gz)?)|/v1/stream/.+)$
           type: string
         ttlMs:
           default: 3600000
