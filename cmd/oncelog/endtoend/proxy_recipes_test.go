@@ -1,0 +1,133 @@
+package endtoend
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httptrace"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+// needProxy skips a test of Caddy unless there is one of the version that docs/proxy.md asks for. .ci/caddy installs it.
+func needProxy(t *testing.T, name string) {
+	t.Helper()
+	if name != "caddy" {
+		return
+	}
+	version := func(text string) []int {
+		v := make([]int, 3)
+		_, _ = fmt.Sscanf(strings.TrimPrefix(text, "v"), "%d.%d.%d", &v[0], &v[1], &v[2]) // zeros are too old
+		return v
+	}
+	needed := regexp.MustCompile(`Caddy ([\d.]+) or newer`).FindStringSubmatch(testkit.Pages(t)["proxy"])[1]
+	found, err := exec.Command(name, "version").Output()
+	if err == nil && slices.Compare(version(string(found)), version(needed)) >= 0 {
+		return
+	}
+	giveUp := t.Skipf
+	if os.Getenv("ONCELOG_REQUIRE_CADDY") != "" {
+		giveUp = t.Fatalf
+	}
+	giveUp("this needs Caddy %s, but caddy version says %q (%v)", needed, found, err)
+}
+
+// A sender takes any 200 for a success, so a webhook to an address without the prefix would be lost.
+func TestProxyRefusesPathsOutsideThePrefix(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"nginx", "caddy"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			needProxy(t, name)
+			g := newGateway(t)
+			g.createTopic("payments", 1, openapi.TopicConfig{})
+			g.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", fileWith(t, "secret"))
+			proxy := runProxyRecipe(t, name, 0, "127.0.0.1:8080", g.listen)
+			for path, want := range map[string]int{
+				"/hooks/payments":      http.StatusNotFound,
+				"/logs/hooks/payments": http.StatusNotFound,
+				"/log/hooks/payments":  http.StatusOK,
+			} {
+				if status := postGitHubHook(t, proxy+path, "secret", path); status != want {
+					t.Errorf("%s gets %d, want %d", path, status, want)
+				}
+			}
+			if got := g.oncelog("consume", "payments"); got != "/log/hooks/payments\n" {
+				t.Errorf("the topic has %q", got)
+			}
+		})
+	}
+}
+
+// Older versions of Caddy answer a POST with an error if no server is ready, or lose its body if a connection fails.
+func TestCaddyHoldsARequestDuringATakeover(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	first, second, proxy := pairBehind(t, "caddy")
+	awaitAnswer(t, proxy+"/readyz", "200 ")
+	first.stop()
+
+	sent, answered := make(chan struct{}), make(chan string, 1)
+	markSent := sync.OnceFunc(func() { close(sent) })
+	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { markSent() }})
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, proxy+"/topics/events/records", strings.NewReader("held"))
+	must(t, err)
+	go func() {
+		defer markSent()
+		answer, err := http.DefaultClient.Do(r)
+		if err != nil {
+			answered <- err.Error()
+			return
+		}
+		defer answer.Body.Close()
+		body, _ := io.ReadAll(answer.Body)
+		answered <- answer.Status + " " + string(body)
+	}()
+	<-sent
+	second.start()
+	if answer := <-answered; !strings.HasPrefix(answer, "200 ") {
+		t.Fatalf("the append gets %s", answer)
+	}
+	if got := second.oncelog("consume", "events"); got != "held\n" {
+		t.Errorf("the topic has %q", got)
+	}
+}
+
+// With a machine that is gone, each attempt would last until proxy_connect_timeout. This one fails at once, and counts.
+func TestNginxLeavesADeadServerAlone(t *testing.T) {
+	t.Parallel()
+	var attempts atomic.Int64
+	dead := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		attempts.Add(1)
+		panic(http.ErrAbortHandler)
+	}))
+	defer dead.Close()
+	g, address := newGateway(t), dead.Listener.Addr().String()
+	attemptsWith := func(replacements ...string) int64 {
+		proxy := runProxyRecipe(t, "nginx", 1, append(replacements, "10.0.0.2:8080", g.listen)...)
+		for range 6 {
+			if answer := fetchText(proxy + "/readyz"); !strings.HasPrefix(answer, "200 ") {
+				t.Fatalf("the answer is %s", answer)
+			}
+		}
+		return attempts.Swap(0)
+	}
+	if attemptsWith("10.0.0.1:8080", address) == 0 {
+		t.Error("nginx avoids the dead server by itself, so the guide's advice is out of date")
+	}
+	advice := regexp.MustCompile("`(server 10.0.0.1:8080 [^`]*)`").FindStringSubmatch(testkit.Pages(t)["proxy"])[1]
+	if n := attemptsWith("server 10.0.0.1:8080 max_fails=0;", strings.Replace(advice, "10.0.0.1:8080", address, 1)); n != 0 {
+		t.Errorf("with %q, nginx has tried the dead server %d times", advice, n)
+	}
+}
