@@ -61,9 +61,10 @@ func (bucketCmd) Help() string {
 }
 
 type bucketInitCmd struct {
-	URL     string `arg:"" help:"Where the store goes: s3://bucket/prefix. The bucket must exist, and the prefix must be empty."`
-	From    string `placeholder:"DIR" help:"Upload the store and the tokens of this stopped server. Its directory can then only be served with --bucket. Default: an empty store."`
-	s3Flags `group:"Bucket:"`
+	URL         string `arg:"" help:"Where the store goes: s3://bucket/prefix. The bucket must exist, and the prefix must be empty."`
+	From        string `placeholder:"DIR" help:"Upload the store and the tokens of this stopped server. Its directory can then only be served with --bucket. Default: an empty store."`
+	IfNotExists bool   `help:"Succeed, and change nothing, if the prefix already has a store. For a step that runs before each start. Anything else in the prefix is still an error."`
+	s3Flags     `group:"Bucket:"`
 }
 
 func (bucketInitCmd) Help() string {
@@ -73,10 +74,13 @@ Exit codes: 0 done; 1 failed, the prefix is in use, or the bucket is unsafe or u
 }
 
 // Validate refuses options in the URL, as other programs take them. Only init does, because a store may exist under such
-// a prefix.
+// a prefix. It also refuses flags that do not go together.
 func (c *bucketInitCmd) Validate() error {
 	if strings.Contains(c.URL, "?") {
 		return errors.New("the URL of a bucket takes no options after a ?; give them as flags, such as --bucket-region and --bucket-endpoint")
+	}
+	if c.IfNotExists && c.From != "" {
+		return errors.New("--if-not-exists cannot be combined with --from, because the store that exists might not be that of the directory")
 	}
 	return nil
 }
@@ -99,6 +103,9 @@ func (c *bucketInitCmd) Run(ctx context.Context, std *stdio) error {
 	}
 	err = replica.Init(ctx, b, dir, o)
 	steps.end()
+	if c.IfNotExists && errors.Is(err, replica.ErrUsed) {
+		return c.acceptStore(ctx, std, b, err)
+	}
 	if err != nil {
 		return bucketFailure(err)
 	}
@@ -107,6 +114,19 @@ func (c *bucketInitCmd) Run(ctx context.Context, std *stdio) error {
 		what, data = "the store of "+c.From, " --data "+shellWord(c.From)
 	}
 	_, err = fmt.Fprintf(std.err, "oncelog: %s has %s; serve it with oncelog serve%s --bucket %s\n", c.URL, what, data, shellWord(c.URL))
+	return err
+}
+
+// acceptStore succeeds if the prefix that init found in use has a store. Other objects, or those of an init that failed
+// halfway, would let the step succeed and every server fail after it.
+func (c *bucketInitCmd) acceptStore(ctx context.Context, std *stdio, b bucket.Bucket, inUse error) error {
+	switch err := replica.Find(ctx, b); {
+	case errors.Is(err, replica.ErrNoStore):
+		return fmt.Errorf("%w, but %w", inUse, err)
+	case err != nil:
+		return bucketFailure(fmt.Errorf("%s: %w", c.URL, err))
+	}
+	_, err := fmt.Fprintf(std.err, "oncelog: %s already has a store; nothing was changed\n", c.URL)
 	return err
 }
 

@@ -12,6 +12,12 @@ import (
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
+// Find returns nil if a prefix has a store, and [ErrNoStore] if it has none, or if [Init] has not finished. It only reads.
+func Find(ctx context.Context, b bucket.Bucket) error {
+	f := &follower{remote: newRemote(b, new(Options).logger())}
+	return f.identify(ctx)
+}
+
 // Init makes a store at an empty prefix, or fails with [ErrUsed]. If from is "", the store is empty. Otherwise it is that
 // of the data directory from, which no server may be using, and which is attached afterwards. The tokens in o.TokenFile go
 // with it.
