@@ -3,72 +3,50 @@ package main
 import (
 	"bytes"
 	"io"
-	"net/http"
-	"net/http/httptest"
+	"maps"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 
 	"go.yaml.in/yaml/v4"
-
-	"github.com/oncelog/oncelog/server"
-	"github.com/oncelog/oncelog/store/memory"
 )
 
-// TestDeployedGateways: the gateways of docs/deploy start with settings that exist, and their
-// probes ask for something that answers.
-func TestDeployedGateways(t *testing.T) {
-	s, err := server.New(server.Options{})
-	must(t, err)
-	s.Serve(memory.Open(memory.Options{}))
-	defer s.Drain()
-	probed := httptest.NewServer(s)
-	defer probed.Close()
-	var compose struct {
-		Gateway struct {
-			Command     []string
-			Environment map[string]string
-		} `yaml:"x-oncelog"`
+// TestDeployedSettingsExist: the program would start in spite of a mistyped variable. The tests in package endtoend start it.
+func TestDeployedSettingsExist(t *testing.T) {
+	for _, file := range []string{"compose.yaml", "compose-bucket.yaml"} {
+		t.Run(file, func(t *testing.T) {
+			var compose struct {
+				Server struct {
+					Command     []string
+					Environment map[string]string
+				} `yaml:"x-oncelog"`
+			}
+			readYAML(t, file, &compose)
+			maps.DeleteFunc(compose.Server.Environment, func(name, _ string) bool { return strings.HasPrefix(name, "AWS_") })
+			checkSettings(t, compose.Server.Command, compose.Server.Environment)
+		})
 	}
-	readYAML(t, "compose.yaml", &compose)
-	checkSettings(t, compose.Gateway.Command, compose.Gateway.Environment)
-
-	type probe struct {
-		HTTPGet struct{ Path string } `yaml:"httpGet"`
-	}
-	var deployment struct {
-		Spec struct {
-			Template struct {
+	for _, file := range []string{"kubernetes.yaml", "kubernetes-single.yaml"} {
+		t.Run(file, func(t *testing.T) {
+			var workload struct {
 				Spec struct {
-					Containers []struct {
-						Env            []struct{ Name, Value string }
-						ReadinessProbe probe `yaml:"readinessProbe"`
-						LivenessProbe  probe `yaml:"livenessProbe"`
+					Template struct {
+						Spec struct {
+							Containers []struct {
+								Env []struct{ Name, Value string }
+							}
+						}
 					}
 				}
 			}
-		}
-	}
-	readYAML(t, "kubernetes.yaml", &deployment)
-	for _, c := range deployment.Spec.Template.Spec.Containers {
-		env := map[string]string{}
-		for _, e := range c.Env {
-			if e.Name != "GOMEMLIMIT" { // a setting of Go
+			readYAML(t, file, &workload)
+			env := map[string]string{}
+			for _, e := range workload.Spec.Template.Spec.Containers[0].Env {
 				env[e.Name] = e.Value
 			}
-		}
-		checkSettings(t, []string{"serve"}, env)
-		for _, p := range []probe{c.ReadinessProbe, c.LivenessProbe} {
-			resp, err := probed.Client().Get(probed.URL + p.HTTPGet.Path)
-			if err != nil {
-				t.Fatal(err)
-			}
-			resp.Body.Close()
-			if p.HTTPGet.Path == "" || resp.StatusCode != http.StatusOK {
-				t.Errorf("probe %q: %s", p.HTTPGet.Path, resp.Status)
-			}
-		}
+			checkSettings(t, []string{"serve"}, env)
+		})
 	}
 }
 
@@ -108,20 +86,4 @@ func checkSettings(t *testing.T, args []string, env map[string]string) {
 	if len(env) == 0 {
 		t.Error("no settings")
 	}
-}
-
-func TestBucketCompose(t *testing.T) {
-	var compose struct {
-		Server struct {
-			Command     []string
-			Environment map[string]string
-		} `yaml:"x-oncelog"`
-	}
-	readYAML(t, "compose-bucket.yaml", &compose)
-	for name := range compose.Server.Environment {
-		if strings.HasPrefix(name, "AWS_") {
-			delete(compose.Server.Environment, name)
-		}
-	}
-	checkSettings(t, compose.Server.Command, compose.Server.Environment)
 }

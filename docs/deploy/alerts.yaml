@@ -30,15 +30,25 @@ groups:
           description: Trim or delete topics, or free space on the disk. Appends then work again by themselves. A standby does not take over from a full writer; docs/recovery.md shows how to hand over.
 
       - alert: OncelogNotReady
-        # A standby is never ready, and an outage of the bucket has an alert of its own.
+        # A standby is never ready, and outages of the bucket and of Kafka have alerts of their own.
         expr: >-
           max by (instance) (oncelog_unready{code=~"not-ready|draining"}) == 1
-          unless on (instance) (oncelog_bucket_role{role="standby"} == 1 or oncelog_bucket_outage == 1)
+          unless on (instance) (oncelog_bucket_role{role="standby"} == 1 or oncelog_bucket_outage == 1
+          or (oncelog_unready{code="not-ready"} == 1 and on (instance) oncelog_cluster_info))
         for: 5m
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }}: it has been starting or stopping for five minutes."
-          description: "Do not kill it: then it has to begin again. /readyz says whether it is starting or stopping. After a crash, or on a slow disk, a start takes longer; the log shows its progress."
+          description: "Do not kill it: then it has to begin again. /readyz says whether it is starting or stopping. After a crash, or on a slow disk, a start takes longer; the log shows its progress. A gateway does not finish its start until it reaches Kafka."
+
+      - alert: OncelogKafkaUnreachable
+        # Only a gateway has oncelog_cluster_info.
+        expr: oncelog_unready{code="not-ready"} == 1 and on (instance) oncelog_cluster_info
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }}: it cannot use its Kafka cluster, so it refuses appends and reads."
+          description: /readyz and the log have the cause. Check the brokers, the network and the login. The gateway resumes by itself; a restart does not help.
 
       - alert: OncelogRestarts
         expr: changes(process_start_time_seconds[15m]) > 2 and on (instance) oncelog_build_info

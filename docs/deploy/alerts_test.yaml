@@ -100,6 +100,26 @@ tests:
         expr: *firing
         exp_samples: [{labels: '{alertname="OncelogStorageFailed"}', value: 1}, {labels: '{alertname="OncelogNotReady"}', value: 1}]
 
+  - name: gateway a loses Kafka, b does not finish stopping, and c has no cluster and is starting
+    interval: 1m
+    input_series:
+      - {series: 'oncelog_build_info{instance="a"}', values: '1x20'}
+      - {series: 'oncelog_cluster_info{instance="a",cluster="k",gateway="1"}', values: '1x20'}
+      - {series: 'oncelog_cluster_info{instance="b",cluster="k",gateway="2"}', values: '1x20'}
+      - {series: 'oncelog_unready{instance="a",code="not-ready"}', values: '0 1x10 0x9'}
+      - {series: 'oncelog_unready{instance="b",code="not-ready"}', values: '0x20'}
+      - {series: 'oncelog_unready{instance="b",code="draining"}', values: '0 1x10 0x9'}
+      - {series: 'oncelog_unready{instance="c",code="not-ready"}', values: '0 1x10 0x9'}
+    promql_expr_test:
+      - {eval_time: 1m, expr: *firing, exp_samples: []}
+      - eval_time: 10m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="OncelogKafkaUnreachable", instance="a"}', value: 1}
+          - {labels: '{alertname="OncelogNotReady", instance="b"}', value: 1}
+          - {labels: '{alertname="OncelogNotReady", instance="c"}', value: 1}
+      - {eval_time: 13m, expr: *firing, exp_samples: []}
+
   - name: it does not stay up, and another process that does not either is none of ours
     interval: 1m
     input_series:

@@ -1,5 +1,5 @@
 # A writer and a standby with a second copy in MinIO, all on one machine: to try a takeover, not
-# to survive the machine. From the top of the repository:
+# to survive the machine. It needs Docker Compose 2.23.1 or newer. From the top of the repository:
 #   docker compose -f docs/deploy/compose-bucket.yaml up
 # The servers answer on the ports 8080 and 8081 of this machine, and /readyz succeeds on the writer.
 # Kill that one, and the other takes over after 20 seconds. Only this machine can reach them, which
@@ -12,12 +12,13 @@ x-oncelog: &oncelog
     ONCELOG_BUCKET_ENDPOINT: http://minio:9000
     AWS_ACCESS_KEY_ID: &user oncelog
     AWS_SECRET_ACCESS_KEY: &password only-for-trying
-  # A writer that has been replaced exits with 1, and comes back as a standby. A server also exits
-  # until init has made the store.
+    ONCELOG_SECRET_KEY_FILE: /secret.key
+  configs: [{source: secret-key, target: /secret.key}]
+  # A writer that has been replaced exits with 1, and comes back as a standby.
   restart: on-failure
   # The image's check asks /readyz, and would call the standby unhealthy.
   healthcheck: {disable: true}
-  depends_on: [init]
+  depends_on: {init: {condition: service_completed_successfully}}
 
 services:
   minio:
@@ -28,15 +29,18 @@ services:
     healthcheck: {test: [CMD, mc, ready, local], interval: 2s, retries: 30}
     volumes: [minio:/data]
 
-  # From the second start on, this says that the prefix is in use, and changes nothing.
   init:
     <<: *oncelog
     build: {context: ../.., dockerfile: docs/deploy/Containerfile}
-    command: [bucket, init, "s3://oncelog/demo"]
+    command: [bucket, init, --if-not-exists, "s3://oncelog/demo"]
     restart: "no"
     depends_on: {minio: {condition: service_healthy}}
 
   oncelog-1: {<<: *oncelog, hostname: oncelog-1, ports: ["127.0.0.1:8080:8080"], volumes: ["oncelog-1:/data"]}
   oncelog-2: {<<: *oncelog, hostname: oncelog-2, ports: ["127.0.0.1:8081:8080"], volumes: ["oncelog-2:/data"]}
+
+# All servers of a store need the same secret key. This one is public, so it is only for trying.
+configs:
+  secret-key: {content: only-for-trying-only-for-trying-only-for-trying}
 
 volumes: {minio: , oncelog-1: , oncelog-2: }

@@ -1,5 +1,5 @@
 # Three gateways and a Kafka cluster of three brokers, all on one machine: to try a cluster, not
-# to run one. From the top of the repository:
+# to run one. It needs Docker Compose 2.23.1 or newer. From the top of the repository:
 #   docker compose -f docs/deploy/compose.yaml up
 # The gateways answer on the ports 8080, 8081 and 8082 of this machine, and a retry may go to any
 # of them. Only this machine can reach them, which is why they run without access control.
@@ -24,6 +24,8 @@ x-oncelog: &oncelog
   command: [serve, --insecure, --allow-host, localhost]
   environment:
     ONCELOG_KAFKA: kafka-1:9092,kafka-2:9092,kafka-3:9092
+    ONCELOG_SECRET_KEY_FILE: /secret.key
+  configs: [{source: secret-key, target: /secret.key}]
   restart: on-failure
   # The image says how to check its health.
   depends_on: [kafka-1, kafka-2, kafka-3]
@@ -48,5 +50,9 @@ services:
     ports: ["127.0.0.1:8080:8080"]
   oncelog-2: {<<: *oncelog, ports: ["127.0.0.1:8081:8080"]}
   oncelog-3: {<<: *oncelog, ports: ["127.0.0.1:8082:8080"]}
+
+# All gateways need the same secret key. This one is public, so it is only for trying.
+configs:
+  secret-key: {content: only-for-trying-only-for-trying-only-for-trying}
 
 volumes: {kafka-1: , kafka-2: , kafka-3: }

@@ -1,7 +1,8 @@
 # Three gateways in front of a Kafka cluster that is there already. Put its addresses and your
-# image below, and make a token, which all gateways then know:
+# image below, and make a token and a secret key, which all gateways then share:
 #   oncelog token create --access-file access.json --scope admin --name me > token
-#   kubectl create secret generic oncelog --from-file=access.json
+#   openssl rand -base64 32 > secret.key
+#   kubectl create secret generic oncelog --from-file=access.json --from-file=secret.key
 #   kubectl apply -f docs/deploy/kubernetes.yaml
 apiVersion: apps/v1
 kind: Deployment
@@ -37,6 +38,7 @@ spec:
           env:
             - {name: ONCELOG_KAFKA, value: "kafka-0.kafka:9092,kafka-1.kafka:9092,kafka-2.kafka:9092"}
             - {name: ONCELOG_ACCESS_FILE, value: /etc/oncelog/access.json}
+            - {name: ONCELOG_SECRET_KEY_FILE, value: /etc/oncelog/secret.key}
             # A gateway that stops says so, and goes on until the service has noticed.
             - {name: ONCELOG_DRAIN_DELAY, value: 10s}
           ports:
@@ -59,9 +61,9 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           volumeMounts:
-            - {name: access, mountPath: /etc/oncelog, readOnly: true}
+            - {name: secrets, mountPath: /etc/oncelog, readOnly: true}
       volumes:
-        - name: access
+        - name: secrets
           secret: {secretName: oncelog, defaultMode: 0440}
 ---
 apiVersion: v1

@@ -1,0 +1,326 @@
+package endtoend
+
+import (
+	"encoding/json"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+// The tests in this file start the program with the arguments, variables and files of each file in docs/deploy, and then
+// set a source. They need no container engine: a folder stands for the root of each container.
+
+// deployment is one process of a file in docs/deploy.
+type deployment struct {
+	t      *testing.T
+	root   string
+	args   []string
+	env    map[string]string
+	probes []string // paths
+	token  string
+
+	url string
+}
+
+func deployFile(t *testing.T, name string) string {
+	t.Helper()
+	return string(contentOf(t, filepath.Join("..", "..", "..", "docs", "deploy", name)))
+}
+
+// captures returns what the group of a pattern matches, in each line that has it.
+func captures(pattern, text string) (all []string) {
+	for _, match := range regexp.MustCompile("(?m)"+pattern).FindAllStringSubmatch(text, -1) {
+		all = append(all, match[1])
+	}
+	return all
+}
+
+func newDeployment(t *testing.T, variables []string) *deployment {
+	t.Helper()
+	d := &deployment{t: t, root: t.TempDir(), env: map[string]string{"TMPDIR": "/tmp"}}
+	for variable := range strings.FieldsSeq(strings.Join(variables, " ")) {
+		name, value, _ := strings.Cut(variable, "=")
+		d.env[name] = value
+	}
+	return d
+}
+
+// fromImage has the folders, variables and arguments of the Containerfile.
+func fromImage(t *testing.T) *deployment {
+	t.Helper()
+	file := deployFile(t, "Containerfile")
+	d := newDeployment(t, captures(`^ENV (.*)`, file))
+	must(t, json.Unmarshal([]byte(captures(`^CMD (.*)`, file)[0]), &d.args))
+	for _, folder := range captures(`^COPY --from=build --chown=\S+ /data (\S+)`, file) {
+		must(t, os.Mkdir(d.inside(folder), 0o700))
+	}
+	return d
+}
+
+// inside moves an absolute path below the root, and leaves any other text as it is.
+func (d *deployment) inside(text string) string {
+	if strings.HasPrefix(text, "/") {
+		return d.root + text
+	}
+	return text
+}
+
+func (d *deployment) mount(path string, content []byte) {
+	d.t.Helper()
+	must(d.t, os.MkdirAll(filepath.Dir(d.inside(path)), 0o700))
+	must(d.t, os.WriteFile(d.inside(path), content, 0o444))
+}
+
+func (d *deployment) command(args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(d.t.Context(), "oncelog")
+	for _, arg := range args {
+		cmd.Args = append(cmd.Args, d.inside(arg))
+	}
+	for name, value := range d.env {
+		cmd.Env = append(cmd.Env, name+"="+d.inside(value))
+	}
+	cmd.Dir, cmd.Stderr = d.root, d.t.Output()
+	return cmd
+}
+
+// point gives a variable of the file the address that stands for its value in this test.
+func (d *deployment) point(name, address string) *deployment {
+	d.t.Helper()
+	if d.env[name] == "" {
+		d.t.Fatalf("the file does not set %s", name)
+	}
+	d.env[name] = address
+	return d
+}
+
+// start waits until the server and its probes answer, and returns a function that kills it.
+func (d *deployment) start() (kill func()) {
+	d.t.Helper()
+	// The test listens on loopback only, where the server would not insist on this.
+	if strings.HasPrefix(d.env["ONCELOG_LISTEN"], "0.0.0.0:") && d.token == "" && !slices.Contains(d.args, "--insecure") {
+		d.t.Fatal("a server for other machines needs a token or --insecure")
+	}
+	address := ownAddress(d.t)
+	d.env["ONCELOG_LISTEN"], d.env["ONCELOG_DISK_RESERVE"] = address, "0"
+	d.url = "http://" + strings.Replace(address, "127.0.0.1", "localhost", 1)
+	server := d.command(d.args...)
+	must(d.t, server.Start())
+	kill = func() {
+		_ = server.Process.Kill() // it may have been killed before
+		_ = server.Wait()
+	}
+	d.t.Cleanup(kill)
+	for _, path := range append([]string{"/livez"}, d.probes...) {
+		awaitAnswer(d.t, d.url+path, "200 ")
+	}
+	return kill
+}
+
+// client returns what runs commands against the server, once that is ready.
+func (d *deployment) client() *gateway {
+	d.t.Helper()
+	awaitAnswer(d.t, d.url+"/readyz", "200 ")
+	return &gateway{tb: d.t, url: d.url, env: []string{"ONCELOG_TOKEN=" + d.token}}
+}
+
+func (d *deployment) setSource(topic string) {
+	d.t.Helper()
+	d.client().oncelog("source", "set", topic, "--preset", "github", "--secret-file", fileWith(d.t, "secret"))
+	if d.token != "" {
+		awaitAnswer(d.t, d.url+"/topics", "401 ")
+	}
+}
+
+// takesWebhook waits, because a gateway learns of another one's source a little later.
+func (d *deployment) takesWebhook(topic, id string) {
+	d.t.Helper()
+	client := d.client()
+	soon(d.t, startTimeout, "a webhook is accepted", func() bool {
+		return postGitHubHook(d.t, d.url+"/hooks/"+topic, "secret", id) == http.StatusOK
+	})
+	soon(d.t, startTimeout, "the webhook can be read", func() bool { return strings.Contains(client.oncelog("consume", topic), id) })
+}
+
+// fromCompose returns a service of a Compose file.
+func fromCompose(t *testing.T, file, name string) *deployment {
+	t.Helper()
+	var compose struct {
+		Services map[string]struct {
+			Command     []string
+			Environment map[string]string
+			Configs     []struct{ Source, Target string }
+		}
+		Configs map[string]struct{ Content string }
+	}
+	must(t, yaml.Load([]byte(deployFile(t, file)), &compose))
+	d, service := fromImage(t), compose.Services[name]
+	d.args = service.Command
+	maps.Copy(d.env, service.Environment)
+	for _, config := range service.Configs {
+		d.mount(config.Target, []byte(compose.Configs[config.Source].Content))
+	}
+	return d
+}
+
+// fromKubernetes runs the commands at the top of a manifest, and returns some of its pods.
+func fromKubernetes(t *testing.T, file string, count int) (pods []*deployment) {
+	t.Helper()
+	if _, err := exec.LookPath("openssl"); err != nil {
+		t.Skip(err)
+	}
+	text, _, _ := strings.Cut(deployFile(t, file), "\n---\n")
+	operator := newWalkthrough(t, "")
+	for _, command := range captures(`^#   ((?:oncelog|openssl) .*)`, text) {
+		operator.run(command)
+	}
+	type probe struct {
+		HTTPGet struct{ Path string } `yaml:"httpGet"`
+	}
+	var workload struct {
+		Spec struct {
+			Template struct {
+				Spec struct {
+					Containers []struct {
+						Env       []struct{ Name, Value string }
+						Readiness probe `yaml:"readinessProbe"`
+						Liveness  probe `yaml:"livenessProbe"`
+						Mounts    []struct {
+							Name string
+							Path string `yaml:"mountPath"`
+						} `yaml:"volumeMounts"`
+					}
+				}
+			}
+		}
+	}
+	must(t, yaml.Load([]byte(text), &workload))
+	container := workload.Spec.Template.Spec.Containers[0]
+	for range count {
+		d := fromImage(t)
+		must(t, os.RemoveAll(d.inside("/tmp"))) // the root is read-only
+		d.token = strings.TrimSpace(string(contentOf(t, filepath.Join(operator.dir, "token"))))
+		d.probes = []string{container.Readiness.HTTPGet.Path, container.Liveness.HTTPGet.Path}
+		for _, e := range container.Env {
+			d.env[e.Name] = e.Value
+		}
+		for _, m := range container.Mounts {
+			if m.Name != "secrets" {
+				must(t, os.MkdirAll(d.inside(m.Path+"/lost+found"), 0o700)) // as on a new volume
+				continue
+			}
+			for _, name := range captures(`--from-file=(\S+)`, text) {
+				d.mount(m.Path+"/"+name, contentOf(t, filepath.Join(operator.dir, name)))
+			}
+		}
+		pods = append(pods, d)
+	}
+	return pods
+}
+
+func TestDeployedSingleServers(t *testing.T) {
+	t.Parallel()
+	for file, deploy := range map[string]func(t *testing.T, file string) *deployment{
+		"Containerfile": func(t *testing.T, file string) *deployment {
+			d := fromImage(t)
+			token, err := d.command(strings.Fields(captures(`^#.* oncelog (token create .*)`, deployFile(t, file))[0])...).Output()
+			must(t, err)
+			d.token = strings.TrimSpace(string(token))
+			return d
+		},
+		"oncelog.service": func(t *testing.T, file string) *deployment {
+			unit := deployFile(t, file)
+			d := newDeployment(t, captures(`^Environment=(.*)`, unit))
+			d.args = strings.Fields(captures(`^ExecStart=oncelog (.*)`, unit)[0])
+			must(t, os.MkdirAll(d.inside("/var/lib/"+captures(`^StateDirectory=(.*)`, unit)[0]), 0o700))
+			return d
+		},
+		"kubernetes-single.yaml": func(t *testing.T, file string) *deployment { return fromKubernetes(t, file, 1)[0] },
+	} {
+		t.Run(file, func(t *testing.T) {
+			t.Parallel()
+			d := deploy(t, file)
+			kill := d.start()
+			d.client().oncelog("topic", "create", "payments")
+			d.setSource("payments")
+			kill()
+			d.start()
+			d.takesWebhook("payments", "after-a-crash")
+		})
+	}
+}
+
+func TestDeployedWriterAndStandby(t *testing.T) {
+	t.Parallel()
+	s3 := newMockS3(t)
+	service := func(name string) *deployment {
+		return fromCompose(t, "compose-bucket.yaml", name).point("ONCELOG_BUCKET_ENDPOINT", s3.endpoint)
+	}
+	step, writer, standby := service("init"), service("oncelog-1"), service("oncelog-2")
+	for _, d := range []*deployment{step, writer, standby} { // the mock's bucket has another name
+		d.env["ONCELOG_BUCKET"] = strings.Replace(d.env["ONCELOG_BUCKET"], "s3://oncelog", mockBucket, 1)
+		d.args = strings.Fields(strings.Replace(strings.Join(d.args, " "), "s3://oncelog", mockBucket, 1))
+	}
+	must(t, step.command(step.args...).Run())
+	kill := writer.start()
+	writer.client().oncelog("topic", "create", "payments")
+	writer.setSource("payments")
+	must(t, step.command(step.args...).Run()) // as at the next docker compose up
+	kill()
+	standby.env["ONCELOG_TAKE_OVER_AFTER"] = "0s"
+	standby.start()
+	standby.takesWebhook("payments", "after-a-takeover")
+}
+
+func TestKafkaDeployedGateways(t *testing.T) {
+	k := testCluster(t)
+	admin := k.gateway()
+	for topic, pair := range map[string][]*deployment{
+		"deployed-compose":    {fromCompose(t, "compose.yaml", "oncelog-1"), fromCompose(t, "compose.yaml", "oncelog-2")},
+		"deployed-kubernetes": fromKubernetes(t, "kubernetes.yaml", 2),
+	} {
+		k.topics(admin, 1, topic)
+		for _, d := range pair {
+			d.point("ONCELOG_KAFKA", k.addresses).start()
+		}
+		pair[0].setSource(topic)
+		pair[1].takesWebhook(topic, "at-another-gateway")
+
+		path := "/topics/" + topic + "/export.csv"
+		if answer := fetchText(pair[1].url + path + "?ticket=" + pair[0].ticket(path)); !strings.Contains(answer, "200 partition,") {
+			t.Errorf("%s: another gateway's ticket gets %s", topic, answer)
+		}
+		pair[0].client().oncelog("source", "delete", topic)
+	}
+	awaitAnswer(t, admin.url+"/metrics", "oncelog_cluster_info{") // the alerts know a gateway by it
+}
+
+func (d *deployment) ticket(path string) string {
+	d.t.Helper()
+	r, err := http.NewRequestWithContext(d.t.Context(), http.MethodPost, d.url+"/tickets", strings.NewReader(`{"path":"`+path+`"}`))
+	must(d.t, err)
+	r.Header.Set("Content-Type", "application/json")
+	if d.token != "" {
+		r.Header.Set("Authorization", "Bearer "+d.token)
+	}
+	answer, err := http.DefaultClient.Do(r)
+	must(d.t, err)
+	defer answer.Body.Close()
+	body, err := io.ReadAll(answer.Body)
+	must(d.t, err)
+	var ticket openapi.Ticket
+	if json.Unmarshal(body, &ticket) != nil || ticket.Ticket == "" {
+		d.t.Fatalf("there is no ticket in %s", body)
+	}
+	return ticket.Ticket
+}

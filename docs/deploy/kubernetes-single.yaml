@@ -1,0 +1,81 @@
+# One server, with its records on a volume. Put your image and the size of the volume below, and
+# make a token and a secret key. Keep a copy of the key, because backups do not contain it:
+#   oncelog token create --access-file access.json --scope admin --name me > token
+#   openssl rand -base64 32 > secret.key
+#   kubectl create secret generic oncelog --from-file=access.json --from-file=secret.key
+#   kubectl apply -f docs/deploy/kubernetes-single.yaml
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: oncelog
+  labels: {app: oncelog}
+spec:
+  # Do not raise this. Each replica would have records of its own, and a retry that reached
+  # another one would be stored twice.
+  replicas: 1
+  serviceName: oncelog
+  selector:
+    matchLabels: {app: oncelog}
+  template:
+    metadata:
+      labels: {app: oncelog}
+    spec:
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      # For --drain-timeout and the snapshots that make the next start quick.
+      terminationGracePeriodSeconds: 120
+      containers:
+        - name: oncelog
+          image: oncelog # of docs/deploy/Containerfile
+          env:
+            - {name: ONCELOG_DATA, value: /data}
+            - {name: ONCELOG_ACCESS_FILE, value: /etc/oncelog/access.json}
+            - {name: ONCELOG_SECRET_KEY_FILE, value: /etc/oncelog/secret.key}
+          ports:
+            - {name: http, containerPort: 8080}
+          readinessProbe:
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 5
+            timeoutSeconds: 6
+          # This also succeeds during the recovery after a crash, which a restart would begin again.
+          livenessProbe:
+            httpGet: {path: /livez, port: http}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          resources:
+            requests: {cpu: 500m, memory: 512Mi}
+            limits: {memory: 1Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: secrets, mountPath: /etc/oncelog, readOnly: true}
+      volumes:
+        - name: secrets
+          secret: {secretName: oncelog, defaultMode: 0440}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 20Gi}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: oncelog
+spec:
+  selector: {app: oncelog}
+  # A server with a full disk is not ready, but you must still reach it to read and to trim.
+  publishNotReadyAddresses: true
+  ports:
+    - {name: http, port: 8080, targetPort: http}
