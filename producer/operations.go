@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -272,6 +273,7 @@ func (c *Client) Claim(ctx context.Context, topic, consumer string, q openapi.Cl
 	out := make([]Claim, len(answer.Claims))
 	for i, claim := range answer.Claims {
 		out[i].ConsumerClaim = claim
+		out[i].Stored = slices.Grow(out[i].Stored, len(claim.Records))
 		for k := range claim.Records {
 			s, err := ParseRecord(topic, claim.Partition, &claim.Records[k])
 			if err != nil {

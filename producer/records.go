@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/binary"
-	jsonv1 "encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -14,12 +13,11 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
-
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer/internal/page"
 	"github.com/oncelog/oncelog/store/batch"
 )
 
@@ -37,7 +35,7 @@ type Read struct {
 	// Cursor is that of the previous answer, and takes the place of Offset. Unlike an offset, it is refused with
 	// [CodePositionLost] if the topic was created again, or a restore has undone the records before it.
 	Cursor   string
-	Limit    int           // records; 0: the server's default, 100; at most 10 000
+	Limit    int           // records in one answer, at most 10 000; 0: the server's default, 100, which [Client.Read] raises
 	MaxBytes int           // 0: the server's default, 1 MiB
 	Wait     time.Duration // how long to wait for records at the end; at most a minute
 	// Base64 gives every value as valueBase64, whatever it was stored as.
@@ -123,29 +121,27 @@ func (c *Client) TopicRecords(ctx context.Context, topic string, r Read) (out op
 	return out, err
 }
 
-// doRecords is do for an answer with records. The server writes a JSON value as it was sent and adds no
-// whitespace of its own, so the whitespace around a value belongs to it. A signature may cover it.
+// bodies has the memory for answers with records. One that is larger than keptBody is not used again.
+var bodies = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+const keptBody = 8 << 20
+
+// doRecords is do for an answer with records.
 func (c *Client) doRecords(ctx context.Context, r call, out any) (answer, error) {
-	const whitespace = " \t\r\n"
-	var body []byte
-	whole := json.UnmarshalFromFunc(func(d *jsontext.Decoder, to *jsonv1.RawMessage) error {
-		v, err := d.ReadValue()
-		if end := int(d.InputOffset()); err == nil && v.Kind() != 'n' {
-			before, after := bytes.TrimRight(body[:end-len(v)], whitespace), bytes.TrimLeft(body[end:], whitespace)
-			v = body[len(before) : len(body)-len(after)]
-		}
-		*to = bytes.Clone(v)
-		return err
-	})
+	body, _ := bodies.Get().(*bytes.Buffer)
 	fits := r.fits
 	r.fits = func() error {
-		err := json.Unmarshal(body, out, json.WithUnmarshalers(whole))
+		err := page.Decode(body.Bytes(), out)
 		if err == nil && fits != nil {
 			err = fits()
 		}
 		return err
 	}
-	return c.do(ctx, r, &body)
+	a, err := c.do(ctx, r, body)
+	if body.Cap() <= keptBody {
+		bodies.Put(body)
+	}
+	return a, err
 }
 
 // fits says what is wrong with an answer to r. One that is JSON and no list of records,
@@ -216,10 +212,16 @@ func ParseRecord(topic string, partition int, r *openapi.StoredRecord) (Stored, 
 // emptyPause is how long Read waits after an empty answer that came at once.
 const emptyPause = 200 * time.Millisecond
 
+// The pages of Read begin with firstPage records, which is the server's default, and grow by pageGrowth.
+const firstPage, pageGrowth = 100, 4
+
 // Read yields the records from r.Offset up to the end of a partition. With r.Wait it follows the
 // partition until the topic is closed, and waits for a missing topic as [Client.AwaitTopic] does. What
 // may pass by itself is tried again until ctx ends; any other error, such as [CodePositionLost], is yielded
 // once and ends the sequence, as does the end of ctx.
+//
+// Unless r.Limit is set, Read asks for more records each time that an answer is full. So it catches up quickly, and a
+// loop that stops early has fetched only a few times as many records as it has used. r.MaxBytes bounds each answer.
 func (c *Client) Read(ctx context.Context, topic string, partition int, r Read) iter.Seq2[Stored, error] {
 	return func(yield func(Stored, error) bool) {
 		q := r
@@ -244,7 +246,7 @@ func (c *Client) Read(ctx context.Context, topic string, partition int, r Read) 
 				return
 			}
 			for i := range list.Records {
-				rec, err := ParseRecord(topic, partition, &list.Records[i])
+				rec, err := ParseRecord(topic, partition, new(list.Records[i])) // a copy, or a record that is kept would keep its page
 				if !yield(rec, err) || err != nil {
 					return
 				}
@@ -261,6 +263,9 @@ func (c *Client) Read(ctx context.Context, topic string, partition int, r Read) 
 				return
 			}
 			q.Wait = r.Wait
+			if limit := cmp.Or(q.Limit, firstPage); r.Limit == 0 && len(list.Records) >= limit {
+				q.Limit = min(limit*pageGrowth, page.MaxRecords)
+			}
 		}
 	}
 }

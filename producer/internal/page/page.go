@@ -1,0 +1,135 @@
+// Package page decodes the answers that hold records.
+//
+// Readers spend most of their time here, so lists and claims have a fast path. It takes only the exact layout in which
+// the server writes them. Anything else goes to the general decoder: another order of members, a member of a later
+// release, and every fault. So the fast path changes no result and no error.
+package page
+
+import (
+	"bytes"
+	jsonv1 "encoding/json"
+	"slices"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+// MaxRecords is the most records that a server puts into one answer.
+const MaxRecords = 10_000
+
+// Decode decodes body into out, which keeps no reference to it. The server writes a JSON value as it was sent and adds
+// no whitespace of its own, so the whitespace around a value belongs to it. A signature may cover it.
+func Decode(body []byte, out any) error {
+	if decodeFast(body, out) {
+		return nil
+	}
+	return decodeAny(body, out)
+}
+
+// decodeAny is the general decoder.
+func decodeAny(body []byte, out any) error {
+	whole := json.UnmarshalFromFunc(func(d *jsontext.Decoder, to *jsonv1.RawMessage) error {
+		v, err := d.ReadValue()
+		if end := int(d.InputOffset()); err == nil && v.Kind() != 'n' {
+			before, after := bytes.TrimRight(body[:end-len(v)], whitespace), bytes.TrimLeft(body[end:], whitespace)
+			v = body[len(before) : len(body)-len(after)]
+		}
+		*to = bytes.Clone(v)
+		return err
+	})
+	return json.Unmarshal(body, out, json.WithUnmarshalers(whole))
+}
+
+// decodeFast is the fast path. If it reports false, it has not changed out.
+func decodeFast(body []byte, out any) bool {
+	s := scanner{rest: body}
+	switch out := out.(type) {
+	case *openapi.RecordList:
+		if list := s.list(); s.ended() {
+			*out = list
+			return true
+		}
+	case *openapi.ClaimResponse:
+		if claims := s.claims(); s.ended() {
+			*out = claims
+			return true
+		}
+	}
+	return false
+}
+
+func (s *scanner) list() (l openapi.RecordList) {
+	l.Records = s.want(`{"records":[`).records()
+	l.NextOffset = s.want(`,"nextOffset":`).number()
+	l.HighWatermark = s.want(`,"highWatermark":`).number()
+	l.EarliestOffset = s.want(`,"earliestOffset":`).number()
+	l.Closed = s.skip(`,"closed":true`)
+	s.want("}")
+	return l
+}
+
+func (s *scanner) claims() openapi.ClaimResponse {
+	r := openapi.ClaimResponse{Claims: []openapi.ConsumerClaim{}}
+	for s.want(`{"claims":[`); s.element(len(r.Claims)); {
+		var c openapi.ConsumerClaim
+		c.Partition = int(s.want(`{"partition":`).number())
+		c.Generation = s.want(`,"generation":`).number()
+		c.Records = s.want(`,"records":[`).records()
+		c.NextOffset = s.want(`,"nextOffset":`).number()
+		c.Trimmed = s.want(`,"trimmed":`).number()
+		c.ExpiresAt = string(s.want(`,"expiresAt":`).text())
+		s.want("}")
+		r.Claims = append(r.Claims, c)
+	}
+	r.Finished = s.skip(`,"finished":true`)
+	s.want("}")
+	return r
+}
+
+// records reads the elements of an array, and its closing bracket.
+func (s *scanner) records() []openapi.StoredRecord {
+	list := []openapi.StoredRecord{}
+	for before := len(s.rest); s.element(len(list)); {
+		list = append(list, openapi.StoredRecord{})
+		s.record(&list[len(list)-1])
+		if len(list) == 1 && !s.failed { // the others probably have about the same size
+			list = slices.Grow(list, min(len(s.rest)/(before-len(s.rest)), MaxRecords))
+		}
+	}
+	return list
+}
+
+// record reads a record. Its members get memory of their own, so a program that keeps one does not keep the whole page.
+func (s *scanner) record(r *openapi.StoredRecord) {
+	r.Offset = s.want(`{"offset":`).number()
+	if stamp := s.want(`,"timestamp":`).text(); string(stamp) != s.stamp {
+		s.stamp = string(stamp)
+	}
+	r.Timestamp = s.stamp
+	r.Key = s.optional(`,"key":`)
+	r.KeyBase64 = s.optional(`,"keyBase64":`)
+	if s.skip(`,"value":`) {
+		r.Value = bytes.Clone(s.value())
+	}
+	r.ValueText = s.optional(`,"valueText":`)
+	r.ValueBase64 = s.optional(`,"valueBase64":`)
+	r.ContentType = s.optional(`,"contentType":`)
+	r.Headers = []openapi.Header{}
+	for s.want(`,"headers":[`); s.element(len(r.Headers)); {
+		name := string(s.want(`{"name":`).text())
+		value := string(s.want(`,"value":`).text())
+		s.want("}")
+		r.Headers = append(r.Headers, openapi.Header{Name: name, Value: value})
+	}
+	s.want("}")
+}
+
+// optional reads a member whose value is a string, or returns nil if it does not come next.
+func (s *scanner) optional(name string) *string {
+	if !s.skip(name) {
+		return nil
+	}
+	return new(string(s.text()))
+}

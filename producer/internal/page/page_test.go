@@ -1,0 +1,162 @@
+package page
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer/internal/served"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+// agree fails unless the fast path either declines, or gives what the general decoder gives. It reports whether it took the body.
+func agree[T any](t *testing.T, body []byte) bool {
+	t.Helper()
+	var fast, general, untouched T
+	own := bytes.Clone(body)
+	if !decodeFast(own, &fast) {
+		if !bytes.Equal(own, body) || !reflect.DeepEqual(fast, untouched) {
+			t.Fatalf("the fast path has declined %.300q, but has changed something", body)
+		}
+		return false
+	}
+	clear(own) // the client uses this memory for the next answer
+	if err := decodeAny(body, &general); err != nil || !reflect.DeepEqual(fast, general) {
+		t.Fatalf("the decoders differ, and the general one says %v, for %.2000q", err, body)
+	}
+	return true
+}
+
+// everyForm returns a batch with each kind of key and value.
+func everyForm() []byte {
+	texts := []string{
+		"", "a", "seven c", "8 chars.", `"`, `\`, `ends with \`, `{"a":"b\n"}`, "\b\f\n\r\t/", "\x00\x1b\x7f", "é世界😀\u2028\ufffd<&>",
+		"é\"\x01世\\", "null", `],"nextOffset":1}`, "\ufeff{ \"a\": 1 }", strings.Repeat("long é\"", 3000),
+	}
+	var b batch.Builder
+	add := func(r batch.Record) {
+		r.Timestamp = []int64{batch.NoTimestamp, batch.NoTimestamp, 0, 1_700_000_000_123, batch.MaxTimestamp}[b.Len()%5]
+		b.Add(&r)
+	}
+	add(batch.Record{})
+	for _, text := range texts {
+		v := []byte(text)
+		add(batch.Record{Key: v, KeyForm: batch.FormText})
+		add(batch.Record{Key: v, KeyForm: batch.FormText, Value: v, ValueForm: batch.FormText})
+		add(batch.Record{Key: v, KeyForm: batch.FormBytes, Value: []byte(text + "\xff"), ValueForm: batch.FormBytes})
+		short := text[:min(len(text), 24)]
+		add(batch.Record{Value: v, ValueForm: batch.FormBytes, Headers: []batch.Header{{Name: "h" + short, Value: short}, {Name: "h" + short}}})
+		for _, media := range []string{"", "text/plain", "application/json", `image/png; a="b"`} {
+			add(batch.Record{Value: v, ValueForm: batch.FormRaw, ContentType: media})
+		}
+	}
+	for _, v := range []string{
+		`0`, `-1.5e+300`, `12345678901234567890123`, `true`, ` false`, `""`, `"\u00e9\ud83d\ude00"`, `[]`, "[null, 1]\n", ` null `,
+		"\t{\r\n \"offset\": 1, \"value\": {\"headers\": [\"]}\"]}} ", strings.Repeat("[", 500) + strings.Repeat("]", 500),
+	} {
+		add(batch.Record{Value: []byte(v), ValueForm: batch.FormJSON})
+	}
+	return b.Encode().Bytes
+}
+
+// If the server's layout changes, results stay right, but reading becomes several times as slow. So this test also
+// fails if the fast path declines an answer.
+func TestFastPathTakesWhatTheServerWrites(t *testing.T) {
+	topic := served.Topics(t, 2, "t") + "/topics/t"
+	defer http.DefaultClient.CloseIdleConnections()
+	ask := func(method, path, media string, body []byte) []byte {
+		t.Helper()
+		r, _ := http.NewRequestWithContext(t.Context(), method, topic+path, bytes.NewReader(body))
+		r.Header.Set("Content-Type", media)
+		answer, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer answer.Body.Close()
+		text, err := io.ReadAll(answer.Body)
+		if err != nil || answer.StatusCode > 299 {
+			t.Fatalf("%s %s: %v, %s", method, path, err, text)
+		}
+		return text
+	}
+	consumers := 0
+	check := func(state string) {
+		for _, values := range []string{"", "base64", "both", "exact"} {
+			for _, query := range []string{"limit=1000", "offset=latest", "contains=a", "contains=nowhere"} {
+				if values != "" {
+					query += "&values=" + values
+				}
+				if body := ask("GET", "/partitions/0/records?"+query, "", nil); !agree[openapi.RecordList](t, body) {
+					t.Errorf("%s, %s: the fast path declines %.300q", state, query, body)
+				}
+			}
+			consumers++
+			for _, member := range []string{"a", "b"} { // the second gets nothing
+				claim := fmt.Appendf(nil, `{"member":%q,"maxPartitions":2,"limit":1000,"values":%q}`, member, values)
+				body := ask("POST", fmt.Sprintf("/consumers/c%d/claim", consumers), "application/json", claim)
+				if !agree[openapi.ClaimResponse](t, body) {
+					t.Errorf("%s, %s: the fast path declines %.300q", state, claim, body)
+				}
+			}
+		}
+	}
+	check("empty")
+	ask("POST", "/partitions/0/batches", batch.ContentType, everyForm())
+	ask("POST", "/partitions/1/batches", batch.ContentType, everyForm())
+	check("whole")
+	ask("DELETE", "/partitions/0/records?before=3", "", nil)
+	ask("POST", "/partitions/0/erase", "application/json", []byte(`{"offsets":[5,6,40]}`))
+	ask("POST", "/close", "", nil)
+	check("trimmed, erased and closed")
+}
+
+const (
+	someRecords = `"records":[{"offset":0,"timestamp":"2026-01-02T03:04:05.678Z","key":"k\"é\u001b","valueText":"some\ttext, é","headers":[{"name":"h","value":"w"},{"name":"i","value":""}]},` +
+		`{"offset":10,"timestamp":"","keyBase64":"","value": {"a":[1,null]} ,"valueBase64":"AA==","contentType":"a/b","headers":[]},{"offset":11,"timestamp":"","value":null,"headers":[]}]`
+	someList   = `{` + someRecords + `,"nextOffset":12,"highWatermark":12,"earliestOffset":0,"closed":true}` + "\n"
+	someClaims = `{"claims":[{"partition":1,"generation":2,` + someRecords + `,"nextOffset":12,"trimmed":0,"expiresAt":"x"}],"finished":true}` + "\n"
+)
+
+func TestDecodersAgreeOnDamagedAnswers(t *testing.T) {
+	if !agree[openapi.RecordList](t, []byte(someList)) || !agree[openapi.ClaimResponse](t, []byte(someClaims)) {
+		t.Fatal("the fast path declines an undamaged answer")
+	}
+	pieces := []string{"", `"`, `\`, `\u`, `\ud800`, `\x`, ",", "]", "}", " ", "\n", "\x00", "\xff", "\xc3", "0", "-", ".5", "null", "99999999999999999999"}
+	random := rand.New(rand.NewPCG(1, 2))
+	for _, whole := range []string{someList, someClaims} {
+		for at := range len(whole) + 1 {
+			bodies := []string{whole[:at]}
+			for _, piece := range pieces {
+				bodies = append(bodies, whole[:at]+piece+whole[at:], whole[:at]+piece+whole[min(at+1+random.IntN(2), len(whole)):])
+			}
+			for _, body := range bodies {
+				agree[openapi.RecordList](t, []byte(body))
+				agree[openapi.ClaimResponse](t, []byte(body))
+			}
+		}
+	}
+}
+
+// Another release or a proxy may order the members differently, add some, or indent them.
+func TestOtherLayoutsAreDecoded(t *testing.T) {
+	var list openapi.RecordList
+	body := `{ "nextOffset": 8, "records": [{"headers":[],"valueText":"v","offset":7,"new":1}] }`
+	if err := Decode([]byte(body), &list); err != nil || len(list.Records) != 1 || *list.Records[0].ValueText != "v" || list.NextOffset != 8 {
+		t.Errorf("got %+v, %v", list, err)
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	f.Add([]byte(someList))
+	f.Add([]byte(someClaims))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		agree[openapi.RecordList](t, body)
+		agree[openapi.ClaimResponse](t, body)
+	})
+}

@@ -1,0 +1,123 @@
+package producer_test
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/producer/internal/served"
+)
+
+// pageWatch is a transport that notes the parameter limit of each read.
+type pageWatch struct {
+	limits []string
+	// unusual puts a space before each answer, so that the client's general decoder gets it, and not its fast path.
+	unusual bool
+}
+
+func (p *pageWatch) RoundTrip(r *http.Request) (*http.Response, error) {
+	p.limits = append(p.limits, r.URL.Query().Get("limit"))
+	r = r.Clone(r.Context())
+	r.Close = true
+	answer, err := http.DefaultTransport.RoundTrip(r)
+	if err == nil && p.unusual {
+		answer.Body = struct {
+			io.Reader
+			io.Closer
+		}{io.MultiReader(bytes.NewReader([]byte(" ")), answer.Body), answer.Body}
+	}
+	return answer, err
+}
+
+// withRecords serves topic "t" with n records, which take turns in the forms of their keys and values.
+func withRecords(t *testing.T, n int) (url string) {
+	t.Helper()
+	url = served.Topics(t, 1, "t")
+	p, err := producer.New(url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer closeProducer(t, p)
+	for i := range n {
+		text := fmt.Appendf(nil, " {\"n\": %d}\n", i)
+		r := []producer.Record{
+			{Value: text},
+			{Key: text, Value: text, ValueFormat: producer.FormatJSON},
+			{Key: []byte{0xff}, Value: []byte{0xff, byte(i)}, Headers: []producer.Header{{Name: "h", Value: "é"}}},
+			{Key: []byte{}, Value: []byte{}},
+			{Key: text},
+			{Value: text, ContentType: "application/json"},
+			{Value: append([]byte("\ufeff"), text...), ContentType: "application/json"},
+		}[i%7]
+		r.Topic = "t"
+		p.Send(t.Context(), r)
+	}
+	return url
+}
+
+// readSome keeps the first records of a Read.
+func readSome(t *testing.T, url string, watch *pageWatch, r producer.Read, most int) (kept []producer.Stored) {
+	t.Helper()
+	c, err := producer.NewClient(url, producer.WithTransport(watch))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for record, err := range c.Read(t.Context(), "t", 0, r) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		if kept = append(kept, record); len(kept) == most {
+			break
+		}
+	}
+	return kept
+}
+
+func TestPagesGrowWithABacklog(t *testing.T) {
+	const all = 19_000
+	url := withRecords(t, all)
+	for _, c := range []struct {
+		name   string
+		read   producer.Read
+		most   int
+		limits []string
+	}{
+		{"to the end", producer.Read{}, all, []string{"", "400", "1600", "6400", "10000", "10000"}},
+		{"a loop that stops early", producer.Read{}, 100, []string{""}},
+		{"the program's own limit", producer.Read{Limit: 100}, 300, []string{"100", "100", "100"}},
+		{"answers that MaxBytes has cut", producer.Read{MaxBytes: 1}, 3, []string{"", "", ""}},
+	} {
+		var watch pageWatch
+		kept := readSome(t, url, &watch, c.read, c.most)
+		if len(kept) != c.most || kept[c.most-1].Offset != int64(c.most-1) || !slices.Equal(watch.limits, c.limits) {
+			t.Errorf("%s: got %d records with the limits %q, want %d with %q", c.name, len(kept), watch.limits, c.most, c.limits)
+		}
+	}
+}
+
+func TestKeptRecordsAreThoseOfTheGeneralDecoder(t *testing.T) {
+	const all = 700
+	url := withRecords(t, all)
+	for _, r := range []producer.Read{{}, {Base64: true}, {Exact: true}, {Contains: "n"}} {
+		got := readSome(t, url, &pageWatch{}, r, all)
+		r.Limit = 100
+		want := readSome(t, url, &pageWatch{unusual: true}, r, all)
+		if len(got) < all/2 || len(got) != len(want) {
+			t.Fatalf("%+v: got %d records, want %d", r, len(got), len(want))
+		}
+		for i := range got {
+			if !reflect.DeepEqual(got[i], want[i]) {
+				t.Fatalf("%+v: got %+v with %+v, want %+v with %+v", r, got[i], got[i].JSON, want[i], want[i].JSON)
+			}
+			// A program may change its record, and no other one must notice.
+			clear(got[i].Value[:cap(got[i].Value)])
+			clear(got[i].Key[:cap(got[i].Key)])
+			*got[i].Partition = -1
+		}
+	}
+}
