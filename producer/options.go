@@ -59,6 +59,7 @@ type config struct {
 	name            string
 	delivery        Delivery
 	linger          time.Duration
+	eager           bool // a batch lingers only while a request of its partition is under way
 	batchBytes      int
 	bufferBytes     int
 	maxInFlight     int
@@ -76,6 +77,7 @@ type config struct {
 func defaultConfig() config {
 	return config{
 		linger:          5 * time.Millisecond,
+		eager:           true,
 		batchBytes:      256 << 10,
 		bufferBytes:     maxRecordBytes + frameBytes,
 		maxInFlight:     unset,
@@ -162,9 +164,12 @@ func WithDelivery(d Delivery) Option { return option(func(c *config) { c.deliver
 // fails, because its sequences must have no holes. See [Producer.Next].
 func WithName(name string) Option { return option(func(c *config) { c.name = name }) }
 
-// WithLinger sets how long a batch that is not full waits for more records.
-// Default: 5 ms.
-func WithLinger(d time.Duration) Option { return option(func(c *config) { c.linger = d }) }
+// WithLinger makes a batch that is not full wait so long for more records, even if nothing else is under way.
+// That makes fewer requests. Default: a batch waits only while a request of its partition is under way, and
+// for at most 5 ms.
+func WithLinger(d time.Duration) Option {
+	return option(func(c *config) { c.linger, c.eager = d, false })
+}
 
 // WithBatchBytes sets at how many bytes a batch is full. A larger record gets a batch
 // of its own. Default: 256 KiB.

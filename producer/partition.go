@@ -3,6 +3,7 @@ package producer
 import (
 	"cmp"
 	"maps"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -190,7 +191,10 @@ func (w *partition) work(now time.Time) time.Duration {
 	case plan.send != nil:
 		w.send(plan.send)
 	}
-	ready := func(b *outBatch) bool { return !now.Before(b.notBefore) }
+	ready := func(b *outBatch) bool { return !now.Before(b.notBefore) || w.unhindered() }
+	if w.lane.room() {
+		w.letCallersIn()
+	}
 	for w.lane.room() {
 		b := w.take(ready)
 		if b == nil {
@@ -206,6 +210,27 @@ func (w *partition) work(now time.Time) time.Duration {
 		idle = min(idle, w.queue[0].idle(now, w.p.cfg.deliveryTimeout))
 	}
 	return idle
+}
+
+// unhindered reports whether the open batch has nothing to wait for. The caller holds mu.
+func (w *partition) unhindered() bool { return w.p.cfg.eager && w.out == 0 && w.exactly == 0 }
+
+// letCallersIn lets the goroutines that are ready to run add their records to a batch that is about to leave. An answer
+// wakes all callers of a batch together. Otherwise the first of them would leave alone, and all the others would have to
+// wait for its answer.
+func (w *partition) letCallersIn() {
+	for seen := 0; ; runtime.Gosched() {
+		w.mu.Lock()
+		n := 0
+		if w.unhindered() && len(w.queue) == 1 && w.open != nil && time.Now().Before(w.open.notBefore) {
+			n = w.open.builder.Len()
+		}
+		w.mu.Unlock()
+		if n <= seen {
+			return
+		}
+		seen = n
+	}
 }
 
 // send appends a batch, whose bytes and sequences stay as they are until the answer is there.
