@@ -19,7 +19,9 @@ type delivery struct {
 	ctx      context.Context //nolint:containedctx // ends when a record has failed; its cause is the error
 	fail     context.CancelCauseFunc
 
+	named   bool
 	read    int64        // number of records sent
+	earlier int64        // of them, before the last call of hurry
 	stored  atomic.Int64 // of them
 	again   atomic.Int64 // stored records that were duplicates when they were retried
 	unknown atomic.Int64 // they may be stored
@@ -29,7 +31,7 @@ type delivery struct {
 
 func (c *produceCmd) newDelivery() (*delivery, error) {
 	const most = 30 * time.Second
-	d := &delivery{}
+	d := &delivery{named: c.Name != ""}
 	d.ctx, d.fail = context.WithCancelCause(context.Background())
 	options := []producer.Option{
 		producer.WithBatchBytes(c.batchBytes()),
@@ -72,6 +74,20 @@ func (d *delivery) send(r producer.Record) {
 			d.again.Add(1)
 		}
 	})
+}
+
+// hurry sends the records that linger, unless earlier ones are still under way. It does not wait for them.
+//
+// The first batch of a named producer is left alone. It may repeat the last batch of an earlier run, and the server
+// refuses it if a pause in the input has cut it short.
+func (d *delivery) hurry() error {
+	if stored := d.stored.Load(); stored >= d.earlier && (stored > 0 || !d.named) {
+		ended, end := context.WithCancel(d.ctx)
+		end()
+		_ = d.producer.Flush(ended) // the records report their own failures
+	}
+	d.earlier = d.read
+	return nil
 }
 
 // watch counts the batches that are stored. It stops the delivery if the server has lost records

@@ -97,14 +97,19 @@ func (p *pump) handOver() {
 type sink struct {
 	// take must not keep the pointer.
 	take func(l *line) error
-	// idle is called when a line has waited for linger and no other is ready. It may be nil.
+	// idle is called when the lines that were taken should wait for no others. It may be nil.
 	idle func() error
 	// failed is closed when a line that was taken earlier has failed. It may be nil.
 	failed <-chan struct{}
 }
 
-// linger is how long a line waits for others to share its batch.
-const linger = 20 * time.Millisecond
+const (
+	// linger is how long a line waits for others to share its batch, while the input flows.
+	linger = 20 * time.Millisecond
+	// trickleBytes is the size below which a chunk that comes after a pause does not linger. Somebody has typed it, or a
+	// program has written a few lines. A larger one is probably the beginning of much more.
+	trickleBytes = 4 << 10
+)
 
 // feed hands the lines that run reads to a sink, until the input ends.
 func (p *pump) feed(ctx context.Context, std *stdio, to sink) error {
@@ -118,11 +123,15 @@ func (p *pump) feed(ctx context.Context, std *stdio, to sink) error {
 	}
 	defer bar.end()
 	var lingered <-chan time.Time
-	take := func(c chunk) error {
+	take := func(c chunk, afterPause bool) error {
 		bar.set(p.consumed.Load(), total)
 		// A file never pauses, so its batches are always full, and the same in every run.
 		if lingered == nil && to.idle != nil && total == 0 {
-			lingered = time.After(linger)
+			wait := linger
+			if afterPause && c.bytes < trickleBytes {
+				wait = 0
+			}
+			lingered = time.After(wait)
 		}
 		return c.deliver(std, to)
 	}
@@ -130,14 +139,16 @@ func (p *pump) feed(ctx context.Context, std *stdio, to sink) error {
 		var err error
 		select {
 		case c := <-p.chunks:
-			err = take(c)
+			err = take(c, true)
 		case <-lingered:
 			lingered = nil
-			select {
-			case c := <-p.chunks:
-				err = take(c)
-			default:
+			c, flowing := p.ready()
+			if !flowing {
 				err = to.idle()
+				c, flowing = p.ready()
+			}
+			if flowing && err == nil {
+				err = take(c, false)
 			}
 		case <-to.failed:
 			return nil // the sink says why
@@ -150,6 +161,16 @@ func (p *pump) feed(ctx context.Context, std *stdio, to sink) error {
 		if err != nil {
 			return err
 		}
+	}
+}
+
+// ready returns the next chunk if it is there already.
+func (p *pump) ready() (chunk, bool) {
+	select {
+	case c := <-p.chunks:
+		return c, true
+	default:
+		return chunk{}, false
 	}
 }
 
