@@ -1,0 +1,193 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"strconv"
+	"sync/atomic"
+
+	"github.com/redis/rueidis"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/producer/consumer"
+)
+
+// client is a product's client, with a new topic.
+type client interface {
+	// store sends a record that a retry would not store twice, and waits for the answer.
+	store(ctx context.Context, value []byte) error
+	// remove deletes the topic and closes the client.
+	remove(ctx context.Context) error
+}
+
+// logClient is a client that also takes part in the loads without waiting callers.
+type logClient interface {
+	client
+	// flood sends n records, and then waits for all of them. It returns how many are stored.
+	flood(ctx context.Context, n int, value func(n int) []byte) (int64, error)
+	// read passes on the records of partition 0 until more returns false.
+	read(ctx context.Context, more func(offset int64, value []byte) bool) error
+	// work takes up to a hundred records and commits them, until more returns false.
+	work(ctx context.Context, more func(records int) bool) error
+}
+
+var clients = map[string]func(ctx context.Context, address string, partitions int) (client, error){
+	"oncelog": connectOncelog, "franz-go": connectKafka, "rueidis": connectRedis,
+}
+
+// topic is the name of this turn's topic.
+var topic = "t" + rand.Text()
+
+type oncelogClient struct{ *producer.Producer }
+
+func connectOncelog(ctx context.Context, url string, partitions int) (client, error) {
+	p, err := producer.New(url)
+	if err == nil {
+		_, _, err = p.Client().PutTopic(ctx, topic, openapi.PutTopicRequest{Partitions: &partitions})
+	}
+	return oncelogClient{p}, err
+}
+
+func (c oncelogClient) store(ctx context.Context, value []byte) error {
+	_, err := c.Send(ctx, producer.Record{Topic: topic, Value: value}).Wait(ctx)
+	return err
+}
+
+func (c oncelogClient) flood(ctx context.Context, n int, value func(int) []byte) (int64, error) {
+	var stored atomic.Int64
+	done := func(_ producer.Ack, err error) {
+		if err == nil {
+			stored.Add(1)
+		}
+	}
+	for i := range n {
+		c.SendFunc(ctx, producer.Record{Topic: topic, Value: value(i)}, done)
+	}
+	err := c.Flush(ctx)
+	return stored.Load(), err
+}
+
+func (c oncelogClient) read(ctx context.Context, more func(int64, []byte) bool) error {
+	for r, err := range c.Client().Read(ctx, topic, 0, producer.Read{}) {
+		if err != nil || !more(r.Offset, r.Value) {
+			return err
+		}
+	}
+	return errors.New("records are missing")
+}
+
+func (c oncelogClient) work(ctx context.Context, more func(int) bool) error {
+	enough := errors.New("enough")
+	err := consumer.Consumer{Topic: topic, Name: "worker"}.Run(ctx, c.Client(), func(_ context.Context, records []producer.Stored) error {
+		if more(len(records)) {
+			return nil
+		}
+		return enough
+	})
+	if errors.Is(err, enough) {
+		return nil
+	}
+	return err
+}
+
+func (c oncelogClient) remove(ctx context.Context) error {
+	return errors.Join(c.Client().DeleteTopic(ctx, topic), c.Close(ctx))
+}
+
+type kafkaClient struct {
+	*kgo.Client
+	seed kgo.Opt
+}
+
+func connectKafka(ctx context.Context, address string, partitions int) (client, error) {
+	seed := kgo.SeedBrokers(address)
+	c, err := kgo.NewClient(seed)
+	if err == nil {
+		_, err = kadm.NewClient(c).CreateTopic(ctx, int32(partitions), 1, nil, topic)
+	}
+	return kafkaClient{c, seed}, err
+}
+
+func (c kafkaClient) store(ctx context.Context, value []byte) error {
+	return c.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: value}).FirstErr()
+}
+
+func (c kafkaClient) flood(ctx context.Context, n int, value func(int) []byte) (int64, error) {
+	var stored atomic.Int64
+	done := func(_ *kgo.Record, err error) {
+		if err == nil {
+			stored.Add(1)
+		}
+	}
+	for i := range n {
+		c.Produce(ctx, &kgo.Record{Topic: topic, Value: value(i)}, done)
+	}
+	err := c.Flush(ctx)
+	return stored.Load(), err
+}
+
+func (c kafkaClient) read(ctx context.Context, more func(int64, []byte) bool) error {
+	reader, err := kgo.NewClient(c.seed, kgo.ConsumeTopics(topic))
+	if err != nil {
+		return err
+	}
+	defer reader.Close()
+	for {
+		fetches := reader.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return err
+		}
+		for r := range fetches.RecordsAll() {
+			if !more(r.Offset, r.Value) {
+				return nil
+			}
+		}
+	}
+}
+
+func (c kafkaClient) work(ctx context.Context, more func(int) bool) error {
+	worker, err := kgo.NewClient(c.seed, kgo.ConsumeTopics(topic), kgo.ConsumerGroup(topic), kgo.DisableAutoCommit())
+	if err != nil {
+		return err
+	}
+	defer worker.Close()
+	for {
+		fetches := worker.PollRecords(ctx, 100)
+		if err := fetches.Err(); err != nil || !more(fetches.NumRecords()) {
+			return err
+		}
+		if err := worker.CommitUncommittedOffsets(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+func (c kafkaClient) remove(ctx context.Context) error {
+	defer c.Close()
+	_, err := kadm.NewClient(c.Client).DeleteTopic(ctx, topic)
+	return err
+}
+
+type redisClient struct {
+	rueidis.Client
+	ids *atomic.Int64
+}
+
+func connectRedis(_ context.Context, address string, _ int) (client, error) {
+	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{address}})
+	return redisClient{c, new(atomic.Int64)}, err
+}
+
+func (c redisClient) store(ctx context.Context, value []byte) error {
+	add := c.B().Xadd().Key(topic).Idmp().Pid("p").Iid(strconv.FormatInt(c.ids.Add(1), 10))
+	return c.Do(ctx, add.Id("*").FieldValue().FieldValue("v", rueidis.BinaryString(value)).Build()).Error()
+}
+
+func (c redisClient) remove(ctx context.Context) error {
+	defer c.Close()
+	return c.Do(ctx, c.B().Del().Key(topic).Build()).Error()
+}

@@ -1,0 +1,159 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// The loads.
+const (
+	oneCaller    = "1 caller waits for each record"
+	eightCallers = "8 callers"
+	manyCallers  = "64 callers"
+	flooding     = "Nobody waits"
+	spreading    = "Nobody waits, 8 partitions"
+	reading      = "Reading"
+	working      = "A worker that commits after each hundred"
+	withBucket   = "64 callers, with a bucket"
+)
+
+var loads = []string{oneCaller, eightCallers, manyCallers, flooding, spreading, reading, working, withBucket}
+
+const (
+	largeBytes   = 1024 // of a record for which a caller waits
+	smallBytes   = 100  // of the others
+	floodRecords = 2_000_000
+	loadTime     = 1200 * time.Millisecond
+)
+
+// scenario is what one process does with one new topic.
+type scenario struct {
+	name       string
+	partitions int
+	run        func(ctx context.Context, c client, measured rates) error
+}
+
+var scenarios = []scenario{
+	{"waiting", 1, func(ctx context.Context, c client, measured rates) error {
+		var errs [3]error
+		measured[oneCaller], errs[0] = wait(ctx, c, 1, loadTime)
+		measured[eightCallers], errs[1] = wait(ctx, c, 8, loadTime)
+		measured[manyCallers], errs[2] = wait(ctx, c, 64, loadTime)
+		return errors.Join(errs[:]...)
+	}},
+	{"bulk", 1, func(ctx context.Context, c client, measured rates) (err error) {
+		if measured[flooding], err = flood(ctx, c); err != nil {
+			return err
+		}
+		l, _ := c.(logClient)
+		if measured[reading], err = read(ctx, l); err != nil {
+			return err
+		}
+		measured[working], err = work(ctx, l)
+		return err
+	}},
+	{"spread", 8, func(ctx context.Context, c client, measured rates) (err error) {
+		measured[spreading], err = flood(ctx, c)
+		return err
+	}},
+	{"bucket", 1, func(ctx context.Context, c client, measured rates) (err error) {
+		measured[withBucket], err = wait(ctx, c, 64, 2*loadTime)
+		return err
+	}},
+}
+
+// values returns different JSON texts of a size. About half of each is random, so that compression gains about as much
+// as it does with real events.
+func values(size int) [][]byte {
+	all := make([][]byte, 4096)
+	for i := range all {
+		var note strings.Builder
+		for note.Len() < size {
+			note.WriteString(rand.Text() + " was paid by credit card, ")
+		}
+		head := fmt.Sprintf(`{"order":%d,"state":"paid","note":"`, i)
+		all[i] = []byte(head + note.String()[:size-len(head)-2] + `"}`)
+	}
+	return all
+}
+
+// wait has some callers each send a record, wait until it is stored, and send the next one.
+func wait(ctx context.Context, c client, callers int, d time.Duration) (float64, error) {
+	all := values(largeBytes)
+	var stored atomic.Int64
+	run := func(d time.Duration) (float64, error) {
+		var group errgroup.Group
+		start, before := time.Now(), stored.Load()
+		for caller := range callers {
+			group.Go(func() (err error) {
+				for n := caller; err == nil && time.Since(start) < d; n += callers {
+					err = c.store(ctx, all[n%len(all)])
+					stored.Add(1)
+				}
+				return err
+			})
+		}
+		err := group.Wait()
+		return float64(stored.Load()-before) / time.Since(start).Seconds(), err
+	}
+	if _, err := run(d / 10); err != nil { // which opens the connections
+		return 0, err
+	}
+	return run(d)
+}
+
+// flood sends records without waiting. Its time ends when the last one is stored.
+func flood(ctx context.Context, c client) (float64, error) {
+	l, ok := c.(logClient)
+	if !ok {
+		return 0, errors.New("this client can only wait for each record")
+	}
+	all := values(smallBytes)
+	if err := c.store(ctx, all[0]); err != nil { // which opens a connection
+		return 0, err
+	}
+	start := time.Now()
+	stored, err := l.flood(ctx, floodRecords, func(n int) []byte { return all[n%len(all)] })
+	if err == nil && stored != floodRecords {
+		err = fmt.Errorf("%d of %d records were stored", stored, floodRecords)
+	}
+	return floodRecords / time.Since(start).Seconds(), err
+}
+
+// read reads the records of flood, until their end or until the time is over.
+func read(ctx context.Context, c logClient) (float64, error) {
+	var n int64
+	var wrong error
+	start := time.Now()
+	err := c.read(ctx, func(offset int64, value []byte) bool {
+		if offset != n || len(value) != smallBytes {
+			wrong = fmt.Errorf("record %d has the offset %d and the value %q", n, offset, value)
+		}
+		n++
+		return wrong == nil && n < floodRecords && (n%1024 != 0 || time.Since(start) < 2*loadTime)
+	})
+	return float64(n) / time.Since(start).Seconds(), errors.Join(err, wrong)
+}
+
+// work runs one worker. Its time begins with the first records, because joining a group of Kafka takes long.
+func work(ctx context.Context, c logClient) (rate float64, err error) {
+	var start time.Time
+	done := 0
+	err = c.work(ctx, func(records int) bool {
+		if start.IsZero() {
+			start = time.Now()
+		} else {
+			rate = float64(done) / time.Since(start).Seconds()
+		}
+		done += records
+		return done < floodRecords && time.Since(start) < loadTime
+	})
+	return rate, err
+}

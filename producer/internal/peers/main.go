@@ -1,0 +1,179 @@
+// Command peers compares the Go client with franz-go and Kafka, with rueidis and Redis, and with the client of an earlier
+// release. Each client has its default options. .ci/peers builds and runs it.
+//
+// It is a module of its own, so that oncelog's module does not depend on rueidis.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"os/exec"
+	"os/signal"
+	"regexp"
+	"runtime/pprof"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+var (
+	rounds  = flag.Int("rounds", 5, "number of rounds, besides one that warms the servers up")
+	only    = flag.String("only", "", "run only the turns whose `SCENARIO/RACER` matches this regular expression")
+	profile = flag.String("profile", "", "write a processor profile of each turn's client to `PREFIX`-SCENARIO-RACER")
+	program = flag.String("oncelog", "oncelog", "the server's program")
+	release = flag.String("release", "", "this program, built with the client of an earlier release")
+	kafka   = flag.String("kafka", "", "the address of a Kafka broker")
+	dir     = flag.String("dir", "", "an empty directory for the servers' data")
+	turn    = flag.Bool("turn", false, "be the process of one turn; the arguments are SCENARIO CLIENT ADDRESS")
+)
+
+// racer is a client with its server.
+type racer struct {
+	name, program, client, address string
+}
+
+// rates has records a second by the name of the load.
+type rates map[string]float64
+
+func main() {
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	run := compare
+	if *turn {
+		run = takeTurn
+	}
+	err := run(ctx)
+	stop()
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+// compare gives each racer one turn in each scenario of each round, and prints a table.
+func compare(ctx context.Context) error {
+	wanted, err := regexp.Compile(*only)
+	if err != nil {
+		return err
+	}
+	running := newServers(ctx, *dir)
+	defer running.stop()
+	racers, err := running.racers()
+	if err != nil {
+		return err
+	}
+	results := map[string]map[string][]float64{} // by load and racer, a rate for each round
+	for round := 0; round <= *rounds; round++ {
+		for _, s := range scenarios {
+			for i := range racers[s.name] {
+				r := racers[s.name][(round+i)%len(racers[s.name])] // so that nobody is always the first
+				if !wanted.MatchString(s.name + "/" + r.name) {
+					continue
+				}
+				measured, err := r.run(ctx, s.name)
+				if err != nil {
+					return fmt.Errorf("%s/%s: %w", s.name, r.name, err)
+				}
+				log.Printf("round %d, %s: %.0f", round, r.name, asList(measured))
+				for load, rate := range measured {
+					if results[load] == nil {
+						results[load] = map[string][]float64{}
+					}
+					if round > 0 {
+						results[load][r.name] = append(results[load][r.name], rate)
+					}
+				}
+			}
+		}
+	}
+	printTable(results)
+	return nil
+}
+
+// asList returns the rates in the order of the table.
+func asList(measured rates) (list []float64) {
+	for _, load := range loads {
+		if rate, ok := measured[load]; ok {
+			list = append(list, rate)
+		}
+	}
+	return list
+}
+
+// run runs one turn in a process of its own, so that no client inherits another's heap.
+func (r racer) run(ctx context.Context, scenario string) (measured rates, err error) {
+	syscall.Sync() // or this turn's syncs would wait for what Kafka has left unwritten
+	args := []string{"-turn"}
+	if *profile != "" {
+		args = append(args, "-profile", *profile+"-"+scenario+"-"+r.name)
+	}
+	cmd := exec.CommandContext(ctx, r.program, append(args, scenario, r.client, r.address)...)
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	if err == nil {
+		err = json.Unmarshal(out, &measured)
+	}
+	return measured, err
+}
+
+// takeTurn is the process of one turn. It prints the rates as JSON.
+func takeTurn(ctx context.Context) error {
+	i := slices.IndexFunc(scenarios, func(s scenario) bool { return s.name == flag.Arg(0) })
+	connect := clients[flag.Arg(1)]
+	if i < 0 || connect == nil {
+		return fmt.Errorf("there is no turn %q", flag.Args())
+	}
+	if *profile != "" {
+		f, err := os.Create(*profile)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		if err := pprof.StartCPUProfile(f); err != nil {
+			return err
+		}
+		defer pprof.StopCPUProfile()
+	}
+	c, err := connect(ctx, flag.Arg(2), scenarios[i].partitions)
+	if err != nil {
+		return err
+	}
+	measured := rates{}
+	if err := scenarios[i].run(ctx, c, measured); err != nil {
+		return err
+	}
+	if err := c.remove(ctx); err != nil {
+		return err
+	}
+	return json.NewEncoder(os.Stdout).Encode(measured)
+}
+
+// printTable prints the median rates. Beside a peer's, it prints how many times as fast oncelog was in the same round:
+// the median and the range.
+func printTable(results map[string]map[string][]float64) {
+	names := []string{"oncelog", "franz-go", "rueidis", "release"}
+	fmt.Printf("| Load | %s |\n|---%s|\n", strings.Join(names, " | "), strings.Repeat("|---", len(names)))
+	for _, load := range loads {
+		own := results[load][names[0]]
+		if len(own) == 0 {
+			continue
+		}
+		fmt.Printf("| %s | %.0f |", load, median(own))
+		for _, name := range names[1:] {
+			var ratios []float64
+			for round, rate := range results[load][name] {
+				ratios = append(ratios, own[round]/rate)
+			}
+			if len(ratios) > 0 {
+				fmt.Printf(" %.0f; %.2f × (%.2f to %.2f)", median(results[load][name]), median(ratios), slices.Min(ratios), slices.Max(ratios))
+			}
+			fmt.Print(" |")
+		}
+		fmt.Println()
+	}
+}
+
+func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
