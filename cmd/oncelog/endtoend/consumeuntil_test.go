@@ -11,6 +11,13 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
+// timeBetweenArrivals returns a time after all earlier appends and before all later ones. Servers keep milliseconds.
+func timeBetweenArrivals() string {
+	between := time.Now().Truncate(time.Millisecond).Add(2 * time.Millisecond)
+	time.Sleep(time.Until(between) + time.Millisecond)
+	return between.Format(time.RFC3339Nano)
+}
+
 func TestConsumeUntil(t *testing.T) {
 	t.Parallel()
 	g := newGateway(t)
@@ -29,9 +36,7 @@ func TestConsumeUntil(t *testing.T) {
 				t.Fatalf("produce: exit code %d", code)
 			}
 		}
-		between := time.Now().Truncate(time.Millisecond).Add(2 * time.Millisecond)
-		time.Sleep(time.Until(between) + time.Millisecond)
-		return between.Format(time.RFC3339Nano)
+		return timeBetweenArrivals()
 	}
 	afterA := store("a")
 	_, cursor := g.download("/topics/t/export.csv")

@@ -1,0 +1,59 @@
+package endtoend
+
+import (
+	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/producer"
+)
+
+// TestKafkaConsumeUntil: consume stops at the right record, although transaction markers take offsets around it.
+func TestKafkaConsumeUntil(t *testing.T) {
+	k := testCluster(t)
+	g, topic := k.gateway(), "until-"+rand.Text()
+	k.topics(g, 1, topic)
+	p, err := producer.New(g.url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close(t.Context())
+	var after []string
+	for _, value := range []string{"old", "new"} {
+		send := func(tx *producer.Tx) error { return tx.Send(producer.Record{Topic: topic, Value: []byte(value)}) }
+		if err := p.Transact(t.Context(), send); err != nil {
+			t.Fatal(err)
+		}
+		after = append(after, timeBetweenArrivals())
+	}
+	eventually(t, func() error { // a transaction's records can be read only after its markers
+		if all := g.oncelog("consume", topic, "--until", after[1]); all != "old\nnew\n" {
+			return fmt.Errorf("until the end: %q", all)
+		}
+		return nil
+	})
+	if first := g.oncelog("consume", topic, "--until", after[0]); first != "old\n" {
+		t.Errorf("until the time between them: %q", first)
+	}
+}
+
+func TestKafkaListsSourcesAndPushes(t *testing.T) {
+	k := testCluster(t)
+	secret := filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(secret, []byte(strings.Repeat("0123456789abcdef", 4)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	g := newGateway(t, "--kafka", k.addresses, "--secret-key-file", secret, "--push-allow", "127.0.0.0/8")
+	topic := "lists-" + rand.Text()
+	k.topics(g, 1, topic)
+	g.oncelog("source", "set", topic, "--preset", "github", "--secret-file", secret)
+	g.oncelog("push", "set", topic, "shop", g.url)
+	for _, command := range []string{"source", "push"} {
+		if listed := g.oncelog(command, "list"); !strings.Contains(listed, topic) {
+			t.Errorf("%s list prints\n%s", command, listed)
+		}
+	}
+}
