@@ -44,7 +44,7 @@ type Limits struct {
 	MaxSequence int64 `json:"maxSequence" validate:"required" example:"9007199254740991"`
 	// The optional features that the server and its storage engine support: keys, record-keys, key-lookup, names,
 	// conditions, transactions, consumers, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push,
-	// dead-letters, streams, search, export, key-from.
+	// dead-letters, streams, search, search-spellings, export, key-from.
 	Capabilities []string `json:"capabilities" validate:"required" example:"roll,snapshots,backup,expire-producer"`
 	// The prefixes of short-lived topics.
 	StreamPrefixes []StreamPrefix `json:"streamPrefixes" validate:"required"`
@@ -145,7 +145,7 @@ type Finding struct {
 	Level string `json:"level" validate:"required" enums:"trouble,attention,over" example:"attention"`
 	// A problem code, or disk-low, store-sparse, commits-slow, producers-many, strangers, append-by-get, consumer-stuck,
 	// dead-letters, hook-refused, hook-id-reused, hook-outage,
-	// push-blocked, push-trimmed, secret-key, bucket-outage, bucket-base, writer-silent or took-over.
+	// push-blocked, push-trimmed, secret-key, bucket-outage, bucket-base, writer-silent, took-over or restored.
 	Code string `json:"code" validate:"required" example:"out-of-order-sequence"`
 	// The problem in one sentence.
 	Sentence string `json:"sentence" validate:"required" example:"Producer 7 left a gap in orders/0: sequences 3 to 4 are missing."`

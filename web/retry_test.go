@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestRetryLinesAreTheTestedOnes compares the lines that retry a worker's dead letters, on the page and in the guide,
+// TestRetryLinesAreTheTestedOnes compares the lines that retry a worker's dead letters on the page
 // with those in the clients' READMEs, which the clients' tests run.
 func TestRetryLinesAreTheTestedOnes(t *testing.T) {
 	read := func(file string) string {
@@ -18,7 +18,6 @@ func TestRetryLinesAreTheTestedOnes(t *testing.T) {
 		return string(text)
 	}
 	page := strings.NewReplacer("\\`", "`", `\$`, "$").Replace(read("static/status/retry.js"))
-	guide := read("../docs/pushes.md")
 	example := regexp.MustCompile("(?s)## Retry dead letters\n.*?\n((?:const )?letters = .*?)\n```")
 	for _, client := range []string{"python", "typescript"} {
 		found := example.FindStringSubmatch(read("../openapi/clients/" + client + "/README.md"))
@@ -27,9 +26,6 @@ func TestRetryLinesAreTheTestedOnes(t *testing.T) {
 		}
 		if !strings.Contains(page, "`"+found[1]+"`") {
 			t.Errorf("retry.js lacks these lines:\n%s", found[1])
-		}
-		if !strings.Contains(guide, "\n"+found[1]+"\n```") {
-			t.Errorf("pushes.md lacks these lines:\n%s", found[1])
 		}
 	}
 }

@@ -31,9 +31,9 @@ func TestPageNamesTheRecordsOfLettersAndAttempts(t *testing.T) {
 		t.Helper()
 		p.until(fmt.Sprintf(`[...document.querySelectorAll(%q)].map((e) => e.textContent).sort().join("|") === %q`, selector, strings.Join(want, "|")))
 	}
-	has(letters+" > a", "0:2", "anna", "evt_0")
+	has(letters+" > a", "anna", "evt_0", "p0 #2")
 	has(letters+" .record-about", markup, "invoice.paid", `{"mail":"anna@example.org"}`)
-	has(attempts+".failed a", "0:2", "anna", "evt_0")
+	has(attempts+".failed a", "anna", "evt_0", "p0 #2")
 	has(attempts+`:not(.failed) :is(a, [data-column="event"], [data-column="answer"])`, "Delivered (200)", "charge.refunded", "evt_3")
 	p.looksRight("labels")
 
@@ -49,7 +49,7 @@ func TestPageNamesTheRecordsOfLettersAndAttempts(t *testing.T) {
 
 	g.oncelog("topic", "trim", "payments", "--partition", "0", "--before", "1")
 	p.visit("#/consumers/payments/shop", "shop – oncelog")
-	has(letters+" > a", "0:1", "0:2", "evt_0") // from the copy
+	has(letters+" > a", "evt_0", "p0 #1", "p0 #2") // from the copy
 }
 
 func TestPageLinksAStuckConsumerToItsRecord(t *testing.T) {
@@ -81,7 +81,7 @@ func TestPageShowsHowToRetryAWorkersLetters(t *testing.T) {
 		t.Fatal(err)
 	}
 	giveUp := fmt.Sprintf(`{
-		"appends": [{"topic": "failed", "partition": 0, "records": [{"value": 1, "headers": [
+		"appends": [{"topic": "failed", "partition": 0, "records": [{"valueText": "a refund", "headers": [
 			{"name": "oncelog-origin", "value": "refunds/0/0"}, {"name": "oncelog-error", "value": "KeyError"}]}]}],
 		"commits": [{"topic": "refunds", "consumer": "orders", "partition": 0, "nextOffset": 1, "generation": %d}]}`, claimed[0].Generation)
 	r, err := http.NewRequest(http.MethodPost, g.url+"/transactions", strings.NewReader(giveUp))

@@ -252,6 +252,15 @@ func (p *page) theme(name string) {
 	}
 }
 
+// zone sets the user's time zone, and loads the page again.
+func (p *page) zone(name string) {
+	p.tb.Helper()
+	if _, err := chromedp.Call(p.ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: name}); err != nil {
+		p.tb.Fatal(err)
+	}
+	p.do(chromedp.Reload())
+}
+
 // axe is the accessibility checker of Deque, unmodified; its license lies beside it.
 func axe(t *testing.T) string {
 	t.Helper()

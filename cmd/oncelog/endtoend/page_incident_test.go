@@ -179,9 +179,9 @@ func TestPageListsDeadLetters(t *testing.T) {
 	eval[chromedp.Void](p, `sessionStorage.clear()`)
 	p.do(chromedp.Reload())
 	p.useToken(g.token("--scope", "consume", "--name", "ben"))
-	p.visit("#/story/payments/0/0", "Story of offset 0 – oncelog")
+	p.visit("#/story/payments/0/0", "evt_0 – oncelog")
 	p.untilText(`[data-consumer="shop"]`, "dismissed")
-	if shown := eval[[]string](p, `[...document.querySelectorAll("main :is(button, samp)")].filter((e) => e.checkVisibility()).map((e) => e.textContent)`); !slices.Equal(shown, []string{"Use another token"}) {
+	if shown := eval[[]string](p, `[...document.querySelectorAll("main :is(button, samp)")].filter((e) => e.checkVisibility()).map((e) => e.textContent)`); !slices.Equal(shown, []string{"Copy the value", "Use another token"}) {
 		t.Errorf("a reader sees %q", shown)
 	}
 }

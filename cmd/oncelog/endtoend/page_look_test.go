@@ -25,7 +25,7 @@ const (
 	// set. docs/status-light.png and status-dark.png are the upper part of calm-…
 	// of a scene of five minutes:
 	//
-	//	ONCELOG_SCREENSHOTS=/tmp/pictures ONCELOG_SCENE=5m10s go test -run TestPageLook -timeout 20m ./cmd/oncelog
+	//	ONCELOG_SCREENSHOTS=/tmp/pictures ONCELOG_SCENE=5m10s go test -run TestPageLook -timeout 20m ./cmd/oncelog/endtoend
 	screenshots = "ONCELOG_SCREENSHOTS"
 	// sceneTime is for how long the scene is played before the first picture.
 	sceneTime = "ONCELOG_SCENE"

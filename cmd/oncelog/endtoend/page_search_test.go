@@ -69,20 +69,23 @@ func TestPageSearchesAndExports(t *testing.T) {
 	}
 
 	p.do(chromedp.SendKeys(chromedp.CSS("#records-search"), "anna+SHOP@")) // without Enter
-	p.finds("1 match in 4 records.", "0:0")
+	p.finds("1 match in 4 records.", "p0 #0")
 	p.untilText("mark", "Anna+shop@")
 	if csv := p.download("csv"); strings.Count(csv, "\r\n") != 2 || !strings.Contains(csv, "Anna+shop@") {
 		t.Errorf("the export of the matches is %q", csv)
 	}
+	if !eval[bool](p, `fetch(document.querySelector('[data-export="csv"]').href).then((a) => a.arrayBuffer()).then((b) => new Uint8Array(b)[0] === 0xEF)`) {
+		t.Error("the CSV is not the one for spreadsheets, which begins with a byte order mark")
+	}
 	p.search("body:/type=invoice.*")
-	p.finds("2 matches in 4 records.", "0:0", "1:0")
+	p.finds("2 matches in 4 records.", "p0 #0", "p1 #0")
 	p.do(chromedp.Reload()) // the fragment has the search
-	p.finds("2 matches in 4 records.", "0:0", "1:0")
+	p.finds("2 matches in 4 records.", "p0 #0", "p1 #0")
 	p.visit("#/topics/orders?q=anna+shop", "orders – oncelog")
-	p.finds("1 match in 4 records.", "0:0")
+	p.finds("1 match in 4 records.", "p0 #0")
 
 	p.visit("#/topics/orders?q="+url.PathEscape(markup), "orders – oncelog")
-	p.finds("1 match in 4 records.", "1:0")
+	p.finds("1 match in 4 records.", "p1 #0")
 	p.search("<img src=x>")
 	p.untilText("mark", "<img src=x>") // far into the value
 	p.looksRight("search")
@@ -105,7 +108,7 @@ func TestPageSearchesAMillionRecords(t *testing.T) {
 		for i := range records {
 			n := first + i
 			if records[i] = jsonRecord(fmt.Sprint("order-", n), fmt.Sprintf(`{"order":%d,"mail":"customer%d@example.org"}`, n, n%25_000)); n%25_000 == 24_999 {
-				want = append(want, fmt.Sprintf("%d:%d", n/perPartition, n%perPartition))
+				want = append(want, fmt.Sprintf("p%d #%d", n/perPartition, n%perPartition))
 			}
 		}
 		g.appendRecords("orders", first/perPartition, records...)

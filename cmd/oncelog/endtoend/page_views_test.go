@@ -168,7 +168,7 @@ func TestPageRecords(t *testing.T) {
 		if got := p.text(".record-value"); got != big {
 			t.Errorf("%s, the newest: %q", view, got)
 		}
-		if got := strings.Join(p.texts(".record-heads:not([hidden]) span"), ", "); !strings.HasSuffix(got, ", Time, Record key, Value") {
+		if got := strings.Join(p.texts(".record-heads:not([hidden]) span"), ", "); !strings.HasSuffix(got, ", Time, Type, Record key, Value") {
 			t.Errorf("%s, the heads: %q", view, got)
 		}
 		if tall := eval[float64](p, `document.querySelector(".records").offsetHeight`); tall > 700 {

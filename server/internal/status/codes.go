@@ -21,6 +21,7 @@ const (
 	CodeBucketBase    = "bucket-base"
 	CodeWriterSilent  = "writer-silent"
 	CodeTookOver      = "took-over"
+	CodeRestored      = "restored"
 )
 
 // codeUse says which files outside of Go mention a code.
@@ -55,4 +56,5 @@ var codes = map[string]codeUse{
 	CodeBucketBase:    {},
 	CodeWriterSilent:  {tag: true},
 	CodeTookOver:      {tag: true},
+	CodeRestored:      {tag: true, headline: true},
 }

@@ -45,6 +45,9 @@ func diagnose(st store.Engine, unready error, f *figures, p99 time.Duration, now
 		out.Sentence, out.Advice = "All is well now.", "There was trouble within the last day. The overview lists it."
 	default:
 		out.Sentence, out.Advice = allWell(f)
+		if i := slices.IndexFunc(findings, func(f openapi.Finding) bool { return f.Code == CodeRestored }); i >= 0 {
+			out.Sentence, out.Advice = "Ready, after a restore.", findings[i].Sentence+" "+findings[i].Advice // it has lost records
+		}
 	}
 	out.Findings = append([]openapi.Finding{}, findings...)
 	if st != nil {
@@ -54,8 +57,10 @@ func diagnose(st store.Engine, unready error, f *figures, p99 time.Duration, now
 }
 
 // wasTrouble reports whether a finding that is over is worth a word in the verdict. Scanners and planned takeovers
-// are routine.
-func wasTrouble(f openapi.Finding) bool { return f.Code != CodeStrangers && f.Code != CodeTookOver }
+// are routine, and a restore has a verdict of its own.
+func wasTrouble(f openapi.Finding) bool {
+	return f.Code != CodeStrangers && f.Code != CodeTookOver && f.Code != CodeRestored
+}
 
 // severity orders the levels of findings.
 func severity(level string) int {

@@ -66,8 +66,9 @@ type Monitor struct {
 	changed  chan struct{}     // closed with each event
 	ended    bool              // there will be no more events
 
-	taking sync.Mutex // guards before, and ended as well
-	before figures    // of the last event
+	taking  sync.Mutex // guards before and restore, and ended as well
+	before  figures    // of the last event
+	restore lastRestore
 }
 
 // New returns a monitor. It makes no events until [Monitor.Start] is called.

@@ -119,7 +119,7 @@ func (m *Monitor) sample() (openapi.ServerEvent, openapi.ServerStatus) {
 		c.P99Micros = p99.Microseconds()
 	}
 	m.before = f
-	more := m.askParts(now, &e.Totals)
+	more := append(m.askParts(now, &e.Totals), m.restore.findings(st, now)...)
 	if m.config.Replica == nil {
 		return e, diagnose(st, err, &f, p99, now, more)
 	}

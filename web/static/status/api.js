@@ -33,9 +33,10 @@ export function path(strings, ...values) {
   return strings.reduce((p, s, i) => p + encodeURIComponent(values[i - 1]) + s);
 }
 
-/** Returns a query string without empty parameters: {limit: 5, topic: ""} gives "?limit=5". */
+/** Returns a query string without empty parameters: {limit: 5, topic: ""} gives "?limit=5". An array repeats its parameter. */
 export function query(params) {
-  return `?${new URLSearchParams(Object.entries(params).filter(([, v]) => v !== "" && v !== undefined))}`;
+  const pairs = Object.entries(params).flatMap(([name, values]) => [values].flat().map((v) => [name, v]));
+  return `?${new URLSearchParams(pairs.filter(([, v]) => v !== "" && v !== undefined))}`;
 }
 
 /** Sends a request, with JSON if there is a body, and with further header fields. Returns {ok, text} for every status. */
@@ -74,11 +75,11 @@ export function get(url, signal) {
   return call("GET", url, undefined, signal);
 }
 
-/** Waits for a list. It is empty if the storage engine does not support it. */
+/** Waits for a list. It gives null if the storage engine does not support it. */
 export function ifSupported(list) {
   return list.catch((error) => {
     if (error.code === "unsupported") {
-      return { items: [], nextPageToken: null };
+      return null;
     }
     throw error;
   });

@@ -9,6 +9,7 @@ import { aboutServer, attention, headlines, overview } from "./overview.js";
 import { partition, topic, topics } from "./topics.js";
 import { producer, producers } from "./producers.js";
 import { consumer, consumers } from "./consumers.js";
+import { localTimes, setAdvice } from "./prose.js";
 import { storyView } from "./story.js";
 import { tryIt } from "./tryit.js";
 import { view } from "./view.js";
@@ -58,15 +59,13 @@ function now() {
     case "broken":
       return { level: "trouble", findings: [], sentence: "The server does not answer.", advice: `This page keeps trying.${history.last === null ? "" : ` What it shows is from ${clock(history.last.at)}.`}` };
     case "unauthenticated":
-      return { level: "attention", findings: [], sentence: token() === "" ? "This server wants a token." : "The server does not take this token.", advice: tokenAdvice };
+      return { level: "attention", findings: [], sentence: token() === "" ? "This server wants a token." : "The server does not take this token.", advice: "" };
     case "forbidden":
-      return { level: "attention", findings: [], sentence: "This token may not see the whole server.", advice: tokenAdvice };
+      return { level: "attention", findings: [], sentence: "This token may not see the whole server.", advice: "" };
     default:
       return null;
   }
 }
-
-const tokenAdvice = "Make one on the server: oncelog token create --scope consume. The page keeps it until this tab is closed.";
 
 // Returns the verdict on a server that is fine itself. Findings that were marked as seen do not count.
 function verdictOn(open, says) {
@@ -101,9 +100,9 @@ function show() {
   const who = new Set(open.map((f) => f.pid ?? `to ${f.topic}`)).size; // producers, and topics with refusals
   const { level, sentence, advice } = says.findings.length === 0 || says.findings.some((f) => aboutServer(f) && f.level !== "over") ? shortened(says) : verdictOn(open, says);
   setAttribute(verdict, "data-level", level);
-  setText(document.getElementById("sentence"), sentence);
+  setText(document.getElementById("sentence"), localTimes(sentence));
   setAttribute(document.getElementById("sentence"), "href", document.body.dataset.view !== "overview" && `${root}/#/`);
-  setText(document.getElementById("advice"), advice);
+  setAdvice(document.getElementById("advice"), advice);
   document.title = `${says.level === "trouble" ? "✕ " : who > 0 ? `(${who}) ` : ""}${current.title === "Overview" ? "" : `${current.title} – `}oncelog`;
   if (history.last !== null && status !== null) {
     current.show?.(status, history);
@@ -116,7 +115,12 @@ function nowhere() {
 
 function gate() {
   const input = h("input", { type: "password", id: "token", autocomplete: "off", required: true });
-  return view({ title: "Token" }, h("form", {
+  const [reader, admin] = [h("p"), h("p")];
+  setAdvice(reader, "To read and search records, make one on the server with oncelog token create --scope consume.");
+  setAdvice(admin, "To see all consumers, sources and pushes too, and to resend or erase, use oncelog token create --scope admin.");
+  const advice = h("div", { class: "part muted", id: "token-advice" },
+    h("p", null, "The page needs a token with the scope consume or admin, and without a topic prefix. It keeps the token until this tab is closed."), reader, admin);
+  return view({ title: state === "forbidden" ? "Use another token" : "Token" }, advice, h("form", {
     class: "filters",
     onsubmit(event) {
       event.preventDefault();
@@ -159,6 +163,7 @@ window.addEventListener("hashchange", (event) => {
   window.scrollTo(0, 0);
   main.querySelector("h1")?.focus({ preventScroll: true });
 });
+setText(document.getElementById("zone"), `Times are local (${Intl.DateTimeFormat().resolvedOptions().timeZone})`);
 navigate();
 follow(tell);
 get("/version").then((v) => {

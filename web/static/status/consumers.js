@@ -1,12 +1,13 @@
 // Consumers: their lag, who holds their partitions, and when their positions last moved.
 
 import { action } from "./actions.js";
-import { get, path, query } from "./api.js";
-import { h, keyed, replace, setAttribute } from "./dom.js";
+import { get, Problem, path, query } from "./api.js";
+import { h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { ago, count, counted, until } from "./format.js";
 import { letters } from "./letters.js";
 import { move } from "./move.js";
 import { obstacleNote, push } from "./push.js";
+import { isAdmin, needsAdmin } from "./settings.js";
 import { link, panel, table, view } from "./view.js";
 
 const since = (time) => (time === null ? "never" : ago(time));
@@ -26,10 +27,16 @@ function standing(c, status) {
   return text ? { text, tone: "wait" } : c.finished ? { text: "finished", tone: "" } : null;
 }
 
-/** Returns a table of consumers: {element, show(consumers), mark(status)}. With topics, it has a column for them. */
+/**
+ * Returns a table of consumers: {element, show(consumers, {more, ownOnly, gap}), mark(status)}. With topics, it has a column for them.
+ * With ownOnly, the token does not see all consumers, and gap is a sentence about others that may be missing. In both
+ * cases, the table does not say that there are none.
+ */
 export function consumerTable({ topics, ...options }) {
   let status = null;
   let shown = null;
+  const hint = needsAdmin("This token sees only its own consumers. To show all consumers and pushes, the page");
+  const missing = h("p", { class: "note wait small", hidden: true });
   const list = table({
     name: "consumers", key: (c) => `${c.topic} ${c.name}`, ...options,
     columns: [
@@ -41,16 +48,20 @@ export function consumerTable({ topics, ...options }) {
     ].filter(Boolean),
   });
   return {
-    element: list.element,
-    show(items) {
-      shown = items;
-      list.show(items);
+    element: h("div", { class: "part consumers" }, list.element, hint, missing),
+    show(items, { more = false, ownOnly, gap }) {
+      shown = [items, more];
+      hint.hidden = !ownOnly;
+      missing.hidden = gap === "";
+      setText(missing, gap);
+      list.sayIfEmpty(ownOnly || gap !== "" ? "" : options.empty);
+      list.show(...shown);
     },
     mark(now) {
       const changed = now !== status;
       status = now;
       if (changed && shown !== null) {
-        list.show(shown);
+        list.show(...shown);
       }
     },
   };
@@ -64,10 +75,22 @@ export function consumers() {
   const v = view({
     title: "Consumers",
     async load(signal) {
-      const { items } = await get(`/topics${query({ limit: 1000, totals: true })}`, signal);
-      const read = items.filter((t) => t.totals?.consumers > 0);
-      const pages = await Promise.all(read.map((t) => get(path`/topics/${t.name}/consumers` + query({ limit: 1000 }), signal)));
-      list.show(pages.flatMap((p) => p.items));
+      const { items, nextPageToken } = await get(`/topics${query({ limit: 1000, totals: true })}`, signal);
+      const read = items.filter((t) => t.totals?.consumers !== 0);
+      const pages = await Promise.all(read.map((t) => get(path`/topics/${t.name}/consumers` + query({ limit: 1000 }), signal).catch((error) => {
+        if (!(error instanceof Problem)) {
+          throw error;
+        }
+        return null; // one broken topic must not hide the consumers of the others
+      })));
+      const unread = read.filter((_, i) => pages[i]?.nextPageToken !== null).map((t) => t.name);
+      list.show(pages.flatMap((p) => p?.items ?? []), {
+        ownOnly: read.length > 0 && !await isAdmin(read[0].name, signal),
+        gap: [
+          nextPageToken !== null && `This list covers only the first ${count(items.length)} topics. A topic's page lists its own consumers.`,
+          unread.length > 0 && `The page could not read all consumers of ${unread.slice(0, 5).join(", ")}${unread.length > 5 ? " and other topics" : ""}.`,
+        ].filter(Boolean).join(" "),
+      });
     },
   }, h("section", { class: "panel" }, list.element));
   return { ...v, show: list.mark };
@@ -100,12 +123,25 @@ export function consumer(topic, name) {
   const showNotes = keyed(notes, () => obstacleNote(topic));
   const given = letters(topic, name, refresh);
   const sender = push(topic, name, refresh);
+  const positions = panel("Positions", report, list.element);
+  const foreign = needsAdmin("This consumer belongs to another caller. To show its positions, push and dead letters, the page");
+  const ifForeign = (error) => {
+    if (error.code !== "forbidden") {
+      throw error;
+    }
+    return null;
+  };
   const v = view({
     title: name, above: [link("Consumers", "consumers"), link(topic, "topics", topic)],
     async load(signal) {
-      const [about, open] = await Promise.all([get(path`/topics/${topic}/consumers/${name}`, signal), given.read(signal)]);
-      pushed = about.push === true;
+      const [about, open] = await Promise.all([get(path`/topics/${topic}/consumers/${name}`, signal).catch(ifForeign), given.read(signal)]);
       admin = open !== "forbidden";
+      foreign.hidden = about !== null;
+      positions.hidden = about === null;
+      if (about === null) {
+        return;
+      }
+      pushed = about.push === true;
       finished.hidden = !about.finished;
       setAttribute(list.element, "data-readonly", !admin);
       list.show(about.partitions);
@@ -114,7 +150,7 @@ export function consumer(topic, name) {
       }
       await sender.load(signal, typeof open === "string" ? null : open);
     },
-  }, notes, finished, given.element, sender.element, panel("Positions", report, list.element));
+  }, notes, foreign, finished, given.element, sender.element, positions);
   return {
     ...v,
     show(status) {
@@ -122,7 +158,7 @@ export function consumer(topic, name) {
       sender.show(findings.filter((f) => f.code.startsWith("push-")));
       const shown = findings.filter((f) => !admin || f.code === "consumer-stuck"); // an admin has panels for the others
       showNotes(shown.map((f) => ({
-        id: `${f.code} ${f.partition}`, text: `${f.sentence} ${f.advice}`, record: f.offset === undefined ? undefined : f,
+        id: `${f.code} ${f.partition}`, text: f.sentence, finding: f, record: f.offset === undefined ? undefined : f,
       })), (o) => o.id);
     },
     close() {

@@ -83,6 +83,11 @@ export function inUse(element) {
   return element.matches(":hover, :focus-within");
 }
 
+/** Returns a text that can break before its slashes, so that a place such as body:/data/customer need not break in a word. */
+export function breakable(text) {
+  return text.split(/(?=\/)/).map((part, i) => [i > 0 && h("wbr"), part]);
+}
+
 /** Returns a list of names and values: facts(["Size"]) gives {element, set({Size: "1 KiB"})}. */
 export function facts(names, props) {
   const values = Object.fromEntries(names.map((name) => [name, h("dd", { "data-fact": name }, "–")]));
@@ -90,7 +95,9 @@ export function facts(names, props) {
     element: h("dl", { class: "facts", ...props }, names.map((name) => h("div", null, h("dt", null, name), values[name]))),
     set(texts) {
       for (const [name, text] of Object.entries(texts)) {
-        setText(values[name], text);
+        if (values[name].textContent !== text) {
+          replace(values[name], breakable(text));
+        }
       }
     },
   };

@@ -105,6 +105,16 @@ export function dateTime(time) {
   return `${d.getFullYear()}-${two(d.getMonth() + 1)}-${two(d.getDate())} ${clock(time)}`;
 }
 
+/** The local time of day, with the date unless it is today. */
+export function moment(time) {
+  return new Date(time).toDateString() === new Date().toDateString() ? clock(time) : dateTime(time);
+}
+
+/** A record's partition and offset: p0 #12. With a colon, it would look like a time. */
+export function position({ partition, offset }) {
+  return `p${partition} #${offset}`;
+}
+
 /** Turns a local time, 12:30 or 2026-01-02 12:30, into one of the API. Other texts stay as they are. */
 export function parseTime(text) {
   if (!/^\d+[:-]/.test(text)) {

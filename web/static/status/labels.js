@@ -2,18 +2,15 @@
 
 /** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
 /** @typedef {components["schemas"]["StoredRecord"]} StoredRecord */
-/** @typedef {{partition: number, offset: number, answer: string | null}} Mention a dead letter or an attempt */
+/** @typedef {{partition: number, offset: number, answer: string | null, differs?: boolean}} Mention a dead letter or an attempt */
 /** @typedef {{name: string, about: string}} Label the event id or record key, and the event's type or the beginning of the value */
 
 import { get, Problem, path, query } from "./api.js";
-import { keyText, valueText } from "./records.js";
+import { eventName, eventType, shorten, valueText } from "./events.js";
+import { position } from "./format.js";
 
-const longest = 80; // characters of a name or a description
 const keptFor = 15_000; // ms until a label is read again, so that it goes when its record is erased
 const ordinarySize = 64 << 10; // larger records are read again less often
-
-const idHeaders = ["webhook-id", "x-github-delivery", "x-shopify-webhook-id"];
-const typeHeaders = ["x-github-event", "x-shopify-topic", "x-gitlab-event"];
 
 /**
  * Returns a function that adds labels to mentions of a topic's records. It remembers them until the next call.
@@ -25,7 +22,7 @@ export function labeller(topic) {
   /** @type {Map<string, {label: Label, validUntil: number}>} */
   let known = new Map();
   // The server hides an answer as soon as its record is erased. With the answer in the key, the label goes with it.
-  const keyOf = (/** @type {Mention} */ m) => `${m.partition} ${m.offset} ${m.answer}`;
+  const keyOf = (/** @type {Mention} */ m) => `${m.partition} ${m.offset} ${m.differs} ${m.answer}`;
   return async (mentions, deadLetterTopic, signal) => {
     const distinct = new Map(mentions.map((m) => [keyOf(m), m]));
     known = new Map(await Promise.all([...distinct].map(async ([key, m]) => {
@@ -44,7 +41,10 @@ export function labeller(topic) {
  * @returns {Promise<{label: Label, validUntil: number}>}
  */
 async function read(topic, mention, deadLetterTopic, signal) {
-  const { partition, offset } = mention;
+  const { partition, offset, differs } = mention;
+  if (differs) { // the record at that offset is another one, as after a copy
+    return { label: labelOf(mention, undefined), validUntil: Infinity };
+  }
   /** @type {(at: string, parameters: object) => Promise<StoredRecord | string | undefined>} gives the code of a problem */
   const first = (at, parameters) => get(at + query({ ...parameters, limit: 1, values: "base64" }), signal).then((page) => page.records[0], (error) => {
     if (error instanceof Problem) {
@@ -68,36 +68,7 @@ async function read(topic, mention, deadLetterTopic, signal) {
  * @param {StoredRecord | undefined} record
  * @returns {Label}
  */
-function labelOf({ partition, offset }, record) {
-  const position = `${partition}:${offset}`;
-  if (record === undefined) {
-    return { name: position, about: "" };
-  }
-  const header = (/** @type {string[]} */ names) => record.headers.find((x) => names.includes(x.name.toLowerCase()))?.value;
-  const value = valueText(record);
-  return { name: shorten(header(idHeaders) || keyText(record) || position), about: shorten(header(typeHeaders) || typeIn(value) || value) };
-}
-
-/**
- * Returns the type that a JSON event names; "" if there is none.
- * @param {string} value
- * @returns {string}
- */
-function typeIn(value) {
-  try {
-    const body = JSON.parse(value);
-    // Slack's own type is always event_callback.
-    return [body.event?.type, body.type, body.event_type, body.eventType, body.event].find((type) => typeof type === "string") ?? "";
-  } catch {
-    return "";
-  }
-}
-
-/**
- * @param {string} text
- * @returns {string}
- */
-function shorten(text) {
-  const characters = [...text.slice(0, 2 * longest + 2)];
-  return characters.length > longest ? `${characters.slice(0, longest).join("")}…` : text;
+function labelOf(mention, record) {
+  return record === undefined ? { name: position(mention), about: "" }
+    : { name: eventName(record) || position(mention), about: eventType(record) || shorten(valueText(record)) };
 }

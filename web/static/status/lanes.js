@@ -1,5 +1,5 @@
 // The last five minutes: a row for each counter, with its total and a bar for every five seconds.
-// Normal traffic is grey, everything else is black.
+// Normal traffic is grey, what the server has put right is green, and failures are red.
 
 import { h, setAttribute, setText, svg } from "./dom.js";
 import { bytes, clock, count, micros, rate } from "./format.js";
@@ -11,14 +11,14 @@ const bars = 60;
 const lanes = [
   { id: "records", name: "Records", tall: true },
   { id: "duplicates", name: "Duplicates", odd: true },
-  { id: "refused", name: "Refused", odd: true },
+  { id: "refused", name: "Refused", odd: true, failure: true },
   { id: "held", name: "Held", odd: true, rare: true },
-  { id: "gaps", name: "Gaps", odd: true, rare: true },
-  { id: "fenced", name: "Fenced", odd: true, rare: true },
-  { id: "reused", name: "Reused", odd: true, rare: true },
+  { id: "gaps", name: "Gaps", odd: true, failure: true, rare: true },
+  { id: "fenced", name: "Fenced", odd: true, failure: true, rare: true },
+  { id: "reused", name: "Reused", odd: true, failure: true, rare: true },
   { id: "delivered", name: "Delivered", rare: true },
-  { id: "failed", name: "Failed", odd: true, rare: true },
-  { id: "deadLetters", name: "Dead letters", odd: true, rare: true },
+  { id: "failed", name: "Failed", odd: true, failure: true, rare: true },
+  { id: "deadLetters", name: "Dead letters", odd: true, failure: true, rare: true },
   { id: "latency", name: "Commit time", text: micros, most: true },
 ];
 
@@ -82,7 +82,7 @@ export function chart() {
   const rows = lanes.map((lane) => {
     const total = h("dd", { class: "lane-total", "data-total": lane.id });
     const picture = svg("svg", { viewBox: `0 0 ${bars} 100`, preserveAspectRatio: "none", role: "img" }, svg("path", { class: "minutes" }), svg("path", { class: "bars" }));
-    return { lane, total, picture, element: h("div", { class: `lane${lane.tall ? " tall" : ""}${lane.odd ? " odd" : ""}` }, h("dt", null, lane.name), total, h("dd", { class: "lane-bars" }, picture, lane.tall && scale)) };
+    return { lane, total, picture, element: h("div", { class: `lane${lane.tall ? " tall" : ""}${lane.failure ? " failure" : lane.odd ? " odd" : ""}` }, h("dt", null, lane.name), total, h("dd", { class: "lane-bars" }, picture, lane.tall && scale)) };
   });
   const axis = h("div", { class: "axis small", "aria-hidden": "true" });
   const element = h("section", { class: "panel lanes", "aria-labelledby": "lanes" },

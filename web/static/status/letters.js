@@ -7,13 +7,13 @@
 
 import { action, ask } from "./actions.js";
 import { call, get, path, query } from "./api.js";
-import { h, keyed, replace, setText } from "./dom.js";
-import { ago, count, counted, dateTime } from "./format.js";
+import { h, keyed, replace, setAttribute, setText } from "./dom.js";
+import { ago, count, counted, dateTime, position } from "./format.js";
 import { labeller } from "./labels.js";
 import { resend, resendNote } from "./resend.js";
 import { retryLines } from "./retry.js";
 import { setting } from "./settings.js";
-import { link } from "./view.js";
+import { address, link } from "./view.js";
 
 const shownLetters = 50;
 
@@ -54,7 +54,7 @@ export function letters(topic, consumer, refresh) {
   function explain(/** @type {string} */ deadLetterTopic) {
     const advice = pushed ? ["Resend sends a record again, under its original id."] : [
       "That topic may have the letters of other consumers too, so do not simply run the worker on it. Mend the handler and run the lines below, " +
-      "which retry and dismiss only this consumer's open letters. They skip letters whose value was omitted. In them, ",
+      "which retry and dismiss only this consumer's open letters. They skip letters whose value was omitted, or whose record is not at its offset. In them, ",
       h("code", null, "handle"), " is your handler, and ", h("code", null, "log"), " a client with the scope admin.",
     ];
     replace(about, "These records were given up, and copied to ", link(deadLetterTopic, "topics", deadLetterTopic), ". ", advice);
@@ -67,23 +67,26 @@ export function letters(topic, consumer, refresh) {
 
   function row(/** @type {Letter} */ letter) {
     const { partition, offset } = letter;
-    const position = `${partition}:${offset}`;
+    const place = position(letter);
     const when = h("span", { class: "faint small", title: dateTime(letter.at) });
-    const [name, about, error, answer] = [link("", "story", topic, partition, offset), h("span", { class: "record-about" }), h("span"), h("samp")];
+    const [name, about, error, answer] = [h("a"), h("span", { class: "record-about" }), h("span"), h("samp")];
+    const elsewhere = h("span", { class: "letter-differs" }, "Its record is not at this offset, as after a copy from another server.");
     const again = action("Resend", report, async () => {
       replace(report, resendNote(letter, await resend(topic, consumer, letter)));
       refresh();
     });
     return {
-      element: h("li", null, name, when, h("p", null, about, error, answer),
+      element: h("li", null, name, when, h("p", null, about, error, answer, elsewhere),
         h("div", { class: "buttons" }, again, action("Dismiss", report, () => dismiss({ partition, offset })))),
       update(/** @type {Labelled} */ now) {
         setText(name, now.name);
+        setAttribute(name, "href", !now.differs && address("story", topic, partition, offset));
+        elsewhere.hidden = !now.differs;
         setText(about, now.about);
         setText(error, /^\d+$/.test(now.error) ? `Answered ${now.error}` : now.error);
         setText(answer, now.answer ?? "");
-        setText(when, now.name === position ? ago(now.at) : `${position} · ${ago(now.at)}`);
-        again.hidden = !pushed;
+        setText(when, now.name === place ? ago(now.at) : `${place} · ${ago(now.at)}`);
+        again.hidden = !pushed || now.differs === true;
       },
     };
   }

@@ -1,11 +1,14 @@
 // A search through the records of a topic: its matches as they come, its progress, and a button that stops it.
 
 /** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
-/** @import { Part, Selection } from "./search.js" */
+/** @import { Selection } from "./conditions.js" */
+/** @import { Part } from "./search.js" */
 /** @typedef {components["schemas"]["TopicRecord"]} Match */
-/** @typedef {{partition: number, first: number, next: number, end: number}} Stretch the offsets to search, and how far the search is */
+/** @typedef {{partition: number, first: number, next: number, end: number, unread: number}} Stretch
+ *   the offsets to search, how far the search is, and how many of them the server has not let it read */
 
 import { get, Problem, path, query } from "./api.js";
+import { isTextOnly } from "./conditions.js";
 import { h, replace, setText } from "./dom.js";
 import { count, counted } from "./format.js";
 import { recordList } from "./records.js";
@@ -39,14 +42,28 @@ export function matches(topic, partition, selection) {
     const sum = (/** @type {(s: Stretch) => number} */ of) => (stretches ?? []).reduce((n, s) => n + of(s), 0);
     const [searched, total] = [sum((s) => s.next - s.first), sum((s) => s.end - s.first)];
     const done = stretches !== undefined && searched === total;
-    const sofar = counted(found.length, "match", "matches");
-    setText(words, done ? `${found.length === 0 ? "No match" : sofar} in ${counted(total, "record")}.`
-      : `${running === null ? "Stopped" : "Searching"}: ${sofar} in ${count(searched)} of ${counted(total, "record")}.`);
+    setText(words, summary(searched - sum((s) => s.unread), total, done));
     words.ariaBusy = String(running !== null); // so that a screen reader says only the result
     setText(button, running === null ? "Go on" : "Stop");
     bar.value = total === 0 ? 0 : searched / total;
     bar.hidden = button.hidden = done;
     list.show(found);
+  }
+
+  function summary(/** @type {number} */ searched, /** @type {number} */ total, /** @type {boolean} */ done) {
+    const [sofar, records] = [counted(found.length, "match", "matches"), counted(total, "record")];
+    if (stretches === undefined) {
+      return running === null ? "Nothing was searched." : "Searching…";
+    }
+    if (searched < total) {
+      const part = `${sofar} in ${count(searched)} of ${records}.`;
+      return done ? `${part} The others cannot be read yet, as during an open transaction.` : `${running === null ? "Stopped" : "Searching"}: ${part}`;
+    }
+    if (found.length > 0) {
+      return `${sofar} in ${records}.`;
+    }
+    // A text may be the idempotency key of a record that does not contain it.
+    return isTextOnly(selection) ? `No record contains this text (${count(total)} searched).` : `No match in ${records}.`;
   }
 
   async function run() {
@@ -94,7 +111,7 @@ async function stretchesOf(topic, partition, signal) {
     all.push(...page.items);
     pageToken = page.nextPageToken;
   }
-  return all.map((p) => ({ partition: p.partition, first: p.earliestOffset, next: p.earliestOffset, end: p.nextOffset }));
+  return all.map((p) => ({ partition: p.partition, first: p.earliestOffset, next: p.earliestOffset, end: p.nextOffset, unread: 0 }));
 }
 
 /**
@@ -120,6 +137,7 @@ async function readOn(topic, stretch, { from, ...conditions }, limit, signal) {
     throw error;
   });
   // On Kafka, an open transaction can end a read early. Asking again would repeat the request without a pause.
+  stretch.unread = page.nextOffset > next ? 0 : end - next;
   stretch.next = page.nextOffset > next ? Math.min(page.nextOffset, end) : end;
   return page.records.map((r) => ({ ...r, partition }));
 }

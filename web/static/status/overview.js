@@ -2,8 +2,9 @@
 
 import { get, root } from "./api.js";
 import { copy, facts, h, keyed, setAttribute, setText } from "./dom.js";
-import { bytes, clock, count, counted, duration, rate } from "./format.js";
+import { bytes, count, counted, duration, moment, rate } from "./format.js";
 import { chart } from "./lanes.js";
+import { localTimes, setAdvice } from "./prose.js";
 import { link, panel, producerName, view } from "./view.js";
 
 /** The short names of findings, by code. */
@@ -12,7 +13,7 @@ export const words = {
   "out-of-order-sequence": "gap", "producer-fenced": "fenced", "sequence-reused": "reused", "sequence-overlap": "overlap", "producer-expired": "expired",
   "hook-refused": "webhook", "push-blocked": "push", "push-trimmed": "push", "secret-key": "secret key",
   "dead-letters": "dead letters", "consumer-stuck": "consumer", "hook-id-reused": "webhook", "hook-outage": "outage",
-  "append-by-get": "sender", "took-over": "takeover", "writer-silent": "writer",
+  "append-by-get": "sender", "took-over": "takeover", "writer-silent": "writer", restored: "restore",
 };
 
 /** The verdicts for findings about webhooks and consumers, by code. Their own sentences are too long for one, and stay in the list. */
@@ -21,7 +22,7 @@ export const headlines = {
   "push-trimmed": "A push has missed records.", "secret-key": "The secret key does not fit.",
   "dead-letters": "Dead letters are waiting.", "consumer-stuck": "A consumer is stuck.",
   "hook-id-reused": "An event id was reused.", "hook-outage": "Webhooks may have been missed.",
-  "append-by-get": "A sender's records are not being stored.",
+  "append-by-get": "A sender's records are not being stored.", restored: "The store was restored from a backup.",
 };
 
 // Findings that were marked as seen, in this browser. If the trouble comes back later, it is a new one.
@@ -66,9 +67,9 @@ function list(onSeen, open) {
       element: row,
       update(now) {
         setAttribute(row, "data-level", now.level === "attention" && seen.has(nameOf(now)) ? "seen" : now.level);
-        setText(sentence, now.sentence);
-        setText(advice, now.advice);
-        setText(when, now.since === undefined ? now.when ?? "" : `${clock(now.since)}${now.pid !== undefined && now.times > 1 ? `, ${count(now.times)} times` : ""}`);
+        setText(sentence, localTimes(now.sentence));
+        setAdvice(advice, now.advice, now);
+        setText(when, now.since === undefined ? now.when ?? "" : `${moment(now.since)}${now.pid !== undefined && now.times > 1 ? `, ${count(now.times)} times` : ""}`);
         button.hidden = now.level !== "attention" || seen.has(nameOf(now));
       },
     };

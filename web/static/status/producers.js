@@ -1,8 +1,8 @@
 // The list of producers, which the server sorts and filters, and a single producer.
 
 import { get, path, query } from "./api.js";
-import { facts, h, keyed, replace, setText } from "./dom.js";
-import { ago, clock, count, range, until } from "./format.js";
+import { facts, h, keyed, replace } from "./dom.js";
+import { ago, count, moment, range, until } from "./format.js";
 import { words } from "./overview.js";
 import { link, panel, producerName, table, view } from "./view.js";
 
@@ -28,7 +28,10 @@ export function producers() {
     async load(signal) {
       let pid = producer.value.trim();
       if (/\D/.test(pid)) { // it is a name
-        ({ pid } = await get(path`/producers/${pid}`, signal));
+        ({ pid } = await get(path`/producers/${pid}`, signal).catch((error) => {
+          list.show([]); // the rows are those of another filter
+          throw error;
+        }));
       }
       const page = await get(`/producers${query({
         sort: list.order.id, order: list.order.descending ? "desc" : "asc",
@@ -61,13 +64,12 @@ export function producer(pid) {
     };
   });
   const refused = h("ol", { class: "findings" });
-  const none = h("p", { class: "muted" }, "Nothing.");
+  const none = h("p", { class: "muted none" }, "This server has refused none since it started.");
   const v = view({
     title: `Producer ${pid}`, above: [link("Producers", "producers")], seconds: 1,
     async load(signal) {
       const p = await get(path`/producers/${pid}`, signal);
-      v.title = `Producer ${producerName(p)}`;
-      setText(v.element.querySelector("h1"), v.title);
+      v.retitle(`Producer ${producerName(p)}`);
       const sum = (name) => count(p.partitions.reduce((n, at) => n + at.counters[name], 0));
       const last = (name) => p.partitions.map((at) => at[name]).sort().at(-1);
       about.set({
@@ -78,7 +80,7 @@ export function producer(pid) {
       show(p.partitions.map((at) => ({ ...at, refused: p.rejected.find((r) => r.topic === at.topic && r.partition === at.partition) })), (at) => `${at.topic}/${at.partition}`);
       const tries = Map.groupBy(p.rejected, (r) => `${sequences(r.baseSeq, r.lastSeq)}, epoch ${count(r.epoch)}, to ${r.topic}/${r.partition}`);
       replace(refused, [...tries].map(([text, [r, ...more]]) => h("li", null, h("p", null, h("span", { class: "tag" }, words[r.code]), h("span", null, text),
-        h("span", { class: "faint small when" }, `${clock(r.at)}${more.length > 0 ? `, ${count(more.length + 1)} times` : ""}`)))));
+        h("span", { class: "faint small when" }, `${moment(r.at)}${more.length > 0 ? `, ${count(more.length + 1)} times` : ""}`)))));
       none.hidden = p.rejected.length > 0;
     },
   }, h("section", { class: "panel", "aria-label": "Counts" }, about.element), panel("Sequences", lines), panel("Refused batches", refused, none));

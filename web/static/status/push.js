@@ -5,12 +5,13 @@
 /** @typedef {components["schemas"]["PushAttempt"] & import("./labels.js").Label} Attempt */
 /** @typedef {{open: number, complete: boolean}} Letters */
 /** @typedef {{code: string, sentence: string, advice: string, topic?: string, consumer?: string, partition?: number}} Finding */
-/** @typedef {{id: string, text: string, record?: {partition: number, offset: number}}} Obstacle */
+/** @typedef {{id: string, text: string, finding?: Finding, record?: {partition: number, offset: number}}} Obstacle */
 
 import { call, path } from "./api.js";
-import { facts, h, keyed, replace, setAttribute, setText } from "./dom.js";
-import { clock, count, counted, duration, until } from "./format.js";
+import { breakable, facts, h, keyed, replace, setAttribute, setText } from "./dom.js";
+import { count, counted, duration, moment, position, until } from "./format.js";
 import { labeller } from "./labels.js";
+import { localTimes, setAdvice } from "./prose.js";
 import { accepted, outcome } from "./resend.js";
 import { needsAdmin, setting } from "./settings.js";
 import { address, failure, table } from "./view.js";
@@ -83,7 +84,10 @@ export function push(topic, consumer, refresh) {
       showNotes(obstacles(now, findings), (/** @type {Obstacle} */ o) => o.id);
       setText(target, now.target);
       const places = Object.entries(now.filter ?? {}).map(([place, texts]) => `${place} is ${texts.join(" or ")}`);
-      setText(filter, places.length === 0 ? "" : `It skips a record unless ${places.join(", and ")}.`);
+      const skips = places.length === 0 ? "" : `It skips a record unless ${places.join(", and ")}.`;
+      if (filter.textContent !== skips) {
+        replace(filter, breakable(skips));
+      }
       about.set({
         Signature: now.secretCount === 0 ? "none" : now.preset, Timeout: duration(now.timeoutMs), "Longest wait": duration(now.maxDelayMs),
         "Dead letters": now.deadLetterTopic === null ? "none" : `to ${now.deadLetterTopic} after ${counted(now.maxAttempts, "failure")}`,
@@ -100,11 +104,11 @@ export function push(topic, consumer, refresh) {
 function attemptTable(topic) {
   /** @type {{id: string, name: string, text: (a: Attempt) => string, by?: (a: Attempt) => number, to?: (a: Attempt) => unknown[], wide?: boolean}[]} */
   const columns = [
-    { id: "at", name: "Time", by: (a) => Date.parse(a.at), text: (a) => clock(a.at) },
+    { id: "at", name: "Time", by: (a) => Date.parse(a.at), text: (a) => moment(a.at) },
     { id: "record", name: "Record", text: (a) => a.name, to: (a) => ["story", topic, a.partition, a.offset] },
     { id: "event", name: "Type or value", text: (a) => a.about },
     { id: "answer", name: "Answer", text: (a) => [`${accepted(a) ? "Delivered" : "Failed"} (${outcome(a)})`, a.answer].filter(Boolean).join(" · ") },
-    { id: "position", name: "Position", text: (a) => `${a.partition}:${a.offset}`, wide: true },
+    { id: "position", name: "Position", text: position, wide: true },
     { id: "id", name: "Id", text: (a) => a.id, wide: true },
     { id: "took", name: "Took", by: (a) => a.durationMs, text: (a) => `${count(a.durationMs)} ms`, wide: true },
   ];
@@ -120,11 +124,12 @@ function attemptTable(topic) {
  * @returns {{element: HTMLElement, update: (obstacle: Obstacle) => void}}
  */
 export function obstacleNote(topic) {
-  const [words, story] = [h("span"), h("a", null, "Show the record")];
+  const [words, advice, story] = [h("span"), h("span"), h("a", null, "Show the record")];
   return {
-    element: h("p", { class: "note wait" }, words, " ", story),
-    update({ text, record }) {
-      setText(words, text);
+    element: h("p", { class: "note wait" }, words, " ", advice, " ", story),
+    update({ text, finding, record }) {
+      setText(words, localTimes(text));
+      setAdvice(advice, finding?.advice ?? "", finding);
       story.hidden = record === undefined;
       setAttribute(story, "href", record && address("story", topic, record.partition, record.offset));
     },
@@ -139,7 +144,7 @@ export function obstacleNote(topic) {
  */
 function obstacles(now, findings) {
   // A finding with a partition describes only the oldest failure, and the lines below describe all.
-  const others = findings.filter((f) => f.partition === undefined).map((f) => ({ id: f.code, text: `${f.sentence} ${f.advice}` }));
+  const others = findings.filter((f) => f.partition === undefined).map((f) => ({ id: f.code, text: f.sentence, finding: f }));
   if (now.paused) {
     return now.pausedBecause === "restored" ? others : [{ id: "paused", text: "It is paused. Records wait, but retention does not." }, ...others];
   }

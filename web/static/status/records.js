@@ -2,7 +2,8 @@
 
 import { get, path, query } from "./api.js";
 import { copy, h, inUse, keyed, replace, setText } from "./dom.js";
-import { bytes, clock, count, counted, dateTime, range } from "./format.js";
+import { eventType, keyText, valueText } from "./events.js";
+import { bytes, count, counted, dateTime, position, range } from "./format.js";
 import { failure, link } from "./view.js";
 import { bytesOf, layOut, textOf } from "./values.js";
 
@@ -17,8 +18,13 @@ export function recordList(topic, partition, marked = "") {
   const at = whole ? path`/topics/${topic}` : path`/topics/${topic}/partitions/${partition}`;
   const list = h("ol", { class: "records" });
   const heads = h("div", { class: "record-heads", hidden: true }, h("span", { title: whole && "Partition and offset" }, whole ? "Position" : "Offset"),
-    h("span", { class: "faint" }, "Time"), h("span", { class: "key-head" }, "Record key"), h("span", null, "Value"));
-  const rows = keyed(list, (r) => ({ element: record(r, whole, at, link("Story", "story", topic, partition ?? r.partition, r.offset), marked) }));
+    h("span", { class: "faint" }, "Time"), h("span", { class: "type-head" }, "Type"), h("span", { class: "key-head" }, "Record key"), h("span", null, "Value"));
+  const rows = keyed(list, (r) => {
+    const where = { "data-partition": partition ?? r.partition, "data-offset": r.offset };
+    const element = record(r, whole, at, marked);
+    element.append(h("span", { class: "record-mark", ...where }), link("Story", "story", topic, partition ?? r.partition, r.offset)); // marks.js fills the mark
+    return { element };
+  });
   return {
     element: h("div", { class: "record-table" }, heads, list),
     show(records) {
@@ -48,7 +54,7 @@ export function newest(topic, partition) {
       const page = await get(`${at}/records${query({ values: "base64", maxBytes: 1 << 20, limit: 10_000, ...next })}`, signal);
       next = whole ? { cursor: page.cursor } : { offset: page.nextOffset };
       found = [...found, ...page.records].sort((a, b) => b.timestamp.localeCompare(a.timestamp) || b.offset - a.offset).slice(0, size);
-      setText(note, found.length === 0 ? "There is no record yet." : "");
+      setText(note, found.length === 0 ? "There is no record." : "");
       more.hidden = found.length < size;
       if (!inUse(list.element)) {
         list.show(found);
@@ -81,17 +87,6 @@ export function newest(topic, partition) {
   return { element: h("div", { class: "part" }, list.element, note, more), close };
 }
 
-/** Returns the key of a record as text; "" if it has none. */
-export function keyText(r) {
-  return r.key ?? (r.keyBase64 === undefined ? "" : textOf(bytesOf(r.keyBase64)) ?? r.keyBase64);
-}
-
-/** Returns the value of a record that was read with values=base64 as text, or else describes it. */
-export function valueText(r) {
-  const data = r.valueBase64 === undefined ? null : bytesOf(r.valueBase64);
-  return data === null ? "deleted (null)" : textOf(data) ?? `${bytes(data.length)} of binary data`;
-}
-
 // Returns the beginning of a value. If it contains the text marked, it returns the part around that instead.
 function excerpt(value, marked) {
   const found = marked === "" ? null : new RegExp(marked.replace(/[\\^$.*+?()[\]{}|/]/g, "\\$&"), "iu").exec(value);
@@ -102,11 +97,12 @@ function excerpt(value, marked) {
   return [start > 40 ? `…${value.slice(start - 30, start)}` : value.slice(0, start), h("mark", null, found[0]), value.slice(end, end + 300)];
 }
 
-/** Returns the line of a record. whole: it names the partition, too. at is the API path that it was read from. story is a link, or null. */
-export function record(r, whole, at, story = null, marked = "") {
+/** Returns the line of a record. whole: it names the partition, too. at is the API path that it was read from. */
+export function record(r, whole, at, marked = "") {
   const data = r.valueBase64 === undefined ? null : bytesOf(r.valueBase64);
   const text = data === null ? "deleted (null)" : textOf(data);
-  const place = whole ? `${r.partition}:${r.offset}` : `${r.offset}`;
+  const type = eventType(r);
+  const place = whole ? position(r) : `${r.offset}`;
   const row = h("details", {
     ontoggle() {
       if (!row.open || row.children.length > 1) {
@@ -115,13 +111,14 @@ export function record(r, whole, at, story = null, marked = "") {
       const full = text === null ? r.valueBase64 : layOut(text) ?? text;
       const batch = h("p", { class: "small muted" }, dateTime(r.timestamp));
       row.append(h("div", { class: "record-more" }, h("pre", { tabindex: "0" }, full),
+        keyText(r) !== "" && h("p", { class: "small" }, `Record key: ${keyText(r)}`),
         r.headers.length > 0 && h("p", { class: "small" }, r.headers.map((x) => `${x.name}: ${x.value}`).join(" · ")), batch, copy(text ?? r.valueBase64, "Copy the value")));
       get(`${whole ? `${at}/partitions/${r.partition}` : at}/batches${query({ offset: r.offset, limit: 1 })}`).then(({ items: [b] }) => {
         batch.append(` · ${counted(b.count, "record")} in its batch, ${bytes(b.bytes)} · `, ...(b.pid === null ? ["no producer"]
           : [link(`producer ${b.pid}`, "producers", b.pid), `, epoch ${count(b.epoch)}, sequence ${range(b.baseSeq, b.baseSeq + b.count - 1)}`]));
       }, () => {}); // trimmed meanwhile
     },
-  }, h("summary", null, h("span", { class: "record-place" }, place), h("span", { class: "faint" }, clock(r.timestamp)),
-    h("span", { class: "record-key" }, keyText(r)), h("span", { class: "record-value" }, excerpt(text ?? valueText(r), marked))));
-  return h("li", null, row, story);
+  }, h("summary", null, h("span", { class: "record-place" }, place), h("span", { class: "faint" }, dateTime(r.timestamp)),
+    h("span", { class: "record-type", title: type || null }, type), h("span", { class: "record-key" }, keyText(r)), h("span", { class: "record-value" }, excerpt(text ?? valueText(r), marked))));
+  return h("li", null, row);
 }

@@ -46,10 +46,10 @@ const notSent = {
  * @param {Resent} resent
  * @returns {HTMLElement}
  */
-export function resendNote({ partition, offset }, { result, attempt }) {
+export function resendNote({ partition, offset }, { result, attempt, reason }) {
   const record = `Offset ${count(offset)} of partition ${partition}`;
   if (result !== "accepted" && result !== "failed") {
-    return h("p", { class: "note wait" }, `${record} was not sent: ${notSent[result]}.`);
+    return h("p", { class: "note wait" }, `${record} was not sent: ${reason ?? notSent[result]}.`);
   }
   const answer = attempt === null ? "" : ` (${outcome(attempt)})`;
   return result === "accepted"

@@ -1,25 +1,25 @@
 // The panel with the records of a topic or partition: the newest ones, or those that its search box selects.
 
-/** @typedef {{contains?: string, where?: string, from?: string}} Selection parameters of a read */
+/** @import { Finding } from "./marks.js" */
 /** @typedef {{element: HTMLElement, close: () => void}} Part */
 
-import { get, Problem, path, query } from "./api.js";
+import { describeSearch, isTextOnly, parseSearch } from "./conditions.js";
 import { h, replace } from "./dom.js";
 import { exportLinks } from "./exports.js";
-import { parseTime } from "./format.js";
+import { namedRecord } from "./lookup.js";
+import { letterMarks } from "./marks.js";
 import { matches } from "./matches.js";
 import { newest } from "./records.js";
-import { story } from "./story.js";
 
 const typingPause = 400; // ms after the last key until a search begins
 
 /**
  * Returns the panel. The text of its search is kept in the URL's fragment, as in #/topics/orders?q=anna, so that a
- * search can be reloaded and passed on. The view calls load regularly.
+ * search can be reloaded and passed on. The view calls load regularly, and show with the server's findings.
  * @param {string} topic
  * @param {string | undefined} partition undefined: the whole topic
  * @param {() => void} refresh loads the view again
- * @returns {Part & {load: (signal: AbortSignal) => Promise<void>}}
+ * @returns {Part & {load: (signal: AbortSignal) => Promise<void>, show: (findings: Finding[]) => void}}
  */
 export function recordPanel(topic, partition, refresh) {
   const whole = partition === undefined;
@@ -40,16 +40,24 @@ export function recordPanel(topic, partition, refresh) {
     }
   });
   const results = h("div", { id: "search-results" });
+  const understood = h("div", { class: "part", id: "search-understood", role: "status" });
+  const marks = letterMarks(topic, results);
   let typing = 0;
   /** @type {Part | undefined} */
   let shown;
 
   function showRecords() {
-    const selection = select(box.value.trim(), whole);
+    const { selection, mistake } = parseSearch(box.value.trim(), whole);
     shown?.close();
-    shown = selection === null ? newest(topic, partition) : matches(topic, partition, selection);
-    replace(results, shown.element);
-    links?.select(selection);
+    if (mistake === undefined) {
+      shown = selection === null ? newest(topic, partition) : matches(topic, partition, selection);
+      replace(understood, selection && describeSearch(selection));
+    } else {
+      shown = undefined;
+      replace(understood, h("p", { class: "note wait small" }, `Nothing was searched. ${mistake}`));
+    }
+    replace(results, shown?.element);
+    links?.select(mistake === undefined ? selection : undefined);
     return selection;
   }
 
@@ -59,7 +67,7 @@ export function recordPanel(topic, partition, refresh) {
     // Assigning to location.hash would build the whole view again, and take the focus from the box.
     history.replaceState(null, "", location.hash.split("?")[0] + (text === "" ? "" : `?q=${encodeURIComponent(text)}`));
     const selection = showRecords();
-    named.find(whole ? selection?.contains : undefined);
+    named.find(whole && selection !== null && isTextOnly(selection) ? selection.contains : undefined);
   }
 
   const onsubmit = (/** @type {Event} */ event) => {
@@ -73,9 +81,10 @@ export function recordPanel(topic, partition, refresh) {
     element: h("section", { class: "panel", "aria-label": "Records" },
       h("div", { class: "links panel-head" }, h("h2", null, "Records"), links?.element),
       h("form", { class: "search", role: "search", "aria-label": "Records", onsubmit }, box, h("button", null, "Search")),
-      hint(whole), named.element, results),
+      hint(whole), marks.element, understood, named.element, results),
+    show: marks.show,
     async load(signal) {
-      await Promise.all([links?.load(signal), named.load(signal)]);
+      await Promise.all([links?.load(signal), named.load(signal), marks.load(signal)]);
     },
     close() {
       clearTimeout(typing);
@@ -92,67 +101,6 @@ export function recordPanel(topic, partition, refresh) {
 function hint(whole) {
   const code = (/** @type {string} */ text) => h("code", null, text);
   return h("p", { class: "muted small", id: "records-hint" }, "To match one field exactly: ", code("key=anna"), ", ", code("header:source=shop"), " or ",
-    code("body:/type=invoice.*"), ". To start at a time: ", code("from=12:30"), ...(whole ? [] : [", or at an offset: ", code("from=17")]), ".");
-}
-
-/**
- * Returns what the text of a search selects; null if it is empty.
- * @param {string} text
- * @param {boolean} whole the search is in a whole topic, where an offset has no meaning
- * @returns {Selection | null}
- */
-function select(text, whole) {
-  if (/^(key|header:[^=]*|body:[^=]*)=/.test(text)) {
-    return { where: text };
-  }
-  if (/^from=\d+[:-]/.test(text) || (!whole && /^from=\d[\d,]*$/.test(text))) {
-    return { from: parseTime(text.slice("from=".length).replaceAll(",", "")) };
-  }
-  return text === "" ? null : { contains: text };
-}
-
-/**
- * Returns the story of the record that a text names as its event id or idempotency key. It is empty if there is none.
- * @param {string} topic
- * @param {(erased: boolean) => void} changed
- * @returns {{element: HTMLElement, find: (text: string | undefined) => void, load: (signal: AbortSignal) => Promise<void>}}
- */
-function namedRecord(topic, changed) {
-  const element = h("div", { class: "part", id: "event-found", "aria-live": "polite" });
-  let abort = new AbortController();
-  /** @type {ReturnType<typeof story> | null} */
-  let told = null;
-
-  async function tell(/** @type {string} */ text, /** @type {AbortSignal} */ signal) {
-    for (const parameter of ["eventId", "idempotencyKey"]) {
-      try {
-        const { partition, offset } = await get(path`/topics/${topic}/story` + query({ [parameter]: text }), signal);
-        const found = story(topic, { partition, offset }, h("code", null, text), changed);
-        await found.load(signal);
-        signal.throwIfAborted();
-        told = found;
-        replace(element, found.element);
-        return;
-      } catch (error) {
-        // Most texts are no id. If the server has a real problem, the search of the records shows it.
-        if (!(error instanceof Problem || signal.aborted)) {
-          throw error;
-        }
-      }
-    }
-  }
-
-  return {
-    element,
-    find(text) {
-      abort.abort();
-      abort = new AbortController();
-      told = null;
-      replace(element);
-      if (text !== undefined) {
-        tell(text, abort.signal);
-      }
-    },
-    load: async (signal) => told?.load(signal),
-  };
+    code("body:/type=invoice.*"), ". To start at a time: ", code("from=12:30"), ...(whole ? [] : [", or at an offset: ", code("from=17")]),
+    ". You can combine them, after any text.");
 }

@@ -1,8 +1,9 @@
 // What only an admin may read and do. Sources, pushes and dead letters are settings that most topics
 // and consumers do not have.
 
-import { get, Problem, path, useToken } from "./api.js";
+import { get, Problem, path, token } from "./api.js";
 import { h } from "./dom.js";
+import { anotherToken } from "./view.js";
 
 const absentFor = 15_000; // ms until a missing setting is asked for again
 
@@ -36,7 +37,7 @@ export function setting(at) {
   };
 }
 
-/** @type {Map<string, boolean>} by topic; another token loads the page again */
+/** @type {Map<string, boolean>} by token and topic */
 const administers = new Map();
 
 /**
@@ -46,8 +47,9 @@ const administers = new Map();
  * @returns {Promise<boolean>}
  */
 export async function isAdmin(topic, signal) {
-  const known = administers.get(topic) ?? await setting(path`/topics/${topic}/source`)(signal) !== "forbidden";
-  administers.set(topic, known);
+  const key = `${token()} ${topic}`;
+  const known = administers.get(key) ?? await setting(path`/topics/${topic}/source`)(signal) !== "forbidden";
+  administers.set(key, known);
   return known;
 }
 
@@ -65,15 +67,10 @@ export async function serverCan(capability) {
 }
 
 /**
- * Returns a note that something needs the scope admin, with a button that asks for another token.
+ * Returns a note that something needs the scope admin, with a button that asks for another token. It is hidden at first.
  * @param {string} what
  * @returns {HTMLElement}
  */
 export function needsAdmin(what) {
-  const onclick = () => {
-    useToken("");
-    location.reload();
-  };
-  return h("p", { class: "muted small needs-admin" }, `${what} needs a token with the scope admin. `,
-    h("button", { type: "button", class: "small-button", onclick }, "Use another token"));
+  return h("p", { class: "muted small needs-admin", hidden: true }, `${what} needs a token with the scope admin. `, anotherToken());
 }

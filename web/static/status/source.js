@@ -8,6 +8,7 @@
 import { path, root } from "./api.js";
 import { facts, h, keyed, setText } from "./dom.js";
 import { ago, bytes, count, dateTime, duration } from "./format.js";
+import { localTimes } from "./prose.js";
 import { needsAdmin, setting } from "./settings.js";
 import { panel } from "./view.js";
 
@@ -55,11 +56,11 @@ export function source(topic) {
  */
 function refusals() {
   const list = h("ol", { class: "findings refusals" });
-  const none = h("p", { class: "muted small" }, "This server has refused none since it started.");
+  const none = h("p", { class: "muted small none" }, "This server has refused none since it started.");
   const rows = keyed(list, (/** @type {Refusal} */ r) => {
     const when = h("span", { class: "faint small when" });
     return {
-      element: h("li", null, h("p", null, h("a", { class: "tag", href: root + path`/problems/${r.code}` }, r.code), h("span", null, r.detail), when)),
+      element: h("li", null, h("p", null, h("a", { class: "tag", href: root + path`/problems/${r.code}` }, r.code), h("span", null, localTimes(r.detail)), when)),
       update: (/** @type {Refusal} */ now) => setText(when, `${ago(now.at)}${now.times > 1 ? `, ${count(now.times)} times` : ""}`),
     };
   });
@@ -86,11 +87,11 @@ function refusals() {
 function outages() {
   const list = h("ol", { class: "outages" });
   const rows = keyed(list, (/** @type {Outage} */ o) => ({
-    element: h("li", null, h("span", { title: `${o.from} to ${o.to}` }, `${dateTime(o.from)} to ${dateTime(o.to)}`), " ",
+    element: h("li", null, `${dateTime(o.from)} to ${dateTime(o.to)} `,
       h("span", { class: "faint small" }, duration(Date.parse(o.to) - Date.parse(o.from)))),
   }));
   const element = h("div", { class: "part", hidden: true }, h("h3", null, "Outages"),
-    h("p", { class: "muted small" }, "No server took webhooks in these periods, given in your local time. Have the sender redeliver its events; those that are stored already are not stored again."), list);
+    h("p", { class: "muted small" }, "No server took webhooks in these periods. Have the sender redeliver its events; those that are stored already are not stored again."), list);
   return {
     element,
     show(newestFirst) {

@@ -7,6 +7,7 @@
 import { action, ask } from "./actions.js";
 import { call, get, path, query } from "./api.js";
 import { h, keyed, replace, setAttribute, setText } from "./dom.js";
+import { eventName, eventType } from "./events.js";
 import { count, dateTime } from "./format.js";
 import { record } from "./records.js";
 import { accepted, outcome, resend, resendNote } from "./resend.js";
@@ -22,26 +23,33 @@ import { link, view } from "./view.js";
  */
 export function storyView(topic, partition, offset) {
   const told = story(topic, { partition: Number(partition), offset: Number(offset) }, "This record", () => v.refresh());
+  const untitled = `Story of offset ${offset}`;
   const v = view({
-    title: `Story of offset ${offset}`, load: told.load,
+    title: untitled,
+    async load(signal) {
+      const event = await told.load(signal);
+      v.retitle(event || untitled);
+    },
     above: [link("Topics", "topics"), link(topic, "topics", topic), link(`partition ${partition}`, "topics", topic, partition)],
   }, h("div", { class: "panel" }, told.element));
   return v;
 }
 
 /**
- * Returns the story of the record at a position. It is empty until load has been called.
+ * Returns the story of the record at a position. It is empty until load has been called. load gives the type and id
+ * of the record's event, as far as it has them.
  * @param {string} topic
  * @param {{partition: number, offset: number}} position
  * @param {string | Node} name what to call the record
  * @param {(erased: boolean) => void} changed is called after a resend or an erasure, and has to call load
- * @returns {{element: HTMLElement, load: (signal: AbortSignal) => Promise<void>}}
+ * @returns {{element: HTMLElement, load: (signal: AbortSignal) => Promise<string>}}
  */
 export function story(topic, position, name, changed) {
   const { partition, offset } = position;
   const at = path`/topics/${topic}/partitions/${partition}`;
   let admin = false;
   let hasLetter = false;
+  let event = "";
   /** @type {string | undefined} of the read that gave the record */
   let cursor;
   const arrival = h("span");
@@ -50,8 +58,8 @@ export function story(topic, position, name, changed) {
   const report = h("div", { class: "part", role: "status" });
   const list = h("ul", { class: "cases", "aria-label": "Consumers of this record" });
   const rows = keyed(list, row);
-  const nobody = h("p", { class: "muted" }, "No push or consumer reads this topic.");
-  const hint = needsAdmin("To show answers and buttons, the page");
+  const nobody = h("p", { class: "muted none" });
+  const hint = needsAdmin("To show other callers' workers, the targets' answers and the buttons, the page");
   const foot = h("div", { class: "story-foot" },
     h("p", { class: "muted small" }, "Erasing removes this record's key, value and headers for good."), action("Erase…", report, erase));
   const element = h("section", { class: "part story", "aria-label": "Story", hidden: true },
@@ -99,12 +107,18 @@ export function story(topic, position, name, changed) {
     admin = await isAdmin(topic, signal);
     if (!now.stored) {
       replace(content);
+      event = "";
       report.querySelector("samp")?.remove(); // the answer to a resend may quote the record
     } else if (content.childElementCount === 0) {
       // JSON.parse would round large numbers in values, so they come in base64.
       const page = await get(`${at}/records${query({ offset, limit: 1, values: "base64" })}`, signal);
       cursor = page.cursor;
-      replace(content, page.records[0]?.offset === offset && record(page.records[0], false, at));
+      const [stored] = page.records;
+      if (stored?.offset === offset) {
+        event = [eventType(stored), eventName(stored)].filter(Boolean).join(" · ");
+        replace(content, record(stored, false, at));
+        content.querySelector("details").open = true;
+      }
     }
     foot.hidden = !(admin && now.stored && await serverCan("erase"));
     setText(arrival, `${now.appendedAt === null ? " was stored" : ` arrived on ${dateTime(now.appendedAt)},`} at offset ${count(offset)} of `);
@@ -112,9 +126,11 @@ export function story(topic, position, name, changed) {
     rows(now.consumers.map((c) => ({ ...c, stored: now.stored, erased: now.erased === true })), (/** @type {Reader} */ c) => c.name);
     hasLetter = now.consumers.some((c) => c.letter !== null);
     list.hidden = now.consumers.length === 0;
+    setText(nobody, admin ? "No push or consumer reads this topic." : "No push reads this topic.");
     nobody.hidden = now.consumers.length > 0;
     hint.hidden = admin;
     element.hidden = false;
+    return event;
   }
 
   return { element, load };

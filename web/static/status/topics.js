@@ -1,10 +1,12 @@
 // The list of topics, a single topic, a single partition.
 
+import { action } from "./actions.js";
 import { call, get, ifSupported, path, query } from "./api.js";
-import { facts, h, setText } from "./dom.js";
+import { facts, h, replace, setText } from "./dom.js";
 import { ago, bytes, count, dateTime, duration, rate, until } from "./format.js";
 import { consumerTable } from "./consumers.js";
 import { recordPanel } from "./search.js";
+import { isAdmin } from "./settings.js";
 import { source } from "./source.js";
 import { link, panel, producerName, rates, table, view } from "./view.js";
 
@@ -12,6 +14,9 @@ const all = { limit: 1000 };
 
 // Says whether a topic is closed, and when it expires.
 const ending = (t) => [t.closedAt && "closed", t.expiresAt && `expires ${until(t.expiresAt)}`].filter(Boolean).join(", ");
+
+// The server leaves out the totals of a topic whose partitions it cannot read.
+const total = (name, format) => ({ by: (t) => t.totals?.[name] ?? -1, text: (t) => (t.totals === undefined ? "unknown" : format(t.totals[name])) });
 
 export function topics() {
   const perSecond = rates();
@@ -27,10 +32,10 @@ export function topics() {
     columns: [
       { id: "name", name: "Topic", text: (t) => t.name, to: (t) => ["topics", t.name], tag: (t) => (ending(t) ? { text: ending(t), tone: "" } : null) },
       { id: "rate", name: "Records/s", by: (t) => t.rate ?? 0, text: (t) => rate(t.rate) },
-      { id: "records", name: "Records", by: (t) => t.totals.records, text: (t) => count(t.totals.records) },
-      { id: "bytes", name: "Size", by: (t) => t.totals.bytes, text: (t) => bytes(t.totals.bytes) },
+      { id: "records", name: "Records", ...total("records", count) },
+      { id: "bytes", name: "Size", ...total("bytes", bytes) },
       { id: "partitions", name: "Partitions", by: (t) => t.partitions, text: (t) => count(t.partitions), wide: true },
-      { id: "consumers", name: "Consumers", by: (t) => t.totals.consumers, text: (t) => count(t.totals.consumers), wide: true },
+      { id: "consumers", name: "Consumers", ...total("consumers", count), wide: true },
       { id: "created", name: "Created", by: (t) => Date.parse(t.createdAt ?? 0), text: (t) => (t.createdAt ? dateTime(t.createdAt) : "–"), wide: true },
     ],
   });
@@ -39,8 +44,7 @@ export function topics() {
     async load(signal) {
       const searched = search;
       const page = await get(`/topics${query({ ...all, totals: true, search })}`, signal);
-      const items = page.items.filter((t) => t.totals !== undefined);
-      list.show(items.map((t) => ({ ...t, rate: perSecond(t.id, t.totals.appended) })), page.nextPageToken !== null, searched);
+      list.show(page.items.map((t) => ({ ...t, rate: t.totals === undefined ? null : perSecond(t.id, t.totals.appended) })), page.nextPageToken !== null, searched);
     },
   }, h("section", { class: "panel" }, list.element));
   return { ...v, close: () => { v.close(); clearTimeout(typing); } };
@@ -81,12 +85,21 @@ export function topic(name) {
         "Records are kept": kept.join(", ") || "for ever", "Largest batch": bytes(about.maxBatchBytes), "Idempotency keys are kept": duration(about.idempotencyMs),
         "Idle producers are kept": duration(about.producerExpiryMs), "Appends that are not idempotent": about.requireIdempotence ? "refused" : "stored each time",
       });
-      partitions.show(parts.items.map((p) => ({ ...p, rate: perSecond(p.partition, p.nextOffset) })));
-      consumers.show(readers.items);
+      partitions.show(parts.items.map((p) => ({ ...p, rate: perSecond(p.partition, p.nextOffset) })), parts.nextPageToken !== null);
+      consumers.show(readers?.items ?? [], {
+        more: Boolean(readers?.nextPageToken), ownOnly: !await isAdmin(name, signal), gap: readers === null ? "This server cannot list consumers." : "",
+      });
       await Promise.all([sender.load(signal), log.load(signal)]);
     },
   }, end, log.element, panel("Consumers", consumers.element), sender.element, panel("Partitions", partitions.element), panel("Configuration", config.element));
-  return { ...v, show: consumers.mark, close: () => { v.close(); log.close(); } };
+  return {
+    ...v,
+    show(status) {
+      consumers.mark(status);
+      log.show(status.findings);
+    },
+    close: () => { v.close(); log.close(); },
+  };
 }
 
 export function partition(topic, number) {
@@ -114,6 +127,7 @@ export function partition(topic, number) {
       { id: "created", name: "Created", by: (s) => Date.parse(s.createdAt), text: (s) => dateTime(s.createdAt), wide: true },
     ],
   });
+  const report = h("div", { class: "part" });
   const snapshots = table({
     name: "snapshots", key: (s) => `${s.offset} ${s.crc}`, sort: "offset",
     empty: "There is none yet. One is taken when a segment is closed, at a clean stop, and on request.",
@@ -121,10 +135,16 @@ export function partition(topic, number) {
       { id: "offset", name: "Up to offset", by: (s) => s.offset, text: (s) => count(s.offset) },
       { id: "producers", name: "Producers", by: (s) => s.producers, text: (s) => count(s.producers) },
       { id: "created", name: "Taken", by: (s) => Date.parse(s.createdAt), text: (s) => dateTime(s.createdAt), wide: true },
-      { id: "verify", name: "Compare with the log", node: verify, fixed: true },
+      { id: "verify", name: "Compare with the log", node: (s) => verify(s, report), fixed: true },
     ],
   });
-  const take = h("button", { type: "button", class: "small-button", onclick: () => call("POST", "/snapshots", { topic, partition: Number(number) }).then(() => v.refresh()) }, "Take a snapshot");
+  const take = action("Take a snapshot", report, async () => {
+    await call("POST", "/snapshots", { topic, partition: Number(number) });
+    replace(report);
+    v.refresh();
+  });
+  const storage = h("details", { class: "panel" }, h("summary", null, "Segments and snapshots"), segments.element,
+    h("p", { class: "muted" }, "A snapshot is what the partition knows of its producers. With it, a start need not read the whole log. ", take), report, snapshots.element);
   const log = recordPanel(topic, number, () => v.refresh());
   const v = view({
     title: `${topic}/${number}`, above: [link("Topics", "topics"), link(topic, "topics", topic)],
@@ -137,28 +157,24 @@ export function partition(topic, number) {
         "Records": count(p.nextOffset - p.earliestOffset), "Records/s": rate(perSecond("", p.nextOffset)), "First offset": count(p.earliestOffset),
         "Next offset": count(p.nextOffset), "Size": bytes(p.bytes), "Held now": count(p.parked),
       });
-      writers.show(known.items, known.nextPageToken !== null);
+      if (known === null) {
+        writers.sayIfEmpty("This server cannot list the producers of a partition.");
+      }
+      writers.show(known?.items ?? [], Boolean(known?.nextPageToken));
+      storage.hidden = taken === null; // a Kafka cluster tells a gateway of neither
       segments.show(p.segments);
-      snapshots.show(taken.items);
+      snapshots.show(taken?.items ?? []);
+      await log.load(signal);
     },
-  }, h("section", { class: "panel", "aria-label": "State" }, state.element), log.element, panel("Producers", writers.element),
-  h("details", { class: "panel" }, h("summary", null, "Segments and snapshots"), segments.element,
-    h("p", { class: "muted" }, "A snapshot is what the partition knows of its producers. With it, a start need not read the whole log. ", take), snapshots.element));
-  return { ...v, close: () => { v.close(); log.close(); } };
+  }, h("section", { class: "panel", "aria-label": "State" }, state.element), log.element, panel("Producers", writers.element), storage);
+  return { ...v, show: (status) => log.show(status.findings), close: () => { v.close(); log.close(); } };
 }
 
 // Returns a button that compares a snapshot with the log.
-function verify(s) {
-  const button = h("button", {
-    type: "button", class: "small-button",
-    async onclick() {
-      try {
-        const { match } = await call("POST", path`/snapshots/${s.topic}/${s.partition}/${s.offset}/verify`);
-        button.textContent = match ? "The same" : "Differs!";
-      } catch (error) {
-        button.textContent = error.message;
-      }
-    },
-  }, "Compare");
+function verify(s, report) {
+  const button = action("Compare", report, async () => {
+    const { match } = await call("POST", path`/snapshots/${s.topic}/${s.partition}/${s.offset}/verify`);
+    setText(button, match ? "The same" : "Differs!");
+  });
   return button;
 }

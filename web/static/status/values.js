@@ -22,18 +22,23 @@ export function textOf(bytes) {
 
 const token = /\s*(?:("(?:[^"\\\u0000-\u001f]|\\.)*")|(-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)|(true|false|null)|([[\]{}:,]))/y;
 
+// Without these limits, a small value with 10,000 nested brackets would become 200 MB of spaces.
+const deepest = 16; // levels; deeper ones stay on their line
+const longest = 2 << 20; // characters
+
 /**
  * Indents JSON and leaves its tokens as they are. Returns null if there is something else than
- * JSON tokens, or a bracket is not closed. It does not check anything else.
+ * JSON tokens, a bracket is not closed, or the result would be too long. It does not check anything else.
  */
 export function layOut(json) {
   const open = [];
   let out = "";
   let empty = false; // right behind an opening bracket
   token.lastIndex = 0;
-  const line = () => `\n${"  ".repeat(open.length)}`;
-  while (json.slice(token.lastIndex).trim() !== "") {
-    const m = token.exec(json);
+  const line = (inside = open.length) => (inside > deepest ? "" : `\n${"  ".repeat(open.length)}`);
+  const end = json.trimEnd().length;
+  while (token.lastIndex < end) {
+    const m = Math.max(end, out.length) > longest ? null : token.exec(json);
     if (m === null) {
       return null;
     }
@@ -52,7 +57,7 @@ export function layOut(json) {
       if (open.pop() !== (sign === "}" ? "{" : "[")) {
         return null;
       }
-      out += empty ? sign : line() + sign;
+      out += empty ? sign : line(open.length + 1) + sign;
     } else if (sign === ",") {
       out += `,${line()}`;
     } else {

@@ -1,26 +1,37 @@
 // The parts of all views: polling, links, tables.
 
-import { Problem, root } from "./api.js";
+import { Problem, root, useToken } from "./api.js";
 import { h, inUse, keyed, replace, setAttribute, setText } from "./dom.js";
 import { count } from "./format.js";
 
 /**
- * Returns a view: {title, element, refresh(), close()}. It calls load(signal) now, every few
+ * Returns a view: {title, element, refresh(), retitle(text), close()}. It calls load(signal) now, every few
  * seconds, and on refresh(), and shows its error. above are the links of the breadcrumbs.
+ *
+ * Sentences such as "There is no topic yet" have the class none. They are hidden unless the last load has succeeded.
  */
 export function view({ title, above = /** @type {Node[]} */ ([]), load, seconds = 2 }, ...content) {
   const trouble = h("div");
+  const heading = h("h1", { tabindex: "-1" }, title);
+  const element = h("div", { class: "view", "data-unsure": load !== undefined },
+    above.length > 0 && h("p", { class: "crumbs small" }, above.map((link) => [link, " / "])), heading, trouble, content);
   const poll = load && repeat(seconds, async (signal) => {
     await load(signal);
     replace(trouble);
-  }, (error) => replace(trouble, failure(error)));
+    setAttribute(element, "data-unsure", false);
+  }, (error) => {
+    setAttribute(element, "data-unsure", true);
+    const note = failure(error);
+    if (note.textContent !== trouble.textContent) { // or its button would lose the focus every few seconds
+      replace(trouble, note);
+    }
+  });
   return {
-    title,
-    element: h("div", { class: "view" },
-      above.length > 0 && h("p", { class: "crumbs small" }, above.map((link) => [link, " / "])),
-      h("h1", { tabindex: "-1" }, title), trouble, content),
-    refresh: poll?.now,
-    close: poll?.close,
+    title, element, refresh: poll?.now, close: poll?.close,
+    retitle(text) {
+      this.title = text;
+      setText(heading, text);
+    },
   };
 }
 
@@ -64,13 +75,23 @@ function repeat(seconds, task, fail) {
   };
 }
 
+/** Returns a button that forgets the token, and asks for another one. */
+export function anotherToken() {
+  const onclick = () => {
+    useToken("");
+    location.reload();
+  };
+  return h("button", { type: "button", class: "small-button", onclick }, "Use another token");
+}
+
 /** Returns a note about a problem, with a link to its page. */
 export function failure(error) {
   if (!(error instanceof Problem)) {
     throw error;
   }
   return h("p", { class: "note lost", role: "alert" }, `${error.message.charAt(0).toUpperCase()}${error.message.slice(1)}. `,
-    error.code !== "" && h("a", { href: `${root}/problems/${error.code}` }, "What this means"));
+    error.code !== "" && h("a", { href: `${root}/problems/${error.code}` }, "What this means"),
+    error.code === "forbidden" && [" ", anotherToken()]);
 }
 
 /** Returns the address of a view: address("topics", "orders", 0). */
@@ -102,7 +123,7 @@ export function rates() {
 const pageSize = 100; // rows
 
 /**
- * Returns a table: {element, order, show(rows, more, searched)}.
+ * Returns a table: {element, order, show(rows, more, searched), sayIfEmpty(text)}.
  *
  * Each column has an id and a name, and either text(row) or node(row), which is called once per
  * row. Numeric columns have by(row) for sorting. to(row) makes the text a link to a view. wide
@@ -126,10 +147,10 @@ export function table({ name, columns, key, empty, sort, ask, search, cards = fa
   const heads = columns.map((c, i) => h("th", { scope: "col", class: classOf(c, i) },
     c.fixed ? c.name : h("button", { type: "button", class: "sort", onclick: () => sortBy(c) }, c.name)));
   const body = h("tbody");
-  const grid = h("table", { "aria-label": name, class: cards && "cards" }, h("thead", null, h("tr", null, heads)), body);
-  const words = h("input", { type: "search", placeholder: "Search", "aria-label": `Search ${name}`, autocomplete: "off", spellcheck: "false", oninput: typed });
+  const grid = h("table", { "aria-label": name, class: cards && "cards", hidden: true }, h("thead", null, h("tr", null, heads)), body);
+  const words = h("input", { type: "search", placeholder: "Search", "aria-label": `Search ${name}`, autocomplete: "off", spellcheck: "false", oninput: typed, hidden: true });
   const note = h("p", { class: "muted small" });
-  const next = h("button", { type: "button", onclick: () => { limit += pageSize; render(true); } }, "Show more");
+  const next = h("button", { type: "button", hidden: true, onclick: () => { limit += pageSize; render(true); } }, "Show more");
   const element = h("div", { class: "table-scroll" }, !ask && words, grid, note, next);
   const rows = keyed(body, (row) => {
     const cells = columns.map((c, i) => {
@@ -194,6 +215,7 @@ export function table({ name, columns, key, empty, sort, ask, search, cards = fa
     rows(now, key);
     grid.hidden = now.length === 0;
     setText(note, remark(now.length));
+    note.classList.toggle("none", now.length === 0);
     next.hidden = !rest;
     words.hidden = all.length < 8 && loaded === "" && words.value === "" && document.activeElement !== words;
     columns.forEach((c, i) => setAttribute(heads[i], "aria-sort", order.id === c.id && (order.descending ? "descending" : "ascending")));
@@ -203,6 +225,9 @@ export function table({ name, columns, key, empty, sort, ask, search, cards = fa
     if (search && loaded !== words.value.trim()) {
       return "Searching…";
     }
+    if (more && !search && !ask) { // the search here covers only what was loaded
+      return `${shown > 0 ? "" : "Nothing matches here. "}The page has loaded only the first ${count(all.length)}.`;
+    }
     if (shown > 0) {
       return more ? `The first ${count(shown)}. Search ${ask ? "or sort " : ""}to find others.` : "";
     }
@@ -211,6 +236,9 @@ export function table({ name, columns, key, empty, sort, ask, search, cards = fa
 
   return {
     element, order,
+    sayIfEmpty(text) {
+      empty = text;
+    },
     show(list, further = false, searched = "") {
       const other = searched !== loaded;
       [all, more, loaded] = [list, further, searched];

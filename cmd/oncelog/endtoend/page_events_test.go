@@ -1,0 +1,144 @@
+package endtoend
+
+import (
+	"fmt"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+func TestPageCombinesConditions(t *testing.T) {
+	g := newPageGateway(t)
+	g.createTopic("payments", 1, openapi.TopicConfig{})
+	g.appendRecords("payments", 0,
+		jsonRecord("cus_17", `{"type":"charge.refunded","name":"Anna Smith","amount":5}`),
+		jsonRecord("cus_17", `{"type":"invoice.paid","name":"Anna Smith","first name":"Anna"}`),
+		jsonRecord("cus_18", `{"type":"charge.refunded","name":"Bert","note":"a>=b"}`),
+		jsonRecord("cus_17", `{"type":"charge.refunded","name":"Anna"}`))
+	p := openPage(t, g)
+	p.refusals.Store(true) // of texts that are no event id
+	p.visit("#/topics/payments", "payments – oncelog")
+	for _, c := range []struct {
+		text, understood, summary string
+		offsets                   []int
+	}{
+		{"key=cus_17 body:/type=charge.refunded", "key is cus_17, and body:/type is charge.refunded.", "2 matches", []int{0, 3}},
+		{"body:/name=Anna Smith", "body:/name is Anna Smith.", "2 matches", []int{0, 1}},
+		{"body:/name=Bert  body:/name=Anna S*", "body:/name is Bert or begins with Anna S.", "3 matches", []int{0, 1, 2}},
+		{"key = cus_17 body:/first name=Anna", "key is cus_17, and body:/first name is Anna.", "1 match", []int{1}},
+		{"body:/note=a>=b", "body:/note is a>=b.", "1 match", []int{2}},
+		{"monkey=1", "the text monkey=1 is anywhere.", "No record contains", nil},
+		{"key=cus_17 from=2999-01-02 12:30", "arrival is 2999-01-02 12:30:00 or later.", "No match in 4 records.", nil},
+		{"anna smith from=2020-01-02 12:30 body:/type=charge.*", "the text anna smith is anywhere, and body:/type begins with charge., and the time", "1 match", []int{0}},
+	} {
+		p.search(c.text)
+		p.untilText("#search-understood", c.understood)
+		var want []string
+		for _, offset := range c.offsets {
+			want = append(want, fmt.Sprint("p0 #", offset))
+		}
+		p.until(`document.querySelector("progress").hidden`)
+		p.finds(c.summary, want...)
+		if exported := p.download("ndjson"); strings.Count(exported, "\n") != len(want) {
+			t.Errorf("%s exports %q", c.text, exported)
+		}
+	}
+	p.looksRight("conditions")
+	for text, note := range map[string]string{
+		"key!=cus_17":                "In key!=cus_17, the search cannot compare that way. Only = exists",
+		"key=cus_17 body:/amount>=5": "In body:/amount>=5, the search cannot",
+		"body:/amount < 9 key=a":     "In body:/amount < 9, the search cannot",
+		"key=cus_17 from=yesterday":  "In from=yesterday, give a time",
+		"from=17":                    "An offset works on the page of a partition",
+	} {
+		p.search(text)
+		p.says(note)
+		if !eval[bool](p, `!document.querySelector("#search-progress") && !document.querySelector("[data-export]").checkVisibility()`) {
+			t.Errorf("%s is searched for or can be exported", text)
+		}
+	}
+}
+
+func TestPageListsEvents(t *testing.T) {
+	g := newPageGateway(t, "--push-allow", "127.0.0.1")
+	handler := &brokenHandler{}
+	target := httptest.NewServer(handler)
+	t.Cleanup(target.Close)
+	g.createTopic("payments", 1, openapi.TopicConfig{})
+	g.createTopic("payments-failed", 1, openapi.TopicConfig{})
+	pushed := jsonRecord("evt_2", `{"ref":"main"}`)
+	pushed.Headers = []batch.Header{{Name: "x-github-event", Value: "push"}}
+	long := `{"type":"charge.refunded","lines":[` + strings.Repeat("1,", 60) + `"the end"]}`
+	g.appendRecords("payments", 0, jsonRecord("evt_0", `{"type":"invoice.paid"}`), jsonRecord("evt_1", long), pushed, textRecord("plain"))
+	g.putPush("payments", "shop", openapi.PushRequest{
+		URL: target.URL, DeadLetterTopic: "payments-failed", MaxAttempts: new(1), Filter: map[string][]string{"key": {"evt_1"}},
+	})
+	// A letter as a copy from another server leaves it: its record is not the one at its origin.
+	copied := jsonRecord("evt_9", `{"type":"invoice.voided"}`)
+	copied.Headers = []batch.Header{{Name: "oncelog-origin", Value: "payments/0/0"}, {Name: "oncelog-consumer", Value: "shop"}, {Name: "oncelog-error", Value: "500"}}
+	g.appendRecords("payments-failed", 0, copied)
+
+	p := openPage(t, g)
+	p.untilText(".urgent", "2 open dead letters")
+	want := []string{"oncelog dead-letters list payments shop", "oncelog push resend payments shop --all"}
+	if got := p.texts(".urgent .inline-command:has(button) code"); !slices.Equal(got, want) {
+		t.Errorf("the commands to copy are %q, want %q", got, want)
+	}
+	p.looksRight("commands")
+
+	p.visit("#/topics/payments", "payments – oncelog")
+	const marked = `[...document.querySelectorAll(".records li:has(.record-mark .tag) .record-key")].map((e) => e.textContent).join()`
+	p.until(marked + ` === "evt_1" && !document.querySelector("[data-unsure]")`)
+	if got, want := p.texts(".record-type"), []string{"", "push", "charge.refunded", "invoice.paid"}; !slices.Equal(got, want) {
+		t.Errorf("the types are %q, want %q", got, want)
+	}
+	p.looksRight("events")
+
+	p.click("#records-letters a")
+	const differs = `[aria-label="Open dead letters"] li:first-child`
+	p.until(`document.querySelector('` + differs + ` .letter-differs').checkVisibility()`)
+	if got := p.texts(differs + " :is(a[href], button:not([hidden]), .record-about:not(:empty))"); !slices.Equal(got, []string{"Dismiss"}) {
+		t.Errorf("the letter of another record has %q", got)
+	}
+	p.looksRight("differs")
+
+	p.visit("#/story/payments/0/1", "charge.refunded · evt_1 – oncelog")
+	p.says(`"the end"`)
+	if !eval[bool](p, `{ const payload = document.querySelector(".record-more pre"); payload.scrollHeight <= payload.clientHeight }`) {
+		t.Error("the story shows only a part of the payload")
+	}
+
+	p.visit("#/topics/payments/0", "payments/0 – oncelog")
+	p.until(marked + ` === "evt_1"`)
+	handler.mend()
+	g.oncelog("push", "resend", "payments", "shop", "--partition", "0", "--offset", "1")
+	p.until(marked + ` === ""`)
+	p.search("plain")
+	p.finds("1 match", "3")
+	if eval[bool](p, `document.querySelector(".type-head").checkVisibility()`) {
+		t.Error("no listed record has a type, but the column is there")
+	}
+}
+
+func TestPageLimitsIndentation(t *testing.T) {
+	g := newPageGateway(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	deep := strings.Repeat("[", 10_000) + strings.Repeat("]", 10_000)
+	wide := strings.Repeat("[", 15) + strings.Repeat("0,", 100_000) + "0" + strings.Repeat("]", 15)
+	g.appendRecords("orders", 0, textRecord(deep), textRecord(wide))
+	p := openPage(t, g)
+	for offset, value := range []string{deep, wide} {
+		p.visit(fmt.Sprint("#/story/orders/0/", offset), fmt.Sprintf("Story of offset %d – oncelog", offset))
+		p.until(`document.querySelector(".record-more pre")`)
+		if n := eval[int](p, `document.querySelector(".record-more pre").textContent.length`); n > len(value)+1000 {
+			t.Fatalf("%d bytes have become %d", len(value), n)
+		}
+		if strings.Join(strings.Fields(p.text(".record-more pre")), "") != value {
+			t.Errorf("the value at offset %d is not shown whole", offset)
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package status
+
+import (
+	"context"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/store"
+)
+
+const (
+	// restoreUrgent is for how long a restore needs attention. The server cannot tell when the steps after it are done.
+	restoreUrgent = time.Hour
+	// forgetRestore is for how long a restore is listed, and named in the verdict.
+	forgetRestore = 7 * 24 * time.Hour
+)
+
+// lastRestore knows when the store was restored from a backup. Only a store that is not open can be restored, so it
+// asks the engine once.
+type lastRestore struct {
+	known bool
+	at    time.Time // zero: never
+}
+
+// findings returns the finding about a recent restore, if there was one.
+func (r *lastRestore) findings(st store.Engine, now time.Time) []openapi.Finding {
+	if !r.known && st != nil {
+		at, err := restoredAt(st)
+		r.at, r.known = at, err == nil
+	}
+	age := now.Sub(r.at)
+	if age >= forgetRestore {
+		return nil
+	}
+	f := openapi.Finding{
+		Level: LevelAttention, Code: CodeRestored, Since: codec.FormatTime(r.at),
+		Sentence: "The store was restored from a backup at " + codec.FormatTime(r.at) + ".",
+		Advice: "It lacks everything that happened after the backup: newer records are missing, erased records are back, and consumers repeat their work. " +
+			`The steps to take are under "After a restore" in docs/recovery.md.`,
+	}
+	if age >= restoreUrgent {
+		f.Level = LevelOver
+	}
+	return []openapi.Finding{f}
+}
+
+// restoredAt returns the time of the last restore. A restore notes it in every topic, so only topics that were created
+// since then lack it.
+func restoredAt(st store.Engine) (time.Time, error) {
+	const pageSize = 1000
+	topics, ok := store.As[store.Topics](st)
+	if _, clustered := store.As[store.Clustered](st); !ok || clustered {
+		return time.Time{}, nil
+	}
+	ctx, cancel := context.WithTimeout(store.Peek(context.Background()), samplePeriod)
+	defer cancel()
+	for after := ""; ; {
+		page, err := topics.Topics(ctx, after, pageSize)
+		for i := range page {
+			if at := page[i].RestoredAt; !at.IsZero() {
+				return at, nil
+			}
+		}
+		if err != nil || len(page) < pageSize {
+			return time.Time{}, err
+		}
+		after = page[len(page)-1].Name
+	}
+}

@@ -1,0 +1,54 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/store"
+)
+
+// listedTopics is an engine that can only list its topics.
+type listedTopics struct {
+	store.Engine
+	topicAdmin
+	topics []store.Topic
+}
+
+type topicAdmin interface{ store.Topics }
+
+func (l *listedTopics) Topics(_ context.Context, after string, limit int) ([]store.Topic, error) {
+	rest := slices.DeleteFunc(slices.Clone(l.topics), func(t store.Topic) bool { return t.Name <= after })
+	return rest[:min(limit, len(rest))], nil
+}
+
+func TestRestoreIsToldForAWeek(t *testing.T) {
+	t.Parallel()
+	restored := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+	engine := new(listedTopics)
+	for i := range 1500 { // created since the restore
+		engine.topics = append(engine.topics, store.Topic{Name: fmt.Sprintf("chat.%04d", i)})
+	}
+	if found := new(lastRestore).findings(engine, restored); found != nil {
+		t.Errorf("without a restore: %+v", found)
+	}
+	engine.topics = append(engine.topics, store.Topic{Name: "orders", RestoredAt: restored})
+	var idle figures
+	idle.DiskFree = -1 // not known
+	var last lastRestore
+	last.findings(nil, restored) // the store is still being opened
+	for age, want := range map[time.Duration]string{
+		time.Minute:   "attention: The store was restored from a backup at 2026-01-02T03:04:05.000Z.",
+		restoreUrgent: "ok: Ready, after a restore. The store was restored from a backup at 2026-01-02T03:04:05.000Z.",
+		forgetRestore: "ok: Ready. Nothing",
+	} {
+		now := restored.Add(age)
+		s := diagnose(nil, nil, &idle, 0, now, last.findings(engine, now))
+		if got := s.Level + ": " + s.Sentence + " " + s.Advice; !strings.HasPrefix(got, want) {
+			t.Errorf("after %v: %q, want %q", age, got, want)
+		}
+	}
+}

@@ -1,0 +1,89 @@
+// The text of the search box: what it selects, and how to tell the user that.
+
+/** @typedef {{contains?: string, where: string[], from?: string}} Selection parameters of a read */
+
+import { breakable, h } from "./dom.js";
+import { dateTime, parseTime } from "./format.js";
+
+// A condition begins with a place and a comparison. Comparisons other than = count too, or body:/amount>=5 would be
+// taken for the place body:/amount> and find nothing. A JSON pointer may have spaces.
+const conditionStart = /(?<=^|\s)(?=(?:key|from|header:\S*?|body:\S*?)\s*(?:[!~]?=|[<>])|body:\/[^=]*=)/;
+const comparison = /^(.*?)(\s*)([!<>~]?=|[<>](?!.*=))(.*)$/s;
+
+/**
+ * Returns what a text selects: a text to find anywhere, followed by conditions. The selection is null if the text is
+ * empty or has a mistake.
+ * @param {string} text
+ * @param {boolean} whole the search is in a whole topic, where an offset has no meaning
+ * @returns {{selection: Selection | null, mistake?: string}}
+ */
+export function parseSearch(text, whole) {
+  if (text === "") {
+    return { selection: null };
+  }
+  const [leading, ...conditions] = ` ${text}`.split(conditionStart).map((part) => part.trim());
+  /** @type {Selection} */
+  const selection = { contains: leading || undefined, where: [] };
+  for (const condition of conditions) {
+    const mistake = addCondition(selection, condition, whole);
+    if (mistake !== undefined) {
+      return { selection: null, mistake };
+    }
+  }
+  return { selection };
+}
+
+/**
+ * @param {Selection} selection
+ * @param {string} condition
+ * @param {boolean} whole
+ * @returns {string | undefined} what is wrong with the condition
+ */
+function addCondition(selection, condition, whole) {
+  const [, place, space, sign, rest] = comparison.exec(condition) ?? [];
+  if (sign !== "=") {
+    return `In ${condition}, the search cannot compare that way. Only = exists, and a * at the end matches any rest.`;
+  }
+  const text = space === "" ? rest : rest.trimStart();
+  if (place !== "from") {
+    selection.where.push(`${place}=${text}`);
+    return undefined;
+  }
+  if (selection.from !== undefined) {
+    return "Give from= only once.";
+  }
+  const isOffset = !whole && /^\d[\d,]*$/.test(text);
+  selection.from = isOffset ? text.replaceAll(",", "") : parseTime(text);
+  return isOffset || /^\d{4}-\d\d-\d\dT[\d:.]+Z$/.test(selection.from) ? undefined
+    : `In ${condition}, give a time such as 12:30 or 2026-01-02 12:30${whole ? ". An offset works on the page of a partition" : ", or an offset"}.`;
+}
+
+/**
+ * Returns whether a selection is a text without conditions, which may be an event id or an idempotency key.
+ * @param {Selection} selection
+ * @returns {boolean}
+ */
+export const isTextOnly = ({ where, from }) => where.length === 0 && from === undefined;
+
+/**
+ * Returns a sentence that says what a selection selects.
+ * @param {Selection} selection
+ * @returns {HTMLElement}
+ */
+export function describeSearch({ contains, where, from }) {
+  const code = (/** @type {string} */ text) => h("code", null, breakable(text));
+  /** @type {Map<string, unknown[]>} as on the server, the texts for one place are alternatives */
+  const places = new Map();
+  for (const condition of where) {
+    const [place, text] = condition.split(/=(.*)/s);
+    const wanted = text.endsWith("*") ? [" begins with ", code(text.slice(0, -1))] : text === "" ? " is empty" : [" is ", code(text)];
+    const before = places.get(place);
+    places.set(place, before === undefined ? [code(place), wanted] : [...before, " or", wanted]);
+  }
+  const clauses = [
+    contains !== undefined && ["the text ", code(contains), " is anywhere"],
+    ...places.values(),
+    from !== undefined && (/^\d+$/.test(from) ? `the offset is ${from} or higher` : `the time of arrival is ${dateTime(from)} or later`),
+  ].filter(Boolean);
+  return h("p", { class: "small" }, "Records where ", clauses.map((clause, i) => [i > 0 && ", and ", clause]), ".");
+}

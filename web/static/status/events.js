@@ -1,0 +1,72 @@
+// What a record says about itself: its key and value as text, and the type and id of its event.
+
+/** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
+/** @typedef {components["schemas"]["StoredRecord"]} StoredRecord one that was read with values=base64 */
+
+import { bytes } from "./format.js";
+import { bytesOf, textOf } from "./values.js";
+
+const longest = 80; // characters of a name or a description
+
+const idHeaders = ["webhook-id", "x-github-delivery", "x-shopify-webhook-id"];
+const typeHeaders = ["x-github-event", "x-shopify-topic", "x-gitlab-event"];
+
+/** @type {(record: StoredRecord, names: string[]) => string | undefined} */
+const header = (record, names) => record.headers.find((x) => names.includes(x.name.toLowerCase()))?.value;
+
+/**
+ * Returns the key of a record as text; "" if it has none.
+ * @param {StoredRecord} record
+ * @returns {string}
+ */
+export function keyText({ key, keyBase64 }) {
+  return key ?? (keyBase64 === undefined ? "" : textOf(bytesOf(keyBase64)) ?? keyBase64);
+}
+
+/**
+ * Returns the value of a record as text, or else describes it.
+ * @param {StoredRecord} record
+ * @returns {string}
+ */
+export function valueText({ valueBase64 }) {
+  const data = valueBase64 === undefined ? null : bytesOf(valueBase64);
+  return data === null ? "deleted (null)" : textOf(data) ?? `${bytes(data.length)} of binary data`;
+}
+
+/**
+ * Returns the id of a record's event, or else its record key; "" if it has neither.
+ * @param {StoredRecord} record
+ * @returns {string}
+ */
+export const eventName = (record) => shorten(header(record, idHeaders) || keyText(record));
+
+/**
+ * Returns the type that a record's headers or its JSON value name; "" if there is none.
+ * @param {StoredRecord} record
+ * @returns {string}
+ */
+export const eventType = (record) => shorten(header(record, typeHeaders) || typeIn(valueText(record)));
+
+/**
+ * @param {string} value
+ * @returns {string}
+ */
+function typeIn(value) {
+  try {
+    const body = JSON.parse(value);
+    // Slack's own type is always event_callback.
+    return [body.event?.type, body.type, body.event_type, body.eventType, body.event].find((type) => typeof type === "string") ?? "";
+  } catch {
+    return "";
+  }
+}
+
+/**
+ * Returns the beginning of a text that is too long for a name.
+ * @param {string} text
+ * @returns {string}
+ */
+export function shorten(text) {
+  const characters = [...text.slice(0, 2 * longest + 2)];
+  return characters.length > longest ? `${characters.slice(0, longest).join("")}…` : text;
+}
