@@ -10936,7 +10936,7 @@ components:
           description: 'The optional features that the server and its storage engine
             support: keys, record-keys, key-lookup, names, conditions, transactions,
             consumers, roll, snapshots, backup, erase, tidy, expire-producer, hooks,
-            push, dead-letters, streams, search, export, key-from.'
+            push, dead-letters, streams, search, search-spellings, export, key-from.'
           examples:
             - - roll
               - snapshots
