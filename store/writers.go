@@ -26,8 +26,8 @@ const (
 //
 // The state lasts as long as the topic, whatever happens to its records. A topic that was not made by CreateStream, such
 // as a copy or a stream of release 0.4, has no state at first. The engine then builds it from the headers of the records
-// (see [Write.Headers]), once: at the first call of WriterState, or before it first trims or erases a record. Headers of
-// later records have no effect.
+// (see [Write.Headers]). All records that are stored before the first call of WriterState count, even if they have been
+// trimmed or erased by then. Headers of later records have no effect.
 type Writers interface {
 	// CreateStream is like [Topics.CreateTopic], for a topic with one partition that has a state from the start.
 	CreateStream(ctx context.Context, name string, c Config) (Topic, error)

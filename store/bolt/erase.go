@@ -36,7 +36,7 @@ func (s *Store) erase(ctx context.Context, e *store.Erasure) (int, error) {
 		if err == nil {
 			err = e.Check(p.bounds(s.history))
 		}
-		if err == nil && p.writersUnread() {
+		if err == nil && len(e.Offsets) > 0 && p.writersUnread(e.Offsets[len(e.Offsets)-1]+1) {
 			err = errWritersUnread
 		}
 		if err == nil {

@@ -56,6 +56,20 @@ func Reseal(key, value []byte, change func(row []byte) []byte) ([]byte, error) {
 // Checkpoint brings the file up to date.
 func (s *Store) Checkpoint() error { return s.upToDate(context.Background()) }
 
+// BeginCheckpoint begins a checkpoint, and keeps it from writing to the file until the returned function is called.
+func (s *Store) BeginCheckpoint() (finish func() error) {
+	var c *saving
+	s.writer.Lock()
+	err := s.control(context.Background(), func(*group) error { c = s.checkpoint(); return nil })
+	return func() error {
+		if s.writer.Unlock(); err != nil {
+			return err
+		}
+		<-c.done
+		return c.err
+	}
+}
+
 // Block stops the committer until the returned function is called.
 func (s *Store) Block() (release func()) {
 	entered, released := make(chan struct{}), make(chan struct{})

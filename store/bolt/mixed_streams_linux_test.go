@@ -44,7 +44,7 @@ func (c *mixedClient) newWrite() *store.Write {
 	return w
 }
 
-// copyWrite is an ordinary append with the headers of a write. They count only until the stream has a state.
+// copyWrite is an ordinary append with the headers of a write. They count only until the state is first asked for.
 func (c *mixedClient) copyWrite() {
 	c.send(store.Unit{Appends: []store.Append{c.newAppend(c.stream(), c.newWrite().Headers()...)}})
 }

@@ -19,7 +19,7 @@ func (s *Store) Trim(ctx context.Context, name store.Partition, before int64) (i
 		if b := p.bounds(s.history); before > b.HighWatermark {
 			return b.Check(before)
 		}
-		if before > p.earliest && p.writersUnread() {
+		if before > p.earliest && p.writersUnread(before) {
 			return errWritersUnread
 		}
 		if before == p.next() && p.active().Batches > 0 {
@@ -94,7 +94,7 @@ func (s *Store) retain(ctx context.Context, parts []*partition) (err error) {
 		}
 		unread, errSome := s.retainSome(ctx, some)
 		for _, p := range unread {
-			errSome = cmp.Or(errSome, s.readWriters(ctx, p.name.Topic, skipDamage))
+			errSome = cmp.Or(errSome, s.readWriters(ctx, p.name.Topic, forRemoval))
 		}
 		if len(unread) > 0 {
 			_, errAgain := s.retainSome(ctx, unread)
@@ -114,7 +114,7 @@ func (s *Store) retainSome(ctx context.Context, parts []*partition) ([]*partitio
 				continue
 			}
 			roll, before := s.retention(p, g.now)
-			if before > p.earliest && p.writersUnread() {
+			if before > p.earliest && p.writersUnread(before) {
 				unread = append(unread, p)
 				continue
 			}

@@ -91,7 +91,7 @@ func (s *Store) CreateStream(ctx context.Context, name string, c store.Config) (
 func (s *Store) WriterState(ctx context.Context, topic, producer string) (store.WriterState, error) {
 	p, stream, err := s.lookStream(topic)
 	for err == nil && !stream.complete {
-		if err = s.readWriters(ctx, topic, failOnDamage); err == nil {
+		if err = s.readWriters(ctx, topic, forWrite); err == nil {
 			p, stream, err = s.lookStream(topic)
 		}
 	}

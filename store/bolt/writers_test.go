@@ -2,6 +2,7 @@ package bolt_test
 
 import (
 	"bytes"
+	"errors"
 	"strconv"
 	"strings"
 	"testing"
@@ -70,6 +71,25 @@ func TestWritesInOneGroup(t *testing.T) {
 	}
 	if codes[store.CodeVersionMismatch] != 1 || r.ends(p).HighWatermark != 1 {
 		t.Errorf("outcomes %v, and the stream ends at %d", codes, r.ends(p).HighWatermark)
+	}
+}
+
+// A checkpoint takes the row of a producer, which writes again before the file has that row. If the newer row left memory
+// with the older one, the retry of the second write would be stored again.
+func TestCheckpointKeepsANewerWriter(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	p := r.topic("ds.a", nil)
+	r.must(r.firstWrite(p, "p"))
+	second := r.firstWrite(p, "p")
+	second.Write.Seq = 1
+	finish := r.BeginCheckpoint()
+	_, err := r.commit(second)
+	if err = errors.Join(err, finish()); err != nil {
+		t.Fatal(err)
+	}
+	if state := r.writerState(p, "p"); state.Seq != 1 {
+		t.Errorf("after the checkpoint, the producer has the state %+v", state)
 	}
 }
 

@@ -15,6 +15,9 @@ import (
 // This file builds the stream's state from them. That must happen before the stream loses a record: otherwise a producer
 // whose records are gone would be refused its next write, and its retry would bring an erased record back.
 //
+// Only a numbered write completes the state. A removal reads the records so far and leaves it open, because the next run
+// of a copy may bring more of them. If their producers were missed, a retry would be stored a second time.
+//
 // The stream is read in steps, each of which ends with a group. So memory does not depend on the size of the stream, and
 // if the caller gives up or the server is killed, the next caller goes on from there.
 
@@ -30,10 +33,11 @@ const (
 // errWritersUnread is how the committer says that it cannot remove records yet, because their headers are still needed.
 var errWritersUnread = errors.New("the writers of the stream have not been read")
 
-// writersUnread reports whether a partition is that of a Durable Stream without a complete state. The caller holds mu or
-// is the committer.
-func (p *partition) writersUnread() bool {
-	return !p.streamRow().complete && store.IsDurable(p.topic.name, len(p.topic.partitions))
+// writersUnread reports whether a partition is that of a Durable Stream whose state still needs some of the records below
+// an offset. The caller holds mu or is the committer.
+func (p *partition) writersUnread(before int64) bool {
+	stream := p.streamRow()
+	return !stream.complete && stream.readTo < before && store.IsDurable(p.topic.name, len(p.topic.partitions))
 }
 
 // afterReadingWriters calls remove, which removes records of a topic. If that fails with errWritersUnread, it reads the
@@ -43,28 +47,28 @@ func (s *Store) afterReadingWriters(ctx context.Context, topic string, remove fu
 		if err := remove(); !errors.Is(err, errWritersUnread) {
 			return err
 		}
-		if err := s.readWriters(ctx, topic, skipDamage); err != nil {
+		if err := s.readWriters(ctx, topic, forRemoval); err != nil {
 			return err
 		}
 	}
 }
 
-// onDamage says what readWriters does with records that cannot be read.
-type onDamage bool
+// readPurpose says why readWriters is called.
+type readPurpose int
 
 const (
-	// failOnDamage is for a numbered write, which might be stored twice if the state were incomplete.
-	failOnDamage onDamage = false
-	// skipDamage is for removing records, because trimming is how an operator gets rid of damaged ones.
-	skipDamage onDamage = true
+	// forWrite completes the state. It fails if records are damaged, because a numbered write might then be stored twice.
+	forWrite readPurpose = iota
+	// forRemoval leaves the state open. It skips damaged records, because trimming is how an operator gets rid of them.
+	forRemoval
 )
 
-// readWriters completes the state of a Durable Stream from the records that it has now.
-func (s *Store) readWriters(ctx context.Context, topic string, damage onDamage) error {
+// readWriters adds the records that a Durable Stream has now to its state, unless that is complete.
+func (s *Store) readWriters(ctx context.Context, topic string, purpose readPurpose) error {
 	first, _, err := s.lookStream(topic)
 	for err == nil {
-		step := writersStep{topic: topic, end: first.next, damage: damage, last: map[writerKey][]byte{}}
-		if step.of, step.stream, err = s.lookStream(topic); err != nil || step.stream.complete || step.of.uid != first.uid {
+		step := writersStep{topic: topic, end: first.next, purpose: purpose, last: map[writerKey][]byte{}}
+		if step.of, step.stream, err = s.lookStream(topic); err != nil || step.done() || step.of.uid != first.uid {
 			break
 		}
 		if err = s.readingWriters.Acquire(ctx, 1); err == nil {
@@ -77,13 +81,18 @@ func (s *Store) readWriters(ctx context.Context, topic string, damage onDamage) 
 
 // writersStep is one step of readWriters.
 type writersStep struct {
-	topic  string
-	of     streamPartition
-	end    int64 // the offset up to which all steps together read
-	damage onDamage
+	topic   string
+	of      streamPartition
+	end     int64 // the offset up to which all steps together read
+	purpose readPurpose
 
 	stream streamRow            // as the step will leave it, but for the revision
 	last   map[writerKey][]byte // the rows of the producers that it has found
+}
+
+// done reports whether earlier steps have left nothing to do.
+func (w *writersStep) done() bool {
+	return w.stream.complete || w.purpose == forRemoval && w.stream.readTo >= w.end
 }
 
 func (w *writersStep) run(ctx context.Context, s *Store) error {
@@ -98,7 +107,7 @@ func (w *writersStep) run(ctx context.Context, s *Store) error {
 	if err != nil {
 		return err
 	}
-	w.stream.complete = w.stream.readTo >= w.end
+	w.stream.complete = w.purpose == forWrite && w.stream.readTo >= w.end
 	return s.control(ctx, func(g *group) error {
 		p := s.partitions[w.of.uid]
 		if p == nil || p.streamRow().revision != w.stream.revision {
@@ -120,7 +129,7 @@ func (w *writersStep) read(ctx context.Context, s *Store) error {
 	for bytes := 0; bytes < stepBytes && !w.full() && ctx.Err() == nil; {
 		r.Offset = w.stream.readTo
 		page, err := s.Read(ctx, r)
-		if store.CodeOf(err) == store.CodeRecordsDamaged && w.damage == skipDamage {
+		if store.CodeOf(err) == store.CodeRecordsDamaged && w.purpose == forRemoval {
 			w.skip(ctx, s, err)
 			continue
 		}

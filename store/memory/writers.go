@@ -15,9 +15,14 @@ type writers struct {
 	revision  int64
 	streamSeq string
 	last      map[string]store.Write // by producer
+	// complete is false while the headers of new records still count. Those below readTo have been noted.
+	complete bool
+	readTo   int64
 }
 
-func newWriters() *writers { return &writers{revision: 1, last: map[string]store.Write{}} }
+func newWriters(complete bool) *writers {
+	return &writers{revision: 1, last: map[string]store.Write{}, complete: complete}
+}
 
 func (ws *writers) note(w *store.Write) {
 	ws.revision++
@@ -34,7 +39,7 @@ func (s *Store) CreateStream(ctx context.Context, name string, c store.Config) (
 	if err := store.CheckDurable(name, 1); err != nil {
 		return store.Topic{}, err
 	}
-	return s.createTopic(ctx, name, 1, c, newWriters())
+	return s.createTopic(ctx, name, 1, c, newWriters(true))
 }
 
 // WriterState returns what a write to a Durable Stream is checked against.
@@ -44,6 +49,7 @@ func (s *Store) WriterState(ctx context.Context, topic, producer string) (out st
 			return err
 		}
 		p.readWriters()
+		p.writers.complete = true
 		out = p.writerState(producer)
 		return nil
 	})
@@ -58,19 +64,23 @@ func (p *partition) writerState(producer string) store.WriterState {
 	}
 }
 
-// readWriters builds the state of a stream that has none from the headers of its records.
+// readWriters adds the headers of new records to the state of a stream, unless that is complete.
 func (p *partition) readWriters() {
-	if p.writers != nil || !store.IsDurable(p.topic.Name, p.topic.Partitions) {
+	if p.writers != nil && p.writers.complete || !store.IsDurable(p.topic.Name, p.topic.Partitions) {
 		return
 	}
-	p.writers = newWriters()
+	if p.writers == nil {
+		p.writers = newWriters(false)
+	}
+	from := max(p.earliest, p.writers.readTo)
 	var reader batch.Reader
 	var rec batch.Record
-	for b := range p.partsFrom(p.earliest) {
+	for b := range p.partsFrom(from) {
 		_ = reader.ResetVerified(b.Bytes) // batches in memory are never damaged
 		for offset := b.BaseOffset; offset <= b.LastOffset; offset++ {
-			if _, err := reader.Next(&rec); err == nil && offset >= p.earliest {
+			if _, err := reader.Next(&rec); err == nil && offset >= from {
 				p.writers.note(new(store.WriteOf(rec.Headers)))
+				p.writers.readTo = offset + 1
 			}
 		}
 	}
@@ -81,7 +91,7 @@ func (p *partition) checkWrite(w *store.Write) error {
 	if w == nil {
 		return nil
 	}
-	if p.writers == nil {
+	if p.writers == nil || !p.writers.complete {
 		return store.Errorf(store.CodeVersionMismatch, "the stream has no revision yet")
 	}
 	state := p.writerState(w.Producer)

@@ -15,7 +15,7 @@ func testWriters(t *testing.T, f Factory) {
 		"outlive-records": writersOutliveRecords,
 		"later-headers":   writersIgnoreLaterHeaders,
 		"new-topic":       writersOfANewTopic,
-		"read-once":       writersAreReadOnce,
+		"copy":            writersOfACopy,
 		"many":            writersOfALargeCopy,
 		"other-topics":    writersOfOtherTopics,
 	} {
@@ -140,21 +140,28 @@ func writersOfANewTopic(e *env) {
 	e.wrote(p, "p", store.WriterState{})
 }
 
-// writersAreReadOnce: a stream without a state gets one before it loses a record, however that comes about.
-func writersAreReadOnce(e *env) {
-	for name, first := range map[string]func(store.Partition){
-		"ds.write":     func(p store.Partition) { e.writerState(p, "") },
-		"ds.trim":      func(p store.Partition) { e.trim(p, 3, 3) },
-		"ds.erasure":   func(p store.Partition) { e.eraseOne(p, 1) },
-		"ds.retention": func(p store.Partition) { e.clock.Add(2 * time.Hour); e.sweep(); e.bounds(p, 3, 3) },
+// writersOfACopy: a stream without a state notes the writers of its records before it loses them, however that comes about.
+// It also notes those of the records that a later run of the copy brings, until its state is first asked for.
+func writersOfACopy(e *env) {
+	for name, remove := range map[string]func(p store.Partition, end int64){
+		"ds.nothing":   func(store.Partition, int64) {},
+		"ds.trim":      func(p store.Partition, end int64) { e.trim(p, end, end) },
+		"ds.erasure":   func(p store.Partition, end int64) { e.eraseOne(p, end-2) },
+		"ds.retention": func(p store.Partition, end int64) { e.clock.Add(2 * time.Hour); e.sweep(); e.bounds(p, end, end) },
 	} {
 		p := e.named(name, 1, func(c *store.Config) { c.RetentionMs = time.Hour.Milliseconds() })
-		e.stored(withHeaders(p, store.Write{Producer: "with space", Epoch: 3}, store.Write{Producer: "with space", Epoch: 3, Seq: 1, StreamSeq: "b"}), 0)
+		e.stored(withHeaders(p, store.Write{Producer: "all runs", Epoch: 3}, store.Write{Producer: "first run", Seq: 1, StreamSeq: "a"}), 0)
 		e.stored(plain(p, "ordinary"), 2)
-		first(p)
-		e.stored(withHeaders(p, store.Write{Producer: "with space", Epoch: 9, StreamSeq: "z"}), 3)
+		remove(p, 3)
 		e.restart(true)
-		e.wrote(p, "with space", store.WriterState{Known: true, Epoch: 3, Seq: 1, StreamSeq: "b"})
+		e.stored(withHeaders(p, store.Write{Producer: "second run", Epoch: 1}, store.Write{Producer: "all runs", Epoch: 3, Seq: 1}), 3)
+		remove(p, 5)
+		e.stored(withHeaders(p, store.Write{Producer: "all runs", Epoch: 3, Seq: 2, StreamSeq: "b"}), 5)
+		e.wrote(p, "first run", store.WriterState{Known: true, Seq: 1, StreamSeq: "b"})
+		e.stored(withHeaders(p, store.Write{Producer: "all runs", Epoch: 9, StreamSeq: "z"}), 6)
+		e.restart(true)
+		e.wrote(p, "second run", store.WriterState{Known: true, Epoch: 1, StreamSeq: "b"})
+		e.wrote(p, "all runs", store.WriterState{Known: true, Epoch: 3, Seq: 2, StreamSeq: "b"})
 	}
 }
 
