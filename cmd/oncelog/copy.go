@@ -19,13 +19,15 @@ type copyCmd struct {
 }
 
 func (copyCmd) Help() string {
-	return `Copies the records that <from> has when the command starts. They keep their partition, order, key, value, headers and timestamp. Topics that <to> lacks are created with the same settings.
+	return `Copies the records that <from> has when the command starts. They keep their partition, order, key, value, headers and timestamp. Topics that <to> lacks are created with the same settings, as far as <to> has them.
+
+Only records and settings are copied, and offsets shift if <from> has deleted any records. So the command ends by naming what it has left behind: each source and push, each consumer with a lag or open dead letters, and each setting that differs. To move a server, stop its writers, let its consumers finish, and resend or dismiss their dead letters. Then copy the rest, start the consumers in <to> at latest, dismiss the copied letters there, and start the writers.
 
 Run the command again to copy newer records, or after it was interrupted or killed. It continues where it stopped, and copies no record twice. <from> stores the progress as the position of the consumer copy-ID, where ID is the id of the topic in <to>. If one of the servers has been restored from a backup since, or the topic was copied in the other direction, the command stops and asks you where to continue.
 
 Two conditions apply. Nothing else may write to these topics in <to> until the last run is done. And if a run was killed, you must run the command again before <to> forgets its idempotency keys (after 7 days by default) or gets its first access token; otherwise the last batch may be copied twice.
 
-The token for <from> needs the scope consume. The token for <to> needs produce and consume, or admin if topics must be created.`
+The token for <from> needs the scope consume, or admin to see all that is left behind. The token for <to> needs produce and consume, or admin if topics must be created.`
 }
 
 func (c *copyCmd) Run(ctx context.Context, std *stdio) (err error) {
@@ -58,5 +60,25 @@ func (c *copyCmd) Run(ctx context.Context, std *stdio) (err error) {
 	if ctx.Err() != nil {
 		return errors.New("interrupted; the same command goes on from here")
 	}
+	if err == nil {
+		writeSurvey(std, copier.Survey(ctx))
+	}
 	return err
+}
+
+// writeSurvey says what a copy has left behind.
+func writeSurvey(std *stdio, s transfer.Survey) {
+	list := func(title string, lines []string) {
+		if len(lines) > 0 {
+			fmt.Fprintln(std.err, title)
+		}
+		for _, line := range lines {
+			fmt.Fprintln(std.err, line)
+		}
+	}
+	list("Left behind:", s.Left)
+	list("Not checked, so more may be left behind:", s.Unseen)
+	if s.Consumers {
+		fmt.Fprintln(std.err, "Positions are not copied, and closed dead letters are open again in the copy; oncelog copy --help has the steps.")
+	}
 }

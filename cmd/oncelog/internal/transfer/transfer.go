@@ -30,7 +30,13 @@ type Copier struct {
 	Retry func(ctx context.Context, try func() error) error
 
 	locks []string // producer names in the target; see lock
+	// What the last plan was made for.
+	topics    []topicPair
+	allTopics bool
 }
+
+// topicPair is a topic on both servers.
+type topicPair struct{ from, to openapi.Topic }
 
 // Partition is what is left to copy of a partition: the records from Offset to End − 1.
 type Partition struct {
@@ -86,7 +92,7 @@ func (c *Copier) Run(ctx context.Context, work []Partition, progress func(done, 
 
 // Plan finds out what is left to copy of the named topics, or of all, and creates those that the target lacks.
 func (c *Copier) Plan(ctx context.Context, names ...string) (work []Partition, err error) {
-	if len(names) == 0 {
+	if c.topics, c.allTopics = nil, len(names) == 0; c.allTopics {
 		all, err := paging.All(func(p producer.Page) ([]openapi.Topic, *string, error) {
 			list, err := c.Source.Topics(ctx, p)
 			return list.Items, list.NextPageToken, err
@@ -121,6 +127,7 @@ func (c *Copier) planTopic(ctx context.Context, name string, limits *openapi.Lim
 	if err := c.lock(ctx, from); err != nil { // first, so that no other caller moves the positions
 		return nil, err
 	}
+	c.topics = append(c.topics, topicPair{from, to})
 	consumer := consumerName(from, to)
 	done, err := c.Source.Consumer(ctx, name, consumer)
 	if err != nil && !errors.Is(err, producer.CodeUnknownConsumer) {
@@ -217,12 +224,25 @@ func (c *Copier) topic(ctx context.Context, name string, limits *openapi.Limits)
 	return from, to, err
 }
 
+// smallestKafkaSegment is the lowest segment.bytes that brokers accept.
+const smallestKafkaSegment = 1 << 20
+
 // create creates a topic in the target, with those of its settings that the target has.
 func (c *Copier) create(ctx context.Context, from *openapi.Topic, limits *openapi.Limits) (openapi.Topic, error) {
 	config := changedSettings(from.TopicSettings)
 	config.ExpireAfterMs = &from.ExpireAfterMs // also 0: under a stream prefix, the default would delete the copy
 	if !slices.Contains(limits.Capabilities, "streams") {
 		config.ExpireAfterMs, config.Label = nil, nil
+	}
+	target, err := c.Target.Version(ctx)
+	if err != nil {
+		return openapi.Topic{}, err
+	}
+	if target.Cluster != "" { // Kafka has these only for a whole cluster, or not at all
+		config.ProducerExpiryMs, config.MaxProducers, config.IdempotencyMs, config.RequireIdempotence = nil, nil, nil, nil
+		if from.SegmentBytes < smallestKafkaSegment {
+			config.SegmentBytes = new(int64(smallestKafkaSegment))
+		}
 	}
 	return c.Target.CreateTopic(ctx, openapi.CreateTopicRequest{Name: from.Name, Partitions: &from.Partitions, TopicConfig: config})
 }

@@ -1,0 +1,76 @@
+package endtoend
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+// TestCopyResendsNoOtherRecord: the trim shifts the offsets of one topic, and not those of the other.
+func TestCopyResendsNoOtherRecord(t *testing.T) {
+	t.Parallel()
+	h, from, to := newFaultyHandler(t), newGateway(t, "--push-allow", "127.0.0.1"), newGateway(t, "--push-allow", "127.0.0.1")
+	push := openapi.PushRequest{URL: h.URL, DeadLetterTopic: "dead", MaxAttempts: new(1)}
+	from.createTopic("dead", 1, openapi.TopicConfig{})
+	for _, topic := range []string{"shifted", "kept"} {
+		from.createTopic(topic, 1, openapi.TopicConfig{})
+		from.appendRecords(topic, 0, textRecord("old"), textRecord("poison"), textRecord("shipped"))
+		from.putPush(topic, "shop", push)
+		from.awaitOpen(topic, 3)
+		from.prints(0, "dead-letters dismiss "+topic+" shop --partition 0 --offset 0")
+	}
+	from.prints(0, "topic trim shifted --before 1")
+	to.oncelog("copy", from.url, to.url)
+	h.mend()
+	push.From = "latest"
+	to.putPush("shifted", "shop", push)
+	to.putPush("kept", "shop", push)
+
+	to.prints(1, "push resend shifted shop --all", "offset 1  gone  the record at this offset is not the dead letter's", "offset 2  gone  the dead letter's offset is beyond", "0 of 3")
+	to.prints(0, "dead-letters list shifted shop", "DIFFERS", "cannot be resent")
+	to.prints(0, "story shifted --partition 0 --offset 1 -o json", `"state":"passed","letter":null`)
+	to.awaitOpen("shifted", 3)
+	to.prints(0, "push resend kept shop --all", "offset 1  accepted")
+	if accepted, newIDs := h.progress(); accepted != 3 || newIDs != 0 {
+		t.Errorf("%d records were accepted, %d of them under a new id", accepted, newIDs)
+	}
+}
+
+func TestCopyNamesWhatItLeavesBehind(t *testing.T) {
+	t.Parallel()
+	from, to := newLockedGateway(t), newGateway(t)
+	from.oncelog("source", "set", "hooks", "--preset", "github", "--secret-file", fileWith(t, "secret"))
+	if status := postGitHubHook(t, from.url+"/hooks/hooks", "secret", "1"); status != http.StatusOK {
+		t.Fatal(status)
+	}
+	from.oncelog("consumers", "seek", "hooks", "behind", "--to", "earliest")
+	from.oncelog("consumers", "seek", "hooks", "finished", "--to", "latest")
+	from.oncelog("topic", "create", "other", "--label", "two\nlines")
+	from.oncelog("topic", "close", "other")
+	to.createTopic("other", 2, openapi.TopicConfig{})
+	copySays := func(want ...string) {
+		t.Helper()
+		said := from.run("copy", from.url, to.url).wait(exitOK)
+		if _, said, _ = strings.Cut(said, " copied\n"); said != strings.Join(want, "\n")+"\n" {
+			t.Errorf("copy says:\n%s", said)
+		}
+	}
+	copySays(
+		"Left behind:",
+		"hooks: the source (preset github)",
+		"hooks: the consumer behind has a lag of 1",
+		`other: the setting label="two\nlines"; the copy has ""`,
+		"other: the setting partitions=1; the copy has 2, so record keys go to other partitions",
+		"other: the topic is closed, and the copy is open",
+		"Positions are not copied, and closed dead letters are open again in the copy; oncelog copy --help has the steps.",
+	)
+	must(t, to.client.DeleteTopic(t.Context(), "hooks"))
+	from.env = []string{tokenVariable + "=" + from.token("--scope", "consume", "--name", "reader", "--topic-prefix", "hooks")}
+	copySays(
+		"Not checked, so more may be left behind:",
+		"hooks: sources, pushes, dead letters and other callers' consumers, because the token may not look at them; it needs the scope admin",
+		"topics outside the token's prefixes, which it may not look at, and which were not copied",
+	)
+}

@@ -1,0 +1,156 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/inventory"
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/paging"
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store"
+)
+
+// Survey is what a copy has left behind. Each line begins with its topic, if it has one.
+type Survey struct {
+	// Left has what the source has, and the target lacks.
+	Left []string
+	// Unseen says where the survey could not look.
+	Unseen []string
+	// Consumers says that the topics have consumers, whether or not Left names them.
+	Consumers bool
+}
+
+// Survey finds out what the topics of the last plan have in the source besides their records. Call it after Run. An
+// error does not end it, but becomes a line of the result, because the records have been copied all the same.
+func (c *Copier) Survey(ctx context.Context) Survey {
+	s := surveyor{source: c.Source}
+	limits, err := c.Source.Limits(ctx)
+	if s.capabilities = limits.Capabilities; err != nil {
+		s.Unseen = append(s.Unseen, fmt.Sprintf("sources, pushes and consumers: %v", err))
+	}
+	var forbidden []string
+	for i := range c.topics {
+		t := &c.topics[i]
+		s.settings(t)
+		isAdmin := s.webhookSource(ctx, t.from.Name)
+		if s.consumers(ctx, t, isAdmin); !isAdmin {
+			forbidden = append(forbidden, t.from.Name)
+		}
+	}
+	if len(forbidden) > 0 {
+		s.Unseen = append(s.Unseen, strings.Join(forbidden, ", ")+": sources, pushes, dead letters and other callers' consumers, "+
+			"because the token may not look at them; it needs the scope admin")
+	}
+	if c.allTopics {
+		if all, err := inventory.SeesAllTopics(ctx, c.Source); err != nil {
+			s.Unseen = append(s.Unseen, fmt.Sprintf("whether the token sees all topics: %v", err))
+		} else if !all {
+			s.Unseen = append(s.Unseen, "topics outside the token's prefixes, which it may not look at, and which were not copied")
+		}
+	}
+	return s.Survey
+}
+
+// surveyor makes a survey.
+type surveyor struct {
+	Survey
+	source       *producer.Client
+	capabilities []string // of the source
+}
+
+func (s *surveyor) left(topic, format string, args ...any) {
+	s.Left = append(s.Left, topic+": "+fmt.Sprintf(format, args...))
+}
+
+func (s *surveyor) failed(topic, what string, err error) {
+	s.Unseen = append(s.Unseen, fmt.Sprintf("%s: %s: %v", topic, what, err))
+}
+
+// settings names the settings that differ between a topic and its copy.
+func (s *surveyor) settings(t *topicPair) {
+	from, to := t.from.TopicSettings, t.to.TopicSettings
+	if from.MaxProducers == store.DefaultConfig().MaxProducers && to.MaxProducers > from.MaxProducers {
+		to.MaxProducers = from.MaxProducers // Kafka has no limit, which is no loss if nobody has set one
+	}
+	for f, v := range reflect.ValueOf(from).Fields() {
+		if there := reflect.ValueOf(to).FieldByIndex(f.Index); !v.Equal(there) {
+			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+			s.left(t.from.Name, "the setting %s=%#v; the copy has %#v", name, v.Interface(), there.Interface())
+		}
+	}
+	if t.from.Partitions != t.to.Partitions {
+		s.left(t.from.Name, "the setting partitions=%d; the copy has %d, so record keys go to other partitions", t.from.Partitions, t.to.Partitions)
+	}
+	if t.from.ClosedAt != "" && t.to.ClosedAt == "" {
+		s.left(t.from.Name, "the topic is closed, and the copy is open")
+	}
+}
+
+// webhookSource names the source of a topic. It reports whether the token has the scope admin, as far as that shows.
+func (s *surveyor) webhookSource(ctx context.Context, topic string) (isAdmin bool) {
+	if !slices.Contains(s.capabilities, "hooks") {
+		return true
+	}
+	sources, err := inventory.Sources(ctx, s.source, topic)
+	if errors.Is(err, producer.CodeForbidden) {
+		return false
+	} else if err != nil {
+		s.failed(topic, "the source", err)
+	}
+	for i := range sources {
+		s.left(topic, "the source (preset %s)", sources[i].Preset)
+	}
+	return true
+}
+
+// consumers names the pushes of a topic, and its consumers that have work left.
+func (s *surveyor) consumers(ctx context.Context, t *topicPair, isAdmin bool) {
+	topic := t.from.Name
+	all, err := paging.All(func(p producer.Page) ([]openapi.ConsumerSummary, *string, error) {
+		list, err := s.source.Consumers(ctx, topic, p)
+		return list.Items, list.NextPageToken, err
+	})
+	if err != nil {
+		s.failed(topic, "the consumers", err)
+	}
+	for i := range all {
+		c := &all[i]
+		if c.Name == consumerName(t.from, t.to) {
+			if c.Lag > 0 {
+				s.left(topic, "records that arrived during this run; run the command again")
+			}
+			continue
+		}
+		if s.Consumers = true; c.Push {
+			s.left(topic, "the push %s", c.Name)
+		}
+		if c.Lag > 0 {
+			s.left(topic, "the consumer %s has a lag of %d", c.Name, c.Lag)
+		}
+		if isAdmin && slices.Contains(s.capabilities, "dead-letters") {
+			s.letters(ctx, topic, c.Name)
+		}
+	}
+}
+
+// letters names a consumer if it has open dead letters.
+func (s *surveyor) letters(ctx context.Context, topic, consumer string) {
+	list, err := s.source.DeadLetters(ctx, topic, consumer, producer.Page{Limit: 1})
+	if err == nil && !list.Complete {
+		err = errors.New("the server has not read all of them")
+	}
+	if err != nil {
+		s.failed(topic, "the dead letters of the consumer "+consumer, err)
+	}
+	switch {
+	case list.Open == 1:
+		s.left(topic, "the consumer %s has 1 open dead letter", consumer)
+	case list.Open > 1:
+		s.left(topic, "the consumer %s has %d open dead letters", consumer, list.Open)
+	}
+}
