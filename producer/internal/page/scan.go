@@ -16,9 +16,9 @@ type scanner struct {
 	rest   []byte
 	failed bool
 
-	stamp     string // of the previous record: the records of a batch mostly have the same timestamp
-	unescaped []byte // the memory of the last text that had escapes
-	values    *valueReader
+	stamp   string // of the previous record: the records of a batch mostly have the same timestamp
+	content []byte // of the last text
+	values  *valueReader
 }
 
 // valueReader finds the end of a record's JSON value, and checks it.
@@ -79,60 +79,69 @@ func (s *scanner) number() (n int64) {
 var shortEscapes = [256]byte{'"': '"', '\\': '\\', '/': '/', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t'}
 
 // text reads a string, and returns its content. That is valid until the next call.
+//
+// It copies eight bytes at a time, and keeps those before the first one that is special.
 func (s *scanner) text() []byte {
 	quoted := s.rest
-	in, out := s.want(`"`).rest, s.unescaped[:0]
-	for hasCodes := false; ; in = in[2:] {
-		n := plainLen(in)
-		plain := in[:n]
-		switch in = in[n:]; {
-		case len(in) > 0 && in[0] == '"':
-			s.rest = in[1:]
+	in, out := s.want(`"`).rest, s.content[:0]
+	var all uint64 // the bits of all words
+	for hasCodes := false; ; {
+		word := firstWord(in)
+		out, all = binary.LittleEndian.AppendUint64(out, word), all|word
+		found := special(word)
+		if found == 0 {
+			in = in[8:]
+			continue
+		}
+		plain := bits.TrailingZeros64(found) / 8
+		in, out = in[plain:], out[:len(out)-8+plain]
+		if len(in) > 0 && in[0] == '"' {
+			s.rest, s.content = in[1:], out
 			if hasCodes {
 				return s.unquote(quoted[:len(quoted)-len(s.rest)])
 			}
-			if len(out) > 0 {
-				s.unescaped = append(out, plain...)
-				plain = s.unescaped
+			if all&tops != 0 && !utf8.Valid(out) {
+				break
 			}
-			if !utf8.Valid(plain) {
-				s.fail()
-			}
-			return plain
-		case len(in) < 2 || in[0] != '\\':
-			s.fail()
-			return nil
+			return out
+		}
+		if len(in) < 2 || in[0] != '\\' {
+			break
 		}
 		c := shortEscapes[in[1]]
-		out, hasCodes = append(append(out, plain...), c), hasCodes || c == 0
+		in, out, hasCodes = in[2:], append(out, c), hasCodes || c == 0
 	}
+	s.fail()
+	return nil
 }
 
 // unquote is for the rare strings with escapes such as \u001b.
 func (s *scanner) unquote(quoted []byte) []byte {
 	var err error
-	if s.unescaped, err = jsontext.AppendUnquote(s.unescaped[:0], quoted); err != nil {
+	if s.content, err = jsontext.AppendUnquote(s.content[:0], quoted); err != nil {
 		s.fail()
 	}
-	return s.unescaped
+	return s.content
 }
 
-// plainLen returns how many bytes come before the first quotation mark, backslash or control character. It looks at eight
-// bytes at a time. A subtraction sets the top bit of the bytes that it finds, and a borrow can set a wrong bit only above one.
-func plainLen(b []byte) int {
-	const ones, tops = 0x0101010101010101, 0x8080808080808080
-	i := 0
-	for ; i+8 <= len(b); i += 8 {
-		w := binary.LittleEndian.Uint64(b[i:])
-		control, quote, backslash := w-ones*' ', (w^ones*'"')-ones, (w^ones*'\\')-ones
-		if found := (control | quote | backslash) &^ w & tops; found != 0 {
-			return i + bits.TrailingZeros64(found)/8
-		}
+// firstWord returns the first eight bytes. If there are fewer, it adds zeros, which are special.
+func firstWord(b []byte) uint64 {
+	if len(b) >= 8 {
+		return binary.LittleEndian.Uint64(b)
 	}
-	for i < len(b) && b[i] >= ' ' && b[i] != '"' && b[i] != '\\' {
-		i++
-	}
-	return i
+	var padded [8]byte
+	copy(padded[:], b)
+	return binary.LittleEndian.Uint64(padded[:])
+}
+
+// The lowest and the top bit of each byte in a word.
+const ones, tops = 0x0101010101010101, 0x8080808080808080
+
+// special sets the top bit of the first byte in a word that is a quotation mark, a backslash or a control character. Each
+// subtraction borrows at the bytes that it looks for, so the bits above the first one may be wrong.
+func special(word uint64) uint64 {
+	control, quote, backslash := word-ones*' ', (word^ones*'"')-ones, (word^ones*'\\')-ones
+	return (control | quote | backslash) &^ word & tops
 }
 
 // value reads any JSON value, and returns it with the whitespace around it. A null is returned without.
