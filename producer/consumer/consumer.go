@@ -46,7 +46,8 @@ type Consumer struct {
 	// partition, or a time in RFC 3339. Default: earliest. If the consumer is deleted or lost while
 	// workers run, latest and -N stand for the time when they started.
 	From string
-	// MaxRecords is how many records a handler gets at most. Default: 100.
+	// MaxRecords is how many records a handler gets at most. Default: 100. With 100 or more, a worker of
+	// [Consumer.Run] that has a backlog and a quick handler fetches the records for several calls at once.
 	MaxRecords int
 	// Exact is [producer.Read.Exact] for the records of a handler.
 	Exact bool
@@ -90,26 +91,31 @@ var errFinished = errors.New("consumer: finished")
 // closed and all of it is committed. It waits for a missing topic as [producer.Client.AwaitTopic] does.
 func (c Consumer) Run(ctx context.Context, client *producer.Client, handle func(ctx context.Context, records []producer.Stored) error) error {
 	return c.run(ctx, client, func(ctx context.Context, w *worker, claim *producer.Claim) error {
-		if err := w.hold(ctx, claim, handle); err != nil {
-			return err
-		}
-		// What is done is done, also if ctx has ended in the meantime. Before that, the commit may take longer than
-		// the lease: it counts until another worker has the partition, and without it, the records come again.
-		committing, cancel := context.WithCancel(context.WithoutCancel(ctx))
-		defer cancel()
-		defer context.AfterFunc(ctx, func() { time.AfterFunc(w.Lease, cancel) })()
-		err := w.Retry(committing, func() error { return w.commit(committing, claim, claim.NextOffset) })
-		if lost(err) {
-			return fencedError{err}
-		}
-		if errors.Is(err, context.Canceled) {
-			err = errors.New("the worker was stopped before it could commit them") // not just the end of ctx, which is how workers are stopped
-		}
-		if err != nil { // going on would do the same records again without telling anybody
-			return fmt.Errorf("partition %d: the last %d records may come again: %w", claim.Partition, len(claim.Stored), err)
-		}
-		return nil
+		return w.inPieces(ctx, claim, func(piece *producer.Claim) error { return w.handleAndCommit(ctx, piece, handle) })
 	})
+}
+
+// handleAndCommit calls handle with the records of a claim, and commits them. It returns nil only if they are committed.
+func (w *worker) handleAndCommit(ctx context.Context, claim *producer.Claim, handle func(context.Context, []producer.Stored) error) error {
+	if err := w.hold(ctx, claim, handle); err != nil {
+		return err
+	}
+	// What is done is done, also if ctx has ended in the meantime. Before that, the commit may take longer than
+	// the lease: it counts until another worker has the partition, and without it, the records come again.
+	committing, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(w.Lease, cancel) })()
+	err := w.Retry(committing, func() error { return w.commit(committing, claim, claim.NextOffset) })
+	if lost(err) {
+		return fencedError{err}
+	}
+	if errors.Is(err, context.Canceled) {
+		err = errors.New("the worker was stopped before it could commit them") // not just the end of ctx, which is how workers are stopped
+	}
+	if err != nil { // going on would do the same records again without telling anybody
+		return fmt.Errorf("partition %d: the last %d records may come again: %w", claim.Partition, len(claim.Stored), err)
+	}
+	return nil
 }
 
 // Transact is like Run for handlers whose results are records. What they send by tx is stored in
@@ -184,6 +190,7 @@ func passing(err error) error {
 type worker struct {
 	Consumer
 	client *producer.Client
+	limit  int // of the next claim; 0: the server's default
 }
 
 // run fills in the defaults and starts the workers.
@@ -205,7 +212,7 @@ func (c Consumer) run(ctx context.Context, client *producer.Client, do func(cont
 	group, working := errgroup.WithContext(ctx)
 	for i := range max(c.Workers, 1) {
 		c.Member = name + "-" + strconv.Itoa(i)
-		w := &worker{Consumer: c, client: client}
+		w := &worker{Consumer: c, client: client, limit: c.MaxRecords}
 		group.Go(func() error { return w.loop(working, do) })
 	}
 	err := group.Wait()
@@ -231,10 +238,10 @@ func (w *worker) loop(ctx context.Context, do func(context.Context, *worker, *pr
 	if from == producer.Latest || strings.HasPrefix(from, "-") {
 		from, *q.WaitMs = time.Now().UTC().Format(time.RFC3339Nano), 0
 	}
-	if w.MaxRecords != 0 {
-		q.Limit = &w.MaxRecords
-	}
 	for first := true; ctx.Err() == nil; first = false {
+		if q.Limit = nil; w.limit != 0 {
+			q.Limit = new(w.limit)
+		}
 		var claims []producer.Claim
 		if err := w.Retry(ctx, func() (err error) {
 			if claims, err = w.claim(ctx, q); first && errors.Is(err, producer.CodeUnknownTopic) {

@@ -1,0 +1,149 @@
+package consumer_test
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/producer/consumer"
+	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/memory"
+)
+
+// backlog is a server that is reached without sockets, so that it works under virtual time. Its closed topic "in" has one
+// partition with backlogRecords.
+type backlog struct {
+	*producer.Client
+	server http.Handler
+	claims int
+}
+
+const backlogRecords = 3050
+
+func (b *backlog) RoundTrip(r *http.Request) (*http.Response, error) {
+	if strings.HasSuffix(r.URL.Path, "/claim") {
+		b.claims++
+	}
+	in := httptest.NewRequest(r.Method, r.URL.RequestURI(), r.Body)
+	in.Header = r.Header
+	out := httptest.NewRecorder()
+	b.server.ServeHTTP(out, in)
+	return out.Result(), nil
+}
+
+func withBacklog(t *testing.T, f func(t *testing.T, b *backlog)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		st := memory.Open(memory.Options{})
+		_, errTopic := st.CreateTopic(t.Context(), "in", 1, store.DefaultConfig())
+		s, errServer := server.New(server.Options{})
+		b := &backlog{server: s}
+		var err error
+		b.Client, err = producer.NewClient("http://oncelog.test", producer.WithTransport(b))
+		if err := errors.Join(errTopic, errServer, err); err != nil {
+			t.Fatal(err)
+		}
+		s.Serve(st)
+		records := slices.Repeat([]openapi.AppendRecord{{ValueText: new("v")}}, backlogRecords)
+		_, err = b.Append(t.Context(), "in", 0, openapi.AppendRequest{Records: records})
+		if _, errClose := b.CloseTopic(t.Context(), "in"); err != nil || errClose != nil {
+			t.Fatal(err, errClose)
+		}
+		f(t, b)
+	})
+}
+
+func (b *backlog) committed(t *testing.T) int64 {
+	t.Helper()
+	c, err := b.Consumer(t.Context(), "in", "c")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c.Partitions[0].NextOffset
+}
+
+func TestEachCallIsCommittedHoweverMuchIsClaimed(t *testing.T) {
+	const last = 2 // claims: one learns that the consumer has finished, and one leaves
+	for name, c := range map[string]struct {
+		maxRecords, calls, claims int
+		takes                     time.Duration
+	}{
+		"a quick handler": {0, 31, 5 + last, 0},
+		"a slow handler":  {0, 31, 31 + last, time.Second},
+		"more records":    {1000, 4, 3 + last, 0},
+		"fewer records":   {50, 61, 61 + last, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withBacklog(t, func(t *testing.T, b *backlog) {
+				calls, next := 0, int64(0)
+				workers := consumer.Consumer{Topic: "in", Name: "c", MaxRecords: c.maxRecords}
+				err := workers.Run(t.Context(), b.Client, func(_ context.Context, records []producer.Stored) error {
+					if at := b.committed(t); at != next || records[0].Offset != next {
+						t.Errorf("after %d records, %d are committed, and the next call begins at %d", next, at, records[0].Offset)
+					}
+					calls, next = calls+1, next+int64(len(records))
+					clear(append(records, producer.Stored{})) // a handler may do with its slice what it likes
+					clear(records)
+					time.Sleep(c.takes)
+					return nil
+				})
+				if err != nil || next != backlogRecords || calls != c.calls || b.claims != c.claims {
+					t.Errorf("%d records in %d calls and %d claims, want %d calls and %d claims; %v", next, calls, b.claims, c.calls, c.claims, err)
+				}
+			})
+		})
+	}
+}
+
+// The third claim has the records from 300 to 699. Each case does something in the call that begins at 400.
+func TestRestOfAClaimIsDropped(t *testing.T) {
+	sorry := errors.New("sorry")
+	for name, c := range map[string]struct {
+		do        func(ctx context.Context, b *backlog, stop func()) error
+		next      int64 // where the next call begins; 0: there is none
+		committed int64 // before that call, or at the end
+	}{
+		"the handler fails":     {func(context.Context, *backlog, func()) error { return sorry }, 0, 400},
+		"the worker is stopped": {func(_ context.Context, _ *backlog, stop func()) error { stop(); return nil }, 0, 500},
+		"the position is moved": {func(ctx context.Context, b *backlog, _ func()) error {
+			_, err := b.CommitPosition(ctx, "in", "c", 0, openapi.CommitRequest{NextOffset: 2000})
+			return err
+		}, 2000, 2000},
+		"a record is erased while the handler is slow": {func(ctx context.Context, b *backlog, _ func()) error {
+			_, err := b.Erase(ctx, "in", 0, openapi.EraseRequest{Offsets: []int64{500}})
+			time.Sleep(time.Second)
+			return err
+		}, 501, 500},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withBacklog(t, func(t *testing.T, b *backlog) {
+				ctx, stop := context.WithCancel(t.Context())
+				defer stop()
+				next := int64(0)
+				workers := consumer.Consumer{Topic: "in", Name: "c", Fenced: func(int, error) {}}
+				_ = workers.Run(ctx, b.Client, func(ctx context.Context, records []producer.Stored) error {
+					switch first := records[0].Offset; {
+					case first == 400:
+						return c.do(ctx, b, stop)
+					case first > 400:
+						next = first
+						return sorry
+					}
+					return nil
+				})
+				if at := b.committed(t); next != c.next || at != c.committed {
+					t.Errorf("the next call began at %d with %d committed, want %d and %d", next, at, c.next, c.committed)
+				}
+			})
+		})
+	}
+}
