@@ -3,7 +3,7 @@ package search
 import (
 	"bytes"
 	"html"
-	"strconv"
+	"unicode"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/charmap"
@@ -36,30 +36,45 @@ func entity(data []byte) (meant rune, length int) {
 func nameAt(data []byte) []byte {
 	data = data[:min(len(data), longestName)]
 	for i, c := range data {
-		if !isAlphanumeric(c) && c != '#' {
+		if !inName[c] {
 			return data[:i]
 		}
 	}
 	return data
 }
 
+// inName has the bytes that can stand between the & and the ; of an entity.
+var inName = func() (set [256]bool) {
+	for c := range set {
+		set[c] = isAlphanumeric(byte(c)) || c == '#'
+	}
+	return set
+}()
+
 func isAlphanumeric(c byte) bool { return 'a' <= c|0x20 && c|0x20 <= 'z' || '0' <= c && c <= '9' }
 
 // numbered returns the character with a number such as 235 or xEB, or 0 if there is none.
 func numbered(digits []byte) rune {
-	base := 10
+	base, r := 10, rune(0)
 	if digits[0] == 'x' || digits[0] == 'X' {
 		base, digits = 16, digits[1:]
 	}
-	n, err := strconv.ParseInt(string(digits), base, 32)
-	switch r := rune(n); {
-	case err != nil || !utf8.ValidRune(r):
+	for _, c := range digits {
+		digit := int(c - '0')
+		if c > '9' {
+			digit = int((c|0x20)-'a') + 10
+		}
+		if r = r*rune(base) + rune(digit); digit >= base || r > unicode.MaxRune {
+			return 0
+		}
+	}
+	switch {
+	case !utf8.ValidRune(r):
 		return 0
 	case 0x80 <= r && r <= 0x9f: // HTML gives these numbers the meaning that they have in windows-1252
 		return charmap.Windows1252.DecodeByte(byte(r))
-	default:
-		return r
 	}
+	return r
 }
 
 // named returns the character of an entity such as &euml;, or 0 if it does not stand for exactly one character.

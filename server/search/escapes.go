@@ -19,45 +19,64 @@ const (
 	asHTML                 // &euml; &#235; &#xEB;
 )
 
+// firstByte has the byte with which the escapes of each escaping begin.
+var firstByte = [...]byte{asJSON: '\\', asURL: '%', asForm: '%', asHTML: '&'}
+
 // undo appends data without its escapes to an empty buffer. The buffer may be the memory of data, because no escape
 // is shorter than what it means.
 func (e escaping) undo(buffer, data []byte) []byte {
+	for {
+		plain := bytes.IndexByte(data, firstByte[e])
+		if plain < 0 {
+			plain = len(data)
+		}
+		buffer, data = append(buffer, data[:plain]...), data[plain:]
+		if e == asForm {
+			plusesToSpaces(buffer[len(buffer)-plain:])
+		}
+		if len(data) == 0 {
+			return buffer
+		}
+		var n int
+		buffer, n = e.undoFirst(buffer, data)
+		data = data[n:]
+	}
+}
+
+// undoFirst appends the meaning of the escape with which data begins, and returns the length of the escape.
+func (e escaping) undoFirst(buffer, data []byte) ([]byte, int) {
 	switch e {
 	case asJSON:
-		return undoEach(buffer, data, '\\', jsonEscape)
+		meant, n := jsonEscape(data)
+		return utf8.AppendRune(buffer, meant), n
 	case asHTML:
-		return undoEach(buffer, data, '&', entity)
+		meant, n := entity(data)
+		return utf8.AppendRune(buffer, meant), n
 	default:
-		return undoPercents(buffer, data, e == asForm)
+		meant, n := percentEscape(data)
+		return append(buffer, meant), n
 	}
 }
 
-func undoPercents(buffer, data []byte, plusIsSpace bool) []byte {
-	for i := 0; i < len(data); i++ {
-		c := data[i]
-		if c == '+' && plusIsSpace {
-			c = ' '
-		} else if c == '%' && i+2 < len(data) {
-			var meant [1]byte
-			if _, err := hex.Decode(meant[:], data[i+1:i+3]); err == nil {
-				c, i = meant[0], i+2
-			}
+func plusesToSpaces(data []byte) {
+	for i, c := range data {
+		if c == '+' {
+			data[i] = ' '
 		}
-		buffer = append(buffer, c)
 	}
-	return buffer
 }
 
-// undoEach replaces each escape that begins with the byte first by the character that parse returns for it.
-func undoEach(buffer, data []byte, first byte, parse func([]byte) (meant rune, length int)) []byte {
-	for {
-		at := bytes.IndexByte(data, first)
-		if at < 0 {
-			return append(buffer, data...)
+// percentEscape returns the meaning and the length of the escape with which data begins. A percent sign that begins
+// no valid escape means itself.
+func percentEscape(data []byte) (meant byte, length int) {
+	const escape = len("%40")
+	var decoded [1]byte
+	if len(data) >= escape {
+		if _, err := hex.Decode(decoded[:], data[1:escape]); err == nil {
+			return decoded[0], escape
 		}
-		meant, n := parse(data[at:])
-		buffer, data = utf8.AppendRune(append(buffer, data[:at]...), meant), data[at+n:]
 	}
+	return '%', 1
 }
 
 // The lengths of \u00eb, and of a surrogate pair.

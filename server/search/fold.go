@@ -120,11 +120,27 @@ func (f *folder) learn(spellings []string) {
 func (f *folder) finds(buffer, data []byte) bool {
 	folded := f.fold(buffer, data)
 	for _, spelling := range f.spellings {
-		if bytes.Contains(folded, spelling) {
+		if contains(folded, spelling) {
 			return true
 		}
 	}
 	return false
+}
+
+// contains is [bytes.Contains], but faster for an address. That function stops wherever data has the first letter of
+// the text, and an @ is much rarer. If data turns out to be full of them, it takes over.
+func contains(data, text []byte) bool {
+	const bytesPerTry = 32
+	if at := bytes.IndexByte(text, '@'); at > 0 {
+		for tries := len(data) / bytesPerTry; tries > 0 && len(data) >= len(text); tries-- {
+			start := bytes.IndexByte(data[at:], '@')
+			if start < 0 || bytes.HasPrefix(data[start:], text) {
+				return start >= 0
+			}
+			data = data[start+1:]
+		}
+	}
+	return bytes.Contains(data, text)
 }
 
 // fold appends the folded form of data to an empty buffer. The buffer may be the memory of data.

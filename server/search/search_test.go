@@ -87,6 +87,9 @@ func TestOccurrences(t *testing.T) {
 		{"kiss", "\u212ai\u017fS", whole},
 		{"\u212ai\u017fS", "kiss", whole},
 		{"straße", "STRASSE", absent}, // only full folding makes two letters of one
+		{"anna@x", strings.Repeat("@", 100) + "anna@x", whole},
+		{"anna@x", strings.Repeat(" ", 100) + "@anna@y anna@x", whole},
+		{"anna@x", strings.Repeat(" ", 100) + "anna@", absent},
 		{"[@`{", "{`@[ {`@[ ", absent},
 		{"anna", strings.Repeat("é", 40_000) + ` \u0061nna`, whole},
 
