@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
@@ -28,47 +27,21 @@ func (eraseCmd) Help() string {
 	return `Finds the records that mention a person, shows how many there are in each topic, and asks before it erases them for good. It then waits until their bytes have left the server's disk, and lists the places that it could not reach. If it is interrupted, run it again. You need the scope admin.
 
   oncelog erase --contains anna@example.org
-  oncelog erase --where body:/data/object/customer=cus_17 --topic payments
+  oncelog erase --contains cus_17 --topic payments
+  oncelog erase --where body:/name=Li --topic signups
 
-anna@example.org is also part of joanna@example.org. So --contains skips a match that adjoins a letter or a digit, unless you give --partial. Text that is compressed or in base64 is not found.
+anna@example.org is also part of joanna@example.org. So --contains skips a match that adjoins a letter or a digit, unless you give --partial. It finds decomposed accents, HTML entities and Latin-1, but not text that is compressed or in base64.
+
+The command also counts records that may be about the same person, and prints a command for them, but does not erase them: those that spell the text by one language's rules, such as GROSS for Groß, and those that have the text of a single --where in another place.
+
+To erase by record key or by offset in one topic, use oncelog topic erase.
 
 Without a terminal and without --yes, the command erases nothing and exits with 2.`
 }
 
-// Validate refuses conditions that would match almost every record, as an empty variable in a script makes them.
-func (c *eraseCmd) Validate() error {
-	const shortest = 3
-	if err := c.checkSearch(); err != nil {
-		return err
-	}
-	switch {
-	case !c.searches():
-		return errors.New("say which records to erase, with --contains or --where")
-	case c.contained() != "" && utf8.RuneCountInString(strings.TrimSpace(c.contained())) < shortest:
-		return fmt.Errorf("--contains needs at least %d characters, or it would match the records of many people", shortest)
-	case slices.Contains(c.Topic, ""):
-		return errors.New("--topic is empty")
-	}
-	texts := slices.Clone(c.Contains)
-	for _, condition := range c.Where {
-		_, text, _ := strings.Cut(condition, "=")
-		if text == "" || text == "*" {
-			return fmt.Errorf("--where %q needs a text, or it would match the records of many people", condition)
-		}
-		texts = append(texts, text)
-	}
-	if i := slices.IndexFunc(texts, isPadded); i >= 0 && !c.Partial {
-		return fmt.Errorf("%q begins or ends with an invisible character, so the search would probably miss the records; remove it, or add --partial if you mean it", texts[i])
-	}
-	return nil
-}
-
-// isPadded reports whether a text has whitespace or a byte order mark at either end, as one from a list that was saved
-// on Windows does. An erasure of such a text would find nothing, and report success.
-func isPadded(text string) bool { return strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")) != text }
-
 func (c *eraseCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	c.outage = &outage{out: std.err}
+	c.warnOfInvisible(std.err)
 	var limits openapi.Limits
 	err := c.retry(ctx, func() (err error) {
 		limits, err = client.Limits(ctx)
@@ -85,8 +58,12 @@ func (c *eraseCmd) Run(ctx context.Context, std *stdio, client *producer.Client)
 	if err != nil {
 		return err
 	}
+	others := c.printLeads(std.out, e.leads)
+	if c.contained() != "" && !slices.Contains(limits.Capabilities, "search-spellings") {
+		fmt.Fprintln(std.err, "oncelog: this server does not find decomposed accents, HTML entities or Latin-1; upgrade it to 0.6, and run this command again")
+	}
 	if c.DryRun {
-		return e.damage()
+		return errors.Join(e.listCopies(ctx), e.damage())
 	}
 	if matches > 0 {
 		if err := c.confirm(ctx, std, matches); err != nil {
@@ -102,8 +79,8 @@ func (c *eraseCmd) Run(ctx context.Context, std *stdio, client *producer.Client)
 	if err != nil {
 		return errors.Join(err, e.damage())
 	}
-	c.listUnreached(std, &limits, limited)
-	return e.damage()
+	c.listUnreached(std, &limits, limited, others)
+	return errors.Join(e.listCopies(ctx), e.damage())
 }
 
 // confirm fails unless the user wants the records erased.
@@ -146,9 +123,12 @@ func (c *eraseCmd) tidy(ctx context.Context, std *stdio, client *producer.Client
 	return false, nil
 }
 
-// listUnreached says where records about the person may remain.
-func (c *eraseCmd) listUnreached(std *stdio, limits *openapi.Limits, limited bool) {
+// listUnreached says where records about the person may remain. others means that a lead has found some.
+func (c *eraseCmd) listUnreached(std *stdio, limits *openapi.Limits, limited, others bool) {
 	fmt.Fprintln(std.out, "Not reached:")
+	if others {
+		fmt.Fprintln(std.out, "  the other records that are counted above")
+	}
 	if len(c.Topic) > 0 {
 		fmt.Fprintln(std.out, "  topics that you did not name, such as dead-letter topics")
 	}

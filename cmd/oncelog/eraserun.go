@@ -17,11 +17,14 @@ import (
 // one erases what has arrived meanwhile. It keeps no offsets between rounds, so a large topic needs no more memory.
 type eraseRun struct {
 	sweeper
-	std    *stdio
-	named  []string // nil: all topics
-	judge  *matchJudge
-	resume map[partitionID]bookmark // where the next round begins
-	broken map[string]bool          // partitions with damaged records
+	std   *stdio
+	named []string // nil: all topics
+	judge *matchJudge
+	leads []*lead
+
+	affected map[string]bool          // topics with matches
+	resume   map[partitionID]bookmark // where the next round begins
+	broken   map[string]bool          // partitions with damaged records
 }
 
 // partitionID tells a partition from that of a later topic with the same name.
@@ -39,14 +42,18 @@ type searchedPartition struct {
 func newEraseRun(c *eraseCmd, std *stdio, client *producer.Client) *eraseRun {
 	e := &eraseRun{
 		sweeper: sweeper{retrying: &c.retrying, client: client}, std: std, judge: newMatchJudge(&c.searchFlags, c.Partial),
-		named:  slices.Compact(slices.Sorted(slices.Values(c.Topic))),
-		resume: map[partitionID]bookmark{}, broken: map[string]bool{},
+		named: slices.Compact(slices.Sorted(slices.Values(c.Topic))),
+		leads: c.leads(), affected: map[string]bool{}, resume: map[partitionID]bookmark{}, broken: map[string]bool{},
 	}
-	e.find = func(ctx context.Context, p *openapi.Partition, read producer.Read) (openapi.RecordList, error) {
-		read.Base64 = true // the exact bytes, in which the server has found the text
-		return client.Records(ctx, p.Topic, p.Partition, c.narrow(read))
-	}
+	e.find = e.finderOf(&c.searchFlags)
 	return e
+}
+
+func (e *eraseRun) finderOf(flags *searchFlags) finder {
+	return func(ctx context.Context, p *openapi.Partition, read producer.Read) (openapi.RecordList, error) {
+		read.Base64 = true // the exact bytes, in which the server has found the text
+		return e.client.Records(ctx, p.Topic, p.Partition, flags.narrow(read))
+	}
 }
 
 // preview shows what matches in each topic, and returns the number of those records.
@@ -58,31 +65,21 @@ func (e *eraseRun) preview(ctx context.Context) (matches int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	var searched int64
 	tallies := map[string]*topicMatches{}
 	for i := range topics {
 		tallies[topics[i].Name] = &topicMatches{}
 	}
-	err = e.round(ctx, "searching", topics, func(t *searchedPartition, at *bookmark) error {
-		var firstMatch *bookmark
-		err := e.search(ctx, &t.Partition, at, func(page *openapi.RecordList) error {
-			searched += page.Searched
-			n, err := tallies[t.Topic].add(e.judge, t.Partition.Partition, page.Records)
-			if matches += n; n > 0 && firstMatch == nil {
-				firstMatch = new(*at)
-			}
-			return err
-		})
-		if firstMatch != nil {
-			*at = *firstMatch
-		}
-		return err
+	err = e.round(ctx, "searching", topics, 1+len(e.leads), func(t *searchedPartition, at *bookmark) error {
+		return e.tally(ctx, &t.Partition, at, tallies[t.Topic])
 	})
 	if err != nil {
 		return 0, err
 	}
+	var searched int64
 	for i := range topics {
-		if t := tallies[topics[i].Name]; t.matches+t.skipped > 0 || e.named != nil {
+		t := tallies[topics[i].Name]
+		searched, matches = searched+t.searched, matches+t.rulings[matching]
+		if t.anyFound() || e.named != nil {
 			t.print(e.std.out, topics[i].Name)
 		}
 	}
@@ -91,14 +88,45 @@ func (e *eraseRun) preview(ctx context.Context) (matches int64, err error) {
 	return matches, nil
 }
 
+// tally counts the matches in a partition, and then follows the leads there. It leaves the bookmark at the page with
+// the first match.
+func (e *eraseRun) tally(ctx context.Context, p *openapi.Partition, at *bookmark, t *topicMatches) error {
+	var firstMatch *bookmark
+	shared := make([]int64, len(e.leads))
+	err := e.search(ctx, e.find, p, at, func(page *openapi.RecordList) error {
+		doomed, err := t.add(e.judge, p.Partition, page)
+		if len(doomed) > 0 && firstMatch == nil {
+			firstMatch, e.affected[p.Topic] = new(*at), true
+		}
+		for i := 0; i < len(e.leads) && err == nil; i++ {
+			var n int64
+			n, err = e.leads[i].count(doomed, p.NextOffset)
+			shared[i] += n
+		}
+		return err
+	})
+	if firstMatch != nil {
+		*at = *firstMatch
+	}
+	for i := 0; i < len(e.leads) && err == nil; i++ {
+		err = e.follow(ctx, e.leads[i], p, shared[i])
+	}
+	return err
+}
+
 // eraseAll erases the matching records. The second round finds those that have arrived during the first, such as the
 // dead letter of a record that was about to be erased, even in a topic that did not exist before.
 func (e *eraseRun) eraseAll(ctx context.Context) error {
 	for _, title := range []string{"erasing", "erasing new records"} {
 		topics, err := e.topics(ctx, false)
 		if err == nil {
-			err = e.round(ctx, title, topics, func(t *searchedPartition, at *bookmark) error {
-				return e.sweep(ctx, &t.Partition, at, e.judge.dooms)
+			err = e.round(ctx, title, topics, 1, func(t *searchedPartition, at *bookmark) error {
+				before := e.erased
+				err := e.sweep(ctx, &t.Partition, at, e.judge.dooms)
+				if e.erased > before {
+					e.affected[t.Topic] = true
+				}
+				return err
 			})
 		}
 		if err != nil {
@@ -144,8 +172,9 @@ func (e *eraseRun) checkRights(ctx context.Context, topics []openapi.Topic) erro
 	})
 }
 
-// round calls work for each partition of the topics, with the bookmark that the last round has left there.
-func (e *eraseRun) round(ctx context.Context, title string, topics []openapi.Topic, work func(*searchedPartition, *bookmark) error) error {
+// round calls work for each partition of the topics, with the bookmark that the last round has left there. For the
+// progress bar, passes says how many times work searches the partition.
+func (e *eraseRun) round(ctx context.Context, title string, topics []openapi.Topic, passes int, work func(*searchedPartition, *bookmark) error) error {
 	var targets []searchedPartition
 	e.searched, e.total = 0, 0
 	for i := range topics {
@@ -157,7 +186,7 @@ func (e *eraseRun) round(ctx context.Context, title string, topics []openapi.Top
 			})
 			if err == nil {
 				t.Segments = nil // a large partition has many
-				targets, e.total = append(targets, t), e.total+e.resume[t.id].left(&t.Partition)
+				targets, e.total = append(targets, t), e.total+int64(passes)*e.resume[t.id].left(&t.Partition)
 			} else if err := e.excuse(topics[i].Name, number, err); err != nil {
 				return err
 			}

@@ -15,13 +15,15 @@ import (
 type sweeper struct {
 	*retrying
 	client *producer.Client
-	// find reads one page of the records that are searched for.
-	find func(ctx context.Context, p *openapi.Partition, read producer.Read) (openapi.RecordList, error)
+	find   finder // of the records to erase
 
 	bar             *progress
 	searched, total int64 // offsets, for the bar
 	erased          int
 }
+
+// finder reads one page of the records that are searched for.
+type finder func(ctx context.Context, p *openapi.Partition, read producer.Read) (openapi.RecordList, error)
 
 // bookmark is where the search of a partition goes on. The zero value is its beginning.
 type bookmark struct {
@@ -47,11 +49,11 @@ func needCapabilities(limits *openapi.Limits, search bool) error {
 
 // search calls visit for each page from a bookmark to the described end of a partition. It moves the bookmark past a
 // page after visit has returned. The last page may go beyond the described end.
-func (s *sweeper) search(ctx context.Context, p *openapi.Partition, at *bookmark, visit func(*openapi.RecordList) error) error {
+func (s *sweeper) search(ctx context.Context, find finder, p *openapi.Partition, at *bookmark, visit func(*openapi.RecordList) error) error {
 	for at.left(p) > 0 {
 		var page openapi.RecordList
 		err := s.retry(ctx, func() (err error) {
-			page, err = s.find(ctx, p, producer.Read{Cursor: at.cursor, Limit: store.MaxErasedAtOnce})
+			page, err = find(ctx, p, producer.Read{Cursor: at.cursor, Limit: store.MaxErasedAtOnce})
 			return err
 		})
 		if errors.Is(err, producer.CodeRecordsTrimmed) && at.cursor != "" { // retention has overtaken the search
@@ -86,7 +88,7 @@ func (s *sweeper) sweep(ctx context.Context, p *openapi.Partition, at *bookmark,
 		}
 		return s.erase(ctx, p.Topic, p.Partition, request)
 	}
-	err := s.search(ctx, p, at, func(page *openapi.RecordList) error {
+	err := s.search(ctx, s.find, p, at, func(page *openapi.RecordList) error {
 		// After a trim, a page is read without a cursor, and may be of another topic with the same name. Offsets from
 		// before that must keep their own cursor, or they could erase other people's records.
 		if at.cursor == "" || len(found.Offsets)+len(page.Records) > store.MaxErasedAtOnce {

@@ -174,6 +174,7 @@ func TestEraseOnOtherServers(t *testing.T) {
 	for limits, want := range map[string]string{
 		`{"capabilities":["search"]}`:                                 "cannot erase",
 		`{"capabilities":["erase"]}`:                                  "cannot search",
+		`{"capabilities":["erase","search"]}`:                         "this server does not find decomposed accents",
 		`{"capabilities":["erase","search"],"bucketKeepMs":86400000}`: "the bucket, which keeps erased records for up to 49 hours",
 	} {
 		proxy := g.behindProxy(func(w http.ResponseWriter, r *http.Request) bool {

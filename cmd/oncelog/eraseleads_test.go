@@ -1,0 +1,65 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestLanguageSpellings(t *testing.T) {
+	for text, want := range map[string][]string{
+		"Groß":       {"GROSS"},
+		"GROSS":      nil,
+		"Yılmaz":     {"YILMAZ"},
+		"YILMAZ":     {"yılmaz", "YİLMAZ"},
+		"İpek":       {"ipek", "i\u0307\u0307pek"}, // the second is Lithuanian
+		"I\u0307pek": {"ipek", "i\u0307\u0307pek"}, // the second is Lithuanian
+		"ipek":       {"İPEK"},
+		"Ipek":       {"ıpek", "İPEK"},
+		"ibrahim":    {"İBRAHİM", "İbrahim"},
+		"Γιώργος":    {"ΓΙΩΡΓΟΣ"},
+		"Müller":     nil,
+		"cus_17":     nil,
+	} {
+		if got := languageSpellings(text); !slices.Equal(got, want) {
+			t.Errorf("%s: %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestEraseRefusesInvisibleEnds(t *testing.T) {
+	commands := func(text string) []eraseCmd {
+		return []eraseCmd{
+			{searchFlags: searchFlags{Contains: []string{text}}},
+			{searchFlags: searchFlags{Where: []string{"key=" + text}}},
+			{searchFlags: searchFlags{Where: []string{"key=" + text + "*"}}},
+		}
+	}
+	for _, r := range "\r\x00\u00a0\u00ad\ufeff\u200b\u200c\u200d\u200e\u200f\u061c\u202a\u202c\u2060\u2069\u2800\u3164\ufe0f" {
+		for _, c := range slices.Concat(commands("anna"+string(r)), commands(string(r)+"anna")) {
+			if err := c.Validate(); err == nil || !strings.Contains(err.Error(), "invisible character (U+") {
+				t.Errorf("%+q: %v", c.texts(), err)
+			}
+			var warning strings.Builder
+			c.Partial = true
+			if c.warnOfInvisible(&warning); c.Validate() != nil || warning.Len() == 0 {
+				t.Errorf("%+q with --partial: %v, and the warning is %q", c.texts(), c.Validate(), &warning)
+			}
+		}
+	}
+	for text, warns := range map[string]bool{"علی\u200cرضا": false, "ශ්\u200dරී": false, "anna❤\ufe0f": false, "Zoe\u0308": false, "anna@\u200bexample.org": true} {
+		for _, c := range commands(text) {
+			var warning strings.Builder
+			if c.warnOfInvisible(&warning); c.Validate() != nil || warning.Len() > 0 != warns {
+				t.Errorf("%+q: %v, and the warning is %q", c.texts(), c.Validate(), &warning)
+			}
+		}
+	}
+}
+
+func TestEraseCountsComposedCharacters(t *testing.T) {
+	c := eraseCmd{searchFlags: searchFlags{Contains: []string{"\u1100\u1175\u11b7"}}} // 김
+	if err := c.Validate(); err == nil {
+		t.Error("one decomposed syllable passes for three characters")
+	}
+}
