@@ -138,11 +138,13 @@ func appendText[T ~string | ~[]byte](w *Writer, b []byte, text T) []byte {
 	}
 	for b = append(b, '"'); len(text) > 0; {
 		b = w.spill(b)
-		at, n := len(b), min(len(text), FlushAt/4)
+		n, done := min(len(text), FlushAt/4), 0
 		for n < len(text) && !utf8.RuneStart(text[n]) {
 			n++
 		}
-		b, _ = jsontext.AppendQuote(b, text[:n])                // fails only for invalid UTF-8, which appends refuse
+		b, done = escapeQuotes(b, []byte(text[:n]))
+		at := len(b)
+		b, _ = jsontext.AppendQuote(b, text[done:n])            // fails only for invalid UTF-8, which appends refuse
 		b, text = append(b[:at], b[at+1:len(b)-1]...), text[n:] // without its quotes
 	}
 	return append(b, '"')
