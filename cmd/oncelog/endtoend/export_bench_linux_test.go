@@ -39,6 +39,10 @@ func BenchmarkExport(b *testing.B) {
 		timeCommand(b, curl("export.csv?escape=none")+" | "+psql+` -c 'COPY t FROM STDIN (FORMAT csv, HEADER)' -c 'VACUUM FREEZE t' -c CHECKPOINT`, "")
 		compareSpeeds(b, "postgres", curl("export.csv")+" | wc -l", psql+` -c 'COPY t TO STDOUT (FORMAT csv, HEADER)' | wc -l`, n+1)
 	})
+	b.Run("gzip", func(b *testing.B) { // curl unpacks neither file, and each command counts one answer with the status 200
+		const count = " -o /dev/null -w '%{http_code}\\n' | grep -c 200"
+		compareSpeeds(b, "plain", curl("export.csv.gz")+count, curl("export.csv")+count, 1)
+	})
 	grep := "zstdcat " + values + " | grep -cF wanted1"
 	b.Run("contains", func(b *testing.B) {
 		compareSpeeds(b, "grep", curl("export.ndjson?contains=wanted1")+" | wc -l", grep, exportMatches)

@@ -1,0 +1,36 @@
+package codec
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"math"
+	"testing"
+
+	"github.com/oncelog/oncelog/server/internal/match"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+// A search notices the end of its request after some bytes, whether its records are few and large or many and empty.
+func TestSearchEndsWithItsRequest(t *testing.T) {
+	t.Parallel()
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	for size, count := range map[int]int{100_000: 10, 0: 10_000} {
+		var b batch.Builder
+		for range count {
+			b.Add(&batch.Record{Value: bytes.Repeat([]byte("x"), size), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp})
+		}
+		stored := store.StoredBatch{Bytes: b.Encode().Bytes}
+		stored.LastOffset = int64(count - 1)
+		recs := store.Records{Batches: []store.StoredBatch{stored}}
+		q := Selection{Filter: &match.Filter{Key: []byte("k")}, Limit: 1, MaxBytes: 1}
+		if c, err := CutRecords(t.Context(), &recs, 0, q, math.MaxInt); err != nil || c.Searched != count {
+			t.Errorf("%d of %d records are searched, %v", c.Searched, count, err)
+		}
+		if c, err := CutRecords(ended, &recs, 0, q, math.MaxInt); !errors.Is(err, context.Canceled) || c.Searched > count/4 {
+			t.Errorf("%d of %d records are searched after the end, %v", c.Searched, count, err)
+		}
+	}
+}

@@ -1,0 +1,63 @@
+package server_test
+
+import (
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/store/memory"
+)
+
+// searchTurns is how many searches of one caller the server works on at once.
+const searchTurns = 8
+
+// searches are the ways to search the topic busy, each with its Accept.
+var searches = [][2]string{
+	{"/topics/busy/records?contains=x", "application/json"},
+	{"/topics/busy/records?contains=x", "text/event-stream"},
+	{"/topics/busy/partitions/0/records?contains=x", "application/json"},
+	{"/topics/busy/partitions/0/records?contains=x", "text/event-stream"},
+	{"/topics/busy/export.csv?contains=x", "*/*"},
+}
+
+// TestSearchesTakeTurns: that holds without access control too, and other reads do not wait behind them.
+func TestSearchesTakeTurns(t *testing.T) {
+	t.Parallel()
+	const requests = searchTurns + 2
+	for _, search := range searches {
+		st := &busyStore{memory.Open(memory.Options{}), make(chan struct{}, 10*requests), make(chan struct{})}
+		e := newEnvOver(t, st).unchecked()
+		other := e.topic("other")
+		go func() { <-st.begun; st.end <- struct{}{} }() // lets the append through
+		fill(e, e.topic("busy"), 1, 1)
+		e.do("POST", "/topics/busy/close", "").is(200) // so that event streams end
+		var all sync.WaitGroup
+		for range requests {
+			all.Go(func() { e.get(search[0], "Accept: "+search[1]).is(200) })
+		}
+		// Each request is on the list once, and a second time while it waits for its turn.
+		e.until("two wait for their turn", func() bool { return len(st.begun) >= searchTurns && e.server.Waiting() == requests+2 })
+		e.get(other + "/records").is(200)
+		if len(st.begun) != searchTurns {
+			t.Errorf("%v: %d searches are at work", search, len(st.begun))
+		}
+		close(st.end)
+		all.Wait()
+	}
+}
+
+// TestStalledSearchesHoldNoTurn: otherwise the last request would wait for ever.
+func TestStalledSearchesHoldNoTurn(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t, func(o *server.Options) { o.WriteTimeout = time.Hour }).unchecked()
+	e.do("POST", e.topic("busy")+"/batches", strings.Repeat("x", 1_000_000), "Content-Type: text/plain").is(200)
+	s := newOwnSocket(t, e, "plain")
+	for _, search := range searches {
+		for range searchTurns {
+			s.begin(search[0], "HTTP/1.1", search[1])
+		}
+	}
+	e.get("/topics/busy/records?contains=y").is(200)
+}

@@ -1,0 +1,134 @@
+package server_test
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/server/access"
+	"github.com/oncelog/oncelog/server/access/certtest"
+	"github.com/oncelog/oncelog/store"
+)
+
+// ownSocket is a second address of an env's server. Unlike the first, it has the connections of [server.Server.Listen].
+type ownSocket struct {
+	t       *testing.T
+	address string
+	client  *tls.Config // nil: no TLS
+	stop    func()      // returns when Listen has
+}
+
+// newOwnSocket serves e on an ownSocket. way is plain, tls, or tls+h2, which takes other code also for HTTP/1.
+func newOwnSocket(t *testing.T, e *env, way string) *ownSocket {
+	t.Helper()
+	socket, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &ownSocket{t: t, address: socket.Addr().String()}
+	o := server.ListenOptions{HTTP2: way == "tls+h2", DrainTimeout: time.Minute}
+	if way != "plain" {
+		ca, cert, key := certtest.NewCA(t, "ca"), filepath.Join(t.TempDir(), "cert"), filepath.Join(t.TempDir(), "key")
+		ca.Server().Write(t, cert, key)
+		if o.TLS, err = access.NewTLS(access.TLSOptions{Cert: cert, Key: key}); err != nil {
+			t.Fatal(err)
+		}
+		s.client = &tls.Config{RootCAs: ca.Pool(), ServerName: "127.0.0.1"}
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		if err := e.server.Listen(ctx, socket, o); err != nil {
+			t.Error(err)
+		}
+	}()
+	s.stop = func() { cancel(); <-ended }
+	t.Cleanup(s.stop)
+	return s
+}
+
+// begin sends a GET request, and reads only the header of the answer.
+func (s *ownSocket) begin(path, protocol, accept string) io.Reader {
+	s.t.Helper()
+	conn, err := net.Dial("tcp", s.address)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	tcp := conn.(*net.TCPConn)
+	s.t.Cleanup(func() { tcp.Close() })
+	_ = tcp.SetReadBuffer(32 << 10)
+	if s.client != nil {
+		conn = tls.Client(conn, s.client)
+	}
+	fmt.Fprintf(conn, "GET %s %s\r\nHost: localhost\r\nAccept: %s\r\n\r\n", path, protocol, accept)
+	resp, err := http.ReadResponse(bufio.NewReader(conn), nil) //nolint:bodyclose // that would read it; the connection is closed
+	if err != nil || resp.StatusCode != http.StatusOK {
+		s.t.Fatalf("%s: %v, %v", path, resp, err)
+	}
+	return resp.Body
+}
+
+// TestExportOverHTTP10: such an answer has no mark for its end, so only a complete one may end without a reset. In both
+// cases, the server has finished before the client reads, and nothing that it has written is dropped.
+func TestExportOverHTTP10(t *testing.T) {
+	t.Parallel()
+	for _, way := range []string{"plain", "tls", "tls+h2"} {
+		for _, fails := range []bool{false, true} {
+			t.Run(fmt.Sprint(way, " ", fails), func(t *testing.T) {
+				t.Parallel()
+				st := newPagedStore()
+				e := newEnvOver(t, st).unchecked()
+				p := e.topic("t")
+				for _, value := range []string{strings.Repeat("x", 100_000), "last"} { // more than the client's buffer holds
+					e.do("POST", p+"/batches", value, "Content-Type: text/plain").is(200)
+				}
+				end := `"last","text/plain","[]"` + "\r\n"
+				if fails {
+					end = "the export is incomplete: records-damaged \xff"
+					st.beforeRead(func(_ context.Context, r store.Read) error {
+						if r.Offset == 0 {
+							return nil
+						}
+						return store.Errorf(store.CodeRecordsDamaged, "a checksum is wrong")
+					})
+				}
+				body := newOwnSocket(t, e, way).begin(exportPath, "HTTP/1.0", "*/*")
+				e.until("the export has ended", func() bool {
+					return slices.ContainsFunc(e.log.lines(t), func(line map[string]any) bool { return line["path"] == exportPath })
+				})
+				if got, err := io.ReadAll(body); (err != nil) != fails || !bytes.HasSuffix(got, []byte(end)) {
+					t.Errorf("%d bytes that end with %q, %v", len(got), got[max(0, len(got)-50):], err)
+				}
+			})
+		}
+	}
+}
+
+// TestStalledAnswersDoNotDelayTheStop: neither the write timeout nor the drain timeout has to pass.
+func TestStalledAnswersDoNotDelayTheStop(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t, func(o *server.Options) { o.WriteTimeout, o.DurableStreams = time.Hour, true }).unchecked()
+	large := strings.Repeat("x", 1_000_000) // more than the buffers of a connection hold
+	e.do("POST", e.topic("t")+"/batches", large, "Content-Type: text/plain").is(200)
+	e.do("PUT", "/v1/stream/s", large, "Content-Type: text/plain").is(201)
+	s := newOwnSocket(t, e, "tls")
+	for _, path := range []string{exportPath, "/topics/t/records", "/topics/t/partitions/0/records", "/v1/stream/s?offset=-1&live=sse"} {
+		s.begin(path, "HTTP/1.1", "text/event-stream")
+	}
+	s.stop()
+	if bytes.Contains(e.logText(), []byte("requests were cut off")) {
+		t.Error("the stop took the whole drain timeout")
+	}
+}
