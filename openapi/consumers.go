@@ -15,7 +15,8 @@ type ClaimRequest struct {
 	MaxBytes *int `json:"maxBytes,omitzero" validate:"omitnil,min=1,max=67108864" default:"1048576"`
 	// How long to wait until a partition with new records is free, in milliseconds.
 	WaitMs *int64 `json:"waitMs,omitzero" validate:"omitnil,min=0,max=60000" default:"0"`
-	// Where a new consumer starts: earliest, latest, -N for N records before the end, or a time.
+	// Where a new consumer starts: earliest, latest, -N for N records before the end, or a time. A time goes by
+	// arrival, not by the timestamps of records.
 	From string `json:"from,omitzero" default:"earliest"`
 	// base64: return every value as valueBase64. both: return valueBase64 beside value or valueText. exact: return JSON without whitespace, and valueBase64 beside it if that has changed its bytes.
 	Values string `json:"values,omitzero" enums:"base64,both,exact"`

@@ -89,7 +89,8 @@ type PushRequest struct {
 	Headers map[string]string `json:"headers,omitzero"`
 	// The headers of the record to send along, besides those that sources keep by themselves.
 	ForwardHeaders []string `json:"forwardHeaders,omitzero"`
-	// Where a new consumer starts: earliest, latest, -N for N records before the end, or a time.
+	// Where a new consumer starts: earliest, latest, -N for N records before the end, or a time. A time goes by
+	// arrival, not by the timestamps of records.
 	From string `json:"from,omitzero" default:"earliest"`
 	// Send only records that have one of the texts in each place. A place is key, header:{name} or
 	// body:{JSON pointer}. A * at the end of a text matches any rest.

@@ -5,7 +5,7 @@ import { decode, type StoredRecord } from "./record.js";
 import { type SearchOptions, searchQuery } from "./selection.js";
 import { path, pause, type Schemas, type Server } from "./server.js";
 
-/** The oldest record, the end, -N for the last N records of each partition, or a time. */
+/** The oldest record, the end, -N for the last N records of each partition, or a time of arrival. */
 export type Start = "earliest" | "latest" | number | Date;
 
 interface CommonOptions extends SearchOptions {
