@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -145,6 +144,8 @@ func (c *Client) do(ctx context.Context, r call, out any) (answer, error) {
 	case *bytes.Buffer: // its memory is used again
 		out.Reset()
 		_, err = out.ReadFrom(body)
+	case func(io.Reader) error:
+		err = out(body)
 	default:
 		err = json.UnmarshalRead(body, out)
 	}
@@ -302,26 +303,5 @@ func WithTokenFile(path string) ClientOption {
 func WithCompression() ClientOption {
 	return func(c *Client) {
 		c.zstd, _ = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(2), zstd.WithWindowSize(1<<20)) // fails for bad options only
-	}
-}
-
-// newTransport is a transport with limits fit for a producer: many requests at a time to one host,
-// none of them waiting for a lost peer for ever.
-func newTransport(config *tls.Config, protocols *http.Protocols) *http.Transport {
-	dialer := &net.Dialer{Timeout: 5 * time.Second, KeepAlive: 15 * time.Second}
-	return &http.Transport{
-		Proxy:                 http.ProxyFromEnvironment,
-		DialContext:           dialer.DialContext,
-		TLSClientConfig:       config,
-		Protocols:             protocols,
-		TLSHandshakeTimeout:   5 * time.Second,
-		MaxIdleConns:          256,
-		MaxIdleConnsPerHost:   256, // the default of 2 would close and dial all the time
-		IdleConnTimeout:       90 * time.Second,
-		ExpectContinueTimeout: time.Second,
-		WriteBufferSize:       64 << 10,
-		ForceAttemptHTTP2:     true, // where TLS offers it
-		// A dead HTTP/2 connection looks idle: ping it, or every request waits for its own timeout.
-		HTTP2: &http.HTTP2Config{SendPingTimeout: 10 * time.Second, PingTimeout: 5 * time.Second},
 	}
 }

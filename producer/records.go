@@ -1,19 +1,18 @@
 package producer
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -121,27 +120,9 @@ func (c *Client) TopicRecords(ctx context.Context, topic string, r Read) (out op
 	return out, err
 }
 
-// bodies has the memory for answers with records. One that is larger than keptBody is not used again.
-var bodies = sync.Pool{New: func() any { return new(bytes.Buffer) }}
-
-const keptBody = 8 << 20
-
 // doRecords is do for an answer with records.
 func (c *Client) doRecords(ctx context.Context, r call, out any) (answer, error) {
-	body, _ := bodies.Get().(*bytes.Buffer)
-	fits := r.fits
-	r.fits = func() error {
-		err := page.Decode(body.Bytes(), out)
-		if err == nil && fits != nil {
-			err = fits()
-		}
-		return err
-	}
-	a, err := c.do(ctx, r, body)
-	if body.Cap() <= keptBody {
-		bodies.Put(body)
-	}
-	return a, err
+	return c.do(ctx, r, func(body io.Reader) error { return page.Decode(body, out) })
 }
 
 // fits says what is wrong with an answer to r. One that is JSON and no list of records,

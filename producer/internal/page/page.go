@@ -8,7 +8,9 @@ package page
 import (
 	"bytes"
 	jsonv1 "encoding/json"
+	"io"
 	"slices"
+	"sync"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -19,13 +21,36 @@ import (
 // MaxRecords is the most records that a server puts into one answer.
 const MaxRecords = 10_000
 
-// Decode decodes body into out, which keeps no reference to it. The server writes a JSON value as it was sent and adds
+// bodies has the memory for answers. One that is larger than keptBody is not used again.
+var bodies = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+const keptBody = 8 << 20
+
+// Decode reads an answer to its end, and decodes it into out. The server writes a JSON value as it was sent and adds
 // no whitespace of its own, so the whitespace around a value belongs to it. A signature may cover it.
-func Decode(body []byte, out any) error {
-	if decodeFast(body, out) {
+func Decode(r io.Reader, out any) error {
+	body, _ := bodies.Get().(*bytes.Buffer)
+	defer func() {
+		if body.Reset(); body.Cap() <= keptBody {
+			bodies.Put(body)
+		}
+	}()
+	// The first try keeps up with the answer as it arrives, so client and server work at the same time.
+	s := scanner{from: r, arrived: body}
+	if s.decode(out) {
 		return nil
 	}
-	return decodeAny(body, out)
+	if s.readErr == nil {
+		_, s.readErr = body.ReadFrom(r)
+	}
+	if s.readErr != nil && s.readErr != io.EOF { //nolint:errorlint // an error that wraps it is a failure
+		return s.readErr
+	}
+	// The first try also fails for a record that is larger than what it has read ahead.
+	if s = wholeScanner(body.Bytes()); s.decode(out) {
+		return nil
+	}
+	return decodeAny(body.Bytes(), out)
 }
 
 // decodeAny is the general decoder.
@@ -42,9 +67,9 @@ func decodeAny(body []byte, out any) error {
 	return json.Unmarshal(body, out, json.WithUnmarshalers(whole))
 }
 
-// decodeFast is the fast path. If it reports false, it has not changed out.
-func decodeFast(body []byte, out any) bool {
-	s := scanner{rest: body}
+// decode is the fast path. If it reports false, it has not changed out.
+func (s *scanner) decode(out any) bool {
+	s.readAhead()
 	switch out := out.(type) {
 	case *openapi.RecordList:
 		if list := s.list(); s.ended() {
@@ -91,12 +116,13 @@ func (s *scanner) claims() openapi.ClaimResponse {
 // records reads the elements of an array, and its closing bracket.
 func (s *scanner) records() []openapi.StoredRecord {
 	list := []openapi.StoredRecord{}
-	for before := len(s.rest); s.element(len(list)); {
+	for s.element(len(list)) {
+		if len(list) == cap(list) { // append grows a long list by only a quarter, and would copy it many times
+			list = slices.Grow(list, 3*len(list))
+		}
 		list = append(list, openapi.StoredRecord{})
 		s.record(&list[len(list)-1])
-		if len(list) == 1 && !s.failed { // the others probably have about the same size
-			list = slices.Grow(list, min(len(s.rest)/(before-len(s.rest)), MaxRecords))
-		}
+		s.readAhead()
 	}
 	return list
 }

@@ -2,13 +2,16 @@ package page
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net/http"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer/internal/served"
@@ -20,7 +23,7 @@ func agree[T any](t *testing.T, body []byte) bool {
 	t.Helper()
 	var fast, general, untouched T
 	own := bytes.Clone(body)
-	if !decodeFast(own, &fast) {
+	if s := wholeScanner(own); !s.decode(&fast) {
 		if !bytes.Equal(own, body) || !reflect.DeepEqual(fast, untouched) {
 			t.Fatalf("the fast path has declined %.300q, but has changed something", body)
 		}
@@ -143,11 +146,39 @@ func TestDecodersAgreeOnDamagedAnswers(t *testing.T) {
 	}
 }
 
+func TestAnswerArrivesInPieces(t *testing.T) {
+	list := func(sizes ...int) string {
+		var records []string
+		for i, size := range sizes {
+			records = append(records, fmt.Sprintf(`{"offset":%d,"timestamp":"","value":"%s","headers":[]}`, i, strings.Repeat("v", size)))
+		}
+		return `{"records":[` + strings.Join(records, ",") + `],"nextOffset":12,"highWatermark":12,"earliestOffset":0}`
+	}
+	small := list(slices.Repeat([]int{1, 300}, 500)...)
+	if s := (scanner{from: strings.NewReader(small), arrived: new(bytes.Buffer)}); !s.decode(new(openapi.RecordList)) {
+		t.Error("small records are not decoded as they arrive")
+	}
+	for _, body := range []string{small, list(1, 10*aheadBytes, 1), small + strings.Repeat(" ", 4*aheadBytes) + "x", small[:len(small)-1]} {
+		var want openapi.RecordList
+		errWant := decodeAny([]byte(body), &want)
+		for _, pieces := range []func(io.Reader) io.Reader{iotest.OneByteReader, iotest.HalfReader, iotest.DataErrReader} {
+			var got openapi.RecordList
+			if err := Decode(pieces(strings.NewReader(body)), &got); (err == nil) != (errWant == nil) || !reflect.DeepEqual(got, want) {
+				t.Errorf("got %d records and %v, want %d and %v", len(got.Records), err, len(want.Records), errWant)
+			}
+		}
+		broken := io.MultiReader(strings.NewReader(body), iotest.ErrReader(io.ErrClosedPipe))
+		if err := Decode(broken, new(openapi.RecordList)); !errors.Is(err, io.ErrClosedPipe) {
+			t.Errorf("a broken connection gives %v", err)
+		}
+	}
+}
+
 // Another release or a proxy may order the members differently, add some, or indent them.
 func TestOtherLayoutsAreDecoded(t *testing.T) {
 	var list openapi.RecordList
 	body := `{ "nextOffset": 8, "records": [{"headers":[],"valueText":"v","offset":7,"new":1}] }`
-	if err := Decode([]byte(body), &list); err != nil || len(list.Records) != 1 || *list.Records[0].ValueText != "v" || list.NextOffset != 8 {
+	if err := Decode(strings.NewReader(body), &list); err != nil || len(list.Records) != 1 || *list.Records[0].ValueText != "v" || list.NextOffset != 8 {
 		t.Errorf("got %+v, %v", list, err)
 	}
 }

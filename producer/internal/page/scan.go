@@ -3,6 +3,7 @@ package page
 import (
 	"bytes"
 	"encoding/binary"
+	"io"
 	"math/bits"
 	"unicode/utf8"
 
@@ -13,8 +14,12 @@ const whitespace = " \t\r\n"
 
 // scanner reads JSON whose layout is known. After anything unexpected it has failed, and its results mean nothing.
 type scanner struct {
-	rest   []byte
+	rest   []byte // the end of what has arrived
 	failed bool
+
+	from    io.Reader
+	arrived *bytes.Buffer
+	readErr error // of from; io.EOF: all has arrived
 
 	stamp   string // of the previous record: the records of a batch mostly have the same timestamp
 	content []byte // of the last text
@@ -27,10 +32,29 @@ type valueReader struct {
 	decoder jsontext.Decoder
 }
 
+// wholeScanner returns a scanner for input that has arrived already.
+func wholeScanner(body []byte) scanner { return scanner{rest: body, readErr: io.EOF} }
+
+// aheadBytes is how much input the scanner has before it begins a record, unless the input ends sooner.
+const aheadBytes = 32 << 10
+
+func (s *scanner) readAhead() {
+	for len(s.rest) < aheadBytes && s.readErr == nil && !s.failed {
+		s.arrived.Grow(2 * aheadBytes)
+		room := s.arrived.AvailableBuffer()[:2*aheadBytes]
+		var n int
+		n, s.readErr = s.from.Read(room)
+		s.arrived.Write(room[:n]) // which is there already
+		s.rest = s.arrived.Bytes()[s.arrived.Len()-n-len(s.rest):]
+	}
+}
+
 func (s *scanner) fail() { s.rest, s.failed = nil, true }
 
 // ended reports whether all of the input was as expected.
-func (s *scanner) ended() bool { return !s.failed && len(bytes.TrimLeft(s.rest, whitespace)) == 0 }
+func (s *scanner) ended() bool {
+	return !s.failed && s.readErr == io.EOF && len(bytes.TrimLeft(s.rest, whitespace)) == 0 //nolint:errorlint // an error that wraps it is a failure
+}
 
 // skip reads a literal if it comes next.
 func (s *scanner) skip(literal string) bool {
