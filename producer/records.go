@@ -88,13 +88,18 @@ func (r Read) query(offset string) url.Values {
 
 // Records reads records of a partition. At the end it returns none, after r.Wait.
 func (c *Client) Records(ctx context.Context, topic string, partition int, r Read) (openapi.RecordList, error) {
+	return c.records(ctx, topic, partition, r, new(page.Decoder))
+}
+
+// records is Records with a decoder that may have been used before.
+func (c *Client) records(ctx context.Context, topic string, partition int, r Read, d *page.Decoder) (openapi.RecordList, error) {
 	var out openapi.RecordList
 	err := c.withUntilClosed(&r.UntilClosed, func() error {
-		a, err := c.doRecords(ctx, call{
+		a, err := c.do(ctx, call{
 			method: http.MethodGet, path: partitionPath(topic, partition, "records"),
 			query: r.query("offset"), extra: r.Wait,
 			fits: func() error { return r.fits(&out) },
-		}, &out)
+		}, func(body io.Reader) error { return d.Decode(body, &out) })
 		if err == nil {
 			takeHeader(&out, a.header)
 		}
@@ -122,7 +127,7 @@ func (c *Client) TopicRecords(ctx context.Context, topic string, r Read) (out op
 
 // doRecords is do for an answer with records.
 func (c *Client) doRecords(ctx context.Context, r call, out any) (answer, error) {
-	return c.do(ctx, r, func(body io.Reader) error { return page.Decode(body, out) })
+	return c.do(ctx, r, func(body io.Reader) error { return new(page.Decoder).Decode(body, out) })
 }
 
 // fits says what is wrong with an answer to r. One that is JSON and no list of records,
@@ -208,17 +213,19 @@ func (c *Client) Read(ctx context.Context, topic string, partition int, r Read) 
 		q := r
 		q.UntilClosed = true
 		q.Wait = 0 // at first, or Latest would mean another place if the answer is lost after a long wait
+		var decoder page.Decoder
+		var end int64 // of the previous answer
 		for {
 			asked := time.Now()
 			var list openapi.RecordList
 			if err := Retry(ctx, func() (err error) {
-				list, err = c.Records(ctx, topic, partition, q)
+				list, err = c.records(ctx, topic, partition, q, &decoder)
 				if early := r.Wait != 0 && q.Cursor == ""; early && errors.Is(err, CodeUnknownTopic) {
 					if n, err := strconv.ParseInt(q.Offset, 10, 64); err != nil || n < 0 {
 						q.Offset = Earliest // all its records come after this read has begun
 					}
 					if _, err = c.AwaitTopic(ctx, topic); err == nil {
-						list, err = c.Records(ctx, topic, partition, q)
+						list, err = c.records(ctx, topic, partition, q, &decoder)
 					}
 				}
 				return err
@@ -227,7 +234,7 @@ func (c *Client) Read(ctx context.Context, topic string, partition int, r Read) 
 				return
 			}
 			for i := range list.Records {
-				rec, err := ParseRecord(topic, partition, new(list.Records[i])) // a copy, or a record that is kept would keep its page
+				rec, err := ParseRecord(topic, partition, new(list.Records[i])) // a copy, because the next page overwrites this one
 				if !yield(rec, err) || err != nil {
 					return
 				}
@@ -235,11 +242,15 @@ func (c *Client) Read(ctx context.Context, topic string, partition int, r Read) 
 			if list.Closed || r.Wait == 0 && list.NextOffset >= list.HighWatermark {
 				return
 			}
-			searching := list.Searched > 0 && list.NextOffset < list.HighWatermark
+			if list.NextOffset >= list.HighWatermark {
+				decoder = page.Decoder{} // a follower that has caught up does not hold the memory of a large page
+			}
+			moved := list.NextOffset > end // also by records that a search has passed over
+			end = list.NextOffset
 			q.Offset, q.Cursor = strconv.FormatInt(list.NextOffset, 10), list.Cursor
-			// An empty answer that came at once has not waited for records: the server is draining, or
-			// no long poll gets through.
-			if len(list.Records) == 0 && !searching && (r.Wait == 0 || time.Since(asked) < q.Wait/2) && !sleep(ctx, emptyPause) {
+			// An answer that came at once and got no further has not waited for records: the server is draining,
+			// or no long poll gets through.
+			if len(list.Records) == 0 && !moved && (r.Wait == 0 || time.Since(asked) < q.Wait/2) && !sleep(ctx, emptyPause) {
 				yield(Stored{}, ctx.Err())
 				return
 			}

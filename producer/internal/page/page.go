@@ -10,7 +10,6 @@ import (
 	jsonv1 "encoding/json"
 	"io"
 	"slices"
-	"sync"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -21,23 +20,23 @@ import (
 // MaxRecords is the most records that a server puts into one answer.
 const MaxRecords = 10_000
 
-// bodies has the memory for answers. One that is larger than keptBody is not used again.
-var bodies = sync.Pool{New: func() any { return new(bytes.Buffer) }}
-
-const keptBody = 8 << 20
+// Decoder decodes one answer after the other in the same memory. The zero value is ready for use.
+type Decoder struct {
+	body    bytes.Buffer
+	records []openapi.StoredRecord
+}
 
 // Decode reads an answer to its end, and decodes it into out. The server writes a JSON value as it was sent and adds
 // no whitespace of its own, so the whitespace around a value belongs to it. A signature may cover it.
-func Decode(r io.Reader, out any) error {
-	body, _ := bodies.Get().(*bytes.Buffer)
-	defer func() {
-		if body.Reset(); body.Cap() <= keptBody {
-			bodies.Put(body)
-		}
-	}()
+//
+// The next call may overwrite the elements of a list's Records, but nothing that they point to.
+func (d *Decoder) Decode(r io.Reader, out any) error {
+	body := &d.body
+	body.Reset()
 	// The first try keeps up with the answer as it arrives, so client and server work at the same time.
-	s := scanner{from: r, arrived: body}
+	s := scanner{from: r, arrived: body, spare: d.records}
 	if s.decode(out) {
+		d.records = s.spare
 		return nil
 	}
 	if s.readErr == nil {
@@ -86,7 +85,8 @@ func (s *scanner) decode(out any) bool {
 }
 
 func (s *scanner) list() (l openapi.RecordList) {
-	l.Records = s.want(`{"records":[`).records()
+	l.Records = s.want(`{"records":[`).records(s.spare)
+	s.spare = l.Records
 	l.NextOffset = s.want(`,"nextOffset":`).number()
 	l.HighWatermark = s.want(`,"highWatermark":`).number()
 	l.EarliestOffset = s.want(`,"earliestOffset":`).number()
@@ -101,7 +101,7 @@ func (s *scanner) claims() openapi.ClaimResponse {
 		var c openapi.ConsumerClaim
 		c.Partition = int(s.want(`{"partition":`).number())
 		c.Generation = s.want(`,"generation":`).number()
-		c.Records = s.want(`,"records":[`).records()
+		c.Records = s.want(`,"records":[`).records(nil)
 		c.NextOffset = s.want(`,"nextOffset":`).number()
 		c.Trimmed = s.want(`,"trimmed":`).number()
 		c.ExpiresAt = string(s.want(`,"expiresAt":`).text())
@@ -113,9 +113,11 @@ func (s *scanner) claims() openapi.ClaimResponse {
 	return r
 }
 
-// records reads the elements of an array, and its closing bracket.
-func (s *scanner) records() []openapi.StoredRecord {
-	list := []openapi.StoredRecord{}
+// records reads the elements of an array into the memory of list, and then the closing bracket.
+func (s *scanner) records(list []openapi.StoredRecord) []openapi.StoredRecord {
+	if list = list[:0]; list == nil {
+		list = []openapi.StoredRecord{}
+	}
 	for s.element(len(list)) {
 		if len(list) == cap(list) { // append grows a long list by only a quarter, and would copy it many times
 			list = slices.Grow(list, 3*len(list))

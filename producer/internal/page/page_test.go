@@ -158,17 +158,18 @@ func TestAnswerArrivesInPieces(t *testing.T) {
 	if s := (scanner{from: strings.NewReader(small), arrived: new(bytes.Buffer)}); !s.decode(new(openapi.RecordList)) {
 		t.Error("small records are not decoded as they arrive")
 	}
+	var used Decoder
 	for _, body := range []string{small, list(1, 10*aheadBytes, 1), small + strings.Repeat(" ", 4*aheadBytes) + "x", small[:len(small)-1]} {
 		var want openapi.RecordList
 		errWant := decodeAny([]byte(body), &want)
 		for _, pieces := range []func(io.Reader) io.Reader{iotest.OneByteReader, iotest.HalfReader, iotest.DataErrReader} {
 			var got openapi.RecordList
-			if err := Decode(pieces(strings.NewReader(body)), &got); (err == nil) != (errWant == nil) || !reflect.DeepEqual(got, want) {
+			if err := used.Decode(pieces(strings.NewReader(body)), &got); (err == nil) != (errWant == nil) || !reflect.DeepEqual(got, want) {
 				t.Errorf("got %d records and %v, want %d and %v", len(got.Records), err, len(want.Records), errWant)
 			}
 		}
 		broken := io.MultiReader(strings.NewReader(body), iotest.ErrReader(io.ErrClosedPipe))
-		if err := Decode(broken, new(openapi.RecordList)); !errors.Is(err, io.ErrClosedPipe) {
+		if err := new(Decoder).Decode(broken, new(openapi.RecordList)); !errors.Is(err, io.ErrClosedPipe) {
 			t.Errorf("a broken connection gives %v", err)
 		}
 	}
@@ -178,7 +179,7 @@ func TestAnswerArrivesInPieces(t *testing.T) {
 func TestOtherLayoutsAreDecoded(t *testing.T) {
 	var list openapi.RecordList
 	body := `{ "nextOffset": 8, "records": [{"headers":[],"valueText":"v","offset":7,"new":1}] }`
-	if err := Decode(strings.NewReader(body), &list); err != nil || len(list.Records) != 1 || *list.Records[0].ValueText != "v" || list.NextOffset != 8 {
+	if err := new(Decoder).Decode(strings.NewReader(body), &list); err != nil || len(list.Records) != 1 || *list.Records[0].ValueText != "v" || list.NextOffset != 8 {
 		t.Errorf("got %+v, %v", list, err)
 	}
 }

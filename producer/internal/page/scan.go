@@ -8,6 +8,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/oncelog/oncelog/openapi"
 )
 
 const whitespace = " \t\r\n"
@@ -24,6 +26,7 @@ type scanner struct {
 	stamp   string // of the previous record: the records of a batch mostly have the same timestamp
 	content []byte // of the last text
 	values  *valueReader
+	spare   []openapi.StoredRecord // memory for the records of a list
 }
 
 // valueReader finds the end of a record's JSON value, and checks it.
@@ -35,13 +38,17 @@ type valueReader struct {
 // wholeScanner returns a scanner for input that has arrived already.
 func wholeScanner(body []byte) scanner { return scanner{rest: body, readErr: io.EOF} }
 
-// aheadBytes is how much input the scanner has before it begins a record, unless the input ends sooner.
-const aheadBytes = 32 << 10
+const (
+	// aheadBytes is how much input the scanner has before it begins a record, unless the input ends sooner.
+	aheadBytes = 32 << 10
+	// leastRead is the least room in bytes for one read.
+	leastRead = 2 << 10
+)
 
 func (s *scanner) readAhead() {
 	for len(s.rest) < aheadBytes && s.readErr == nil && !s.failed {
-		s.arrived.Grow(2 * aheadBytes)
-		room := s.arrived.AvailableBuffer()[:2*aheadBytes]
+		s.arrived.Grow(leastRead)
+		room := s.arrived.AvailableBuffer()[:s.arrived.Available()]
 		var n int
 		n, s.readErr = s.from.Read(room)
 		s.arrived.Write(room[:n]) // which is there already
