@@ -281,6 +281,20 @@ linters:
               desc: codec works on bytes
             - pkg: github.com/go-chi
               desc: codec works on bytes
+        server-intake:
+          list-mode: lax
+          files:
+            - "${base-path}/server/internal/intake/**.go"
+            - "!$test"
+          allow:
+            - github.com/oncelog/oncelog/store$
+            - github.com/oncelog/oncelog/store/batch$
+            - github.com/oncelog/oncelog/server/internal/codec$
+            - github.com/oncelog/oncelog/server/internal/place$
+            - github.com/oncelog/oncelog/server/internal/problem$
+          deny:
+            - pkg: github.com/oncelog/oncelog/
+              desc: intake knows neither routes nor sources
         server-request:
           list-mode: lax
           files:
@@ -349,6 +363,7 @@ linters:
             - github.com/oncelog/oncelog/store/sequence$
             - github.com/oncelog/oncelog/server/access$
             - github.com/oncelog/oncelog/server/internal/codec$
+            - github.com/oncelog/oncelog/server/internal/intake$
             - github.com/oncelog/oncelog/server/internal/match$
             - github.com/oncelog/oncelog/server/internal/place$
             - github.com/oncelog/oncelog/server/internal/problem$

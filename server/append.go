@@ -10,6 +10,7 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/server/internal/intake"
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/request"
 	"github.com/oncelog/oncelog/store"
@@ -42,11 +43,8 @@ func (s *Server) appendBatch(x *request.Exchange, r *http.Request, st store.Engi
 		return problem.Draining()
 	}
 	u, err := decodeUnit(x, r)                     //nolint:contextcheck // it uses the request's context
-	if problem.CodeOf(err) == store.CodeTooLarge { // an unknown topic or partition takes precedence
-		t, unknown := st.Topic(r.Context(), x.Partition.Topic)
-		if unknown == nil && x.Partition.Number >= t.Partitions {
-			unknown = store.UnknownPartition(x.Partition, t.Partitions)
-		}
+	if problem.CodeOf(err) == store.CodeTooLarge { // an unknown topic or partition takes precedence, unless appends create it
+		_, unknown := s.destination(r.Context(), st, x.Partition)
 		err = cmp.Or(unknown, err)
 	}
 	if err != nil {
@@ -76,7 +74,7 @@ func decodeUnit(x *request.Exchange, r *http.Request) (store.Unit, error) {
 	if err != nil || a.Producer != nil { // the sequence decides, whatever Idempotency-Key a library or proxy has added
 		return u, err
 	}
-	if u.Key, err = requestKey(r); err == nil && u.Key == nil && a.ExpectedOffset != nil {
+	if u.Key, err = intake.HeaderKey(r.Header); err == nil && u.Key == nil && a.ExpectedOffset != nil {
 		err = problem.New(store.CodeIdempotenceRequired,
 			"expectedOffset needs either an Idempotency-Key, or pid, epoch and baseSeq; without them, the retry of an append that was stored would be refused")
 	}

@@ -6,22 +6,18 @@ import (
 	"strings"
 
 	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/server/internal/intake"
 	"github.com/oncelog/oncelog/server/internal/place"
+	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/request"
 	"github.com/oncelog/oncelog/store"
-	"github.com/oncelog/oncelog/store/batch"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
 // recordQuery holds the query parameters of POST /topics/{topic}/records.
 type recordQuery struct {
-	partition int64        // −1: chosen by the key
-	key       []byte       // the record key of all records; nil: none
-	keyFrom   *place.Place // where the record key is; nil: nowhere
-	headers   []batch.Header
-	idFrom    []place.Place // where the parts of the idempotency key are
-	missing   codec.MissingKey
-	close     bool
+	intake.Rules
+	close bool
 }
 
 // senderParams are the parameters that count in a URL with idempotencyKeyFrom. Senders add others of their own.
@@ -33,21 +29,25 @@ func parseRecordQuery(r *http.Request, st store.Engine) (recordQuery, error) {
 		raw = onlyParams(raw, senderParams...)
 	}
 	q := parseQuery(raw, keySourceName, "headers")
-	out := recordQuery{partition: q.integer("partition", -1, 0, sequence.Max), idFrom: q.keySource(), close: q.boolean("close")}
-	if key, ok := q.text("key"); ok {
-		out.key = []byte(key)
+	var out recordQuery
+	if n := q.integer("partition", -1, 0, sequence.Max); n >= 0 {
+		out.Partition = new(int(n))
 	}
-	if out.keyFrom = q.recordKeySource(); out.keyFrom != nil && (out.key != nil || out.partition >= 0) {
+	out.IdempotencyKeyFrom, out.close = q.keySource(), q.boolean("close")
+	if key, ok := q.text("key"); ok {
+		out.RecordKey = []byte(key)
+	}
+	if out.RecordKeyFrom = q.recordKeySource(); out.RecordKeyFrom != nil && (out.RecordKey != nil || out.Partition != nil) {
 		q.fault("keyFrom", "cannot be combined with key or partition, because it chooses both for each record")
 	}
-	out.missing = q.missingKey(len(out.idFrom) > 0)
-	out.headers = place.Headers(q.headerPatterns(), r.Header)
+	out.MissingKey = q.missingKey(len(out.IdempotencyKeyFrom) > 0)
+	out.KeepHeaders = q.headerPatterns()
 	q.noIdentity(r, "applies to one partition, so send this request to /topics/{topic}/partitions/{partition}/batches")
 	if _, ok := r.Header[codec.HeaderRecordKey]; ok {
 		q.fault(codec.HeaderRecordKey, "is not read on this route; give the record key as the query parameter key")
 	}
 	err := q.done()
-	if err == nil && out.keyForEach() {
+	if err == nil && out.KeyForEach() {
 		err = needsRecordKeys(st)
 	}
 	return out, err
@@ -67,16 +67,16 @@ func (q *query) recordKeySource() *place.Place {
 }
 
 // missingKey takes the parameter of that name, which applies only to a request with idempotencyKeyFrom.
-func (q *query) missingKey(applies bool) codec.MissingKey {
+func (q *query) missingKey(applies bool) intake.MissingKey {
 	text, _ := q.text("missingKey")
-	m, err := codec.ParseMissingKey(text, "to store such records too, add missingKey=store to the URL")
+	m, err := intake.ParseMissingKey(text, "to store such records too, add missingKey=store to the URL")
 	switch {
 	case err != nil:
 		q.fault("missingKey", err.Error())
 	case !applies && m.Store:
 		q.fault("missingKey", "needs "+keySourceName+", which says where the idempotency key is")
 	case !applies:
-		return codec.MissingKey{}
+		return intake.MissingKey{}
 	}
 	return m
 }
@@ -93,17 +93,19 @@ func (q *query) headerPatterns() []string {
 	return patterns
 }
 
-// keyForEach reports whether the query gives each record an idempotency key of its own.
-func (q *recordQuery) keyForEach() bool {
-	return slices.ContainsFunc(q.idFrom, func(p place.Place) bool { return p.Kind == place.Each })
+// needsRecordKeys fails unless the engine can give each record an idempotency key.
+func needsRecordKeys(st store.Engine) error {
+	if units, ok := store.As[store.Units](st); ok && slices.Contains(units.UnitParts(), "record-keys") {
+		return nil
+	}
+	return problem.New(store.CodeUnsupported,
+		"this server's storage engine cannot give each record an idempotency key; use one key for the whole request, such as "+keySourceName+"=digest")
 }
 
 // target returns the partition that the request names. Its number is −1 if the request leaves that to the server.
 func (q *recordQuery) target(x *request.Exchange) store.Partition {
-	return store.Partition{Topic: x.Partition.Topic, Number: int(q.partition)}
-}
-
-// record returns a record without a value that has what the query gives to all records.
-func (q *recordQuery) record() batch.Record {
-	return batch.Record{Timestamp: batch.NoTimestamp, Key: q.key, KeyForm: batch.FormText, Headers: q.headers}
+	if q.Partition == nil {
+		return store.Partition{Topic: x.Partition.Topic, Number: -1}
+	}
+	return store.Partition{Topic: x.Partition.Topic, Number: *q.Partition}
 }

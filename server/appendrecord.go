@@ -1,13 +1,13 @@
 package server
 
 import (
-	"bytes"
 	"cmp"
 	"context"
+	"math"
 	"net/http"
-	"slices"
 
 	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/server/internal/intake"
 	"github.com/oncelog/oncelog/server/internal/place"
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/request"
@@ -47,38 +47,79 @@ func (s *Server) appendRecord(x *request.Exchange, r *http.Request, st store.Eng
 	if err != nil {
 		return err
 	}
-	if q.keyForEach() {
-		return s.appendEach(x, r, st, q)
-	}
-	u, withoutKey, err := s.decodeRecord(x, r, st, &q)
-	if err != nil && problem.CodeOf(err) != store.CodeTooLarge { // an unknown topic or partition takes precedence
+	q.Owner = x.Caller.Name
+	bulk, err := s.decodeRecords(x, r, st, &q) //nolint:contextcheck // it uses the request's context
+	if err != nil {
 		return err
 	}
-	p := q.target(x)
-	t, unknown := s.destination(r.Context(), st, p)
-	if err := cmp.Or(unknown, err); err != nil {
-		return err
-	}
-	if u.Appends[0].Batch.Count == 0 { // NDJSON without lines, with which shippers test a URL
+	ctx, target := r.Context(), q.target(x)
+	if len(bulk.Units) == 0 { // shippers test a URL with a body that has no records
 		if q.close {
-			if err := s.closeWithoutRecords(r.Context(), x, st, p); err != nil {
+			if err := s.closeWithoutRecords(ctx, x, st, target); err != nil {
 				return err
 			}
 		}
-		return x.JSON(http.StatusOK, noRecords(p, &codec.Bulk{WithoutKey: withoutKey}))
+		return x.JSON(http.StatusOK, noRecords(target, &bulk))
 	}
-	if p.Number < 0 {
-		p.Number = s.choosePartition(&t, q.key, u.Key)
-	}
-	u.Principal, u.Appends[0].Partition, u.Appends[0].Close = x.Caller.Name, p, q.close
-	ack, err := s.commitAppend(r.Context(), x, st, u)
+	a := &bulk.Units[0].Appends[0]
+	a.Close = q.close
+	first, err := s.commitAppend(ctx, x, st, bulk.Units[0])
 	if err != nil {
-		if _, missing := st.Topic(r.Context(), p.Topic); missing != nil { // it was not created after all, or has just gone
-			s.roundRobin.Delete(p.Topic)
+		if _, missing := st.Topic(ctx, target.Topic); missing != nil { // it was not created after all, or has just gone
+			s.roundRobin.Delete(target.Topic)
 		}
 		return err
 	}
-	return writeAck(x, &ack, codec.AppendRecordAck(x.Scratch[:0], p, &ack, recordCount(&u.Appends[0], &ack), withoutKey))
+	if bulk.Keys == nil {
+		return writeAck(x, &first, codec.AppendRecordAck(x.Scratch[:0], a.Partition, &first, recordCount(a, &first), bulk.WithoutKey))
+	}
+	acks, err := s.commitRest(ctx, st, bulk.Units, first)
+	if err != nil {
+		return err
+	}
+	return writeRecordAnswer(x, bulkAnswer(ctx, st, &bulk, acks))
+}
+
+// decodeRecords turns the body into units. Of several faults, it reports a malformed body first, then an unknown topic or
+// partition, and then the size.
+func (s *Server) decodeRecords(x *request.Exchange, r *http.Request, st store.Engine, q *recordQuery) (codec.Bulk, error) {
+	ctx := r.Context()
+	bodyType, err := recordType(r.Header)
+	if err != nil {
+		return codec.Bulk{}, err
+	}
+	topic, unknown := s.destination(ctx, st, q.target(x))
+	if unknown != nil { // a topic that takes no bytes spares the costly steps
+		topic = store.Topic{Partitions: 1}
+	} else if _, clustered := store.As[store.Clustered](st); clustered { // only the brokers know the limit for certain
+		topic.Config.MaxBatchBytes = math.MaxInt64
+	}
+	reserve := func(payload, besides int) error {
+		err := s.reserveForRecords(ctx, x, payload, besides)
+		if err == nil {
+			x.CountAtLeast(payload)
+		}
+		return err
+	}
+	var records intake.Records
+	err = x.Decode(func(body []byte) (err error) {
+		records, err = intake.Read(&q.Rules, &intake.Request{Header: r.Header, Type: bodyType, Body: body, Topic: topic}, reserve, s.roundRobin.next)
+		return err
+	})
+	switch {
+	case err == nil:
+		return records.Bulk, unknown
+	case problem.CodeOf(err) == store.CodeTooLarge: // a takeover may undo the topic's limit, so it needs confirming
+		return codec.Bulk{}, cmp.Or(unknown, store.Confirm(ctx, st), err)
+	}
+	return codec.Bulk{}, err
+}
+
+// reserveForRecords counts the memory of the records that a body becomes. Their payload must be within the limit for
+// bodies. What they take besides does not make a request too large.
+func (s *Server) reserveForRecords(ctx context.Context, x *request.Exchange, payload, besides int) error {
+	size := max(int64(payload), min(int64(payload+besides), s.options.MaxBodyBytes))
+	return x.Expand(ctx, size, "with the record key and headers of each line")
 }
 
 // recordType returns the type of a body that has the values of records.
@@ -88,91 +129,6 @@ func recordType(h http.Header) (place.Type, error) {
 		err = problem.New(problem.CodeUnsupportedMediaType, t.Media+" holds several records; send it to /topics/{topic}/partitions/{partition}/batches")
 	}
 	return t, err
-}
-
-// decodeRecord turns the body into a unit of one append, with its idempotency key. The batch may be empty. If the record
-// key is at keyFrom, it sets q.key. withoutKey is as in the answer.
-func (s *Server) decodeRecord(x *request.Exchange, r *http.Request, st store.Engine, q *recordQuery) (u store.Unit, withoutKey *int64, err error) {
-	u.Appends = make([]store.Append, 1)
-	t, err := recordType(r.Header)
-	if err != nil {
-		return u, nil, err
-	}
-	if q.missing.Store {
-		withoutKey = new(int64)
-	}
-	err = x.Decode(func(body []byte) error {
-		if err := q.findRecordKey(r.Header, body, t); err != nil {
-			return err
-		}
-		rec := q.record()
-		codec.SetKey(&rec, q.key)
-		if each := rec.PayloadBytes(); each > 0 && t.Media == codec.MediaNDJSON {
-			lines := int(codec.CountLines(body))
-			if err := s.reserveForRecords(r.Context(), x, len(body)+each*lines, headerFraming*len(rec.Headers)*lines); err != nil {
-				return err
-			}
-		}
-		b, refusal := codec.BodyBatch(body, t, rec, q.missing)
-		if u.Appends[0].Batch = b; b.Count == 0 {
-			return refusal
-		}
-		if len(q.idFrom) > 1 {
-			if err := s.checkBeforeSearching(r.Context(), st, q.target(x), b.PayloadBytes); err != nil {
-				return cmp.Or(refusal, err)
-			}
-		}
-		key, substituted, err := q.idempotencyKey(r, body, b.Count > 1)
-		if u.Key = key; substituted {
-			*withoutKey = int64(b.Count)
-		}
-		return cmp.Or(err, refusal)
-	})
-	return u, withoutKey, err
-}
-
-// checkBeforeSearching fails if the topic will refuse a payload for its size. That spares reading a large body once for each
-// part of its idempotency key. In a cluster, only the brokers know the limit for certain.
-func (s *Server) checkBeforeSearching(ctx context.Context, st store.Engine, p store.Partition, payload int) error {
-	if _, clustered := store.As[store.Clustered](st); clustered {
-		return nil
-	}
-	t, err := s.destination(ctx, st, p)
-	if err != nil {
-		return err
-	}
-	return checkPayload(ctx, st, &t, payload)
-}
-
-// findRecordKey sets q.key to the record key at keyFrom, if the query has that parameter and the request has the place.
-func (q *recordQuery) findRecordKey(h http.Header, body []byte, t place.Type) error {
-	if q.keyFrom == nil {
-		return nil
-	}
-	if t.Media == codec.MediaNDJSON && codec.CountLines(body) > 1 {
-		return problem.Malformed("keyFrom", "needs an idempotency key for each line, such as "+keySourceName+"=each:/id, "+
-			"because the lines may go to different partitions and are then not stored as one batch")
-	}
-	key, err := q.keyFrom.RecordKey(h, body)
-	if detail := q.unusableKey(err); detail != "" {
-		return problem.Malformed("keyFrom", "finds no usable record key: "+detail)
-	}
-	q.key = bytes.Clone(key) // the body's memory is reused
-	return nil
-}
-
-// idempotencyKey returns the idempotency key of the request; nil: none. It reports whether that is a substitute for one
-// that the request should have had.
-func (q *recordQuery) idempotencyKey(r *http.Request, body []byte, severalLines bool) (_ *store.Key, substituted bool, err error) {
-	switch {
-	case len(q.idFrom) == 0:
-		key, err := requestKey(r)
-		return key, false, err
-	case severalLines && slices.ContainsFunc(q.idFrom, func(p place.Place) bool { return p.Kind == place.Body }):
-		return nil, false, problem.Malformed(keySourceName, "cannot be in the body when the body has several lines, because they would share one idempotency key; "+
-			"use each:/POINTER to give each line its own key, or use digest or a header to have one key for all lines")
-	}
-	return keyAt(q.idFrom, r.Header, body, q.missing)
 }
 
 // destination returns the topic of a partition, or the one that an append would create. It fails if that lacks the
@@ -186,15 +142,4 @@ func (s *Server) destination(ctx context.Context, st store.Engine, p store.Parti
 		err = store.UnknownPartition(p, t.Partitions)
 	}
 	return t, err
-}
-
-// choosePartition returns the partition for a record key, or else for an idempotency key; with neither, round-robin.
-func (s *Server) choosePartition(t *store.Topic, recordKey []byte, key *store.Key) int {
-	switch {
-	case recordKey != nil:
-		return batch.KeyPartition(recordKey, t.Partitions)
-	case key != nil:
-		return batch.KeyPartition([]byte(key.Text), t.Partitions)
-	}
-	return s.roundRobin.next(t.Name, t.Partitions)
 }

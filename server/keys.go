@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/oncelog/oncelog/openapi"
-	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/server/internal/intake"
 	"github.com/oncelog/oncelog/server/internal/place"
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/request"
@@ -48,28 +48,8 @@ func writeKey(x *request.Exchange, r *http.Request, keys store.Keys, principal s
 	return x.JSON(http.StatusOK, out)
 }
 
-// requestKey returns the idempotency key of a request; nil: none.
-func requestKey(r *http.Request) (*store.Key, error) {
-	v := r.Header[codec.HeaderIdempotencyKey]
-	switch len(v) {
-	case 0:
-		return nil, nil //nolint:nilnil // most requests have none
-	case 1:
-		return parseKey(codec.HeaderIdempotencyKey, place.Unquote(v[0]))
-	}
-	return nil, problem.Malformed(codec.HeaderIdempotencyKey, "is given more than once")
-}
-
-// parseKey checks an idempotency key, which may be any text. at is where it was found.
-func parseKey(at, text string) (*store.Key, error) {
-	switch {
-	case text == "":
-		return nil, problem.Malformed(at, "is empty")
-	case len(text) > store.MaxKey:
-		return nil, problem.Malformed(at, "must be at most "+decimal(store.MaxKey)+" bytes")
-	}
-	return &store.Key{Text: text}, nil
-}
+// parseKey checks an idempotency key that is looked up. at is where it was found.
+func parseKey(at, text string) (*store.Key, error) { return intake.ParseKey(at, text) }
 
 const keySourceName = "idempotencyKeyFrom"
 
@@ -92,22 +72,4 @@ func (q *query) keySource() (places []place.Place) {
 		q.fault(keySourceName, "cannot be in each record and in the whole body at once; combine each: only with each: and header:")
 	}
 	return places
-}
-
-// keyAt returns the idempotency key at some places of a request, and reports whether it is a substitute for a missing one.
-// The payload is not compared, because webhook senders may change it between two attempts.
-func keyAt(places []place.Place, h http.Header, body []byte, missing codec.MissingKey) (_ *store.Key, substituted bool, _ error) {
-	finder, err := place.NewKeyFinder(places, h, body)
-	if err != nil {
-		return nil, false, err
-	}
-	text, err := finder.Key(body)
-	e, unusable := errors.AsType[*place.Error](err)
-	switch {
-	case unusable && missing.Store:
-		text, err = finder.Substitute(0), nil
-	case unusable:
-		return nil, false, missing.Advise(problem.Malformed(e.Place.Name, e.Cause+"; it is the idempotency key ("+keySourceName+"="+problem.Shorten(e.Place.String())+")"))
-	}
-	return &store.Key{Text: text, AnyPayload: true}, unusable, err
 }

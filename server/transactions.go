@@ -7,6 +7,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/server/internal/intake"
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/request"
 	"github.com/oncelog/oncelog/store"
@@ -92,7 +93,7 @@ func decodeTransaction(x *request.Exchange, r *http.Request) (u store.Unit, err 
 		return u, err
 	}
 	err = x.Decode(func(body []byte) (err error) {
-		u, err = codec.Transaction(body, func() (*store.Key, error) { return requestKey(r) })
+		u, err = codec.Transaction(body, func() (*store.Key, error) { return intake.HeaderKey(r.Header) })
 		return err
 	})
 	return u, err

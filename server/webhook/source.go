@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/oncelog/oncelog/openapi"
-	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/server/internal/intake"
 	"github.com/oncelog/oncelog/server/internal/place"
 	"github.com/oncelog/oncelog/server/webhook/signature"
 	"github.com/oncelog/oncelog/store"
@@ -37,7 +37,7 @@ type reader struct {
 	*signature.Scheme
 	idFrom  []place.Place // the first that a request has counts
 	keyFrom *place.Place
-	missing codec.MissingKey
+	missing intake.MissingKey
 	keep    []string // in lower case
 }
 
@@ -76,7 +76,7 @@ func newReader(in *openapi.SourceSettings, secrets []string) (r *reader, err err
 		r.keyFrom = &p
 	}
 	const wayOut = "to store such events too, set the source with --missing-key store, which is missingKey in the API"
-	if r.missing, err = codec.ParseMissingKey(in.MissingKey, wayOut); err != nil {
+	if r.missing, err = intake.ParseMissingKey(in.MissingKey, wayOut); err != nil {
 		return nil, invalid("missingKey", err.Error())
 	}
 	return r, r.setKept(in.KeepHeaders)

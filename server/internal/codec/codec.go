@@ -1,7 +1,7 @@
 // Package codec turns the bodies of requests into batches, and records into the bodies of answers. It also has
 // cursors, and the forms of numbers and times. It works on bytes, and does not handle requests.
 //
-// batches.go and transaction.go are the ways in, with the decoder beneath them. [Writer] is the way out.
+// batches.go, transaction.go and values.go are the ways in, with the decoder beneath them. [Writer] is the way out.
 package codec
 
 import (

@@ -30,9 +30,6 @@ func JSONText(body []byte) ([]byte, error) {
 	return body, nil
 }
 
-// space is the white space of JSON.
-const space = " \t\r\n"
-
 func blank(text []byte) bool { return spaceLen(text) == len(text) }
 
 // spaceLen returns the length of the white space with which a text begins.
@@ -45,9 +42,9 @@ func spaceLen(text []byte) int {
 	return len(text)
 }
 
-// lines returns the lines of NDJSON that are not blank, without their ends, and their numbers from 0. Any line may
+// Lines returns the lines of NDJSON that are not blank, without their ends, and their numbers from 0. Any line may
 // begin with a byte order mark, as in files that were joined.
-func lines(text []byte) iter.Seq2[int, []byte] {
+func Lines(text []byte) iter.Seq2[int, []byte] {
 	return func(yield func(int, []byte) bool) {
 		for number := 0; len(text) > 0; number++ {
 			if n := bytes.LastIndexByte(text[:spaceLen(text)], '\n') + 1; n > 0 { // all at once: there may be millions
@@ -69,7 +66,7 @@ func (d *decoder) eachLine(read func() error) error {
 	if err != nil {
 		return err
 	}
-	for number, line := range lines(text) {
+	for number, line := range Lines(text) {
 		if err := d.readLine(number, line, read); err != nil {
 			return err
 		}
@@ -86,29 +83,6 @@ func (d *decoder) readLine(number int, line []byte, read func() error) error {
 	return d.atEnd()
 }
 
-// eachValueLine calls add for each line of a body whose lines are the values of records. It fails at a line that is not
-// JSON, unless anyText is set.
-func (d *decoder) eachValueLine(anyText bool, add func(line []byte, json bool)) error {
-	text, err := JSONText(d.body)
-	if err != nil {
-		return err
-	}
-	skipValue := func() error { _, err := d.raw(); return err }
-	records := 0
-	for number, line := range lines(text) {
-		err := roomForRecord(records)
-		if err == nil && !anyText {
-			err = d.readLine(number, line, skipValue)
-		}
-		if err != nil {
-			return byLine(err)
-		}
-		add(line, !anyText || isJSON(line))
-		records++
-	}
-	return nil
-}
-
 // atEnd fails if anything follows the value that was read.
 func (d *decoder) atEnd() error {
 	if blank(d.text[d.dec.InputOffset():]) {
@@ -123,7 +97,7 @@ func (d *decoder) atEnd() error {
 
 // CountLines returns the number of lines that are not blank, but at most as many as a batch may have.
 func CountLines(body []byte) (n int64) {
-	for range lines(body) {
+	for range Lines(body) {
 		if n++; n == store.MaxBatchRecords {
 			break
 		}

@@ -2,14 +2,12 @@ package durable
 
 import (
 	"bytes"
-	"fmt"
 
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/oncelog/oncelog/server/internal/codec"
 	"github.com/oncelog/oncelog/server/internal/place"
 	"github.com/oncelog/oncelog/server/internal/problem"
-	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
 )
 
@@ -64,25 +62,8 @@ func messages(body []byte) ([][]byte, error) {
 	if !jsontext.Value(text).IsValid(place.Lenient) {
 		return nil, problem.Malformed("", "is not valid JSON")
 	}
-	d := jsontext.NewDecoder(bytes.NewBuffer(text), place.Lenient)
-	if d.PeekKind() != '[' {
+	if bytes.TrimSpace(text)[0] != '[' {
 		return [][]byte{body}, nil
 	}
-	var all [][]byte
-	for _, err = d.ReadToken(); err == nil && d.PeekKind() != ']'; {
-		if len(all) == store.MaxBatchRecords {
-			return nil, &problem.Error{
-				Code: store.CodeTooLarge, Limit: store.MaxBatchRecords, Actual: store.MaxBatchRecords + 1,
-				Detail: fmt.Sprintf("the array has more than %d elements", store.MaxBatchRecords),
-			}
-		}
-		var value jsontext.Value
-		value, err = d.ReadValue()
-		end := int(d.InputOffset())
-		all = append(all, text[end-len(value):end])
-	}
-	if err != nil {
-		return nil, err
-	}
-	return all, nil
+	return codec.Elements(text)
 }

@@ -1,4 +1,4 @@
-package codec
+package intake
 
 import (
 	"bytes"
@@ -17,9 +17,9 @@ func FuzzSplitBody(f *testing.F) {
 		f.Add([]byte(body), true, true)
 	}
 	f.Fuzz(func(t *testing.T, body []byte, asLines, anyLine bool) {
-		text, media := place.TrimBOM(body), MediaJSON
+		text, media := place.TrimBOM(body), place.MediaJSON
 		if asLines {
-			media = MediaNDJSON
+			media = place.MediaNDJSON
 		}
 		var want []json.RawMessage
 		switch {
@@ -32,17 +32,18 @@ func FuzzSplitBody(f *testing.F) {
 		case json.Unmarshal(text, &want) != nil || want == nil:
 			want = []json.RawMessage{body}
 		}
-		got, err := SplitBody(body, place.Type{Media: media}, MissingKey{Store: anyLine})
+		rules := Rules{IdempotencyKeyFrom: []place.Place{{Kind: place.Each}}, MissingKey: MissingKey{Store: anyLine}}
+		got, err := cut(&rules, &Request{Body: body, Type: place.Type{Media: media}})
 		if err != nil {
 			return
 		}
-		for i, value := range got.Values {
-			if text := got.JSON(i); text != nil && !json.Valid(text) || text == nil && (!anyLine || !asLines || json.Valid(value)) {
+		for i, value := range got.values {
+			if text := got.json(i); text != nil && !json.Valid(text) || text == nil && (!anyLine || !asLines || json.Valid(value)) {
 				t.Errorf("%q is a record, with the JSON %q", value, text)
 			}
 		}
-		if !slices.EqualFunc(got.Values, want, func(a []byte, b json.RawMessage) bool { return bytes.Equal(a, b) }) {
-			t.Errorf("%q, want %q", got.Values, want)
+		if !slices.EqualFunc(got.values, want, func(a []byte, b json.RawMessage) bool { return bytes.Equal(a, b) }) {
+			t.Errorf("%q, want %q", got.values, want)
 		}
 	})
 }

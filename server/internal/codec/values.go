@@ -1,0 +1,79 @@
+package codec
+
+import (
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/oncelog/oncelog/server/internal/place"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+// This file reads bodies that hold bare values, and not records in oncelog's own format.
+
+// EachValueLine calls add for each line of a body whose lines are the values of records. It fails at a line that is not
+// JSON, unless anyText is set.
+func EachValueLine(body []byte, anyText bool, add func(line []byte, json bool)) error {
+	text, err := JSONText(body)
+	if err != nil {
+		return err
+	}
+	d := newDecoder(body)
+	defer d.release()
+	skipValue := func() error { _, err := d.raw(); return err }
+	records := 0
+	for number, line := range Lines(text) {
+		err := roomForRecord(records)
+		if err == nil && !anyText {
+			err = d.readLine(number, line, skipValue)
+		}
+		if err != nil {
+			return byLine(err)
+		}
+		add(line, !anyText || jsontext.Value(line).IsValid(place.Lenient))
+		records++
+	}
+	return nil
+}
+
+// Elements returns the elements of a JSON array, as parts of the text. It fails if they are too many for a batch.
+func Elements(text []byte) (elements [][]byte, _ error) {
+	d := newDecoder(text)
+	defer d.release()
+	d.open(text)
+	err := d.array(func() error {
+		if err := roomForRecord(len(elements)); err != nil {
+			return err
+		}
+		element, err := d.raw()
+		elements = append(elements, element)
+		return err
+	})
+	if err == nil {
+		err = d.atEnd()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return elements, nil
+}
+
+// CheckSyntax fails unless the body is blank or has the syntax of one JSON value.
+func CheckSyntax(body []byte) error {
+	text, err := JSONText(body)
+	if len(text) == 0 {
+		return err
+	}
+	d := newDecoder(body)
+	defer d.release()
+	d.open(text)
+	if _, err := d.raw(); err != nil {
+		return err
+	}
+	return d.atEnd()
+}
+
+// CheckRecord fails if a record is beyond a limit. The problem names the parameter or header that is the cause.
+func CheckRecord(rec *batch.Record) error {
+	var l limiter
+	l.record(rec, nameIn("key"))
+	return l.err()
+}
