@@ -166,6 +166,8 @@ func (s *Server) table() []route {
 		{"GET" + topic + "/records", follow.WithQuery(), s.api(s.readTopic)},
 		{"GET" + topic + "/export.csv", follow.WithQuery(), s.api(s.exportCSV)},
 		{"GET" + topic + "/export.ndjson", follow.WithQuery(), s.api(s.exportNDJSON)},
+		{"GET" + topic + "/export.csv.gz", follow.WithQuery(), s.api(s.exportCSVGzip)},
+		{"GET" + topic + "/export.ndjson.gz", follow.WithQuery(), s.api(s.exportNDJSONGzip)},
 		{"GET" + topic + "/keys/{key}", produce, with(s, s.describeKey)},
 		{"GET" + topic + "/partitions", describe.WithQuery(), with(s, s.listPartitions)},
 		{"GET" + partition, describe, with(s, s.describePartition)},
