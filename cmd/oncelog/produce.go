@@ -115,7 +115,7 @@ func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 	if c.Name != "" {
 		skip = d.producer.Next(c.Topic, *c.Partition)
 	}
-	err = c.read(std.in, int(topic.MaxBatchBytes), skip).feed(ctx, std, sink{failed: d.ctx.Done(), take: func(l *line) error {
+	err = c.read(std.in, int(topic.MaxBatchBytes), skip).feed(ctx, std, sink{failed: d.ctx.Done(), idle: d.hurry, take: func(l *line) error {
 		l.Topic, l.Partition = c.Topic, c.Partition
 		d.send(l.Record)
 		return nil
