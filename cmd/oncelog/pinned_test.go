@@ -205,6 +205,7 @@ func (rig *pinnedRig) produce(flags, text string) string {
 	var said strings.Builder
 	code := run(rig.t.Context(), append([]string{"produce", "t", "--url", rig.url}, strings.Fields(flags)...), in, io.Discard, &said)
 	_, failure, _ := strings.Cut(said.String(), "not all lines are stored")
+	failure, _, _ = strings.Cut(failure, " [") // the id of the request follows
 	return fmt.Sprintf("exit %d%s", code, strings.TrimSpace(failure))
 }
 
