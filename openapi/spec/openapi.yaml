@@ -4762,9 +4762,10 @@ paths:
         - consume
   /topics/{topic}/export.csv.gz:
     get:
-      description: The export as CSV in a gzip file, without Content-Encoding. The
-        file gets its end only if the export is complete, so gunzip notices a cut
-        behind any proxy.
+      description: |-
+        The export as CSV in a gzip file, without Content-Encoding. The file gets its end only if the export is complete, so gunzip notices a cut behind any proxy.
+
+        Scope: `consume`.
       operationId: exportCSVGzip
       parameters:
         - description: Topic
@@ -4918,9 +4919,12 @@ paths:
       security:
         - {}
         - bearer: []
+        - ticket: []
       summary: Export a topic as compressed CSV
       tags:
         - records
+      x-scopes:
+        - consume
   /topics/{topic}/export.ndjson:
     get:
       description: |-
@@ -5079,9 +5083,10 @@ paths:
         - consume
   /topics/{topic}/export.ndjson.gz:
     get:
-      description: The export as NDJSON in a gzip file, without Content-Encoding.
-        The file gets its end only if the export is complete, so gunzip notices a
-        cut behind any proxy.
+      description: |-
+        The export as NDJSON in a gzip file, without Content-Encoding. The file gets its end only if the export is complete, so gunzip notices a cut behind any proxy.
+
+        Scope: `consume`.
       operationId: exportNDJSONGzip
       parameters:
         - description: Topic
@@ -5222,9 +5227,12 @@ paths:
       security:
         - {}
         - bearer: []
+        - ticket: []
       summary: Export a topic as compressed NDJSON
       tags:
         - records
+      x-scopes:
+        - consume
   /topics/{topic}/keys/{key}:
     get:
       description: |-
@@ -10021,7 +10029,8 @@ components:
         from:
           default: earliest
           description: 'Where a new consumer starts: earliest, latest, -N for N records
-            before the end, or a time.'
+            before the end, or a time. A time goes by arrival, not by the timestamps
+            of records.'
           type: string
         limit:
           default: 100
@@ -12147,7 +12156,8 @@ components:
         from:
           default: earliest
           description: 'Where a new consumer starts: earliest, latest, -N for N records
-            before the end, or a time.'
+            before the end, or a time. A time goes by arrival, not by the timestamps
+            of records.'
           type: string
         headers:
           additionalProperties:
