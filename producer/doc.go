@@ -2,6 +2,30 @@
 // each of them once and in order, through lost answers, broken connections, proxies
 // and restarts of the server.
 //
+// # Which way to append
+//
+// Start with [Producer.Send]. It batches, retries, and stores each record once. Pick another way if:
+//
+//   - the program may send a record again, for example after a restart, and each value has an id: [Client.AppendEach];
+//   - it sends a source that only grows, such as a file: still Send, with [WithName] and [Producer.Next];
+//   - several records must be stored together or not at all: [Producer.Transact];
+//   - it makes its own batches, sequences and retries: [Client.Append] for JSON, [Client.AppendBatch] for the binary
+//     form, or [Client.AppendKeyed] for a binary batch with one idempotency key.
+//
+// # Which way to read
+//
+// Start with [Client.Read]. It is a loop over one partition that retries, and can wait for new records. If the server
+// should remember how far the program has got, or several workers should share a topic, use package
+// [github.com/oncelog/oncelog/producer/consumer]. The other ways send one request each, and leave paging and retries
+// to the program:
+//
+//   - [Client.Records] reads one partition, and [Client.TopicRecords] all of them;
+//   - [Client.RecordsWithKey] finds the records of one record key;
+//   - [Client.ReadLines] is for passing records on as JSON, without parsing them;
+//   - [Client.ReadBatches] is the fastest, and leaves decoding to package store/batch. [Client.StoredBatches] is the
+//     same without the cursor;
+//   - [Client.Claim] is the request from which package consumer makes its loop.
+//
 // # Sending
 //
 // A [Producer] gathers records into batches and keeps up to five batches of each
@@ -22,9 +46,10 @@
 // partitioner would pick by its key; else, without a key, to one that changes with
 // every batch's worth of bytes. [WithPartitioner] replaces that rule.
 //
-// Batches are sent when they have [WithBatchBytes], or [WithLinger] after their first
-// record. Records without an outcome hold memory; when they hold [WithBufferBytes],
-// Send blocks, for at most [WithMaxBlock].
+// If no request of its partition is under way, a record is sent at once. Otherwise records
+// gather until the answer arrives, until they have [WithBatchBytes], or for 5 ms. [WithLinger]
+// sets a fixed wait instead. Records without an outcome hold memory; when they hold
+// [WithBufferBytes], Send blocks, for at most [WithMaxBlock].
 //
 // # What is promised
 //

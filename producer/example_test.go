@@ -172,3 +172,73 @@ func ExampleClient_Read() {
 	// 0 new
 	// 1 paid
 }
+
+// An order and its invoice are stored together, or not at all.
+func ExampleProducer_Transact() {
+	url, stop := startServer()
+	defer stop()
+	ctx := context.Background()
+	p, err := producer.New(url)
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer p.Close(ctx)
+	for _, topic := range []string{"orders", "invoices"} {
+		if _, _, err := p.Client().PutTopic(ctx, topic, openapi.PutTopicRequest{}); err != nil {
+			fmt.Println(err)
+			return
+		}
+	}
+	err = p.Transact(ctx, func(tx *producer.Tx) error {
+		if err := tx.Send(producer.Record{Topic: "orders", Value: []byte("order 17")}); err != nil {
+			return err // nothing is stored
+		}
+		return tx.Send(producer.Record{Topic: "invoices", Value: []byte("invoice for order 17")})
+	})
+	fmt.Println("error:", err)
+	for r, err := range p.Client().Read(ctx, "invoices", 0, producer.Read{}) {
+		fmt.Println(string(r.Value), err)
+	}
+	// Output:
+	// error: <nil>
+	// invoice for order 17 <nil>
+}
+
+// A program runs twice over a source that has grown in between. Each line is stored once.
+func ExampleWithName() {
+	url, stop := startServer()
+	defer stop()
+	ctx := context.Background()
+	c, err := producer.NewClient(url)
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer c.CloseIdleConnections()
+	if _, _, err := c.PutTopic(ctx, "lines", openapi.PutTopicRequest{}); err != nil {
+		fmt.Println(err)
+		return
+	}
+	run := func(source ...string) error {
+		p, err := producer.New(url, producer.WithName("importer"))
+		if err != nil {
+			return err
+		}
+		for _, line := range source[p.Next("lines", 0):] {
+			p.Send(ctx, producer.Record{Topic: "lines", Value: []byte(line)})
+		}
+		return p.Close(ctx) // a named producer stops at a record that fails, and Close says why
+	}
+	if err := errors.Join(run("one", "two"), run("one", "two", "three")); err != nil {
+		fmt.Println(err)
+		return
+	}
+	for r, err := range c.Read(ctx, "lines", 0, producer.Read{}) {
+		fmt.Println(r.Offset, string(r.Value), err)
+	}
+	// Output:
+	// 0 one <nil>
+	// 1 two <nil>
+	// 2 three <nil>
+}

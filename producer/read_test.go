@@ -5,10 +5,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"reflect"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/producer/internal/served"
 )
@@ -120,4 +124,40 @@ func TestKeptRecordsAreThoseOfTheGeneralDecoder(t *testing.T) {
 			*got[i].Partition = -1
 		}
 	}
+}
+
+// handled is a transport to a server in the same process. Unlike the world's network, it takes no time.
+type handled struct{ http.Handler }
+
+func (h handled) RoundTrip(r *http.Request) (*http.Response, error) {
+	in := httptest.NewRequestWithContext(r.Context(), r.Method, r.URL.RequestURI(), r.Body)
+	in.Header = r.Header
+	out := httptest.NewRecorder()
+	h.ServeHTTP(out, in)
+	return out.Result(), nil
+}
+
+func TestFollowerWithAConditionGetsItsRecordAtOnce(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, err := producer.NewClient("http://oncelog.test", producer.WithTransport(handled{w.handler}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		start := time.Now()
+		go func() {
+			for _, text := range []string{"other", "wanted"} {
+				time.Sleep(time.Millisecond)
+				if _, err := c.Append(t.Context(), "t", 0, openapi.AppendRequest{Records: []openapi.AppendRecord{{ValueText: &text}}}); err != nil {
+					t.Error(err)
+				}
+			}
+		}()
+		for r, err := range c.Read(t.Context(), "t", 0, producer.Read{Contains: "wanted", Wait: time.Minute}) {
+			if took := time.Since(start); err != nil || r.Offset != 1 || took != 2*time.Millisecond {
+				t.Errorf("got record %d after %v; %v", r.Offset, took, err)
+			}
+			break
+		}
+		synctest.Wait()
+	})
 }
