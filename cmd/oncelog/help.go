@@ -19,7 +19,7 @@ var guides = map[string]string{
 	"produce":      "commands.md",
 	"consume":      "commands.md",
 	"erase":        "erase.md",
-	"copy":         "cluster.md",
+	"copy":         "move.md",
 	"source":       "webhooks.md",
 	"push":         "pushes.md",
 	"push resend":  "dead-letters.md",
