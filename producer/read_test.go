@@ -22,10 +22,14 @@ type pageWatch struct {
 	limits []string
 	// unusual puts a space before each answer, so that the client's general decoder gets it, and not its fast path.
 	unusual bool
+	breaks  string // the limit at which the line breaks
 }
 
 func (p *pageWatch) RoundTrip(r *http.Request) (*http.Response, error) {
 	p.limits = append(p.limits, r.URL.Query().Get("limit"))
+	if p.breaks != "" && r.URL.Query().Get("limit") == p.breaks {
+		return nil, errReset
+	}
 	r = r.Clone(r.Context())
 	r.Close = true
 	answer, err := http.DefaultTransport.RoundTrip(r)
@@ -101,6 +105,14 @@ func TestPagesGrowWithABacklog(t *testing.T) {
 		if len(kept) != c.most || kept[c.most-1].Offset != int64(c.most-1) || !slices.Equal(watch.limits, c.limits) {
 			t.Errorf("%s: got %d records with the limits %q, want %d with %q", c.name, len(kept), watch.limits, c.most, c.limits)
 		}
+	}
+}
+
+func TestPagesShrinkAfterAFailure(t *testing.T) {
+	watch := pageWatch{breaks: "1600"}
+	kept := readSome(t, withRecords(t, 1000), &watch, producer.Read{}, 1000)
+	if want := []string{"", "400", "1600", "", "400"}; len(kept) != 1000 || !slices.Equal(watch.limits, want) {
+		t.Errorf("got %d records with the limits %q, want %q", len(kept), watch.limits, want)
 	}
 }
 

@@ -228,6 +228,9 @@ func (c *Client) Read(ctx context.Context, topic string, partition int, r Read) 
 						list, err = c.records(ctx, topic, partition, q, &decoder)
 					}
 				}
+				if err != nil {
+					q.Limit = r.Limit // over a line that often breaks, a large page might never arrive whole
+				}
 				return err
 			}); err != nil {
 				yield(Stored{}, cmp.Or(ctx.Err(), err))
