@@ -107,6 +107,8 @@ class Target:
                 received.append({"path": self.path, "headers": headers, "body": body})
                 self.send_response(422 if "refused" in body else 204)
                 self.end_headers()
+                if "refused" in body:
+                    self.wfile.write(b"an answer that may quote the record")
 
             def log_message(self, *_: object) -> None:
                 pass
@@ -298,6 +300,58 @@ def fill_keys(s: Server) -> list[Json]:
     return [*retries, request("POST", each) | {"body": [{"id": "line-0-0"}, {"id": "new"}, {"id": "line-9-2"}]}]
 
 
+def fill_record_keys(s: Server) -> list[Json]:
+    """Stores lines whose record keys choose their partitions, and a line without an id."""
+    s.do(request("PUT", "/topics/spread", {"partitions": 3, **LASTING}))
+    each = "/topics/spread/records?idempotencyKeyFrom=each:/id&keyFrom=body:/customer&missingKey=store"
+    lines = [{"id": f"line-{n}", "customer": f"cus_{n % 4}"} for n in range(6)]
+    s.do(request("POST", each) | {"body": [*lines, {"customer": "cus_0"}]})
+    return [request("POST", each) | {"body": body} for body in (lines, [{"id": "new", "customer": "cus_1"}, lines[2]])]
+
+
+def fill_removals(s: Server) -> list[Json]:
+    """Trims half of a batch, and all records of a Durable Stream's producers. The next round removes their bytes."""
+    s.do(request("PUT", "/topics/halved", {"partitions": 1, **LASTING}))
+    pid = s.do(request("POST", "/producers"))["pid"]
+    s.do(request("PUT", "/v1/stream/emptied"))
+    retries = [
+        append("halved", pid, 0, 0, ERASED),
+        stream_write("emptied", "model", 2, 0, {"Stream-Seq": "b"}),
+        stream_write("emptied", "tool", 0, 0),
+    ]
+    for r in retries:
+        s.do(r)
+    s.do(request("DELETE", partition("halved") + "/records?before=1"))
+    s.do(request("DELETE", partition("ds.emptied") + "/records?before=2"))
+    return [
+        *retries,
+        append("halved", pid, 0, 0, "other"),
+        stream_write("emptied", "model", 1, 0),  # a fenced epoch
+        stream_write("emptied", "tool", 0, 1, {"Stream-Seq": "a"}),  # sorts before the last Stream-Seq
+        stream_write("emptied", "model", 2, 1),
+    ]
+
+
+def fill_erased_letter(s: Server, target: Target) -> list[Json]:
+    """Adds a dead letter whose record was erased and then trimmed. Only a mark still hides the target's answer."""
+    for name in "private", "private-failed":
+        s.do(request("PUT", f"/topics/{name}", {"partitions": 1, **LASTING}))
+    crm = "/topics/private/consumers/crm"
+    settings = {"url": f"http://{target.address}/private", "deadLetterTopic": "private-failed", "maxAttempts": 1}
+    s.do(request("PUT", crm + "/push", settings))
+    s.do(request("POST", partition("private") + "/batches", {"records": [{"value": "refused"}]}))
+    wait_for("the dead letter", lambda: s.do(request("GET", crm + "/dead-letters"))["items"])
+    s.do(request("PATCH", crm + "/push", {"paused": True}))
+    s.do(request("POST", partition("private") + "/erase", {"offsets": [0]}))
+    s.do(request("POST", partition("private") + "/roll"))
+    s.do(request("DELETE", partition("private") + "/records?before=1"))
+    return [
+        request("GET", crm + "/dead-letters"),
+        request("GET", "/topics/private/story?partition=0&offset=0"),
+        request("POST", crm + "/push/resend", {"partition": 0, "offset": 0}),
+    ]
+
+
 def fill_packs(s: Server) -> list[Json]:
     """Stores two packs and a batch after them. A round has removed erased records from the first pack."""
     s.do(request("PUT", "/topics/packed", {"partitions": 1, **LASTING}))
@@ -426,7 +480,8 @@ def make(binary: Path, writer: Path, kind: str, work: Path) -> Path:
     s, target = Server(writer, data, tokens, env), Target()
     try:
         webhooks = fill_webhooks(s, target)  # its requests go last, because they resume a push
-        writes = fill_keys(s) + fill_packs(s)
+        writes = fill_keys(s) + fill_record_keys(s) + fill_removals(s) + fill_erased_letter(s, target)
+        writes += fill_packs(s)  # it runs the last round of tidying
         writes += fill(s) + fill_erasures(s) + fill_endings(s) + fill_streams(s) + webhooks
         if is_backup:
             run("backup", fixture / "backup.db", ONCELOG_URL=s.url, ONCELOG_TOKEN=tokens["root"])
