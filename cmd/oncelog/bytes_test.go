@@ -1,22 +1,11 @@
 package main
 
 import (
-	"bufio"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 )
-
-// TestLongestRecordInJSON: JSON writes a zero byte as \u0000.
-func TestLongestRecordInJSON(t *testing.T) {
-	t.Parallel()
-	in := `{"valueText":"` + strings.Repeat(`\u0000`, defaultLimit) + `"}`
-	l := &lineReader{in: bufio.NewReader(strings.NewReader(in)), most: defaultLimit, records: true}
-	if r, err := l.next(); len(r.Value) != defaultLimit {
-		t.Error(len(r.Value), err)
-	}
-}
 
 // TestLargeLinesWait: while the server does not take them, the input is not read ahead.
 func TestLargeLinesWait(t *testing.T) {

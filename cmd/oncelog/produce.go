@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -11,12 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-json-experiment/json/jsontext"
-
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/input"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store"
-	"github.com/oncelog/oncelog/store/textfile"
 )
 
 type produceCmd struct {
@@ -43,7 +40,13 @@ With --idempotency-key-from each:/POINTER, input that begins with indented JSON 
 An empty line of plain text is a record. Blank lines are skipped with --input json, with --key-separator, and in JSON Lines, where all other lines are objects or arrays.`
 }
 
-const inputValues = "values"
+// line and lineReader are what the pump calls a record of the input and its reader.
+type (
+	line       = input.Record
+	lineReader struct{ *input.Reader }
+)
+
+func (l *lineReader) next() (line, error) { return l.Next() }
 
 // largestBatch is the most that the Go client collects in one batch. A larger record travels alone.
 const largestBatch = 8 << 20
@@ -70,7 +73,7 @@ func (c *produceCmd) Validate() error {
 		return errors.New("--key-separator does not go with --input json: those records have keys already")
 	case c.Input == outputJSON && c.Raw:
 		return errors.New("--raw does not go with --input json, which keeps the bytes of values anyway")
-	case c.Input == inputValues && (c.KeySeparator != "" || c.Raw || c.AsText):
+	case c.Input == string(input.Values) && (c.KeySeparator != "" || c.Raw || c.AsText):
 		return errors.New("--input values reads the input as JSON, so it does not go with --key-separator, --raw or --as-text")
 	case c.Name != "" && c.KeyFrom == "" && c.Partition == nil && (c.KeySeparator != "" || c.Input == outputJSON):
 		return errors.New("--name with keys needs --partition: otherwise keys could move to another partition between runs")
@@ -80,10 +83,12 @@ func (c *produceCmd) Validate() error {
 
 // validateKeyFrom checks the flags beside --key-from.
 func (c *produceCmd) validateKeyFrom() error {
-	switch pointer, ok := strings.CutPrefix(c.KeyFrom, "body:"); {
+	switch mistake := checkPlace("--key-from", c.KeyFrom, bodyPlace); {
 	case c.KeyFrom == "":
-	case !ok || !jsontext.Pointer(pointer).IsValid():
-		return errors.New("--key-from must be body: and a JSON pointer, such as body:/customer")
+	case mistake != nil:
+		return mistake
+	case c.KeyFrom == "body":
+		return errors.New("--key-from needs a colon and a JSON pointer after body, such as body:/customer")
 	case c.Input == outputJSON || c.KeySeparator != "":
 		return errors.New("--key-from does not go with --input json or --key-separator, which give the records keys already")
 	case c.Partition != nil || c.Name != "":
@@ -96,6 +101,11 @@ func (c *produceCmd) validateKeyFrom() error {
 // Run reads lines until the input ends, and returns when each has an outcome. When ctx ends, it
 // stops reading and delivers what it has read.
 func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+	if c.IdempotencyKeyFrom != "" {
+		if err := c.checkEachPlace(); err != nil {
+			return err
+		}
+	}
 	topic, err := c.describe(ctx, std, client)
 	client.CloseIdleConnections()
 	if err != nil {
@@ -107,6 +117,11 @@ func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 	if c.IdempotencyKeyFrom != "" {
 		return c.importKeyed(ctx, std, client, int(topic.MaxBatchBytes))
 	}
+	return c.importNumbered(ctx, std, int(topic.MaxBatchBytes))
+}
+
+// importNumbered stores all lines through a producer. most is the topic's largest batch.
+func (c *produceCmd) importNumbered(ctx context.Context, std *stdio, most int) error {
 	d, err := c.newDelivery() //nolint:contextcheck // it bounds itself
 	if err != nil {
 		return err
@@ -115,7 +130,12 @@ func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 	if c.Name != "" {
 		skip = d.producer.Next(c.Topic, *c.Partition)
 	}
-	err = c.read(std.in, int(topic.MaxBatchBytes), skip).feed(ctx, std, sink{failed: d.ctx.Done(), idle: d.hurry, take: func(l *line) error {
+	var keys input.KeyTally
+	var tombstones int64
+	err = c.read(std.in, most, skip).feed(ctx, std, sink{failed: d.ctx.Done(), idle: d.hurry, take: func(l *input.Record) error {
+		if keys.Add(l); l.Value == nil {
+			tombstones++
+		}
 		l.Topic, l.Partition = c.Topic, c.Partition
 		d.send(l.Record)
 		return nil
@@ -131,8 +151,12 @@ func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 		fmt.Fprintln(std.err, counted(skip, "line", "lines"), "skipped: stored by an earlier run")
 	}
 	d.summarize(std.err, time.Since(start))
+	c.warnOfKeyless(std.err, &keys)
 	if err != nil {
 		return fmt.Errorf("not all lines are stored: %w", err)
+	}
+	if tombstones > 0 {
+		fmt.Fprintln(std.err, counted(tombstones, "record is a tombstone", "records are tombstones")+", without a value")
 	}
 	return nil
 }
@@ -140,32 +164,28 @@ func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 // read starts to read the input. most is the largest size of a record, and skip is how many records to leave out.
 func (c *produceCmd) read(in io.Reader, most int, skip int64) *pump {
 	p := newPump(in)
-	text := io.Reader(p)
-	if !c.Raw {
-		text = textfile.NewReader(p)
-	}
-	lines := &lineReader{
-		records: c.Input == outputJSON, separator: c.KeySeparator, raw: c.Raw, asText: c.AsText, most: most, grows: c.Name != "",
-		watcher: lineWatcher{warn: p.warn, wantsDigest: c.IdempotencyKeyFrom == eachDigest},
-	}
-	idempotencyKeyAt, keyed := strings.CutPrefix(c.IdempotencyKeyFrom, "each:")
-	if keyed { // the server finds both keys, and keyedImport skips blank lines
-		lines.kind, lines.unchecked = plainText, c.MissingKey != storeMissing
-	} else if pointer, ok := strings.CutPrefix(c.KeyFrom, "body:"); ok {
-		lines.keyAt = new(jsontext.Pointer(pointer))
-	}
-	mayHoldValues, buffer := keyed && c.IdempotencyKeyFrom != eachDigest, chunkBytes
-	if mayHoldValues {
-		buffer += most
-	}
-	lines.in = bufio.NewReaderSize(text, buffer)
-	go func() {
-		if c.Input == inputValues || mayHoldValues && holdsValues(lines.in, jsontext.Pointer(idempotencyKeyAt), most) {
-			lines.readValues()
-		}
-		p.run(lines, skip)
-	}()
+	records := input.NewReader(p, input.Options{
+		Format: input.Format(c.Input), KeySeparator: c.KeySeparator,
+		RecordKeyAt: after(c.KeyFrom, "body:"), IdempotencyKeyAt: after(c.IdempotencyKeyFrom, "each:"), AnyLine: c.MissingKey == storeMissing,
+		Raw: c.Raw, AsText: c.AsText, Grows: c.Name != "", MaxBytes: most, Warn: p.warn,
+	})
+	go p.run(&lineReader{records}, skip)
 	return p
+}
+
+// after returns what follows the kind of a place; nil if the place has another kind or is empty.
+func after(place, kind string) *string {
+	if rest, ok := strings.CutPrefix(place, kind); ok {
+		return &rest
+	}
+	return nil
+}
+
+// warnOfKeyless says how many records got no record key from --key-from, if any.
+func (c *produceCmd) warnOfKeyless(w io.Writer, keys *input.KeyTally) {
+	if warning := keys.Warning(strings.TrimPrefix(c.KeyFrom, "body:")); warning != "" {
+		fmt.Fprintln(w, "oncelog: warning:", warning)
+	}
 }
 
 // describe looks the topic up, or tells what the first append will create. It retries, because the server may

@@ -12,13 +12,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/input"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store"
 )
 
 const (
-	eachDigest   = "each:digest"
 	storeMissing = "store"
 	storeAnyway  = "; to store such lines too, add --missing-key store"
 )
@@ -30,14 +30,18 @@ func (c *produceCmd) validateEach() error {
 	case c.IdempotencyKeyFrom == "" && c.MissingKey == storeMissing:
 		return errors.New("--missing-key store needs " + flag + "; without that flag, every line is stored anyway")
 	case c.IdempotencyKeyFrom == "":
-	case !ok || pointer != "" && pointer != "digest" && pointer[0] != '/':
-		return errors.New(flag + " must be each: and a JSON pointer such as each:/id, or each:digest")
+	case !ok || pointer != "" && pointer != input.Digest && pointer[0] != '/':
+		return c.checkEachPlace() // Run reports mistakes inside the pointer, because scripts know their exit code as 1
 	case c.Name != "":
 		return errors.New(flag + " does not go with --name: either the keys or the positions of the lines tell which are stored")
 	case c.Input == outputJSON || c.KeySeparator != "" || c.AsText:
 		return errors.New(flag + " takes each key from a JSON value, so it does not go with --input json, --key-separator or --as-text")
 	}
 	return nil
+}
+
+func (c *produceCmd) checkEachPlace() error {
+	return checkPlace("--idempotency-key-from", c.IdempotencyKeyFrom, eachPlace, eachDigestPlace)
 }
 
 // keyedImport sends lines that each have an idempotency key. It sends one batch at a time, so their order is kept.
@@ -48,10 +52,13 @@ type keyedImport struct {
 	request   producer.EachRequest // without values
 	mostBytes int                  // of a batch
 
-	lines []line // of the next batch
-	size  int    // of their values
+	lines []input.Record // of the next batch
+	size  int            // of their values
+
+	keys input.KeyTally
 
 	stored, leftOut, withoutKey, batches, bytes int64
+	nulls                                       int64 // lines that are null, in batches that have stored something
 }
 
 // importKeyed stores the lines whose idempotency keys the topic does not know. most is the topic's largest batch.
@@ -69,13 +76,14 @@ func (c *produceCmd) importKeyed(ctx context.Context, std *stdio, client *produc
 	start := time.Now()
 	delivering := context.WithoutCancel(ctx) // what has been read is delivered
 	err := c.read(std.in, most, 0).feed(ctx, std, sink{
-		take: func(l *line) error { return m.add(delivering, l) },
+		take: func(l *input.Record) error { return m.add(delivering, l) },
 		idle: func() error { return m.flush(delivering) },
 	})
 	if rest := m.flush(delivering); rest != nil {
 		err = rest // it is about an earlier line
 	}
 	m.summarize(std.err, time.Since(start))
+	c.warnOfKeyless(std.err, &m.keys)
 	switch {
 	case err == nil:
 		return nil
@@ -86,7 +94,7 @@ func (c *produceCmd) importKeyed(ctx context.Context, std *stdio, client *produc
 }
 
 // add adds a line to the next batch. It first sends the batch if the line does not fit.
-func (m *keyedImport) add(ctx context.Context, l *line) error {
+func (m *keyedImport) add(ctx context.Context, l *input.Record) error {
 	switch {
 	case len(bytes.TrimSpace(l.Value)) == 0:
 		return nil
@@ -108,7 +116,7 @@ func (m *keyedImport) flush(ctx context.Context) error {
 }
 
 // send sends lines as one batch, or in halves if the server or a proxy takes only smaller requests.
-func (m *keyedImport) send(ctx context.Context, lines []line) error {
+func (m *keyedImport) send(ctx context.Context, lines []input.Record) error {
 	if len(lines) == 0 {
 		return nil
 	}
@@ -118,7 +126,7 @@ func (m *keyedImport) send(ctx context.Context, lines []line) error {
 		request.Values, size = append(request.Values, lines[i].Value), size+len(lines[i].Value)
 	}
 	if request.MissingKey == storeMissing {
-		request.Values = append(request.Values, batchMark(lines[0].at))
+		request.Values = append(request.Values, batchMark(lines[0].At))
 	}
 	var answer openapi.AppendRecordResponse
 	err := m.retrying.retry(ctx, func() (err error) {
@@ -140,38 +148,49 @@ func (m *keyedImport) send(ctx context.Context, lines []line) error {
 	case err != nil:
 		return err
 	}
+	m.count(lines, &answer)
+	return nil
+}
+
+// count adds the outcome of a batch to the totals.
+func (m *keyedImport) count(lines []input.Record, answer *openapi.AppendRecordResponse) {
+	for i := range lines {
+		m.keys.Add(&lines[i])
+		m.bytes += int64(len(lines[i].Value))
+		if answer.Count > 0 && string(bytes.TrimSpace(lines[i].Value)) == "null" {
+			m.nulls++
+		}
+	}
 	m.stored += answer.Count
 	m.leftOut += *answer.Duplicates
 	if answer.WithoutKey != nil {
 		m.withoutKey += *answer.WithoutKey
 	}
 	m.batches += min(answer.Count, 1)
-	m.bytes += int64(size)
-	return nil
 }
 
 // batchMark returns a blank line that spells a position in spaces and tabs. The server takes a request that equals an
 // earlier one for a retry. Without the mark, a line without an idempotency key that is logged twice, each time alone in
 // its batch, would be stored only once.
-func batchMark(at position) []byte {
-	return []byte(strings.NewReplacer("0", " ", "1", "\t").Replace(fmt.Sprintf("%b%032b", at.line, at.element)))
+func batchMark(at input.Position) []byte {
+	return []byte(strings.NewReplacer("0", " ", "1", "\t").Replace(fmt.Sprintf("%b%032b", at.Line, at.Element)))
 }
 
 // sendUpToText is called when the client has refused a batch. It sends the lines before the first one that is not JSON,
 // and says what is wrong with that one.
-func (m *keyedImport) sendUpToText(ctx context.Context, lines []line, refusal error) error {
-	i := slices.IndexFunc(lines, func(l line) bool { return syntaxFault(l.Value) != nil })
+func (m *keyedImport) sendUpToText(ctx context.Context, lines []input.Record, refusal error) error {
+	i := slices.IndexFunc(lines, func(l input.Record) bool { return input.SyntaxFault(l.Value) != nil })
 	if i < 0 || m.request.MissingKey == storeMissing {
 		return refusal
 	}
 	if err := m.send(ctx, lines[:i]); err != nil {
 		return err
 	}
-	return fmt.Errorf("%v %w%s", lines[i].at, notJSON("--idempotency-key-from", lines[i].Value), storeAnyway)
+	return fmt.Errorf("%v %w%s", lines[i].At, input.NotJSON("--idempotency-key-from", lines[i].Value), storeAnyway)
 }
 
 // nameLine makes the refusal of a line name its number in the input. The server counts from the start of the batch.
-func nameLine(refusal *producer.Error, lines []line) error {
+func nameLine(refusal *producer.Error, lines []input.Record) error {
 	if refusal.Problem == nil || len(refusal.Problem.Errors) == 0 {
 		return refusal
 	}
@@ -180,7 +199,7 @@ func nameLine(refusal *producer.Error, lines []line) error {
 		fault.Detail += storeAnyway
 	}
 	if i, err := strconv.Atoi(strings.TrimPrefix(fault.Pointer, "/records/")); err == nil && i >= 0 && i < len(lines) {
-		return fmt.Errorf("%v %s", lines[i].at, fault.Detail)
+		return fmt.Errorf("%v %s", lines[i].At, fault.Detail)
 	}
 	return refusal
 }
@@ -192,5 +211,8 @@ func (m *keyedImport) summarize(w io.Writer, took time.Duration) {
 		took.Round(time.Millisecond), byteSize(float64(m.bytes)/max(took.Seconds(), 0.001)))
 	if m.withoutKey > 0 {
 		fmt.Fprintln(w, counted(m.withoutKey, "record", "records"), "had no idempotency key; a run with other input may store such records again")
+	}
+	if m.nulls > 0 {
+		fmt.Fprintln(w, counted(m.nulls, "record was", "records were"), "null, which --idempotency-key-from stores as a tombstone, without a value, and not as text")
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package input
 
 import (
 	"bytes"
@@ -19,20 +19,10 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// This file has both directions of the format of consume --output json and produce --input json.
+// This file reads the format of consume --output json.
 
-// printable is a record as consume prints it. A JSON value loses its whitespace there, so one that has any also gets
-// valueBase64, with its exact bytes. The server has added that already, unless it is older than 0.5.
-func printable(r *producer.Stored) openapi.TopicRecord {
-	out := openapi.TopicRecord{Partition: *r.Partition, StoredRecord: *r.JSON}
-	if out.ValueBase64 == nil && r.ValueFormat == producer.FormatJSON && bytes.ContainsAny(r.Value, " \t\r\n") && len(compact(r.Value)) != len(r.Value) {
-		out.ValueBase64 = new(base64.StdEncoding.EncodeToString(r.Value))
-	}
-	return out
-}
-
-// compact returns JSON without whitespace and byte order mark, or nothing if it is not JSON.
-func compact(value []byte) []byte {
+// Compact returns JSON without whitespace and byte order mark, or nothing if it is not JSON.
+func Compact(value []byte) []byte {
 	var out bytes.Buffer
 	_ = jsonv1.Compact(&out, bytes.TrimPrefix(value, []byte("\ufeff"))) // writes nothing if it fails
 	return out.Bytes()
@@ -78,7 +68,7 @@ func parseRecord(text []byte) (r producer.Record, err error) {
 		return r, errors.New("it has both value and valueText")
 	default:
 		// valueBase64 has the exact bytes, unless a program such as jq has changed value since.
-		if r.Value == nil || !bytes.Equal(compact(r.Value), compact(m.value)) {
+		if r.Value == nil || !bytes.Equal(Compact(r.Value), Compact(m.value)) {
 			r.Value = m.value
 		}
 		r.ContentType = mediaJSON
@@ -116,7 +106,7 @@ func (m *recordMembers) read(text []byte) error {
 	if !utf8.Valid(text) {
 		return errors.New("it is not UTF-8")
 	}
-	d := jsontext.NewDecoder(bytes.NewBuffer(text), jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
+	d := jsontext.NewDecoder(bytes.NewBuffer(text), batch.LenientJSON())
 	if first, err := d.ReadToken(); err != nil || first.Kind() != '{' {
 		return errors.New("it is not a JSON object")
 	}

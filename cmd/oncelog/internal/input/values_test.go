@@ -1,4 +1,4 @@
-package main
+package input
 
 import (
 	"bufio"
@@ -10,25 +10,27 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
-	"testing/synctest"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
-// readInput returns the values that produce makes of an input, each as key=value if it has a key, and its warnings.
-func readInput(t *testing.T, c produceCmd, in io.Reader, most int) (values []string, warnings string, err error) {
+// readInput returns the values of an input, each as key=value if it has a key, and its warnings.
+func readInput(t *testing.T, o Options, in io.Reader, most int) (values []string, warnings string, _ error) {
 	t.Helper()
-	var said strings.Builder
-	err = c.read(in, most, 0).feed(t.Context(), &stdio{in: in, err: &said}, sink{take: func(l *line) error {
-		if l.Key != nil {
-			values = append(values, string(l.Key)+"="+string(l.Value))
-		} else {
-			values = append(values, string(l.Value))
+	o.MaxBytes, o.Warn = most, func(text string) { warnings += text + "\n" }
+	for l := NewReader(in, o); ; {
+		switch r, err := l.Next(); {
+		case err == io.EOF: //nolint:errorlint // an error that wraps it is a failure
+			return values, warnings, nil
+		case err != nil:
+			return values, warnings, err
+		case r.Key != nil:
+			values = append(values, string(r.Key)+"="+string(r.Value))
+		default:
+			values = append(values, string(r.Value))
 		}
-		return nil
-	}})
-	return values, said.String(), err
+	}
 }
 
 func TestValuesHoweverTheyAreSpread(t *testing.T) {
@@ -43,7 +45,7 @@ func TestValuesHoweverTheyAreSpread(t *testing.T) {
 		"[1]\n" + textfile.BOM + "[2\n]" + textfile.BOM + "{}\n":        {"1", "2", "{}"},
 	} {
 		for form, saved := range testkit.SavedForms(input) {
-			got, warnings, err := readInput(t, produceCmd{Input: inputValues}, strings.NewReader(saved), 100)
+			got, warnings, err := readInput(t, Options{Format: Values}, strings.NewReader(saved), 100)
 			if err != nil || warnings != "" || !slices.Equal(got, want) {
 				t.Errorf("%q as %s: got %q, want %q: %s%v", input, form, got, want, warnings, err)
 			}
@@ -71,30 +73,13 @@ func TestBadValuesNameTheirCause(t *testing.T) {
 		{`[1,"` + strings.Repeat("x", 99) + `"]`, "element 2 of the array, in line 1, has 101 bytes, at most 100", 1},
 		{`"` + strings.Repeat("x", 300_000), "line 1 has more than", 0},
 	} {
-		got, _, err := readInput(t, produceCmd{Input: inputValues}, strings.NewReader(c.input), 100)
+		got, _, err := readInput(t, Options{Format: Values}, strings.NewReader(c.input), 100)
 		if err == nil || !strings.Contains(err.Error(), c.want) || len(got) != c.before {
 			t.Errorf("%s: %d values, want %d and %q: %v", testkit.Brief(c.input), len(got), c.before, c.want, err)
 		}
 	}
-	if got, _, err := readInput(t, produceCmd{Input: inputValues, Name: "n"}, strings.NewReader("{} 12"), 100); err == nil || len(got) != 1 {
+	if got, _, err := readInput(t, Options{Format: Values, Grows: true}, strings.NewReader("{} 12"), 100); err == nil || len(got) != 1 {
 		t.Errorf("a number that may still grow: %q, %v", got, err)
-	}
-}
-
-// TestValuesAreNotHeldBack: an element is stored while its array is still being written.
-func TestValuesAreNotHeldBack(t *testing.T) {
-	t.Parallel()
-	for _, c := range []produceCmd{{Input: inputValues}, {IdempotencyKeyFrom: "each:/id"}} {
-		synctest.Test(t, func(t *testing.T) {
-			in, out := io.Pipe()
-			defer out.Close()
-			p := c.read(in, 100, 0)
-			defer close(p.done)
-			go func() { _, _ = io.WriteString(out, "[\n{\"id\":1}") }()
-			if first := <-p.chunks; len(first.lines) != 1 {
-				t.Errorf("%+v", first)
-			}
-		})
 	}
 }
 
@@ -123,7 +108,7 @@ func TestKeysAtAPointerChooseLinesOrValues(t *testing.T) {
 			forms = map[string]string{"clean": long}
 		}
 		for form, saved := range forms {
-			got, warnings, err := readInput(t, produceCmd{IdempotencyKeyFrom: c.from}, iotest.HalfReader(strings.NewReader(saved)), 100)
+			got, warnings, err := readInput(t, Options{IdempotencyKeyAt: new(strings.TrimPrefix(c.from, "each:"))}, iotest.HalfReader(strings.NewReader(saved)), 100)
 			if err != nil || warnings != "" || !slices.Equal(got, c.want) {
 				t.Errorf("%s, %s as %s: got %.40q: %s%v", c.from, testkit.Brief(c.input), form, got[:min(len(got), 3)], warnings, err)
 			}
@@ -134,18 +119,18 @@ func TestKeysAtAPointerChooseLinesOrValues(t *testing.T) {
 func TestProduceWarnsIfLinesAreNotRecords(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		flags       produceCmd
+		flags       Options
 		input, want string
 	}{
-		{produceCmd{}, "[\n  {\n    \"id\": 1\n  }\n]\n", "line 1 begins JSON that is spread over several lines"},
-		{produceCmd{}, "{}\n{\"a\": [\n1]}\n", "line 2 begins JSON"},
-		{produceCmd{}, "id,note\n1,\"ring \"\"twice\"\",\n\n2\nthen wait\"\n3,\"a\nb\"\n", "CSV with a line break in quotes, in lines 2 to 5"},
-		{produceCmd{KeySeparator: ";"}, "1;\"a\nb\";c\n", "CSV with a line break in quotes, in lines 1 to 2"},
-		{produceCmd{IdempotencyKeyFrom: eachDigest}, "[1,2]\n\n", "a single JSON array"},
-		{produceCmd{}, "[1,2]\n", ""},
-		{produceCmd{}, "[INFO] started\nfunc main() {\n{\n", ""},
-		{produceCmd{}, "1,\"a, \"\"b\"\"\",\"\"\n2,a 5\" disk\n3,a 3\"\n", ""},
-		{produceCmd{}, "{\"a\":\"x,\\\"\"}\n{\"a\":\"\"}\n", ""},
+		{Options{}, "[\n  {\n    \"id\": 1\n  }\n]\n", "line 1 begins JSON that is spread over several lines"},
+		{Options{}, "{}\n{\"a\": [\n1]}\n", "line 2 begins JSON"},
+		{Options{}, "id,note\n1,\"ring \"\"twice\"\",\n\n2\nthen wait\"\n3,\"a\nb\"\n", "CSV with a line break in quotes, in lines 2 to 5"},
+		{Options{KeySeparator: ";"}, "1;\"a\nb\";c\n", "CSV with a line break in quotes, in lines 1 to 2"},
+		{Options{IdempotencyKeyAt: new(Digest)}, "[1,2]\n\n", "a single JSON array"},
+		{Options{}, "[1,2]\n", ""},
+		{Options{}, "[INFO] started\nfunc main() {\n{\n", ""},
+		{Options{}, "1,\"a, \"\"b\"\"\",\"\"\n2,a 5\" disk\n3,a 3\"\n", ""},
+		{Options{}, "{\"a\":\"x,\\\"\"}\n{\"a\":\"\"}\n", ""},
 	} {
 		got, warnings, err := readInput(t, c.flags, strings.NewReader(c.input), 100)
 		if err != nil || len(got) != strings.Count(c.input, "\n") || !strings.Contains(warnings, c.want) || strings.Count(warnings, "\n") != min(len(c.want), 1) {
@@ -167,8 +152,8 @@ func FuzzValues(f *testing.F) {
 		return out.String()
 	}
 	f.Fuzz(func(t *testing.T, input string) {
-		_, _, _ = readInput(t, produceCmd{}, strings.NewReader(input), 100) // these two must not panic
-		_, _, _ = readInput(t, produceCmd{IdempotencyKeyFrom: "each:/a/0"}, strings.NewReader(input), 100)
+		_, _, _ = readInput(t, Options{}, strings.NewReader(input), 100) // these two must not panic
+		_, _, _ = readInput(t, Options{IdempotencyKeyAt: new("/a/0")}, strings.NewReader(input), 100)
 
 		var got, want []string
 		v := &valueReader{in: bufio.NewReader(strings.NewReader(input)), most: len(input)}
@@ -193,7 +178,9 @@ func FuzzValues(f *testing.F) {
 				t.Fatalf("%q is read from invalid JSON: %v", got, err)
 			}
 			if values[0][0] == '[' {
-				must(t, json.Unmarshal(bytes.Clone(values[0]), &values))
+				if err := json.Unmarshal(bytes.Clone(values[0]), &values); err != nil {
+					t.Fatal(err)
+				}
 			}
 			for _, value := range values {
 				want = append(want, compacted(value))

@@ -1,4 +1,4 @@
-package main
+package input
 
 import (
 	"bufio"
@@ -21,7 +21,7 @@ type valueReader struct {
 	most  int  // bytes of a value, with its indentation
 	grows bool // more of the last value may come later
 
-	at        position // of the last value
+	at        Position // of the last value
 	lineFeeds int      // that have been read
 	arrayLine int      // in which the outer array begins; 0: none is open
 }
@@ -36,7 +36,7 @@ func (v *valueReader) next() ([]byte, error) {
 	if err != nil && !errors.Is(err, errLongValue) {
 		return nil, err
 	}
-	switch fault := syntaxFault(text); {
+	switch fault := SyntaxFault(text); {
 	case err != nil && (fault == nil || errors.Is(fault, io.ErrUnexpectedEOF)):
 		return nil, fmt.Errorf("%v has more than %d bytes%s", v.at, v.most, raiseLimit)
 	case fault != nil:
@@ -69,20 +69,20 @@ func (v *valueReader) seekValue() error {
 		case err != nil:
 			return err
 		case c == '[' && !inArray:
-			v.arrayLine, v.at.element = number, 0
+			v.arrayLine, v.at.Element = number, 0
 		case c == ']' && inArray && state == mustFollow:
 			return fmt.Errorf("line %d ends the array after a comma, which JSON does not allow", number)
 		case c == ']' && inArray:
-			v.arrayLine, v.at.element, state = 0, 0, mayFollow
+			v.arrayLine, v.at.Element, state = 0, 0, mayFollow
 		case c == ',' && state == needsComma:
 			state = mustFollow
 		case state == needsComma:
-			return fmt.Errorf("line %d has %q after element %d of the array, where JSON needs a comma or ]", number, c, v.at.element)
+			return fmt.Errorf("line %d has %q after element %d of the array, where JSON needs a comma or ]", number, c, v.at.Element)
 		case c == ',' && !inArray:
 			return fmt.Errorf("line %d has a comma outside of an array; put [ and ] around the values, or remove the commas between them", number)
 		default:
-			if v.at.line = number; inArray {
-				v.at.element++
+			if v.at.Line = number; inArray {
+				v.at.Element++
 			}
 			return v.in.UnreadByte()
 		}

@@ -1,4 +1,4 @@
-package main
+package input
 
 import (
 	"bufio"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/oncelog/oncelog/store/batch"
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
@@ -19,7 +20,7 @@ import (
 // holdsValues reports whether input for idempotency keys at a pointer must be read as JSON values. That is so only if
 // its first line would be refused as a line, so input that works as lines stays lines. It consumes nothing, and needs
 // a buffer that is larger than the longest line.
-func holdsValues(in *bufio.Reader, key jsontext.Pointer, most int) bool {
+func holdsValues(in *bufio.Reader, key string, most int) bool {
 	first := peekLine(in)
 	if len(first) == 0 || first[0] != '{' && first[0] != '[' {
 		return false
@@ -27,14 +28,15 @@ func holdsValues(in *bufio.Reader, key jsontext.Pointer, most int) bool {
 	if len(first) > most || beginsJSON(first) {
 		return true
 	}
-	if fault := syntaxFault(first); fault != nil {
+	if fault := SyntaxFault(first); fault != nil {
 		if errors.Is(fault, errSeveralValues) {
 			return !looksLikeLog(first)
 		}
 		// One NaN must not turn a whole array into a line of text, which --missing-key store would make one record.
 		return arrayOfObjects.Match(first)
 	}
-	kind := valueAt(first, key).Kind()
+	id, _ := batch.ValueAt(first, key) // the line is JSON
+	kind := jsontext.Value(id).Kind()
 	return first[0] == '[' && kind != '"' && kind != '0'
 }
 
@@ -43,7 +45,7 @@ var arrayOfObjects = regexp.MustCompile(`^\[\s*\{\s*"`)
 
 // looksLikeLog reports whether text follows the first JSON value of a line, as in "[17] started".
 func looksLikeLog(text []byte) bool {
-	d := jsontext.NewDecoder(bytes.NewBuffer(text), onlySyntax)
+	d := jsontext.NewDecoder(bytes.NewBuffer(text), batch.LenientJSON())
 	return d.SkipValue() != nil || d.PeekKind() != '{' && d.PeekKind() != '['
 }
 
@@ -78,7 +80,7 @@ type lineWatcher struct {
 const useValues = "--input values stores each JSON value, or each element of an outer array, as one record"
 
 // checkEncoding warns about the first text that is not UTF-8.
-func (w *lineWatcher) checkEncoding(at position, text []byte) {
+func (w *lineWatcher) checkEncoding(at Position, text []byte) {
 	if w.warn != nil && !w.sawBytes && !utf8.Valid(text) {
 		w.sawBytes = true
 		w.warn(fmt.Sprintf("%v is not UTF-8; such lines are stored as bytes. To store them as text, convert the input first, for example with iconv -f WINDOWS-1252 -t UTF-8", at))
