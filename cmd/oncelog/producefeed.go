@@ -8,6 +8,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/input"
 )
 
 // This file carries lines from the goroutine that reads the input to the one that sends them. Reading has its own
@@ -21,7 +23,7 @@ const (
 
 // chunk is what the reading goroutine hands over at once. Handing over single lines takes longer than parsing them.
 type chunk struct {
-	lines    []line
+	lines    []input.Record
 	bytes    int // of their keys and values
 	warnings []string
 	err      error // what has ended the input after the lines
@@ -34,8 +36,8 @@ type pump struct {
 	err      error        // of in
 
 	next   chunk
-	spare  []line     // of the chunk before next
-	chunks chan chunk // has no buffer, so while the server is slow, at most two large lines are in memory
+	spare  []input.Record // of the chunk before next
+	chunks chan chunk     // has no buffer, so while the server is slow, at most two large lines are in memory
 	done   chan struct{}
 }
 
@@ -58,9 +60,9 @@ func (p *pump) Read(b []byte) (n int, err error) {
 func (p *pump) warn(text string) { p.next.warnings = append(p.next.warnings, text) }
 
 // run reads lines until the input ends or done is closed. It leaves out the first skip of them.
-func (p *pump) run(from *lineReader, skip int64) {
+func (p *pump) run(from interface{ Next() (input.Record, error) }, skip int64) {
 	for {
-		l, err := from.next()
+		l, err := from.Next()
 		switch {
 		case err != nil:
 			p.next.err = err
@@ -96,7 +98,7 @@ func (p *pump) handOver() {
 // sink takes the lines of the input.
 type sink struct {
 	// take must not keep the pointer.
-	take func(l *line) error
+	take func(l *input.Record) error
 	// idle is called when the lines that were taken should wait for no others. It may be nil.
 	idle func() error
 	// failed is closed when a line that was taken earlier has failed. It may be nil.

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/input"
 )
 
 func TestTypedLineDoesNotLinger(t *testing.T) {
@@ -31,7 +33,7 @@ func TestTypedLineDoesNotLinger(t *testing.T) {
 		var sent []time.Duration
 		start := time.Now()
 		err := new(produceCmd).read(in, 1<<20, 0).feed(t.Context(), &stdio{in: in, err: io.Discard}, sink{
-			take: func(*line) error { return nil },
+			take: func(*input.Record) error { return nil },
 			idle: func() error {
 				sent = append(sent, time.Since(start))
 				time.Sleep(request)
