@@ -1,12 +1,14 @@
-"""The examples of docs/databases.md, and what their tests share."""
+"""The examples of docs/databases.md and docs/recovery.md, and what their tests share."""
 
 import logging
 import os
 import re
+import signal
 import subprocess
 import tempfile
 import time
 import unittest
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import psycopg
@@ -14,7 +16,8 @@ from faults import Server
 
 from oncelog import Client
 
-GUIDE = (Path(__file__).resolve().parents[3] / "docs" / "databases.md").read_text()
+DOCS = Path(__file__).resolve().parents[3] / "docs"
+GUIDE = (DOCS / "databases.md").read_text() + (DOCS / "recovery.md").read_text()
 
 logging.getLogger("oncelog").setLevel(logging.ERROR)
 
@@ -35,6 +38,17 @@ def shell(script, program="bash", **variables):
         error.add_note(run.stderr.decode(errors="replace")[-1000:])
         raise
     return run.stdout.decode()
+
+
+@contextmanager
+def running(command):
+    """Runs a program, and kills it with its children when the block ends."""
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, process_group=0) as program:
+        try:
+            yield
+        finally:
+            with suppress(ProcessLookupError):
+                os.killpg(program.pid, signal.SIGKILL)
 
 
 def until(what, condition):
@@ -64,3 +78,6 @@ class Case(unittest.TestCase):
 
     def rows(self, query):
         return self.db.execute(query).fetchall()
+
+    def outbox_is_sent(self):
+        return not self.rows("SELECT 1 FROM outbox WHERE sent_at IS NULL LIMIT 1")

@@ -3,16 +3,18 @@
 import base64
 import http.client
 import json
+import os
+import random
 import re
 import signal
 import socket
 import subprocess
 import threading
+import zlib
 from contextlib import closing, suppress
-from functools import cache
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from importlib.resources import files
 from pathlib import Path
+from unittest.mock import patch
 
 import duckdb
 import httpx
@@ -24,16 +26,10 @@ TEXTS += ['"', 'a,"b"', "a\nb", "a\r\nb\rc\n", "\n\n", "\\", "a\n\\.\nb", 'a\n\\
 DOCUMENTS = ['{ "a" : 1.0,\r\n"b": 1e2 }', '{"n":12345678901234567890}', '"\\u0000"', '"\\ud83d"', '["\\u00eb\\/"]']
 
 
-@cache
-def httpfs():
-    [extension] = Path(str(files("duckdb_extension_httpfs"))).rglob("*.duckdb_extension")
-    return extension
-
-
 def with_duckdb(url, query=""):
-    db = duckdb.connect(config={"autoinstall_known_extensions": False, "autoload_known_extensions": False})
-    db.execute(f"LOAD '{httpfs()}'; SET http_retries = 0")
-    db.execute(blocks("DuckDB", "sql", url)[0].replace("escape=none", "escape=none" + query))
+    shell(blocks("Export a topic", "sh", url)[1].replace("escape=none", "escape=none" + query))
+    db = duckdb.connect(config={"autoinstall_known_extensions": False})
+    db.execute(blocks("DuckDB", "sql")[0])
     return db
 
 
@@ -132,7 +128,8 @@ class WholeExportTest(Case):
 
     def test_output_is_as_printed(self):
         server, _ = self.serve()
-        output = shell("set -e\n" + blocks("Export a topic", "sh", server.url)[0]).replace("\r\n", "\n")
+        shell("set -e\n" + "".join(blocks("Export a topic", "sh", server.url)[:2]))
+        output = Path("orders.csv").read_text()
         [printed] = blocks("Export a topic", "text")
         self.assertEqual(*(re.sub(r"\d+-\d+-\d+T[\d:.]+Z", "TIME", text) for text in (output, printed)))
         [printed] = blocks("With curl and psql", "text")
@@ -142,11 +139,29 @@ class WholeExportTest(Case):
         server, log = self.serve(scopes=("admin", "consume"))
         log.create_topic("orders")
         log.append("orders", "paid")
-        answer = shell(blocks("Export a topic", "sh", server.url)[1], ONCELOG_TOKEN=server.tokens["consume"])
+        answer = shell(blocks("Export a topic", "sh", server.url)[2], ONCELOG_TOKEN=server.tokens["consume"])
         query = "&ticket=" + json.loads(answer)["ticket"]
         with with_duckdb(server.url, query) as db:
             self.assertEqual(db.execute("SELECT value FROM orders").fetchall(), [("paid",)])
         self.assertEqual(list(with_pandas(server.url, query).value), ["paid"])
+
+    def test_token(self):
+        server, log = self.serve(scopes=("admin", "consume"))
+        log.create_topic("orders")
+        log.append("orders", "paid")
+        with patch.dict(os.environ, ONCELOG_TOKEN=server.tokens["consume"]):
+            self.assertEqual(list(with_pandas(server.url).value), ["paid"])
+            self.assertIn("COPY 1\n", with_psql(server.url))
+
+
+def unpack(suffix, body):
+    return zlib.decompressobj(wbits=31).decompress(body) if suffix.endswith(".gz") else body
+
+
+def pack(suffix, text):
+    """Returns an export that has been cut right after a text."""
+    packer = zlib.compressobj(level=0, wbits=31)
+    return packer.compress(text) + packer.flush(zlib.Z_SYNC_FLUSH) if suffix.endswith(".gz") else text
 
 
 class Replay(BaseHTTPRequestHandler):
@@ -155,7 +170,7 @@ class Replay(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
 
     def do_HEAD(self):
-        headers, _ = self.server.answers[self.path.partition("?")[0].rpartition(".")[2]]
+        headers, _ = self.server.answers[self.path.partition("?")[0].partition(".")[2]]
         self.send_response_only(200)
         for name, value in headers:
             self.send_header(name, value)
@@ -163,7 +178,7 @@ class Replay(BaseHTTPRequestHandler):
 
     def do_GET(self):
         self.do_HEAD()
-        _, body = self.server.answers[self.path.partition("?")[0].rpartition(".")[2]]
+        _, body = self.server.answers[self.path.partition("?")[0].partition(".")[2]]
         self.close_connection = True
         self.server.downloads += 1
         with suppress(ConnectionError):
@@ -175,8 +190,9 @@ class BrokenExportTest(Case):
         super().setUp()
         self.server, self.log = self.serve(scopes=("admin", "consume"))
         self.log.create_topic("orders")
-        for _ in range(2_400):  # much more than the buffers of a connection hold
-            self.log.send("orders", "x" * 10_000)
+        noise = random.Random(1)
+        for _ in range(2_400):  # much more than the buffers of a connection hold, even when it is compressed
+            self.log.send("orders", base64.b64encode(noise.randbytes(7_500)).decode())
         self.log.flush()
         self.replay = self.enterContext(ThreadingHTTPServer(("127.0.0.1", 0), Replay))
         threading.Thread(target=self.replay.serve_forever, args=(0.01,), daemon=True).start()
@@ -193,8 +209,8 @@ class BrokenExportTest(Case):
         return answer, bytearray(answer.read(30_000))  # the headers can come long before the first rows
 
     def record(self, failure):
-        """Returns the headers and the body of both exports, with a failure after their first rows."""
-        begun = {suffix: self.begin_export(suffix) for suffix in ("csv", "ndjson")}
+        """Returns the headers and the body of some exports, with a failure after their first rows."""
+        begun = {suffix: self.begin_export(suffix) for suffix in ("csv", "csv.gz", "ndjson.gz")}
         failure()
         answers = {}
         for suffix, (answer, body) in begun.items():
@@ -206,9 +222,9 @@ class BrokenExportTest(Case):
 
     def assertAllFail(self, answers, ends_cleanly, *more_tools):
         self.replay.answers, self.replay.ends_cleanly = answers, ends_cleanly
-        errors = duckdb.Error, subprocess.CalledProcessError, http.client.IncompleteRead, ValueError
+        errors = duckdb.Error, subprocess.CalledProcessError, http.client.IncompleteRead, ValueError, EOFError
         for tool in (with_duckdb, with_pandas, with_jq, with_psql, *more_tools):
-            with self.subTest(tool.__name__, bytes=len(answers["csv"][1]), ends_cleanly=ends_cleanly):
+            with self.subTest(tool.__name__, bytes=len(answers["csv.gz"][1]), ends_cleanly=ends_cleanly):
                 self.replay.downloads = 0
                 with self.assertRaises(errors):
                     tool(f"http://127.0.0.1:{self.replay.server_port}")
@@ -221,8 +237,8 @@ class BrokenExportTest(Case):
         whole = self.record(failure)
         short = {}
         for suffix, (headers, body) in whole.items():
-            lines = body.splitlines(keepends=True)
-            short[suffix] = headers, b"".join(lines[:2] + lines[-1:]).replace(b"x" * 10_000, b"x")
+            lines = unpack(suffix, body).splitlines(keepends=True)
+            short[suffix] = headers, pack(suffix, re.sub(rb"[\w+/]{10000}", b"x", b"".join(lines[:2] + lines[-1:])))
         for answers, ends_cleanly in ((whole, False), (whole, True), (short, True)):
             self.assertAllFail(answers, ends_cleanly, with_psql_in_a_pipe)
 
@@ -266,7 +282,13 @@ class BrokenExportTest(Case):
         self.assertNoticed(shut_down)
 
     def test_crash(self):
-        """The worst crash comes between two rows, where the part that has arrived looks whole."""
-        answers = self.record(self.server.kill)
-        cut = {suffix: (headers, body[: body.rindex(b"\n") + 1]) for suffix, (headers, body) in answers.items()}
-        self.assertAllFail(cut, False)
+        """The worst crash comes between two rows, where the part that has arrived looks whole.
+
+        Caddy 2.6.2 also ends its answer cleanly when the server's connection breaks, so that curl succeeds.
+        """
+        answers, between_rows = self.record(self.server.kill), {}
+        for suffix, (headers, body) in answers.items():
+            text = unpack(suffix, body)
+            between_rows[suffix] = headers, pack(suffix, text[: text.rindex(b"\n") + 1])
+        for cut, ends_cleanly in ((answers, True), (between_rows, True), (between_rows, False)):
+            self.assertAllFail(cut, ends_cleanly)

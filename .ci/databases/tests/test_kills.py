@@ -1,18 +1,15 @@
 """The loaders and the outbox's relay lose and double nothing, while they and the server are killed."""
 
 import json
-import os
 import random
 import re
-import signal
 import subprocess
 import sys
 import time
-from contextlib import contextmanager, suppress
 from itertools import cycle, islice
 
 import httpx
-from guide import Case, blocks, shell, until
+from guide import Case, blocks, running, shell, until
 
 OTHERS = "FROM pg_stat_activity WHERE backend_type = 'client backend' AND application_name <> 'test'"
 
@@ -21,19 +18,8 @@ GATE = """
     CREATE FUNCTION gate() RETURNS trigger LANGUAGE plpgsql AS
         'BEGIN PERFORM pg_advisory_xact_lock_shared(1); RETURN NULL; END';
     CREATE CONSTRAINT TRIGGER gate AFTER UPDATE ON cursors INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION gate();
-    CREATE CONSTRAINT TRIGGER gate AFTER DELETE ON outbox INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION gate();
+    CREATE CONSTRAINT TRIGGER gate AFTER UPDATE ON outbox INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION gate();
 """
-
-
-@contextmanager
-def running(command):
-    """Runs a program, and kills it with its children when the block ends."""
-    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, process_group=0) as program:
-        try:
-            yield
-        finally:
-            with suppress(ProcessLookupError):
-                os.killpg(program.pid, signal.SIGKILL)
 
 
 class KillTest(Case):
@@ -159,7 +145,7 @@ class KillTest(Case):
             self.db.cursor().executemany("INSERT INTO outbox (customer, event) VALUES (%s, %s)", rows)
             self.count += len(rows)
 
-        self.run_through_kills(relay, add_events, lambda: not self.rows("SELECT 1 FROM outbox LIMIT 1"), copies=1)
+        self.run_through_kills(relay, add_events, self.outbox_is_sent, copies=1)
         got, partitions = {}, set()
         for record in self.log.read_topic("orders"):
             got.setdefault(record.key, []).append(record.value["event"]["n"])
@@ -167,7 +153,7 @@ class KillTest(Case):
         expected = {f"customer {c}": [n for n in range(c, 1_000, 50) if n not in too_large] for c in range(50)}
         self.assertTrue(got == expected, "events are missing, doubled or out of order")
         self.assertEqual((len(partitions), len({partition for _, partition in partitions})), (50, 4))
-        self.assertEqual(sorted(row["event"]["n"] for (row,) in self.rows("TABLE outbox_too_large")), sorted(too_large))
+        self.assertEqual({e["n"] for (e,) in self.rows("SELECT event FROM outbox WHERE refusal IS NOT NULL")}, too_large)
 
     def test_outbox_record_is_as_printed(self):
         self.db.execute(blocks("The outbox", "sql")[1])

@@ -1,0 +1,92 @@
+"""The outbox and the loaders with tokens, with awkward events, and through a restore as docs/recovery.md describes it."""
+
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+from unittest.mock import patch
+
+from guide import Case, blocks, running, shell, until
+
+
+class OutboxTest(Case):
+    def setUp(self):
+        super().setUp()
+        self.server, self.log = self.serve(scopes=("admin", "produce", "consume"))
+        self.log.create_topic("orders", 2)
+
+    def token(self, scope):
+        return patch.dict(os.environ, ONCELOG_TOKEN=self.server.tokens[scope])
+
+    def add(self, events, customer="anna"):
+        insert = "INSERT INTO outbox (customer, event) VALUES (%s, %s)"
+        self.db.cursor().executemany(insert, [(customer, str(event)) for event in events])
+
+    def relay(self):
+        [program] = blocks("The outbox", "python", self.server.url)
+        with self.token("produce"), running([sys.executable, "-c", program]):
+            until("the relay", self.outbox_is_sent)
+
+    def load(self):
+        with self.token("consume"):
+            shell(blocks("With curl and psql", "sh", self.server.url)[0], "sh")
+
+    def events(self, table):
+        return [json.loads(value)["event"] for (value,) in self.rows(f'SELECT value FROM {table} ORDER BY "offset"')]
+
+    def test_events_are_sent_as_they_are(self):
+        events = ["1e999", '{"price": 0.10000000000000000001}', "9" * 5_000, '"\\u0000"', '"\\ud83d"', '"zoë 😀"']
+        events += ['{"a": 1,\n"a": 2}', "[" * 400 + "]" * 400]
+        self.add(events)
+        self.relay()
+        got = [record.raw.decode().partition('"event":')[2][:-1] for record in self.log.read_topic("orders", raw=True)]
+        self.assertEqual(got, events)
+
+    def test_refused_rows_block_nothing_and_are_kept(self):
+        self.add([1, "[" * 11_000 + "]" * 11_000, 2, f'"{"x" * (17 << 20)}"'])
+        self.add([0], customer="x" * 40_000)
+        self.add([3])
+        self.relay()
+        self.assertEqual([record.value["event"] for record in self.log.read_topic("orders")], [1, 2, 3])
+
+        self.db.execute("UPDATE outbox SET sent_at = now() - interval '6 days' WHERE position < 6")
+        self.add([4])
+        self.relay()
+        kept = self.rows("SELECT position, refusal IS NOT NULL FROM outbox ORDER BY 1")
+        self.assertEqual(kept, [(2, True), (4, True), (5, True), (6, False), (7, False)])
+
+    def test_client_with_a_token(self):
+        self.log.append("orders", "paid")
+        with self.token("consume"), running([sys.executable, "-c", blocks("With a client", "python", self.server.url)[0]]):
+            self.assertEqual(until("the row", lambda: self.rows("SELECT value FROM order_values")), [(b"paid",)])
+
+    def test_restore(self):
+        self.add(range(50))
+        self.relay()
+        self.db.execute("UPDATE outbox SET sent_at = sent_at - interval '1 day'")
+        self.add(range(50, 100))  # these are in the backup, and will be resent all the same
+        self.relay()
+        [(began,)] = self.rows("SELECT now()::text")
+        with self.token("admin"):
+            shell(f'"$ONCELOG_BINARY" backup --url {self.server.url} monday.db')
+        self.add(range(100, 200))
+        self.relay()
+        self.log.append("orders", {"event": "only in the table"}, key="anna")
+        self.load()
+
+        self.server.kill()
+        data = Path(self.server.folder.name, "data")
+        shell(f'mv {data} lost && "$ONCELOG_BINARY" restore monday.db {data} && cp lost/access.json {data}')
+        self.add(range(200, 250))  # the application has gone on
+        self.server.start()
+        resend, rename = blocks("7. Resend the outbox, and load again", "sql")
+        self.assertEqual(self.db.execute(resend.replace("2026-01-02T03:04:05Z", began)).rowcount, 150)
+        self.relay()
+
+        with self.assertRaises(subprocess.CalledProcessError):  # although the topic has grown past its cursor
+            self.load()
+        self.db.execute(rename)
+        self.load()
+        self.assertEqual(self.events("orders"), list(range(250)))
+        self.assertEqual(self.events("orders_before_restore"), [*range(200), "only in the table"])
