@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -23,8 +24,11 @@ class OutboxTest(Case):
         insert = "INSERT INTO outbox (customer, event) VALUES (%s, %s)"
         self.db.cursor().executemany(insert, [(customer, str(event)) for event in events])
 
-    def relay(self):
+    def relay(self, changed_lines=""):
         [program] = blocks("The outbox", "python", self.server.url)
+        for line in changed_lines.splitlines():
+            [old] = re.findall(rf"\b{line.split()[0]} = .*", program)
+            program = program.replace(old, line)
         with self.token("produce"), running([sys.executable, "-c", program]):
             until("the relay", self.outbox_is_sent)
 
@@ -55,6 +59,20 @@ class OutboxTest(Case):
         self.relay()
         kept = self.rows("SELECT position, refusal IS NOT NULL FROM outbox ORDER BY 1")
         self.assertEqual(kept, [(2, True), (4, True), (5, True), (6, False), (7, False)])
+
+    def test_one_append_for_each_row(self):
+        [changed_lines] = blocks("On a gateway", "python", self.server.url)
+        self.add([1, "1e999"])
+        self.relay()
+        self.add([3, f'"{"x" * (2 << 20)}"', 4])
+        self.add([5], customer=None)
+        for _ in range(2):
+            self.db.execute("UPDATE outbox SET sent_at = NULL")
+            self.relay(changed_lines)
+        got = [(record.key, record.value["event"]) for record in self.log.read_topic("orders")]
+        self.assertEqual([event for key, event in got if key == "anna"], [1, float("inf"), 3, 4])
+        self.assertEqual([pair for pair in got if pair[0] != "anna"], [(None, 5)])
+        self.assertEqual(self.rows("SELECT position FROM outbox WHERE refusal IS NOT NULL"), [(4,)])
 
     def test_client_with_a_token(self):
         self.log.append("orders", "paid")
