@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/internal/codec"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/memory"
 )
@@ -92,7 +93,7 @@ func TestCompressedExportCountsItsMemory(t *testing.T) {
 	})
 	e.get(exportPath).is(200)
 	e.get(exportPath + ".gz").is(200)
-	if plain, packed := <-held, <-held; packed-plain != 1<<20 {
+	if plain, packed := <-held, <-held; packed-plain != codec.GzipMemory {
 		t.Errorf("a page counts as %d bytes, and as %d with a compressor", plain, packed)
 	}
 }

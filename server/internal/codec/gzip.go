@@ -13,7 +13,7 @@ import (
 const MediaGzip = "application/gzip"
 
 // GzipMemory is how many bytes a [Gzip] needs from its first Send until its next Push.
-const GzipMemory = 1 << 20
+const GzipMemory = 1536 << 10
 
 // gzipHeader begins a file without a name or a time (RFC 1952).
 const gzipHeader = "\x1f\x8b\x08\x00\x00\x00\x00\x00\x04\xff"
@@ -23,8 +23,11 @@ const gzipEnd = "\x03\x00"
 
 // compressor is the memory of a [Gzip].
 type compressor struct {
+	busy    sync.WaitGroup // the goroutine that uses deflate, in and out
 	deflate *flate.Writer
+	in      []byte // to be compressed
 	out     []byte // compressed, and not sent yet
+	sending []byte // the previous out
 }
 
 // Write implements [io.Writer] for deflate. It never fails, and so neither does deflate.
@@ -57,20 +60,20 @@ func NewGzip(to Sink) *Gzip { return &Gzip{to: to} }
 // Begun implements [Sink].
 func (g *Gzip) Begun() bool { return g.to.Begun() }
 
-// Send implements [Sink].
+// Send implements [Sink]. It sends the previous piece, and compresses b in the background. Compressing takes as long as
+// all the rest of an export, which would otherwise run at half its speed.
 func (g *Gzip) Send(b []byte) error {
-	c := g.compress(b)
-	if len(c.out) < FlushAt/2 {
-		return nil
-	}
-	err := g.to.Send(c.out)
-	c.out = c.out[:0]
-	return err
+	c := g.accept(b)
+	c.in = append(c.in[:0], b...)
+	c.sending, c.out = c.out, c.sending[:0]
+	c.busy.Go(func() { _, _ = c.deflate.Write(c.in) })
+	return g.to.Send(c.sending)
 }
 
 // Push implements [Sink]. Afterwards the client can unpack all that was written.
 func (g *Gzip) Push(b []byte) error {
-	c := g.compress(b)
+	c := g.accept(b)
+	_, _ = c.deflate.Write(b)
 	_ = c.deflate.Flush()
 	rest := bytes.Clone(c.out) // so that the compressor is free while the client is slow
 	g.held = nil
@@ -84,8 +87,8 @@ func (g *Gzip) End() error {
 	return g.to.Push(binary.LittleEndian.AppendUint32(end, g.size))
 }
 
-// compress passes b to the compressor, and takes one first if there is none.
-func (g *Gzip) compress(b []byte) *compressor {
+// accept counts b as part of the file, and returns the compressor when that is ready for it.
+func (g *Gzip) accept(b []byte) *compressor {
 	if g.held == nil {
 		g.held = compressors.Get().(*compressor) //nolint:errcheck,forcetypeassert // nothing else is put there
 		g.held.out = g.held.out[:0]
@@ -95,6 +98,6 @@ func (g *Gzip) compress(b []byte) *compressor {
 		g.held.out, g.started = append(g.held.out, gzipHeader...), true
 	}
 	g.sum, g.size = crc32.Update(g.sum, crc32.IEEETable, b), g.size+uint32(len(b)) // the format counts modulo 2³²
-	_, _ = g.held.deflate.Write(b)
+	g.held.busy.Wait()
 	return g.held
 }
