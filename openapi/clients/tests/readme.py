@@ -78,8 +78,9 @@ def run(language, code):
 
 
 readme, interpreter = sys.argv[1:]
-examples = re.findall(r"^```(python|ts)\n(.*?)^```", Path(readme).read_text(), re.S | re.M)
-Path("events.log").write_text("a\nb\n")
+text = Path(readme).read_text()
+examples = re.findall(r"^```(python|ts)\n(.*?)^```", text, re.S | re.M)
+subprocess.run(["sh", "-c", *re.findall(r"^    (printf .* > events\.log)$", text, re.M)], check=True)
 server = Server("--push-allow", "127.0.0.1/32")
 try:
     for name in ("orders", "orders-failed", "invoices", "events"):

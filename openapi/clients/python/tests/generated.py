@@ -2,6 +2,7 @@
 openapi-generator makes."""
 
 import datetime
+import gzip
 import sys
 
 import oncelog_api
@@ -70,6 +71,11 @@ def run(client: oncelog_api.ApiClient, topic: str) -> None:
     assert read.high_watermark == 3
     assert [r.value or r.value_text for r in read.records] == [{"n": 1}, "two", None]
     assert read.records[0].headers == [Header(name="trace", value="1")]
+
+    lines = records.export_ndjson(topic, until="2999-01-01T00:00:00Z")
+    assert lines.count(b"\n") == 3, lines
+    assert gzip.decompress(records.export_ndjson_gzip(topic)) == lines
+    assert records.export_csv(topic, escape="spreadsheet").startswith("\ufeffpartition,")
 
     page = producers.list_partition_producers(topic, 0)
     assert [(p.pid, p.last_seq) for p in page.items] == [(producer.pid, 2)]

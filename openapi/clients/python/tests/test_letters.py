@@ -139,11 +139,14 @@ class RetryTest(Case):
         self.give_up("orders", "shipping", ["foreign", "both"])
         self.give_up("refunds", "billing", ["refund"])
         self.log.dismiss_dead_letter("orders", "billing", 0, 3)
+        # As after `oncelog copy`: the record at this letter's origin is another one.
+        headers = {"oncelog-origin": "orders/0/1", "oncelog-consumer": "billing", "oncelog-error": "no"}
+        self.log.send("orders-failed", "moved", headers=headers).result()
 
         self.assertEqual([self.retry(), self.retry()], [["own", "both"], []])
         consumers = (("orders", "billing"), ("orders", "shipping"), ("refunds", "billing"))
         still_open = [[item["offset"] for item in self.log.list_dead_letters(*of)["items"]] for of in consumers]
-        self.assertEqual(still_open, [[2], [1, 4], [0]])
+        self.assertEqual(still_open, [[2, 1], [1, 4], [0]])
 
 
 class WarningTest(Case):

@@ -136,11 +136,13 @@ test("the README's program retries only the open and whole letters of its consum
     await log.work(name, consumer, handle, { ...stoppable(), deadLetterTopic, maxAttempts: 1 });
   }
   await log.dismissDeadLetter("orders", "billing", { partition: 0, offset: 3 });
+  // As after `oncelog copy`: the record at this letter's origin is another one.
+  await log.send(deadLetterTopic, "moved", { headers: { "oncelog-origin": "orders/0/1", "oncelog-consumer": "billing", "oncelog-error": "no" } });
 
   const [, code = ""] = /## Retry dead letters.*?```ts\n(.*?)```/s.exec(readFileSync("README.md", "utf8")) ?? [];
   const input = code.replace("http://127.0.0.1:8080", server.url);
   const retry = () => execFileSync(process.execPath, ["--input-type=module"], { input, encoding: "utf8" });
   assert.deepEqual([retry(), retry()], ["billing own\nbilling both\n", ""]);
   const lists = await Promise.all(consumers.map(([name, consumer]) => log.listDeadLetters(name, consumer)));
-  assert.deepEqual(lists.map(({ items }) => items.map(({ offset }) => offset)), [[2], [1, 4], [0]]);
+  assert.deepEqual(lists.map(({ items }) => items.map(({ offset }) => offset)), [[2, 1], [1, 4], [0]]);
 });
