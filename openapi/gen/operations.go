@@ -130,7 +130,7 @@ func fixContent(operation string, content openapi3.Content) error {
 				m.Schema.Value.Format = "binary"
 			}
 		case name == "application/gzip":
-			m.Schema = text("binary", "The export as a gzip file (RFC 1952).")
+			m.Schema, m.Example = text("binary", "The export as a gzip file (RFC 1952)."), "…"
 		case name == "application/vnd.oncelog.batch" && operation == "readRecords":
 			m.Schema = text("binary", "Batches in the binary format of docs/BATCH.md. Before each batch are its base offset and arrival time (section Reading).")
 		case name == "application/vnd.oncelog.batch":

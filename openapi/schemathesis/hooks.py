@@ -24,12 +24,14 @@ STARTS = ("latest", "-2", "2026-01-02T03:04:05Z")
 # The consumers that a claim or a commit has created since they were last deleted.
 consumers = set()
 
+EXPORTS = ("exportCSV", "exportCSVGzip", "exportNDJSON", "exportNDJSONGzip")
+
 # Operations for which the document has some rules only in words. For example, a sequence needs a
 # producer, and a transaction must not have the same partition twice.
 RULES_IN_WORDS = (
     "appendBatch", "appendOneRecord", "transact", "readRecords", "readTopic",
     "describeKey", "describeProducer", "commitPosition", "describeEvent",
-    "exportCSV", "exportNDJSON",
+    *EXPORTS,
 )
 
 
@@ -95,7 +97,7 @@ def before_call(context, case, kwargs):
     case.body = whole(case.body)
     for name in ("pageToken", "cursor", "until"):
         query.pop(name, None)  # only one that was given out is right
-    if operation in ("readRecords", "readTopic", "exportCSV", "exportNDJSON"):
+    if operation in ("readRecords", "readTopic", *EXPORTS):
         query.pop("where", None)  # PLACE=TEXT
         if len(str(query.get("contains", "")).encode(errors="replace")) > 1024:
             del query["contains"]  # the limit counts bytes
