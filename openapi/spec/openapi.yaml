@@ -4840,6 +4840,7 @@ paths:
         "200":
           content:
             application/gzip:
+              example: …
               schema:
                 description: The export as a gzip file (RFC 1952).
                 format: binary
@@ -5148,6 +5149,7 @@ paths:
         "200":
           content:
             application/gzip:
+              example: …
               schema:
                 description: The export as a gzip file (RFC 1952).
                 format: binary
