@@ -40,14 +40,6 @@ With --idempotency-key-from each:/POINTER, input that begins with indented JSON 
 An empty line of plain text is a record. Blank lines are skipped with --input json, with --key-separator, and in JSON Lines, where all other lines are objects or arrays.`
 }
 
-// line and lineReader are what the pump calls a record of the input and its reader.
-type (
-	line       = input.Record
-	lineReader struct{ *input.Reader }
-)
-
-func (l *lineReader) next() (line, error) { return l.Next() }
-
 // largestBatch is the most that the Go client collects in one batch. A larger record travels alone.
 const largestBatch = 8 << 20
 
@@ -169,7 +161,7 @@ func (c *produceCmd) read(in io.Reader, most int, skip int64) *pump {
 		RecordKeyAt: after(c.KeyFrom, "body:"), IdempotencyKeyAt: after(c.IdempotencyKeyFrom, "each:"), AnyLine: c.MissingKey == storeMissing,
 		Raw: c.Raw, AsText: c.AsText, Grows: c.Name != "", MaxBytes: most, Warn: p.warn,
 	})
-	go p.run(&lineReader{records}, skip)
+	go p.run(records, skip)
 	return p
 }
 
