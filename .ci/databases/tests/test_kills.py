@@ -153,7 +153,8 @@ class KillTest(Case):
         expected = {f"customer {c}": [n for n in range(c, 1_000, 50) if n not in too_large] for c in range(50)}
         self.assertTrue(got == expected, "events are missing, doubled or out of order")
         self.assertEqual((len(partitions), len({partition for _, partition in partitions})), (50, 4))
-        self.assertEqual({e["n"] for (e,) in self.rows("SELECT event FROM outbox WHERE refusal IS NOT NULL")}, too_large)
+        refused = self.rows("SELECT event FROM outbox WHERE refusal IS NOT NULL")
+        self.assertEqual({event["n"] for (event,) in refused}, too_large)
 
     def test_outbox_record_is_as_printed(self):
         self.db.execute(blocks("The outbox", "sql")[1])

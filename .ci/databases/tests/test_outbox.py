@@ -1,4 +1,4 @@
-"""The outbox and the loaders with tokens, with awkward events, and through a restore as docs/recovery.md describes it."""
+"""The outbox and the loaders with tokens, with awkward events, and through the restore of docs/recovery.md."""
 
 import json
 import os
@@ -76,7 +76,8 @@ class OutboxTest(Case):
 
     def test_client_with_a_token(self):
         self.log.append("orders", "paid")
-        with self.token("consume"), running([sys.executable, "-c", blocks("With a client", "python", self.server.url)[0]]):
+        [program] = blocks("With a client", "python", self.server.url)
+        with self.token("consume"), running([sys.executable, "-c", program]):
             self.assertEqual(until("the row", lambda: self.rows("SELECT value FROM order_values")), [(b"paid",)])
 
     def test_restore(self):

@@ -4,11 +4,17 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -70,15 +76,73 @@ func TestMinIORecoveryOfALostMachine(t *testing.T) {
 	hasEvents(t, w.served, "1 2")
 }
 
+// pickyShop is a receiver that refuses the event poison until it is mended.
+type pickyShop struct {
+	mended atomic.Bool
+
+	mu       sync.Mutex
+	accepted []string
+	poisonID []string // of each attempt
+}
+
+func (s *pickyShop) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body, _ := io.ReadAll(r.Body)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if string(body) == "poison" {
+		s.poisonID = append(s.poisonID, r.Header.Get("Webhook-Id"))
+		if !s.mended.Load() {
+			w.WriteHeader(http.StatusBadRequest)
+			return
+		}
+	}
+	s.accepted = append(s.accepted, string(body))
+}
+
+// The topic has been trimmed, and its push has an open letter and a lag.
 func TestMinIORecoveryOfOneTopic(t *testing.T) {
-	_, w, g := shopWithBucket(t)
+	p, shop := newStoreInMinIO(t), &pickyShop{}
+	w, target := bucketWalkthrough(p, "recovery"), httptest.NewServer(shop)
+	defer target.Close()
+	w.serveFlags = []string{"--push-allow", "127.0.0.1"}
+	g := p.writer("--push-allow", "127.0.0.1", "--secret-key-file", w.save("secret.key", strings.Repeat("k", 32)))
+	w.talkTo(g)
+	caughtUp := func(url string) string {
+		return "timeout 60 sh -c 'until oncelog consumers list payments --url " + url + ` | grep -E "shop +0"; do sleep 0.1; done'`
+	}
+	g.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", w.save("hook-secret", "secret"))
+	g.createTopic("payments-failed", 1, openapi.TopicConfig{})
+	g.oncelog("push", "set", "payments", "shop", target.URL, "--secret-file", w.save("push-secret", commandSecret),
+		"--dead-letter-topic", "payments-failed", "--max-attempts", "1")
+	deliverEvents(t, g, "1", "poison", "3")
+	w.run(caughtUp(g.url))
+	g.oncelog("push", "pause", "payments", "shop")
+	g.oncelog("topic", "trim", "payments", "--before", "1")
+	deliverEvents(t, g, "4")
 	w.atThisMoment()
 	must(t, g.client.DeleteTopic(t.Context(), "payments"))
 	g.createTopic("newer", 1, openapi.TopicConfig{})
-	w.real, w.serveFlags = append(w.real, "127.0.0.1:8080", g.listen, "127.0.0.1:8081", ownAddress(t)), nil
+	shop.mended.Store(true)
+
+	rescue := ownAddress(t)
+	w.real = append(w.real, "oncelog consumers list payments --url http://127.0.0.1:8081", caughtUp("http://"+rescue),
+		"127.0.0.1:8080", g.listen, "127.0.0.1:8081", rescue, "https://shop.example/events", target.URL)
 	w.follow("Get one topic back")
-	hasEvents(t, g, "1")
+	w.served.stop()
+	deliverEvents(t, g, "5")
+	w.run(caughtUp(g.url))
+	hasEvents(t, g, "poison 3 4 5")
+	workerGets(t, g, "5")
 	g.oncelog("consume", "newer")
+	if letters := g.oncelog("dead-letters", "list", "payments", "shop"); regexp.MustCompile(`(?m)^\d`).MatchString(letters) {
+		t.Errorf("these letters are open:\n%s", letters)
+	}
+
+	shop.mu.Lock()
+	defer shop.mu.Unlock()
+	if got := strings.Join(shop.accepted, " "); got != "1 3 4 poison 5" || len(slices.Compact(shop.poisonID)) != 1 {
+		t.Errorf("the receiver has accepted %q, and got poison under the ids %q", got, shop.poisonID)
+	}
 }
 
 func TestMinIORecoveryByGoingBackInTime(t *testing.T) {
