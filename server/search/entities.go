@@ -88,8 +88,6 @@ func named(written []byte) rune {
 		return '>'
 	case "&quot;":
 		return '"'
-	case "&nbsp;":
-		return '\u00a0'
 	}
 	meant := html.UnescapeString(string(written))
 	if r, n := utf8.DecodeRuneInString(meant); n == len(meant) { // otherwise only a prefix is known, as in &regina;
@@ -106,12 +104,29 @@ func hasEntityFor(data []byte, wanted *alphabet) bool {
 		if at < 0 {
 			return false
 		}
+		if wanted.onlyASCII && !mayMeanASCII(nameAt(data[at+1:])) {
+			data = data[at+1:]
+			continue
+		}
 		meant, n := entity(data[at:])
 		data = data[at+n:]
 		if n > 1 && (wanted.has(meant) || mayBeInEscape(meant, data)) {
 			return true
 		}
 	}
+}
+
+// mayMeanASCII reports whether the name of an entity is a number, or one of HTML's names for ASCII characters. A
+// search for an address looks up no others, so that it stays fast in a text that is full of &eacute;.
+func mayMeanASCII(name []byte) bool {
+	switch string(name) {
+	case "Tab", "NewLine", "excl", "QUOT", "quot", "num", "dollar", "percnt", "AMP", "amp", "apos", "lpar", "rpar",
+		"ast", "midast", "plus", "comma", "period", "sol", "colon", "semi", "LT", "lt", "equals", "GT", "gt", "quest",
+		"commat", "lbrack", "lsqb", "bsol", "rbrack", "rsqb", "Hat", "UnderBar", "lowbar", "DiacriticalGrave",
+		"grave", "lbrace", "lcub", "VerticalLine", "verbar", "vert", "rbrace", "rcub":
+		return true
+	}
+	return len(name) > 0 && name[0] == '#'
 }
 
 // mayBeInEscape reports whether a character may be a part of an escape, given what follows it.

@@ -15,13 +15,15 @@ type alphabet struct {
 	ascii [utf8.RuneSelf]bool
 	// lowest has the lowest code point among the cases of each character outside of ASCII. That is also the shortest
 	// in UTF-8.
-	lowest map[rune]rune
+	lowest    map[rune]rune
+	onlyASCII bool // the text itself has no other characters
 }
 
 func newAlphabet(spellings []string) alphabet {
-	a := alphabet{lowest: map[rune]rune{}}
+	a := alphabet{lowest: map[rune]rune{}, onlyASCII: true}
 	for _, spelling := range spellings {
 		for _, r := range spelling {
+			a.onlyASCII = a.onlyASCII && r < utf8.RuneSelf
 			if !a.has(r) {
 				a.add(r)
 			}
@@ -54,19 +56,20 @@ func (a *alphabet) has(r rune) bool {
 // folder gives all cases of a letter one form, which is never longer than the letter. Outside of ASCII it changes
 // only the letters of one text, because no other letter can be part of a match, and [unicode.SimpleFold] is slow.
 type folder struct {
-	runes  map[rune]string
-	begins [256]bool // the first bytes of those runes
-	bytes  [256]byte // for all that is not one of the runes
+	lowest map[rune]rune // as in the text's alphabet
+	begins [256]bool     // the first bytes of the runes that must be looked up there
+	bytes  [256]byte     // the folded form of all other bytes
+	legacy bool          // a letter that windows-1252 has is folded to its byte in that encoding
 
 	spellings [][]byte // of the text, folded
 }
 
 // newFolder returns the folder for data in UTF-8.
 func newFolder(a *alphabet, spellings []string) *folder {
-	f := asciiFolder()
+	f := asciiFolder(a)
 	for r, lowest := range a.lowest {
 		if r != lowest {
-			f.turn(r, string(lowest))
+			f.begins[string(r)[0]] = true
 		}
 	}
 	f.learn(spellings)
@@ -77,35 +80,37 @@ func newFolder(a *alphabet, spellings []string) *folder {
 // windows-1252, which includes Latin-1, to one byte, whether the data has the letter as such a byte or in UTF-8. Data
 // can mix the two: a browser sends Dvořák from a Latin-1 page with an entity for ř, and a byte for á.
 func newLegacyFolder(a *alphabet, spellings []string) *folder {
-	f, needed := asciiFolder(), false
+	f := asciiFolder(a)
 	for r, lowest := range a.lowest {
-		folded, ok := charmap.Windows1252.EncodeRune(lowest)
-		if !ok {
-			f.turn(r, string(lowest))
-			continue
-		}
-		f.turn(r, string([]byte{folded}))
+		f.begins[string(r)[0]] = true
 		if b, ok := charmap.Windows1252.EncodeRune(r); ok {
-			f.bytes[b], needed = folded, true
+			f.bytes[b], _ = legacyByte(lowest)
+			f.legacy = true
 		}
 	}
-	if !needed {
+	if !f.legacy {
 		return nil
 	}
 	f.learn(spellings)
 	return f
 }
 
-func asciiFolder() *folder {
-	f := &folder{runes: map[rune]string{}}
+// legacyByte returns the byte of windows-1252 that stands for all cases of a letter, given the lowest of them.
+func legacyByte(lowest rune) (byte, bool) {
+	if lowest == 'Ƒ' { // the only letter of which it lacks the lowest case
+		lowest = 'ƒ'
+	}
+	return charmap.Windows1252.EncodeRune(lowest)
+}
+
+func asciiFolder(a *alphabet) *folder {
+	f := &folder{lowest: a.lowest}
 	for c := range f.bytes {
 		f.bytes[c] = byte(c)
 	}
 	copy(f.bytes['a':], f.bytes['A':'Z'+1])
 	return f
 }
-
-func (f *folder) turn(r rune, into string) { f.runes[r], f.begins[string(r)[0]] = into, true }
 
 // learn notes the spellings that differ after folding.
 func (f *folder) learn(spellings []string) {
@@ -190,13 +195,20 @@ func upperASCII(word uint64) uint64 {
 
 // foldFirst appends the folded form of the first letter, or else the first byte, and returns how many bytes it took.
 func (f *folder) foldFirst(buffer, data []byte) ([]byte, int) {
-	if f.begins[data[0]] {
-		r, n := utf8.DecodeRune(data)
-		if folded, ok := f.runes[r]; ok && n > 1 { // a stray byte is not the character U+FFFD
-			return append(buffer, folded...), n
+	if !f.begins[data[0]] {
+		return append(buffer, f.bytes[data[0]]), 1
+	}
+	r, n := utf8.DecodeRune(data)
+	lowest, ok := f.lowest[r]
+	if !ok || n == 1 { // a stray byte is not the character U+FFFD
+		return append(buffer, f.bytes[data[0]]), 1
+	}
+	if f.legacy {
+		if b, ok := legacyByte(lowest); ok {
+			return append(buffer, b), n
 		}
 	}
-	return append(buffer, f.bytes[data[0]]), 1
+	return utf8.AppendRune(buffer, lowest), n
 }
 
 // prefix reports whether data begins with a folded text, and how many bytes the text takes there.

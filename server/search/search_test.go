@@ -144,6 +144,7 @@ func TestSpellings(t *testing.T) {
 		{"Smith & Sons", "Smith &amp; Sons", whole},
 		{"anna@example.org", "anna&commat;example&period;org", whole},
 		{"regina@example.org", "a=&#49;&regina@example.org;", whole},
+		{"a_b+c(d)", "a&lowbar;b&plus;c&lpar;d&rpar;", whole},
 		{"regina", "&#49;&regina;", whole},
 		{"®ina", "&regina;", absent},
 		{"Zoë", "Zo&euml Zo&#235 Zo&#; Zo&#x; Zo&#4294967531;", absent},
@@ -176,6 +177,22 @@ func TestSpellings(t *testing.T) {
 		{"ipek", "İpek " + nfd("İpek"), absent},
 		{"Γιώργος", "ΓΙΩΡΓΟΣ", absent},
 	})
+}
+
+// TestWindows1252: each of its characters is found by each of its cases, and by no other character.
+func TestWindows1252(t *testing.T) {
+	for a := 0x80; a <= 0xff; a++ {
+		r := charmap.Windows1252.DecodeByte(byte(a))
+		if r == utf8.RuneError {
+			continue
+		}
+		text := search.New("x" + string(unicode.SimpleFold(r)))
+		for b := 0x80; b <= 0xff; b++ {
+			if want := strings.EqualFold(string(r), string(charmap.Windows1252.DecodeByte(byte(b)))); text.In([]byte{'x', byte(b)}) != want {
+				t.Errorf("%q finds the byte %#x: %v", r, b, !want)
+			}
+		}
+	}
 }
 
 // TestNeighbours: a match is partial next to a letter in any spelling, and inside an escape.
