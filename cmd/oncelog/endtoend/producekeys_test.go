@@ -102,3 +102,46 @@ func TestProduceStoresLinesWithoutKey(t *testing.T) {
 		t.Errorf("text beside a value of several lines: %v", err)
 	}
 }
+
+// TestProduceSaysWhatTheRecordsLack: a mistyped pointer and a line that becomes a tombstone are no errors, but they must not
+// go unnoticed.
+func TestProduceSaysWhatTheRecordsLack(t *testing.T) {
+	t.Parallel()
+	g := newGateway(t)
+	g.createTopic("t", 2, openapi.TopicConfig{})
+	for _, c := range []struct {
+		flags, input, want string
+		code               int
+	}{
+		{"--key-from body:/c", "{\"C\":1}\n{\"C\":2}\n", "no record got a record key (2 were read)", exitOK},
+		{"--key-from body:/c", `[{"c":1}]`, "a single JSON array", exitOK},
+		{"--key-from body:/c --idempotency-key-from each:/id", "{\"id\":1,\"c\":1}\n\n{\"id\":2}\n", "1 of 2 records got no record key; for example, line 3", exitOK},
+		{"--idempotency-key-from each:digest", "1\nnull\n", "1 record was null, which --idempotency-key-from stores as a tombstone", exitOK},
+		{"--input json", `{"value":null}`, "1 record is a tombstone", exitOK},
+		{"--key-from body:c", "", `--key-from "body:c": a JSON pointer has a slash`, exitUsage},
+		{"--idempotency-key-from each:id", "", `--idempotency-key-from "each:id": a JSON pointer has a slash`, exitUsage},
+		{"--idempotency-key-from each:/a~b", "{}", `--idempotency-key-from "each:/a~b": in a JSON pointer, write ~0`, exitFailure},
+	} {
+		code, _, said := g.pipe(c.input, append([]string{"produce", "t"}, strings.Fields(c.flags)...)...)
+		if code != c.code || !strings.Contains(said, c.want) {
+			t.Errorf("%s: exit %d, %s", c.flags, code, said)
+		}
+	}
+	if _, _, said := g.pipe("null\n", "produce", "t"); strings.Count(said, "\n") != 1 {
+		t.Errorf("null as text: %s", said)
+	}
+}
+
+// TestLargeFirstBatchCreatesItsTopic: the server must refuse the batch for its size, and not for the missing topic, or the
+// client would not split it.
+func TestLargeFirstBatchCreatesItsTopic(t *testing.T) {
+	t.Parallel()
+	input := strings.Repeat(strings.Repeat("x", 219)+"\n", 3000)
+	for _, flags := range [][]string{{"--stream-prefix", "chat."}, {"--auto-create-topics", "1"}} {
+		g := newGateway(t, append(flags, "--max-body-bytes", "64KiB")...)
+		g.mustPipe(input, "produce", "chat.a")
+		if got := g.mustPipe("", "consume", "chat.a"); got != input {
+			t.Errorf("%s: %d lines are stored", flags, strings.Count(got, "\n"))
+		}
+	}
+}
