@@ -79,6 +79,14 @@ func eventually(t testing.TB, try func() error) {
 	t.Fatal(err)
 }
 
+// unless returns an error for [eventually] unless a condition holds.
+func unless(holds bool, format string, args ...any) error {
+	if holds {
+		return nil
+	}
+	return fmt.Errorf(format, args...)
+}
+
 // is expects an error of a code.
 func is(t *testing.T, err error, code producer.Code) {
 	t.Helper()

@@ -3,6 +3,7 @@ package endtoend
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"net/http"
@@ -91,12 +92,9 @@ func (c *client) expectLine(want string) {
 // expectSaid waits until the command has said something on standard error.
 func (c *client) expectSaid(words string) {
 	c.tb.Helper()
-	for deadline := time.Now().Add(startTimeout); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-		if strings.Contains(c.stderr.String(), words) {
-			return
-		}
-	}
-	c.tb.Fatalf("%v has not said %q, but %q", c.cmd.Args, words, &c.stderr)
+	eventually(c.tb, func() error {
+		return unless(strings.Contains(c.stderr.String(), words), "%v has not said %q, but %q", c.cmd.Args, words, &c.stderr)
+	})
 }
 
 // interrupt ends the command as Ctrl+C does and returns its standard error.
@@ -138,21 +136,15 @@ func TestConsumeFollows(t *testing.T) {
 func (g *gateway) waitForInFlight(n int) {
 	g.tb.Helper()
 	want := fmt.Sprintf("\noncelog_http_requests_in_flight %d\n", n)
-	for deadline := time.Now().Add(startTimeout); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+	eventually(g.tb, func() error {
 		resp, err := http.Get(g.url + "/metrics")
 		if err != nil {
 			g.tb.Fatal(err)
 		}
+		defer resp.Body.Close()
 		text, err := io.ReadAll(resp.Body)
-		resp.Body.Close()
-		if err != nil {
-			g.tb.Fatal(err)
-		}
-		if bytes.Contains(text, []byte(want)) {
-			return
-		}
-	}
-	g.tb.Fatalf("there are never %d requests in flight", n)
+		return cmp.Or(err, unless(bytes.Contains(text, []byte(want)), "there are never %d requests in flight", n))
+	})
 }
 
 // TestProduceGivesUp expects a producer to say which records are stored, which are not,

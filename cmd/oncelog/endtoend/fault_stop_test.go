@@ -50,15 +50,11 @@ func TestStopUnderLoad(t *testing.T) {
 		}
 		waiting.Go(func() error { return g.appendAhead(t.Context(), "quiet", id) })
 	}
-	for deadline := time.Now().Add(startTimeout); ; time.Sleep(time.Millisecond) { // those of the load aside
+	eventually(t, func() error { // those of the load aside
 		p, err := g.client.Partition(t.Context(), "quiet", 0)
-		if err != nil || time.Now().After(deadline) {
-			t.Fatalf("%d batches are held, %v", p.Parked, err)
-		}
-		if p.Parked == held {
-			break
-		}
-	}
+		must(t, err)
+		return unless(p.Parked == held, "%d batches are held", p.Parked)
+	})
 	g.signal(syscall.SIGTERM)
 	waitUntilClosed(t, g)
 	if err := waiting.Wait(); err != nil {
@@ -99,14 +95,7 @@ func (g *gateway) appendAhead(ctx context.Context, topic string, id openapi.Prod
 // waitForAtLeast waits until a metric without labels has at least a value.
 func (g *gateway) waitForAtLeast(t *testing.T, name string, want int) {
 	t.Helper()
-	for deadline := time.Now().Add(startTimeout); ; time.Sleep(time.Millisecond) {
-		if n := g.metric(t, name); n >= want {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s is never %d", name, want)
-		}
-	}
+	eventually(t, func() error { return unless(g.metric(t, name) >= want, "%s is never %d", name, want) })
 }
 
 // metric reads a metric without labels.

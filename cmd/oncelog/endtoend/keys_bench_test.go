@@ -103,16 +103,14 @@ func startRedis(b *testing.B) (port string) {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = cmd.Wait() })
-	for start := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+	eventually(b, func() error {
 		conn, err := net.Dial("tcp", address)
-		if err == nil {
-			conn.Close()
-			return port
+		if err != nil {
+			return err
 		}
-		if time.Since(start) > startTimeout {
-			b.Fatal(err)
-		}
-	}
+		return conn.Close()
+	})
+	return port
 }
 
 // redisRate has redis-benchmark store one round, and returns the records for each second.

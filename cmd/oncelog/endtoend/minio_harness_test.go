@@ -16,7 +16,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/minio/minio-go/v7"
 	keys "github.com/minio/minio-go/v7/pkg/credentials"
@@ -169,15 +168,10 @@ func fetchText(url string) string {
 // awaitAnswer asks until the answer has some words.
 func awaitAnswer(t *testing.T, url, words string) {
 	t.Helper()
-	for deadline := time.Now().Add(startTimeout); ; time.Sleep(20 * time.Millisecond) {
+	eventually(t, func() error {
 		got := fetchText(url)
-		if strings.Contains(got, words) {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s does not say %q, but %s", url, words, got)
-		}
-	}
+		return unless(strings.Contains(got, words), "%s does not say %q, but %s", url, words, got)
+	})
 }
 
 // loseMachine kills the server and deletes its directory.

@@ -69,11 +69,7 @@ func TestMinIOKeepsTokensConsumersAndKeys(t *testing.T) {
 		}
 		return err
 	}
-	for deadline := time.Now().Add(startTimeout); withLater(witness) != nil; time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the new token does not reach the standby")
-		}
-	}
+	eventually(t, func() error { return withLater(witness) }) // the new token reaches the standby
 
 	g.loseMachine()
 	g.start()

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/host"
 	"github.com/oncelog/oncelog/producer"
@@ -259,15 +258,11 @@ func TestTokensThatTheServerMayNotRead(t *testing.T) {
 	defer client.CloseIdleConnections()
 	for _, owner := range []int{0, user, 0, user} {
 		must(t, os.Chown(file, owner, owner))
-		for deadline := time.Now().Add(startTimeout); ; time.Sleep(10 * time.Millisecond) {
+		eventually(t, func() error {
 			_, err := client.Topics(t.Context(), producer.Page{})
-			if owner == user && err == nil || owner == 0 && errors.Is(err, producer.CodeUnauthenticated) {
-				break
-			}
-			if time.Now().After(deadline) {
-				t.Fatalf("the file belongs to user %d: %v", owner, err)
-			}
-		}
+			obeyed := owner == user && err == nil || owner == 0 && errors.Is(err, producer.CodeUnauthenticated)
+			return unless(obeyed, "the file belongs to user %d: %v", owner, err)
+		})
 	}
 }
 

@@ -286,13 +286,6 @@ func natsRacer(b *testing.B) racer {
 		}
 		return lineWith(c.Reader, `{"`, `"created"`, `"error"`)
 	}
-	for start := time.Now(); ; time.Sleep(10 * time.Millisecond) {
-		err := r.connect(0, create)
-		if err == nil {
-			return r
-		}
-		if time.Since(start) > startTimeout {
-			b.Fatal(err)
-		}
-	}
+	eventually(b, func() error { return r.connect(0, create) })
+	return r
 }

@@ -59,15 +59,10 @@ func fetch(t *testing.T, g *gateway, path string) (int, http.Header, []byte) {
 // process to live.
 func becomes(t *testing.T, g *gateway, want string) {
 	t.Helper()
-	var got string
-	for deadline := time.Now().Add(startTimeout); time.Now().Before(deadline); time.Sleep(2 * time.Millisecond) {
-		if got = readiness(t, g); got == want {
-			break
-		}
-	}
-	if got != want {
-		t.Fatalf("/readyz says %s, not %s", got, want)
-	}
+	eventually(t, func() error {
+		got := readiness(t, g)
+		return unless(got == want, "/readyz says %s, not %s", got, want)
+	})
 	_, _, metrics := fetch(t, g, "/metrics")
 	for _, code := range []string{"not-ready", "draining", "storage-full", "storage-failed"} {
 		unready := 0

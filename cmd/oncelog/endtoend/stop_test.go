@@ -84,15 +84,13 @@ func TestStrangersDoNotDelayAStop(t *testing.T) {
 // waitUntilClosed waits until nobody listens any more.
 func waitUntilClosed(t *testing.T, g *gateway) {
 	t.Helper()
-	for deadline := time.Now().Add(startTimeout); time.Now().Before(deadline); {
+	eventually(t, func() error {
 		conn, err := net.Dial("tcp", g.listen)
-		if err != nil {
-			return
+		if err == nil {
+			conn.Close()
 		}
-		conn.Close()
-		time.Sleep(time.Millisecond)
-	}
-	t.Fatal("the server goes on listening")
+		return unless(err != nil, "the server goes on listening")
+	})
 }
 
 // TestStopDrains expects SIGTERM to end long polls, to finish the append that is in
