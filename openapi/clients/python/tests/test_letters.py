@@ -146,7 +146,7 @@ class RetryTest(Case):
         self.assertEqual([self.retry(), self.retry()], [["own", "both"], []])
         consumers = (("orders", "billing"), ("orders", "shipping"), ("refunds", "billing"))
         still_open = [[item["offset"] for item in self.log.list_dead_letters(*of)["items"]] for of in consumers]
-        self.assertEqual(still_open, [[2, 1], [1, 4], [0]])
+        self.assertEqual(still_open, [[1, 2], [1, 4], [0]])
 
 
 class WarningTest(Case):

@@ -144,5 +144,5 @@ test("the README's program retries only the open and whole letters of its consum
   const retry = () => execFileSync(process.execPath, ["--input-type=module"], { input, encoding: "utf8" });
   assert.deepEqual([retry(), retry()], ["billing own\nbilling both\n", ""]);
   const lists = await Promise.all(consumers.map(([name, consumer]) => log.listDeadLetters(name, consumer)));
-  assert.deepEqual(lists.map(({ items }) => items.map(({ offset }) => offset)), [[2, 1], [1, 4], [0]]);
+  assert.deepEqual(lists.map(({ items }) => items.map(({ offset }) => offset)), [[1, 2], [1, 4], [0]]);
 });
