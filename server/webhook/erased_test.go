@@ -152,7 +152,7 @@ func TestLastRecordErasedInItsLastAttemptLeavesNoLag(t *testing.T) {
 
 func TestWorkersErrorGoesWithItsRecord(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
-		w.giveUp("a")
+		w.giveUp("copy") // the value that storeLetters gives its letters
 		w.storeLetters(headers("oncelog-origin", "t/0/0", "oncelog-error", "KeyError: anna"))
 		w.shows("anna", 0, "dead-letter", "list story")
 		w.erase("t", 0)

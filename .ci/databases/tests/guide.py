@@ -1,4 +1,4 @@
-"""The examples of docs/databases.md and docs/recovery.md, and what their tests share."""
+"""The examples of docs/databases.md, recovery.md and move.md, and what their tests share."""
 
 import logging
 import os
@@ -17,7 +17,7 @@ from faults import Server
 from oncelog import Client
 
 DOCS = Path(__file__).resolve().parents[3] / "docs"
-GUIDE = (DOCS / "databases.md").read_text() + (DOCS / "recovery.md").read_text()
+GUIDE = "".join((DOCS / page).read_text() for page in ("databases.md", "recovery.md", "move.md"))
 
 logging.getLogger("oncelog").setLevel(logging.ERROR)
 

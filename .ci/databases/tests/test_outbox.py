@@ -61,7 +61,7 @@ class OutboxTest(Case):
         self.assertEqual(kept, [(2, True), (4, True), (5, True), (6, False), (7, False)])
 
     def test_one_append_for_each_row(self):
-        [changed_lines] = blocks("On a gateway", "python", self.server.url)
+        [changed_lines] = blocks("The outbox on Kafka", "python", self.server.url)
         self.add([1, "1e999"])
         self.relay()
         self.add([3, f'"{"x" * (2 << 20)}"', 4])

@@ -11,8 +11,6 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strconv"
@@ -306,21 +304,16 @@ func moveServer(t *testing.T, to *gateway, suffix string) {
 
 var kafkaLacks = regexp.MustCompile(`(?s)segmentBytes=4096.*producerExpiryMs=864000000.*idempotencyMs=864000000.*requireIdempotence=true`)
 
-// relayOutbox runs the guide's loop as a relay does that crashes once before it has marked its rows.
+// relayOutbox posts rows to the guide's URL as a relay does that crashes once before it has marked them.
+// .ci/databases runs the whole relay, with Postgres.
 func relayOutbox(t *testing.T, g *gateway, topic string) {
 	t.Helper()
-	_, loop, _ := strings.Cut(testkit.Pages(t)["move"], "```python\n")
-	loop, _, _ = strings.Cut(strings.ReplaceAll(loop, "orders", topic), "```")
+	query := regexp.MustCompile(`/records\?[^"]*`).FindString(testkit.Pages(t)["move"])
 	g.createTopic(topic, 1, openapi.TopicConfig{})
-	for _, count := range []int{2, 3} {
-		setUp := fmt.Sprintf("import oncelog\nlog = oncelog.Client(%q)\nrows = [{'id': str(n), 'customer': 'anna'} for n in range(%d)]\n", g.url, count)
-		// The environment is that of the Python client's own tests.
-		relay := exec.CommandContext(t.Context(), "bash", "-euc",
-			`source testing.sh; "$(python_packages clients/python/tests/requirements.txt)/bin/python" -B -c "$1"`, "bash", setUp+loop)
-		relay.Dir, relay.Env = "../../../openapi", append(os.Environ(), "PYTHONPATH=clients/python/src", "no_proxy=*")
-		if out, err := relay.CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
+	for _, id := range []string{"0", "1", "0", "1", "2"} {
+		answer, err := http.Post(g.url+"/topics/"+topic+query, "application/json", strings.NewReader(`{"id":"`+id+`","customer":"anna"}`))
+		must(t, err)
+		must(t, answer.Body.Close())
 	}
 	if got := g.oncelog("consume", topic); !regexp.MustCompile(`^.*"0".*\n.*"1".*\n.*"2".*\n$`).MatchString(got) {
 		t.Errorf("the topic has:\n%s", got)

@@ -18,8 +18,6 @@ import (
 const (
 	// HeaderName is the name of the header.
 	HeaderName = "oncelog-event"
-	// HeaderBytes is how many bytes the header takes in a batch.
-	HeaderBytes = len(HeaderName) + topicChars + len(".") + idChars + 2
 
 	topicChars, idChars = 6, 22
 )
