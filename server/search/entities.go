@@ -15,8 +15,10 @@ const longestName = 31
 // entity returns the meaning and the length of the HTML entity with which data begins. An ampersand that begins no
 // entity means itself. An entity must end in a semicolon: browsers also take &reg without one, but then the query
 // a=1&regina@example.org would lose its address.
-func entity(data []byte) (meant rune, length int) {
-	name := nameAt(data[1:])
+func entity(data []byte) (meant rune, length int) { return entityNamed(data, nameAt(data[1:])) }
+
+// entityNamed is [entity] for a caller that has found the name already.
+func entityNamed(data, name []byte) (meant rune, length int) {
 	end := 1 + len(name)
 	if len(name) < 2 || end == len(data) || data[end] != ';' {
 		return '&', 1
@@ -104,11 +106,12 @@ func hasEntityFor(data []byte, wanted *alphabet) bool {
 		if at < 0 {
 			return false
 		}
-		if wanted.onlyASCII && !mayMeanASCII(nameAt(data[at+1:])) {
-			data = data[at+1:]
+		name := nameAt(data[at+1:])
+		if wanted.onlyASCII && !mayMeanASCII(name) {
+			data = data[at+1+len(name):]
 			continue
 		}
-		meant, n := entity(data[at:])
+		meant, n := entityNamed(data[at:], name)
 		data = data[at+n:]
 		if n > 1 && (wanted.has(meant) || mayBeInEscape(meant, data)) {
 			return true
