@@ -57,6 +57,15 @@ func TestEraseRefusesInvisibleEnds(t *testing.T) {
 	}
 }
 
+func TestEraseRefusesTextInLatin1(t *testing.T) {
+	for _, text := range []string{"Gro\xdf", "Gro\ufffd"} {
+		c := eraseCmd{searchFlags: searchFlags{Contains: []string{text}}}
+		if err := c.Validate(); err == nil || !strings.Contains(err.Error(), "UTF-8") {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
 func TestEraseCountsComposedCharacters(t *testing.T) {
 	c := eraseCmd{searchFlags: searchFlags{Contains: []string{"\u1100\u1175\u11b7"}}} // 김
 	if err := c.Validate(); err == nil {

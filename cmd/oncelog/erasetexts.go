@@ -40,6 +40,9 @@ func (c *eraseCmd) Validate() error {
 		}
 	}
 	for _, text := range c.texts() {
+		if strings.ContainsRune(text, utf8.RuneError) && !c.Partial { // as from a list that was saved in Latin-1
+			return fmt.Errorf("%q is not UTF-8 or has lost a letter, so the search would probably miss the records; convert it to UTF-8, or add --partial if you mean it", text)
+		}
 		if r, found := padding(text); found && !c.Partial {
 			return fmt.Errorf("%q begins or ends with an invisible character (%U), so the search would probably miss the records; remove it, or add --partial if you mean it", text, r)
 		}
