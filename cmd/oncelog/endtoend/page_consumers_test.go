@@ -67,6 +67,7 @@ func TestPageLinksAStuckConsumerToItsRecord(t *testing.T) {
 	p.until(`document.querySelector('.urgent ` + story + `')`)
 	p.visit("#/consumers/orders/mail", "mail – oncelog")
 	p.untilText("#consumer-findings", "is stuck at offset 1")
+	p.untilText("#consumer-findings .inline-command:not(:has(button))", "oncelog consumers seek") // it lacks its arguments
 	p.click("#consumer-findings " + story)
 	p.untilText(".story .record-value", "poison")
 }

@@ -104,6 +104,11 @@ func TestPageListsEvents(t *testing.T) {
 	if got := p.texts(differs + " :is(a[href], button:not([hidden]), .record-about:not(:empty))"); !slices.Equal(got, []string{"Dismiss"}) {
 		t.Errorf("the letter of another record has %q", got)
 	}
+	gone, err := g.client.Resend(t.Context(), "payments", "shop", 0, 0)
+	must(t, err)
+	p.press("main", "Resend all")
+	p.says("Offset 0 of partition 0 was not sent: " + gone.Reason + ".")
+	p.says("Offset 1 of partition 0 has failed again")
 	p.looksRight("differs")
 
 	p.visit("#/story/payments/0/1", "charge.refunded · evt_1 – oncelog")
@@ -111,6 +116,7 @@ func TestPageListsEvents(t *testing.T) {
 	if !eval[bool](p, `{ const payload = document.querySelector(".record-more pre"); payload.scrollHeight <= payload.clientHeight }`) {
 		t.Error("the story shows only a part of the payload")
 	}
+	p.looksRight("payload")
 
 	p.visit("#/topics/payments/0", "payments/0 – oncelog")
 	p.until(marked + ` === "evt_1"`)

@@ -2,6 +2,7 @@ package endtoend
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 
@@ -19,12 +20,15 @@ func TestPageShowsRefusals(t *testing.T) {
 	eval[chromedp.Void](p, `(async () => {
 		await fetch("wp-login.php", { method: "POST" });
 		await fetch("topics/payments/batches", { method: "POST" });
-		await fetch("topics/payments/partitions/0/batches", { method: "POST", headers: { "Content-Type": "application/json" }, body: '{"<b>bold</b>":1}' });
+		await fetch("topics/payments/partitions/0/batches", { method: "POST", headers: { "Content-Type": "application/json" }, body: '{"<b>bold</b> oncelog topic delete":1}' });
 		for (let i = 0; i < 40; i++) await fetch("topics/paymnets/records", { method: "POST", body: "x" });
 	})()`)
 	p.untilText("#sentence", "42 appends were refused.")
 	p.untilText(".urgent", "40 appends to paymnets were refused: 404 unknown-topic.")
-	p.untilText(".urgent", "<b>bold</b>")
+	p.untilText(".urgent", "<b>bold</b> oncelog topic delete")
+	if commands := strings.Join(p.texts(".inline-command"), " "); strings.Contains(commands, "delete") {
+		t.Errorf("a stranger's text is offered as a command: %s", commands)
+	}
 	p.untilText(`[data-total="refused"]`, "42")
 	p.untilText(`[aria-label="Out of the ordinary"]`, "One request of a stranger")
 	eval[chromedp.Void](p, axe(t))
@@ -37,7 +41,7 @@ func TestPageShowsRefusals(t *testing.T) {
 		}
 	}
 	p.accessible("refusals")
-	p.until(`(document.querySelector(".urgent button")?.click(), document.querySelector("#verdict").dataset.level === "ok")`)
+	p.until(`(document.querySelector(".urgent .links button")?.click(), document.querySelector("#verdict").dataset.level === "ok")`)
 	p.untilText("#sentence", "Nothing new needs attention.")
 }
 

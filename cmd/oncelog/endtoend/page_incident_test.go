@@ -117,6 +117,7 @@ func TestPageResendsAnEvent(t *testing.T) {
 			p.screen(width, 900)
 			p.untilText(`[data-level="attention"] #sentence`, "Dead letters are waiting.")
 			p.until(`document.querySelector('[data-total="deadLetters"]').checkVisibility() && !document.querySelector('[data-total="gaps"]').checkVisibility()`)
+			p.untilText(`[data-total="failed"]`, "1")
 			step("amber")
 			p.click(`.urgent a[href="#/topics/payments"]`)
 			p.untilText(`[data-fact="Event ids are kept"]`, "31 d")

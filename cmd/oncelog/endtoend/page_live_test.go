@@ -100,7 +100,7 @@ func TestPageShowsWhatHappens(t *testing.T) {
 	p.untilText("#sentence", "1 producer needs attention.")
 	p.until(`document.title === "(1) oncelog" && document.querySelector("#verdict").dataset.level === "attention"`)
 	p.untilText(`[data-total="gaps"]`, "1")
-	p.click(".urgent button")
+	p.click(".urgent .links button")
 	p.until(`document.title === "oncelog" && document.querySelector(".urgent").hidden && document.querySelector("#verdict").dataset.level === "ok"`)
 	p.untilText(`[data-level="seen"]`, "left a gap")
 	p.do(chromedp.Reload())

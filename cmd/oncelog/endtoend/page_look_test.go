@@ -157,7 +157,7 @@ func TestPageLook(t *testing.T) {
 	for _, theme := range []string{"light", "dark"} {
 		p.theme(theme)
 		// What rough has left is marked as seen.
-		p.until(`(document.querySelector(".urgent button")?.click(), document.querySelector("#sentence").textContent === "Nothing lost, nothing doubled.")`)
+		p.until(`(document.querySelector(".urgent .links button")?.click(), document.querySelector("#sentence").textContent === "Nothing lost, nothing doubled.")`)
 		p.accessible("calm, " + theme)
 		p.picture("calm-1440-" + theme)
 	}

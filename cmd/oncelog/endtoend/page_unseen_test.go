@@ -77,6 +77,12 @@ func TestPageSaysWhatATokenCannotSee(t *testing.T) {
 	p.press("main", "Take a snapshot")
 	p.says(refused)
 
+	_, err = g.client.ClaimProducer(t.Context(), "importer")
+	must(t, err)
+	p.visit("#/producers/importer", "Producer importer – oncelog")
+	p.says("belongs to somebody else. This needs a token with the scope admin.")
+	p.deniesNothing()
+
 	p.press("main", "Use another token")
 	p.untilText("#sentence", "This server wants a token.")
 	for i, rights := range [][]string{{"--scope", "produce"}, {"--scope", "admin", "--topic-prefix", "orders"}} {

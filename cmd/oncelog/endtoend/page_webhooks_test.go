@@ -101,6 +101,7 @@ func TestPageShowsAPush(t *testing.T) {
 	p := openPage(t, g)
 	p.untilText(`[data-level="attention"] #sentence`, "A push is blocked.")
 	p.untilText(".urgent", "to deliver offset 1 of payments/0")
+	p.untilText(".urgent .inline-command:has(button) code", "oncelog push resume payments shop")
 	p.click(`.urgent a[href="#/consumers/payments/shop"]`)
 	p.untilText("#push-state", "blocked")
 	p.untilText("#push-obstacles", "Offset 1 blocks partition 0, where 2 records wait.")

@@ -40,6 +40,9 @@ function tell(kind, value) {
   } else if (state !== value) {
     const gate = [state, value].some((s) => refused(s));
     state = value;
+    if (state === "live") {
+      showVersion();
+    }
     if (gate) {
       navigate();
     }
@@ -84,7 +87,7 @@ function verdictOn(open, says) {
 // Returns the server's own verdict, with a headline if it is about webhooks or consumers.
 function shortened(says) {
   const sentence = headlines[says.findings.find((f) => f.sentence === says.sentence)?.code];
-  return sentence === undefined ? says : { level: says.level, sentence, advice: "The list below says where, and what to do." };
+  return sentence === undefined ? says : { level: says.level, sentence, advice: "The list below has the details, and says what to do." };
 }
 
 function show() {
@@ -107,6 +110,13 @@ function show() {
   if (history.last !== null && status !== null) {
     current.show?.(status, history);
   }
+}
+
+function showVersion() {
+  get("/version").then((v) => {
+    const where = v.cluster ? ` · gateway ${v.gateway} · Kafka cluster ${v.cluster}` : "";
+    setText(document.getElementById("version"), `oncelog ${v.version}${where}`);
+  }, () => {});
 }
 
 function nowhere() {
@@ -166,7 +176,3 @@ window.addEventListener("hashchange", (event) => {
 setText(document.getElementById("zone"), `Times are local (${Intl.DateTimeFormat().resolvedOptions().timeZone})`);
 navigate();
 follow(tell);
-get("/version").then((v) => {
-  const where = v.cluster ? ` · gateway ${v.gateway} · Kafka cluster ${v.cluster}` : "";
-  setText(document.getElementById("version"), `oncelog ${v.version}${where}`);
-}, () => {});

@@ -53,8 +53,9 @@ function addCondition(selection, condition, whole) {
     return "Give from= only once.";
   }
   const isOffset = !whole && /^\d[\d,]*$/.test(text);
-  selection.from = isOffset ? text.replaceAll(",", "") : parseTime(text);
-  return isOffset || /^\d{4}-\d\d-\d\dT[\d:.]+Z$/.test(selection.from) ? undefined
+  const from = isOffset ? text.replaceAll(",", "") : parseTime(text);
+  selection.from = from;
+  return isOffset || /^\d{4}-\d\d-\d\dT[\d:.]+Z$/.test(from) ? undefined
     : `In ${condition}, give a time such as 12:30 or 2026-01-02 12:30${whole ? ". An offset works on the page of a partition" : ", or an offset"}.`;
 }
 

@@ -29,7 +29,9 @@ export class History {
 
   /** Adds an event. After a restart of the server the history starts anew. */
   add(sample) {
-    const event = { ...sample, totals: { ...sample.totals, refused: sample.totals.refused + sample.totals.hooksRefused } };
+    const { refused, hooksRefused, failed, deadLetters } = sample.totals;
+    // The server counts the attempt after which a record is given up only as a dead letter, but it has failed too.
+    const event = { ...sample, totals: { ...sample.totals, refused: refused + hooksRefused, failed: failed + deadLetters } };
     const before = this.last?.instance === event.instance ? this.last : null;
     if (before === null) {
       this.#bins.clear();

@@ -82,6 +82,7 @@ export function letters(topic, consumer, refresh) {
         setText(name, now.name);
         setAttribute(name, "href", !now.differs && address("story", topic, partition, offset));
         elsewhere.hidden = !now.differs;
+        error.hidden = !elsewhere.hidden; // the server withholds it
         setText(about, now.about);
         setText(error, /^\d+$/.test(now.error) ? `Answered ${now.error}` : now.error);
         setText(answer, now.answer ?? "");
@@ -109,8 +110,8 @@ export function letters(topic, consumer, refresh) {
     const progress = h("p", { class: "note" }, "Resending…");
     const wanted = open;
     let [tried, accepted] = [0, 0];
-    /** @type {HTMLElement | null} */
-    let lastFailure = null;
+    /** @type {Map<string, HTMLElement>} the last one of each kind */
+    const failures = new Map();
     replace(report, progress);
     stopped = stop.hidden = false;
     try {
@@ -122,7 +123,7 @@ export function letters(topic, consumer, refresh) {
         if (resent.result === "accepted") {
           accepted++;
         } else {
-          lastFailure = resendNote(letter, resent);
+          failures.set(`${resent.result} ${resent.reason}`, resendNote(letter, resent));
         }
         tried++;
         setText(progress, `Resending: ${count(tried)} of ${count(Math.max(tried, wanted))} tried. Leaving this page stops it.`);
@@ -131,7 +132,7 @@ export function letters(topic, consumer, refresh) {
       stop.hidden = true;
     }
     const summary = `${count(accepted)} of ${counted(Math.max(tried, wanted), "dead letter")} ${accepted === 1 ? "was" : "were"} delivered.`;
-    replace(report, h("p", { class: `note ${lastFailure === null && !stopped ? "good" : "wait"}` }, summary), lastFailure);
+    replace(report, h("p", { class: `note ${failures.size === 0 && !stopped ? "good" : "wait"}` }, summary), [...failures.values()]);
     if (element.isConnected) {
       refresh();
     }

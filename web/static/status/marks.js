@@ -1,7 +1,7 @@
 // Marks the listed records that have an open dead letter.
 
 /** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
-/** @typedef {components["schemas"]["Finding"]} Finding */
+/** @import { Finding } from "./push.js" */
 
 import { get, path, query } from "./api.js";
 import { h, keyed, replace, setText } from "./dom.js";

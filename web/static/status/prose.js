@@ -19,9 +19,23 @@ export function localTimes(sentence) {
  * @returns {RegExp}
  */
 function commandPattern({ topic = "", consumer = "" }) {
-  const command = "source show [\\w.-]+|(?:consumers|dead-letters|push|source|token|topic) [a-z]+|check|compact";
+  const commands = "source show [\\w.-]+|(?:consumers|dead-letters|push|source|token|topic) [a-z]+|check|compact";
   const names = `${topic} ${consumer}`.replace(/[^\w -]/g, "\\$&");
-  return new RegExp(`(\\boncelog (?:${command})${consumer === "" ? "" : `(?: ${names})?`}(?: --all| --scope [a-z]+)?|(?<=[ (])--[a-z][a-z-]+)`);
+  return new RegExp(`(\\boncelog (?:${commands})${consumer === "" ? "" : `(?: ${names})?`}(?: --all| --scope [a-z]+)?|(?<=[ (])--[a-z][a-z-]+)`);
+}
+
+// The commands that run as they stand. The advice only names the others, such as oncelog consumers seek.
+const complete = /^oncelog (token list|token create --scope \S+|source show \S+|(push resume|dead-letters list) \S+ \S+|push resend \S+ \S+ --all)$/;
+
+/**
+ * Returns a command as code. Only a complete command gets a button that copies it.
+ * @param {string} named the command as the advice has it
+ * @param {{topic?: string, consumer?: string}} finding
+ * @returns {HTMLElement}
+ */
+function command(named, { topic, consumer }) {
+  const text = named === "oncelog push resume" && consumer !== undefined ? `${named} ${topic} ${consumer}` : named;
+  return h("span", { class: "inline-command" }, h("code", null, text), complete.test(text) && copy(text));
 }
 
 /** @type {WeakMap<Element, string>} */
@@ -39,10 +53,12 @@ export function setAdvice(element, advice, finding = {}) {
     return;
   }
   shown.set(element, advice);
-  replace(element, localTimes(advice).split(commandPattern(finding)).map((part, i) => {
+  // What follows these words can quote a stranger's request, which must not become a command to copy.
+  const [own, quoted] = advice.split(/( The last answer said: .*)/s);
+  replace(element, localTimes(own).split(commandPattern(finding)).map((part, i) => {
     if (i % 2 === 0) {
       return part;
     }
-    return part.startsWith("--") ? h("code", { class: "flag" }, part) : h("span", { class: "inline-command" }, h("code", null, part), copy(part));
-  }));
+    return part.startsWith("--") ? h("code", { class: "flag" }, part) : command(part, finding);
+  }), quoted);
 }

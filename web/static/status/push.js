@@ -4,7 +4,7 @@
 /** @typedef {components["schemas"]["Push"]} Push */
 /** @typedef {components["schemas"]["PushAttempt"] & import("./labels.js").Label} Attempt */
 /** @typedef {{open: number, complete: boolean}} Letters */
-/** @typedef {{code: string, sentence: string, advice: string, topic?: string, consumer?: string, partition?: number}} Finding */
+/** @typedef {{code: string, level: string, sentence: string, advice: string, topic?: string, consumer?: string, partition?: number, times?: number}} Finding */
 /** @typedef {{id: string, text: string, finding?: Finding, record?: {partition: number, offset: number}}} Obstacle */
 
 import { call, path } from "./api.js";
@@ -46,7 +46,7 @@ export function push(topic, consumer, refresh) {
   const hint = needsAdmin("To show a push and dead letters, and to move positions, the page");
   const section = h("section", { class: "panel", "aria-label": "Push" },
     h("div", { class: "links panel-head" }, h("h2", null, "Push ", state), h("div", { class: "links" }, retry, pause)), trouble, notes,
-    h("p", null, "The server posts each record to ", target, "."), filter, about.element, h("h3", null, "Last attempts"), attempts.element);
+    h("p", null, "The server posts each record to a URL at ", target, ". The URL's path is not shown, because it may hold a secret."), filter, about.element, h("h3", null, "Last attempts"), attempts.element);
   const element = h("div", { hidden: true }, section, hint);
 
   async function setPaused(/** @type {boolean} */ wanted) {

@@ -111,6 +111,7 @@ export function record(r, whole, at, marked = "") {
       const full = text === null ? r.valueBase64 : layOut(text) ?? text;
       const batch = h("p", { class: "small muted" }, dateTime(r.timestamp));
       row.append(h("div", { class: "record-more" }, h("pre", { tabindex: "0" }, full),
+        text === null && h("p", { class: "small" }, `${valueText(r)}, shown in base64`),
         keyText(r) !== "" && h("p", { class: "small" }, `Record key: ${keyText(r)}`),
         r.headers.length > 0 && h("p", { class: "small" }, r.headers.map((x) => `${x.name}: ${x.value}`).join(" · ")), batch, copy(text ?? r.valueBase64, "Copy the value")));
       get(`${whole ? `${at}/partitions/${r.partition}` : at}/batches${query({ offset: r.offset, limit: 1 })}`).then(({ items: [b] }) => {

@@ -11,7 +11,8 @@ for letter in log.read_topic("orders-failed"):
         letters[headers["oncelog-origin"]] = letter
 
 for item in log.list_dead_letters("orders", "billing")["items"]:
-    if letter := letters.get(f"orders/{item['partition']}/{item['offset']}"):
+    letter = letters.get(f"orders/{item['partition']}/{item['offset']}")
+    if letter and not item.get("differs"):
         bill(letter)
         log.dismiss_dead_letter("orders", "billing", item["partition"], item["offset"])`,
   TypeScript: `const letters = new Map();
@@ -24,7 +25,7 @@ for await (const letter of log.readTopic("orders-failed")) {
 
 for (const item of (await log.listDeadLetters("orders", "billing")).items) {
   const letter = letters.get(\`orders/\${item.partition}/\${item.offset}\`);
-  if (!letter) continue;
+  if (!letter || item.differs) continue;
   await bill(letter);
   await log.dismissDeadLetter("orders", "billing", item);
 }`,

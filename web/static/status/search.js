@@ -1,6 +1,6 @@
 // The panel with the records of a topic or partition: the newest ones, or those that its search box selects.
 
-/** @import { Finding } from "./marks.js" */
+/** @import { Finding } from "./push.js" */
 /** @typedef {{element: HTMLElement, close: () => void}} Part */
 
 import { describeSearch, isTextOnly, parseSearch } from "./conditions.js";

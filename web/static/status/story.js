@@ -26,7 +26,7 @@ export function storyView(topic, partition, offset) {
   const untitled = `Story of offset ${offset}`;
   const v = view({
     title: untitled,
-    async load(signal) {
+    async load(/** @type {AbortSignal} */ signal) {
       const event = await told.load(signal);
       v.retitle(event || untitled);
     },
@@ -64,7 +64,7 @@ export function story(topic, position, name, changed) {
     h("p", { class: "muted small" }, "Erasing removes this record's key, value and headers for good."), action("Erase…", report, erase));
   const element = h("section", { class: "part story", "aria-label": "Story", hidden: true },
     h("p", { class: "story-head" }, name, arrival, link(`${topic}/${partition}`, "topics", topic, partition), ". ", deleted),
-    h("div", { class: "record-table" }, content), list, nobody, report, hint, foot);
+    list, nobody, report, hint, h("div", { class: "record-table" }, content), foot); // a long payload must not push the buttons out of sight
 
   function row(/** @type {Reader} */ { name: consumer }) {
     const [state, sentence, answer] = [h("span"), h("span"), h("samp")];

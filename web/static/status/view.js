@@ -90,6 +90,7 @@ export function failure(error) {
     throw error;
   }
   return h("p", { class: "note lost", role: "alert" }, `${error.message.charAt(0).toUpperCase()}${error.message.slice(1)}. `,
+    error.code === "forbidden" && !error.message.includes("scope") && "This needs a token with the scope admin. ", // it is another caller's
     error.code !== "" && h("a", { href: `${root}/problems/${error.code}` }, "What this means"),
     error.code === "forbidden" && [" ", anotherToken()]);
 }
