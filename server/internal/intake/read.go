@@ -31,7 +31,7 @@ type Records struct {
 // made: payload is what counts towards limits, and besides is what they take in memory apart from that. roundRobin
 // returns the partition for a request without any key, and may be nil if the rules always give one.
 func Read(rules *Rules, req *Request, reserve func(payload, besides int) error, roundRobin func(topic string, partitions int) int) (Records, error) {
-	d := draft{Rules: rules, req: req, each: rules.KeyForEach()}
+	d := draft{Rules: *rules, req: *req, each: rules.KeyForEach()}
 	var err error
 	if d.split, err = cut(rules, req); err != nil {
 		return Records{}, err
@@ -55,10 +55,11 @@ func Read(rules *Rules, req *Request, reserve func(payload, besides int) error, 
 	return d.result(units), nil
 }
 
-// draft is a request on its way to records. Each step of [Read] fills in some fields.
+// draft is a request on its way to records. Each step of [Read] fills in some fields. It holds copies of the rules and
+// the request, because pointers would move both to the heap in every append.
 type draft struct {
-	*Rules
-	req  *Request
+	Rules
+	req  Request
 	each bool // see [Rules.KeyForEach]
 
 	split
