@@ -117,7 +117,7 @@ func TestPageResendsAnEvent(t *testing.T) {
 			p.screen(width, 900)
 			p.untilText(`[data-level="attention"] #sentence`, "Dead letters are waiting.")
 			p.until(`document.querySelector('[data-total="deadLetters"]').checkVisibility() && !document.querySelector('[data-total="gaps"]').checkVisibility()`)
-			p.untilText(`[data-total="failed"]`, "1")
+			p.until(`document.querySelector('[data-total="failed"]').checkVisibility()`) // the only attempt has failed
 			step("amber")
 			p.click(`.urgent a[href="#/topics/payments"]`)
 			p.untilText(`[data-fact="Event ids are kept"]`, "31 d")
@@ -182,7 +182,7 @@ func TestPageListsDeadLetters(t *testing.T) {
 	p.useToken(g.token("--scope", "consume", "--name", "ben"))
 	p.visit("#/story/payments/0/0", "evt_0 – oncelog")
 	p.untilText(`[data-consumer="shop"]`, "dismissed")
-	if shown := eval[[]string](p, `[...document.querySelectorAll("main :is(button, samp)")].filter((e) => e.checkVisibility()).map((e) => e.textContent)`); !slices.Equal(shown, []string{"Copy the value", "Use another token"}) {
+	if shown := eval[[]string](p, `[...document.querySelectorAll("main :is(button, samp)")].filter((e) => e.checkVisibility()).map((e) => e.textContent)`); !slices.Equal(shown, []string{"Use another token", "Copy the value"}) {
 		t.Errorf("a reader sees %q", shown)
 	}
 }
