@@ -635,13 +635,35 @@ export interface paths {
         };
         /**
          * Export a topic as CSV
-         * @description Returns all selected records in one answer, partition after partition and each in order. The end is fixed before the first byte, and the header Next-Cursor names it; HEAD gets that header without reading records. The same cursor and until give the same rows, except those erased since.
+         * @description Returns all selected records in one answer, partition after partition and each in order. The end is fixed before the first byte, and the header Next-Cursor names it; HEAD gets that header without exporting anything. The same cursor and until give the same rows, except those erased since.
          *     The columns are partition, offset, timestamp, key, keyBase64, form, value, contentType and headers. form is json, text, base64, or none for a tombstone. A key or value that is not UTF-8 or has a NUL is in base64. What a record does not have is an empty cell without quotes.
          *     If the export fails after its first byte, it ends with an unfinished line that has an open quote and the byte 0xFF, and the connection is broken off. Programs that parse the export then fail, instead of taking a part for the whole.
          *
          *     Scope: `consume`.
          */
         get: operations["exportCSV"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/topics/{topic}/export.csv.gz": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Export a topic as compressed CSV
+         * @description The export as CSV in a gzip file, without Content-Encoding. The file gets its end only if the export is complete, so gunzip notices a cut behind any proxy.
+         *
+         *     Scope: `consume`.
+         */
+        get: operations["exportCSVGzip"];
         put?: never;
         post?: never;
         delete?: never;
@@ -664,6 +686,28 @@ export interface paths {
          *     Scope: `consume`.
          */
         get: operations["exportNDJSON"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/topics/{topic}/export.ndjson.gz": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Export a topic as compressed NDJSON
+         * @description The export as NDJSON in a gzip file, without Content-Encoding. The file gets its end only if the export is complete, so gunzip notices a cut behind any proxy.
+         *
+         *     Scope: `consume`.
+         */
+        get: operations["exportNDJSONGzip"];
         put?: never;
         post?: never;
         delete?: never;
@@ -1306,7 +1350,7 @@ export interface components {
         /** @description ClaimRequest claims partitions of a topic and reads records from them. */
         ClaimRequest: {
             /**
-             * @description Where a new consumer starts: earliest, latest, -N for N records before the end, or a time.
+             * @description Where a new consumer starts: earliest, latest, -N for N records before the end, or a time. A time goes by arrival, not by the timestamps of records.
              * @default earliest
              */
             from: string;
@@ -1633,7 +1677,7 @@ export interface components {
         /** @description DeadLetter describes a record that a consumer has given up. */
         DeadLetter: {
             /**
-             * @description The first 200 bytes of the target's last answer; null if there was none, or if the original record has been erased.
+             * @description The first 200 bytes of the target's last answer; null if there was none, or if the original record has been erased or differs.
              * @example no such customer
              */
             answer: string | null;
@@ -1644,7 +1688,12 @@ export interface components {
              */
             at: string;
             /**
-             * @description Why. From a push: the status of the last answer, timeout or closed. From a worker: its error, unless the original record has been erased.
+             * @description true: the letter's record is not at this partition and offset, as after a copy from another server. Another record is there, or the partition is shorter, or the letter is a copy and no record is left to compare it with. Absent otherwise.
+             * @example false
+             */
+            differs?: boolean;
+            /**
+             * @description Why. From a push: the status of the last answer, timeout or closed. From a worker: its error, unless the original record has been erased or differs.
              * @example 500
              */
             error: string;
@@ -1899,7 +1948,7 @@ export interface components {
              */
             bucketKeepMs?: number;
             /**
-             * @description The optional features that the server and its storage engine support: keys, record-keys, key-lookup, names, conditions, transactions, consumers, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, dead-letters, streams, search, export, key-from.
+             * @description The optional features that the server and its storage engine support: keys, record-keys, key-lookup, names, conditions, transactions, consumers, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, dead-letters, streams, search, search-spellings, export, key-from.
              * @example [
              *       "roll",
              *       "snapshots",
@@ -2627,7 +2676,7 @@ export interface components {
             /** @description The headers of the record to send along, besides those that sources keep by themselves. */
             forwardHeaders?: string[];
             /**
-             * @description Where a new consumer starts: earliest, latest, -N for N records before the end, or a time.
+             * @description Where a new consumer starts: earliest, latest, -N for N records before the end, or a time. A time goes by arrival, not by the timestamps of records.
              * @default earliest
              */
             from: string;
@@ -2933,7 +2982,12 @@ export interface components {
                 status: number | null;
             } | null;
             /**
-             * @description accepted: the target has answered 2xx, and the record's dead letter is closed. failed: it has not, and nothing has changed. The others have sent nothing. gone: the record is deleted. filtered: the push's filter excludes it. waiting: the push has yet to send it.
+             * @description Why the result is gone, in words that may change. Absent for other results.
+             * @example the record has been erased
+             */
+            reason?: string;
+            /**
+             * @description accepted: the target has answered 2xx, and the record's dead letter is closed. failed: it has not, and nothing has changed. The others have sent nothing. gone: the record is deleted, or is not at the offset that its dead letter names. filtered: the push's filter excludes it. waiting: the push has yet to send it.
              * @example accepted
              * @enum {string}
              */
@@ -3415,7 +3469,7 @@ export interface components {
             /** @description The record's newest dead letter, open or closed; null if it has none. Its answer needs the right admin. */
             letter: {
                 /**
-                 * @description The first 200 bytes of the target's last answer; null if there was none, or if the original record has been erased.
+                 * @description The first 200 bytes of the target's last answer; null if there was none, or if the original record has been erased or differs.
                  * @example no such customer
                  */
                 answer: string | null;
@@ -3426,7 +3480,12 @@ export interface components {
                  */
                 at: string;
                 /**
-                 * @description Why. From a push: the status of the last answer, timeout or closed. From a worker: its error, unless the original record has been erased.
+                 * @description true: the letter's record is not at this partition and offset, as after a copy from another server. Another record is there, or the partition is shorter, or the letter is a copy and no record is left to compare it with. Absent otherwise.
+                 * @example false
+                 */
+                differs?: boolean;
+                /**
+                 * @description Why. From a push: the status of the last answer, timeout or closed. From a worker: its error, unless the original record has been erased or differs.
                  * @example 500
                  */
                 error: string;
@@ -6757,6 +6816,7 @@ export interface operations {
                      *         {
                      *           "answer": "no such customer",
                      *           "at": "2026-01-02T03:04:05.678Z",
+                     *           "differs": false,
                      *           "error": "500",
                      *           "id": "msg_5d41402abc4b2a76b9719d911017c592",
                      *           "offset": 23,
@@ -7509,6 +7569,7 @@ export interface operations {
                     /**
                      * @example {
                      *       "attempt": null,
+                     *       "reason": "the record has been erased",
                      *       "result": "accepted"
                      *     }
                      */
@@ -7572,11 +7633,11 @@ export interface operations {
     exportCSV: {
         parameters: {
             query?: {
-                /** @description Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later. Default: earliest */
+                /** @description Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says. Default: earliest */
                 from?: string;
                 /** @description Instead of from: the Next-Cursor of an earlier export, or the cursor of a read of the topic */
                 cursor?: string;
-                /** @description The cursor at which to end. Default: the present end of the topic */
+                /** @description Where to end: a cursor, or a time, which means before the first record that arrived at that time or later. Like from, it goes by arrival. Default: the present end of the topic */
                 until?: string;
                 /** @description Only records with this key */
                 key?: string;
@@ -7584,8 +7645,8 @@ export interface operations {
                 where?: string[];
                 /** @description Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms */
                 contains?: string;
-                /** @description By default, a text that a spreadsheet could take for a formula gets an apostrophe in front, and so does a text that begins with one. none turns that off, for databases */
-                escape?: "none";
+                /** @description By default, a text that a spreadsheet could take for a formula gets an apostrophe in front, and so does a text that begins with one. none turns that off, for databases. spreadsheet is for Excel and the like: it adds a byte order mark, puts JSON on one line with its semicolons escaped, and also guards a formula after a semicolon, a tab or a line break in a text */
+                escape?: "none" | "spreadsheet";
             };
             header?: never;
             path: {
@@ -7655,14 +7716,97 @@ export interface operations {
             504: components["responses"]["CommitTimeout"];
         };
     };
-    exportNDJSON: {
+    exportCSVGzip: {
         parameters: {
             query?: {
-                /** @description Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later. Default: earliest */
+                /** @description Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says. Default: earliest */
                 from?: string;
                 /** @description Instead of from: the Next-Cursor of an earlier export, or the cursor of a read of the topic */
                 cursor?: string;
-                /** @description The cursor at which to end. Default: the present end of the topic */
+                /** @description Where to end: a cursor, or a time, which means before the first record that arrived at that time or later. Like from, it goes by arrival. Default: the present end of the topic */
+                until?: string;
+                /** @description Only records with this key */
+                key?: string;
+                /** @description PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match */
+                where?: string[];
+                /** @description Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms */
+                contains?: string;
+                /** @description By default, a text that a spreadsheet could take for a formula gets an apostrophe in front, and so does a text that begins with one. none turns that off, for databases. spreadsheet is for Excel and the like: it adds a byte order mark, puts JSON on one line with its semicolons escaped, and also guards a formula after a semicolon, a tab or a line break in a text */
+                escape?: "none" | "spreadsheet";
+            };
+            header?: never;
+            path: {
+                /**
+                 * @description Topic
+                 * @example orders
+                 */
+                topic: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The records */
+            200: {
+                headers: {
+                    /** @description The cursor at which the export ends, and the next one can begin */
+                    "Next-Cursor"?: string;
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    /** @example … */
+                    "application/gzip": string;
+                };
+            };
+            400: components["responses"]["MalformedRequest"];
+            401: components["responses"]["Unauthenticated"];
+            403: components["responses"]["Forbidden"];
+            404: components["responses"]["UnknownTopic"];
+            /** @description `position-lost`: The position belongs to records that no longer exist. `records-trimmed`: The records are no longer stored. */
+            410: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            429: components["responses"]["RateLimited"];
+            431: components["responses"]["HeadersTooLarge"];
+            /** @description `internal`: An internal error occurred. `records-damaged`: A stored batch fails its checksum. */
+            500: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. */
+            503: {
+                headers: {
+                    "Retry-After": components["headers"]["RetryAfter"];
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            504: components["responses"]["CommitTimeout"];
+        };
+    };
+    exportNDJSON: {
+        parameters: {
+            query?: {
+                /** @description Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says. Default: earliest */
+                from?: string;
+                /** @description Instead of from: the Next-Cursor of an earlier export, or the cursor of a read of the topic */
+                cursor?: string;
+                /** @description Where to end: a cursor, or a time, which means before the first record that arrived at that time or later. Like from, it goes by arrival. Default: the present end of the topic */
                 until?: string;
                 /** @description Only records with this key */
                 key?: string;
@@ -7694,6 +7838,87 @@ export interface operations {
                 content: {
                     /** @example {"contentType":"image/png","headers":[{"name":"trace","value":"4bf92f35"}],"key":"order-17","offset":0,"partition":0,"timestamp":"2026-01-02T03:04:05.678Z","value":{"quantity":2,"sku":"A-17"}} */
                     "application/x-ndjson": string;
+                };
+            };
+            400: components["responses"]["MalformedRequest"];
+            401: components["responses"]["Unauthenticated"];
+            403: components["responses"]["Forbidden"];
+            404: components["responses"]["UnknownTopic"];
+            /** @description `position-lost`: The position belongs to records that no longer exist. `records-trimmed`: The records are no longer stored. */
+            410: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            429: components["responses"]["RateLimited"];
+            431: components["responses"]["HeadersTooLarge"];
+            /** @description `internal`: An internal error occurred. `records-damaged`: A stored batch fails its checksum. */
+            500: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. */
+            503: {
+                headers: {
+                    "Retry-After": components["headers"]["RetryAfter"];
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            504: components["responses"]["CommitTimeout"];
+        };
+    };
+    exportNDJSONGzip: {
+        parameters: {
+            query?: {
+                /** @description Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says. Default: earliest */
+                from?: string;
+                /** @description Instead of from: the Next-Cursor of an earlier export, or the cursor of a read of the topic */
+                cursor?: string;
+                /** @description Where to end: a cursor, or a time, which means before the first record that arrived at that time or later. Like from, it goes by arrival. Default: the present end of the topic */
+                until?: string;
+                /** @description Only records with this key */
+                key?: string;
+                /** @description PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match */
+                where?: string[];
+                /** @description Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms */
+                contains?: string;
+            };
+            header?: never;
+            path: {
+                /**
+                 * @description Topic
+                 * @example orders
+                 */
+                topic: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The records */
+            200: {
+                headers: {
+                    /** @description The cursor at which the export ends, and the next one can begin */
+                    "Next-Cursor"?: string;
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    /** @example … */
+                    "application/gzip": string;
                 };
             };
             400: components["responses"]["MalformedRequest"];
@@ -8658,7 +8883,7 @@ export interface operations {
             query?: {
                 /** @description An offset; -N for N records before the end; or earliest or latest. Default: earliest */
                 offset?: number;
-                /** @description Instead of offset: earliest, latest, -N, or a time, which means the first record that arrived at that time or later */
+                /** @description Instead of offset: earliest, latest, -N, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says */
                 from?: string;
                 /** @description Instead of offset: the header Next-Cursor of the previous answer */
                 cursor?: string;
@@ -8998,7 +9223,7 @@ export interface operations {
     readTopic: {
         parameters: {
             query?: {
-                /** @description Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later */
+                /** @description Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says */
                 from?: string;
                 /** @description Instead of from: the cursor of the previous answer */
                 cursor?: string;

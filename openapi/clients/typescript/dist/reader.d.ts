@@ -1,7 +1,7 @@
 import { type StoredRecord } from "./record.js";
 import { type SearchOptions } from "./selection.js";
 import { type Server } from "./server.js";
-/** The oldest record, the end, -N for the last N records of each partition, or a time. */
+/** The oldest record, the end, -N for the last N records of each partition, or a time of arrival. */
 export type Start = "earliest" | "latest" | number | Date;
 interface CommonOptions extends SearchOptions {
     /** Wait for new records instead of stopping at the end, until the topic is closed. */
