@@ -26,7 +26,7 @@ func TestBothNamesOfThePlaceOfIdempotencyKeys(t *testing.T) {
 	}
 	defer client.CloseIdleConnections()
 	send := func(name, oldName string) error {
-		_, err := client.AppendEach(t.Context(), "t", producer.EachRequest{IdempotencyKeyFrom: name, KeyFrom: oldName}) //nolint:staticcheck // the old name must keep working
+		_, err := client.AppendEach(t.Context(), "t", producer.EachRequest{IdempotencyKeyFrom: name, KeyFrom: oldName})
 		return err
 	}
 	for _, names := range [][2]string{{"each:/id", ""}, {"", "each:/id"}, {"each:/id", "each:/id"}} {

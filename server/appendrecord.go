@@ -48,7 +48,7 @@ func (s *Server) appendRecord(x *request.Exchange, r *http.Request, st store.Eng
 		return err
 	}
 	q.Owner = x.Caller.Name
-	bulk, err := s.decodeRecords(x, r, st, &q) //nolint:contextcheck // it uses the request's context
+	bulk, err := s.decodeRecords(x, r, st, &q)
 	if err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func (s *Server) decodeRecords(x *request.Exchange, r *http.Request, st store.En
 		return err
 	}
 	var records intake.Records
-	err = x.Decode(func(body []byte) (err error) {
+	err = x.Decode(func(body []byte) (err error) { //nolint:contextcheck // it uses the request's context
 		records, err = intake.Read(&q.Rules, &intake.Request{Header: r.Header, Type: bodyType, Body: body, Topic: topic}, reserve, s.roundRobin.next)
 		return err
 	})

@@ -32,7 +32,7 @@ func (s *Server) describeKey(x *request.Exchange, r *http.Request, _ store.Engin
 
 // writeKey answers the look-up of a principal's idempotency key.
 func writeKey(x *request.Exchange, r *http.Request, keys store.Keys, principal string) error {
-	key, err := parseKey("key", place.Shorten(place.Unquote(request.PathParam(r, "key"))))
+	key, err := intake.ParseKey("key", place.Shorten(place.Unquote(request.PathParam(r, "key"))))
 	if err != nil {
 		return err
 	}
@@ -47,9 +47,6 @@ func writeKey(x *request.Exchange, r *http.Request, keys store.Keys, principal s
 	x.Header()["Idempotent-Replayed"] = valueTrue
 	return x.JSON(http.StatusOK, out)
 }
-
-// parseKey checks an idempotency key that is looked up. at is where it was found.
-func parseKey(at, text string) (*store.Key, error) { return intake.ParseKey(at, text) }
 
 const keySourceName = "idempotencyKeyFrom"
 

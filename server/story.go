@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/oncelog/oncelog/server/access"
+	"github.com/oncelog/oncelog/server/internal/intake"
 	"github.com/oncelog/oncelog/server/internal/place"
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/request"
@@ -71,7 +72,7 @@ func findStoryRecord(ctx context.Context, x *request.Exchange, st store.Engine, 
 
 // findStoryKey returns where the first record is that an owner has stored with an idempotency key.
 func findStoryKey(ctx context.Context, st store.Engine, topic, owner, parameter, text string) (webhook.StoryRequest, error) {
-	key, err := parseKey(parameter, place.Shorten(place.Unquote(text)))
+	key, err := intake.ParseKey(parameter, place.Shorten(place.Unquote(text)))
 	if err != nil {
 		return webhook.StoryRequest{}, err
 	}

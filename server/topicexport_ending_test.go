@@ -73,7 +73,7 @@ func (s *ownSocket) begin(path, protocol, accept string) io.Reader {
 		conn = tls.Client(conn, s.client)
 	}
 	fmt.Fprintf(conn, "GET %s %s\r\nHost: localhost\r\nAccept: %s\r\n\r\n", path, protocol, accept)
-	resp, err := http.ReadResponse(bufio.NewReader(conn), nil) //nolint:bodyclose // that would read it; the connection is closed
+	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil || resp.StatusCode != http.StatusOK {
 		s.t.Fatalf("%s: %v, %v", path, resp, err)
 	}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"reflect"
 	"syscall"
 	"time"
 
@@ -89,7 +90,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 // execute runs a command that has been parsed.
 func execute(ctx context.Context, command *kong.Context, std *stdio) error {
 	// Flags that several commands embed get their turn here, so that no command can forget them.
-	if flags, ok := command.Selected().Target.Addr().Interface().(interface{ beforeRun(std *stdio) error }); ok {
+	if flags, ok := reflect.TypeAssert[interface{ beforeRun(std *stdio) error }](command.Selected().Target.Addr()); ok {
 		if err := flags.beforeRun(std); err != nil {
 			return err
 		}

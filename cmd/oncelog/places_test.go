@@ -40,7 +40,7 @@ func TestOperatorsInConditions(t *testing.T) {
 
 // FuzzPlaces: the command refuses no place that the server takes.
 func FuzzPlaces(f *testing.F) {
-	for _, place := range strings.Fields("key body body: body:/a~0~1/0 body:a body:/~ body:/\xff header:X header: header:COOKIE " +
+	for place := range strings.FieldsSeq("key body body: body:/a~0~1/0 body:a body:/~ body:/\xff header:X header: header:COOKIE " +
 		"form:a form digest digest:a each each: each:/id each:digest each:id part:t :") {
 		f.Add(place)
 	}

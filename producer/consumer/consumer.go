@@ -104,7 +104,8 @@ func (w *worker) handleAndCommit(ctx context.Context, claim *producer.Claim, han
 	// the lease: it counts until another worker has the partition, and without it, the records come again.
 	committing, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(w.Lease, cancel) })()
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(w.Lease, cancel) })
+	defer stop()
 	err := w.Retry(committing, func() error { return w.commit(committing, claim, claim.NextOffset) })
 	if lost(err) {
 		return fencedError{err}

@@ -30,7 +30,6 @@ var guides = map[string]guide{
 	"durable-streams": {flags: "--durable-streams"},
 	"erase":           {before: map[string]string{"oncelog topic erase": "oncelog topic create orders; seq 300 | oncelog produce orders"}},
 	"webhooks":        {before: map[string]string{"oncelog source find": eventArrives}},
-	"shippers":        {before: map[string]string{"oncelog produce": `echo '{"id":3}' > events.jsonl`}},
 }
 
 // ranElsewhere are the pages whose examples need more than a server, and have tests of their own.

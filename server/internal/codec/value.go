@@ -138,10 +138,11 @@ func appendText[T ~string | ~[]byte](w *Writer, b []byte, text T) []byte {
 	}
 	for b = append(b, '"'); len(text) > 0; {
 		b = w.spill(b)
-		n, done := min(len(text), FlushAt/4), 0
+		n := min(len(text), FlushAt/4)
 		for n < len(text) && !utf8.RuneStart(text[n]) {
 			n++
 		}
+		var done int
 		b, done = escapeQuotes(b, []byte(text[:n]))
 		at := len(b)
 		b, _ = jsontext.AppendQuote(b, text[done:n])            // fails only for invalid UTF-8, which appends refuse

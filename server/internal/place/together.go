@@ -145,7 +145,7 @@ func (t *together) settle(targets []*target, value jsontext.Value, err error) {
 }
 
 // visit reads the value to which the first depth steps of some targets lead, and settles them. It stops as soon as all
-// targets of the search are settled, so like [finder.valueAt] it does not mind invalid JSON further on.
+// targets of the search are settled, so like batch.ValueAt it does not mind invalid JSON further on.
 func (t *together) visit(text []byte, targets []*target, depth int) error {
 	dec := &t.decoder
 	here, deeper := split(targets, func(at *target) bool { return len(at.path) == depth })
