@@ -96,6 +96,7 @@ func newParser(std *stdio, printed func()) (*kong.Kong, error) {
 			return nil
 		}),
 		commandGroups,
+		kong.Help(printHelp),
 		kong.NamedMapper("bytes", limitMapper(parseBytes)),
 		kong.NamedMapper("age", limitMapper(parseAge)),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(decodeDuration)),

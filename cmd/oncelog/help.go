@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"slices"
 	"strings"
 
@@ -97,4 +98,27 @@ func replaceHelpCommand(args []string) []string {
 		args = args[1:]
 	}
 	return slices.Concat([]string{"--help"}, args) // first, where neither -- nor a flag can take it for a value
+}
+
+// printHelp is kong's help, with the groups of oncelog's own commands indented below one heading. Scripts find the
+// commands in the indented lines after "Commands:".
+func printHelp(options kong.HelpOptions, command *kong.Context) error {
+	if command.Selected() != nil {
+		return kong.DefaultHelpPrinter(options, command)
+	}
+	var printed strings.Builder
+	out := command.Stdout
+	command.Stdout = &printed
+	err := kong.DefaultHelpPrinter(options, command)
+	command.Stdout = out
+	if err != nil {
+		return err
+	}
+	first := commandGroups["start"]
+	text := strings.Replace(printed.String(), "\n"+first, "\nCommands:\n\n"+first, 1)
+	for _, title := range commandGroups {
+		text = strings.Replace(text, "\n"+title, "\n "+title, 1)
+	}
+	_, err = io.WriteString(out, text)
+	return err
 }

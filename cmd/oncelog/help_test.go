@@ -1,7 +1,9 @@
 package main
 
 import (
+	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -46,6 +48,18 @@ func TestEachCommandHasAGroup(t *testing.T) {
 	for _, command := range commandModel(t).Children {
 		if command.Group == nil || commandGroups[command.Group.Key] == "" {
 			t.Errorf("%s is in none of commandGroups", command.Name)
+		}
+	}
+}
+
+func TestCommandsAreListedUnderOneHeading(t *testing.T) {
+	t.Parallel()
+	var help strings.Builder
+	run(t.Context(), []string{"--help"}, nil, &help, io.Discard)
+	section := regexp.MustCompile(`(?m)^Commands:\n(( .*)?\n)*`).FindString(help.String())
+	for _, command := range []string{"demo", "topic", "bucket"} {
+		if !strings.Contains(section, "\n  "+command+" ") {
+			t.Errorf("%s is not in the section:\n%s", command, section)
 		}
 	}
 }
