@@ -248,7 +248,8 @@ with ExitStack() as ends:
     Path("backend.py").write_text(blocks["python"] + REMOTE_MODEL % models.getsockname()[1])
     Path("index.html").write_text(blocks["html"])
     subprocess.run(create_token, shell=True, check=True, stderr=subprocess.DEVNULL)
-    token = subprocess.check_output([oncelog, "token", "create", "--scope=admin"], stderr=subprocess.DEVNULL, text=True)
+    create_admin = [oncelog, "token", "create", "--data=stream-data", "--scope=admin"]
+    token = subprocess.check_output(create_admin, stderr=subprocess.DEVNULL, text=True)
     bearer = {"Authorization": f"Bearer {token.strip()}"}
     admin = httpx.Client(base_url=f"http://127.0.0.1:{ports['8080']}", headers=bearer)
     server = start(*serve)
