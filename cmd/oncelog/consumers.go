@@ -3,7 +3,7 @@ package main
 import (
 	"context"
 
-	"github.com/oncelog/oncelog/cmd/oncelog/internal/paging"
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/inventory"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 )
@@ -28,10 +28,7 @@ func (c *consumersListCmd) Run(ctx context.Context, std *stdio, client *producer
 	}
 	var all []openapi.ConsumerSummary
 	for _, t := range topics {
-		items, err := paging.All(func(p producer.Page) ([]openapi.ConsumerSummary, *string, error) {
-			list, err := client.Consumers(ctx, t.Name, p)
-			return list.Items, list.NextPageToken, err
-		})
+		items, err := inventory.Consumers(ctx, client, t.Name)
 		if err != nil {
 			return err
 		}

@@ -7,9 +7,8 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/oncelog/oncelog/cmd/oncelog/internal/paging"
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/inventory"
 	"github.com/oncelog/oncelog/openapi"
-	"github.com/oncelog/oncelog/producer"
 )
 
 // copyConsumer matches the consumer in which oncelog copy keeps its position: its name has the id of the other
@@ -21,10 +20,7 @@ func (e *eraseRun) listCopies(ctx context.Context) error {
 	for _, topic := range slices.Sorted(maps.Keys(e.affected)) {
 		var consumers []openapi.ConsumerSummary
 		err := e.retry(ctx, func() (err error) {
-			consumers, err = paging.All(func(p producer.Page) ([]openapi.ConsumerSummary, *string, error) {
-				list, err := e.client.Consumers(ctx, topic, p)
-				return list.Items, list.NextPageToken, err
-			})
+			consumers, err = inventory.Consumers(ctx, e.client, topic)
 			return err
 		})
 		if err != nil && !topicIsGone(err) {

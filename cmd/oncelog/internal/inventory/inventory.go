@@ -1,4 +1,5 @@
-// Package inventory finds the sources and pushes of a server. The API describes them only one at a time.
+// Package inventory finds the consumers, sources and pushes of a server. The API describes sources and pushes only
+// one at a time.
 package inventory
 
 import (
@@ -9,6 +10,14 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 )
+
+// Consumers returns the consumers of a topic that the token may see.
+func Consumers(ctx context.Context, client *producer.Client, topic string) ([]openapi.ConsumerSummary, error) {
+	return paging.All(func(p producer.Page) ([]openapi.ConsumerSummary, *string, error) {
+		list, err := client.Consumers(ctx, topic, p)
+		return list.Items, list.NextPageToken, err
+	})
+}
 
 // Sources returns the sources of the topics. Without the scope admin, it fails with [producer.CodeForbidden].
 func Sources(ctx context.Context, client *producer.Client, topics ...string) (all []openapi.Source, err error) {
@@ -31,10 +40,7 @@ func Pushes(ctx context.Context, client *producer.Client, topics ...string) (all
 		return nil, err
 	}
 	for _, topic := range topics {
-		consumers, err := paging.All(func(p producer.Page) ([]openapi.ConsumerSummary, *string, error) {
-			list, err := client.Consumers(ctx, topic, p)
-			return list.Items, list.NextPageToken, err
-		})
+		consumers, err := Consumers(ctx, client, topic)
 		if err != nil && !isAbsent(err) {
 			return nil, err
 		}

@@ -9,8 +9,6 @@ import (
 	"strings"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/inventory"
-	"github.com/oncelog/oncelog/cmd/oncelog/internal/paging"
-	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store"
 )
@@ -111,10 +109,7 @@ func (s *surveyor) webhookSource(ctx context.Context, topic string) (isAdmin boo
 // consumers names the pushes of a topic, and its consumers that have work left.
 func (s *surveyor) consumers(ctx context.Context, t *topicPair, isAdmin bool) {
 	topic := t.from.Name
-	all, err := paging.All(func(p producer.Page) ([]openapi.ConsumerSummary, *string, error) {
-		list, err := s.source.Consumers(ctx, topic, p)
-		return list.Items, list.NextPageToken, err
-	})
+	all, err := inventory.Consumers(ctx, s.source, topic)
 	if err != nil {
 		s.failed(topic, "the consumers", err)
 	}
