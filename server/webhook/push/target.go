@@ -31,6 +31,8 @@ type Target struct {
 	// Concurrency, if it is above 1, limits the requests under way in all partitions together. Otherwise each partition
 	// has one at a time.
 	Concurrency int
+	// Rate is the most requests that start in a second, evenly spaced; retries and resends count too. 0: there is no limit.
+	Rate float64
 
 	url     *url.URL
 	scheme  *signature.Scheme
