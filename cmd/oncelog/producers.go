@@ -3,7 +3,9 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/paging"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
@@ -52,18 +54,16 @@ func (c *producersListCmd) Run(ctx context.Context, std *stdio, client *producer
 	if err != nil {
 		return err
 	}
-	var all []openapi.PartitionProducer
-	for _, at := range partitions {
-		items, err := paging.All(func(p producer.Page) ([]openapi.PartitionProducer, *string, error) {
+	lists, err := fanout.Map(ctx, partitions, func(at openapi.Partition) ([]openapi.PartitionProducer, error) {
+		return paging.All(func(p producer.Page) ([]openapi.PartitionProducer, *string, error) {
 			list, err := client.PartitionProducers(ctx, c.Topic, at.Partition, p)
 			return list.Items, list.NextPageToken, err
 		})
-		if err != nil {
-			return err
-		}
-		all = append(all, items...)
+	})
+	if err != nil {
+		return err
 	}
-	return writeItems(std, c.output, all, partitionProducer)
+	return writeItems(std, c.output, slices.Concat(lists...), partitionProducer)
 }
 
 type producersShowCmd struct {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/inventory"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
@@ -171,11 +172,19 @@ func (c *partitionsOf) pick(ctx context.Context, client *producer.Client) ([]ope
 		return []openapi.Partition{p}, err
 	}
 	topic, err := client.Topic(ctx, c.Topic)
-	all := make([]openapi.Partition, topic.Partitions)
-	for n := 0; n < len(all) && err == nil; n++ {
-		all[n], err = client.Partition(ctx, c.Topic, n)
+	if err != nil {
+		return nil, err
 	}
-	return all, err
+	return fanout.Map(ctx, fanout.Numbers(topic.Partitions), func(n int) (openapi.Partition, error) {
+		return client.Partition(ctx, c.Topic, n)
+	})
+}
+
+// offsetsIn resolves a place in each of some partitions.
+func offsetsIn(ctx context.Context, client *producer.Client, partitions []openapi.Partition, place string) ([]int64, error) {
+	return fanout.Map(ctx, partitions, func(p openapi.Partition) (int64, error) {
+		return offsetIn(ctx, client, &p, place, len(partitions))
+	})
 }
 
 // standardTime rewrites a time as databases print it to RFC 3339. Other places stay as they are.
@@ -259,17 +268,16 @@ func (c *topicTrimCmd) Run(ctx context.Context, std *stdio, client *producer.Cli
 	if err != nil {
 		return err
 	}
-	for i := range partitions {
-		p := &partitions[i]
-		before, err := offsetIn(ctx, client, p, c.Before, len(partitions))
-		if err != nil {
-			return err
-		}
-		trimmed, err := client.Trim(ctx, c.Topic, p.Partition, before)
-		if err != nil {
-			return err
-		}
-		p.EarliestOffset = trimmed.EarliestOffset
+	before, err := offsetsIn(ctx, client, partitions, c.Before)
+	if err != nil {
+		return err
+	}
+	if err := fanout.Each(ctx, fanout.Numbers(len(partitions)), func(i int) error {
+		trimmed, err := client.Trim(ctx, c.Topic, partitions[i].Partition, before[i])
+		partitions[i].EarliestOffset = trimmed.EarliestOffset
+		return err
+	}); err != nil {
+		return err
 	}
 	return writeItems(std, c.output, partitions, "partition earliestOffset nextOffset")
 }

@@ -5,7 +5,9 @@ package inventory
 import (
 	"context"
 	"errors"
+	"slices"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/paging"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
@@ -28,43 +30,46 @@ func Consumers(ctx context.Context, client *producer.Client, topic string) ([]op
 }
 
 // Sources returns the sources of the topics. Without the scope admin, it fails with [producer.CodeForbidden].
-func Sources(ctx context.Context, client *producer.Client, topics ...string) (all []openapi.Source, err error) {
-	for _, topic := range topics {
-		switch source, err := client.Source(ctx, topic); {
-		case err == nil:
-			all = append(all, source)
-		case !isAbsent(err):
-			return nil, err
-		}
-	}
-	return all, nil
+func Sources(ctx context.Context, client *producer.Client, topics ...string) ([]openapi.Source, error) {
+	return gather(ctx, topics, func(topic string) ([]openapi.Source, error) {
+		source, err := client.Source(ctx, topic)
+		return []openapi.Source{source}, err
+	})
 }
 
 // Pushes returns the pushes of the topics. Without the scope admin, it fails with [producer.CodeForbidden].
-func Pushes(ctx context.Context, client *producer.Client, topics ...string) (all []openapi.Push, err error) {
+func Pushes(ctx context.Context, client *producer.Client, topics ...string) ([]openapi.Push, error) {
 	// A list of consumers silently leaves out those of other callers, unless an admin asks. So first ask for
 	// something that only an admin gets.
 	if _, err := Sources(ctx, client, topics[:min(len(topics), 1)]...); err != nil {
 		return nil, err
 	}
-	for _, topic := range topics {
+	pushing, err := gather(ctx, topics, func(topic string) ([]openapi.ConsumerSummary, error) {
 		consumers, err := Consumers(ctx, client, topic)
-		if err != nil && !isAbsent(err) {
-			return nil, err
-		}
-		for _, c := range consumers {
-			if !c.Push {
-				continue
-			}
-			switch push, err := client.Push(ctx, topic, c.Name); {
-			case err == nil:
-				all = append(all, push)
-			case !isAbsent(err):
-				return nil, err
-			}
-		}
+		return slices.DeleteFunc(consumers, func(c openapi.ConsumerSummary) bool { return !c.Push }), err
+	})
+	if err != nil {
+		return nil, err
 	}
-	return all, nil
+	return gather(ctx, pushing, func(c openapi.ConsumerSummary) ([]openapi.Push, error) {
+		push, err := client.Push(ctx, c.Topic, c.Name)
+		return []openapi.Push{push}, err
+	})
+}
+
+// gather joins what find returns for each item, in the order of the items. It leaves out what is absent.
+func gather[T, R any](ctx context.Context, items []T, find func(T) ([]R, error)) ([]R, error) {
+	lists, err := fanout.Map(ctx, items, func(item T) ([]R, error) {
+		found, err := find(item)
+		if isAbsent(err) {
+			return nil, nil
+		}
+		return found, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat(lists...), nil
 }
 
 // isAbsent reports whether an error only says that there is no such thing. A topic may expire after it was listed.

@@ -1,0 +1,64 @@
+package fanout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestResultsKeepTheirOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		items := Numbers(3 * Width)
+		got, err := Map(t.Context(), items, func(i int) (int, error) {
+			time.Sleep(time.Duration(len(items)-i) * time.Second)
+			return i, nil
+		})
+		if err != nil || !slices.Equal(got, items) {
+			t.Errorf("got %v, %v", got, err)
+		}
+	})
+}
+
+func TestWidthItemsAreUnderWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		err := Each(t.Context(), Numbers(2*Width+1), func(int) error { time.Sleep(time.Second); return nil })
+		if took := time.Since(began); err != nil || took != 3*time.Second {
+			t.Errorf("it took %v, and returned %v", took, err)
+		}
+	})
+}
+
+func TestFailureLetsOthersFinishAndBeginsNoMore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		done, err := Map(t.Context(), Numbers(2*Width), func(i int) (bool, error) {
+			if time.Sleep(time.Second); i != 9 { // item 9 fails before item 5
+				time.Sleep(time.Second)
+			}
+			if i == 5 || i == 9 {
+				return true, fmt.Errorf("item %d", i)
+			}
+			return true, nil
+		})
+		if err == nil || err.Error() != "item 5" || slices.Contains(done[:Width], false) || slices.Contains(done[Width:], true) {
+			t.Errorf("got %v, %v", done, err)
+		}
+	})
+}
+
+func TestInterruptionBeginsNoMoreAndIsAnError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(time.Second, cancel)
+		var begun atomic.Int64
+		err := Each(ctx, Numbers(2*Width), func(int) error { begun.Add(1); time.Sleep(time.Minute); return nil })
+		if !errors.Is(err, context.Canceled) || begun.Load() != Width {
+			t.Errorf("%d have begun, and it returned %v", begun.Load(), err)
+		}
+	})
+}
