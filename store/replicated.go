@@ -92,6 +92,8 @@ type ReplicaStatus struct {
 	BaseAt, RestoreFrom time.Time
 	// BaseError says why a base has failed or is overdue, or why the last clean-up has failed; "": all is well.
 	BaseError string
+	// Locked says what keeps the bucket's objects from being deleted, such as a retention policy; "": nothing is known.
+	Locked string
 }
 
 // Takeover is the moment at which a standby became the writer.
