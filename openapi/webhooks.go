@@ -106,6 +106,9 @@ type PushRequest struct {
 	// 1 sends the records of each partition one after the other. A higher value is the number of requests that may be under
 	// way at once, in all partitions together. Then only records with the same record key keep their order.
 	Concurrency *int `json:"concurrency,omitzero" validate:"omitnil,min=1,max=64" default:"1"`
+	// The most requests that start in a second, from 0.001 to 10,000. They are evenly spaced, and include retries and
+	// resends. Absent or 0: there is no limit.
+	Rate float64 `json:"rate,omitzero" validate:"min=0,max=10000"`
 }
 
 // PausePushRequest pauses or resumes a push.
@@ -142,6 +145,10 @@ type Push struct {
 	MaxAttempts int `json:"maxAttempts" validate:"required" example:"10"`
 	// How many requests may be under way at once; 1 means one after the other in each partition.
 	Concurrency int `json:"concurrency" validate:"required" example:"16"`
+	// How many of those places it uses now. It takes fewer while the target is overloaded.
+	Limit int `json:"limit" validate:"required" example:"12"`
+	// The most requests that start in a second; 0 if there is no limit.
+	Rate float64 `json:"rate" validate:"required" example:"20"`
 	// Whether it is paused.
 	Paused bool `json:"paused" validate:"required" example:"false"`
 	// Why it is paused: request, or restored after oncelog restore; null if it is not.

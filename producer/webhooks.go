@@ -34,7 +34,7 @@ func pushPath(topic, consumer string) string {
 }
 
 // PutPush makes the server send a consumer's records to a URL. It replaces all earlier settings of the
-// push, but keeps a pause. A concurrency above 1 needs the capability done.
+// push, but keeps a pause. A concurrency above 1 needs the capability done. A server before release 0.8 refuses a rate.
 func (c *Client) PutPush(ctx context.Context, topic, consumer string, p openapi.PushRequest) (openapi.Push, error) {
 	switch {
 	case p.Concurrency == nil:

@@ -88,6 +88,7 @@ type pushSetCmd struct {
 	DeadLetterTopic string         `placeholder:"TOPIC" help:"The topic that takes a copy of each record that keeps failing, so that the push can go on. Default: such a record is retried for ever."`
 	MaxAttempts     *int           `placeholder:"N" help:"How many failures make a record a dead letter. 400, 413, 415, 422, 431, 500 and a missing answer count. With --concurrency, so does any other 4xx but 408 and 429, once the target has accepted another record. Default 10."`
 	Concurrency     *int           `placeholder:"N" help:"How many requests may be under way at once, from 1 to 64. Above 1, only records with the same record key keep their order, and a failing record holds up only its key. Default 1: one after the other in each partition."`
+	Rate            *rate          `placeholder:"N[/UNIT]" help:"The most requests that start in a second, such as 20, or in another time, such as 100/m or 5000/h. They are evenly spaced, and include retries and resends. Default: no limit."`
 	output
 	remote
 }
@@ -103,6 +104,9 @@ func (c *pushSetCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 	}
 	r.From, r.MaxDelayMs, r.DeadLetterTopic, r.MaxAttempts = c.From, milliseconds(c.MaxDelay), c.DeadLetterTopic, c.MaxAttempts
 	r.Concurrency = c.Concurrency
+	if c.Rate != nil {
+		r.Rate = float64(*c.Rate)
+	}
 	before, _ := client.Push(ctx, c.Topic, c.Consumer) // only for a warning; a new push has none
 	p, err := client.PutPush(ctx, c.Topic, c.Consumer, r)
 	if err != nil {
@@ -134,7 +138,10 @@ func (o output) writePush(std *stdio, p *openapi.Push, err error) error {
 	if err != nil {
 		return err
 	}
-	return writeItems(std, o, []*openapi.Push{p}, pushColumns(p))
+	if o.Output == outputJSON {
+		return writeJSON(std.out, p)
+	}
+	return writeItems(std, o, []pushRow{newPushRow(p)}, pushColumns(p))
 }
 
 // pushColumns returns the columns of a push's summary. It leaves out settings that the push does not use.
@@ -143,8 +150,8 @@ func pushColumns(p *openapi.Push) string {
 	if p.Paused {
 		columns += " pausedBecause"
 	}
-	if p.Concurrency > 1 {
-		columns += " concurrency"
+	if p.Concurrency > 1 || p.Rate > 0 {
+		columns += " concurrency rate"
 	}
 	if p.DeadLetterTopic != nil {
 		columns += " deadLetterTopic maxAttempts"

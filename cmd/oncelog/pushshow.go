@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
@@ -12,14 +14,30 @@ import (
 type pushShowCmd struct{ pushName }
 
 func (pushShowCmd) Help() string {
-	return `OLDEST_WAITING is how long ago the oldest record arrived that the push has yet to deliver. In each partition, DONE_AHEAD counts the records after NEXT_OFFSET that are done already, and FAILING those that are being retried. FAILURES, RETRY_AT and the last failure are those of the failing record with the lowest offset.`
+	return `LIMIT is how much of its CONCURRENCY the push uses now; it is lower while the target is overloaded. OLDEST_WAITING is how long ago the oldest record arrived that the push has yet to deliver. In each partition, DONE_AHEAD counts the records after NEXT_OFFSET that are done already, and FAILING those that are being retried. FAILURES, RETRY_AT and the last failure are those of the failing record with the lowest offset.`
 }
 
 // shownPush is a push with the age of its consumer's oldest waiting record.
 type shownPush struct {
 	*openapi.Push
 	OldestWaitingAt *string `json:"oldestWaitingAt,omitzero"`
-	OldestWaiting   string  `json:"oldestWaiting,omitzero"` // only in the table
+}
+
+// pushRow is a push as a table shows it.
+type pushRow struct {
+	*openapi.Push
+	Rate          string `json:"rate"`
+	Limit         int    `json:"limit"`
+	OldestWaiting string `json:"oldestWaiting"`
+}
+
+func newPushRow(p *openapi.Push) pushRow {
+	// An older server tells no limit, because it always uses the whole concurrency.
+	row := pushRow{Push: p, Limit: cmp.Or(p.Limit, p.Concurrency, 1)}
+	if p.Rate > 0 {
+		row.Rate = rate(p.Rate).String()
+	}
+	return row
 }
 
 // shownPushPartition is a row of the table of partitions.
@@ -37,10 +55,11 @@ func (c *pushShowCmd) Run(ctx context.Context, std *stdio, client *producer.Clie
 	if err != nil && !errors.Is(err, producer.CodeUnknownConsumer) { // the push creates one that is lost
 		return err
 	}
-	summary := shownPush{Push: &p, OldestWaitingAt: consumer.OldestWaitingAt}
 	if c.Output == outputJSON {
-		return writeJSON(std.out, summary)
+		return writeJSON(std.out, shownPush{&p, consumer.OldestWaitingAt})
 	}
+	columns := strings.Replace(pushColumns(&p), "concurrency", "concurrency limit", 1) + " oldestWaiting"
+	summary := newPushRow(&p)
 	summary.OldestWaiting = oldestWaiting(&consumer.ConsumerSummary)
 	var (
 		partitions []shownPushPartition
@@ -57,7 +76,7 @@ func (c *pushShowCmd) Run(ctx context.Context, std *stdio, client *producer.Clie
 		}
 	}
 	return errors.Join(
-		writeItems(std, c.output, []shownPush{summary}, pushColumns(&p)+" oldestWaiting"),
+		writeItems(std, c.output, []pushRow{summary}, columns),
 		writePart(std, c.output, "Partitions", partitions, "partition nextOffset lag doneAhead underWay failing failures retryAt"),
 		writePart(std, c.output, "Last failure", failures, "at partition offset key status error"),
 		writePart(std, c.output, "Last attempts", p.Attempts, "at partition offset status durationMs error answer"),

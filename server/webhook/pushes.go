@@ -17,6 +17,9 @@ import (
 // settleTime is how long the answer to a pause waits for the commits, so that it usually shows the final positions.
 const settleTime = 500 * time.Millisecond
 
+// minRate is the lowest rate of a push, in requests a second.
+const minRate = 0.001
+
 // pushSetting is a push as one PUT has set it.
 type pushSetting struct {
 	stored store.Setting
@@ -167,6 +170,9 @@ func (s *Service) checkPush(ctx context.Context, topic, consumer string, in *ope
 	if err != nil {
 		return nil, asInvalid(err)
 	}
+	if in.Rate > 0 && in.Rate < minRate {
+		return nil, invalid("rate", "must be at least 0.001 requests a second, or 0 for no limit")
+	}
 	if target.Concurrency > 1 && !slices.Contains(store.Capabilities(s.engine), "done") {
 		return nil, store.Errorf(store.CodeUnsupported, "the storage engine of this server lacks the capability done, which a concurrency above 1 needs")
 	}
@@ -278,8 +284,8 @@ func (s *Service) DescribePush(ctx context.Context, topic, consumer string) (ope
 		Topic: topic, Consumer: consumer, Target: shown.Target, Preset: set.Preset, SecretCount: shown.SecretCount,
 		HeaderNames: append([]string{}, shown.HeaderNames...), ForwardHeaders: append([]string{}, set.ForwardHeaders...),
 		TimeoutMs: *set.TimeoutMs, MaxDelayMs: *set.MaxDelayMs, DeadLetterTopic: orNil(set.DeadLetterTopic), MaxAttempts: *set.MaxAttempts,
-		Concurrency: *set.Concurrency,
-		Paused:      because != "", PausedBecause: orNil(because), Partitions: []openapi.PushPartition{}, Attempts: []openapi.PushAttempt{},
+		Concurrency: *set.Concurrency, Limit: *set.Concurrency, Rate: set.Rate,
+		Paused: because != "", PausedBecause: orNil(because), Partitions: []openapi.PushPartition{}, Attempts: []openapi.PushAttempt{},
 	}
 	if len(set.Filter) > 0 {
 		out.Filter = &set.Filter

@@ -202,7 +202,7 @@ func TestCommandsOfAConcurrentPush(t *testing.T) {
 	bad := textRecord("bad")
 	bad.Key = []byte("cus_\x1b7")
 	g.appendRecords("t", 0, bad, textRecord("one"), textRecord("two"))
-	want := regexp.MustCompile(`(?s)CONCURRENCY +OLDEST_WAITING\n.* 4 +\w+s\n.*LAG +DONE_AHEAD +UNDER_WAY +FAILING.*\n0 +0 +1 +2 +0 +1 .*Last failure:.* cus_[^\x1b]+7 +400`)
+	want := regexp.MustCompile(`(?s)CONCURRENCY +LIMIT +RATE +OLDEST_WAITING\n.* 4 +4 +- +\w+s\n.*LAG +DONE_AHEAD +UNDER_WAY +FAILING.*\n0 +0 +1 +2 +0 +1 .*Last failure:.* cus_[^\x1b]+7 +400`)
 	eventually(t, func() error {
 		shown := g.oncelog("push", "show", "t", "shop")
 		return unless(want.MatchString(shown), "push show prints:\n%s", shown)
