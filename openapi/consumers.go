@@ -61,7 +61,8 @@ type CommitRequest struct {
 	// Whether the position may move back.
 	Rewind bool `json:"rewind,omitzero" default:"false"`
 	// Later offsets that are processed too, as ascending, inclusive ranges. They are added to the stored ones, and
-	// together may be 500 ranges, all below nextOffset + 1,000,000. Needs generation, and excludes rewind.
+	// together may be maxDoneRanges ranges (see GET /limits), all below nextOffset + 1,000,000. Needs generation, and
+	// excludes rewind.
 	Done string `json:"done,omitzero"`
 }
 

@@ -31,6 +31,8 @@ type Limits struct {
 	MaxReadRecords int64 `json:"maxReadRecords" validate:"required" example:"10000"`
 	// The maximum value of maxBytes in a read.
 	MaxReadBytes int64 `json:"maxReadBytes" validate:"required" example:"67108864"`
+	// The maximum number of ranges in the done offsets of a position. Servers before 0.8 leave it out, and accept 500.
+	MaxDoneRanges int64 `json:"maxDoneRanges,omitzero" example:"10000"`
 	// The maximum value of waitMs in a read.
 	MaxWaitMs int64 `json:"maxWaitMs" validate:"required" example:"60000"`
 	// The maximum number of items on a page of a list.

@@ -21,6 +21,9 @@ import (
 // UnitParts are those of the engine.
 func (r *remote) UnitParts() []string { return asked[store.Units](r).UnitParts() }
 
+// MaxDoneRanges is that of the engine.
+func (r *remote) MaxDoneRanges() int { return asked[store.DoneLimit](r).MaxDoneRanges() }
+
 // Commit calls the engine directly for units that the HTTP API does not support, and for other
 // principals.
 func (r *remote) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {

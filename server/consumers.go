@@ -126,7 +126,7 @@ func (s *Server) commitPosition(x *request.Exchange, r *http.Request, st store.E
 		return err
 	}
 	p, name := x.Partition, request.PathParam(r, "consumer")
-	done, err := offsets.Parse(body.Done)
+	done, err := offsets.ParseAtMost(body.Done, offsets.MaxStoredRanges)
 	switch {
 	case err != nil:
 		return problem.Invalid("/done", err.Error())

@@ -3,6 +3,7 @@ package server_test
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -92,6 +93,47 @@ func TestWorkersLetterWithDoneIsListed(t *testing.T) {
 	giveUp("second").problem("offset-behind")
 	if list := awaitLetters(t, e, 1); *list.DeadLetterTopic != "dead" || list.Items[0].Offset != 2 {
 		t.Errorf("%+v", list)
+	}
+}
+
+func TestWorkersLettersOfOneTransactionAreListed(t *testing.T) {
+	t.Parallel()
+	e := newBoltEnv(t)
+	defer e.server.Drain()
+	e.json("POST", e.topic("t")+"/batches", `{"records":[{"value":0},{"value":1},{"value":2},{"value":3}]}`).is(200)
+	e.json("PUT", "/topics/dead", `{"partitions":2}`).is(201)
+	c := as[openapi.ClaimResponse](e.json("POST", shop+"/claim", `{"member":"m"}`).is(200)).Claims[0]
+	letter := func(offset int) string {
+		return fmt.Sprintf(`{"value":%d,"headers":[{"name":"oncelog-origin","value":"t/0/%[1]d"},{"name":"oncelog-error","value":"x"}]}`, offset)
+	}
+	e.json("POST", "/transactions", `{
+		"appends":[{"topic":"dead","partition":0,"records":[`+letter(3)+`,`+letter(0)+`]},{"topic":"dead","partition":1,"records":[`+letter(2)+`]}],
+		"commits":[{"topic":"t","consumer":"shop","partition":0,`+withDone(c, 0, "0,2-3")+`}]}`, "Idempotency-Key: all").is(200)
+	list := awaitLetters(t, e, 3)
+	if got := convert(list.Items, func(l openapi.DeadLetter) int64 { return l.Offset }); !slices.Equal(got, []int64{0, 2, 3}) {
+		t.Errorf("%+v", list)
+	}
+}
+
+func TestTooManyRangesAreRefusedWhileParsing(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	e.topic("t") // empty, so an engine would say that the offsets are out of range
+	most := as[openapi.Limits](e.get("/limits").is(200)).MaxDoneRanges
+	if most != 10_000 {
+		t.Fatalf("maxDoneRanges is %d", most)
+	}
+	var odd []string
+	for i := range most + 1 {
+		odd = append(odd, strconv.FormatInt(2*i+1, 10))
+	}
+	commit := withDone(openapi.ConsumerClaim{Generation: 1}, 0, strings.Join(odd, ",")+",never read")
+	for _, a := range []*answer{
+		e.commitTo(0, commit), e.json("POST", "/transactions", `{"commits":[{"topic":"t","consumer":"billing","partition":0,`+commit+`}]}`),
+	} {
+		if a.problem("invalid-argument"); !strings.Contains(string(a.body), "more than 10000 ranges") {
+			t.Errorf("%s", a.body)
+		}
 	}
 }
 

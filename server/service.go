@@ -39,6 +39,7 @@ func (s *Server) limits(x *request.Exchange, r *http.Request, st store.Engine) e
 		MaxAutoPartitions: int64(s.options.MaxAutoPartitions),
 		MaxReadRecords:    store.MaxReadRecords,
 		MaxReadBytes:      store.MaxReadBytes,
+		MaxDoneRanges:     int64(store.MaxDoneRanges(st)),
 		MaxWaitMs:         maxWait,
 		MaxPageSize:       maxPage,
 		ReorderWaitMs:     s.options.ReorderWait.Milliseconds(),

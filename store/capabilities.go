@@ -53,6 +53,20 @@ type Units interface {
 	UnitParts() []string
 }
 
+// DoneLimit is for engines whose positions can have more than [offsets.MaxRanges] ranges of done offsets.
+type DoneLimit interface {
+	// MaxDoneRanges returns a constant, which is at most [offsets.MaxStoredRanges].
+	MaxDoneRanges() int
+}
+
+// MaxDoneRanges returns how many ranges of done offsets a position may have in an engine.
+func MaxDoneRanges(e Engine) int {
+	if l, ok := As[DoneLimit](e); ok {
+		return l.MaxDoneRanges()
+	}
+	return offsets.MaxRanges
+}
+
 // Topics manages topics.
 type Topics interface {
 	// CreateTopic fails with CodeTopicExists if the name is taken.

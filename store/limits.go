@@ -9,6 +9,7 @@ import (
 
 	"github.com/oncelog/oncelog/store/batch"
 	"github.com/oncelog/oncelog/store/fair"
+	"github.com/oncelog/oncelog/store/offsets"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -140,6 +141,9 @@ func checkPositions(u *Unit) *Error {
 		}
 		if !c.Done.Empty() && (c.Generation == 0 || c.Rewind) {
 			return &Error{Code: CodeInvalidArgument, Pointer: fmt.Sprintf("/commits/%d/done", i), Detail: "done needs the generation of a claim, and cannot be combined with rewind"}
+		}
+		if c.Done.Len() > offsets.MaxStoredRanges {
+			return &Error{Code: CodeInvalidArgument, Pointer: fmt.Sprintf("/commits/%d/done", i), Detail: fmt.Sprintf("done has more than %d ranges", offsets.MaxStoredRanges)}
 		}
 	}
 	return nil

@@ -198,9 +198,9 @@ type PositionCommit struct {
 	Generation int64
 	// Rewind allows a position before the committed one.
 	Rewind bool
-	// Done are later offsets that are processed too. The engine adds them to those that it has, within the limits of
-	// package offsets, and drops all below NextOffset. They need a Generation, and exclude Rewind. In a unit with appends,
-	// none of them may be done or passed yet. See [Units] for whether an engine supports them.
+	// Done are later offsets that are processed too. The engine adds them to those that it has, within
+	// [MaxDoneRanges] and [offsets.MaxAhead], and drops all below NextOffset. They need a Generation, and exclude Rewind. In
+	// a unit with appends, none of them may be done or passed yet. See [Units] for whether an engine supports them.
 	Done offsets.Set
 }
 

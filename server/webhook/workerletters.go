@@ -2,22 +2,24 @@ package webhook
 
 import (
 	"context"
+	"slices"
 
 	"github.com/oncelog/oncelog/server/webhook/internal/letters"
 	"github.com/oncelog/oncelog/server/webhook/internal/pages"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/offsets"
 )
 
-// NoteDeadLetter remembers a worker's dead-letter topic if a unit stores a dead letter there. Call it before the
+// NoteDeadLetter remembers a worker's dead-letter topic if a unit stores dead letters there. Call it before the
 // commit, so that no crash leaves a letter that nobody knows of. Faults of the unit are left for the commit to report.
 func (s *Service) NoteDeadLetter(ctx context.Context, u *store.Unit) error {
-	offset, ok := givenUp(u)
+	originals, ok := givenUp(u)
 	if !ok || s.settings == nil || s.consumers == nil {
 		return nil
 	}
 	commit := &u.Positions[0]
-	err := s.noteDeadLetterTopic(ctx, u.Principal, commit, offset, u.Appends[0].Partition.Topic)
+	err := s.noteDeadLetterTopic(ctx, u.Principal, commit, originals, u.Appends[0].Partition.Topic)
 	switch store.CodeOf(err) { //nolint:exhaustive // only these are faults of the unit
 	case store.CodeUnknownTopic, store.CodeTopicDeleting, store.CodeUnknownConsumer, store.CodeOffsetOutOfRange, store.CodeRecordsTrimmed:
 		return nil
@@ -25,28 +27,36 @@ func (s *Service) NoteDeadLetter(ctx context.Context, u *store.Unit) error {
 	return err
 }
 
-// givenUp reports whether a unit has one commit and one dead letter about a record that the commit passes or has as
-// done. It returns the offset of that record.
-func givenUp(u *store.Unit) (offset int64, ok bool) {
-	if len(u.Positions) != 1 || len(u.Appends) != 1 || u.Appends[0].Batch.Count != 1 {
-		return 0, false
+// givenUp reports whether a unit has one commit, and appends nothing but dead letters to one topic, each about another
+// record of the commit's partition. It returns the offsets of those records.
+func givenUp(u *store.Unit) (originals offsets.Set, ok bool) {
+	if len(u.Positions) != 1 || len(u.Appends) == 0 {
+		return offsets.Set{}, false
 	}
+	var found []offsets.Range
 	var reader batch.Reader
 	var record batch.Record
-	if reader.ResetVerified(u.Appends[0].Batch.Bytes) != nil {
-		return 0, false
+	for i := range u.Appends {
+		a := &u.Appends[i]
+		if a.Partition.Topic != u.Appends[0].Partition.Topic || reader.ResetVerified(a.Batch.Bytes) != nil {
+			return offsets.Set{}, false
+		}
+		for range reader.Len() {
+			if _, err := reader.Next(&record); err != nil {
+				return offsets.Set{}, false
+			}
+			h, isLetter := letters.Parse(record.Headers)
+			if !isLetter || u.Positions[0].Partition != (store.Partition{Topic: h.Topic, Number: h.Original.Partition}) {
+				return offsets.Set{}, false
+			}
+			found = append(found, offsets.Range{First: h.Original.Offset, Last: h.Original.Offset})
+		}
 	}
-	if _, err := reader.Next(&record); err != nil {
-		return 0, false
-	}
-	h, ok := letters.Parse(record.Headers)
-	commit := &u.Positions[0]
-	offset = h.Original.Offset
-	return offset, ok && commit.Partition == store.Partition{Topic: h.Topic, Number: h.Original.Partition} &&
-		(offset < commit.NextOffset || commit.Done.Contains(offset))
+	originals = offsets.Of(found...)
+	return originals, originals.Count() == int64(len(found))
 }
 
-func (s *Service) noteDeadLetterTopic(ctx context.Context, principal string, commit *store.PositionCommit, offset int64, name string) error {
+func (s *Service) noteDeadLetterTopic(ctx context.Context, principal string, commit *store.PositionCommit, originals offsets.Set, name string) error {
 	t, v, err := s.find(ctx, commit.Partition.Topic)
 	if err != nil {
 		return err
@@ -55,7 +65,7 @@ func (s *Service) noteDeadLetterTopic(ctx context.Context, principal string, com
 	if old := v.marks(pushID{t.ID, commit.Consumer}); err != nil || old != nil && old.Worker && old.TopicID == dead.ID {
 		return err
 	}
-	if passes, err := s.justPasses(ctx, principal, commit, offset); err != nil || !passes {
+	if passes, err := s.justPasses(ctx, principal, commit, originals); err != nil || !passes {
 		return err
 	}
 	defer s.syncNow(ctx) // from now on there are letters to watch
@@ -68,9 +78,9 @@ func (s *Service) noteDeadLetterTopic(ctx context.Context, principal string, com
 	})
 }
 
-// justPasses reports whether a commit is of the principal's own consumer, is not fenced, and has the record at an
-// offset as its last, or as the only one that is done.
-func (s *Service) justPasses(ctx context.Context, principal string, commit *store.PositionCommit, offset int64) (bool, error) {
+// justPasses reports whether a commit is of the principal's own consumer, is not fenced, and finishes just the given
+// records: they are all that it has as done, or there is one, which is the last that it passes.
+func (s *Service) justPasses(ctx context.Context, principal string, commit *store.PositionCommit, originals offsets.Set) (bool, error) {
 	c, err := s.consumers.Consumer(store.Peek(ctx), commit.Partition.Topic, commit.Consumer)
 	if err != nil || c.Owner != "" && c.Owner != principal || commit.Partition.Number >= len(c.Partitions) {
 		return false, err
@@ -78,9 +88,13 @@ func (s *Service) justPasses(ctx context.Context, principal string, commit *stor
 	if commit.Generation == 0 || commit.Generation != c.Partitions[commit.Partition.Number].Generation {
 		return false, nil
 	}
-	if offset >= commit.NextOffset {
-		return commit.Done.Count() == 1, nil
+	if originals == commit.Done {
+		return true, nil
 	}
+	if originals.Count() != 1 || !originals.From(commit.NextOffset).Empty() {
+		return false, nil
+	}
+	offset := slices.Collect(originals.Ranges())[0].First
 	if offset+1 == commit.NextOffset {
 		return true, nil
 	}

@@ -67,7 +67,8 @@ func (s *Store) Claim(ctx context.Context, c store.Claim) ([]store.Lease, error)
 	}
 }
 
-// workOf estimates the work of a claim in rows: the leases that it ends and begins, and the look at each partition.
+// workOf estimates the work of a claim in rows: the leases that it ends and begins, with their done offsets, and the
+// look at each partition.
 func (s *Store) workOf(c *store.Claim) int {
 	const looksPerRow = 32
 	s.mu.RLock()
@@ -79,7 +80,7 @@ func (s *Store) workOf(c *store.Claim) int {
 	case t.consumers[c.Consumer] == nil:
 		return 1 + len(t.partitions)
 	}
-	return 1 + min(c.MaxPartitions, len(t.partitions)) + len(t.partitions)/looksPerRow
+	return 1 + min(c.MaxPartitions, len(t.partitions)) + len(t.partitions)/looksPerRow + t.consumers[c.Consumer].doneBytes/rowWork
 }
 
 // claimTime is how long a claim waits for the disk.

@@ -12,6 +12,7 @@ import (
 	"github.com/oncelog/oncelog/store/fair"
 	"github.com/oncelog/oncelog/store/internal/deadletter"
 	"github.com/oncelog/oncelog/store/internal/position"
+	"github.com/oncelog/oncelog/store/offsets"
 )
 
 // consumer is a consumer of a topic in memory.
@@ -216,7 +217,11 @@ type positionOf struct {
 func (g *group) putPosition(p *partition, consumer string, at positionRow) {
 	g.positions[positionOf{p, consumer}] = at
 	g.put(row.InConsumers, consumerKey(p.uid, consumer), at)
+	g.bytes += int64(at.Done.Size())
 }
+
+// MaxDoneRanges implements [store.DoneLimit].
+func (*Store) MaxDoneRanges() int { return offsets.MaxStoredRanges }
 
 // checkPosition checks a position that a unit commits.
 func (s *Store) checkPosition(g *group, u *store.Unit, c *store.PositionCommit) error {
@@ -246,13 +251,12 @@ func (s *Store) checkPosition(g *group, u *store.Unit, c *store.PositionCommit) 
 		}
 	}
 	at := row.progress()
-	if err := at.Check(u, c, p.bounds(s.history)); err != nil {
+	if err := at.Check(u, c, p.bounds(s.history), s.MaxDoneRanges()); err != nil {
 		return err
 	}
-	if !c.Done.Empty() && at.After(c).Done.Size() > max(at.Done.Size(), positionBytes) {
-		if err := s.roomForPositions(of.owner, "more ranges in done"); err != nil {
-			return err
-		}
+	full := s.roomForPositions(of.owner, "more ranges in done")
+	if full != nil && !c.Done.Empty() && at.After(c).Done.Size() > max(at.Done.Size(), positionBytes) {
+		return full
 	}
 	return deadletter.Check(u, c, row.Next, func(from, to int64) bool { return p.erased.NextRecord(from) >= to })
 }

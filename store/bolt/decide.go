@@ -40,9 +40,7 @@ func (s *Store) admit(r *request) error {
 	}
 	r.rows = int64(len(u.Appends) + len(u.Positions))
 	for i := range u.Positions {
-		if t := s.topics[u.Positions[i].Partition.Topic]; t != nil && t.consumers[u.Positions[i].Consumer] == nil {
-			r.rows += int64(len(t.partitions)) // a new consumer
-		}
+		r.rows += s.moreRowsFor(&u.Positions[i])
 	}
 	committed := u.Committed()
 	for i := range r.parts {
@@ -56,6 +54,18 @@ func (s *Store) admit(r *request) error {
 		r.bytes += int64(keyindex.HashLen * len(u.RecordKeys.Texts))
 	}
 	return nil
+}
+
+// moreRowsFor estimates how many rows a commit writes besides one. A position with many ranges counts as several.
+func (s *Store) moreRowsFor(c *store.PositionCommit) int64 {
+	t := s.topics[c.Partition.Topic]
+	switch {
+	case t == nil || c.Partition.Number < 0:
+		return 0
+	case t.consumers[c.Consumer] == nil:
+		return int64(len(t.partitions))
+	}
+	return int64(t.consumers[c.Consumer].position(c.Partition.Number).Done.Size()+c.Done.Size()) / rowWork
 }
 
 func (s *Store) admitAppend(r *request, i int) error {

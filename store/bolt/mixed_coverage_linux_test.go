@@ -16,6 +16,7 @@ import (
 var mixedExcuses = map[string]string{
 	"Engine.Close":               "the test calls it on the engine itself, in shutDown",
 	"Units.UnitParts":            "it returns a constant",
+	"DoneLimit.MaxDoneRanges":    "it returns a constant",
 	"Defaults.DefaultConfig":     "only the engine for Kafka has it",
 	"Clustered.ClusterID":        "only the engine for Kafka has it",
 	"Clustered.OffsetAt":         "only the engine for Kafka has it",

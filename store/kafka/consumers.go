@@ -15,6 +15,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/internal/position"
+	"github.com/oncelog/oncelog/store/offsets"
 )
 
 // consumer is the state of a consumer: the offsets of a Kafka consumer group with the same name.
@@ -227,7 +228,7 @@ func (c *consumer) commit(u *store.Unit, pc *store.PositionCommit) error {
 	if pc.Generation != 0 && pc.Generation != at.Generation {
 		return &store.Error{Code: store.CodeConsumerFenced, Detail: "the partition was leased again, or its position was set without a generation", Committed: at.next}
 	}
-	if err := at.progress().Check(u, pc, at.bounds); err != nil {
+	if err := at.progress().Check(u, pc, at.bounds, offsets.MaxRanges); err != nil {
 		return err
 	}
 	after := at.progress().After(pc)

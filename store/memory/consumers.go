@@ -11,6 +11,7 @@ import (
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/internal/deadletter"
 	"github.com/oncelog/oncelog/store/internal/position"
+	"github.com/oncelog/oncelog/store/offsets"
 )
 
 type consumer struct {
@@ -72,6 +73,9 @@ func (t *topic) keep(c *consumer, name, principal string, admin bool) {
 	}
 }
 
+// MaxDoneRanges is the same as on a disk.
+func (*Store) MaxDoneRanges() int { return offsets.MaxStoredRanges }
+
 // checkPosition judges a commit.
 func (s *Store) checkPosition(u *store.Unit, pc *store.PositionCommit) error {
 	p, err := s.find(pc.Partition)
@@ -90,7 +94,7 @@ func (s *Store) checkPosition(u *store.Unit, pc *store.PositionCommit) error {
 	if pc.Generation != 0 && pc.Generation != at.generation {
 		return &store.Error{Code: store.CodeConsumerFenced, Detail: "there is a newer generation", Committed: at.Next}
 	}
-	if err := at.Check(u, pc, p.bounds()); err != nil {
+	if err := at.Check(u, pc, p.bounds(), s.MaxDoneRanges()); err != nil {
 		return err
 	}
 	return deadletter.Check(u, pc, at.Next, func(from, to int64) bool { return p.holes(from, to) == to-from })

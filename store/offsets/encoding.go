@@ -4,18 +4,22 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 )
 
 // Parse reads the text form of a set, such as "12-40,42": ranges in ascending order, separated by commas. They may
 // touch, but not overlap. The empty text is the empty set.
-func Parse(text string) (Set, error) {
+func Parse(text string) (Set, error) { return ParseAtMost(text, math.MaxInt) }
+
+// ParseAtMost is like [Parse], but fails as soon as it has read more than some ranges. Ranges that touch count as one.
+func ParseAtMost(text string, ranges int) (Set, error) {
 	if text == "" {
 		return Set{}, nil
 	}
 	var b builder
-	last := int64(-1)
+	last, count := int64(-1), 0
 	for part := range strings.SplitSeq(text, ",") {
 		r, ok := parseRange(part)
 		switch {
@@ -25,6 +29,11 @@ func Parse(text string) (Set, error) {
 			return Set{}, fmt.Errorf("the range %.50s ends before it begins", part)
 		case r.First <= last:
 			return Set{}, fmt.Errorf("ranges must ascend and must not overlap, but %.50s comes after offset %d", part, last)
+		case count == 0 || r.First > last+1:
+			count++
+		}
+		if count > ranges {
+			return Set{}, fmt.Errorf("there are more than %d ranges", ranges)
 		}
 		b.add(r)
 		last = r.Last
@@ -83,24 +92,57 @@ var errDamaged = errors.New("the ranges of offsets are damaged")
 
 // Decode reads the binary form of a set. It refuses all bytes that [Set.Append] would not have written.
 func Decode(data []byte) (Set, error) {
-	var b builder
 	for rest, after := data, int64(0); len(rest) > 0; {
-		gap, n := binary.Uvarint(rest)
-		if n <= 0 || after > maxOffset || gap > uint64(maxOffset-after) {
+		gap, n := shortestVarint(rest)
+		if n <= 0 || gap == 0 && after > 0 || after > maxOffset || gap > uint64(maxOffset-after) {
 			return Set{}, errDamaged
 		}
 		first := after + int64(gap)
-		more, m := binary.Uvarint(rest[n:])
+		more, m := shortestVarint(rest[n:])
 		if m <= 0 || more > uint64(maxOffset-first) {
 			return Set{}, errDamaged
 		}
-		b.add(Range{first, first + int64(more)})
 		rest, after = rest[n+m:], first+int64(more)+1
 	}
-	if s := b.set(); s.binary == string(data) {
-		return s, nil
+	return Set{string(data)}, nil
+}
+
+// shortestVarint is [binary.Uvarint], but also fails if the number has a shorter form. Two equal sets would otherwise
+// differ under ==.
+func shortestVarint(data []byte) (value uint64, size int) {
+	value, size = binary.Uvarint(data)
+	if size > 1 && data[size-1] == 0 {
+		return 0, 0
 	}
-	return Set{}, errDamaged
+	return value, size
+}
+
+// cursor reads the ranges of a binary form that is known to be sound. peek and next need a rest that is not empty.
+type cursor struct {
+	rest  string
+	after int64 // the offset after the last range that was read
+}
+
+func (c *cursor) next() Range {
+	gap, rest := cutVarint(c.rest)
+	more, rest := cutVarint(rest)
+	r := Range{c.after + gap, c.after + gap + more}
+	c.rest, c.after = rest, r.Last+1
+	return r
+}
+
+func (c *cursor) peek() Range {
+	ahead := *c
+	return ahead.next()
+}
+
+// skipBelow passes the ranges that end below an offset, and returns their bytes.
+func (c *cursor) skipBelow(offset int64) string {
+	all := c.rest
+	for ahead := *c; ahead.rest != "" && ahead.next().Last < offset; {
+		*c = ahead
+	}
+	return all[:len(all)-len(c.rest)]
 }
 
 // cutVarint takes a varint from the start of a binary form that is known to be sound.
@@ -143,4 +185,14 @@ func (b *builder) flush() {
 func (b *builder) set() Set {
 	b.flush()
 	return Set{string(b.binary)}
+}
+
+// setWith adds the remaining ranges of a cursor, and returns the set. Each range is stored as its distance from the one
+// before. So once the builder ends where a range of the cursor does, the other bytes can be copied.
+func (b *builder) setWith(c cursor) Set {
+	for c.rest != "" && (!b.hasOpen || b.open.Last+1 != c.after) {
+		b.add(c.next())
+	}
+	b.flush()
+	return Set{string(b.binary) + c.rest}
 }

@@ -11,11 +11,13 @@ import (
 	"slices"
 )
 
-// The limits of the set that a position may have. Within them, its binary form fits into the metadata that Kafka keeps
-// with a position. A [Set] itself has no limits.
+// The limits of the set that a position may have. A [Set] itself has no limits.
 const (
-	// MaxRanges is the maximum number of ranges.
+	// MaxRanges is the number of ranges that every engine accepts. The binary form of so many fits into the metadata
+	// that Kafka keeps with a position.
 	MaxRanges = 500
+	// MaxStoredRanges is the number of ranges that no engine goes beyond; see store.MaxDoneRanges.
+	MaxStoredRanges = 10_000
 	// MaxAhead limits how far the set reaches: each offset is below the position plus MaxAhead.
 	MaxAhead = 1_000_000
 )
@@ -53,17 +55,21 @@ func (s Set) Equal(other Set) bool { return s == other }
 // Ranges returns the ranges in ascending order. No two of them touch.
 func (s Set) Ranges() iter.Seq[Range] {
 	return func(yield func(Range) bool) {
-		for rest, after := s.binary, int64(0); rest != ""; {
-			var gap, more int64
-			gap, rest = cutVarint(rest)
-			more, rest = cutVarint(rest)
-			r := Range{after + gap, after + gap + more}
-			if !yield(r) {
+		for c := (cursor{rest: s.binary}); c.rest != ""; {
+			if !yield(c.next()) {
 				return
 			}
-			after = r.Last + 1
 		}
 	}
+}
+
+// Len returns the number of ranges.
+func (s Set) Len() int {
+	varints := 0
+	for i := range len(s.binary) {
+		varints += int(^s.binary[i] >> 7) // only the last byte of a varint lacks the highest bit
+	}
+	return varints / 2
 }
 
 // Count returns the number of offsets.
@@ -92,7 +98,8 @@ func (s Set) Gap(from int64) (first, end int64) {
 	return from, math.MaxInt64
 }
 
-// Union returns the offsets that are in either set.
+// Union returns the offsets that are in either set. Adding a few ranges to many is quick, because the ranges before and
+// after the new ones are copied as bytes.
 func (s Set) Union(other Set) Set {
 	switch {
 	case other.Empty():
@@ -100,19 +107,67 @@ func (s Set) Union(other Set) Set {
 	case s.Empty():
 		return other
 	}
-	return Of(slices.AppendSeq(slices.Collect(s.Ranges()), other.Ranges())...)
+	low, high := cursor{rest: s.binary}, cursor{rest: other.binary}
+	if high.peek().First < low.peek().First {
+		low, high = high, low
+	}
+	before := low.skipBelow(high.peek().First - 1)
+	b := builder{binary: append(make([]byte, 0, s.Size()+other.Size()), before...), after: low.after}
+	for low.rest != "" && high.rest != "" {
+		if high.peek().First < low.peek().First {
+			low, high = high, low
+		}
+		b.add(low.next())
+	}
+	if low.rest == "" {
+		return b.setWith(high)
+	}
+	return b.setWith(low)
 }
 
 // From returns the set without the offsets below the given one.
-func (s Set) From(offset int64) Set { return s.within(offset, maxOffset) }
+func (s Set) From(offset int64) Set {
+	c := cursor{rest: s.binary}
+	if s.Empty() || offset <= c.peek().First {
+		return s
+	}
+	if c.skipBelow(offset); c.rest == "" {
+		return Set{}
+	}
+	var b builder
+	r := c.next()
+	b.add(Range{max(r.First, offset), r.Last})
+	return b.setWith(c)
+}
 
 // Below returns the set without the given offset and those above it.
-func (s Set) Below(offset int64) Set { return s.within(0, max(offset, 0)-1) }
+func (s Set) Below(offset int64) Set {
+	c := cursor{rest: s.binary}
+	before := c.skipBelow(offset)
+	if c.rest == "" {
+		return s
+	}
+	b := builder{binary: []byte(before), after: c.after}
+	b.add(Range{c.peek().First, max(offset, 0) - 1})
+	return b.set()
+}
 
-func (s Set) within(first, last int64) Set {
+// Without returns the offsets that are not in the other set.
+func (s Set) Without(other Set) Set {
+	if other.Empty() {
+		return s
+	}
 	var b builder
+	cuts := cursor{rest: other.binary}
 	for r := range s.Ranges() {
-		b.add(Range{max(r.First, first), min(r.Last, last)})
+		for cuts.skipBelow(r.First); cuts.rest != "" && cuts.peek().First <= r.Last; cuts.next() {
+			cut := cuts.peek()
+			b.add(Range{r.First, cut.First - 1})
+			if r.First = cut.Last + 1; cut.Last > r.Last {
+				break // it may cut the next range too
+			}
+		}
+		b.add(r)
 	}
 	return b.set()
 }

@@ -30,6 +30,14 @@ func TestParse(t *testing.T) {
 	}
 }
 
+func TestParseAtMostCountsRangesThatTouchAsOne(t *testing.T) {
+	for text, fits := range map[string]bool{"": true, "0,2": true, "0,1,2-4,6,7": true, "0,2,4": false, "1,3,5,x": false} {
+		if s, err := offsets.ParseAtMost(text, 2); (err == nil) != fits || !fits && err.Error() != "there are more than 2 ranges" {
+			t.Errorf("%q: got %q, %v", text, s, err)
+		}
+	}
+}
+
 func TestBinaryFormIsPinned(t *testing.T) {
 	s := offsets.Of(offsets.Range{First: 12, Last: 40}, offsets.Range{First: 42, Last: 42}, offsets.Range{First: 343, Last: 344})
 	equal(t, "\x0c\x1c\x01\x00\xac\x02\x01", string(s.Append(nil)))
@@ -69,8 +77,11 @@ func TestSetAgreesWithListOfOffsets(t *testing.T) {
 	for range 500 {
 		a, inA := random()
 		b, inB := random()
+		equal(t, setOf(inA, func(o int64) bool { return !slices.Contains(inB, o) }), a.Without(b))
 		s, list := a.Union(b), slices.Compact(slices.Sorted(slices.Values(append(inA, inB...))))
 		equal(t, int64(len(list)), s.Count())
+		equal(t, setOf(list, func(int64) bool { return true }), s)
+		equal(t, len(slices.Collect(s.Ranges())), s.Len())
 		equal(t, len(list) == 0, s.Empty())
 		for o := range int64(end) {
 			equal(t, slices.Contains(list, o), s.Contains(o))

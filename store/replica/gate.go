@@ -19,6 +19,7 @@ import (
 type Gate struct {
 	// These have no context and tell nothing of what is stored, so they are not held.
 	store.Units
+	store.DoneLimit
 	store.Statistics
 	store.Measured
 	store.Outcomes
@@ -55,7 +56,7 @@ func newGate(e store.Engine, s *Server, r *rounds, u *upkeep) (*Gate, error) {
 		return r.close(e.Close)
 	})
 	return g, errors.Join(
-		find(e, &g.Units), find(e, &g.Statistics), find(e, &g.Measured), find(e, &g.Outcomes), find(e, &g.Holds),
+		find(e, &g.Units), find(e, &g.DoneLimit), find(e, &g.Statistics), find(e, &g.Measured), find(e, &g.Outcomes), find(e, &g.Holds),
 		find(e, &g.topics), find(e, &g.catalog), find(e, &g.partitions), find(e, &g.rolls), find(e, &g.producers),
 		find(e, &g.expiry), find(e, &g.snapshots), find(e, &g.keys), find(e, &g.names), find(e, &g.consumers),
 		find(e, &g.eraser), find(e, &g.tidier),

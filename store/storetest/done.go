@@ -19,6 +19,8 @@ func testDone(t *testing.T, f Factory) {
 		"merged":       doneMerged,
 		"refused":      doneRefused,
 		"limits":       doneLimits,
+		"most-ranges":  doneMostRanges,
+		"letters":      doneSeveralLetters,
 		"claims":       doneClaims,
 		"seeks":        doneSeeks,
 		"wakes":        doneClearedWakesClaims,
@@ -91,10 +93,18 @@ func (w *worker) stands(next int64, done string, lag int64) store.ConsumerPositi
 
 // bury commits the dead letter of a record, together with a position.
 func (w *worker) bury(dead store.Partition, key string, offset int64, c store.PositionCommit) ([]store.Ack, error) {
-	origin := batch.Header{Name: "oncelog-origin", Value: fmt.Sprintf("%s/0/%d", w.p.Topic, offset)}
-	letter := Records(batch.Record{Value: []byte("copy"), Timestamp: batch.NoTimestamp, Headers: []batch.Header{origin}})
+	return w.buryAll(dead, key, c, offset)
+}
+
+// buryAll commits the dead letters of several records in one unit.
+func (w *worker) buryAll(dead store.Partition, key string, c store.PositionCommit, originals ...int64) ([]store.Ack, error) {
+	var letters []batch.Record
+	for _, offset := range originals {
+		origin := batch.Header{Name: "oncelog-origin", Value: fmt.Sprintf("%s/0/%d", w.p.Topic, offset)}
+		letters = append(letters, batch.Record{Value: []byte("copy"), Timestamp: batch.NoTimestamp, Headers: []batch.Header{origin}})
+	}
 	return w.Commit(w.ctx, store.Unit{
-		Key: &store.Key{Text: key}, Appends: []store.Append{{Partition: dead, Batch: letter}}, Positions: []store.PositionCommit{c},
+		Key: &store.Key{Text: key}, Appends: []store.Append{{Partition: dead, Batch: Records(letters...)}}, Positions: []store.PositionCommit{c},
 	})
 }
 
@@ -136,7 +146,7 @@ func doneRefused(e *env) {
 	}
 }
 
-// doneLimits: the limits hold for the result of a commit, and the largest result can be stored.
+// doneLimits: an offset may not be too far ahead, and the largest set that every engine accepts can be stored.
 func doneLimits(e *env) {
 	w := e.working(store.MaxBatchRecords)
 	end := int64(store.MaxBatchRecords)
@@ -157,7 +167,6 @@ func doneLimits(e *env) {
 	}
 	all := offsets.Of(ranges...)
 	e.committed(w.progress(1, all.Below(offsets.MaxAhead).String()))
-	e.coded("one range too many", e.positions(w.progress(1, "5")), store.CodeInvalidArgument)
 	w.stands(1, all.String(), end-1-all.Count())
 	e.leases(upTo(0, claim(w.p, "c", "m")))
 	longest := claim(w.p, "c", strings.Repeat("m", store.MaxTopicName))
@@ -268,7 +277,8 @@ func doneWithAppends(e *env) {
 	_, err = w.bury(dead, "first", 7, w.progress(2, "7-8"))
 	e.coded("a retry with other ranges", err, store.CodeKeyReused)
 	for _, c := range []store.PositionCommit{
-		w.progress(2, ""), w.progress(2, "7"), w.progress(2, "3,6-8"), w.progress(2, "1"), w.progress(8, "7"), w.progress(1, "3"),
+		w.progress(2, ""), w.progress(2, "7"), w.progress(2, "3,6-8"), w.progress(2, "6-7"),
+		w.progress(2, "1"), w.progress(8, "7"), w.progress(1, "3"),
 	} {
 		_, err := w.bury(dead, "second", 7, c)
 		if refusal := e.coded(c.String(), err, store.CodeOffsetBehind); refusal.Committed != 2 || refusal.Pointer != "/commits/0" {

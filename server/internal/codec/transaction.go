@@ -104,7 +104,7 @@ func (t *transaction) commit() error {
 	if c.Generation == 0 {
 		d.limiter.refuse(d.at("/generation"), "must be that of a claim, which is above 0")
 	}
-	if c.Done, err = offsets.Parse(done); err != nil {
+	if c.Done, err = offsets.ParseAtMost(done, offsets.MaxStoredRanges); err != nil {
 		d.limiter.refuse(d.at("/done"), err.Error())
 	}
 	c.Partition.Number = int(partition)

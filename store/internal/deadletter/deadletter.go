@@ -1,9 +1,9 @@
 // Package deadletter keeps an erased record from coming back as a dead letter.
 //
 // A worker that gives up on a record appends a copy of it to another topic, and in the same unit commits its position
-// past the record, or the record as done. If the record is erased during the last attempt, whoever erases it finds no
-// letter yet, so the copy would stay. Only an engine can refuse the letter without a race, at the moment when it decides
-// the unit.
+// past the record, or the record as done. One unit may hold the letters of several records. If a record is erased during
+// the last attempt, whoever erases it finds no letter yet, so the copy would stay. Only an engine can refuse the letter
+// without a race, at the moment when it decides the unit.
 package deadletter
 
 import (
@@ -29,10 +29,8 @@ func Check(u *store.Unit, c *store.PositionCommit, committed int64, erased func(
 		return nil
 	}
 	givesUpErased := func(offset int64) bool {
-		if offset < c.NextOffset {
-			return committed <= offset && erased(offset, c.NextOffset)
-		}
-		return c.Done.Contains(offset) && erased(offset, offset+1)
+		justPassed := committed <= offset && offset < c.NextOffset && erased(offset, c.NextOffset)
+		return justPassed || erased(offset, offset+1) && c.Done.Contains(offset)
 	}
 	partition := fmt.Sprintf("%s/%d/", c.Partition.Topic, c.Partition.Number)
 	var (

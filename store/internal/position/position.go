@@ -55,8 +55,9 @@ func Reach(c *store.PositionCommit) int64 {
 	return end
 }
 
-// Check fails if a commit of a unit does not fit the position, or a partition with these bounds.
-func (p Position) Check(u *store.Unit, c *store.PositionCommit, b store.Bounds) error {
+// Check fails if a commit of a unit does not fit the position, a partition with these bounds, or an engine that keeps
+// at most maxRanges ranges.
+func (p Position) Check(u *store.Unit, c *store.PositionCommit, b store.Bounds, maxRanges int) error {
 	behind := func(format string, args ...any) error {
 		return &store.Error{Code: store.CodeOffsetBehind, Detail: fmt.Sprintf(format, args...), Committed: p.Next}
 	}
@@ -79,32 +80,27 @@ func (p Position) Check(u *store.Unit, c *store.PositionCommit, b store.Bounds) 
 			return behind("offset %d is done already; next to appends all offsets in done must be new", offset)
 		}
 	}
-	return p.After(c).checkLimits()
+	if c.Done.Empty() {
+		return nil // without new offsets, the set can only shrink
+	}
+	return p.After(c).checkLimits(maxRanges)
 }
 
 // firstPassed returns the lowest offset of a set that is below the position or done.
 func (p Position) firstPassed(s offsets.Set) (offset int64, found bool) {
-	for r := range s.Ranges() {
-		first, end := p.Done.Gap(r.First)
-		switch {
-		case r.First < p.Next || first > r.First:
-			return r.First, true
-		case end <= r.Last:
-			return end, true
-		}
+	fresh := s.From(p.Next).Without(p.Done)
+	for r := range s.Without(fresh).Ranges() {
+		return r.First, true
 	}
 	return 0, false
 }
 
-func (p Position) checkLimits() error {
-	ranges := 0
-	for r := range p.Done.Ranges() {
-		if ranges++; ranges > offsets.MaxRanges {
-			return store.Errorf(store.CodeInvalidArgument, "done would have more than %d ranges, together with those that are stored", offsets.MaxRanges)
-		}
-		if r.Last-p.Next >= offsets.MaxAhead {
-			return store.Errorf(store.CodeInvalidArgument, "done has offset %d, but all its offsets must be below nextOffset + %d", r.Last, offsets.MaxAhead)
-		}
+func (p Position) checkLimits(maxRanges int) error {
+	if p.Done.Len() > maxRanges {
+		return store.Errorf(store.CodeInvalidArgument, "done would have more than %d ranges, together with those that are stored", maxRanges)
+	}
+	for r := range p.Done.From(p.Next + offsets.MaxAhead).Ranges() {
+		return store.Errorf(store.CodeInvalidArgument, "done has offset %d, but all its offsets must be below nextOffset + %d", r.Last, offsets.MaxAhead)
 	}
 	return nil
 }
