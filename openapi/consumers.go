@@ -114,6 +114,8 @@ type ConsumerSummary struct {
 	WorkerSeenAt *string `json:"workerSeenAt,omitzero" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
 	// True if the server pushes its records, which holds a partition only while there is something to send; otherwise absent.
 	Push bool `json:"push,omitzero"`
+	// True if it is marked as scheduled, so that records may wait for it without a finding; otherwise absent.
+	Scheduled bool `json:"scheduled,omitzero"`
 	// When a commit last moved one of its positions, or first set it; null if none has.
 	CommittedAt *string `json:"committedAt" validate:"required" extensions:"x-nullable" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
 	// True if the topic is closed and the consumer has committed all of its records; otherwise absent.

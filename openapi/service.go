@@ -151,6 +151,11 @@ type Finding struct {
 	// consumer-behind, workers-stopped, dead-letters, hook-refused, hook-id-reused, hook-outage, push-behind,
 	// push-blocked, push-trimmed, secret-key, bucket-outage, bucket-base, writer-silent, took-over or restored.
 	Code string `json:"code" validate:"required" example:"out-of-order-sequence"`
+	// What holds a push up, for push-blocked and push-behind: the target fails for all records, it is overloaded or limits
+	// the rate, some keys fail, one key has most of the waiting records, or the window is full. Absent for other causes.
+	Cause string `json:"cause,omitzero" enums:"target-fails,target-overloaded,keys-fail,key-busy,window-full" example:"keys-fail"`
+	// The record key with the most waiting records, for keys-fail, key-busy and window-full. It may be cut short.
+	Key string `json:"key,omitzero" example:"cus_7"`
 	// The problem in one sentence.
 	Sentence string `json:"sentence" validate:"required" example:"Producer 7 left a gap in orders/0: sequences 3 to 4 are missing."`
 	// What to do.
