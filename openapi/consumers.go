@@ -49,6 +49,8 @@ type ConsumerClaim struct {
 	// The offsets from the committed position on that are processed, as ascending, inclusive ranges; absent if there
 	// are none. Skip them if you read on by offset.
 	Done string `json:"done,omitzero" example:"5-7,9"`
+	// Names the topic and its history as they are now. If you read on by offset, send it as the parameter within.
+	Cursor string `json:"cursor,omitzero"`
 }
 
 // CommitRequest says that a consumer has processed all records before an offset.
