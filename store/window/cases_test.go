@@ -1,6 +1,7 @@
 package window_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"os"
 	"strings"
@@ -16,6 +17,7 @@ type step struct {
 	Offset   int64
 	Key      *string
 	Accepted bool
+	MayRetry bool
 	Times    int
 	Want     json.RawMessage
 }
@@ -32,6 +34,24 @@ func (s step) on(w *window.Window) any {
 		w.Pass(s.Offset)
 	case "fail":
 		w.Fail(s.Offset)
+	case "postpone":
+		w.Postpone(s.Offset)
+	case "giveUp":
+		w.GiveUp(s.Offset)
+	case "take":
+		if offset, retry, ok := w.Take(s.MayRetry); ok {
+			return []any{offset, retry}
+		}
+	case "canTake":
+		return w.CanTake(s.MayRetry)
+	case "sheds":
+		return w.Sheds(s.Offset)
+	case "wary":
+		return w.Wary()
+	case "len":
+		return w.Len()
+	case "runs":
+		return w.Runs()
 	case "wake":
 		w.Wake(s.Offset)
 	case "finish":
@@ -63,10 +83,11 @@ func TestSharedCases(t *testing.T) {
 		t.Fatal(err)
 	}
 	var cases []struct {
-		Name  string
-		First int64
-		Done  string
-		Steps []step
+		Name      string
+		First     int64
+		Done      string
+		MaxRanges int
+		Steps     []step
 	}
 	if err := json.Unmarshal(data, &cases); err != nil || len(cases) == 0 {
 		t.Fatalf("%d cases: %v", len(cases), err)
@@ -77,7 +98,7 @@ func TestSharedCases(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			w := window.New(c.First, done)
+			w := window.OfRuns(c.First, done, cmp.Or(c.MaxRanges, 501))
 			for i, s := range c.Steps {
 				for range max(s.Times, 1) {
 					got, err := json.Marshal(s.on(w))
@@ -88,5 +109,37 @@ func TestSharedCases(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestWindowWithoutRunsHoldsSizeRecords(t *testing.T) {
+	w := window.New(0, offsets.Set{})
+	for w.Add(w.Next(), []byte("a")) {
+	}
+	w.Finish(7, false)
+	if next, done := w.Progress(); w.Next() != window.Size || w.Room() != 1 || next != 0 || done.String() != "7" {
+		t.Errorf("it has read to %d, has room for %d, and is at %d with %q", w.Next(), w.Room(), next, done)
+	}
+}
+
+func TestCrampedWindowStopsGrowingButPassesItsRanges(t *testing.T) {
+	var stored []offsets.Range
+	for i := range int64(600) {
+		stored = append(stored, offsets.Range{First: 2*i + 1, Last: 2*i + 1})
+	}
+	for _, c := range []struct {
+		done offsets.Set
+		runs int
+	}{{offsets.Set{}, window.Size}, {offsets.Of(stored...), 601}} {
+		w := window.OfRuns(0, c.done, 10_000)
+		w.SetCramped(true)
+		for w.Add(w.Next(), nil) {
+		}
+		if w.Runs() != c.runs {
+			t.Errorf("with %d ranges, it has %d runs, want %d", c.done.Len(), w.Runs(), c.runs)
+		}
+		if w.SetCramped(false); w.Room() != 9999-c.runs {
+			t.Errorf("with memory, it has room for %d", w.Room())
+		}
 	}
 }

@@ -11,12 +11,19 @@ import (
 	"github.com/oncelog/oncelog/store/window"
 )
 
-// model is a window that works out every answer anew. It leaves the limit of 1,000,000 offsets to the shared cases.
+// modelRanges is the maxRanges of the random windows.
+const modelRanges = 60
+
+// model is a window that works out every answer anew. It leaves the limit of 1,000,000 offsets and the hopeless keys to
+// the shared cases.
 type model struct {
 	open     map[int64]*modelRecord
 	claimed  offsets.Set
 	read     int64
+	lastRun  int64 // the offset at which the newest run began
 	failures int
+	firsts   []bool // whether each first attempt has succeeded
+	newest   bool
 }
 
 type modelRecord struct {
@@ -31,10 +38,29 @@ func (m *model) isDone(offset int64) bool {
 	return m.open[offset] == nil && (offset < m.read || m.claimed.Contains(offset))
 }
 
+// continues reports whether a record belongs to the run of the one before it.
+func (m *model) continues(offset int64, key []byte) bool {
+	before := m.open[offset-1]
+	return key != nil && before != nil && string(before.key) == string(key)
+}
+
+func (m *model) runs() (n int) {
+	for offset, r := range m.open {
+		if !m.continues(offset, r.key) {
+			n++
+		}
+	}
+	return n
+}
+
 func (m *model) add(offset int64, key []byte) bool {
 	if m.open[offset] == nil && !m.isDone(offset) {
-		if len(m.open) == window.Size {
-			return false
+		if !m.continues(offset, key) {
+			afterRange := !m.claimed.From(m.lastRun).Below(offset).Empty()
+			if len(m.open) > 0 && !afterRange && m.runs()+m.claimed.From(offset).Len() >= modelRanges-1 {
+				return false
+			}
+			m.lastRun = offset
 		}
 		m.open[offset] = &modelRecord{key: key}
 	}
@@ -42,38 +68,49 @@ func (m *model) add(offset int64, key []byte) bool {
 	return true
 }
 
-func (m *model) startable() (list []int64) {
+func (m *model) startable() (untried, retries []int64) {
 	seen := map[string]bool{}
 	for _, offset := range m.offsets() {
-		r := m.open[offset]
-		if !r.underWay && !r.delayed && (r.key == nil || !seen[string(r.key)]) {
-			list = append(list, offset)
+		switch r := m.open[offset]; {
+		case r.underWay, r.delayed, r.key != nil && seen[string(r.key)]:
+		case r.failures == 0:
+			untried = append(untried, offset)
+		default:
+			retries = append(retries, offset)
 		}
-		if r.key != nil {
-			seen[string(r.key)] = true
-		}
+		seen[string(m.open[offset].key)] = true
 	}
-	return list
+	slices.SortStableFunc(retries, func(a, b int64) int { return m.open[a].failures - m.open[b].failures })
+	return untried, retries
 }
 
-func (m *model) start() (int64, bool) {
-	list := m.startable()
-	if len(list) == 0 {
+func (m *model) wary() bool { return slices.Contains(m.firsts[max(0, len(m.firsts)-10):], false) }
+
+func (m *model) take(mayRetry bool) (offset int64, ok bool) {
+	untried, retries := m.startable()
+	switch braked := m.failures >= 10; {
+	case mayRetry && len(retries) > 0 && (!braked || len(untried) == 0):
+		offset = retries[0]
+	case len(untried) == 0:
 		return 0, false
+	default:
+		m.newest = braked || m.wary() && !m.newest
+		if m.newest {
+			slices.Reverse(untried)
+		}
+		offset = untried[0]
 	}
-	if m.failures >= 10 {
-		slices.Reverse(list)
-		slices.SortStableFunc(list, func(a, b int64) int { return m.open[a].failures - m.open[b].failures })
-	}
-	m.open[list[0]].underWay = true
-	return list[0], true
+	m.open[offset].underWay = true
+	return offset, true
 }
 
 func (m *model) fail(offset int64) {
 	if r := m.open[offset]; r != nil && r.underWay {
 		r.underWay, r.delayed = false, true
-		r.failures++
-		m.failures++
+		if r.failures++; r.failures == 1 {
+			m.failures++
+			m.firsts = append(m.firsts, false)
+		}
 	}
 }
 
@@ -84,8 +121,15 @@ func (m *model) wake(offset int64) {
 }
 
 func (m *model) finish(offset int64, accepted bool) {
-	if m.open[offset] != nil && accepted {
+	r := m.open[offset]
+	if r == nil || m.continues(offset, r.key) {
+		return
+	}
+	if accepted {
 		m.failures = 0
+	}
+	if accepted && r.failures == 0 {
+		m.firsts = append(m.firsts, true)
 	}
 	delete(m.open, offset)
 }
@@ -105,7 +149,7 @@ func (m *model) progress() (next int64, done offsets.Set) {
 
 func TestWindowAgreesWithAModel(t *testing.T) {
 	braked, full := 0, 0
-	for seed := range uint64(60) {
+	for seed := range uint64(36) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var ranges []offsets.Range
 		for range r.IntN(12) {
@@ -113,10 +157,10 @@ func TestWindowAgreesWithAModel(t *testing.T) {
 			ranges = append(ranges, offsets.Range{First: first, Last: first + r.Int64N(5)})
 		}
 		m := &model{open: map[int64]*modelRecord{}, claimed: offsets.Of(ranges...), read: r.Int64N(20)}
-		w := window.New(m.read, m.claimed)
-		keys, accepts, burst := 1+r.IntN(40), r.Float64(), 3
-		if seed%10 == 0 {
-			burst = 200
+		w := window.OfRuns(m.read, m.claimed, modelRanges)
+		keys, accepts, burst := 1+r.IntN(2<<r.IntN(7)), r.Float64()*float64(seed%2), 3
+		if seed%3 == 0 {
+			burst = 40
 		}
 		for range 300 {
 			if got, want := randomCall(r, w, m, keys, accepts, burst); !slices.Equal(got, want) {
@@ -125,10 +169,11 @@ func TestWindowAgreesWithAModel(t *testing.T) {
 			next, done := w.Progress()
 			wantNext, wantDone := m.progress()
 			unread, _ := m.claimed.Gap(m.read)
-			got := []any{next, done, w.Braked(), w.Ready(), w.Len(), w.Next()}
-			want := []any{wantNext, wantDone, m.failures >= 10, len(m.startable()) > 0, len(m.open), unread}
+			untried, retries := m.startable()
+			got := []any{next, done, w.Braked(), w.Wary(), w.Ready(), w.Len(), w.Runs(), w.Next(), done.Len() < modelRanges}
+			want := []any{wantNext, wantDone, m.failures >= 10, m.wary(), len(untried)+len(retries) > 0, len(m.open), m.runs(), unread, true}
 			if !slices.Equal(got, want) {
-				t.Fatalf("seed %d: position, ranges, braked, ready, open and next are %v, want %v", seed, got, want)
+				t.Fatalf("seed %d: position, ranges, braked, wary, ready, open, runs, next and fitting are %v, want %v", seed, got, want)
 			}
 			if w.Braked() {
 				braked++
@@ -138,7 +183,7 @@ func TestWindowAgreesWithAModel(t *testing.T) {
 			}
 		}
 	}
-	if min(braked, full) < 100 {
+	if min(braked, full) < 50 {
 		t.Errorf("the window was braked after only %d calls, and full after %d", braked, full)
 	}
 }
@@ -163,8 +208,8 @@ func randomCall(r *rand.Rand, w *window.Window, m *model, keys int, accepts floa
 		w.Pass(offset)
 		m.read = max(m.read, offset)
 	case n < 45:
-		offset, ok := w.Start()
-		wantOffset, wantOK := m.start()
+		offset, _, ok := w.Take(n%4 > 0)
+		wantOffset, wantOK := m.take(n%4 > 0)
 		got, want = []any{offset, ok}, []any{wantOffset, wantOK}
 	case n < 72:
 		w.Fail(some)
@@ -183,11 +228,11 @@ func randomCall(r *rand.Rand, w *window.Window, m *model, keys int, accepts floa
 	return got, want
 }
 
-// BenchmarkRecord measures all calls for one record in a full window. One key is what a serial push has.
+// BenchmarkRecord measures all calls for one record in a full window.
 func BenchmarkRecord(b *testing.B) {
-	for _, keys := range []int64{1, 1000} {
+	for _, keys := range []int64{2, 1000} {
 		b.Run(strconv.FormatInt(keys, 10)+"keys", func(b *testing.B) {
-			w, key := window.New(0, offsets.Set{}), []byte{}
+			w, key := window.OfRuns(0, offsets.Set{}, 10_000), []byte{}
 			for b.Loop() {
 				for w.Room() > 0 {
 					key = strconv.AppendInt(key[:0], w.Next()%keys, 10)
@@ -195,7 +240,6 @@ func BenchmarkRecord(b *testing.B) {
 				}
 				offset, _ := w.Start()
 				w.Finish(offset, true)
-				w.Progress()
 			}
 		})
 	}

@@ -2,33 +2,31 @@
 // committed. Pushes and Go's workers share it. The clients for Python and TypeScript have ports of it,
 // and all three run the cases in testdata.
 //
-// A record is open from [Window.Add] until [Window.Finish]:
+// A record is open from [Window.Add] until [Window.Finish] or [Window.GiveUp]:
 //
-//	Add ─► queued ─► ready ─Start─► under way ─► Finish
-//	                   ▲                │
-//	                   └─Wake─ delayed ◄┘ Fail
+//	Add ─► queued ─► ready ─Take─► under way ─► Finish, GiveUp
+//	                   ▲               │
+//	                   └─Wake─ delayed ◄┘ Fail, Postpone
 //
-// A record is queued while an earlier open record has its key, which keeps each key in order. To keep
-// a whole partition in order, give all its records the same key.
+// A record is queued while an earlier open record has its key, which keeps each key in order.
 //
-// The window has no goroutines, clock or I/O, and keeps no content of a record.
+// The window holds runs: consecutive offsets with one key. So one customer's import takes a single entry,
+// and reading goes on to the other customers' records behind it. Only the first record of a run can be
+// ready, and only it can finish, so a run never splits.
+//
+// The window has no goroutines, clock or I/O, and keeps no content of a record. This file has the runs
+// and the progress, start.go has the rules for what starts next, and keys.go has what is known of each key.
 package window
 
 import (
 	"cmp"
-	"hash/maphash"
 	"slices"
 
 	"github.com/oncelog/oncelog/store/offsets"
 )
 
-const (
-	// Size is how many records can be open. There is at most one range of done offsets after each of
-	// them, so a position can store them all.
-	Size = offsets.MaxRanges
-	// brakeAfter is how many attempts must fail in a row before the window is braked.
-	brakeAfter = 10
-)
+// Size is how many records can be open in a window from [New], and how many runs while memory is short.
+const Size = offsets.MaxRanges
 
 type state uint8
 
@@ -39,27 +37,56 @@ const (
 	delayed
 )
 
-// record is an open record.
-type record struct {
-	offset   int64
-	key      uint64 // a hash, or 0 for no key; two keys with one hash merely wait for each other
-	failures int
-	state    state
+// run is the open records from first to last, which have one key. The fields after key describe the first record.
+type run struct {
+	first, last   int64
+	before, after *run // its neighbours by offset
+	nextOfKey     *run
+	key           *key // nil: the record has none
+
+	began       int64 // the number of its newest attempt; see Window.attempts
+	firstFailed int64 // the number of the window's newest attempt when it first failed
+	failures    int32
+	state       state
 }
 
 // Window holds the open records of one partition under one lease. It is not safe for concurrent use.
 type Window struct {
-	open     []record        // ascending; with so few, a scan is as quick as an index
-	ready    int             // how many of them are ready
+	size    int  // the most runs, together with the ranges in ahead
+	joins   bool // false: each record is a run of its own
+	cramped bool
+
+	lowest, highest *run
+	runs            map[int64]*run // by first offset
+	keys            map[uint64]*key
+	records         int // open
+
 	next     int64           // where reading is: every offset before it is open or done
 	ahead    []offsets.Range // the claim's done ranges after next
-	failures int             // since the last accepted record
+	afterGap bool            // no run has been opened since reading passed one of those ranges
+
+	lines
 }
 
-// New returns a window that begins at a claim's first offset, with the claim's done ranges.
-func New(first int64, done offsets.Set) *Window {
-	w := &Window{ahead: slices.Collect(done.Ranges())}
+// OfRuns returns a window that begins at a claim's first offset, with the claim's done ranges. maxRanges is how many
+// ranges the server stores with a position.
+//
+// At most one range follows each run, and a dead letter may add one before the first. The window therefore stays one
+// below maxRanges, so that no commit is refused.
+func OfRuns(first int64, done offsets.Set, maxRanges int) *Window {
+	w := &Window{
+		size: maxRanges - 1, joins: true, runs: map[int64]*run{}, keys: map[uint64]*key{},
+		ahead: slices.Collect(done.Ranges()),
+	}
 	w.Pass(first)
+	return w
+}
+
+// New returns a window for [Size] records, each of which is a run of its own, and so can finish at any time.
+// One key can fill such a window, so prefer [OfRuns].
+func New(first int64, done offsets.Set) *Window {
+	w := OfRuns(first, done, Size+1)
+	w.joins = false
 	return w
 }
 
@@ -69,20 +96,46 @@ func New(first int64, done offsets.Set) *Window {
 // Add returns false and changes nothing if the record does not fit. The caller must then neither add a
 // later record nor pass this one, which would count it as done.
 func (w *Window) Add(offset int64, key []byte) bool {
-	if offset < w.next || w.isAhead(offset) {
+	reached, isDone := w.findAhead(offset)
+	if offset < w.next || isDone {
 		w.Pass(offset + 1)
 		return true
 	}
-	if !w.fits(offset) {
+	hashed, last := hash(key), w.highest
+	joins := w.joins && last != nil && last.last+1 == offset && last.key != nil && last.key.hash == hashed
+	if !w.inReach(offset) || !joins && reached == 0 && w.free() == 0 {
 		return false
 	}
-	r := record{offset: offset, key: hash(key)}
-	if !w.hasKey(r.key) {
-		w.makeReady(&r)
+	w.Pass(offset)
+	if joins {
+		last.last = offset
+		last.key.records++
+	} else {
+		w.open(offset, hashed)
 	}
-	w.open = append(w.open, r)
+	w.records++
 	w.Pass(offset + 1)
 	return true
+}
+
+// findAhead returns how many of the claim's ranges end before an offset, and whether the offset is in one.
+func (w *Window) findAhead(offset int64) (before int, inside bool) {
+	i, _ := slices.BinarySearchFunc(w.ahead, offset, func(r offsets.Range, offset int64) int { return cmp.Compare(r.Last, offset) })
+	return i, i < len(w.ahead) && w.ahead[i].First <= offset
+}
+
+// open begins a run.
+func (w *Window) open(offset int64, hashed uint64) {
+	r := &run{first: offset, last: offset, before: w.highest}
+	if w.highest == nil {
+		w.lowest = r
+	} else {
+		w.highest.after = r
+	}
+	w.highest, w.runs[offset], w.afterGap = r, r, false
+	if isFirst := w.joinKey(r, hashed); isFirst {
+		w.makeReady(r)
+	}
 }
 
 // Pass says that reading has reached offset. Whatever was not added before it is done: holes, and
@@ -91,171 +144,116 @@ func (w *Window) Pass(offset int64) {
 	w.next = max(w.next, offset)
 	for len(w.ahead) > 0 && w.ahead[0].First <= w.next {
 		w.next = max(w.next, w.ahead[0].Last+1)
-		w.ahead = w.ahead[1:]
+		w.ahead, w.afterGap = w.ahead[1:], true
 	}
 }
 
 // Next returns the offset from which to read on. It is never a done one.
 func (w *Window) Next() int64 { return w.next }
 
-// Room returns how many more records may fit. At 0, reading on is of no use.
+// Room returns how many more runs may fit. At 0 the window is full, and reading on is of no use.
 func (w *Window) Room() int {
-	if !w.fits(w.next) {
+	if !w.inReach(w.next) {
 		return 0
 	}
-	return Size - len(w.open)
+	return w.free()
 }
+
+// free is Room without the limit on offsets.
+//
+// A run always fits after one of the claim's ranges, because it takes that range's place. Otherwise a restart could leave
+// no room to read past the records that were failing before it.
+func (w *Window) free() int {
+	free := w.size - len(w.runs) - len(w.ahead)
+	if w.cramped {
+		free = min(free, Size-len(w.runs))
+	}
+	if w.lowest == nil || w.afterGap {
+		return max(free, 1)
+	}
+	return max(free, 0)
+}
+
+// inReach reports whether a position at the lowest open record could store the offset as done.
+func (w *Window) inReach(offset int64) bool {
+	return w.lowest == nil || offset-w.lowest.first < offsets.MaxAhead
+}
+
+// SetCramped says whether memory is short. While it is, the window stops growing at [Size] runs.
+func (w *Window) SetCramped(cramped bool) { w.cramped = cramped }
 
 // Len returns the number of open records.
-func (w *Window) Len() int { return len(w.open) }
+func (w *Window) Len() int { return w.records }
 
-// Ready reports whether [Window.Start] would return a record.
-func (w *Window) Ready() bool { return w.ready > 0 }
+// Runs returns the number of runs, with which the window's memory grows.
+func (w *Window) Runs() int { return len(w.runs) }
 
-// Start takes the lowest ready record, which is then under way. While the window is braked, it takes
-// the one that has failed least, and among those the newest: a healthy key's new record must not wait
-// behind hundreds that are likely to fail.
-func (w *Window) Start() (offset int64, ok bool) {
-	if w.ready == 0 {
-		return 0, false
+// Position returns the lowest open offset, or else where reading is.
+func (w *Window) Position() int64 {
+	if w.lowest == nil {
+		return w.next
 	}
-	var best *record
-	for i := range w.open {
-		if r := &w.open[i]; r.state == ready && (best == nil || r.failures <= best.failures) {
-			if best = r; !w.Braked() {
-				break
-			}
-		}
-	}
-	best.state = underWay
-	w.ready--
-	return best.offset, true
+	return w.lowest.first
 }
 
-// Fail delays a record that is under way, until [Window.Wake]. It ignores any other offset.
-func (w *Window) Fail(offset int64) {
-	if i, ok := w.find(offset); ok && w.open[i].state == underWay {
-		w.open[i].state = delayed
-		w.open[i].failures++
-		w.failures++
-	}
-}
-
-// Wake ends the delay of a record. It ignores any other offset, so a timer need not be stopped in time.
-func (w *Window) Wake(offset int64) {
-	if i, ok := w.find(offset); ok && w.open[i].state == delayed {
-		w.makeReady(&w.open[i])
-	}
-}
-
-// Finish makes an open record done, in whatever state it is, and ignores any other offset. A record
-// that was not accepted was given up, erased or trimmed, which does not end the brake.
+// Finish makes the first record of a run done, in whatever state it is, and ignores any other offset. A
+// record that was not accepted was erased or trimmed, which does not end the brake.
 func (w *Window) Finish(offset int64, accepted bool) {
-	i, ok := w.find(offset)
-	if !ok {
+	r := w.runs[offset]
+	if r == nil {
 		return
 	}
-	r := w.open[i]
-	if i == 0 {
-		w.open = w.open[1:] // the usual case, which need not move the others
-	} else {
-		w.open = slices.Delete(w.open, i, i+1)
-	}
-	if r.state == ready {
-		w.ready--
-	}
-	if r.state != queued && r.key != 0 {
-		w.release(i, r.key)
-	}
 	if accepted {
-		w.Unbrake()
+		w.noteAccepted(r)
+	}
+	wasFirstOfKey := r.state != queued
+	w.leaveLine(r)
+	delete(w.runs, offset)
+	w.records--
+	r.first, r.failures, r.began, r.state = r.first+1, 0, 0, queued
+	if r.first <= r.last {
+		w.runs[r.first] = r
+	} else {
+		w.unlink(r)
+	}
+	if following := w.leaveKey(r); following != nil && wasFirstOfKey {
+		w.makeReady(following)
 	}
 }
 
-// Progress returns what can be committed: the lowest open offset, or else where reading is, and the done
-// offsets after it, as far as a position can store them.
-func (w *Window) Progress() (next int64, done offsets.Set) {
-	next = w.next
-	if len(w.open) > 0 {
-		next = w.open[0].offset
+func (w *Window) unlink(r *run) {
+	if r.before == nil {
+		w.lowest = r.after
+	} else {
+		r.before.after = r.after
 	}
+	if r.after == nil {
+		w.highest = r.before
+	} else {
+		r.after.before = r.before
+	}
+	r.before, r.after = nil, nil
+}
+
+// Progress returns what can be committed: the [Window.Position], and the done offsets after it, as far as a
+// position can store them. It looks at every run.
+func (w *Window) Progress() (next int64, done offsets.Set) {
+	next = w.Position()
 	var ranges []offsets.Range
 	add := func(first, last int64) {
 		if last = min(last, next+offsets.MaxAhead-1); first <= last {
 			ranges = append(ranges, offsets.Range{First: first, Last: last})
 		}
 	}
-	if w.next-next > int64(len(w.open)) { // otherwise all that was read is open
-		for i := 1; i < len(w.open); i++ {
-			add(w.open[i-1].offset+1, w.open[i].offset-1)
+	for r := w.lowest; r != nil; r = r.after {
+		end := w.next
+		if r.after != nil {
+			end = r.after.first
 		}
-		add(w.open[len(w.open)-1].offset+1, w.next-1)
+		add(r.last+1, end-1)
 	}
 	for _, r := range w.ahead {
 		add(r.First, r.Last)
 	}
 	return next, offsets.Of(ranges...)
-}
-
-// Braked reports whether ten attempts have failed since the last accepted one, or since [Window.Unbrake].
-// The caller should then start at most one attempt a second.
-func (w *Window) Braked() bool { return w.failures >= brakeAfter }
-
-// Unbrake ends the brake. Delayed records stay delayed.
-func (w *Window) Unbrake() { w.failures = 0 }
-
-// fits reports whether a record could be opened at offset.
-func (w *Window) fits(offset int64) bool {
-	return len(w.open) == 0 || len(w.open) < Size && offset-w.open[0].offset < offsets.MaxAhead
-}
-
-// isAhead reports whether offset is in one of the claim's done ranges that reading has not reached.
-func (w *Window) isAhead(offset int64) bool {
-	for _, r := range w.ahead {
-		if offset <= r.Last {
-			return offset >= r.First
-		}
-	}
-	return false
-}
-
-// hasKey reports whether an open record has this key.
-func (w *Window) hasKey(key uint64) bool {
-	for i := len(w.open) - 1; i >= 0 && key != 0; i-- {
-		if w.open[i].key == key {
-			return true
-		}
-	}
-	return false
-}
-
-// release makes the first record with this key ready, looking from index i on.
-func (w *Window) release(i int, key uint64) {
-	for ; i < len(w.open); i++ {
-		if w.open[i].key == key {
-			w.makeReady(&w.open[i])
-			return
-		}
-	}
-}
-
-func (w *Window) makeReady(r *record) {
-	r.state = ready
-	w.ready++
-}
-
-// find returns the index of an open record.
-func (w *Window) find(offset int64) (int, bool) {
-	return slices.BinarySearchFunc(w.open, offset, func(r record, offset int64) int { return cmp.Compare(r.offset, offset) })
-}
-
-// seed is random, so that no sender can choose keys that wait for another's.
-var seed = maphash.MakeSeed()
-
-// hash returns 0 only for no key.
-func hash(key []byte) uint64 {
-	if key == nil {
-		return 0
-	}
-	return maphash.Bytes(seed, key) | 1
 }
