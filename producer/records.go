@@ -33,7 +33,10 @@ type Read struct {
 	Offset string
 	// Cursor is that of the previous answer, and takes the place of Offset. Unlike an offset, it is refused with
 	// [CodePositionLost] if the topic was created again, or a restore has undone the records before it.
-	Cursor   string
+	Cursor string
+	// Within is the cursor of a claim or of any earlier answer. It makes the server check a numeric Offset as it would
+	// check a Cursor. It needs a server of release 0.8.
+	Within   string
 	Limit    int           // records in one answer, at most 10 000; 0: the server's default, 100, which [Client.Read] raises
 	MaxBytes int           // 0: the server's default, 1 MiB
 	Wait     time.Duration // how long to wait for records at the end; at most a minute
@@ -62,6 +65,9 @@ func (r Read) query(offset string) url.Values {
 		q.Set("from", r.Offset)
 	case r.Offset != "":
 		q.Set(offset, r.Offset)
+	}
+	if r.Within != "" && r.Cursor == "" {
+		q.Set("within", r.Within)
 	}
 	if r.Limit != 0 {
 		q.Set("limit", strconv.Itoa(r.Limit))

@@ -64,6 +64,7 @@ func (q *readRequest) writer(to codec.Sink) *codec.Writer {
 // @Param			offset			query		int					false	"An offset; -N for N records before the end; or earliest or latest. Default: earliest"	minimum(-9007199254740991)	maximum(9007199254740991)	format(int64)
 // @Param			from			query		string				false	"Instead of offset: earliest, latest, -N, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says"	example(2026-01-02T03:04:05Z)
 // @Param			cursor			query		string				false	"Instead of offset: the header Next-Cursor of the previous answer"
+// @Param			within			query		string				false	"With offset: the cursor of a claim or of any read. The read then fails with position-lost if the topic has been created again since, or a restore has undone records before the offset"
 // @Param			key				query		string				false	"Only records with this key. One request searches only a part of the partition, so the list may be empty: continue at nextOffset until it reaches highWatermark"
 // @Param			where			query		[]string			false	"PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match. As with key, the list may be empty"	collectionFormat(multi)
 // @Param			contains		query		string				false	"Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms. As with key, the list may be empty"	minlength(1)	maxlength(1024)
@@ -191,9 +192,17 @@ func parseRead(x *request.Exchange, r *http.Request) (readRequest, error) {
 	if _, both := q.find(start); both && given {
 		q.fault("cursor", "and "+start+" cannot be given together")
 	}
+	within, tied := q.text("within")
+	if _, byOffset := q.find("offset"); tied && (!byOffset || req.from.earliest || req.from.fromEnd) {
+		q.fault("within", "needs an offset that is a number from 0")
+	}
 	err := q.done()
-	if err == nil && given {
+	switch {
+	case err != nil:
+	case given:
 		err = req.continueAt("cursor", text)
+	case tied:
+		req.from.of, err = codec.ParseCursor("within", within)
 	}
 	if err != nil {
 		return req, err

@@ -108,6 +108,9 @@ func (s *scanner) claims() openapi.ClaimResponse {
 		if s.skip(`,"done":`) {
 			c.Done = string(s.text())
 		}
+		if s.skip(`,"cursor":`) {
+			c.Cursor = string(s.text())
+		}
 		s.want("}")
 		r.Claims = append(r.Claims, c)
 	}

@@ -123,7 +123,7 @@ const (
 	someRecords = `"records":[{"offset":0,"timestamp":"2026-01-02T03:04:05.678Z","key":"k\"é\u001b","valueText":"some\ttext, é","headers":[{"name":"h","value":"w"},{"name":"i","value":""}]},` +
 		`{"offset":10,"timestamp":"","keyBase64":"","value": {"a":[1,null]} ,"valueBase64":"AA==","contentType":"a/b","headers":[]},{"offset":11,"timestamp":"","value":null,"headers":[]}]`
 	someList   = `{` + someRecords + `,"nextOffset":12,"highWatermark":12,"earliestOffset":0,"closed":true}` + "\n"
-	someClaims = `{"claims":[{"partition":1,"generation":2,` + someRecords + `,"nextOffset":12,"trimmed":0,"expiresAt":"x","done":"14-16"}],"finished":true}` + "\n"
+	someClaims = `{"claims":[{"partition":1,"generation":2,` + someRecords + `,"nextOffset":12,"trimmed":0,"expiresAt":"x","done":"14-16","cursor":"AQ"}],"finished":true}` + "\n"
 )
 
 func TestDecodersAgreeOnDamagedAnswers(t *testing.T) {

@@ -114,7 +114,8 @@ func (w *Writer) Claims(leases []store.Lease, parts []Part, finished bool) error
 		if !l.Done.Empty() {
 			w.buf = fmt.Appendf(w.buf, `,"done":"%s"`, l.Done)
 		}
-		w.buf = append(w.buf, '}')
+		end := NewCursor(&p.Stored.Bounds, l.Partition, p.End)
+		w.buf = append(end.append(append(w.buf, `,"cursor":"`...)), `"}`...)
 	}
 	w.buf = append(w.buf, "]"+flag("finished", finished)+"}\n"...)
 	return w.Flush()
