@@ -1,0 +1,83 @@
+"""Plays the scenarios of scenarios.py side by side, each with a server of its own. The script `run` calls it."""
+
+import argparse
+import asyncio
+import os
+import subprocess
+import sys
+import tempfile
+import time
+import traceback
+from pathlib import Path
+
+from scenarios import SCENARIOS
+from stage import PATIENCE, Stage
+
+HERE = Path(__file__).resolve().parent
+KINDS = ["go", "python", "asyncio", "typescript", "push"]
+
+
+def command(kind, folder):
+    if kind == "go":
+        subprocess.run(["go", "build", "-o", f"{folder}/worker", "worker.go"], cwd=HERE, check=True)
+    return {
+        "go": [f"{folder}/worker"],
+        "python": [sys.executable, HERE / "worker.py"],
+        "asyncio": [sys.executable, HERE / "worker.py", "--asyncio"],
+        "typescript": ["node", HERE / "worker.mjs"],
+    }.get(kind)
+
+
+async def play(name, stage, jobs):
+    """Prints the result, and returns whether the scenario has passed."""
+    async with jobs, stage:
+        began = time.monotonic()
+        try:
+            await stage.start_server()
+            await asyncio.wait_for(SCENARIOS[name][0](stage), 3 * PATIENCE)
+            stage.check()
+        except Exception as error:
+            lines = [at.lineno for at in traceback.extract_tb(error.__traceback__) if "scenarios.py" in at.filename]
+            story = f"{error!r} at scenarios.py, lines {lines}\n{stage.describe()}".replace("\n", "\n        ")
+            print(f"FAIL  {stage.kind} {name}\n        {story}", flush=True)
+            return False
+        print(f"ok    {stage.kind} {name} ({time.monotonic() - began:.0f} s)", flush=True)
+        return True
+
+
+async def play_all(plays, commands, given):
+    jobs = asyncio.Semaphore(given.jobs)
+    return await asyncio.gather(*(play(name, Stage(kind, commands[kind], given.kafka), jobs) for name, kind in plays))
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="run")
+    parser.add_argument("words", nargs="*", help=f"any of {', '.join(KINDS)}, and parts of the names of scenarios")
+    parser.add_argument("--kafka", metavar="BROKERS", help="use gateways in front of these brokers")
+    parser.add_argument("--jobs", type=int, default=12, help="how many scenarios run at once")
+    parser.add_argument("--list", action="store_true", help="only print the scenarios")
+    given = parser.parse_args()
+    kinds = [word for word in given.words if word in KINDS] or KINDS
+    parts = [word for word in given.words if word not in KINDS] or [""]
+    if given.kafka:  # every gateway on these brokers would take part in a push
+        kinds = [kind for kind in kinds if kind != "push"]
+    plays = [
+        (name, kind)
+        for name, (_, applies_to, on_gateway) in reversed(SCENARIOS.items())  # the longest are at the end of the list
+        for kind in applies_to
+        if kind in kinds and any(part in name for part in parts) and (on_gateway or not given.kafka)
+    ]
+    if unknown := [part for part in parts if not any(part in name for name, _ in plays)]:
+        parser.error(f'no scenario for {", ".join(kinds)} has "{unknown[0]}" in its name')
+    if given.list:
+        print("\n".join(f"{kind} {name}" for name, kind in reversed(plays)))
+        return 0
+    os.environ["PYTHONPATH"] = str(HERE.parents[1] / "python" / "src")
+    with tempfile.TemporaryDirectory() as folder:
+        commands = {kind: command(kind, folder) for kind in kinds}
+        passed = asyncio.run(play_all(plays, commands, given))
+    print(f"{sum(passed)} of {len(passed)} scenarios passed")
+    return 0 if all(passed) else 1
+
+
+sys.exit(main())

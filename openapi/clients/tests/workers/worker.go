@@ -1,0 +1,69 @@
+//go:build ignore
+
+// The Go worker of the scenarios. stage.py describes its arguments and its lines.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"os/signal"
+	"sync"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/producer/consumer"
+)
+
+var (
+	calls   atomic.Int64
+	waiting sync.Map // the number of each call under way, and the channel for its outcome
+)
+
+// handle ignores its context, like a handler that hangs, because the other two languages cannot cancel a call.
+func handle(_ context.Context, records []producer.Stored) error {
+	for _, r := range records {
+		number, outcome := calls.Add(1), make(chan bool)
+		waiting.Store(number, outcome)
+		fmt.Println("call", number, *r.Partition, r.Offset, string(r.Key))
+		if !<-outcome {
+			return errors.New("the scenario refuses it")
+		}
+	}
+	return nil
+}
+
+func readOutcomes() {
+	for {
+		var number int64
+		var word string
+		if _, err := fmt.Scanln(&number, &word); err != nil {
+			os.Exit(1)
+		}
+		outcome, _ := waiting.LoadAndDelete(number)
+		outcome.(chan bool) <- word == "ok"
+	}
+}
+
+func main() {
+	c := consumer.Consumer{
+		Topic: os.Args[2], Name: "c",
+		Trimmed: func(_ int, records int64) { fmt.Println("trimmed", records) },
+		Fenced:  func(int, error) { fmt.Println("lost") },
+	}
+	client, err := producer.NewClient(os.Args[1])
+	if err := errors.Join(err, json.Unmarshal([]byte(os.Args[3]), &c)); err != nil {
+		log.Fatal(err)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	go readOutcomes()
+	fmt.Println("ready")
+	if err := c.Run(ctx, client, handle); err != nil && !errors.Is(err, context.Canceled) {
+		log.Fatal(err)
+	}
+}

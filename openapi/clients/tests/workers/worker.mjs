@@ -1,0 +1,34 @@
+// The TypeScript client's worker of the scenarios. stage.py describes its arguments and its lines.
+import { createInterface } from "node:readline";
+import { Client } from "../../typescript/dist/index.js";
+
+const [url, topic, options] = process.argv.slice(2);
+const waiting = new Map();
+const stop = new AbortController();
+let calls = 0;
+
+async function handle({ partition, offset, key }) {
+  const number = String(calls++);
+  const outcome = new Promise((resolve) => waiting.set(number, resolve));
+  console.log(`call ${number} ${partition} ${offset} ${key ?? ""}`);
+  const word = await outcome;
+  waiting.delete(number);
+  if (word !== "ok") throw new Error("the scenario refuses it");
+}
+
+const outcomes = createInterface({ input: process.stdin });
+outcomes.on("line", (line) => {
+  const [number, word] = line.split(" ");
+  waiting.get(number)(word);
+});
+outcomes.on("close", () => process.exit(1));
+process.on("SIGTERM", () => stop.abort());
+console.log("ready");
+await new Client(url).work(topic, "c", handle, {
+  ...JSON.parse(options),
+  signal: stop.signal,
+  onError: () => {},
+  onTrimmed: (_, records) => console.log(`trimmed ${records}`),
+  onLeaseLost: () => console.log("lost"),
+});
+process.stdin.unref(); // now the program must end by itself, or else the worker has left something behind

@@ -1,0 +1,61 @@
+"""The Python worker of the scenarios. stage.py describes its arguments and its lines. --asyncio may come first."""
+
+import asyncio
+import itertools
+import json
+import logging
+import os
+import re
+import signal
+import sys
+import threading
+from concurrent.futures import Future
+
+from oncelog import AsyncClient, Client
+
+url, topic, options = sys.argv[-3:]
+numbers, waiting, stop = itertools.count(), {}, threading.Event()
+
+
+def say(line):
+    os.write(1, f"{line}\n".encode())
+
+
+def report(line):
+    """The client tells of trimmed records and lost leases in its log."""
+    if trimmed := re.search(r"retention has deleted (\d+) record", line.getMessage()):
+        say(f"trimmed {trimmed[1]}")
+    if "may come again" in line.getMessage():
+        say("lost")
+    return not line.exc_info
+
+
+def read_outcomes():
+    for line in open(0, closefd=False):  # Python cannot exit while a thread holds the lock of sys.stdin
+        number, word = line.split()
+        if word == "ok":
+            waiting.pop(number).set_result(None)
+        else:
+            waiting.pop(number).set_exception(RuntimeError("the scenario refuses it"))
+    os._exit(1)
+
+
+def begin(record):
+    number = str(next(numbers))
+    outcome = waiting[number] = Future()
+    say(f"call {number} {record.partition} {record.offset} {record.key or ''}")
+    return outcome
+
+
+async def handle_in_task(record):
+    await asyncio.wrap_future(begin(record))
+
+
+logging.getLogger("oncelog").addFilter(report)
+signal.signal(signal.SIGTERM, lambda *_: stop.set())
+threading.Thread(target=read_outcomes, daemon=True).start()
+say("ready")
+if "--asyncio" in sys.argv:
+    asyncio.run(AsyncClient(url).work(topic, "c", handle_in_task, stop=stop, **json.loads(options)))
+else:
+    Client(url).work(topic, "c", lambda record: begin(record).result(), stop=stop, **json.loads(options))
