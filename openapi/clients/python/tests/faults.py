@@ -54,10 +54,13 @@ class Line(ThreadingHTTPServer):
 
     def __init__(self, target: Server, *fates: str) -> None:
         super().__init__(("127.0.0.1", 0), _Request)
-        self.target = target
+        self.target, self.restarting = target, threading.Lock()
         self.fates: Iterator[str] = itertools.cycle(fates)
         self.url = f"http://127.0.0.1:{self.server_port}"
         threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
+
+    def handle_error(self, *_: object) -> None:
+        """A request fails while another one has the server killed."""
 
     def server_close(self) -> None:
         self.shutdown()  # or its thread would go on with a closed socket, and keep the processor busy
@@ -82,8 +85,9 @@ class _Request(BaseHTTPRequestHandler):
         stored = answer.read()
         upstream.close()
         if fate == "server killed":
-            self.server.target.kill()
-            self.server.target.start()
+            with self.server.restarting:
+                self.server.target.kill()
+                self.server.target.start()
         if fate in ("lost answer", "server killed"):
             return self.cut()
         if fate == "503 after":

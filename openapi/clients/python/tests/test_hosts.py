@@ -91,6 +91,39 @@ class ChildrenTest(Program):
         self.run_program(topic := self.topic(), HEAD, code)
         self.assertEqual(self.values(topic), [1])
 
+    def test_handler_is_there_only_until_the_child_has_seen_that_nothing_waits(self):
+        """With the handler, `terminate` could not end a child during a long call into C."""
+        code = """
+            import socket
+            def child():
+                socket.setdefaulttimeout(0.01)
+                answer = threading.Event()
+                log = Client(url, timeout=60, event_hooks={"request": [lambda r: r.method == "GET" or answer.wait()]})
+                is_default = lambda: signal.getsignal(signal.SIGTERM) == signal.SIG_DFL
+                for see in (lambda sent: sent.result()), (lambda sent: sent.exception()), (lambda sent: log.flush()):
+                    answer.set(), (earlier := log.send(topic, 0)).result(), answer.clear()
+                    sent = log.send(topic, 1)
+                    earlier.result()
+                    assert not is_default()
+                    time.sleep(0.05), answer.set(), see(sent)
+                    assert is_default() and signal.set_wakeup_fd(-1) == -1
+            process = multiprocessing.get_context("fork").Process(target=child)
+            process.start(), process.join()
+        """
+        self.assertEqual(self.run_program(self.topic(), HEAD, code), "")
+
+    def test_send_waits_where_no_handler_can_be_installed(self):
+        code = """
+            def child():
+                thread = threading.Thread(target=Client(url, **DISTANT).send, args=(topic, 1))
+                thread.start(), thread.join(), os.kill(os.getpid(), signal.SIGTERM)
+            process = multiprocessing.get_context("fork").Process(target=child)
+            process.start(), process.join()
+            assert process.exitcode == -signal.SIGTERM, process.exitcode
+        """
+        self.run_program(topic := self.topic(), HEAD, code)
+        self.assertEqual(self.values(topic), [1])
+
     def test_celery_replaces_its_children(self):
         code = """
             from celery import Celery

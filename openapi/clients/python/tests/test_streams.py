@@ -3,6 +3,7 @@
 import asyncio
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import httpx
 from test_worker import Case
@@ -23,6 +24,22 @@ class StreamTest(Case):
         self.assertEqual(self.log.close_topic(topic)["partitions"], 1)
         self.assertForgotten(self.log)
         self.assertEqual([record.value for record in self.log.read(topic, follow=True)], list(range(100)))
+
+    def test_first_records_do_not_wait_for_their_streams(self):
+        answer, asked = threading.Event(), []
+
+        def hold(request):
+            asked.append(request.url.path)
+            answer.wait(60)
+
+        log = self.client(self.server.url, event_hooks={"request": [hold]})
+        topics = [f"chat.{self.name}{n}" for n in range(20)]
+        answer.set(), log.send(topics[0], 0).result(), answer.clear()
+        with mock.patch("oncelog._producer._LOOKUP_WAIT", 600):
+            sent = [log.send(topic, 0) for topic in topics[1:]]
+        self.assertFalse(any(one.done() for one in sent))
+        answer.set(), log.flush()
+        self.assertEqual(([self.values(topic) for topic in topics], asked.count("/limits")), ([[0]] * 20, 1))
 
     def test_record_after_the_end_is_no_duplicate(self):
         topic, other = self.topic(), self.client(self.server.url)

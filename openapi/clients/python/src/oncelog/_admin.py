@@ -95,6 +95,10 @@ class Admin(ABC):
         body = _members(preset=preset, secrets=_several(secrets), **settings)
         return self._call("PUT", path("topics", topic, "source"), "preset", json=body)
 
+    def update_source(self, /, topic: str, **settings: Any) -> Json:
+        """Changes the given settings of a source, and keeps the others. None sets one back to its default."""
+        return self._call("PATCH", path("topics", topic, "source"), "preset", json=_patch(settings))
+
     def describe_source(self, topic: str) -> Json:
         """Returns the settings of a topic's source, and its last refusals."""
         return self._call("GET", path("topics", topic, "source"), "preset")
@@ -121,6 +125,10 @@ class Admin(ABC):
         """Makes the server post a consumer's records to a URL. It replaces all earlier settings, but keeps a pause."""
         body = {"from": start_text(start), **_members(url=url, secrets=_several(secrets), **settings)}
         return self._call("PUT", _push(topic, consumer), "target", json=body)
+
+    def update_push(self, /, topic: str, consumer: str, **settings: Any) -> Json:
+        """Changes the given settings of a push, and keeps the others. None sets one back to its default."""
+        return self._call("PATCH", _push(topic, consumer), "target", json=_patch(settings))
 
     def describe_push(self, topic: str, consumer: str) -> Json:
         """Returns the settings of a push, its progress and its last attempts."""
@@ -213,4 +221,13 @@ def _several(secrets: str | Sequence[str] | None) -> Sequence[str] | None:
 
 def _members(**given: Any) -> Json:
     """Returns the arguments that are not None, with their names in camel case."""
-    return {re.sub("_(.)", lambda m: m[1].upper(), name): value for name, value in given.items() if value is not None}
+    return {_camel_case(name): value for name, value in given.items() if value is not None}
+
+
+def _patch(settings: Json) -> Json:
+    """Like `_members`, but keeps None, which clears a setting."""
+    return {_camel_case(name): _several(value) if name == "secrets" else value for name, value in settings.items()}
+
+
+def _camel_case(name: str) -> str:
+    return re.sub("_(.)", lambda m: m[1].upper(), name)

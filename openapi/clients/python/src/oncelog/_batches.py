@@ -1,4 +1,12 @@
-"""Numbers the batches of each partition, and sends each until its outcome is known."""
+"""Numbers the batches of each partition, and sends each until its outcome is known.
+
+Up to five batches of a partition are in flight. The server stores a batch only after its predecessor, and recognises
+it by its numbers when it comes again. The rules here are:
+
+- Only the oldest batch is retried. The others get one attempt ahead of time, and the rest once they are the oldest.
+- A batch that has been sent gets new numbers only if it is certain that it can never be stored under the old ones.
+- After a failure the partition goes on under a higher epoch, so the server refuses requests that arrive late.
+"""
 
 from __future__ import annotations
 
@@ -6,18 +14,25 @@ import copy
 import threading
 import time
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future
+from contextvars import copy_context
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any, NamedTuple
 
 from ._outcome import Outcome
-from ._record import Ack
+from ._record import JSON, Ack
 from ._server import GAP, Error, Server, blames_content, path
+from ._threads import Pool
 from ._topics import Topics
 
 _USED_BY_A_COPY = ("sequence-reused", "sequence-overlap")
 # The server has forgotten the producer's numbers, or a copy of this program has used them.
-_NEEDS_NEW_ID = (GAP, "unknown-producer-id", "producer-expired", *_USED_BY_A_COPY)
+_NEEDS_NEW_ID = (GAP, "unknown-producer-id", "producer-expired", "producer-fenced", *_USED_BY_A_COPY)
+_MAX_IN_FLIGHT = 5  # batches of a partition; the server remembers the offsets of that many
+_MAX_AHEAD = 256  # requests that are sent ahead of time, in all partitions together
+_MAX_EPOCHS = 1_000  # of one id; Kafka has room for few
 _MAX_IDLE = 300.0  # seconds
 _MAX_CLOCK_JUMP = 1.0  # seconds
 
@@ -65,9 +80,26 @@ class Lane:
     # Of a worker: after Ctrl-C there may be two. The lambda finds the Lock that gevent has put there meanwhile.
     turn: threading.Lock = field(default_factory=lambda: threading.Lock())
     producer: _Identity | None = None
+    epoch: int = 0  # of the producer in this partition
     place: Place = Place()  # of the producer
     failure: Error | None = None  # a named producer stores nothing more here after it
     closed: bool = False  # its topic has refused the last batch for that reason
+
+
+@dataclass(eq=False)
+class _Flight:
+    """A batch without an outcome. Its numbers follow from the lane's place and the flights before it."""
+
+    batch: list[Outcome]
+    ahead: Future[Any] | None = None  # the attempt that was made in another thread
+    overtook: bool = False  # that attempt has arrived before its predecessor, and was refused
+    renumbered: bool = False
+
+    def has_failed(self) -> bool:
+        return bool(self.ahead and self.ahead.done() and self.ahead.exception())
+
+
+Verdicts = Iterator[tuple[list[Outcome], list[Ack] | Error]]  #: what has become of each batch, in order
 
 
 class Batches:
@@ -77,39 +109,104 @@ class Batches:
         self._server, self._topics, self._name = server, topics, name
         self._producer: _Identity | None = None
         self._claiming = threading.Lock()
+        self._requests = Pool("oncelog-batch", _MAX_AHEAD)
         self.dropped = False  # a lane has gone, so the places from the claim may be out of date
 
-    def store(
-        self, lane: Lane, batch: list[Outcome], renumbered: bool = False
-    ) -> Iterator[tuple[list[Outcome], list[Ack] | Error]]:
-        """Sends a batch, and yields what has become of its parts. Only then can the next batch be numbered."""
+    def store(self, lane: Lane, batch: list[Outcome], next_full: Callable[[], list[Outcome]]) -> Verdicts:
+        """Sends a batch, and the full ones that `next_full` returns meanwhile, until none is in flight."""
+        flights = deque([_Flight(batch)])
+        while flights:
+            try:
+                if self._take_identity(lane, flights):
+                    self._send_ahead(lane, flights, next_full)
+                # No batch can be stored without the oldest, so that one is tried for as long as the newest may wait.
+                answer = self._server.retry(partial(self._attempt, lane, flights[0]), flights[-1].batch[-1].deadline)
+            except Exception as raised:
+                error = as_verdict(raised)
+            else:
+                batch = flights.popleft().batch
+                first, duplicate, lane.closed = answer["baseOffset"], answer["duplicate"], False
+                offsets = [None] * len(batch) if first is None else range(first, first + len(batch))
+                lane.place = Place(lane.place.next_seq + len(batch), offsets[-1])
+                yield batch, [Ack(lane.partition, offset, duplicate) for offset in offsets]
+                continue
+            yield from self._after_failure(lane, flights, error)
+
+    def _take_identity(self, lane: Lane, flights: deque[_Flight]) -> bool:
+        """Gives the lane a producer id if it needs one. Returns False if its flights have to end under the old one."""
+        if lane.failure:
+            raise stopped(lane.failure)
+        if lane.producer and not self._is_spent(lane.producer):
+            return True
+        if any(flight.ahead for flight in flights):
+            return False
+        if self._topics.get(lane.topic).closed:  # the server could take the numbers of a new lane for a retry
+            raise Error("topic-closed", f"the topic {lane.topic} is closed", "not-applied", status=409)
+        lane.producer = self._claim()
+        lane.epoch = lane.producer.answer["epoch"]
+        lane.place = self.place(lane.topic, lane.partition) if self._name else Place()
+        return True
+
+    def _send_ahead(self, lane: Lane, flights: deque[_Flight], next_full: Callable[[], list[Outcome]]) -> None:
+        """Adds flights, unless one has to be sent again: the server would refuse all that follow it."""
+        while len(flights) < _MAX_IN_FLIGHT and not any(map(_Flight.has_failed, flights)) and (batch := next_full()):
+            flights.append(_Flight(batch))
+            sequence = lane.place.next_seq
+            for flight in flights:
+                if not flight.ahead:
+                    request = self._request(lane, sequence, flight.batch)
+                    flight.ahead = self._requests.run(partial(copy_context().run, request))
+                sequence += len(flight.batch)
+
+    def _attempt(self, lane: Lane, oldest: _Flight) -> Any:
+        ahead, oldest.ahead = oldest.ahead, None
         try:
-            answer = self._append(lane, batch)
-        except Exception as raised:
-            error = as_verdict(raised)
-        else:
-            first, duplicate, lane.closed = answer["baseOffset"], answer["duplicate"], False
-            offsets = [None] * len(batch) if first is None else range(first, first + len(batch))
-            lane.place = Place(lane.place.next_seq + len(batch), offsets[-1])
-            yield batch, [Ack(lane.partition, offset, duplicate) for offset in offsets]
-            return
+            return ahead.result() if ahead else self._request(lane, lane.place.next_seq, oldest.batch)()
+        except Error as error:
+            if ahead and (error.code, error.outcome) == (GAP, "not-applied"):
+                oldest.overtook = True
+                return self._attempt(lane, oldest)
+            if _was_stored_before_expiry(error, lane.epoch, lane.place.next_seq + len(oldest.batch) - 1):
+                return {"baseOffset": None, "duplicate": True}
+            raise
+
+    def _request(self, lane: Lane, sequence: int, batch: list[Outcome]) -> Callable[[], Any]:
+        assert lane.producer
+        number = (lane.producer.answer["pid"], lane.epoch, sequence)
+        records = b",".join([outcome.record.json for outcome in batch])
+        body = b'{"pid":%d,"epoch":%d,"baseSeq":%d,"records":[%b]}' % (*number, records)
+        url = path("topics", lane.topic, "partitions", lane.partition, "batches")
+        return partial(self._server.attempt, "POST", url, "nextSeq", content=body, headers={"Content-Type": JSON})
+
+    def _after_failure(self, lane: Lane, flights: deque[_Flight], error: Error) -> Verdicts:
+        """Splits, renumbers or fails the oldest flight, and decides what that means for the others."""
+        oldest = flights.popleft()
+        if oldest.overtook and error.retryable and error.code != GAP:
+            error.outcome = "unknown"  # a proxy may have repeated that attempt after the predecessor
         refused, lane.closed = error.outcome == "not-applied", error.code == "topic-closed"
-        bad_record = refused and blames_content(error)
+        if refused and blames_content(error) and (half := len(oldest.batch) // 2):  # only a bad record is to fail
+            flights.extendleft([_Flight(oldest.batch[half:]), _Flight(oldest.batch[:half])])
+            return
         if error.code in _USED_BY_A_COPY and lane.producer:
             lane.producer.retire()
-        if refused and error.code in _NEEDS_NEW_ID and not self._name and not renumbered:
-            self._renumber(lane)
-            yield from self.store(lane, batch, renumbered=True)
-        elif bad_record and len(batch) > 1:  # store the others without it
-            half = len(batch) // 2
-            yield from self.store(lane, batch[:half])
-            yield from self.store(lane, batch[half:])
+        doomed: list[Outcome] = []
+        if any(flight.ahead for flight in flights) and not _leaves_a_gap(error):
+            doomed = [outcome for flight in flights for outcome in flight.batch]
+            flights.clear()
+        for flight in flights:
+            flight.ahead = None
+        if self._name:
+            lane.failure = lane.failure or error  # later records must not get its sequence
         else:
-            if self._name:
-                lane.failure = lane.failure or error  # later records must not get its sequence
-            elif not bad_record and not lane.closed:
-                self._renumber(lane)
-            yield batch, error
+            self._renumber(lane, error)
+            if refused and error.code in _NEEDS_NEW_ID and not oldest.renumbered and not doomed:
+                flights.appendleft(_Flight(oldest.batch, renumbered=True))
+                return
+        yield oldest.batch, error
+        if doomed:
+            shared = copy.copy(error)
+            shared.outcome = "not-applied" if refused and error.code not in _USED_BY_A_COPY else "unknown"
+            yield doomed, shared
 
     def place(self, topic: str, partition: int) -> Place:
         """Returns where the named producer is in a partition for which it has no lane."""
@@ -132,25 +229,27 @@ class Batches:
     def _is_spent(self, producer: _Identity) -> bool:
         return not self._name and producer.may_be_shared()
 
-    def _append(self, lane: Lane, batch: list[Outcome]) -> Any:
-        if lane.failure:
-            raise stopped(lane.failure)
-        if not lane.producer or self._is_spent(lane.producer):
-            if self._topics.get(lane.topic).closed:  # the server could take the numbers of a new lane for a retry
-                raise Error("topic-closed", f"the topic {lane.topic} is closed", "not-applied", status=409)
-            lane.producer = self._claim()
-            lane.place = self.place(lane.topic, lane.partition) if self._name else Place()
-        number = (lane.producer.answer["pid"], lane.producer.answer["epoch"], lane.place.next_seq)
-        records = b",".join([outcome.record.json for outcome in batch])
-        body = b'{"pid":%d,"epoch":%d,"baseSeq":%d,"records":[%b]}' % (*number, records)
-        url = path("topics", lane.topic, "partitions", lane.partition, "batches")
-        return self._server.post(url, "nextSeq", body, batch[-1].deadline)
+    def _renumber(self, lane: Lane, error: Error) -> None:
+        """Starts again at 0. A higher epoch keeps a record that was given up from being stored after later ones."""
+        if error.code in (*_NEEDS_NEW_ID, "forbidden") or lane.epoch >= _MAX_EPOCHS:
+            if self._producer is lane.producer:
+                self._producer = None
+            lane.producer = None
+        else:
+            lane.epoch, lane.place = lane.epoch + 1, Place()
 
-    def _renumber(self, lane: Lane) -> None:
-        """Starts again at 0 with a new producer id, so that requests still on their way cannot interfere."""
-        if self._producer is lane.producer:
-            self._producer = None
-        lane.producer = None
+
+def _was_stored_before_expiry(error: Error, epoch: int, last_sequence: int) -> bool:
+    """When the server lets a producer expire, it remembers how far the producer had come."""
+    stored = error.problem.get("lastSeq")
+    is_ours = error.code == "producer-expired" and error.problem.get("lastEpoch") == epoch
+    return is_ours and stored is not None and stored >= last_sequence
+
+
+def _leaves_a_gap(error: Error) -> bool:
+    """Tells whether the numbers of a failed batch stay unused for good, so that no batch behind it can be stored."""
+    is_final = not error.retryable or error.code == GAP
+    return is_final and error.outcome == "not-applied" and error.code not in _USED_BY_A_COPY
 
 
 def as_verdict(raised: Exception) -> Error:

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import atexit
 import math
+import os
 import sys
 import threading
 import time
 from contextlib import suppress
-from functools import partial
 from typing import Protocol
 from weakref import WeakKeyDictionary
 
 from ._logs import await_reports
 from ._process import process_id
-from ._sigterm import GRACE, before_sigterm
+from ._sigterm import GRACE, Handler
 
 _HURRY_TIME = 30.0  # seconds after which a program that has gone on after Ctrl-C is no longer in a hurry
 _HURRIED_WAIT = 1.0  # seconds for which a program in a hurry waits for its records
@@ -25,12 +25,16 @@ class Sender(Protocol):
     def drain(self, deadline: float) -> bool:
         """Waits until no record is on its way. Returns False if some still are at the deadline."""
 
+    def is_idle(self) -> bool:
+        """Tells whether no record is on its way."""
+
     def report_unsettled(self) -> None:
         """Logs how many records are still on their way."""
 
 
 _senders: WeakKeyDictionary[Sender, object] = WeakKeyDictionary()  # with the id of their process
 _hurried_until = -math.inf
+_sigterm = Handler(lambda: drain(last=True, patience=GRACE))
 # An atexit function that imports this module is too late to register another.
 _too_late = threading.current_thread() is threading.main_thread() and not threading.main_thread().is_alive()
 
@@ -40,8 +44,20 @@ def drain_at_exit(sender: Sender) -> None:
     _senders[sender] = process_id()
     if signals := sys.modules.get("celery.signals"):  # Celery ends its children with os._exit
         signals.worker_process_shutdown.connect(_before_os_exit, weak=False)
-    if _is_child():  # the end of `with multiprocessing.Pool()` terminates them
-        before_sigterm(partial(drain, last=True, patience=GRACE))
+
+
+def guard() -> bool:
+    """Call it when a record is queued. If it returns False, the record is safe only once it is stored.
+
+    The end of `with multiprocessing.Pool()` terminates the children, and SIGTERM runs no function at their exit.
+    """
+    return not _is_child() or _sigterm.install()
+
+
+def relax() -> None:
+    """Call it when the program has waited for a record. If no other is on its way, SIGTERM acts as usual again."""
+    if _sigterm.installed:
+        _sigterm.remove_if(lambda: all(sender.is_idle() for sender in _own_senders()))
 
 
 def is_too_late() -> bool:
@@ -71,10 +87,15 @@ def drain(last: bool, patience: float = math.inf) -> None:
 
 
 def _drain_each(deadline: float) -> None:
-    for reference in _senders.keyrefs():
-        sender = reference()
-        if sender and _senders[sender] == process_id() and not sender.drain(deadline):  # not those of a parent
+    for sender in _own_senders():
+        if not sender.drain(deadline):
             sender.report_unsettled()
+
+
+def _own_senders() -> list[Sender]:
+    """Leaves out those that a fork has copied from the parent."""
+    senders = (reference() for reference in _senders.keyrefs())
+    return [sender for sender in senders if sender and _senders[sender] == process_id()]
 
 
 def _is_child() -> bool:
@@ -92,5 +113,7 @@ def _after_main_thread() -> None:
 
 
 atexit.register(drain, last=True)
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_sigterm.reset_after_fork)
 with suppress(AttributeError, RuntimeError):  # it is private, and refuses once the main thread has ended
     threading._register_atexit(_after_main_thread)  # type: ignore[attr-defined]

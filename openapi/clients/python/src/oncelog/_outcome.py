@@ -8,6 +8,7 @@ from concurrent.futures import Future
 from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import Any
 
+from ._exit import relax
 from ._record import Ack, Outgoing
 from ._server import Error
 
@@ -42,6 +43,7 @@ class Outcome(Future[Ack]):
 
     def result(self, timeout: float | None = None) -> Ack:
         if isinstance(self.verdict, Ack) and not self.watched:
+            relax()
             return self.verdict
         self.exception(timeout)
         return super().result()
@@ -104,3 +106,4 @@ def awaiting(outcomes: list[Outcome]) -> Iterator[None]:
         for outcome in outcomes:
             outcome.awaited = False
         raise
+    relax()

@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import partial
-from itertools import count
+from itertools import count, islice
 from typing import Any
 
 from . import _exit
@@ -77,7 +77,7 @@ class Producer:
             raise
 
     def send(self, outcome: Outcome, blocking: bool = True) -> bool:
-        """Queues a record. If there is no room, it waits, or else returns False."""
+        """Queues a record. If the buffer is full, it waits for room, or without `blocking` returns False."""
         record = outcome.record
         with self._lock:
             if not self._may_send():
@@ -102,8 +102,11 @@ class Producer:
         self._workers.stand_in()
         if intake and must_raise:
             self._raise_if_refused(intake, outcome)
-        if _exit.is_too_late() and not _is_worker.get():
-            _exit.drain(last=True)
+        if not _is_worker.get():
+            if _exit.is_too_late():
+                _exit.drain(last=True)
+            elif not _exit.guard() and not outcome.waiter:
+                self._wait([outcome])
         return True
 
     def _may_send(self) -> bool:
@@ -133,14 +136,15 @@ class Producer:
         intake = self._intakes.get(topic) or _Intake(topic, -1, _MAX_BATCH_BYTES)
         self._queue(intake, outcome)
         self._intakes[topic] = intake
-        if not outcome.waiter:
+        if not outcome.waiter and not self._topics.would_create(topic):
             intake.in_send.add(outcome)
         return intake
 
     def _raise_if_refused(self, intake: _Intake, outcome: Outcome) -> None:
         """Waits briefly for the lookup of a topic, so that `send` raises for a wrong name or token.
 
-        It does not wait while the server owes an earlier answer.
+        It does not wait while the server owes an earlier answer. Nor is it called for a topic that the server would
+        create: a loop that begins many streams would wait once for each.
         """
         with self._lock:
             try:
@@ -194,6 +198,10 @@ class Producer:
                 self._draining.remove(threading.get_ident())
                 self._changed.notify_all()
 
+    def is_idle(self) -> bool:
+        with self._lock:
+            return self._room >= _MAX_UNSETTLED
+
     def report_unsettled(self) -> None:
         left = {outcome: topic for outcome, topic in self._unsettled.copy().items() if not outcome.muted}
         for outcome in left:
@@ -240,6 +248,7 @@ class Producer:
         self._counted = True
         if not _is_worker.get():
             self._wait(self._outcomes(None))  # or the program would send their lines again
+            _exit.relax()
         lane = self._lanes.get(topic, {}).get(partition)
         return lane.place if lane and lane.producer else self._batches.place(topic, partition)
 
@@ -256,19 +265,14 @@ class Producer:
                         if isinstance(lane, _Intake):
                             self._route(lane, batch)
                         else:
-                            for part, verdicts in self._batches.store(lane, batch):
+                            for part, verdicts in self._batches.store(lane, batch, partial(self._full_batch, lane)):
                                 self._settle(lane, part, verdicts)
         finally:
             _is_worker.reset(before)
 
     def _next_batch(self, lane: Lane) -> list[Outcome]:
-        batch, size, waiting = list[Outcome](), 0, lane.waiting
         with self._lock:
-            for _ in range(min(len(waiting), _MAX_BATCH)):
-                size += len(waiting[0].record.json)
-                if batch and size > lane.max_bytes:
-                    break
-                batch.append(waiting.popleft())
+            batch = [lane.waiting.popleft() for _ in range(_batch_length(lane))]
             if batch:
                 self._busy.add(lane)
             else:
@@ -279,6 +283,12 @@ class Producer:
                     self._drop(lane)
                 self._changed.notify_all()  # for `drain`
         return batch
+
+    def _full_batch(self, lane: Lane) -> list[Outcome]:
+        """Returns the next batch if no other record fits into it. Smaller ones would only cost more requests."""
+        with self._lock:
+            length = _batch_length(lane)
+            return [lane.waiting.popleft() for _ in range(length)] if length < len(lane.waiting) else []
 
     def _route(self, intake: _Intake, batch: list[Outcome]) -> None:
         """Looks a topic up, and moves all its records to the lanes of their partitions."""
@@ -317,7 +327,8 @@ class Producer:
             resolve(outcome, outcome.verdict)
             self._unsettled.pop(outcome, None)
         if unnoticed and isinstance(verdicts, Error):
-            _report_failure(lane.topic, unnoticed, verdicts)
+            with reporting("later"):  # also if the lane's work began with a batch that was muted
+                _report_failure(lane.topic, unnoticed, verdicts)
 
     def _note_failure(self, lane: Lane, batch: list[Outcome], error: Error) -> int:
         """Keeps an error for `flush`. Returns the number of records whose failure has to be logged."""
@@ -331,6 +342,17 @@ class Producer:
         if isinstance(lane, _Intake) and self._name and (self._counted or not raised_by_send):
             self._failure = lane.failure = lane.failure or error  # later records must not get their sequence
         return sum(not (outcome.awaited or outcome.muted) for outcome in batch)
+
+
+def _batch_length(lane: Lane) -> int:
+    """Returns how many of the waiting records go into the next batch."""
+    length, size = 0, 0
+    for outcome in islice(lane.waiting, _MAX_BATCH):
+        size += len(outcome.record.json)
+        if length and size > lane.max_bytes:
+            break
+        length += 1
+    return length
 
 
 def _report_failure(topic: str, records: int, error: Error) -> None:

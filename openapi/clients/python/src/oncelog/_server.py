@@ -144,10 +144,14 @@ class Server:
         self, method: str, url: str, member: str | None, deadline: float, stop: Stopped | None = None, **request: Any
     ) -> Any:
         """Sends a request and retries it until the deadline. A valid answer has the given member, or else is a 204."""
+        return self.retry(lambda: self.attempt(method, url, member, **request), deadline, stop)
+
+    def retry(self, attempt: Callable[[], Any], deadline: float, stop: Stopped | None = None) -> Any:
+        """Repeats an attempt until the deadline. The outcome of the error that it raises covers all attempts."""
         maybe_applied = False
         for tries in count():
             try:
-                return self._try(method, url, member, **request)
+                return attempt()
             except Error as error:
                 maybe_applied = (maybe_applied or error.outcome != "not-applied") and not _blames_a_record(error)
                 error.outcome = "unknown" if maybe_applied else error.outcome
@@ -160,7 +164,8 @@ class Server:
                 if stop and stop():
                     raise
 
-    def _try(self, method: str, url: str, member: str | None, **request: Any) -> Any:
+    def attempt(self, method: str, url: str, member: str | None, **request: Any) -> Any:
+        """Sends a request once."""
         before = requesting.set(True)
         try:
             with request_of(self._process):

@@ -26,6 +26,7 @@ class Topics:
     def __init__(self, server: Server) -> None:
         self._server = server
         self._known: dict[str, Shape] = {}
+        self._limits: Limits | None = None  # as they were when a topic was last missing
 
     def get(self, topic: str, deadline: float | None = None, stop: Stopped | None = None) -> Shape:
         """Describes a topic, or what its first append will create."""
@@ -40,6 +41,10 @@ class Topics:
         shape = self._known.get(topic)
         return shape if shape and time.monotonic() <= shape.valid_until else None
 
+    def would_create(self, topic: str) -> bool:
+        """Tells whether the server is known to create a topic with this name at its first record."""
+        return bool(self._limits and self._limits.new_partitions(topic))
+
     def forget(self, topic: str) -> None:
         self._known.pop(topic, None)
 
@@ -49,7 +54,9 @@ class Topics:
         except Error as error:
             if error.code != "unknown-topic":
                 raise
-            partitions = Limits.ask(self._server, deadline, stop).new_partitions(topic)
+            if not (self._limits and self._limits.is_stream(topic)):  # a stream always has one partition
+                self._limits = Limits.ask(self._server, deadline, stop)
+            partitions = self._limits.new_partitions(topic)
             if not partitions:
                 raise
             return Shape(partitions, _DEFAULT_BATCH_BYTES, time.monotonic() + _FORECAST_AGE)

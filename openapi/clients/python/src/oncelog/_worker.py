@@ -9,6 +9,7 @@ from asyncio import CancelledError
 from collections.abc import Callable, Coroutine, Iterator
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from contextlib import suppress
+from contextvars import Context, copy_context
 from dataclasses import dataclass, field
 from functools import partial
 from inspect import isawaitable
@@ -97,6 +98,7 @@ class Job:
     options: Options
     on_loop: Callable[[Calls], Future[None]] | None = None  # starts a task, if the handler runs under asyncio
     halted: bool = False
+    _context: Context = field(default_factory=copy_context)  # the caller's; each thread and task gets a copy
     _handlers: Pool = field(default_factory=lambda: Pool("oncelog-handler", MAX_CONCURRENCY))
 
     def stopped(self) -> bool:
@@ -119,7 +121,8 @@ class Job:
             return self._work(f"{name}-0", claim)
         pool = Pool("oncelog-worker", options.workers)
         try:
-            running = [pool.submit(partial(self._work, f"{name}-{n}", claim)) for n in range(options.workers)]
+            names = [f"{name}-{n}" for n in range(options.workers)]
+            running = [pool.submit(partial(self._context.copy().run, self._work, one, claim)) for one in names]
             pool.stand_in()
             wait(running, return_when=FIRST_COMPLETED)
         finally:
@@ -179,7 +182,9 @@ class Job:
         """Hands one record to the handler, in a task or a thread of its own."""
         turn = Turn()
         calls = self._call_handler(lease, [record], turn)
-        return turn, self.on_loop(calls) if self.on_loop else self._handlers.run(partial(_drive_here, calls))
+        if self.on_loop:
+            return turn, self._context.copy().run(self.on_loop, calls)
+        return turn, self._handlers.run(partial(self._context.copy().run, _drive_here, calls))
 
     def _work(self, name: str, claim: dict[str, Any]) -> None:
         options, limit = self.options, self.options.max_records
@@ -201,7 +206,7 @@ class Job:
         try:
             calls = self._call_handler(lease, lease.records, turn)
             if self.on_loop:
-                self.on_loop(calls).result()
+                self._context.copy().run(self.on_loop, calls).result()
             else:
                 _drive_here(calls)
         except BaseException:  # such as Ctrl-C: what is done is done
@@ -216,7 +221,7 @@ class Job:
         return len(turn.results)
 
     def failure_of(self, turn: Turn) -> BaseException | None:
-        """That the worker is cancelled is no failure of a record."""
+        """Returns what the handler has raised. Cancelling the worker cancels the handler, which does not count."""
         return None if self.halted and isinstance(turn.failure, CancelledError) else turn.failure
 
     async def _call_handler(self, lease: Lease, records: list[dict[str, Any]], turn: Turn) -> None:
