@@ -12,6 +12,8 @@ type Delivery struct {
 	// At most eight of those that are behind: first those with a finding, then the active ones, and each group by
 	// its oldest waiting record.
 	Furthest []ConsumerDelivery `json:"furthest" validate:"required"`
+	// How many findings about pushes and consumers the status leaves out, because it lists only the newest 50; absent if none.
+	UnlistedFindings int `json:"unlistedFindings,omitzero" example:"12"`
 }
 
 // The states of a consumer that is behind.
@@ -38,6 +40,17 @@ type ConsumerDelivery struct {
 	// By how many records the lag has grown in a second, over about the last minute. It is negative while the consumer
 	// catches up, and absent until it has been measured.
 	LagPerSecond *float64 `json:"lagPerSecond,omitzero" example:"-4.9"`
+	// An estimate of the time until it has caught up, in milliseconds; absent unless both the lag and the wait of the
+	// oldest record are falling.
+	DoneInMs int64 `json:"doneInMs,omitzero" example:"840000"`
+	// True if it is marked as scheduled; otherwise absent.
+	Scheduled bool `json:"scheduled,omitzero"`
 	// When one of its workers was last seen; absent if the server knows of none.
 	WorkerSeenAt string `json:"workerSeenAt,omitzero" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
+}
+
+// ConsumerUpdate changes a consumer.
+type ConsumerUpdate struct {
+	// Whether its workers run only now and then, so that records may wait for them without a finding.
+	Scheduled bool `json:"scheduled" example:"true"`
 }

@@ -2,10 +2,66 @@ package server
 
 import (
 	"context"
+	"net/http"
+	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/internal/delivery"
+	"github.com/oncelog/oncelog/server/internal/problem"
+	"github.com/oncelog/oncelog/server/internal/request"
+	"github.com/oncelog/oncelog/server/internal/status"
 	"github.com/oncelog/oncelog/store"
 )
+
+// monitor watches the server and its consumers.
+type monitor struct {
+	*status.Monitor
+	*delivery.Watcher
+}
+
+func (s *Server) newMonitor() monitor {
+	o := &s.options
+	watcher := delivery.New(delivery.Config{Now: o.Now, State: s.state, Draining: s.draining, Push: s.pushOf, StuckAfter: o.StuckAfter})
+	return monitor{status.New(status.Config{
+		Version: o.Version, Revision: o.Revision, Now: o.Now, State: s.state, Gateway: s.gateway, Draining: s.draining,
+		StreamTopic: s.durableTopics(), Replica: o.Replica, Delivery: watcher.Report,
+		Parts: []status.Part{{Metrics: s.exportMetrics}, s.webhookStatus(), s.deadLetterStatus(), {Metrics: watcher.Export}},
+	}), watcher}
+}
+
+// Workers returns how many workers of a consumer wait for records, and when one was last seen.
+func (m monitor) Workers(topic, consumer string) (idle int, seen time.Time) {
+	c := openapi.ConsumerSummary{Topic: topic, Name: consumer}
+	if m.Describe(context.Background(), &c); c.WorkerSeenAt != nil {
+		seen, _ = time.Parse(time.RFC3339, *c.WorkerSeenAt)
+	}
+	return c.IdleWorkers, seen
+}
+
+// @Summary		Mark a consumer as scheduled
+// @Description	Records that have waited for --stuck-after while no worker asks for them are a finding, unless their consumer is marked as scheduled. Mark the consumer of a program that runs only now and then, such as a nightly job. The mark ends with the consumer.
+// @Param			body		body		openapi.ConsumerUpdate	true	"The mark"
+// @Success		200			{object}	openapi.Consumer		"The consumer"
+// @Failure	default	{object}	openapi.Problem	"unknown-consumer, storage-full, overloaded, commit-timeout"
+// @Router			/topics/{topic}/consumers/{consumer} [patch]
+func (s *Server) updateConsumer(x *request.Exchange, r *http.Request, st store.Engine, consumers store.Consumers) error {
+	var body openapi.ConsumerUpdate
+	nulls, err := s.decode(x, r, &body, bodyRules{required: []string{"scheduled"}, patch: true})
+	if err != nil {
+		return err
+	}
+	if len(nulls) > 0 {
+		return problem.Malformed("/scheduled", "must be true or false")
+	}
+	c, err := ownConsumer(x, r, consumers)
+	if err == nil {
+		err = s.monitor.SetScheduled(r.Context(), st, c.Topic, c.Name, body.Scheduled)
+	}
+	if err != nil {
+		return err
+	}
+	return afterChange(s.describeConsumer(x, r, st, consumers))
+}
 
 // pushOf tells the monitor about a consumer's push; nil if it has none.
 func (s *Server) pushOf(ctx context.Context, topic, consumer string) (*openapi.Push, error) {

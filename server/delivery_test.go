@@ -11,10 +11,11 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/memory"
 )
 
-const stopped = "attention workers-stopped The workers of the consumer c have stopped asking for records of t: "
+const stopped = "attention workers-stopped No worker of the consumer c asks for records of t: "
 
 func withStuckAfter(o *server.Options) { o.StuckAfter = stuckAfter }
 
@@ -116,30 +117,112 @@ func TestDeadWorker(t *testing.T) {
 	}, withStuckAfter)
 }
 
-func TestWorkerThatDiesAgainAfterALongOutage(t *testing.T) {
+func TestWorkersAreMissedUntilTheyReturnOrAreScheduled(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
-		for range 2 {
-			work(t, s, "c", 4*stuckAfter, 0, 25_000)
+	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
+		gateway := another(t, st)
+		for range 3 { // however briefly it runs, and however often it has died
+			work(t, s, "c", time.Second, 0, 25_000)
 			arrive(t, s, 1)
-			time.Sleep(12 * stuckAfter)
-			says(t, diagnosis(t, s), "attention", stopped)
+			time.Sleep(40 * stuckAfter)
+			says(t, diagnosis(t, s), "attention", stopped+"1 record has waited")
+		}
+		setScheduled(t, s, "c", true)
+		says(t, diagnosis(t, s), "ok")
+		says(t, diagnosis(t, gateway), "ok")
+		if metrics := send(gateway, http.MethodGet, "/metrics", "").Body.String(); !strings.Contains(metrics, `oncelog_consumer_scheduled{consumer="c",topic="t"} 1`) {
+			t.Errorf("the metrics lack the mark:\n%s", metrics)
+		}
+		setScheduled(t, gateway, "c", false)
+		says(t, diagnosis(t, s), "attention", stopped)
+
+		setScheduled(t, s, "c", true)
+		send(s, http.MethodDelete, "/topics/t/consumers/c", "")
+		if work(t, s, "c", time.Second, 0, 0); isScheduled(t, s, "c") || isScheduled(t, gateway, "c") {
+			t.Error("a new consumer has inherited the mark")
 		}
 	}, withStuckAfter)
 }
 
-func TestNewConsumerInheritsNoWorkers(t *testing.T) {
+func setScheduled(t *testing.T, s *server.Server, consumer string, scheduled bool) {
+	t.Helper()
+	a := send(s, http.MethodPatch, "/topics/t/consumers/"+consumer, fmt.Sprintf(`{"scheduled":%t}`, scheduled))
+	if a.Code != http.StatusOK || decode[openapi.Consumer](t, a.Body.String()).Scheduled != scheduled {
+		t.Fatal(a.Code, a.Body)
+	}
+	time.Sleep(stuckAfter / 2)
+}
+
+func isScheduled(t *testing.T, s *server.Server, consumer string) bool {
+	t.Helper()
+	return decode[openapi.Consumer](t, send(s, http.MethodGet, "/topics/t/consumers/"+consumer, "").Body.String()).Scheduled
+}
+
+func TestMarkNeedsAConsumerAndABoolean(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
-		gateway := another(t, st)
-		work(t, s, "c", 4*stuckAfter, 0, 25_000)
-		staysCalm(t, gateway, 2*stuckAfter)
-		send(s, http.MethodDelete, "/topics/t/consumers/c", "")
-		work(t, s, "c", time.Minute, 0, 0)
+		for body, want := range map[string]int{`{"scheduled":true}`: 404, `{}`: 400, `{"scheduled":null}`: 400, `{"scheduled":"yes"}`: 400} {
+			if a := send(s, http.MethodPatch, "/topics/t/consumers/c", body); a.Code != want {
+				t.Errorf("%s: %d %s", body, a.Code, a.Body)
+			}
+		}
+		if settings, _, _ := st.Settings(t.Context()); len(settings) != 0 {
+			t.Errorf("%+v", settings)
+		}
+	})
+}
+
+func TestRefusedClaimIsNoWorker(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		arrive(t, s, 1)
-		time.Sleep(2 * stuckAfter)
-		says(t, diagnosis(t, s), "ok")
-		says(t, diagnosis(t, gateway), "ok")
+		if _, err := st.Claim(t.Context(), store.Claim{Topic: "t", Consumer: "c", Member: "m", Principal: "another", TTL: time.Second}); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 * stuckAfter / time.Second {
+			if a := send(s, http.MethodPost, "/topics/t/consumers/c/claim", `{"member":"m","waitMs":1000}`); a.Code != http.StatusForbidden {
+				t.Fatal(a.Code, a.Body)
+			}
+			time.Sleep(time.Second)
+		}
+		says(t, diagnosis(t, s), "attention", stopped)
+	}, withStuckAfter)
+}
+
+func TestConsumersThatAnOlderReleaseTookForScheduledStaySo(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
+		s.Drain()
+		topic, _ := st.Topic(t.Context(), "t")
+		want := map[string]bool{"nightly": true, "forward-anna": true, "copy-6f1d0b2a9c3e4d58": true, "steady": false, "copy-editor": false}
+		for name := range want {
+			if _, err := st.Claim(t.Context(), store.Claim{Topic: "t", Consumer: name, Member: "m", TTL: time.Second}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for name, credit := range map[string]int{"nightly": -5000, "steady": 5000} {
+			value := fmt.Appendf(nil, `{"until":"2000-01-01T00:00:00Z","creditMs":%d}`, credit)
+			if err := st.PutSetting(t.Context(), store.Setting{Topic: "t", TopicID: topic.ID, Name: "workers/" + name, Value: value}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		restart := func() {
+			t.Helper()
+			s.Drain()
+			s = another(t, st)
+			time.Sleep(stuckAfter)
+			for name, scheduled := range want {
+				if isScheduled(t, s, name) != scheduled {
+					t.Errorf("%s: want scheduled to be %t", name, scheduled)
+				}
+			}
+		}
+		restart()
+		work(t, s, "forward-new", time.Second, 0, 0)
+		work(t, s, "nightly", 3*stuckAfter, 0, 25_000)
+		setScheduled(t, s, "forward-anna", false)
+		want["forward-new"], want["forward-anna"] = false, false
+		restart()
 	}, withStuckAfter)
 }
 
@@ -158,47 +241,29 @@ func TestSlowWorker(t *testing.T) {
 				t.Errorf("%+v, %v a second", c, *c.LagPerSecond)
 			}
 		}
-		time.Sleep(3 * stuckAfter) // it dies in the middle
+		for range 3 * stuckAfter / time.Second { // it dies in the middle
+			if d := diagnosis(t, s); d.Level != "attention" {
+				t.Errorf("records are overdue, but: %+v", d)
+			}
+		}
 		says(t, diagnosis(t, s), "attention", stopped)
 		says(t, diagnosis(t, gateway), "attention", stopped)
 	}, withStuckAfter)
 }
 
-func TestConsumersThatRestAreNoFinding(t *testing.T) {
+func TestScheduledConsumerIsNoFinding(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
-		arrive(t, s, 100)
-		send(s, http.MethodPost, "/topics/t/consumers/glance/claim", `{"member":"m","ttlMs":1000}`)
-		work(t, s, "by-hand", stuckAfter/2, 0, 25_000)
-		work(t, s, "forward-anna-laptop", 3*stuckAfter, 0, 25_000)
-		for offset := range 30 { // a copy commits without a claim
-			send(s, http.MethodPut, "/topics/t/consumers/copy-1/partitions/0", fmt.Sprintf(`{"nextOffset":%d}`, offset))
-			staysCalm(t, s, time.Second)
-		}
-		for night := range 3 {
-			go work(t, s, "nightly", time.Hour, 200*time.Millisecond, 0)
-			if night == 0 {
-				time.Sleep(5 * stuckAfter) // while its first run lasts, it looks like any slow worker
-			} else {
-				staysCalm(t, s, 5*stuckAfter)
-			}
+		work(t, s, "nightly", time.Second, 0, 0)
+		setScheduled(t, s, "nightly", true)
+		for range 2 {
 			arrive(t, s, 100)
-			staysCalm(t, s, 15*stuckAfter)
+			staysCalm(t, s, 3*stuckAfter)
+			if c := diagnosis(t, s).Delivery.Furthest[0]; c.State != openapi.DeliveryUnattended || !c.Scheduled {
+				t.Errorf("%+v", c)
+			}
+			go work(t, s, "nightly", time.Hour, 200*time.Millisecond, 0)
+			staysCalm(t, s, 3*stuckAfter)
 		}
-		if d := diagnosis(t, s).Delivery; d.Behind != 5 || d.Furthest[0].State != openapi.DeliveryUnattended {
-			t.Errorf("%+v", d)
-		}
-	}, withStuckAfter)
-}
-
-func TestWorkerOfALongRunByHandIsMissedOnlyForAWhile(t *testing.T) {
-	t.Parallel()
-	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
-		work(t, s, "c", 2*stuckAfter, 0, 25_000)
-		arrive(t, s, 1)
-		time.Sleep(15 * stuckAfter)
-		says(t, diagnosis(t, s), "attention", stopped+"1 record has waited")
-		time.Sleep(7 * stuckAfter)
-		says(t, diagnosis(t, s), "ok")
 	}, withStuckAfter)
 }

@@ -191,6 +191,7 @@ func (s *Server) table() []route {
 		// the scope admin.
 		{"GET" + topic + "/consumers", consume.WithQuery(), with(s, s.listConsumers)},
 		{"GET" + consumer, consume, with(s, s.describeConsumer)},
+		{"PATCH" + consumer, consume.WithBody(), with(s, s.updateConsumer)},
 		{"DELETE" + consumer, consume, with(s, s.deleteConsumer)},
 		{"POST" + consumer + "/claim", follow.WithBody().WithNewWork(), with(s, s.claimPartitions)},
 		{"PUT" + consumer + "/partitions/{partition}", consume.WithBody(), with(s, s.commitPosition)},

@@ -16,7 +16,6 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/server/internal/request"
-	"github.com/oncelog/oncelog/server/internal/status"
 	"github.com/oncelog/oncelog/server/webhook"
 	"github.com/oncelog/oncelog/server/webhook/push"
 	"github.com/oncelog/oncelog/store"
@@ -138,7 +137,7 @@ type Server struct {
 	validate *validator.Validate
 	access   *access.Control
 	requests *request.Pipeline
-	monitor  *status.Monitor
+	monitor  monitor
 	// hookMetrics exist before there is an engine.
 	hookMetrics *webhook.Metrics
 
@@ -181,11 +180,7 @@ func New(o Options) (*Server, error) {
 	if o.SecretKey != nil {
 		s.access.SignTicketsWith(o.SecretKey)
 	}
-	s.monitor = status.New(status.Config{
-		Version: o.Version, Revision: o.Revision, Now: o.Now, State: s.state, Gateway: s.gateway, Draining: s.draining,
-		StreamTopic: s.durableTopics(), Push: s.pushOf,
-		Replica: o.Replica, StuckAfter: o.StuckAfter, Parts: []status.Part{{Metrics: s.exportMetrics}, s.webhookStatus(), s.deadLetterStatus()},
-	})
+	s.monitor = s.newMonitor()
 	s.requests, err = request.New(request.Config{
 		Access: s.access, Logger: o.Logger, SuccessLines: o.SuccessLines, Traces: o.Traces, Now: o.Now,
 		MaxBodyBytes: o.MaxBodyBytes, BodyMemory: o.BodyMemory, ReadMemory: o.ReadMemory, MaxBodies: o.MaxBodies,
@@ -228,6 +223,7 @@ func (s *Server) ServeAndAnnounce(st store.Engine, announce func()) {
 	announce()
 	s.serving.Store(in)
 	s.announcing.Unlock()
+	s.monitor.Begin()
 	in.webhooks.TrackOutages()
 	s.monitor.Start()
 }

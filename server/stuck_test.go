@@ -56,12 +56,11 @@ func TestStuckConsumer(t *testing.T) {
 		w := failingWorker{t, st}
 		appendTo(t, s, 1, newPID(t, s), 0, 0, 3, http.StatusOK)
 		w.claim(1) // and dies
-		for range 2 * stuckAfter / time.Second {
-			says(t, diagnosis(t, s), "ok")
-		}
+		time.Sleep(2 * stuckAfter)
+		says(t, diagnosis(t, s), "attention", stopped)
 
 		w.failsFor(stuckAfter - 2*time.Second)
-		says(t, diagnosis(t, s), "ok")
+		says(t, diagnosis(t, s), "attention", "consumer-behind")
 		w.failsFor(stuckAfter / 2)
 		d := diagnosis(t, s)
 		if says(t, d, "attention", stuck+"0 of t/1"); d.Findings[0].Consumer != "c" || *d.Findings[0].Partition != 1 {
@@ -70,7 +69,7 @@ func TestStuckConsumer(t *testing.T) {
 		time.Sleep(stuckAfter / 2)
 		says(t, diagnosis(t, s), "attention", stuck)
 		time.Sleep(stuckAfter)
-		says(t, diagnosis(t, s), "ok")
+		says(t, diagnosis(t, s), "attention", stopped)
 
 		l, moved := w.claim(1)[0], time.Now()
 		w.holdsFor(stuckAfter*3/2, s, l, 1)

@@ -116,7 +116,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }}: different webhooks have the same event id, so all but the first are dropped."
-          description: The status page names the topic. Set its source again with another --idempotency-key-from, then have the sender resend the events.
+          description: The status page names the topic. Run oncelog source update with another --idempotency-key-from, then have the sender resend the events.
 
       - alert: OncelogWebhookOutage
         expr: oncelog_findings_open{code="hook-outage"} > 0
@@ -132,7 +132,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: a push has been failing for 15 minutes, and later records wait."
-          description: The status page names the push, and oncelog push show lists the target's answers. Mend the target, or skip the record with oncelog consumers seek. Retention does not wait for a push.
+          description: The status page names the push and the cause, and says what to do. oncelog push show lists the target's answers. Retention does not wait for a push.
 
       - alert: OncelogDeadLetters
         expr: oncelog_dead_letters_open > 0
@@ -146,14 +146,14 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: the workers of a consumer take a partition, but get no further in it."
-          description: The status page names the consumer and the record. Mend the handler, give it a dead-letter topic, or skip the record with oncelog consumers seek.
+          description: The status page names the consumer and the record. Mend the handler, or give its workers a dead-letter topic.
 
       - alert: OncelogConsumerBehind
         # resets counts how often it fell. If it never does, nobody commits, perhaps in a topic with few records.
-        # The consumers of oncelog copy only move while it runs, and it needs them later.
         expr: >-
-          min_over_time(oncelog_consumer_lag_records{consumer!~"copy-[0-9a-f]+"}[15m]) > 0
+          min_over_time(oncelog_consumer_lag_records[15m]) > 0
           and (delta(oncelog_consumer_lag_records[15m]) > 0 or resets(oncelog_consumer_lag_records[15m]) == 0)
+          unless on (instance, topic, consumer) oncelog_consumer_scheduled
         for: 15m
         labels: {severity: ticket}
         annotations:
@@ -161,14 +161,13 @@ groups:
           description: The overview of the status page says whether its workers are gone. If they are at work, raise their concurrency or start more of them. If the consumer is no longer needed, delete it (oncelog consumers delete).
 
       - alert: OncelogRecordsWaiting
-        # Unlike the lag, the age also tells of a consumer that catches up too slowly. Add the names of nightly jobs to
-        # those of oncelog copy and oncelog forward.
-        expr: oncelog_consumer_oldest_waiting_seconds{consumer!~"copy-[0-9a-f]+.*|forward-.+"} > 1800
+        # Unlike the lag, the age also tells of a consumer that catches up too slowly.
+        expr: oncelog_consumer_oldest_waiting_seconds > 1800 unless on (instance, topic, consumer) oncelog_consumer_scheduled
         for: 5m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: a record of {{ $labels.topic }} has waited {{ $value | humanizeDuration }} for the consumer {{ $labels.consumer }}."
-          description: The overview of the status page says why, and whether the consumer is catching up. Give a slow push a higher --concurrency, resume a paused one, and restart workers that have stopped.
+          description: The overview of the status page says why, and whether the consumer is catching up. Mark the consumer of a nightly job with oncelog consumers update --scheduled.
 
       - alert: OncelogTrouble
         expr: max_over_time(oncelog_findings{level="trouble"}[1m]) > 0
@@ -313,3 +312,10 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: it cannot upload a base, or cannot clean up its bucket."
           description: The status page has the cause. Nothing is lost, but the bucket grows and a restore takes longer. A base needs as much free disk space as a backup, and the clean-up needs the right to delete.
+
+      - alert: OncelogBucketLocked
+        expr: oncelog_findings_open{code="bucket-locked"} > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }}: a retention policy or a hold keeps its bucket from deleting."
+          description: Nothing is lost, but the bucket grows, and erased records cannot leave it. The status page has the cause. Remove the policy or the hold, or move the store to another bucket.

@@ -232,7 +232,8 @@ tests:
       - {series: 'oncelog_consumer_lag_records{instance="a",topic="t",consumer="ahead"}', values: '9000-100x60'}
       - {series: 'oncelog_consumer_lag_records{instance="a",topic="t",consumer="steady"}', values: '70-2x9 70-2x9 70-2x9 70-2x9 70-2x9 70-2x9'}
       - {series: 'oncelog_consumer_lag_records{instance="a",topic="quiet",consumer="dead"}', values: '0 1x29 2x29'}
-      - {series: 'oncelog_consumer_lag_records{instance="a",topic="t",consumer="copy-6f1d0b2a9c3e4d58"}', values: '1+100x60'}
+      - {series: 'oncelog_consumer_lag_records{instance="a",topic="t",consumer="nightly"}', values: '1+100x60'}
+      - {series: 'oncelog_consumer_scheduled{instance="a",topic="t",consumer="nightly"}', values: '1x60'}
     promql_expr_test:
       - eval_time: 45m
         expr: count by (alertname, consumer) (ALERTS{alertstate="firing"})
@@ -240,13 +241,14 @@ tests:
           - {labels: '{alertname="OncelogConsumerBehind", consumer="behind"}', value: 1}
           - {labels: '{alertname="OncelogConsumerBehind", consumer="dead"}', value: 1}
 
-  - name: records wait ever longer for one consumer, briefly for another, and for a copy
+  - name: records wait ever longer for one consumer, briefly for another, and for a scheduled one
     interval: 1m
     input_series:
       - {series: 'oncelog_build_info{instance="a"}', values: '1x60'}
       - {series: 'oncelog_consumer_oldest_waiting_seconds{instance="a",topic="t",consumer="slow"}', values: '0+60x49 0x10'}
       - {series: 'oncelog_consumer_oldest_waiting_seconds{instance="a",topic="t",consumer="rewound"}', values: '0x36 90000x3 0x20'}
-      - {series: 'oncelog_consumer_oldest_waiting_seconds{instance="a",topic="t",consumer="copy-6f1d0b2a9c3e4d58"}', values: '0+60x60'}
+      - {series: 'oncelog_consumer_oldest_waiting_seconds{instance="a",topic="t",consumer="nightly"}', values: '0+60x60'}
+      - {series: 'oncelog_consumer_scheduled{instance="a",topic="t",consumer="nightly"}', values: '1x60'}
     promql_expr_test:
       - {eval_time: 30m, expr: *firing, exp_samples: []}
       - eval_time: 40m
@@ -365,6 +367,7 @@ tests:
       - {series: 'oncelog_unready{instance="a",code="not-ready"}', values: '1x130'}
       - {series: 'oncelog_bucket_role{instance="b",bucket="s3://b/alone",role="writer"}', values: '0x130'}
       - {series: 'oncelog_bucket_base_failed{instance="c"}', values: '1x130'}
+      - {series: 'oncelog_findings_open{instance="c",code="bucket-locked"}', values: '0x20 1x109'}
       - {series: 'oncelog_bucket_wait_duration_seconds_bucket{instance="c",le="2"}', values: '0+10x130'}
       - {series: 'oncelog_bucket_wait_duration_seconds_bucket{instance="c",le="4"}', values: '0+100x130'}
       - {series: 'oncelog_bucket_wait_duration_seconds_bucket{instance="c",le="+Inf"}', values: '0+100x130'}
@@ -374,7 +377,7 @@ tests:
         exp_samples: [{labels: '{alertname="OncelogBucketOutage"}', value: 1}, {labels: '{alertname="OncelogNoWriter"}', value: 1}]
       - eval_time: 125m
         expr: count by (alertname) (ALERTS{alertstate="firing",instance="c"})
-        exp_samples: [{labels: '{alertname="OncelogBucketSlow"}', value: 1}, {labels: '{alertname="OncelogBaseFailed"}', value: 1}]
+        exp_samples: [{labels: '{alertname="OncelogBucketSlow"}', value: 1}, {labels: '{alertname="OncelogBaseFailed"}', value: 1}, {labels: '{alertname="OncelogBucketLocked"}', value: 1}]
 
   - name: one server never had a backup, the job of another has stopped, and a third was restarted after its backup
     interval: 5m

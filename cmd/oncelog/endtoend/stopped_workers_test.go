@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/oncelog/oncelog/openapi"
 )
@@ -29,7 +28,7 @@ func (g *gateway) awaitStoppedWorkers() {
 	})
 }
 
-// workAndStop runs a worker for long enough that it is missed for most of a minute, and leaves records for it.
+// workAndStop runs a worker for a moment, and leaves records for it.
 func (g *gateway) workAndStop(topic string) {
 	g.tb.Helper()
 	stop := g.startWorker(topic, topic)
@@ -37,7 +36,6 @@ func (g *gateway) workAndStop(topic string) {
 		_, err := g.client.Consumer(g.tb.Context(), topic, topic)
 		return err
 	})
-	time.Sleep(5 * time.Second)
 	stop()
 	g.appendEvents(topic, 300)
 }

@@ -22,6 +22,7 @@ const (
 	CodeSecretKey      = "secret-key"
 	CodeBucketOutage   = "bucket-outage"
 	CodeBucketBase     = "bucket-base"
+	CodeBucketLocked   = "bucket-locked"
 	CodeWriterSilent   = "writer-silent"
 	CodeTookOver       = "took-over"
 	CodeRestored       = "restored"
@@ -60,6 +61,7 @@ var codes = map[string]codeUse{
 	CodeSecretKey:      {tag: true, headline: true, alert: true},
 	CodeBucketOutage:   {},
 	CodeBucketBase:     {},
+	CodeBucketLocked:   {headline: true, alert: true},
 	CodeWriterSilent:   {tag: true},
 	CodeTookOver:       {tag: true},
 	CodeRestored:       {tag: true, headline: true},

@@ -77,7 +77,7 @@ func allWell(f *figures) (sentence, advice string) {
 	case f.Duplicates == 1:
 		return "Nothing lost, nothing doubled.", "One duplicate has come in since the server started. It is stored once."
 	}
-	return "Nothing lost, nothing doubled.", grouped(f.Duplicates) + " duplicates have come in since the server started. Each is stored once."
+	return "Nothing lost, nothing doubled.", Grouped(f.Duplicates) + " duplicates have come in since the server started. Each is stored once."
 }
 
 // serviceFinding explains why the server refuses appends, if it does.
@@ -178,10 +178,10 @@ func describe(t *store.Trouble, name string) (sentence, advice string) {
 			"Send what is missing, then the refused batch again. If the records are lost, " + lost
 	case store.CodeSequenceReused:
 		return fmt.Sprintf("Producer %s reused %s in %s for other records. These were not stored.", who, span(t.Producer.BaseSeq, t.LastSeq()), where),
-			fmt.Sprintf("The sequence belongs to the batch at offset %s. Either two programs share this producer id, or one has lost its place. Give each an id of its own.", grouped(t.Offset))
+			fmt.Sprintf("The sequence belongs to the batch at offset %s. Either two programs share this producer id, or one has lost its place. Give each an id of its own.", Grouped(t.Offset))
 	case store.CodeSequenceOverlap:
 		return fmt.Sprintf("Producer %s sent a batch to %s that overlaps stored ones. It was refused.", who, where),
-			fmt.Sprintf("Send a batch again exactly as it was, neither merged nor split. The next new sequence is %s.", grouped(t.ExpectedSeq))
+			fmt.Sprintf("Send a batch again exactly as it was, neither merged nor split. The next new sequence is %s.", Grouped(t.ExpectedSeq))
 	case store.CodeProducerFenced:
 		return fmt.Sprintf("An old instance of producer %s wrote to %s. It is fenced, so nothing was stored.", who, where),
 			fmt.Sprintf("Its epoch %s has been replaced by epoch %s. If the old instance still runs, stop it.", strconv.FormatInt(t.Producer.Epoch, 10), strconv.FormatInt(t.CurrentEpoch, 10))
@@ -194,13 +194,13 @@ func describe(t *store.Trouble, name string) (sentence, advice string) {
 // span names sequences: sequence 3, or sequences 3 to 5.
 func span(first, last int64) string {
 	if first == last {
-		return "sequence " + grouped(first)
+		return "sequence " + Grouped(first)
 	}
-	return "sequences " + grouped(first) + " to " + grouped(last)
+	return "sequences " + Grouped(first) + " to " + Grouped(last)
 }
 
-// grouped formats a number like the status page: 12,345.
-func grouped(n int64) string {
+// Grouped formats a number like the status page: 12,345.
+func Grouped(n int64) string {
 	s := strconv.FormatInt(n, 10)
 	for i := len(s) - 3; i > 0; i -= 3 {
 		s = s[:i] + "," + s[i:]

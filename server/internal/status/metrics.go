@@ -2,8 +2,6 @@ package status
 
 import (
 	"bytes"
-	"cmp"
-	"context"
 	"errors"
 	"net/http"
 	"runtime"
@@ -178,33 +176,6 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 			e.send(kind, m.Name, m.Help, m.Float())
 		}
 	}
-	if problem.CodeOf(err) == store.CodeNotReady {
-		return // the cluster or the bucket does not answer
-	}
-	m.exportConsumers(e, st)
-}
-
-// agesTime is how long a scrape looks for the oldest waiting records. The next one goes on where it has stopped.
-const agesTime = 3 * time.Second
-
-// ageTime is one consumer's share of that. A read that hangs would otherwise hide the ages of all later consumers.
-const ageTime = agesTime / 6
-
-// exportConsumers leaves out what it cannot find out: an age that is too low would end an alert.
-func (m *Monitor) exportConsumers(e Exporter, st store.Engine) {
-	left := agesTime // listing the consumers of a cluster may take longer, and does not count
-	_ = allConsumers(context.Background(), st, func(c *store.Consumer) {
-		e.Gauge("consumer_lag_records", "Records that a consumer has not committed yet.", lagOf(c), "topic", c.Topic, "consumer", c.Name)
-		began := time.Now()
-		ctx, cancel := context.WithTimeout(store.Peek(context.Background()), min(left, ageTime))
-		defer cancel()
-		oldest, err := m.Waiting.Since(ctx, st, c)
-		if left -= time.Since(began); err == nil {
-			now := m.config.Now()
-			e.send(prometheus.GaugeValue, "consumer_oldest_waiting_seconds", "Time since the oldest record arrived that a consumer has not committed yet; 0 if there is none.",
-				max(0, now.Sub(cmp.Or(oldest, now)).Seconds()), "topic", c.Topic, "consumer", c.Name)
-		}
-	})
 }
 
 // export exports what the server knows without its engine.
@@ -238,6 +209,11 @@ func (e Exporter) Counter(name, help string, v int64, labels ...string) {
 // Gauge sends a gauge.
 func (e Exporter) Gauge(name, help string, v int64, labels ...string) {
 	e.send(prometheus.GaugeValue, name, help, float64(v), labels...)
+}
+
+// Seconds sends a gauge of a duration.
+func (e Exporter) Seconds(name, help string, d time.Duration, labels ...string) {
+	e.send(prometheus.GaugeValue, name, help, d.Seconds(), labels...)
 }
 
 func (e Exporter) send(kind prometheus.ValueType, name, help string, v float64, labels ...string) {

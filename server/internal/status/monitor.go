@@ -29,10 +29,15 @@ type Config struct {
 	Replica  store.Replica // nil: there is no bucket
 	// StreamTopic returns the topic for a path, and whether that is the path of a Durable Stream; nil: none are offered.
 	StreamTopic func(path string) (topic string, isStream bool)
-	// Push returns the push of a consumer; nil if it has none. It is called only while there is an engine.
-	Push func(ctx context.Context, topic, consumer string) (*openapi.Push, error)
-	// StuckAfter is how long records may wait, and how long a partition may be in use without moving, before that is a finding.
-	StuckAfter time.Duration
+	// Delivery adds what is known about delivery to the findings of incidents and parts. It is called each second.
+	Delivery func(others []openapi.Finding) Report
+}
+
+// Report is the result of [Config.Delivery].
+type Report struct {
+	Findings []openapi.Finding
+	Unlisted []openapi.Finding // there is no room for these in the status, but the metrics count them
+	Delivery *openapi.Delivery
 }
 
 // Part is a part of the server with findings, totals or metrics of its own. Each function may be nil. They are also
@@ -48,8 +53,6 @@ type Part struct {
 type Monitor struct {
 	// Streams is the number of open event streams. The server keeps it up to date.
 	Streams atomic.Int64
-	// Waiting tells how long the records of consumers have waited.
-	Waiting *Waiting
 	*metrics
 
 	config   Config
@@ -59,14 +62,13 @@ type Monitor struct {
 	// incidents and refused are what requests report for the next event.
 	incidents Incidents
 	refused   refusedAppends
-	consumers consumerWatch
 	backedUp  atomic.Int64 // Unix time of the last backup
 
 	mu       sync.Mutex
 	last     int64             // number of the newest event, from 1
 	events   [Kept][]byte      // the event with number n is at n % Kept
 	status   []byte            // the newest status, as an event
-	findings []openapi.Finding // in the newest status
+	findings []openapi.Finding // of the newest status, with the unlisted ones
 	changed  chan struct{}     // closed with each event
 	ended    bool              // there will be no more events
 
@@ -77,7 +79,7 @@ type Monitor struct {
 
 // New returns a monitor. It makes no events until [Monitor.Start] is called.
 func New(c Config) *Monitor {
-	m := &Monitor{Waiting: newWaiting(c.Now), config: c, instance: rand.Text(), started: c.Now(), changed: make(chan struct{})}
+	m := &Monitor{config: c, instance: rand.Text(), started: c.Now(), changed: make(chan struct{})}
 	m.refused.lookups = rate.NewLimiter(clusterLookups, clusterLookups)
 	m.metrics = newMetrics(&c, collector{m})
 	return m

@@ -166,7 +166,7 @@ func (m *Monitor) countRefusal(topic string, p *openapi.Problem) {
 		Sentence: func(topic string, times int64) string {
 			what, were, to := "One append", "was", ""
 			if times > 1 {
-				what, were = grouped(times)+" appends", "were"
+				what, were = Grouped(times)+" appends", "were"
 			}
 			if topic != "" {
 				to = " to " + topic
@@ -191,7 +191,7 @@ func (m *Monitor) countStranger() {
 			if times == 1 {
 				return "One request of a stranger was turned away."
 			}
-			return grouped(times) + " requests of strangers were turned away."
+			return Grouped(times) + " requests of strangers were turned away."
 		},
 	})
 }

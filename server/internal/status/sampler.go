@@ -10,8 +10,6 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/codec"
-	"github.com/oncelog/oncelog/server/internal/problem"
-	"github.com/oncelog/oncelog/store"
 )
 
 const (
@@ -22,10 +20,7 @@ const (
 
 // Start starts sampling, once.
 func (m *Monitor) Start() {
-	m.once.Do(func() {
-		m.tick()
-		time.AfterFunc(min(m.config.StuckAfter/looksPerPeriod, samplePeriod), m.watchConsumers)
-	})
+	m.once.Do(m.tick)
 }
 
 func (m *Monitor) tick() {
@@ -43,7 +38,7 @@ func (m *Monitor) Take() (more bool) {
 		return false
 	}
 	more = m.config.Draining.Err() == nil
-	e, status := m.sample()
+	e, status, unlisted := m.sample()
 	data, err := json.Marshal(&e)
 	now, failed := json.Marshal(&status)
 	if err != nil || failed != nil {
@@ -53,7 +48,7 @@ func (m *Monitor) Take() (more bool) {
 	defer m.mu.Unlock()
 	m.last++
 	m.events[m.last%Kept] = fmt.Appendf(nil, "id: %s-%d\ndata: %s\n\n", m.instance, m.last, data)
-	m.status, m.findings = fmt.Appendf(nil, "event: status\ndata: %s\n\n", now), status.Findings
+	m.status, m.findings = fmt.Appendf(nil, "event: status\ndata: %s\n\n", now), slices.Concat(status.Findings, unlisted)
 	close(m.changed)
 	m.changed, m.ended = make(chan struct{}), !more
 	return more
@@ -94,8 +89,8 @@ func (m *Monitor) From(lastEventID []string, history int64) int64 {
 	return max(m.last-history, 0)
 }
 
-// sample returns the current numbers and status of the server.
-func (m *Monitor) sample() (openapi.ServerEvent, openapi.ServerStatus) {
+// sample returns the current numbers and status of the server, and the findings that have no room in that.
+func (m *Monitor) sample() (openapi.ServerEvent, openapi.ServerStatus, []openapi.Finding) {
 	now, f := m.config.Now(), m.before
 	st, err := m.config.State()
 	if st != nil {
@@ -121,7 +116,8 @@ func (m *Monitor) sample() (openapi.ServerEvent, openapi.ServerStatus) {
 		c.P99Micros = p99.Microseconds()
 	}
 	m.before = f
-	more := append(m.askParts(now, &e.Totals), m.restore.findings(st, now)...)
+	report := m.config.Delivery(m.askParts(now, &e.Totals))
+	more := slices.Concat(report.Findings, m.restore.findings(st, now))
 	var status openapi.ServerStatus
 	if m.config.Replica == nil {
 		status = diagnose(st, err, &f, p99, now, more)
@@ -131,8 +127,8 @@ func (m *Monitor) sample() (openapi.ServerEvent, openapi.ServerStatus) {
 		status = diagnose(st, unexplained(&r, err), &f, p99, now, slices.Concat(bucketFindings(&r), more, takeoverFindings(&r, now)))
 		tellRole(&status, &r, now)
 	}
-	status.Delivery = m.consumers.delivery(problem.CodeOf(err) != store.CodeNotReady)
-	return e, status
+	status.Delivery = report.Delivery
+	return e, status, report.Unlisted
 }
 
 // askParts returns the findings that do not follow from the engine's figures, and lets the parts fill in their totals.
@@ -146,7 +142,7 @@ func (m *Monitor) askParts(now time.Time, totals *openapi.EventTotals) []openapi
 			part.Totals(totals)
 		}
 	}
-	return append(findings, m.consumers.besides(findings)...)
+	return findings
 }
 
 // openByCode returns how many of the current findings of each code are not over. It always has the codes that the

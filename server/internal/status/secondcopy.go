@@ -108,6 +108,12 @@ func bucketFindings(r *store.ReplicaStatus) (out []openapi.Finding) {
 			Advice:   "Its disk has less free space than --disk-reserve, or its store has reached --max-store-bytes. Free space on its disk, or trim topics on the writer.",
 		})
 	}
+	if r.Locked != "" {
+		out = append(out, openapi.Finding{
+			Level: LevelAttention, Code: CodeBucketLocked, Sentence: "The bucket keeps objects from being deleted, so erased records cannot leave it.",
+			Advice: "Nothing is lost, but the bucket grows. Remove the policy or the hold, or move the store to a bucket that has none. The cause: " + r.Locked,
+		})
+	}
 	if r.BaseError != "" {
 		out = append(out, openapi.Finding{
 			Level: LevelAttention, Code: CodeBucketBase, Sentence: "A new base (full copy) for the bucket is overdue, or old objects could not be deleted.",

@@ -26,6 +26,7 @@ export const headlines = {
   "hook-id-reused": "An event id was reused.", "hook-outage": "Webhooks may have been missed.",
   "append-by-get": "A sender's records are not being stored.", restored: "The store was restored from a backup.",
   "push-behind": "A push is behind.", "consumer-behind": "A consumer is behind.", "workers-stopped": "A consumer's workers have stopped.",
+  "bucket-locked": "The bucket cannot delete.",
 };
 
 // Findings that were marked as seen, in this browser. If the trouble comes back later, it is a new one.

@@ -1,4 +1,4 @@
-package status
+package delivery
 
 import (
 	"cmp"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/server/internal/status"
 	"github.com/oncelog/oncelog/store"
 )
 
@@ -16,12 +17,13 @@ const maxStuck = 8
 // standstill is a position that lags, and has not moved since it was first seen.
 type standstill struct {
 	offset, generation int64
+	since              time.Time
 	// firstUse and lastUse are the looks at which it was in use. They are zero until then, and after a period without.
 	firstUse, lastUse time.Time
 }
 
 // stuck finds the partitions in which workers are busy without getting anywhere, as they are when a handler fails on the
-// same record again and again. A consumer without workers is not stuck; see [standing.late].
+// same record again and again. A consumer without workers is not stuck; see [standing.stopped].
 func (s *standing) stuck(c *store.Consumer, l *look) (findings []openapi.Finding) {
 	lagging := map[int]standstill{}
 	for i := range c.Partitions {
@@ -32,7 +34,7 @@ func (s *standing) stuck(c *store.Consumer, l *look) (findings []openapi.Finding
 		still, known := s.standstills[p.Partition]
 		still.follow(p, known, l)
 		lagging[p.Partition] = still
-		if still.lastUse.Sub(still.firstUse) >= l.period && len(findings) < maxStuck && (s.push == nil || !s.push.Paused) {
+		if still.lastUse.Sub(still.firstUse) >= l.period && len(findings) < maxStuck {
 			findings = append(findings, s.stuckFinding(p, still.firstUse))
 		}
 	}
@@ -43,8 +45,10 @@ func (s *standing) stuck(c *store.Consumer, l *look) (findings []openapi.Finding
 // follow takes in a look. known says that the position lagged at the one before too.
 func (s *standstill) follow(p *store.ConsumerPosition, known bool, l *look) {
 	inUse := p.Holder != "" || known && p.Generation != s.generation // a worker that fails may hold it only for a moment
-	if s.offset != p.NextOffset || !inUse && l.now.Sub(s.lastUse) >= l.period {
-		*s = standstill{offset: p.NextOffset}
+	if !known || s.offset != p.NextOffset {
+		*s = standstill{offset: p.NextOffset, since: l.now}
+	} else if !inUse && l.now.Sub(s.lastUse) >= l.period {
+		s.firstUse, s.lastUse = time.Time{}, time.Time{}
 	}
 	s.generation = p.Generation
 	if inUse {
@@ -53,18 +57,22 @@ func (s *standstill) follow(p *store.ConsumerPosition, known bool, l *look) {
 }
 
 func (s *standing) stuckFinding(p *store.ConsumerPosition, since time.Time) openapi.Finding {
-	const remedy = "Fix the handler, give the workers a dead-letter topic, or skip the record with oncelog consumers seek. " +
-		"If the work takes this long, raise --stuck-after."
-	advice := "Its workers take the partition, but commit no progress, so the later records wait. Look at the workers' log. " + remedy
+	// The server cannot see whether the workers have a dead-letter topic, nor whether the handler fails or hangs.
+	const remedy = " Look at the workers' log, and fix the handler. With a dead-letter topic, workers put a failing record aside by themselves. " +
+		"If no dead letter will come, oncelog consumers seek can skip the record, but that leaves no copy. If the work takes this long, raise --stuck-after."
+	advice := "Its workers take the partition, but commit no progress, so the later records wait." + remedy
 	switch {
 	case s.push != nil:
 		advice = "Its push gets no further than this record. Only the server that sends it knows why, so on a cluster, " +
 			"look at the other gateways' status pages. If the target takes this long, raise --stuck-after."
+	case p.Holder != "" && !s.active.After(since):
+		advice = fmt.Sprintf("A worker holds the partition, but has given no sign of life since %s. It is busy with this record, or it has died. "+
+			"At %s its lease ends, and another worker can take over.", codec.FormatTime(cmp.Or(s.active, since)), codec.FormatTime(p.ExpiresAt))
 	case !p.Done.Empty():
-		advice = "Its workers have finished later records, but not this one, and the others with its key wait. Look at the workers' log. " + remedy
+		advice = "Its workers have finished later records, but not this one, and the others with its key wait." + remedy
 	}
 	return openapi.Finding{
-		Level: LevelAttention, Code: CodeConsumerStuck, Topic: s.id.topic, Consumer: s.id.name, Since: codec.FormatTime(since),
+		Level: status.LevelAttention, Code: status.CodeConsumerStuck, Topic: s.id.topic, Consumer: s.id.name, Since: codec.FormatTime(since),
 		Partition: new(p.Partition), Offset: new(p.NextOffset), Advice: advice,
 		Sentence: fmt.Sprintf("The consumer %s is stuck at offset %d of %s/%d.", s.id.name, p.NextOffset, s.id.topic, p.Partition),
 	}

@@ -1,7 +1,8 @@
-package status
+package delivery
 
 import (
 	"context"
+	"strconv"
 	"testing"
 	"time"
 
@@ -134,8 +135,12 @@ func TestOldestWaitingRecordCostsFewReads(t *testing.T) {
 		t.Errorf("%d reads although nothing has moved", reads)
 	}
 	b.clock.Add(time.Minute)
-	if reads := b.expect(0, 0); reads > 1 {
+	if reads := b.expect(0, 0); reads > 0 {
 		t.Errorf("%d reads after a minute in which nothing has moved", reads)
+	}
+	b.erase(3)
+	if reads := b.expect(0, 0); reads > 0 {
+		t.Errorf("%d reads after the erasure of a later record", reads)
 	}
 	moveAll := func(to int64, except int) {
 		for n := range partitions {
@@ -166,4 +171,23 @@ func TestOldestWaitingRecordReportsWhatCannotBeRead(t *testing.T) {
 	}
 	b.broken = nil
 	b.expect(0, 0)
+}
+
+func TestSightingsAreBounded(t *testing.T) {
+	t.Parallel()
+	w, seen := newWaiting(time.Now), sightings{}
+	for n := range 1000 {
+		seen[n] = sighting{}
+	}
+	for n := range 2 * maxSightings / len(seen) {
+		w.remember(consumerName{"t", strconv.Itoa(n)}, seen)
+	}
+	if w.count != maxSightings || len(w.known)*len(seen) != maxSightings {
+		t.Errorf("%d sightings of %d consumers", w.count, len(w.known))
+	}
+	w.forget(consumerName{"t", "0"})
+	w.keep(map[consumerName]bool{{"t", "0"}: true, {"t", "1"}: true})
+	if w.count != len(seen) || len(w.known) != 1 {
+		t.Errorf("%d sightings of %d consumers are left", w.count, len(w.known))
+	}
 }

@@ -1,4 +1,4 @@
-package status
+package delivery
 
 import (
 	"cmp"
@@ -15,11 +15,14 @@ import (
 const (
 	// trustFor is how long a sighting counts as recent.
 	trustFor = 10 * time.Second
+	// compactedAfter is when a cluster's record is read again although its consumer has not moved. Kafka does not tell
+	// when it has compacted a record away.
+	compactedAfter = 10 * time.Minute
 	// maxRereads is how many recent sightings one call renews. A busy consumer moves in all its partitions between any
 	// two refreshes of a page, and there may be a thousand.
 	maxRereads = 8
-	// forgetAfter is how long the sightings of a consumer that nobody asks about are kept.
-	forgetAfter = 10 * time.Minute
+	// maxSightings limits the memory, to about 30 MiB. Consumers beyond it are read each time.
+	maxSightings = 200_000
 	// maxWaitingReads limits the reads at a time, because each may bring a whole batch into memory.
 	maxWaitingReads = 2
 )
@@ -33,26 +36,22 @@ type Waiting struct {
 	now   func() time.Time
 	reads chan struct{}
 
-	mu      sync.Mutex
-	known   map[consumerName]sightings
-	sweptAt time.Time
+	mu    sync.Mutex
+	known map[consumerName]sightings
+	count int // of all sightings
 }
-
-type consumerName struct{ topic, name string }
 
 // sightings are those of a consumer, in the partitions where it lagged. The map does not change once it is shared.
-type sightings struct {
-	byPartition map[int]sighting
-	askedAt     time.Time
-}
+type sightings map[int]sighting
 
 // sighting says that no record from an offset on arrived before a time. The zero value holds for every partition.
 type sighting struct {
 	from    int64
 	arrival time.Time
 	seenAt  time.Time
-	// topicID is set if the record at from itself arrived at that time, in the topic with this id.
+	// topicID is set if the first record from there on is known: it has this offset in the topic with this id.
 	topicID string
+	offset  int64
 	// emptyLag is the lag, if none of its offsets had a record. A Kafka program's consumer often stands before the
 	// markers of transactions, in every partition.
 	emptyLag int64
@@ -71,7 +70,7 @@ func newWaiting(now func() time.Time) *Waiting {
 func (w *Waiting) Since(ctx context.Context, st store.Engine, c *store.Consumer) (oldest time.Time, err error) {
 	now := w.now()
 	seen := w.recall(c)
-	defer w.remember(c, seen, now)
+	defer w.remember(consumerName{c.Topic, c.Name}, seen)
 	rereads := 0
 	for _, number := range slices.SortedFunc(maps.Keys(seen), func(a, b int) int {
 		return cmp.Or(seen[a].arrival.Compare(seen[b].arrival), cmp.Compare(a, b))
@@ -85,7 +84,9 @@ func (w *Waiting) Since(ctx context.Context, st store.Engine, c *store.Consumer)
 		}
 		switch {
 		case now.Sub(s.seenAt) >= trustFor:
-			s.topicID = "" // Kafka may have compacted the record away
+			if _, clustered := store.As[store.Clustered](st); clustered && now.Sub(s.seenAt) >= compactedAfter {
+				s.topicID = ""
+			}
 		case s.emptyLag == at.Lag && s.from == firstOf(at), rereads >= maxRereads && !oldest.IsZero():
 			continue
 		default:
@@ -107,11 +108,11 @@ func firstOf(at *store.ConsumerPosition) int64 {
 }
 
 // recall returns a sighting that still holds for each partition in which a consumer lags.
-func (w *Waiting) recall(c *store.Consumer) map[int]sighting {
+func (w *Waiting) recall(c *store.Consumer) sightings {
 	w.mu.Lock()
-	before := w.known[consumerName{c.Topic, c.Name}].byPartition
+	before := w.known[consumerName{c.Topic, c.Name}]
 	w.mu.Unlock()
-	seen := map[int]sighting{}
+	seen := sightings{}
 	for number := range c.Partitions {
 		at := &c.Partitions[number]
 		if at.Lag <= 0 {
@@ -126,24 +127,36 @@ func (w *Waiting) recall(c *store.Consumer) map[int]sighting {
 	return seen
 }
 
-func (w *Waiting) remember(c *store.Consumer, seen map[int]sighting, now time.Time) {
+// remember replaces the sightings of a consumer, if there is room.
+func (w *Waiting) remember(id consumerName, seen sightings) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.known[consumerName{c.Topic, c.Name}] = sightings{seen, now}
-	if now.Sub(w.sweptAt) >= forgetAfter {
-		maps.DeleteFunc(w.known, func(_ consumerName, s sightings) bool { return now.Sub(s.askedAt) >= forgetAfter })
-		w.sweptAt = now
+	w.count -= len(w.known[id])
+	delete(w.known, id)
+	if len(seen) > 0 && w.count+len(seen) <= maxSightings {
+		w.known[id], w.count = seen, w.count+len(seen)
+	}
+}
+
+func (w *Waiting) forget(id consumerName) { w.remember(id, nil) }
+
+// keep forgets all other consumers.
+func (w *Waiting) keep(consumers map[consumerName]bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for id, seen := range w.known {
+		if !consumers[id] {
+			w.count -= len(seen)
+			delete(w.known, id)
+		}
 	}
 }
 
 // look returns the arrival of the first record that waits in a partition, or zero, and brings the sighting up to date.
 func (w *Waiting) look(ctx context.Context, st store.Engine, p store.Partition, at *store.ConsumerPosition, s *sighting) (time.Time, error) {
 	first := firstOf(at)
-	if s.topicID != "" && s.from == first {
-		// The consumer has not moved, so the same record waits, unless it is gone.
-		if b, err := st.Bounds(ctx, p); err == nil && b.TopicID == s.topicID && b.Earliest <= first && !b.Holes {
-			return s.arrival, nil
-		}
+	if s.topicID != "" && s.from == first && !at.Done.Contains(s.offset) && s.stored(ctx, st, p) {
+		return s.arrival, nil // the consumer has not moved, so the same record waits
 	}
 	for from, skippedDone := first, false; ; { // what comes after a done record is no bound for it, if a seek clears done
 		recs, err := w.readOne(ctx, st, p, from)
@@ -157,10 +170,7 @@ func (w *Waiting) look(ctx context.Context, st store.Engine, p store.Partition, 
 		if len(recs.Batches) > 0 {
 			b := &recs.Batches[0]
 			if next = max(from, b.BaseOffset); !skippedDone {
-				s.arrival = b.AppendedAt
-			}
-			if next == first {
-				s.topicID = recs.Bounds.TopicID
+				s.arrival, s.topicID, s.offset = b.AppendedAt, recs.Bounds.TopicID, next
 			}
 			if !at.Done.Contains(next) {
 				return b.AppendedAt, nil
@@ -172,6 +182,23 @@ func (w *Waiting) look(ctx context.Context, st store.Engine, p store.Partition, 
 		from, _ = at.Done.Gap(next)
 		skippedDone = skippedDone || from > next
 	}
+}
+
+// stored reports whether the record of a sighting is certainly still there. It does not read the record, which may be large.
+func (s *sighting) stored(ctx context.Context, st store.Engine, p store.Partition) bool {
+	b, err := st.Bounds(ctx, p)
+	if err != nil || b.TopicID != s.topicID || b.Earliest > s.offset {
+		return false
+	}
+	if !b.Holes {
+		return true
+	}
+	batches, ok := store.As[store.Partitions](st)
+	if !ok {
+		return false
+	}
+	headers, err := batches.Headers(ctx, p, s.offset, 1)
+	return err == nil && len(headers) == 1 && headers[0].BaseOffset <= s.offset && headers[0].Erased == 0
 }
 
 func (w *Waiting) readOne(ctx context.Context, st store.Engine, p store.Partition, offset int64) (store.Records, error) {

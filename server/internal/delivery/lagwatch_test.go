@@ -1,0 +1,71 @@
+package delivery
+
+import (
+	"testing"
+	"time"
+)
+
+func TestTrend(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name string
+		lags []int64 // two seconds apart
+		want float64
+	}{
+		{"after a burst", []int64{10, 2000, 5000, 4990, 4980}, -5},
+		{"after the worker was killed", []int64{500, 400, 300, 300, 300, 300}, 0},
+		{"growing", []int64{100, 130, 120, 160}, 10},
+		{"committing in batches", []int64{100, 150, 200, 100, 150, 200, 100}, 0},
+	} {
+		var b lagWatch
+		for i, lag := range c.lags {
+			if b.samples = append(b.samples, sample{at: time.Unix(2*int64(i), 0), lag: lag}); i < 2 && b.trend() != nil {
+				t.Errorf("%s: a trend after %d looks", c.name, i+1)
+			}
+		}
+		if got := *b.trend(); got != c.want {
+			t.Errorf("%s: %v a second, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestEstimateNeedsAFallingAge(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name        string
+		lags, waits []int64 // two seconds apart; waits are in seconds
+		want        time.Duration
+	}{
+		{"catching up", []int64{400, 380, 360, 340}, []int64{40, 38, 36, 34}, 34 * time.Second},
+		{"the wait falls more slowly than the lag", []int64{400, 300, 200, 100}, []int64{40, 38, 36, 34}, 34 * time.Second},
+		{"one customer fails", []int64{400, 300, 200, 10}, []int64{40, 42, 44, 46}, 0},
+		{"killed on the way", []int64{400, 300, 200, 200, 200, 200}, []int64{40, 30, 20, 22, 24, 26}, 0},
+		{"more arrives than is done", []int64{100, 200, 300, 400}, []int64{40, 38, 36, 34}, 0},
+	} {
+		var b lagWatch
+		for i, lag := range c.lags {
+			b.samples = append(b.samples, sample{time.Unix(2*int64(i), 0), lag, time.Duration(c.waits[i]) * time.Second})
+		}
+		if got := b.doneIn(); got != c.want {
+			t.Errorf("%s: done in %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestFailingAndBusyConsumersComeBeforeForgottenOnes(t *testing.T) {
+	t.Parallel()
+	l := &look{now: time.Now(), period: time.Minute}
+	add := func(name string, age time.Duration, s standing) {
+		s.id.name, s.oldest, s.lagWatch = name, l.now.Add(-age), &lagWatch{samples: []sample{{lag: 1}}}
+		l.behind = append(l.behind, s)
+	}
+	for range maxListed {
+		add("forgotten", 100*time.Hour, standing{})
+	}
+	add("busy", time.Second, standing{held: true})
+	add("slow", time.Hour, standing{held: true})
+	add("dead", time.Minute, standing{urgent: true})
+	if got := l.furthest(); len(got) != maxListed || got[0].Name != "dead" || got[1].Name != "slow" || got[2].Name != "busy" {
+		t.Errorf("%+v", got)
+	}
+}

@@ -1,0 +1,140 @@
+// Package delivery tells whether the consumers get their records: how long the oldest have waited, whether workers ask
+// for them, and what holds them up. It makes the findings and metrics about that, and the overview's list.
+package delivery
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/internal/problem"
+	"github.com/oncelog/oncelog/server/internal/status"
+	"github.com/oncelog/oncelog/store"
+)
+
+const (
+	// looksPerPeriod is how often the consumers are looked at within [Config.StuckAfter], at least.
+	looksPerPeriod = 5
+	// While somebody watches, the next look follows after watchedPause, or after restraint times the duration of the last.
+	watchedPause = 2 * time.Second
+	restraint    = 50
+	// maxFindings limits the findings about pushes and consumers that are held up.
+	maxFindings = 50
+)
+
+// Config is what a [Watcher] needs of its server.
+type Config struct {
+	Now func() time.Time
+	// State returns the engine, or nil while there is none, and the reason if the server refuses appends.
+	State    func() (store.Engine, error)
+	Draining context.Context //nolint:containedctx // it ends when the server drains
+	// Push returns the push of a consumer; nil if it has none. It is called only while there is an engine.
+	Push func(ctx context.Context, topic, consumer string) (*openapi.Push, error)
+	// StuckAfter, the period, is how long records may wait, and how long a partition may be in use without moving,
+	// before that is a finding.
+	StuckAfter time.Duration
+}
+
+// Watcher looks at all consumers again and again. However many pages are open, they share these looks. It uses a timer
+// instead of a goroutine, because a server need not be closed.
+type Watcher struct {
+	// Waiting tells how long the records of consumers have waited.
+	Waiting *Waiting
+
+	config     Config
+	attendance attendance
+	roster     roster
+	once       sync.Once
+	watchers   atomic.Int64
+	outdated   atomic.Bool                // somebody has changed a consumer, and expects to see the effect
+	result     atomic.Pointer[lookResult] // of the last look
+
+	// Only looks use the rest, one after the other.
+	lagging map[consumerName]*lagWatch
+	listed  bool      // a look has found all consumers
+	ended   time.Time // of the last look
+	took    time.Duration
+}
+
+type consumerName struct{ topic, name string }
+
+type lookResult struct {
+	delivery openapi.Delivery
+	findings []openapi.Finding
+}
+
+// New returns a watcher. It does not look until [Watcher.Begin] is called.
+func New(c Config) *Watcher {
+	return &Watcher{Waiting: newWaiting(c.Now), config: c, lagging: map[consumerName]*lagWatch{}}
+}
+
+// Begin begins the looks, once. Call it as soon as there is an engine.
+func (w *Watcher) Begin() { w.once.Do(func() { time.AfterFunc(0, w.tick) }) }
+
+// Watch makes the looks more frequent, until stop is called.
+func (w *Watcher) Watch() (stop func()) {
+	w.watchers.Add(1)
+	return func() { w.watchers.Add(-1) }
+}
+
+func (w *Watcher) tick() {
+	if w.config.Draining.Err() != nil {
+		return
+	}
+	pause := w.config.StuckAfter / looksPerPeriod
+	check := min(pause, time.Second)
+	if w.outdated.Load() {
+		pause = min(pause, restraint*w.took)
+	} else if w.watchers.Load() > 0 {
+		pause = min(pause, max(watchedPause, restraint*w.took))
+	}
+	if st, _ := w.config.State(); st != nil && time.Since(w.ended) >= pause {
+		w.outdated.Store(false)
+		began := time.Now()
+		ctx, cancel := context.WithTimeout(store.Peek(w.config.Draining), max(w.config.StuckAfter, time.Minute))
+		w.look(ctx, st)
+		cancel()
+		w.ended, w.took = time.Now(), time.Since(began)
+	}
+	time.AfterFunc(check, w.tick)
+}
+
+// Report adds the findings of the last look to the others, and returns the figures about delivery.
+//
+// A push that the others call blocked gets no second finding. Of all findings about pushes and consumers that are held
+// up, only the newest are listed: a worker that has just died must not hide behind forgotten consumers.
+func (w *Watcher) Report(others []openapi.Finding) status.Report {
+	var out status.Report
+	var held []openapi.Finding
+	blocked := map[consumerName]bool{}
+	for _, f := range others {
+		if f.Code == status.CodePushBlocked {
+			held, blocked[consumerName{f.Topic, f.Consumer}] = append(held, f), true
+		} else {
+			out.Findings = append(out.Findings, f)
+		}
+	}
+	last := w.result.Load()
+	if last != nil {
+		for _, f := range last.findings {
+			if !blocked[consumerName{f.Topic, f.Consumer}] {
+				held = append(held, f)
+			}
+		}
+	}
+	slices.SortStableFunc(held, func(a, b openapi.Finding) int { return cmp.Compare(b.Since, a.Since) })
+	listed := min(len(held), maxFindings)
+	out.Findings, out.Unlisted = append(out.Findings, held[:listed]...), held[listed:]
+	if last != nil && (last.delivery.Consumers > 0 || !last.delivery.Complete) {
+		// While the store does not answer, a look can take minutes, and the one before must not pass for the present.
+		_, err := w.config.State()
+		out.Delivery = new(last.delivery)
+		out.Delivery.Complete = last.delivery.Complete && problem.CodeOf(err) != store.CodeNotReady
+		out.Delivery.UnlistedFindings = len(out.Unlisted)
+	}
+	return out
+}
