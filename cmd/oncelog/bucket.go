@@ -68,9 +68,9 @@ type bucketInitCmd struct {
 }
 
 func (bucketInitCmd) Help() string {
-	return `Run this once; oncelog serve --bucket never makes a store, so a mistyped prefix cannot start a new one. The command first tests that the bucket honours conditional writes, and refuses a bucket that does not, because two servers could then write at once.
+	return `Run this once; oncelog serve --bucket never makes a store, so a mistyped prefix cannot start a new one. The command first tests that the bucket honours conditional writes, and refuses a bucket that does not, because two servers could then write at once. It also refuses a bucket with a retention policy or a hold, which erased records could not leave.
 
-Exit codes: 0 done; 1 failed, the prefix is in use, or the bucket is unsafe or unreachable; 2 bad flags, or no credentials; 3 the store in DIR is damaged; 5 there is no such bucket.`
+Exit codes: 0 done; 1 failed, the prefix is in use, or the bucket is unsafe, locked or unreachable; 2 bad flags, or no credentials; 3 the store in DIR is damaged; 5 there is no such bucket.`
 }
 
 // Validate refuses options in the URL, as other programs take them. Only init does, because a store may exist under such
@@ -92,6 +92,9 @@ func (c *bucketInitCmd) Run(ctx context.Context, std *stdio) error {
 	}
 	steps := &transferSteps{std: std}
 	o, dir := replica.Options{Name: "oncelog bucket init", Progress: steps.set}, ""
+	log, flush := newLogger(std, slog.LevelWarn, "text")
+	defer flush()
+	o.Engine.Logger = log
 	if c.From != "" {
 		if dir, err = host.AsOwner(c.From); err != nil {
 			return err

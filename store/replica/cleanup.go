@@ -18,12 +18,19 @@ const (
 	deletesAtOnce = 16
 )
 
-// keepClean cleans up after each base, and hourly.
+// keepClean cleans up after each base, and hourly. It also looks hourly whether the bucket is locked.
 func (u *upkeep) keepClean(ctx context.Context) {
 	var retry backoff
+	lookedForLock := time.Now()
 	for {
 		bases, err := u.cleanUp(ctx)
 		u.report(ctx, &u.cleanUpFailure, err)
+		if errors.Is(err, bucket.ErrLocked) {
+			u.noteLock(ctx, err)
+		} else if time.Since(lookedForLock) >= cleanEvery {
+			lookedForLock = time.Now()
+			u.lookForLock(ctx)
+		}
 		wait := cleanEvery
 		if bases > 1 { // with a short Keep, the oldest one is soon no longer needed
 			wait = min(wait, max(u.opts.Keep/4, heartbeat))

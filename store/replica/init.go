@@ -18,7 +18,8 @@ func Find(ctx context.Context, b bucket.Bucket) error {
 	return f.identify(ctx)
 }
 
-// Init makes a store at an empty prefix, or fails with [ErrUsed]. If from is "", the store is empty. Otherwise it is that
+// Init makes a store at an empty prefix, or fails with [ErrUsed]. It refuses a bucket that cannot delete with
+// [bucket.ErrLocked]. If from is "", the store is empty. Otherwise it is that
 // of the data directory from, which no server may be using, and which is attached afterwards. The tokens in o.TokenFile go
 // with it.
 func Init(ctx context.Context, b bucket.Bucket, from string, o Options) error {
@@ -67,7 +68,7 @@ func initFrom(ctx context.Context, r *remote, dir string, o *Options) error {
 	if err != nil {
 		return err
 	}
-	if err := r.probe(ctx); err != nil {
+	if err := r.probeNew(ctx); err != nil {
 		return err
 	}
 	id := rand.Text()

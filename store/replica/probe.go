@@ -35,20 +35,25 @@ type prober struct {
 }
 
 // probe tests what safety rests on, because some object stores accept a condition and ignore it. It fails with
-// [bucket.ErrUnsafe], and leaves nothing behind.
-func (r *remote) probe(ctx context.Context) error {
+// [bucket.ErrUnsafe]. It leaves nothing behind, unless the bucket is locked: then locked is a [bucket.ErrLocked].
+func (r *remote) probe(ctx context.Context) (locked, err error) {
 	p := &prober{remote: r}
-	err := p.run(ctx)
+	err = p.run(ctx)
 	cleaning := context.WithoutCancel(ctx)
 	if err != nil { // the bucket may be gone, or the user may have interrupted
 		var cancel context.CancelFunc
 		cleaning, cancel = context.WithTimeout(cleaning, attemptTime)
 		defer cancel()
 	}
-	if err = cmp.Or(err, p.cleanUp(cleaning)); errors.Is(err, bucket.ErrDenied) {
-		return fmt.Errorf("%w; the credentials must allow reading, writing, listing and deleting", err)
+	if refused := p.cleanUp(cleaning); errors.Is(refused, bucket.ErrLocked) {
+		locked = refused
+	} else {
+		err = cmp.Or(err, refused)
 	}
-	return err
+	if errors.Is(err, bucket.ErrDenied) {
+		err = fmt.Errorf("%w; the credentials must allow reading, writing, listing and deleting", err)
+	}
+	return locked, err
 }
 
 func (p *prober) run(ctx context.Context) error {
@@ -94,14 +99,22 @@ func unsafe(what string) error {
 // writeTwice repeats each write under the same name, since a store may allow only one write a second to a name.
 func (p *prober) writeTwice(ctx context.Context) error {
 	name := p.newName()
-	write := func(content string) error {
-		return p.retry(ctx, func(ctx context.Context) error { return p.create(ctx, attemptTime, name, []byte(content)) })
-	}
-	// The name is new, so if it exists, the request has been repeated.
-	if err := write("first"); err != nil && !errors.Is(err, bucket.ErrExists) {
+	err := p.retry(ctx, func(ctx context.Context) error {
+		exists := p.create(ctx, attemptTime, name, []byte("first"))
+		if !errors.Is(exists, bucket.ErrExists) {
+			return exists
+		}
+		// The name is new, so the request has been repeated, or else it has been refused.
+		_, err := p.get(ctx, name, mostBare)
+		if errors.Is(err, bucket.ErrMissing) {
+			return p.missingAfterAll(ctx, exists)
+		}
+		return err
+	})
+	if err != nil {
 		return err
 	}
-	switch err := write("second"); {
+	switch err := p.retry(ctx, func(ctx context.Context) error { return p.create(ctx, attemptTime, name, []byte("second")) }); {
 	case err == nil:
 		return unsafe("it ignores the condition If-None-Match (at Google, ifGenerationMatch)")
 	case !errors.Is(err, bucket.ErrExists):

@@ -39,19 +39,34 @@ func (m *meter) report(ctx context.Context, step string, done, total int64) {
 	}
 }
 
-// reader reports what is read from another.
+// reader reports what is read from another. It can seek if that one can, so that an upload can begin anew.
 func (m *meter) reader(ctx context.Context, step string, from io.Reader, total int64) io.Reader {
 	done := int64(0)
 	m.report(ctx, step, 0, total)
-	return readerFunc(func(p []byte) (int, error) {
+	read := readerFunc(func(p []byte) (int, error) {
 		n, err := from.Read(p)
 		if done += int64(n); n > 0 {
 			m.report(ctx, step, done, total)
 		}
 		return n, err
 	})
+	seeker, ok := from.(io.Seeker)
+	if !ok {
+		return read
+	}
+	return struct {
+		io.Reader
+		io.Seeker
+	}{read, seekerFunc(func(offset int64, whence int) (_ int64, err error) {
+		done, err = seeker.Seek(offset, whence)
+		return done, err
+	})}
 }
 
 type readerFunc func(p []byte) (int, error)
 
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
+
+type seekerFunc func(offset int64, whence int) (int64, error)
+
+func (f seekerFunc) Seek(offset int64, whence int) (int64, error) { return f(offset, whence) }

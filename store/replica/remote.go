@@ -116,7 +116,7 @@ func (r *remote) retry(ctx context.Context, try func(context.Context) error) err
 			return err
 		case !policy.despiteRefusal && (errors.Is(err, bucket.ErrRefused) || errors.Is(err, bucket.ErrNoBucket)):
 			return failed.error
-		case policy.patience > 0 && time.Since(start) >= policy.patience:
+		case policy.patience > 0 && time.Since(start) >= max(policy.patience, r.bucketPatience()):
 			return fmt.Errorf("the bucket cannot be reached: %w", failed.error)
 		}
 		if err := sleep(ctx, pause); err != nil {
@@ -124,6 +124,14 @@ func (r *remote) retry(ctx context.Context, try func(context.Context) error) err
 		}
 		err = try(stall.Detach(ctx))
 	}
+}
+
+// bucketPatience returns for how long the bucket wants failed requests to be repeated, as while its credentials are not ready.
+func (r *remote) bucketPatience() time.Duration {
+	if b, ok := r.bucket.(interface{ Patience() time.Duration }); ok {
+		return b.Patience()
+	}
+	return 0
 }
 
 // hedged is like retry, for requests that may be carried out twice. try is told how long a request may make no progress.
@@ -242,17 +250,28 @@ var errTaken = errors.New("the slot is taken")
 // failed may have been carried out, so it only ever sends the same bytes again, and finding them there is a success.
 func (r *remote) put(ctx context.Context, slot uint64, content []byte) (other []byte, err error) {
 	return hedged(ctx, r, func(ctx context.Context, limit time.Duration) ([]byte, error) {
-		err := r.create(ctx, limit, slotName(slot), content)
-		if !errors.Is(err, bucket.ErrExists) {
-			return nil, err
+		exists := r.create(ctx, limit, slotName(slot), content)
+		if !errors.Is(exists, bucket.ErrExists) {
+			return nil, exists
 		}
 		found, err := r.get(ctx, slotName(slot), anySize)
 		switch {
-		case errors.Is(err, bucket.ErrMissing): // cleaned up in between, or the other write has failed after all
-			return nil, requestError{err}
+		case errors.Is(err, bucket.ErrMissing):
+			return nil, r.missingAfterAll(ctx, exists)
 		case err == nil && !bytes.Equal(found, content):
 			return found, errTaken
 		}
 		return nil, err
 	})
+}
+
+// missingAfterAll returns the [requestError] for a write that has failed with [bucket.ErrExists], although a read finds no
+// object. Google answers so when it refuses a write. Elsewhere the object was cleaned up in between, or the other write
+// has failed after all.
+func (r *remote) missingAfterAll(ctx context.Context, exists error) error {
+	var unclear interface{ IfMissing() error }
+	if errors.As(exists, &unclear) {
+		return r.note(ctx, "put", unclear.IfMissing())
+	}
+	return requestError{bucket.ErrMissing}
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -163,9 +164,11 @@ func (s *Server) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.probe(ctx); err != nil {
+	locked, err := s.probe(ctx)
+	if err != nil {
 		return err
 	}
+	s.noteLock(ctx, cmp.Or(locked, s.askForLock(ctx)))
 	s.policy.Store(catchUpPolicy)
 	if err := s.open(ctx, at); err != nil {
 		return err

@@ -9,7 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
@@ -26,6 +28,19 @@ type azureContainer struct {
 	location
 	client *container.Client
 	sas    sas // the zero value if requests have none
+	// awaitsIdentity is set from the start until a managed identity has its first token.
+	awaitsIdentity atomic.Bool
+}
+
+// identityPatience is longer than the 70 seconds for which Azure's service for managed identities may be away.
+const identityPatience = 80 * time.Second
+
+// Patience returns for how long requests that fail should at least be repeated.
+func (a *azureContainer) Patience() time.Duration {
+	if a.awaitsIdentity.Load() {
+		return identityPatience
+	}
+	return 0
 }
 
 func (a *azureContainer) blob(name string) *blockblob.Client {
@@ -38,7 +53,7 @@ func (a *azureContainer) Create(ctx context.Context, name string, content []byte
 		AccessConditions:        &blob.AccessConditions{ModifiedAccessConditions: &blob.ModifiedAccessConditions{IfNoneMatch: new(azcore.ETagAny)}},
 		TransactionalValidation: blob.TransferValidationTypeMD5(md5Of(content)),
 	})
-	return a.translate(err)
+	return ofCreate(a.translate(err))
 }
 
 // Upload implements [Bucket]. It retries each request a few times.
@@ -131,11 +146,15 @@ func (a *azureContainer) Delete(ctx context.Context, name string) error {
 // AbortUploads implements [Bucket]. Azure drops the blocks of an unfinished upload by itself after a week.
 func (*azureContainer) AbortUploads(context.Context, string, time.Time) error { return nil }
 
-// translate gives the SDK's errors their meaning. It leaves out the details of a refusal, which quote the signature.
+// outsideItsTime matches what Azure says of a SAS, or of the key behind it, that is not valid yet or not any more.
+var outsideItsTime = regexp.MustCompile(`(?i)^[\w\s]*(time frame|expiry time)`)
+
+// translate gives the SDK's errors their meaning. Of the details of a refusal, it shows only those about times, because
+// the others quote the signature.
 func (a *azureContainer) translate(err error) error {
 	answer, ok := errors.AsType[*azcore.ResponseError](err)
 	if !ok {
-		return err
+		return hiding(err, a.sas.signature())
 	}
 	var said struct {
 		XMLName                            xml.Name `xml:"Error"`
@@ -147,6 +166,10 @@ func (a *azureContainer) translate(err error) error {
 	message, _, _ := strings.Cut(said.Message, "\n") // the other lines have the time and the id of the request
 	status, code := answer.StatusCode, bloberror.Code(answer.ErrorCode)
 	text := strings.TrimSuffix(brief(answer.ErrorCode+": "+message, a.sas.signature()), ":")
+	times := ""
+	if detail := said.AuthenticationErrorDetail; outsideItsTime.MatchString(detail) {
+		times = "; " + brief(detail, a.sas.signature())
+	}
 	switch {
 	case code == "":
 		return fmt.Errorf("the endpoint answered with status %d, and not as Azure Blob Storage does", status)
@@ -156,6 +179,8 @@ func (a *azureContainer) translate(err error) error {
 		return ErrMissing
 	case code == bloberror.ContainerNotFound:
 		return ErrNoBucket
+	case strings.HasPrefix(string(code), "BlobImmutableDueTo"): // Policy or LegalHold
+		return locked(text)
 	case code == bloberror.BlobArchived:
 		return fmt.Errorf("%w with %s; the object has been archived: rehydrate it, and remove the lifecycle rule", ErrRefused, text)
 	case code == bloberror.InvalidHeaderValue:
@@ -163,9 +188,9 @@ func (a *azureContainer) translate(err error) error {
 	case status == 403 && strings.Contains(said.AuthenticationErrorDetail, "date header"):
 		return fmt.Errorf("%w with %s; check this machine's clock", ErrRefused, text)
 	case status == 403 && a.sas.expired():
-		return fmt.Errorf("%w (AZURE_STORAGE_SAS_TOKEN was valid until %s); start again with a new SAS", ErrExpired, a.sas.expiry().Format(time.RFC3339))
+		return fmt.Errorf("%w (AZURE_STORAGE_SAS_TOKEN was valid until %s%s); start again with a new SAS", ErrExpired, a.sas.expiry().Format(time.RFC3339), times)
 	case status == 401 || status == 403 || code == bloberror.InvalidAuthenticationInfo:
-		return fmt.Errorf("%w (%s)", ErrDenied, text)
+		return fmt.Errorf("%w (%s%s)", ErrDenied, text, times)
 	}
 	return errors.New(text)
 }

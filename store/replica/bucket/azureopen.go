@@ -10,6 +10,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync/atomic"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
@@ -71,7 +72,9 @@ func openAzure(address string, o *Options) (Bucket, error) {
 		if identity, err = o.azureIdentity(transport); err != nil {
 			return nil, fmt.Errorf("--bucket-role: %w", err)
 		}
-		a.client, err = container.NewClient(containerURL, explainedIdentity{identity}, options)
+		_, managed := identity.(*azidentity.ManagedIdentityCredential)
+		a.awaitsIdentity.Store(managed)
+		a.client, err = container.NewClient(containerURL, explainedIdentity{identity, &a.awaitsIdentity}, options)
 	case token != "":
 		if a.sas, err = parseSAS(token); err != nil {
 			return nil, err
@@ -81,9 +84,11 @@ func openAzure(address string, o *Options) (Bucket, error) {
 	case key != "":
 		var signer *container.SharedKeyCredential
 		if signer, err = container.NewSharedKeyCredential(account, key); err != nil {
-			return nil, errors.New("AZURE_STORAGE_KEY is not an account's key, which is in Base64; of a connection string, give only the value of AccountKey")
+			return nil, errors.New("AZURE_STORAGE_KEY is not an account's key, which is in Base64; of a connection string, give only the value of AccountKey, or put that of SharedAccessSignature into AZURE_STORAGE_SAS_TOKEN")
 		}
 		a.client, err = container.NewClientWithSharedKeyCredential(containerURL, signer, options)
+	case o.variable("AZURE_STORAGE_CONNECTION_STRING") != "":
+		return nil, errors.New("AZURE_STORAGE_CONNECTION_STRING is not used; " + connectionStringParts)
 	default:
 		return nil, errors.New("there are no credentials for the bucket; set AZURE_STORAGE_SAS_TOKEN or AZURE_STORAGE_KEY, or give --bucket-role")
 	}
@@ -105,10 +110,14 @@ func (o *Options) azureAccount() (string, *url.URL, error) {
 	account := strings.ToLower(bareValue(o.variable("AZURE_STORAGE_ACCOUNT")))
 	errSecondary := errors.New("an account's -secondary endpoint cannot be used, because it lags behind and lacks acknowledged records; use the primary one")
 	switch {
+	case account == "" && o.variable("AZURE_STORAGE_CONNECTION_STRING") != "":
+		return "", nil, errors.New("AZURE_STORAGE_CONNECTION_STRING is not used; " + connectionStringParts)
 	case account == "":
 		return "", nil, errors.New("az:// needs the name of the storage account in AZURE_STORAGE_ACCOUNT")
 	case secondaryRegion.MatchString(account):
 		return "", nil, errSecondary
+	case connectionString.MatchString(account):
+		return "", nil, errors.New("AZURE_STORAGE_ACCOUNT must be only the name of the storage account; " + connectionStringParts)
 	case len(account) > 24 || !azureAccountName.MatchString(account):
 		return "", nil, errors.New("AZURE_STORAGE_ACCOUNT must be only the name of the storage account, which has 3 to 24 letters and digits; give a host with --bucket-endpoint")
 	}
@@ -149,12 +158,16 @@ func (o *Options) azureIdentity(transport progressTransport) (azcore.TokenCreden
 }
 
 // explainedIdentity turns the SDK's reports of several lines into errors of this package.
-type explainedIdentity struct{ azcore.TokenCredential }
+type explainedIdentity struct {
+	azcore.TokenCredential
+	awaited *atomic.Bool // cleared by the first token
+}
 
 // GetToken implements [azcore.TokenCredential].
 func (e explainedIdentity) GetToken(ctx context.Context, o policy.TokenRequestOptions) (azcore.AccessToken, error) {
 	token, err := e.TokenCredential.GetToken(ctx, o)
 	if err == nil {
+		e.awaited.Store(false)
 		return token, nil
 	}
 	if failed, ok := errors.AsType[*azidentity.AuthenticationFailedError](err); ok && failed.RawResponse != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http" //nolint:depguard // this is the client's side of the object store's API
 	"net/url"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -11,8 +12,21 @@ import (
 // sas is a shared access signature: the parameters that authorize a request to Azure.
 type sas url.Values
 
-// parseSAS takes a SAS as Azure's portal and commands print it: bare, after a ?, or at the end of a URL.
+// connectionString matches the parts of a connection string that say where an account is, or have its key.
+var connectionString = regexp.MustCompile(`(?i)(^|;)\s*(\w*Endpoint\w*|Account(Name|Key)|UseDevelopmentStorage)=`)
+
+const connectionStringParts = "of a connection string, put the account's name into AZURE_STORAGE_ACCOUNT, and the value of SharedAccessSignature " +
+	"into AZURE_STORAGE_SAS_TOKEN or that of AccountKey into AZURE_STORAGE_KEY"
+
+// sasLabel matches the name that a SAS has in a connection string.
+var sasLabel = regexp.MustCompile(`(?i)^SharedAccessSignature\s*[=: ]\s*`)
+
+// parseSAS takes a SAS as Azure's portal and commands print it: bare, after a ? or its name, or at the end of a URL.
 func parseSAS(text string) (sas, error) {
+	if connectionString.MatchString(text) { // it names an account too, which need not be the one that would be used
+		return nil, errors.New("AZURE_STORAGE_SAS_TOKEN must be only a SAS; " + connectionStringParts)
+	}
+	text = strings.TrimSuffix(sasLabel.ReplaceAllString(text, ""), ";")
 	if _, query, found := strings.Cut(text, "?"); found {
 		text = query
 	}

@@ -14,13 +14,14 @@ import (
 type Bucket interface {
 	// Create stores an object unless the name is taken, and then fails with [ErrExists]. It does not retry.
 	Create(ctx context.Context, name string, content []byte) error
-	// Upload stores an object of any size, which appears whole or not at all.
+	// Upload stores an object of any size, which appears whole or not at all. If content is an [io.Seeker], it may be
+	// read more than once.
 	Upload(ctx context.Context, name string, content io.Reader, size int64) error
 	// Get opens an object, which can be read until ctx ends. It fails with [ErrMissing].
 	Get(ctx context.Context, name string) (content io.ReadCloser, size int64, err error)
 	// List returns at most limit objects whose names begin with prefix and sort after the name after, sorted by name.
 	List(ctx context.Context, prefix, after string, limit int) ([]Entry, error)
-	// Delete succeeds if there is no such object, too.
+	// Delete succeeds if there is no such object, too. It fails with [ErrLocked].
 	Delete(ctx context.Context, name string) error
 	// AbortUploads frees the parts of unfinished uploads that began before a time, and whose names begin with prefix.
 	AbortUploads(ctx context.Context, prefix string, before time.Time) error
@@ -48,6 +49,8 @@ var (
 	ErrDenied error = refusal("the bucket has refused the credentials")
 	// ErrExpired is the [ErrRefused] for credentials that were valid for a limited time.
 	ErrExpired error = refusal("the credentials for the bucket have expired")
+	// ErrLocked is the [ErrRefused] for an object that a retention policy or a hold protects.
+	ErrLocked error = refusal("a retention policy or a hold keeps the bucket's objects from being deleted")
 	// ErrUnsafe means that a bucket does not behave as [Bucket] requires.
 	ErrUnsafe = errors.New("two servers could overwrite each other's records there")
 )

@@ -82,6 +82,9 @@ func TestOpenRefusesAtTheClouds(t *testing.T) {
 		{"az://logs", o{}, with(azureKey, "AZURE_STORAGE_ACCOUNT", "AccountKey="+secret), "only the name"},
 		{"az://logs", o{}, with(azureKey, "AZURE_STORAGE_KEY", "AccountName=acme;AccountKey="+secret), "only the value of AccountKey"},
 		{"az://logs", o{}, with(azureKey, "AZURE_STORAGE_SAS_TOKEN", "sp="+secret), "put it in quotes"},
+		{"az://logs", o{}, with(azureKey, "AZURE_STORAGE_SAS_TOKEN", "BlobEndpoint=https://a.test/;SharedAccessSignature=sig="+secret), "the value of SharedAccessSignature"},
+		{"az://logs", o{}, with(azureKey, "AZURE_STORAGE_SAS_TOKEN", "SharedAccessSignature=sig="+secret+";BlobEndpoint=https://a.test/"), "connection string"},
+		{"az://logs", o{}, map[string]string{"AZURE_STORAGE_CONNECTION_STRING": "AccountKey=" + secret}, "into AZURE_STORAGE_KEY"},
 		{"az://logs", o{Role: true}, with(azureKey, "AZURE_FEDERATED_TOKEN_FILE", "token"), "AZURE_TENANT_ID"},
 	} {
 		c.o.Getenv = func(name string) string { return c.env[name] }
@@ -134,6 +137,11 @@ func TestAnswersOfTheClouds(t *testing.T) {
 	}{
 		{"gs", "create", googleError(412, "conditionNotMet", "Why."), bucket.ErrExists, ""},
 		{"gs", "create", googleError(412, "orgPolicyConstraintFailed", "Why."), bucket.ErrRefused, "policy"},
+		{"gs", "get list delete", googleError(412, "conditionNotMet", "It needs uniform access."), bucket.ErrRefused, "uniform access"},
+		{"gs", "delete", googleError(403, "retentionPolicyNotMet", "Why."), bucket.ErrLocked, "Why"},
+		{"gs", "delete", googleError(403, "forbidden", "Object 'x' is subject to bucket's retention policy"), bucket.ErrLocked, "'x'"},
+		{"gs", "delete", googleError(403, "forbidden", "No storage.objects.delete on retention/hold."), bucket.ErrDenied, "delete"},
+		{"gs", "create", googleError(403, "retentionPolicyNotMet", "Why."), bucket.ErrExists, ""},
 		{"gs", all, googleError(429, "rateLimitExceeded", "Too fast."), nil, "429: Too fast"},
 		{"gs", all, googleError(403, "rateLimitExceeded", "Too fast."), nil, "Too fast"},
 		{"gs", all, googleError(403, "forbidden", "No storage.objects.get."), bucket.ErrDenied, "storage.objects.get"},
@@ -152,6 +160,11 @@ func TestAnswersOfTheClouds(t *testing.T) {
 		{"az", "create", azureError(412, "ConditionNotMet", ""), bucket.ErrExists, ""},
 		{"az", "create", azureError(409, "ContainerBeingDeleted", ""), nil, "ContainerBeingDeleted: Why"},
 		{"az", "create", azureError(412, "LeaseIdMissing", ""), nil, "LeaseIdMissing"},
+		{"az", "create", azureError(409, "BlobImmutableDueToPolicy", ""), bucket.ErrExists, ""},
+		{"az", "delete", azureError(409, "BlobImmutableDueToPolicy", ""), bucket.ErrLocked, "BlobImmutableDueToPolicy"},
+		{"az", "delete", azureError(409, "BlobImmutableDueToLegalHold", ""), bucket.ErrLocked, "LegalHold"},
+		{"az", all, azureError(403, "AuthenticationFailed", "Signature not valid in the specified time frame: Start [Mon]"), bucket.ErrDenied, "Start [Mon]"},
+		{"az", all, azureError(403, "AuthenticationFailed", "Signed expiry time [Mon] must be after signed start time"), bucket.ErrDenied, "[Mon]"},
 		{"az", "get", azureError(404, "BlobNotFound", ""), bucket.ErrMissing, ""},
 		{"az", "get", azureError(409, "BlobArchived", ""), bucket.ErrRefused, "archived"},
 		{"az", all, azureError(404, "ContainerNotFound", ""), bucket.ErrNoBucket, ""},
@@ -170,7 +183,7 @@ func TestAnswersOfTheClouds(t *testing.T) {
 				c.answer(w, r)
 			}))
 			tells(t, err, c.says)
-			for _, known := range []error{bucket.ErrMissing, bucket.ErrNoBucket, bucket.ErrExists, bucket.ErrRefused, bucket.ErrDenied} {
+			for _, known := range []error{bucket.ErrMissing, bucket.ErrNoBucket, bucket.ErrExists, bucket.ErrRefused, bucket.ErrDenied, bucket.ErrLocked} {
 				if errors.Is(err, known) != errors.Is(c.want, known) || requests.Load() != 1 {
 					t.Errorf("%s %s: %v after %d requests, want %v", c.scheme, call, err, requests.Load(), c.want)
 				}
@@ -240,7 +253,7 @@ func TestAzureTakesASASAsPeopleTypeIt(t *testing.T) {
 	})
 	for _, typed := range []string{
 		token, "?" + token, `"` + token + "\"\r\n", " '?" + token + "' # until 2999", "https://acme.blob.core.windows.net/logs?" + token,
-		token + " # ours", decoded, strings.ReplaceAll(token, "&", "&amp;"),
+		"SharedAccessSignature=" + token, "sharedaccesssignature=?" + token + ";", token + " # ours", decoded, strings.ReplaceAll(token, "&", "&amp;"),
 	} {
 		env := with(with(azureKey, "AZURE_STORAGE_SAS_TOKEN", typed), "AZURE_STORAGE_ACCOUNT", `"Acme" `)
 		want(t, open(t, "az://logs", bucket.Options{Endpoint: endpoint + "/acme/"}, env).Create(t.Context(), "log/1", []byte("slot")), nil)
@@ -257,6 +270,15 @@ func TestNoErrorShowsASAS(t *testing.T) {
 		"EOF":                        {"2999-01-02", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }},
 		"refused the credentials":    {"2999-01-02", azureError(403, "AuthenticationFailed", secret)},
 		"was valid until " + expired: {expired, azureError(403, "AuthenticationFailed", secret)},
+		"malformed HTTP": {"2999-01-02", func(w http.ResponseWriter, r *http.Request) {
+			conn, _, _ := http.NewResponseController(w).Hijack()
+			defer conn.Close()
+			fmt.Fprintf(conn, "%s %s HTTP/1.1\r\n\r\n", r.Method, r.URL)
+		}},
+		"escaped twice": {"2999-01-02", func(w http.ResponseWriter, r *http.Request) {
+			w.WriteHeader(http.StatusBadRequest)
+			fmt.Fprintf(w, "<Error><Code>X</Code><Message>escaped twice: %s</Message></Error>", url.QueryEscape(r.URL.RawQuery))
+		}},
 		"InvalidUri": {"2999-01-02", func(w http.ResponseWriter, r *http.Request) {
 			w.WriteHeader(http.StatusBadRequest)
 			fmt.Fprintf(w, "<Error><Code>InvalidUri</Code><Message><![CDATA[%s]]></Message></Error>", r.URL)

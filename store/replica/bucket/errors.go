@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -19,6 +20,9 @@ var (
 	expiredCodes = []string{"ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired"}
 	deniedCodes  = []string{"InvalidToken", "InvalidTokenId", "InvalidSecurity"}
 )
+
+// objectLockText matches what Amazon and MinIO say of an object under Object Lock. Their codes do not tell.
+var objectLockText = regexp.MustCompile(`(?i)^ObjectLocked|protected by object lock|WORM protected`)
 
 // translate gives the client's errors their meaning.
 func (s *S3) translate(err error) error {
@@ -38,6 +42,8 @@ func (s *S3) translate(err error) error {
 		return fmt.Errorf("%w: the bucket is in the region %.64s, not in %s; give --bucket-region %.64[2]s", ErrRefused, answer.Region, s.region)
 	case status == 501 || code == minio.NotImplemented:
 		return fmt.Errorf("%w (%s)", errNotImplemented, text)
+	case fromS3 && objectLockText.MatchString(code+answer.Message):
+		return locked(text)
 	case !fromS3:
 		return fmt.Errorf("the endpoint answered with status %d, and not as S3 does", status)
 	case code == minio.NoSuchKey:
@@ -60,12 +66,51 @@ func (s *S3) translate(err error) error {
 
 // brief makes one short line of what another program has said, and leaves out the secrets, which that may have quoted.
 func brief(message string, secrets ...string) string {
+	return fmt.Sprintf("%.300s", strings.TrimSuffix(strings.Join(strings.Fields(without(message, secrets)), " "), "."))
+}
+
+// quotedSignature matches the secret of a SAS in a URL, however often that has been escaped.
+var quotedSignature = regexp.MustCompile(`(?i)(sig(?:=|%(?:25)*3D))[^&\s"<…]+`)
+
+func without(text string, secrets []string) string {
 	for _, secret := range secrets {
-		if secret != "" {
-			message = strings.NewReplacer(secret, "…", url.QueryEscape(secret), "…").Replace(message)
+		if secret != "" { // whoever decodes a + makes a space of it
+			text = strings.NewReplacer(secret, "…", url.QueryEscape(secret), "…", strings.ReplaceAll(secret, "+", " "), "…").Replace(text)
 		}
 	}
-	return fmt.Sprintf("%.300s", strings.TrimSuffix(strings.Join(strings.Fields(message), " "), "."))
+	return quotedSignature.ReplaceAllString(text, "${1}…")
+}
+
+// hiding takes secrets out of an error. Package http quotes an answer that it cannot parse, and an endpoint that is no
+// object store may send the request back.
+func hiding(err error, secrets ...string) error {
+	if err == nil {
+		return nil
+	}
+	if text := without(err.Error(), secrets); text != err.Error() {
+		return errors.New(text)
+	}
+	return err
+}
+
+func locked(text string) error { return fmt.Errorf("%w (%s)", ErrLocked, text) }
+
+// maybeExistsError is the [ErrExists] for an answer that can also be a refusal. Only a read tells which it was.
+type maybeExistsError struct{ text string }
+
+func (maybeExistsError) Error() string { return ErrExists.Error() }
+
+func (maybeExistsError) Unwrap() error { return ErrExists }
+
+// IfMissing returns what the answer means if there is no such object.
+func (e maybeExistsError) IfMissing() error { return fmt.Errorf("%w (%s)", ErrRefused, e.text) }
+
+// ofCreate is for the result of a conditional write. A locked bucket may name the lock before it looks at the condition.
+func ofCreate(err error) error {
+	if errors.Is(err, ErrLocked) {
+		return maybeExistsError{err.Error()}
+	}
+	return err
 }
 
 // noToken is the error for an access token that could not be had.

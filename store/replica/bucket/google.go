@@ -12,6 +12,7 @@ import (
 	"maps"
 	"net/http" //nolint:depguard // this is the client's side of the object store's API
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -87,7 +88,7 @@ func (g *googleStorage) do(ctx context.Context, r *googleRequest) (*http.Respons
 		failed.URL = g.endpoint // whoever knows the URL of an upload can write to it
 	}
 	if err != nil {
-		return nil, err
+		return nil, hiding(err, token, r.query.Get(uploadID))
 	}
 	if answer.StatusCode/100 == 2 || answer.StatusCode == resumeIncomplete && r.query.Has(uploadID) {
 		return answer, nil
@@ -138,9 +139,15 @@ func (g *googleStorage) failure(r *googleRequest, answer *http.Response, token s
 	case status == 412 && reason == "orgPolicyConstraintFailed":
 		return fmt.Errorf("%w by a policy of the organization (%s)", ErrRefused, text)
 	case status == 412 && r.query.Has(ifGenerationMatch):
-		return ErrExists
+		return maybeExistsError{text} // a policy, or an identity that needs uniform access, gets the same reason
+	case (status == 404 || status == 410) && r.query.Has(uploadID):
+		return fmt.Errorf("%w (%s)", errUploadGone, text)
 	case !inJSON && !inText:
 		return fmt.Errorf("the endpoint answered with status %d, and not as Google Cloud Storage does", status)
+	case status == 412:
+		return fmt.Errorf("%w (%s)", ErrRefused, text)
+	case status == 403 && googleLockText.MatchString(reason+" "+message):
+		return locked(text)
 	case status == 404 && strings.HasPrefix(message, "No such object"):
 		return ErrMissing
 	case status == 404 && strings.Contains(message, "bucket does not exist"):
@@ -160,23 +167,28 @@ func (g *googleStorage) failure(r *googleRequest, answer *http.Response, token s
 	return errors.New(text)
 }
 
+// googleLockText matches the reason and the message for an object that is retained or on hold. The reason may also be
+// "forbidden", as for a missing permission.
+var googleLockText = regexp.MustCompile(`(?i)^(retentionPolicyNotMet|objectUnderActiveHold) |is subject to .*retention|is under active .*hold`)
+
 // ifGenerationMatch is the parameter that with the value 0 lets a write succeed only if there is no such object.
 const ifGenerationMatch = "ifGenerationMatch"
 
 // Create implements [Bucket].
 func (g *googleStorage) Create(ctx context.Context, name string, content []byte) error {
-	return g.call(ctx, &googleRequest{
+	return ofCreate(g.call(ctx, &googleRequest{
 		method: http.MethodPost, path: "/upload" + g.objectsPath(), body: content, notFound: ErrNoBucket,
 		query: url.Values{"uploadType": {"media"}, "name": {g.prefix + name}, ifGenerationMatch: {"0"}},
 		header: http.Header{
 			"Content-Type": {binaryType},
 			"X-Goog-Hash":  {"md5=" + base64.StdEncoding.EncodeToString(md5Of(content))},
 		},
-	})
+	}))
 }
 
+// download uses the path for which Google documents no redirect. The client follows none.
 func (g *googleStorage) download(ctx context.Context, name string, header http.Header) (*http.Response, error) {
-	return g.do(ctx, &googleRequest{method: http.MethodGet, path: g.objectPath(name), query: url.Values{"alt": {"media"}}, header: header})
+	return g.do(ctx, &googleRequest{method: http.MethodGet, path: "/download" + g.objectPath(name), query: url.Values{"alt": {"media"}}, header: header})
 }
 
 // Get implements [Bucket].

@@ -31,8 +31,28 @@ type googleUpload struct {
 	done    bool
 }
 
-// Upload implements [Bucket]. It retries each request a few times.
+// errUploadGone means that Google has dropped an upload with all its parts. No retry brings it back.
+var errUploadGone = errors.New("the upload is gone")
+
+// uploadAttempts is how often an upload is begun.
+const uploadAttempts = 3
+
+// Upload implements [Bucket]. It retries each request a few times, and begins a new upload if Google drops one.
 func (g *googleStorage) Upload(ctx context.Context, name string, content io.Reader, size int64) error {
+	for attempt := 1; ; attempt++ {
+		limited := &io.LimitedReader{R: content, N: size}
+		err := g.uploadOnce(ctx, name, limited, size)
+		seeker, rewinds := content.(io.Seeker)
+		if !errors.Is(err, errUploadGone) || !rewinds || attempt == uploadAttempts {
+			return err
+		}
+		if _, failed := seeker.Seek(limited.N-size, io.SeekCurrent); failed != nil {
+			return errors.Join(err, failed)
+		}
+	}
+}
+
+func (g *googleStorage) uploadOnce(ctx context.Context, name string, content io.Reader, size int64) error {
 	u := &googleUpload{bucket: g, object: Entry{name, size}}
 	if err := persist(ctx, partStall, u.start); err != nil {
 		return err

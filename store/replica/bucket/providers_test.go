@@ -140,3 +140,24 @@ func TestCredentialsFileIsReadAgain(t *testing.T) {
 	save("[default]\naws_access_key_id = new\naws_secret_access_key = 2\n")
 	until("<nil>")
 }
+
+func TestObjectLockIsFound(t *testing.T) {
+	t.Parallel()
+	configured := func(rule string) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>%s</ObjectLockConfiguration>", rule)
+		}
+	}
+	check := func(answer http.HandlerFunc) error {
+		return serve(t, bucket.S3Options{Getenv: keys}, answer).CheckUnlocked(t.Context())
+	}
+	err := check(configured("<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>30</Days></DefaultRetention></Rule>"))
+	want(t, err, bucket.ErrLocked)
+	tells(t, err, "Object Lock retains each object for 30 days")
+	want(t, check(configured("")), nil) // it retains only the objects that ask for it
+	want(t, check(func(w http.ResponseWriter, _ *http.Request) { refuse(w, 404, "ObjectLockConfigurationNotFoundError") }), nil)
+	want(t, check(func(w http.ResponseWriter, _ *http.Request) { refuse(w, 403, "AccessDenied") }), bucket.ErrDenied)
+
+	const denied = "<Error><Code>AccessDenied</Code><Message>Access Denied because object protected by object lock.</Message></Error>"
+	want(t, serve(t, bucket.S3Options{Getenv: keys}, plainError(403, denied)).Delete(t.Context(), "log/1"), bucket.ErrLocked)
+}

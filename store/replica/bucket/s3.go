@@ -37,7 +37,7 @@ func (s *S3) Create(ctx context.Context, name string, content []byte) error {
 	if err = s.translate(err); errors.Is(err, errNotImplemented) {
 		return fmt.Errorf("%w; without conditional writes (If-None-Match), it cannot be used", err)
 	}
-	return err
+	return ofCreate(err)
 }
 
 // checksum lets the object store refuse what was damaged on the way.
@@ -149,6 +149,21 @@ func (s *S3) Delete(ctx context.Context, name string) error {
 		return nil
 	}
 	return err
+}
+
+// CheckUnlocked fails with [ErrLocked] if Object Lock retains each new object. Delete does not reveal that, because it
+// succeeds, and only hides the object. The check needs the permission s3:GetBucketObjectLockConfiguration.
+func (s *S3) CheckUnlocked(ctx context.Context) error {
+	_, mode, length, unit, err := s.core.GetObjectLockConfig(ctx, s.bucket)
+	switch answer := minio.ToErrorResponse(err); {
+	case answer.StatusCode == 404 || answer.StatusCode == 501: // the bucket, or the whole object store, has no Object Lock
+		return nil
+	case err != nil:
+		return s.translate(err)
+	case mode == nil || length == nil:
+		return nil
+	}
+	return locked(brief(fmt.Sprintf("Object Lock retains each object for %d %s, in the mode %s", *length, strings.ToLower(string(*unit)), *mode)))
 }
 
 // AbortUploads implements [Bucket]. It looks at the first thousand.

@@ -58,7 +58,7 @@ func persist(ctx context.Context, limit time.Duration, request func(context.Cont
 		step, cancel := stall.Limit(ctx, time.Duration(attempt)*limit)
 		err := request(step)
 		cancel()
-		if err == nil || attempt == partAttempts || errors.Is(err, ErrRefused) {
+		if err == nil || attempt == partAttempts || errors.Is(err, ErrRefused) || errors.Is(err, errUploadGone) {
 			return err
 		}
 		select {
