@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"unicode/utf8"
+
+	"github.com/alecthomas/kong"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/paging"
 	"github.com/oncelog/oncelog/openapi"
@@ -35,15 +38,31 @@ func (p *recordPosition) given() (bool, error) {
 	return true, nil
 }
 
+// recordKey is the value of a flag that chooses records by their key.
+type recordKey string
+
+// Decode implements [kong.MapperValue]. kong would turn each byte that is not UTF-8 into U+FFFD, and the command would
+// then close or erase what belongs to another key.
+func (k *recordKey) Decode(c *kong.DecodeContext) error {
+	token, err := c.Scan.PopValue("key")
+	if err != nil {
+		return err
+	}
+	if *k = recordKey(token.String()); !utf8.ValidString(string(*k)) {
+		return fmt.Errorf("%q is not UTF-8; convert it, or if the stored key has these bytes, name the records with --partition and --offset", *k)
+	}
+	return nil
+}
+
 // letterKey has the flag that narrows dead letters down to one record key.
 type letterKey struct {
-	Key string `placeholder:"KEY" help:"The open dead letters with exactly this record key, such as those of one customer."`
+	Key recordKey `placeholder:"KEY" help:"The open dead letters with exactly this record key, such as those of one customer."`
 }
 
 // explainRefusal names the cause if a server does not know the flag. Such a server refuses the whole request.
 func (k letterKey) explainRefusal(err error) error {
 	if k.Key != "" && errors.Is(err, producer.CodeMalformedRequest) {
-		return fmt.Errorf("--key needs a server of release 0.7 or later, and a key in UTF-8: %s", explain(err))
+		return fmt.Errorf("--key needs a server of release 0.7 or later: %s", explain(err))
 	}
 	return err
 }
@@ -81,7 +100,7 @@ func (k letterKey) openLetters(ctx context.Context, client *producer.Client, c c
 		if k.Key == "" {
 			list, err = client.DeadLetters(ctx, c.Topic, c.Consumer, p)
 		} else {
-			list, err = client.DeadLettersOfKey(ctx, c.Topic, c.Consumer, k.Key, p)
+			list, err = client.DeadLettersOfKey(ctx, c.Topic, c.Consumer, string(k.Key), p)
 		}
 		complete = complete && list.Complete
 		return list.Items, list.NextPageToken, err
@@ -136,7 +155,7 @@ func (c *deadLettersDismissCmd) Run(ctx context.Context, std *stdio, client *pro
 	var out openapi.DismissResponse
 	switch {
 	case c.Key != "":
-		out.Dismissed, err = client.DismissDeadLettersOfKey(ctx, c.Topic, c.Consumer, c.Key)
+		out.Dismissed, err = client.DismissDeadLettersOfKey(ctx, c.Topic, c.Consumer, string(c.Key))
 	case c.All:
 		out.Dismissed, err = client.DismissDeadLetters(ctx, c.Topic, c.Consumer)
 	default:
