@@ -2,8 +2,14 @@ package producer
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net/http"
 	"slices"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/oncelog/oncelog/openapi"
 )
@@ -12,6 +18,52 @@ import (
 // earlier settings of the source.
 func (c *Client) PutSource(ctx context.Context, topic string, s openapi.SourceRequest) (openapi.Source, error) {
 	return send[openapi.Source](ctx, c, http.MethodPut, path("topics", topic, "source"), s)
+}
+
+// UpdateSource changes the settings that change has, and keeps all others. It resets those that cleared names as
+// in JSON, such as "keyFrom". A server before release 0.8 fails with [CodeUnsupported].
+func (c *Client) UpdateSource(ctx context.Context, topic string, change openapi.UpdateSourceRequest, cleared ...string) (out openapi.Source, err error) {
+	r := call{method: http.MethodPatch, path: path("topics", topic, "source")}
+	if err = c.patch(ctx, r, change, cleared, &out); errors.Is(err, CodeMethodNotAllowed) {
+		err = needsNewerServer(&r, "update a source")
+	}
+	return out, err
+}
+
+// patch sends a change as a merge patch, with null for the members that are cleared.
+func (c *Client) patch(ctx context.Context, r call, change any, cleared []string, out any) error {
+	var members map[string]jsontext.Value
+	text, err := json.Marshal(change)
+	if err == nil {
+		err = json.Unmarshal(text, &members)
+	}
+	if err != nil {
+		return r.unsent(err)
+	}
+	for _, name := range cleared {
+		if value, set := members[name]; set && value.Kind() != 'n' {
+			return r.unsent(fmt.Errorf("%s is both set and cleared", name))
+		}
+		members[name] = jsontext.Value("null")
+	}
+	r.header, r.json = http.Header{"Content-Type": {"application/merge-patch+json"}}, members
+	_, err = c.do(ctx, r, out)
+	return err
+}
+
+// refusesMember reports whether the server has refused the form of a request because of a member.
+func refusesMember(err error, name, why string) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Code == CodeMalformedRequest && e.Problem != nil && slices.ContainsFunc(e.Problem.Errors, func(m openapi.MemberError) bool {
+		return m.Pointer == "/"+name && strings.Contains(m.Detail, why)
+	})
+}
+
+func needsNewerServer(r *call, to string) error {
+	return &Error{
+		Code: CodeUnsupported, Op: r.op(), Outcome: openapi.NotApplied,
+		Detail: "the server cannot " + to + ", and has changed nothing; upgrade it to release 0.8 or later",
+	}
 }
 
 // Source describes a topic's source, with its last refusals. It fails with [CodeUnknownSource].
@@ -34,7 +86,8 @@ func pushPath(topic, consumer string) string {
 }
 
 // PutPush makes the server send a consumer's records to a URL. It replaces all earlier settings of the
-// push, but keeps a pause. A concurrency above 1 needs the capability done. A server before release 0.8 refuses a rate.
+// push, but keeps a pause. A concurrency above 1 needs the capability done. With a rate, a server before
+// release 0.8 fails with [CodeUnsupported].
 func (c *Client) PutPush(ctx context.Context, topic, consumer string, p openapi.PushRequest) (openapi.Push, error) {
 	switch {
 	case p.Concurrency == nil:
@@ -52,7 +105,21 @@ func (c *Client) PutPush(ctx context.Context, topic, consumer string, p openapi.
 			}
 		}
 	}
-	return send[openapi.Push](ctx, c, http.MethodPut, pushPath(topic, consumer), p)
+	out, err := send[openapi.Push](ctx, c, http.MethodPut, pushPath(topic, consumer), p)
+	if refusesMember(err, "rate", "") {
+		err = needsNewerServer(&call{method: http.MethodPut, path: pushPath(topic, consumer)}, "limit the rate of a push")
+	}
+	return out, err
+}
+
+// UpdatePush changes the settings that change has, and keeps all others. It resets those that cleared names as in
+// JSON, such as "deadLetterTopic". A server before release 0.8 fails, and changes nothing.
+func (c *Client) UpdatePush(ctx context.Context, topic, consumer string, change openapi.UpdatePushRequest, cleared ...string) (out openapi.Push, err error) {
+	r := call{method: http.MethodPatch, path: pushPath(topic, consumer)}
+	if err = c.patch(ctx, r, change, cleared, &out); refusesMember(err, "paused", "is missing") { // it can only pause
+		err = needsNewerServer(&r, "update a push")
+	}
+	return out, err
 }
 
 // Push describes a push, with its progress and its last attempts. It fails with [CodeUnknownPush].

@@ -63,23 +63,23 @@ func (s *Server) writePush(x *request.Exchange, r *http.Request, status int) err
 	return x.JSON(status, push)
 }
 
-// @Summary		Pause or resume a push
+// @Summary		Change, pause or resume a push
 // @Tags			webhooks
+// @Description	Changes the push with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default.
 // @Description	After a pause, requests under way finish, and no new one starts. Resuming also ends all waits for retries, even if the push was not paused.
-// @Param			body	body		openapi.PausePushRequest	true	"Whether to pause"
+// @Accept			json,application/merge-patch+json
+// @Param			body	body		openapi.UpdatePushRequest	true	"The change"
 // @Success		200		{object}	openapi.Push				"The push"
-// @Failure	default	{object}	openapi.Problem	"unknown-push, overloaded, commit-timeout"
+// @Failure	default	{object}	openapi.Problem	"unknown-push, invalid-argument, target-refused, topic-deleting, overloaded, commit-timeout"
 // @Router			/topics/{topic}/consumers/{consumer}/push [patch]
 func (s *Server) pausePush(x *request.Exchange, r *http.Request, _ store.Engine, _ store.Settings) error {
-	var body openapi.PausePushRequest
-	nulls, err := s.decode(x, r, &body, bodyRules{required: []string{"paused"}, patch: true})
-	if err == nil && len(nulls) > 0 {
-		err = problem.Malformed("/paused", "must be true or false")
-	}
+	// The operation has its id from this function, and generated clients depend on that id.
+	var body openapi.UpdatePushRequest
+	cleared, err := s.decodeChange(x, r, &body, "url", "paused")
 	if err != nil {
 		return err
 	}
-	if err := s.webhooks().PausePush(r.Context(), x.Partition.Topic, request.PathParam(r, "consumer"), body.Paused); err != nil {
+	if err := s.webhooks().UpdatePush(r.Context(), x.Partition.Topic, request.PathParam(r, "consumer"), &body, cleared, x.Caller); err != nil {
 		return err
 	}
 	return s.writePush(x, r, http.StatusOK)

@@ -73,6 +73,7 @@ var routeAccess = map[string]string{
 
 	"GET /topics/{topic}/consumers":                                   "consume topic",
 	"GET /topics/{topic}/consumers/{consumer}":                        "consume topic",
+	"PATCH /topics/{topic}/consumers/{consumer}":                      "consume topic",
 	"DELETE /topics/{topic}/consumers/{consumer}":                     "consume topic",
 	"POST /topics/{topic}/consumers/{consumer}/claim":                 "consume topic",
 	"PUT /topics/{topic}/consumers/{consumer}/partitions/{partition}": "consume topic",
@@ -81,6 +82,7 @@ var routeAccess = map[string]string{
 	"POST /hooks/{topic}":                              "open", // the sender's signature is checked instead
 	"GET /hooks/{topic}":                               "open",
 	"PUT /topics/{topic}/source":                       "admin topic",
+	"PATCH /topics/{topic}/source":                     "admin topic",
 	"GET /topics/{topic}/source":                       "admin topic",
 	"DELETE /topics/{topic}/source":                    "admin topic",
 	"GET /topics/{topic}/source/keys/{key}":            "consume topic",

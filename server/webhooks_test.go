@@ -212,7 +212,7 @@ func TestPushIsTheConsumersOnlyWorker(t *testing.T) {
 		t.Fatalf("after the rewind, the target got %s", got)
 	}
 
-	e.json("PATCH", consumer+"/push", `{"paused":true,"url":"x"}`).problem("malformed-request")
+	e.json("PATCH", consumer+"/push", `{"paused":true,"url":"x"}`).problem("invalid-argument")
 	paused := e.json("PATCH", consumer+"/push", `{"paused":true}`).is(200)
 	if p := as[openapi.Push](paused); !p.Paused || *p.Attempts[len(p.Attempts)-1].Status != 200 || bytes.Contains(slices.Concat(made.body, paused.body, e.logText()), []byte("hidden")) {
 		t.Errorf("%s", paused.body)

@@ -267,7 +267,7 @@ var last = []string{
 
 // hooks are the operations for webhooks, in an order in which each finds what it needs.
 var hooks = []string{
-	"putSource", "describeSource", "testWebhook", "receiveWebhook", "describeEvent", "deleteSource",
+	"putSource", "describeSource", "testWebhook", "receiveWebhook", "describeEvent", "updateSource", "deleteSource",
 	"putPush", "describePush", "listDeadLetters", "resendRecord", "dismissDeadLetters", "pausePush", "deletePush",
 }
 

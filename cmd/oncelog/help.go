@@ -54,6 +54,8 @@ var examples = map[string][]string{
 	"copy":           {"oncelog copy https://old.example.org https://new.example.org orders"},
 	"source set":     {"oncelog source set payments --preset stripe --secret-file stripe-secret"},
 	"push set":       {"oncelog push set payments shop https://shop.example.org/events \\\n\t  --secret-file push-secret --dead-letter-topic payments-failed"},
+	"source update":  {"oncelog source update payments --key-from body:/data/object/customer"},
+	"push update":    {"oncelog push update payments shop --concurrency 16 --rate 100/m", "oncelog push update payments shop --clear rate"},
 	"push resend":    {"oncelog push resend payments shop --all"},
 	"forward":        {"oncelog forward payments localhost:3000/events"},
 	"story":          {"oncelog story payments evt_1"},

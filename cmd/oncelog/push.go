@@ -7,12 +7,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/alecthomas/kong"
+
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 )
 
 type pushCmd struct {
 	Set    pushSetCmd    `cmd:"" help:"Make the server post a consumer's records to a URL."`
+	Update pushUpdateCmd `cmd:"" help:"Change some settings of a push, and keep the others."`
 	List   pushListCmd   `cmd:"" help:"List the pushes of all topics or of one."`
 	Show   pushShowCmd   `cmd:"" help:"Show a push, its progress and its last attempts."`
 	Pause  pushPauseCmd  `cmd:"" help:"Pause a push, so that it starts no more requests."`
@@ -86,7 +89,7 @@ type pushSetCmd struct {
 	From            string         `placeholder:"POSITION" help:"Where a new consumer starts: earliest, latest, -N for the last N records, or a time of arrival. Default earliest."`
 	MaxDelay        *time.Duration `placeholder:"TIME" help:"The longest wait before a retry. Default 5m."`
 	DeadLetterTopic string         `placeholder:"TOPIC" help:"The topic that takes a copy of each record that keeps failing, so that the push can go on. Default: such a record is retried for ever."`
-	MaxAttempts     *int           `placeholder:"N" help:"How many failures make a record a dead letter. 400, 413, 415, 422, 431, 500 and a missing answer count. With --concurrency, so does any other 4xx but 408 and 429, once the target has accepted another record. Default 10."`
+	MaxAttempts     *int           `placeholder:"N" help:"How many failures make a record a dead letter. 400, 413, 415, 422, 431, 500 and a missing answer count. With --concurrency, so does any other answer but 408, 429 and 503, once the target has accepted another record. Default 10."`
 	Concurrency     *int           `placeholder:"N" help:"How many requests may be under way at once, from 1 to 64. Above 1, only records with the same record key keep their order, and a failing record holds up only its key. Default 1: one after the other in each partition."`
 	Rate            *rate          `placeholder:"N[/UNIT]" help:"The most requests that start in a second, such as 20, or in another time, such as 100/m or 5000/h. They are evenly spaced, and include retries and resends. Default: no limit."`
 	output
@@ -94,10 +97,10 @@ type pushSetCmd struct {
 }
 
 func (pushSetCmd) Help() string {
-	return `The command replaces all settings of the push, so repeat the flags that you want to keep. Records are sent at least once, and in order within each partition, or with --concurrency within each record key. The target must be a public https address, unless the server allows it with --push-allow. For a program on your own computer, use oncelog forward.`
+	return `The command replaces all settings of the push, and warns of each that it drops. To change only some, use oncelog push update. Records are sent at least once, and in order within each partition, or with --concurrency within each record key. The target must be a public https address, unless the server allows it with --push-allow. For a program on your own computer, use oncelog forward.`
 }
 
-func (c *pushSetCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+func (c *pushSetCmd) Run(ctx context.Context, std *stdio, command *kong.Context, client *producer.Client) error {
 	r, err := c.request(std, c.Target)
 	if err != nil {
 		return err
@@ -107,29 +110,33 @@ func (c *pushSetCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 	if c.Rate != nil {
 		r.Rate = float64(*c.Rate)
 	}
-	before, _ := client.Push(ctx, c.Topic, c.Consumer) // only for a warning; a new push has none
+	before, unknown := client.Push(ctx, c.Topic, c.Consumer) // only for warnings; a new push has none
 	p, err := client.PutPush(ctx, c.Topic, c.Consumer, r)
 	if err != nil {
 		return err
 	}
-	c.warnOfConcurrency(ctx, std, client, before.Concurrency, p.Concurrency)
-	if p.Paused {
-		fmt.Fprintf(std.err, "oncelog: the push is paused; to start it, run oncelog push resume %s %s\n", c.Topic, c.Consumer)
+	if unknown == nil {
+		warnOfDropped(std, "push", append(dropped(command, pushValues(&before), pushValues(&p)), droppedHeaders(before.HeaderNames, p.HeaderNames)...))
 	}
+	warnOfNoOrder(ctx, std, client, &p)
+	remindOfPause(std, &p)
 	return c.writePush(std, &p, nil)
 }
 
-// warnOfConcurrency points out a concurrency that was dropped by omission, and one that leaves no order at all.
-func (c *pushSetCmd) warnOfConcurrency(ctx context.Context, std *stdio, client *producer.Client, before, now int) {
-	if c.Concurrency == nil && before > 1 {
-		fmt.Fprintf(std.err, "oncelog: the push had --concurrency %d, and now sends one record at a time; to keep that setting, repeat the flag\n", before)
-	}
-	if now <= 1 {
+// warnOfNoOrder points out a concurrency that leaves no order at all.
+func warnOfNoOrder(ctx context.Context, std *stdio, client *producer.Client, p *openapi.Push) {
+	if p.Concurrency <= 1 {
 		return
 	}
-	if source, err := client.Source(ctx, c.Topic); err == nil && source.KeyFrom == "" {
+	if source, err := client.Source(ctx, p.Topic); err == nil && source.KeyFrom == "" {
 		fmt.Fprintf(std.err, "oncelog: the source of %s has no --key-from, so each event has its own record key, and with --concurrency no order remains; "+
-			"to keep each customer's events in order, set the source again with --key-from\n", c.Topic)
+			"to keep each customer's events in order, run oncelog source update %[1]s --key-from PLACE\n", p.Topic)
+	}
+}
+
+func remindOfPause(std *stdio, p *openapi.Push) {
+	if p.Paused {
+		fmt.Fprintf(std.err, "oncelog: the push is paused; to start it, run oncelog push resume %s %s\n", p.Topic, p.Consumer)
 	}
 }
 

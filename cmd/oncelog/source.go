@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/alecthomas/kong"
+
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/server/webhook"
@@ -15,6 +17,7 @@ import (
 
 type sourceCmd struct {
 	Set    sourceSetCmd    `cmd:"" help:"Accept a sender's signed webhooks at /hooks/TOPIC. Creates the topic if necessary."`
+	Update sourceUpdateCmd `cmd:"" help:"Change some settings of a source, and keep the others."`
 	List   sourceListCmd   `cmd:"" help:"List the sources of all topics or of one."`
 	Show   sourceShowCmd   `cmd:"" help:"Show a topic's source, the last requests that it refused, and the periods that the sender should redeliver."`
 	Find   sourceFindCmd   `cmd:"" help:"Tell whether an event has arrived."`
@@ -22,9 +25,16 @@ type sourceCmd struct {
 }
 
 type sourceSetCmd struct {
-	Topic              string   `arg:"" help:"The topic."`
-	Preset             string   `required:"" enum:"standard,stripe,github,shopify,slack,twilio,hmac,token" placeholder:"SENDER" help:"One of ${enum}."`
-	SecretFile         string   `required:"" placeholder:"FILE" help:"File with the sender's secret; - reads standard input. To change the secret, put the new and the old one in the file, each on a line."`
+	Topic      string `arg:"" help:"The topic."`
+	Preset     string `required:"" enum:"standard,stripe,github,shopify,slack,twilio,hmac,token" placeholder:"SENDER" help:"One of ${enum}."`
+	SecretFile string `required:"" placeholder:"FILE" help:"File with the sender's secret; - reads standard input."`
+	sourceFlags
+	output
+	remote
+}
+
+// sourceFlags are the optional settings of a source.
+type sourceFlags struct {
 	IdempotencyKeyFrom string   `placeholder:"PLACE" help:"Where the event id is, such as header:X-Event-Id or body:/id. Use each:/id if a request has several events. Default: where the preset has it."`
 	KeyFrom            string   `placeholder:"PLACE" help:"Where the record key is, such as body:/customer. Events with the same record key go to the same partition, and stay in order. Default: the event id is the record key."`
 	MissingKey         string   `placeholder:"refuse|store" help:"What to do with an event that has no usable id: refuse its whole request, or store the event. Default refuse."`
@@ -37,18 +47,16 @@ type sourceSetCmd struct {
 	Signed             string   `placeholder:"TEXT" help:"For hmac: the text that is signed, with {body} once and {timestamp} at most once. Default: the body alone."`
 	TimestampFrom      string   `placeholder:"PLACE" help:"For hmac: where the value of {timestamp} is: header:NAME, or part:NAME if it is written as NAME=… in the signature's header."`
 	VerifyToken        string   `placeholder:"TEXT" help:"For hmac: the hub.verify_token with which the sender tests the URL, as Meta does."`
-	output
-	remote
 }
 
 func (sourceSetCmd) Help() string {
 	return `The server checks the signature of each request, and stores each event once, however often it is sent.
 
-This command replaces all settings of the source, so repeat every flag when you run it again.`
+This command replaces all settings of the source, and warns of each that it drops. To change only some, such as the secret, use oncelog source update.`
 }
 
 // checkPlaces is not a part of Validate, because scripts expect the exit code of a refusal by the server.
-func (c *sourceSetCmd) checkPlaces() error {
+func (c *sourceFlags) checkPlaces() error {
 	inRequest := []string{headerPlace, bodyPlace, formPlace, digestPlace, eachPlace, eachDigestPlace}
 	check := func(flag, place string, forms ...string) error {
 		if place == "" {
@@ -74,7 +82,7 @@ func withPlaceFlags(err error) error {
 	return err
 }
 
-func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, client *producer.Client) (err error) {
+func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, command *kong.Context, client *producer.Client) (err error) {
 	if err := c.checkPlaces(); err != nil {
 		return err
 	}
@@ -86,6 +94,7 @@ func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, client *producer.Cli
 	if request.Secrets, err = readSecrets(std, c.SecretFile, c.Preset); err != nil {
 		return err
 	}
+	before, _ := client.Source(ctx, c.Topic) // only for warnings; a new source has none
 	source, err := client.PutSource(ctx, c.Topic, request)
 	if errors.Is(err, producer.CodeUnknownTopic) {
 		if e, wrong := errors.AsType[*store.Error](webhook.CheckSource(&request)); wrong { // before a topic is left behind
@@ -100,6 +109,7 @@ func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, client *producer.Cli
 	if err != nil {
 		return withPlaceFlags(err)
 	}
+	warnOfDropped(std, "source", dropped(command, sourceValues(&before), sourceValues(&source)))
 	fmt.Fprintf(std.err, "oncelog: give the sender this server's public address with the path /hooks/%s\n", c.Topic)
 	const githubBytes = 25 << 20
 	if c.Preset == "github" && source.MaxBytes < githubBytes {
@@ -122,6 +132,20 @@ func (c *sourceShowCmd) Run(ctx context.Context, std *stdio, client *producer.Cl
 	if err != nil {
 		return err
 	}
+	if err := c.writeSource(std, &source); err != nil {
+		return err
+	}
+	if c.Output != outputJSON && source.Outages != nil && len(*source.Outages) > 0 {
+		fmt.Fprint(std.out, "\nNo server was ready in these periods, so have the sender redeliver them:\n")
+		for _, o := range *source.Outages { // not as a table, which may round them: they are for the sender's form or API
+			fmt.Fprintf(std.out, "from %s to %s\n", o.From, o.To)
+		}
+	}
+	return writePart(std, c.output, "Last refusals", source.Refusals, "at code detail")
+}
+
+// writeSource prints a source with the settings that it uses.
+func (o output) writeSource(std *stdio, source *openapi.Source) error {
 	columns := []string{sourceColumns, "eventIdsKeptMs"}
 	for _, optional := range [][2]string{
 		{"idempotencyKeyFrom", source.IdempotencyKeyFrom},
@@ -141,16 +165,7 @@ func (c *sourceShowCmd) Run(ctx context.Context, std *stdio, client *producer.Cl
 			columns = append(columns, optional[0])
 		}
 	}
-	if err := writeItems(std, c.output, []openapi.Source{source}, strings.Join(columns, " ")); err != nil {
-		return err
-	}
-	if c.Output != outputJSON && source.Outages != nil && len(*source.Outages) > 0 {
-		fmt.Fprint(std.out, "\nNo server was ready in these periods, so have the sender redeliver them:\n")
-		for _, o := range *source.Outages { // not as a table, which may round them: they are for the sender's form or API
-			fmt.Fprintf(std.out, "from %s to %s\n", o.From, o.To)
-		}
-	}
-	return writePart(std, c.output, "Last refusals", source.Refusals, "at code detail")
+	return writeItems(std, o, []*openapi.Source{source}, strings.Join(columns, " "))
 }
 
 // writePart prints a list inside an item as a table of its own. In JSON, the item has it already.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"path"
 	"regexp"
@@ -44,9 +45,13 @@ func fixSchemas(doc *openapi3.T, root string) error {
 	if err := describeSchemas(all, root); err != nil {
 		return err
 	}
-	for _, p := range all["UpdateTopicRequest"].Value.Properties {
-		p.Value.Type = &openapi3.Types{p.Value.Type.Slice()[0], "null"} // in a merge patch, null is a value
+	allowClearing(all["UpdateTopicRequest"])
+	allowClearing(all["UpdateSourceRequest"], "preset", "secrets")
+	allowClearing(all["UpdatePushRequest"], "url", "paused")
+	for _, name := range []string{"headers", "filter"} {
+		allowClearing(all["UpdatePushRequest"].Value.Properties[name])
 	}
+	all["UpdateSourceRequest"].Value.MinProps, all["UpdatePushRequest"].Value.MinProps = 1, 1
 	if err := doc.WalkParameters(fixParameter); err != nil {
 		return err
 	}
@@ -56,7 +61,30 @@ func fixSchemas(doc *openapi3.T, root string) error {
 	if err := patchSchemas(all); err != nil {
 		return err
 	}
+	keepPauseRequest(doc)
 	return nameEnums(doc)
+}
+
+// allowClearing lets the members of a merge patch be null, except those that are needed.
+func allowClearing(patch *openapi3.SchemaRef, needed ...string) {
+	members := maps.Clone(patch.Value.Properties)
+	if other := patch.Value.AdditionalProperties.Schema; other != nil {
+		members = openapi3.Schemas{"": other}
+	}
+	for name, p := range members {
+		if !slices.Contains(needed, name) {
+			p.Value.Type = &openapi3.Types{p.Value.Type.Slice()[0], "null"}
+		}
+	}
+}
+
+// keepPauseRequest gives the change of a push a second name, because programs use the generated type of that name.
+func keepPauseRequest(doc *openapi3.T) {
+	pause := *doc.Components.Schemas["UpdatePushRequest"].Value
+	pause.Description = "PausePushRequest is the older name of UpdatePushRequest."
+	doc.Components.Schemas["PausePushRequest"] = &openapi3.SchemaRef{Value: &pause}
+	content := doc.Paths.Value("/topics/{topic}/consumers/{consumer}/push").Patch.RequestBody.Value.Content
+	content["application/json"] = &openapi3.MediaType{Schema: schemaRef(doc, "PausePushRequest")}
 }
 
 // fixSchema adds what swag leaves out: the range and the format of integers, and null in enums.
@@ -136,8 +164,7 @@ func patchSchemas(all openapi3.Schemas) error {
 	request, record := all["AppendRequest"].Value, all["AppendRecord"].Value
 	request.DependentRequired = map[string][]string{"pid": {"epoch", "baseSeq"}, "epoch": {"pid", "baseSeq"}, "baseSeq": {"pid", "epoch"}}
 	all["SnapshotRequest"].Value.DependentRequired = map[string][]string{"partition": {"topic"}}
-	// The validator's tag for a required member would refuse false and 0.
-	all["PausePushRequest"].Value.Required = []string{"paused"}
+	// The validator's tag for a required member would refuse 0.
 	all["ResendRequest"].Value.Required = []string{"partition", "offset"}
 	allowNull(all["PushPartition"], "lastFailure")
 	allowNull(all["ResendResponse"], "attempt")

@@ -20,7 +20,7 @@ const settleTime = 500 * time.Millisecond
 // minRate is the lowest rate of a push, in requests a second.
 const minRate = 0.001
 
-// pushSetting is a push as one PUT has set it.
+// pushSetting is a push as one PUT or PATCH has left it.
 type pushSetting struct {
 	stored store.Setting
 	shown  shownPush
@@ -83,16 +83,31 @@ func (s *Service) putPause(ctx context.Context, t *store.Topic, consumer string,
 
 func (s *Service) openPush(setting *store.Setting) *pushSetting {
 	p := &pushSetting{stored: *setting}
-	var secret secretPush
-	opened := s.o.Key.unpack(setting, &p.shown, &secret)
-	p.shown.Settings = push.WithDefaults(p.shown.Settings)
-	if opened {
-		whole := p.shown.Settings
-		whole.URL, whole.Secrets, whole.Headers = secret.URL, secret.Secrets, secret.Headers
-		p.url = secret.URL
+	if whole, opened := s.unpackPush(setting, &p.shown); opened {
+		p.url = whole.URL
 		p.target, _ = push.NewTarget(whole) // it was checked before it was stored
 	}
 	return p
+}
+
+// unpackPush fills shown, and returns all settings of a push. They lack the secrets unless the key has opened them.
+func (s *Service) unpackPush(setting *store.Setting, shown *shownPush) (whole openapi.PushRequest, opened bool) {
+	var secret secretPush
+	opened = s.o.Key.unpack(setting, shown, &secret)
+	shown.Settings = push.WithDefaults(shown.Settings)
+	whole = shown.Settings
+	whole.URL, whole.Secrets, whole.Headers = secret.URL, secret.Secrets, secret.Headers
+	return whole, opened
+}
+
+// packPush returns the setting that stores a push. owner is that of its consumer.
+func (s *Service) packPush(t *store.Topic, consumer string, in *openapi.PushRequest, target *push.Target, owner string) (store.Setting, error) {
+	shown := shownPush{
+		Settings: push.WithDefaults(*in), Target: target.Origin(), SecretCount: len(in.Secrets),
+		HeaderNames: slices.Sorted(maps.Keys(in.Headers)), Owner: owner,
+	}
+	shown.Settings.URL, shown.Settings.Secrets, shown.Settings.Headers, shown.Settings.From = "", nil, nil, ""
+	return s.o.Key.pack(t, pushPrefix+consumer, shown, secretPush{in.URL, in.Secrets, in.Headers})
 }
 
 func (s *Service) push(ctx context.Context, topic, consumer string) (store.Topic, *pushSetting, error) {
@@ -139,12 +154,7 @@ func (s *Service) PutPush(ctx context.Context, topic, consumer string, in *opena
 	if err != nil {
 		return false, err
 	}
-	shown := shownPush{
-		Settings: push.WithDefaults(*in), Target: target.Origin(), SecretCount: len(in.Secrets),
-		HeaderNames: slices.Sorted(maps.Keys(in.Headers)), Owner: claim.Principal,
-	}
-	shown.Settings.URL, shown.Settings.Secrets, shown.Settings.Headers, shown.Settings.From = "", nil, nil, ""
-	setting, err := s.o.Key.pack(&t, pushPrefix+consumer, shown, secretPush{in.URL, in.Secrets, in.Headers})
+	setting, err := s.packPush(&t, consumer, in, target, claim.Principal)
 	if err != nil {
 		return false, err
 	}

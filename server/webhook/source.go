@@ -15,7 +15,7 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// Source is the sender of a topic's webhooks, as one PUT has set it.
+// Source is the sender of a topic's webhooks, as one PUT or PATCH has left it.
 type Source struct {
 	stored store.Setting
 	shown  shownSource
@@ -160,19 +160,24 @@ func (s *Service) PutSource(ctx context.Context, topic string, in *openapi.Sourc
 	if err != nil {
 		return false, err
 	}
-	if err := cmp.Or(CheckSource(in), s.checkSplitting(&in.SourceSettings)); err != nil {
-		return false, err
-	}
-	setting, err := s.o.Key.pack(&t, sourceName, shownSource{in.SourceSettings, len(in.Secrets)}, in.Secrets)
-	if err != nil {
-		return false, err
-	}
 	created = v.source(t.ID) == nil
+	return created, s.storeSource(ctx, &t, in)
+}
+
+// storeSource checks all settings of a source, and stores them. The caller holds their lock.
+func (s *Service) storeSource(ctx context.Context, t *store.Topic, in *openapi.SourceRequest) error {
+	if err := cmp.Or(CheckSource(in), s.checkSplitting(&in.SourceSettings)); err != nil {
+		return err
+	}
+	setting, err := s.o.Key.pack(t, sourceName, shownSource{in.SourceSettings, len(in.Secrets)}, in.Secrets)
+	if err != nil {
+		return err
+	}
 	if err := s.settings.PutSetting(ctx, setting); err != nil {
-		return created, err
+		return err
 	}
 	s.writeAlive(ctx, true)
-	return created, nil
+	return nil
 }
 
 // DescribeSource returns what may be shown of a topic's source.

@@ -1,0 +1,68 @@
+package endtoend
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// says runs a command, and expects its exit code and a match for each pattern in what it prints.
+func (g *gateway) says(wantCode int, line string, patterns ...string) {
+	g.tb.Helper()
+	code, out, said := g.pipe("", strings.Fields(line)...)
+	for _, pattern := range patterns {
+		if code != wantCode || !regexp.MustCompile(pattern).MatchString(said+out) {
+			g.tb.Errorf("%s: exit %d, and no %s in:\n%s%s", line, code, pattern, said, out)
+		}
+	}
+}
+
+func TestPushUpdateKeepsWhatSetDrops(t *testing.T) {
+	t.Parallel()
+	in, moved, g := newInbox(t), newInbox(t), newGateway(t, "--push-allow", "127.0.0.1")
+	g.oncelog("topic", "create", "t")
+	g.oncelog("topic", "create", "dead")
+	g.oncelog("push", "set", "t", "shop", in.URL, "--secret-file", fileWith(t, commandSecret), "--header-file", fileWith(t, "Authorization: a"),
+		"--dead-letter-topic", "dead", "--filter", "key=a", "--timeout", "5s", "--rate", "100/m")
+	const update = "push update t shop "
+	g.says(exitOK, "push show t shop", `CONCURRENCY +LIMIT +RATE `, ` 1 +1 +100/m `)
+	g.says(exitOK, update+"--concurrency 16 --filter body:/n=1 --header-file "+fileWith(t, "X-Shop: s")+" -o json",
+		`^\{`, `"secretCount":1,"headerNames":\["Authorization","X-Shop"\]`, `"filter":\{"body:/n":\["1"\]\},"timeoutMs":5000`, `"dead".*"concurrency":16.*"rate":1.66`)
+	g.says(exitUsage, update, "nothing to change")
+	g.says(exitUsage, update+"--clear rat", "cannot clear")
+	g.says(exitUsage, update+"--rate 1 --clear rate", "not both")
+	g.says(exitFailure, "push update t nobody --rate 1", "has no push")
+	g.says(exitFailure, update+moved.URL, "Authorization, X-Shop.*--clear headers")
+	g.says(exitOK, update+moved.URL+" --clear headers,filter --rate 500 --header-file "+fileWith(t, "x-shop: t")+" -o json",
+		`"headerNames":\["x-shop"\]`, `"filter":null`)
+	g.appendRecords("t", 0, textRecord("signed"))
+	moved.gets(asText + "signed")
+
+	g.says(exitOK, "push set t shop "+moved.URL+" --concurrency 4", `^oncelog: warning: the push had --dead-letter-topic dead, .*
+.* had --rate 500/s, .*
+.* had a signing secret .*
+.* had --timeout 5s, .*
+.* had the header x-shop .*
+.* use oncelog push update
+`)
+}
+
+func TestSourceUpdateKeepsWhatSetDrops(t *testing.T) {
+	t.Parallel()
+	g := newGateway(t)
+	set := "source set t --preset hmac --header X-Sig --idempotency-key-from body:/id --secret-file " + fileWith(t, "old")
+	g.says(exitOK, set+" --key-from body:/customer --verify-token hidden --hash sha1", "^oncelog: created topic t\noncelog: give the sender")
+	g.says(exitOK, "source update t --clear hash -o json --secret-file "+fileWith(t, "new\nold"), `"keyFrom":"body:/customer","header":"X-Sig","verifyToken":"hidden","secretCount":2`)
+	g.says(exitUsage, "source update t", "nothing to change")
+	g.says(exitUsage, "source update t --clear secret", "cannot clear")
+	g.says(exitOK, set, `^.* had --key-from body:/customer, .*\n.* had --verify-token …, .*\n.* use oncelog source update\n`)
+}
+
+// A key in Latin-1 must not be taken for the key that has U+FFFD in the place of its umlaut.
+func TestKeyThatIsNotUTF8IsRefused(t *testing.T) {
+	t.Parallel()
+	g := newGateway(t)
+	for _, command := range []string{"dead-letters dismiss t c", "dead-letters list t c", "push resend t c", "topic erase t"} {
+		g.says(exitUsage, command+" --key M\xfcller", `"M\\xfcller" is not UTF-8`)
+	}
+}

@@ -1,0 +1,189 @@
+package webhook
+
+import (
+	"context"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/access"
+	"github.com/oncelog/oncelog/store"
+)
+
+// UpdateSource changes the settings that change has, and resets those that cleared names as in JSON.
+func (s *Service) UpdateSource(ctx context.Context, topic string, change *openapi.UpdateSourceRequest, cleared []string) error {
+	unlock, err := s.lockLatest(ctx, topic, sourceName)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	t, src, err := s.source(ctx, topic)
+	if err != nil {
+		return err
+	}
+	var in openapi.SourceRequest
+	if !s.o.Key.unpack(&src.stored, &in.SourceSettings, &in.Secrets) {
+		return errLocked("source")
+	}
+	if err := merge(&in, change, cleared); err != nil {
+		return err
+	}
+	return s.storeSource(ctx, &t, &in)
+}
+
+// UpdatePush changes the settings that change has, and resets those that cleared names as in JSON. The caller has
+// checked the ranges of numbers, and that by may administer the topic.
+func (s *Service) UpdatePush(ctx context.Context, topic, consumer string, change *openapi.UpdatePushRequest, cleared []string, by *access.Caller) error {
+	// A pause alone needs no key and no usable target, so that a push that is broken can always be stopped.
+	if onlyPause := len(cleared) == 0 && reflect.DeepEqual(*change, openapi.UpdatePushRequest{Paused: change.Paused}); !onlyPause {
+		if err := s.changePush(ctx, topic, consumer, change, cleared, by); err != nil {
+			return err
+		}
+	}
+	if change.Paused == nil {
+		return nil
+	}
+	return s.PausePush(ctx, topic, consumer, *change.Paused)
+}
+
+func (s *Service) changePush(ctx context.Context, topic, consumer string, change *openapi.UpdatePushRequest, cleared []string, by *access.Caller) error {
+	unlock, err := s.lockLatest(ctx, topic, pushPrefix+consumer)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	t, p, err := s.push(ctx, topic, consumer)
+	if err != nil {
+		return err
+	}
+	in, kept, err := s.changedPush(p, change, cleared)
+	if err != nil {
+		return err
+	}
+	// This holds for a topic that is only kept, too: the push's other settings decide what is written there.
+	if in.DeadLetterTopic != "" {
+		if err := by.MayTopic(access.Admin, in.DeadLetterTopic); err != nil {
+			return err
+		}
+	}
+	target, err := s.checkPush(ctx, topic, consumer, in)
+	if err != nil {
+		return err
+	}
+	if !strings.EqualFold(target.Origin(), p.shown.Target) {
+		if err := kept.mayMove(by); err != nil {
+			return err
+		}
+	}
+	setting, err := s.packPush(&t, consumer, in, target, p.shown.Owner)
+	if err != nil {
+		return err
+	}
+	defer s.syncNow(ctx)
+	if change.Paused != nil && *change.Paused { // first, so that no record is sent with the new settings
+		if err := s.putPause(ctx, &t, consumer, true); err != nil {
+			return err
+		}
+	}
+	return s.settings.PutSetting(ctx, setting)
+}
+
+// changedPush returns all settings of a push as a change would leave them.
+func (s *Service) changedPush(p *pushSetting, change *openapi.UpdatePushRequest, cleared []string) (*openapi.PushRequest, keptSecrets, error) {
+	in, opened := s.unpackPush(&p.stored, new(shownPush)) // a copy, because p is shared
+	if !opened {
+		return nil, keptSecrets{}, errLocked("push")
+	}
+	rest := *change
+	rest.Headers, rest.Filter = nil, nil // in these, null removes a member
+	if err := merge(&in, &rest, cleared); err != nil {
+		return nil, keptSecrets{}, err
+	}
+	for given := range change.Headers {
+		maps.DeleteFunc(in.Headers, func(name, _ string) bool { return strings.EqualFold(name, given) })
+	}
+	kept := keptSecrets{headers: slices.Sorted(maps.Keys(in.Headers)), signing: len(in.Secrets) > 0 && change.Secrets == nil}
+	in.Headers, in.Filter = mergeMembers(in.Headers, change.Headers), mergeMembers(in.Filter, change.Filter)
+	return &in, kept, nil
+}
+
+// keptSecrets are the stored secrets of a push that a change has neither replaced nor cleared.
+type keptSecrets struct {
+	headers []string // by name
+	signing bool
+}
+
+// mayMove fails if the secrets must not go with the push to another host. That host would read the headers, whose values
+// are promised never to be shown again. It would not learn the signing secret, but would get signatures of any record. If
+// the source of another topic has the same secret, a token with prefixes could thus forge that topic's webhooks.
+func (k keptSecrets) mayMove(by *access.Caller) error {
+	const moved = "has another scheme, host or port, so "
+	switch {
+	case len(k.headers) > 0:
+		return invalid("url", moved+"the stored headers are not sent there ("+strings.Join(k.headers, ", ")+
+			"); give them again, or clear them: --header-file or --clear headers, which is headers in the API")
+	case k.signing && by.Limited():
+		return invalid("url", moved+"a token with topic prefixes must give the signing secret again, or clear it: "+
+			"--secret-file or --clear secret, which is secrets in the API")
+	}
+	return nil
+}
+
+// merge sets the members of settings that change has, after it has reset the cleared ones.
+func merge(settings, change any, cleared []string) error {
+	nulls := map[string]any{}
+	for _, name := range cleared {
+		nulls[name] = nil
+	}
+	for _, patch := range []any{nulls, change} {
+		text, err := json.Marshal(patch)
+		if err != nil {
+			return err
+		}
+		if err := json.Unmarshal(text, settings); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mergeMembers sets the members that change has, and removes those that are nil there.
+func mergeMembers[V any](members map[string]V, change map[string]*V) map[string]V {
+	if members == nil {
+		members = map[string]V{}
+	}
+	for name, value := range change {
+		if delete(members, name); value != nil {
+			members[name] = *value
+		}
+	}
+	return members
+}
+
+// lockLatest is lock for a change that builds on the stored setting. A gateway hears of other gateways' changes only
+// after a moment, and would undo them. A write makes it read all that came before, so it deletes a setting that never exists.
+func (s *Service) lockLatest(ctx context.Context, topic, name string) (unlock func(), err error) {
+	if unlock, err = s.lock(ctx, topic, name); err != nil || !s.clustered {
+		return unlock, err
+	}
+	t, _, err := s.find(ctx, topic)
+	if err == nil {
+		err = s.remove(ctx, &t, noName)
+	}
+	if err != nil {
+		unlock()
+	}
+	return unlock, err
+}
+
+// noName is the name of no setting.
+const noName = "none"
+
+func errLocked(what string) error {
+	return store.Errorf(store.CodeInvalidArgument,
+		"the server's secret key cannot decrypt the secrets of this %s, so they cannot be kept; start the server with the right --secret-key-file, or set the whole %[1]s again", what)
+}
