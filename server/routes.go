@@ -220,6 +220,7 @@ func (s *Server) webhookTable() []route {
 		{"GET /hooks/{topic}", rule{Open: true}, s.hook(s.testWebhook)},
 
 		{"PUT" + source, admin.WithBody(), with(s, s.putSource)},
+		{"PATCH" + source, admin.WithBody(), with(s, s.updateSource)},
 		{"GET" + source, admin, with(s, s.describeSource)},
 		{"DELETE" + source, admin, with(s, s.deleteSource)},
 		{"GET" + source + "/keys/{key}", rule{Scopes: access.Consume, About: request.PathTopic}, with(s, s.describeEvent)},
