@@ -15,6 +15,8 @@ spec:
   replicas: 1
   # With the default, Kubernetes never replaces a pod that is not ready, so neither a new image nor
   # kubectl rollout restart could cure one. This field cannot be changed later.
+  # Kubernetes 1.35.0 to 1.35.3 does not replace such a pod even so (kubernetes/kubernetes#137409). There, run
+  # kubectl delete pod oncelog-0 after the change.
   podManagementPolicy: Parallel
   serviceName: oncelog
   selector:
