@@ -23,6 +23,15 @@ const (
 	DeliveryUnattended = "unattended"
 )
 
+// The values of [Finding.Cause].
+const (
+	CauseTargetFails      = "target-fails"
+	CauseTargetOverloaded = "target-overloaded"
+	CauseKeysFail         = "keys-fail"
+	CauseKeyBusy          = "key-busy"
+	CauseWindowFull       = "window-full"
+)
+
 // ConsumerDelivery describes a consumer that is behind.
 type ConsumerDelivery struct {
 	// The topic.

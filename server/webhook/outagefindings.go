@@ -85,7 +85,7 @@ func (r *redeliveries) add(src *Source, m missed) {
 	r.topics[m] = append(r.topics[m], src.stored.Topic)
 }
 
-// findings returns one for each period.
+// findings returns one finding for each missed period, which names all topics whose sources have missed it.
 func (r *redeliveries) findings(level string) (findings []openapi.Finding) {
 	for _, m := range r.periods {
 		findings = append(findings, m.finding(level, r.topics[m]))
@@ -93,7 +93,7 @@ func (r *redeliveries) findings(level string) (findings []openapi.Finding) {
 	return findings
 }
 
-// missedBy returns the zero value if the source has missed nothing.
+// missedBy returns the period that a source has missed in some outages, or the zero value if it has missed nothing.
 func missedBy(src *Source, topicCreated time.Time, outages []outage) (m missed) {
 	for _, o := range outages {
 		if src.retries() && o.short() || topicCreated.UnixMilli() >= o.To {

@@ -2,21 +2,28 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { outlook, summary } from "../static/status/delivery.js";
 
-const says = (consumer, codes = []) => Object.values(outlook({ state: "active", lag: 4200, ...consumer }, codes)).join(": ");
+const says = (consumer, findings = []) => Object.values(outlook({ state: "active", lag: 4200, ...consumer }, findings)).join(": ");
 
 test("the outlook follows the lag", () => {
-  assert.equal(says({ lagPerSecond: -5 }), "catching up: Done in about 14 min.");
   assert.equal(says({ lagPerSecond: 12 }), "falling behind: The lag grows by 12 a second.");
   assert.equal(says({ lagPerSecond: 0.1 }), "falling behind: The lag grows by 6 a minute.");
   assert.match(says({ lagPerSecond: 0 }), /^not catching up/);
   assert.match(says({}), /Measuring/);
 });
 
-test("only a slow push is told of --concurrency", () => {
-  assert.match(says({ push: true, lagPerSecond: -5 }), /--concurrency/);
-  assert.doesNotMatch(says({ push: true, lagPerSecond: -500 }), /--concurrency/);
-  assert.equal(says({ push: true, lagPerSecond: -5 }, ["push-blocked"]), "blocked: The oldest record does not get through.");
-  assert.match(says({ push: true, lagPerSecond: -5, state: "paused" }), /^paused/);
+test("only the server gives an estimate", () => {
+  assert.equal(says({ lagPerSecond: -5, doneInMs: 840_000 }), "catching up: Done in about 14 min.");
+  assert.equal(says({ lagPerSecond: -12 }), "at work: The lag falls by 12 a second, but the longest wait does not.");
+});
+
+test("the outlook names what holds a consumer up", () => {
+  const falling = { push: true, lagPerSecond: -5, doneInMs: 840_000 };
+  assert.equal(says(falling, [{ code: "push-blocked" }]), "blocked: A record does not get through.");
+  assert.equal(says(falling, [{ code: "push-blocked", cause: "target-fails" }]), "target fails: No record gets through.");
+  assert.equal(says(falling, [{ code: "push-behind", cause: "key-busy" }]), "busy key: Done in about 14 min.");
+  assert.match(says({ ...falling, state: "paused" }), /^paused/);
+  assert.match(says({ state: "unattended" }), /^no worker/);
+  assert.match(says({ state: "unattended", scheduled: true }), /^scheduled/);
 });
 
 test("a server that could not look never says that all is delivered", () => {

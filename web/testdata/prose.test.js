@@ -22,6 +22,8 @@ test("commands and flags are code", () => {
     ["Run ", "oncelog push resend pay.ments shop --all", ", or raise ", "--stuck-after", "."]);
   assert.deepEqual(splitAdvice("Add --concurrency 16, or run oncelog consumers seek t c --partition 0 --to 8.", { topic: "t", consumer: "c" }),
     ["Add ", "--concurrency 16", ", or run ", "oncelog consumers seek t c --partition 0 --to 8", "."]);
+  assert.deepEqual(splitAdvice("Run oncelog push update t c --rate 30/m, or oncelog consumers update t c --scheduled.", { topic: "t", consumer: "c" }),
+    ["Run ", "oncelog push update t c --rate 30/m", ", or ", "oncelog consumers update t c --scheduled", "."]);
 });
 
 test("a stranger's text is never code", () => {

@@ -109,7 +109,7 @@ func (b *lagWatch) slope(figure func(sample) float64) (perSecond float64, known 
 	if p := b.samples[peak]; figure(p) > figure(to) && to.at.Sub(p.at) >= shortestTrend {
 		from = p
 	}
-	if r := b.recent(); figure(from) > figure(to) && figure(r) <= figure(to) {
+	if r := b.recent(); figure(from) > figure(to) && figure(r) <= figure(to) && !r.at.Before(from.at) {
 		from = r
 	}
 	passed := to.at.Sub(from.at)

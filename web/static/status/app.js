@@ -5,7 +5,7 @@ import { showBucket } from "./bucket.js";
 import { h, replace, setAttribute, setText } from "./dom.js";
 import { clock, counted, noteServerTime } from "./format.js";
 import { History } from "./lanes.js";
-import { aboutServer, attention, headlines, overview } from "./overview.js";
+import { aboutServer, attention, causes, headlines, overview } from "./overview.js";
 import { partition, topic, topics } from "./topics.js";
 import { producer, producers } from "./producers.js";
 import { consumer, consumers } from "./consumers.js";
@@ -87,7 +87,8 @@ function verdictOn(open, says) {
 
 // Returns the server's own verdict, with a headline if it is about webhooks or consumers.
 function shortened(says) {
-  const sentence = headlines[says.findings.find((f) => f.sentence === says.sentence)?.code];
+  const first = says.findings.find((f) => f.sentence === says.sentence);
+  const sentence = causes[first?.cause] ?? headlines[first?.code];
   return sentence === undefined ? says : { level: says.level, sentence, advice: "The list below has the details, and says what to do." };
 }
 

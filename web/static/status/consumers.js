@@ -2,6 +2,7 @@
 
 import { action } from "./actions.js";
 import { get, Problem, path, query } from "./api.js";
+import { scheduleButton } from "./delivery.js";
 import { facts, h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { age, ago, count, counted, duration, until } from "./format.js";
 import { letters } from "./letters.js";
@@ -38,7 +39,7 @@ const waited = (c) => (c.oldestWaitingAt === undefined ? "–" : duration(age(c.
 
 const openFindings = (status, topic, name) => status?.findings.filter((f) => f.topic === topic && f.consumer === name && f.level !== "over") ?? [];
 
-// Returns the tag of a consumer: what is wrong with it, or that it has read a closed topic to its end.
+// Returns the tag of a consumer: what is wrong with it, that it has read a closed topic to its end, or that it is scheduled.
 function standing(c, status) {
   const found = (code) => openFindings(status, c.topic, c.name).find((f) => f.code === code);
   const open = found("dead-letters");
@@ -46,7 +47,7 @@ function standing(c, status) {
     found("push-blocked") && "blocked", found("consumer-stuck") && "stuck", found("workers-stopped") && "no worker",
     (found("push-behind") || found("consumer-behind")) && "behind", open && (open.times ? counted(open.times, "dead letter") : "dead letters"),
   ].filter(Boolean).join(", ");
-  return text ? { text, tone: "wait" } : c.finished ? { text: "finished", tone: "" } : null;
+  return text ? { text, tone: "wait" } : c.finished || c.scheduled ? { text: c.finished ? "finished" : "scheduled", tone: "" } : null;
 }
 
 /**
@@ -147,7 +148,10 @@ export function consumer(topic, name) {
   const showNotes = keyed(notes, () => obstacleNote(topic));
   const given = letters(topic, name, refresh);
   const sender = push(topic, name, refresh);
-  const positions = panel("Positions", overall.element, report, list.element);
+  const expectation = h("span");
+  const [mark, unmark] = [true, false].map((wanted) => scheduleButton(topic, name, wanted, report, refresh));
+  const schedule = h("p", { class: "muted small links", id: "consumer-schedule", hidden: true }, expectation, mark, unmark);
+  const positions = panel("Positions", overall.element, schedule, report, list.element);
   const foreign = needsAdmin("This consumer belongs to another caller. To show its positions, push and dead letters, the page");
   const ifForeign = (error) => {
     if (error.code !== "forbidden") {
@@ -168,6 +172,11 @@ export function consumer(topic, name) {
       pushed = about.push === true;
       overall.set({ Lag: count(about.lag), "Longest wait": waited(about), "Read by": readBy(about) });
       finished.hidden = !about.finished;
+      schedule.hidden = pushed;
+      mark.hidden = about.scheduled === true;
+      unmark.hidden = !mark.hidden;
+      setText(expectation, about.scheduled ? "It is marked as scheduled, so records may wait for it without a finding."
+        : "Records that wait long for a worker are a finding. Does it run only now and then?");
       setAttribute(list.element, "data-readonly", !admin);
       list.show(about.partitions);
       if (typeof open !== "string") {

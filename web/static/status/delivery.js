@@ -4,7 +4,7 @@
 /**
  * @typedef {{
  *   topic: string, name: string, push: boolean, state: "active" | "paused" | "unattended", lag: number, oldestWaitingAt: string,
- *   lagPerSecond?: number, workerSeenAt?: string,
+ *   lagPerSecond?: number, doneInMs?: number, scheduled?: boolean, workerSeenAt?: string,
  * }} Behind openapi.ConsumerDelivery
  */
 /** @typedef {{consumers: number, behind: number, complete: boolean, furthest: Behind[]}} Delivery */
@@ -12,39 +12,85 @@
 /** @typedef {{tag: string, text: string}} Outlook */
 /** @typedef {Behind & Outlook & {waited: number, urgent: boolean}} Row */
 
-import { h, setAttribute, setText } from "./dom.js";
+import { action } from "./actions.js";
+import { call, path } from "./api.js";
+import { h, replace, setAttribute, setText } from "./dom.js";
 import { age, count, counted, duration, moment, nearly, rate } from "./format.js";
 import { table } from "./view.js";
 
-const soon = 60_000; // ms within which a push catches up without any advice
+/**
+ * The outlook of a push, by the cause of its finding. Without a text, the figures speak.
+ * @type {Record<string, {tag: string, text?: string}>}
+ */
+const byCause = {
+  "target-fails": { tag: "target fails", text: "No record gets through." },
+  "target-overloaded": { tag: "overloaded" },
+  "keys-fail": { tag: "keys fail", text: "Some records do not get through." },
+  "key-busy": { tag: "busy key" },
+  "window-full": { tag: "window full", text: "Later records wait for room." },
+};
+
+/** Whether a finding blames the target of a push, and no single record. */
+export const aboutTarget = (/** @type {Finding} */ f) => f.cause?.startsWith("target-") === true;
 
 /**
  * Says how a consumer that is behind will get on.
  * @param {Behind} c
- * @param {string[]} codes those of its open findings
+ * @param {{code: string, cause?: string}[]} findings its open ones
  * @returns {Outlook}
  */
-export function outlook(c, codes) {
+export function outlook(c, findings) {
   if (c.state === "paused") {
     return { tag: "paused", text: "Records wait until the push is resumed." };
   }
+  if (c.state === "unattended" && c.scheduled) {
+    return { tag: "scheduled", text: "Records wait until it runs again." };
+  }
   if (c.state === "unattended") {
-    return { tag: "no worker", text: c.workerSeenAt === undefined ? "Records wait until it runs again." : `None has asked since ${moment(c.workerSeenAt)}.` };
+    return { tag: "no worker", text: c.workerSeenAt === undefined ? "None asks for its records." : `None has asked since ${moment(c.workerSeenAt)}.` };
   }
-  if (codes.includes("push-blocked") || codes.includes("consumer-stuck")) {
-    return { tag: codes.includes("push-blocked") ? "blocked" : "stuck", text: "The oldest record does not get through." };
+  const cause = byCause[findings.find((f) => f.cause !== undefined)?.cause ?? ""];
+  const held = findings.find((f) => f.code === "push-blocked" || f.code === "consumer-stuck");
+  if (cause === undefined && held !== undefined) {
+    return { tag: held.code === "push-blocked" ? "blocked" : "stuck", text: "A record does not get through." };
   }
-  const growth = c.lagPerSecond;
+  return { ...trend(c), ...cause };
+}
+
+/**
+ * Describes the figures. Only the server gives an estimate, because a falling lag alone promises nothing.
+ * @param {Behind} c
+ * @returns {Outlook}
+ */
+function trend({ lagPerSecond: growth, doneInMs }) {
   if (growth === undefined) {
     return { tag: "at work", text: "Measuring its pace…" };
   }
-  const left = growth < 0 ? 1000 * c.lag / -growth : Infinity;
-  const hint = c.push && growth !== 0 && left > soon && codes.length === 0 ? " A higher --concurrency may help." : "";
-  if (growth < 0) {
-    return { tag: "catching up", text: `Done in about ${nearly(left)}.${hint}` };
+  if (doneInMs !== undefined) {
+    return { tag: "catching up", text: `Done in about ${nearly(doneInMs)}.` };
   }
-  return growth === 0 ? { tag: "not catching up", text: "The lag stays the same." }
-    : { tag: "falling behind", text: `The lag grows by ${growth < 1 ? `${count(60 * growth)} a minute` : `${rate(growth)} a second`}.${hint}` };
+  const change = Math.abs(growth) < 1 ? `${count(Math.round(60 * Math.abs(growth)))} a minute` : `${rate(Math.abs(growth))} a second`;
+  if (growth < 0) {
+    return { tag: "at work", text: `The lag falls by ${change}, but the longest wait does not.` };
+  }
+  return growth === 0 ? { tag: "not catching up", text: "The lag stays the same." } : { tag: "falling behind", text: `The lag grows by ${change}.` };
+}
+
+/**
+ * Returns a button that marks a consumer as scheduled, or removes the mark.
+ * @param {string} topic
+ * @param {string} consumer
+ * @param {boolean} scheduled what the button sets
+ * @param {HTMLElement} report gets an error
+ * @param {() => void} [done]
+ * @returns {HTMLButtonElement}
+ */
+export function scheduleButton(topic, consumer, scheduled, report, done) {
+  return action(scheduled ? "Mark as scheduled" : "Remove the mark", report, async () => {
+    await call("PATCH", path`/topics/${topic}/consumers/${consumer}`, { scheduled });
+    replace(report);
+    done?.();
+  });
 }
 
 /**
@@ -93,8 +139,8 @@ export function deliveryPanel() {
       setAttribute(said, "data-well", delivery.complete && delivery.behind === 0);
       list.element.hidden = delivery.behind === 0;
       list.show(delivery.furthest.map((c) => {
-        const codes = findings.filter((f) => f.topic === c.topic && f.consumer === c.name && f.level !== "over").map((f) => f.code);
-        return { ...c, ...outlook(c, codes), waited: age(c.oldestWaitingAt), urgent: codes.length > 0 };
+        const own = findings.filter((f) => f.topic === c.topic && f.consumer === c.name && f.level !== "over");
+        return { ...c, ...outlook(c, own), waited: age(c.oldestWaitingAt), urgent: own.length > 0 };
       }));
       const more = delivery.behind - delivery.furthest.length;
       setText(rest, more > 0 ? `${counted(more, "more is", "more are")} behind. The page Consumers lists them all.` : "");

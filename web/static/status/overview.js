@@ -1,8 +1,8 @@
 // The overview: who needs attention, how far behind delivery is, the last five minutes, and what was out of the ordinary.
 
 import { get, root } from "./api.js";
-import { deliveryPanel } from "./delivery.js";
-import { copy, facts, h, keyed, setAttribute, setText } from "./dom.js";
+import { aboutTarget, deliveryPanel, scheduleButton } from "./delivery.js";
+import { copy, facts, h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { bytes, count, counted, duration, moment, rate } from "./format.js";
 import { chart } from "./lanes.js";
 import { localTimes, setAdvice } from "./prose.js";
@@ -25,8 +25,14 @@ export const headlines = {
   "dead-letters": "Dead letters are waiting.", "consumer-stuck": "A consumer is stuck.",
   "hook-id-reused": "An event id was reused.", "hook-outage": "Webhooks may have been missed.",
   "append-by-get": "A sender's records are not being stored.", restored: "The store was restored from a backup.",
-  "push-behind": "A push is behind.", "consumer-behind": "A consumer is behind.", "workers-stopped": "A consumer's workers have stopped.",
+  "push-behind": "A push is behind.", "consumer-behind": "A consumer is behind.", "workers-stopped": "A consumer has no worker.",
   "bucket-locked": "The bucket cannot delete.",
+};
+
+/** The verdicts for what holds a push up, by the cause of its finding. */
+export const causes = {
+  "target-fails": "A push's target accepts nothing.", "target-overloaded": "A push's target is overloaded or limits the rate.",
+  "keys-fail": "A push fails for some keys.", "key-busy": "A busy key holds a push up.", "window-full": "A push's window is full.",
 };
 
 // Findings that were marked as seen, in this browser. If the trouble comes back later, it is a new one.
@@ -49,12 +55,16 @@ function places(f) {
   }
   if (f.consumer !== undefined) {
     return [link(`${f.code.startsWith("push-") ? "Push" : "Consumer"} ${f.consumer}`, "consumers", f.topic, f.consumer), link(f.topic, "topics", f.topic),
-      f.offset !== undefined && link(`Offset ${count(f.offset)}`, "story", f.topic, f.partition, f.offset)];
+      f.offset !== undefined && !aboutTarget(f) && link(`Offset ${count(f.offset)}`, "story", f.topic, f.partition, f.offset)];
   }
   return f.topic !== undefined && f.code !== "unknown-topic" && link(f.topic, "topics", f.topic);
 }
 
-// A list of findings. A click shows what to do. With open, the first one is open from the start.
+// Returns the key of a finding's row. Two outages can begin at the same time and differ only in the topics that their
+// sentences name. A push keeps its row while one failing record follows another, or its advice would close.
+const rowOf = (f) => (f.code === "hook-outage" ? f.sentence : f.code === "push-blocked" ? [f.code, f.topic, f.consumer].join(" ") : nameOf(f));
+
+// A list of findings. A click shows what to do. With open, a new one at the top is open from the start.
 function list(onSeen, open) {
   const element = h("ul", { class: "findings" });
   const rows = keyed(element, (f) => {
@@ -62,17 +72,24 @@ function list(onSeen, open) {
     const when = h("span", { class: "faint small when" });
     const advice = h("p");
     const button = h("button", { type: "button", class: "small-button", onclick: () => onSeen(f) }, "Mark as seen");
+    const report = h("div", { class: "part" });
+    const links = h("span", { class: "links" });
+    let linked = "";
     const row = h("li", null, h("details", null,
       h("summary", null, h("span", { class: "tag" }, words[f.code] ?? (aboutServer(f) ? "server" : "refused")), sentence, when),
       h("div", { class: "finding-more" }, advice, !aboutServer(f) && f.code !== "strangers" && h("p", { class: "small links" }, places(f),
         h("a", { href: `${root}/problems/${f.code}` }, "What this means"), button),
-      f.code in headlines && h("p", { class: "small links" }, places(f)))));
+      f.code in headlines && h("p", { class: "small links" }, links, f.code === "workers-stopped" && scheduleButton(f.topic, f.consumer, true, report)), report)));
     return {
       element: row,
       update(now) {
         setAttribute(row, "data-level", now.level === "attention" && seen.has(nameOf(now)) ? "seen" : now.level);
         setText(sentence, localTimes(now.sentence));
         setAdvice(advice, now.advice, now);
+        if (linked !== `${now.partition} ${now.offset} ${now.cause}`) {
+          linked = `${now.partition} ${now.offset} ${now.cause}`;
+          replace(links, places(now));
+        }
         setText(when, now.since === undefined ? now.when ?? "" : `${moment(now.since)}${now.pid !== undefined && now.times > 1 ? `, ${count(now.times)} times` : ""}`);
         button.hidden = now.level !== "attention" || seen.has(nameOf(now));
       },
@@ -81,11 +98,11 @@ function list(onSeen, open) {
   return {
     element,
     show(findings) {
-      const fresh = element.childElementCount === 0;
-      // Two outages can begin at the same time and differ only in the topics that their sentences name.
-      rows(findings, (f) => (f.code === "hook-outage" ? f.sentence : nameOf(f)));
-      if (open && fresh) {
-        element.querySelector("details")?.setAttribute("open", "");
+      const before = new Set(element.querySelectorAll("details"));
+      rows(findings, rowOf);
+      const first = element.querySelector("details");
+      if (open && first !== null && !before.has(first)) {
+        first.open = true;
       }
     },
   };
@@ -108,7 +125,8 @@ export function overview({ refresh }) {
   };
   const urgent = list(onSeen, true);
   const others = list(onSeen);
-  const needed = panel("Needs attention", urgent.element);
+  const unlisted = h("p", { class: "muted small" });
+  const needed = panel("Needs attention", urgent.element, unlisted);
   needed.classList.add("urgent");
   const delivery = deliveryPanel();
   const lanes = chart();
@@ -130,6 +148,8 @@ export function overview({ refresh }) {
       const server = status.findings.filter((f) => aboutServer(f) && f.level !== "over" && (f.sentence !== status.sentence || f.code in headlines)); // that is at the top of the page
       needed.hidden = now.length + server.length === 0;
       urgent.show([...server, ...now]);
+      unlisted.hidden = status.delivery?.unlistedFindings === undefined;
+      setText(unlisted, `Not listed: ${counted(status.delivery?.unlistedFindings ?? 0, "older finding")} about pushes and consumers.`);
       const rest = status.findings.filter((f) => (f.level === "over" || !aboutServer(f)) && !now.includes(f));
       const all = [...usual(history), ...rest];
       odd.hidden = all.length === 0 && (quiet || !needed.hidden || status.delivery?.behind > 0); // "Nothing now" would deny the panels above

@@ -27,11 +27,14 @@ export function localTimes(sentence) {
 function commandPattern({ topic = "", consumer = "" }) {
   const commands = "source show [\\w.-]+|(?:consumers|dead-letters|push|source|token|topic) [a-z]+|check|compact";
   const names = `${topic} ${consumer}`.replace(/[^\w -]/g, "\\$&");
-  return new RegExp(`(\\boncelog (?:${commands})${consumer === "" ? "" : `(?: ${names})?`}(?: --all| --scope [a-z]+|(?: --[a-z]+ \\d+)+)?|(?<=[ (])--[a-z][a-z-]+(?: \\d+\\b)?)`);
+  return new RegExp(`(\\boncelog (?:${commands})${consumer === "" ? "" : `(?: ${names})?`}(?: --all| --scheduled| --scope [a-z]+| --dead-letter-topic TOPIC|(?: --[a-z]+ \\d+(?:/m)?)+)?|(?<=[ (])--[a-z][a-z-]+(?: \\d+\\b)?)`);
 }
 
 // The commands that run as they stand. The advice only names the others, such as oncelog push set.
-const complete = /^oncelog (token list|token create --scope \S+|source show \S+|(push resume|push show|dead-letters list) \S+ \S+|push resend \S+ \S+ --all|consumers seek \S+ \S+ --partition \d+ --to \d+)$/;
+const complete = new RegExp(`^oncelog (${[
+  "token list", "token create --scope NAME", "source show NAME", "(push (pause|resume|show)|dead-letters list) NAME NAME", "push resend NAME NAME --all",
+  "push update NAME NAME --(concurrency|rate) \\d+(/m)?", "consumers update NAME NAME --scheduled", "consumers seek NAME NAME --partition \\d+ --to \\d+",
+].join("|").replaceAll("NAME", "\\S+")})$`);
 
 /**
  * Returns a command as code. Only a complete command gets a button that copies it.

@@ -4,10 +4,11 @@
 /** @typedef {components["schemas"]["Push"]} Push */
 /** @typedef {components["schemas"]["PushAttempt"] & import("./labels.js").Label} Attempt */
 /** @typedef {{open: number, complete: boolean}} Letters */
-/** @typedef {{code: string, level: string, sentence: string, advice: string, topic?: string, consumer?: string, partition?: number, times?: number}} Finding */
+/** @typedef {{code: string, level: string, sentence: string, advice: string, topic?: string, consumer?: string, partition?: number, times?: number, cause?: string}} Finding */
 /** @typedef {{id: string, text: string, finding?: Finding, record?: {partition: number, offset: number}}} Obstacle */
 
 import { call, path } from "./api.js";
+import { aboutTarget } from "./delivery.js";
 import { breakable, facts, h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { count, counted, duration, moment, position, until } from "./format.js";
 import { labeller } from "./labels.js";
@@ -40,7 +41,7 @@ export function push(topic, consumer, refresh) {
   const retry = h("button", { type: "button", id: "push-retry", onclick: () => setPaused(false) }, "Retry now");
   const target = h("code");
   const about = facts(["Signature", "Timeout", "Longest delay", "Dead letters"]);
-  const load = facts(["Concurrency", "Under way", "Failing", "Done ahead"], { id: "push-load" });
+  const load = facts(["Concurrency", "Limit now", "Rate", "Under way", "Failing", "Done ahead"], { id: "push-load" });
   const filter = h("p", { class: "muted small" });
   const notes = h("div", { class: "part", id: "push-obstacles" });
   const showNotes = keyed(notes, () => obstacleNote(topic));
@@ -100,7 +101,8 @@ export function push(topic, consumer, refresh) {
       });
       const total = (/** @type {(p: Push["partitions"][number]) => number} */ of) => count(now.partitions.reduce((n, p) => n + of(p), 0));
       load.set({
-        Concurrency: count(now.concurrency), "Under way": total((p) => p.underWay), Failing: total((p) => p.failing), "Done ahead": total((p) => offsetsIn(p.done)),
+        Concurrency: count(now.concurrency), "Limit now": count(now.limit ?? now.concurrency), Rate: rateOf(now.rate ?? 0),
+        "Under way": total((p) => p.underWay), Failing: total((p) => p.failing), "Done ahead": total((p) => offsetsIn(p.done)),
       });
       // Successes soon fill the last attempts, and the failures matter most.
       const lost = now.partitions.flatMap((p) => p.lastFailure ?? []).filter((f) => !now.attempts.some((a) => attemptKey(a) === attemptKey(f)));
@@ -161,6 +163,10 @@ function obstacles(now, findings) {
   if (now.paused) {
     return now.pausedBecause === "restored" ? others : [{ id: "paused", text: "It is paused. Records wait, but retention does not." }, ...others];
   }
+  const target = findings.find((f) => aboutTarget(f) && f.partition !== undefined);
+  if (target !== undefined) { // naming a record would blame its customer
+    return [{ id: "target", text: target.sentence, finding: target }, ...others];
+  }
   // A finding with a partition describes only one failure. The lines describe all, and one of them gets its advice.
   const failing = now.partitions.filter((p) => p.failures > 0);
   const lines = failing.slice(0, shownPartitions).map((p) => ({
@@ -187,6 +193,18 @@ function describeFailure(p, concurrency) {
     `Next attempt: ${until(p.retryAt)}.`,
     p.failing > 1 && `${counted(p.failing - 1, "more record fails", "more records fail")} there.`,
   ].filter(Boolean).join(" ");
+}
+
+/**
+ * Returns a push's rate in the unit in which it was most likely set.
+ * @param {number} perSecond
+ * @returns {string}
+ */
+function rateOf(perSecond) {
+  if (perSecond === 0) {
+    return "no limit";
+  }
+  return perSecond >= 10 || Number.isInteger(perSecond) ? `${count(perSecond)} a second` : `${Number((60 * perSecond).toFixed(2))} a minute`;
 }
 
 /**
