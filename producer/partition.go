@@ -27,6 +27,8 @@ type partition struct {
 	out     int           // requests that are not over
 	turn    chan struct{} // closed when the last request is on its way
 
+	unchecked bool // see maySend
+
 	failure atomic.Pointer[Error] // of a record, until CloseTopic has reported it
 	retired atomic.Bool           // the producer has forgotten the topic; set under mu
 
@@ -149,7 +151,10 @@ func (w *partition) take(due func(*outBatch) bool) *outBatch {
 // run works until the producer's context ends or the sender is retired, and then until every request is over.
 func (w *partition) run() {
 	for w.p.ctx.Err() == nil && !w.retired.Load() {
-		idle := w.work(time.Now())
+		idle := time.Hour
+		if w.maySend() {
+			idle = w.work(time.Now())
+		}
 		select {
 		case answer := <-w.answers:
 			answer()
@@ -166,6 +171,11 @@ func (w *partition) run() {
 	}
 	err := cmp.Or(w.p.refusing(), closedError()) // a retired sender has no record left to fail
 	w.lane.abandon(err)
+	w.failQueue(err)
+}
+
+// failQueue fails the batches that have never been sent.
+func (w *partition) failQueue(err *Error) {
 	for b := w.take(always); b != nil; b = w.take(always) {
 		w.finish(b, result{err: err})
 	}

@@ -19,6 +19,7 @@ type Producer struct {
 	client *Client
 	room   *semaphore.Weighted // bytes of records without an outcome
 	slots  *semaphore.Weighted // requests at a time
+	asking *semaphore.Weighted // look-ups of topics at a time
 	ids    identities
 	counts counts
 
@@ -30,9 +31,10 @@ type Producer struct {
 	mu         sync.Mutex // guards what follows
 	topics     map[string]*topic
 	partitions map[place]*partition
-	starts     map[place]start // of a named producer
-	sources    map[string]int  // by topic: the partition that Next was asked about
-	hasClosed  bool            // it has closed a topic, and forgotten its sequences there
+	starts     map[place]start        // of a named producer
+	sources    map[string]int         // by topic: the partition that Next was asked about
+	streams    []openapi.StreamPrefix // of the server, as of the last look-up of a missing topic
+	hasClosed  bool                   // it has closed a topic, and forgotten its sequences there
 }
 
 // place names a partition.
@@ -59,6 +61,7 @@ func New(rawURL string, opts ...Option) (*Producer, error) {
 		cfg: cfg, client: client,
 		room:       semaphore.NewWeighted(int64(cfg.bufferBytes)),
 		slots:      semaphore.NewWeighted(int64(cfg.maxRequests)),
+		asking:     semaphore.NewWeighted(int64(cfg.maxRequests)),
 		topics:     map[string]*topic{},
 		partitions: map[place]*partition{},
 		starts:     map[place]start{},

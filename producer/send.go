@@ -12,7 +12,8 @@ import (
 //
 // Records of one partition are stored in the order of their Sends. Send blocks while the buffer is
 // full or the topic not yet known. ctx only limits that wait: a record that has been taken is not
-// taken back when ctx ends, because its sequence could never be used for another.
+// taken back when ctx ends, because its sequence could never be used for another. After a producer's
+// first new stream, a record without a key does not wait for a topic under a stream prefix.
 func (p *Producer) Send(ctx context.Context, r Record) Future {
 	f, err := p.send(ctx, &r, nil)
 	if err != nil {
@@ -106,7 +107,8 @@ func (p *Producer) reserve(ctx context.Context, size int64) *Error {
 
 // partition returns the sender of a partition, and starts it for the first record. It returns nil if the topic
 // has to be looked up first: a new sender begins at sequence 0, so in a topic that this producer has closed and
-// forgotten, the server could take its first record for a retry, and confirm it without storing it.
+// forgotten, the server could take its first record for a retry, and confirm it without storing it. The
+// sender of a new stream waits for that look-up itself.
 func (p *Producer) partition(at place) (*partition, *Error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -115,10 +117,13 @@ func (p *Producer) partition(at place) (*partition, *Error) {
 		if err := p.refusing(); err != nil {
 			return nil, err
 		}
-		if t := p.topics[at.topic]; p.hasClosed && (t == nil || t.partitions == 0) {
+		t := p.topics[at.topic]
+		unchecked := p.hasClosed && (t == nil || t.partitions == 0)
+		if unchecked && !p.isNewStream(at.topic) {
 			return nil, nil
 		}
 		w = newPartition(p, at)
+		w.unchecked = unchecked
 		p.partitions[at] = w
 		p.running.Go(w.run)
 	}

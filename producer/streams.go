@@ -58,7 +58,7 @@ func (c *Client) AwaitTopic(ctx context.Context, topic string) (waited bool, err
 	if errLimits != nil {
 		return false, errLimits
 	}
-	if !isStream(&limits, topic) {
+	if !isStream(limits.StreamPrefixes, topic) {
 		return false, err
 	}
 	for {
@@ -74,8 +74,8 @@ func (c *Client) AwaitTopic(ctx context.Context, topic string) (waited bool, err
 }
 
 // isStream reports whether a topic's name has one of the server's stream prefixes.
-func isStream(limits *openapi.Limits, topic string) bool {
-	return slices.ContainsFunc(limits.StreamPrefixes, func(s openapi.StreamPrefix) bool { return strings.HasPrefix(topic, s.Prefix) })
+func isStream(prefixes []openapi.StreamPrefix, topic string) bool {
+	return slices.ContainsFunc(prefixes, func(s openapi.StreamPrefix) bool { return strings.HasPrefix(topic, s.Prefix) })
 }
 
 // withUntilClosed runs a request that may have the parameter untilClosed. Release 0.3 and older ones refuse it, and
@@ -114,6 +114,37 @@ func (p *Producer) CloseTopic(ctx context.Context, name string) error {
 		_, err := p.client.CloseTopic(ctx, name)
 		return err
 	})
+}
+
+// isNewStream reports whether a topic is under a stream prefix and has not been looked up yet. Send does not wait for
+// such a topic, or one goroutine could begin only a few streams a second. The caller holds mu.
+//
+// A named producer waits all the same, because a refusal that reached a sender would stop it.
+func (p *Producer) isNewStream(name string) bool {
+	t := p.topics[name]
+	return (t == nil || t.partitions == 0) && p.cfg.name == "" && isStream(p.streams, name)
+}
+
+// maySend reports whether the sender knows that the producer has not closed its topic; see [Producer.partition]. If it has to
+// ask, it waits for the answer, and a refusal fails the records that it has taken.
+func (w *partition) maySend() bool {
+	if !w.unchecked {
+		return true
+	}
+	w.mu.Lock()
+	idle := len(w.queue) == 0
+	w.mu.Unlock()
+	if idle {
+		return false
+	}
+	w.p.mu.Lock()
+	t := w.p.inquire(w.topic)
+	w.p.mu.Unlock()
+	err := w.p.await(w.p.ctx, t)
+	if w.unchecked = err != nil; w.unchecked {
+		w.failQueue(err)
+	}
+	return !w.unchecked
 }
 
 // sendersOf returns the senders of a topic's partitions.

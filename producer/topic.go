@@ -42,6 +42,9 @@ func (p *Producer) place(ctx context.Context, r *Record, payload int) (place, *E
 			return place{r.Topic, partition}, nil
 		}
 	}
+	if r.Key == nil && p.cfg.partitioner == nil && p.beginsStream(r.Topic) {
+		return place{r.Topic, 0}, nil // any partition will do, and every topic has this one
+	}
 	t, err := p.lookUp(ctx, r.Topic)
 	if err != nil {
 		return place{}, err
@@ -77,6 +80,17 @@ func (p *Producer) askPartitioner(r *Record, t *topic) (int, *Error) {
 	return at, nil
 }
 
+// beginsStream reports whether a topic is a new stream, and if so begins its look-up.
+func (p *Producer) beginsStream(name string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.isNewStream(name) || p.refusing() != nil {
+		return false
+	}
+	p.inquire(name)
+	return true
+}
+
 // lookUp gives the topic's description, waiting for it the first time.
 func (p *Producer) lookUp(ctx context.Context, name string) (*topic, *Error) {
 	p.mu.Lock()
@@ -84,6 +98,17 @@ func (p *Producer) lookUp(ctx context.Context, name string) (*topic, *Error) {
 		p.mu.Unlock()
 		return nil, err
 	}
+	t := p.inquire(name)
+	known := t.partitions > 0
+	p.mu.Unlock()
+	if known {
+		return t, nil
+	}
+	return t, p.await(ctx, t)
+}
+
+// inquire returns what is known of a topic, and asks the server if that is nothing, or too old. The caller holds mu.
+func (p *Producer) inquire(name string) *topic {
 	t := p.topics[name]
 	if t == nil {
 		t = &topic{known: make(chan struct{})}
@@ -93,11 +118,11 @@ func (p *Producer) lookUp(ctx context.Context, name string) (*topic, *Error) {
 		t.asking = true // what is known serves meanwhile, because partitions only grow
 		p.running.Go(func() { p.describe(name, t) })
 	}
-	known := t.partitions > 0
-	p.mu.Unlock()
-	if known {
-		return t, nil
-	}
+	return t
+}
+
+// await waits for the first look-up of a topic.
+func (p *Producer) await(ctx context.Context, t *topic) *Error {
 	limited, cancel := context.WithTimeout(ctx, p.cfg.maxBlock)
 	defer cancel()
 	select {
@@ -108,17 +133,21 @@ func (p *Producer) lookUp(ctx context.Context, name string) (*topic, *Error) {
 	defer p.mu.Unlock()
 	switch {
 	case t.partitions > 0:
-		return t, nil
+		return nil
 	case limited.Err() == nil && p.ctx.Err() == nil:
-		return nil, t.err
+		return t.err
 	}
-	return nil, p.blocked(ctx, "the topic's description has not come", t.err)
+	return p.blocked(ctx, "the topic's description has not come", t.err)
 }
 
 // describe asks for a topic until there is a definite answer. A refusal is forgotten at once, because
 // the topic may yet be created.
 func (p *Producer) describe(name string, t *topic) {
 	err := retry(p.ctx, p.cfg.backoff, func() error {
+		if err := p.asking.Acquire(p.ctx, 1); err != nil {
+			return err
+		}
+		defer p.asking.Release(1)
 		d, err := p.client.Topic(p.ctx, name)
 		missing := errors.Is(err, CodeUnknownTopic)
 		if missing {
@@ -152,11 +181,17 @@ func (p *Producer) describe(name string, t *topic) {
 // returns unknown, the error of the topic's look-up.
 func (p *Producer) autoCreated(name string, unknown error) (int, error) {
 	limits, err := p.client.Limits(p.ctx)
-	switch {
-	case err == nil && isStream(&limits, name):
-		return 1, nil
-	case err == nil && limits.AutoCreateTopics <= 0:
-		err = unknown
+	if err != nil {
+		return 0, err
 	}
-	return int(limits.AutoCreateTopics), err
+	p.mu.Lock()
+	p.streams = limits.StreamPrefixes
+	p.mu.Unlock()
+	switch {
+	case isStream(limits.StreamPrefixes, name):
+		return 1, nil
+	case limits.AutoCreateTopics <= 0:
+		return 0, unknown
+	}
+	return int(limits.AutoCreateTopics), nil
 }
