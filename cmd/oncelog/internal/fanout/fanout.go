@@ -7,6 +7,9 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
+
+	"github.com/oncelog/oncelog/producer"
 )
 
 // Width is the number of items that are worked on at once.
@@ -18,23 +21,25 @@ const Width = 32
 // canceled by another's failure, because nobody could tell whether a canceled request was carried out. Map waits for them,
 // and returns the error of the first item in the list that has failed, as a loop would. So all items before that one
 // have succeeded, and some after it may have too. The results have whatever work has returned, also after an error.
+//
+// If the token's quota refuses a request, work is called again for that item, so it must be safe to repeat.
 func Map[T, R any](ctx context.Context, items []T, work func(T) (R, error)) ([]R, error) {
 	results, errs := make([]R, len(items)), make([]error, len(items))
-	var next atomic.Int64
-	var failed atomic.Bool
+	var l loop
 	var workers sync.WaitGroup
 	for range min(Width, len(items)) {
 		workers.Go(func() {
-			for !failed.Load() {
-				i := int(next.Add(1)) - 1
+			for !l.failed.Load() {
+				i := int(l.next.Add(1)) - 1
 				if i >= len(items) {
 					return
 				}
-				if errs[i] = ctx.Err(); errs[i] == nil {
-					results[i], errs[i] = work(items[i])
-				}
+				errs[i] = l.try(ctx, func() (err error) {
+					results[i], err = work(items[i])
+					return err
+				})
 				if errs[i] != nil {
-					failed.Store(true)
+					l.failed.Store(true)
 				}
 			}
 		})
@@ -43,10 +48,57 @@ func Map[T, R any](ctx context.Context, items []T, work func(T) (R, error)) ([]R
 	return results, cmp.Or(errs...)
 }
 
+// loop is what the workers of one call of Map share.
+type loop struct {
+	next   atomic.Int64 // the index of the next item
+	failed atomic.Bool
+	turn   sync.Mutex // held while an item is tried again
+}
+
+// try does the work of one item. Items that the quota has refused are tried again one at a time. Otherwise a quota that
+// is enough for a plain loop would fail the command.
+func (l *loop) try(ctx context.Context, work func() error) error {
+	const mostRetries = 10
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	err := work()
+	if quotaWait(err) == 0 {
+		return err
+	}
+	l.turn.Lock()
+	defer l.turn.Unlock()
+	for retries := 1; !l.failed.Load(); retries++ {
+		if err = work(); quotaWait(err) == 0 || retries == mostRetries {
+			break
+		}
+		select {
+		case <-time.After(quotaWait(err)):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return err
+}
+
+// quotaWait returns how long to wait if err is the refusal of a quota, and otherwise 0.
+func quotaWait(err error) time.Duration {
+	refusal, ok := err.(*producer.Error) //nolint:errorlint // work that has retries of its own wraps what it has given up on
+	if !ok || refusal.Code != producer.CodeRateLimited {
+		return 0
+	}
+	return max(refusal.RetryAfter, time.Second)
+}
+
 // Each is [Map] for work without a result.
 func Each[T any](ctx context.Context, items []T, work func(T) error) error {
 	_, err := Map(ctx, items, func(item T) (struct{}, error) { return struct{}{}, work(item) })
 	return err
+}
+
+// All is [Each] for requests of different kinds that need not wait for each other.
+func All(ctx context.Context, requests ...func() error) error {
+	return Each(ctx, requests, func(request func() error) error { return request() })
 }
 
 // Numbers returns the numbers from 0 to n − 1, such as those of a topic's partitions.

@@ -9,6 +9,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/oncelog/oncelog/producer"
 )
 
 func TestResultsKeepTheirOrder(t *testing.T) {
@@ -59,6 +63,28 @@ func TestInterruptionBeginsNoMoreAndIsAnError(t *testing.T) {
 		err := Each(ctx, Numbers(2*Width), func(int) error { begun.Add(1); time.Sleep(time.Minute); return nil })
 		if !errors.Is(err, context.Canceled) || begun.Load() != Width {
 			t.Errorf("%d have begun, and it returned %v", begun.Load(), err)
+		}
+	})
+}
+
+func TestQuotaSlowsDownButDoesNotFail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		quota := rate.NewLimiter(5, 5)
+		threeRequests := func(int) error {
+			for range 3 {
+				if time.Sleep(40 * time.Millisecond); !quota.Allow() {
+					return &producer.Error{Code: producer.CodeRateLimited}
+				}
+			}
+			return nil
+		}
+		if err := Each(t.Context(), Numbers(3*Width), threeRequests); err != nil {
+			t.Error(err)
+		}
+		quota = rate.NewLimiter(0, 0)
+		began := time.Now()
+		if err := Each(t.Context(), Numbers(3*Width), threeRequests); !errors.Is(err, producer.CodeRateLimited) || time.Since(began) > time.Minute {
+			t.Errorf("with a quota that allows nothing: %v after %v", err, time.Since(began))
 		}
 	})
 }
