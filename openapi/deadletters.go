@@ -18,6 +18,9 @@ type DeadLetter struct {
 	// true: the letter's record is not at this partition and offset, as after a copy from another server. Another record
 	// is there, or the partition is shorter, or the letter is a copy and no record is left to compare it with. Absent otherwise.
 	Differs bool `json:"differs,omitzero" example:"false"`
+	// To resend many letters, send those of one queue one after the other, and several queues at once. Finish a page before
+	// you begin the next, whose numbers mean other queues. That keeps each record key's order. Absent without a push.
+	ResendQueue int `json:"resendQueue,omitzero" example:"1"`
 }
 
 // DeadLetterList is a page of a consumer's open dead letters, sorted by partition and offset.
@@ -121,10 +124,17 @@ type StoryConsumer struct {
 	// The first of these that fits. failing: this server's push is retrying the record. dead-letter: its dead letter
 	// is open. waiting: the consumer has yet to pass it. unknown: the server has not read all dead letters, or the
 	// record was erased and the server knows of no delivery. resent, dismissed: its dead letter was closed that way.
-	// passed: it was handled or skipped.
+	// passed: the consumer is beyond it, and outcome says how.
 	State string `json:"state" validate:"required" enums:"failing,dead-letter,waiting,unknown,resent,dismissed,passed" example:"dead-letter"`
 	// The record's newest dead letter, open or closed; null if it has none. Its answer needs the right admin.
 	Letter *DeadLetter `json:"letter" validate:"required" extensions:"x-nullable"`
 	// The record's latest attempt among this server's last 200 of the push, or null. Its answer needs the right admin.
 	Attempt *PushAttempt `json:"attempt" validate:"required" extensions:"x-nullable"`
+	// What the states passed and resent mean; absent for the others. delivered: the push's target has accepted the record.
+	// handled: a worker has committed it. skipped: a seek passed it, the consumer began after it, or it was trimmed first.
+	// filtered: the push's filter excluded it. unknown: the server cannot tell, as for records passed before release 0.8.
+	Outcome string `json:"outcome,omitzero" enums:"delivered,handled,skipped,filtered,unknown" example:"delivered"`
+	// For a waiting record: the offset of the first record of its key that the consumer has not finished. Absent if that is
+	// this record, or if the server has not found one among the consumer's next 32,000 records or 16 MiB.
+	Behind *int64 `json:"behind,omitzero" example:"17"`
 }

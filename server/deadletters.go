@@ -112,7 +112,9 @@ func (s *Server) resendRecord(x *request.Exchange, r *http.Request, st store.Eng
 		return problem.Malformed("", "must have a partition and an offset from 0")
 	}
 	x.Idle() // the target may take minutes
-	out, err := s.webhooks().Resend(r.Context(), x.Partition.Topic, request.PathParam(r, "consumer"), body)
+	// The marks of a consumer's letters are one setting. If each resend held its lock until the bucket had answered, only
+	// one letter could be closed with each write to the bucket.
+	out, err := s.webhooks().Resend(store.ConfirmLater(r.Context()), x.Partition.Topic, request.PathParam(r, "consumer"), body)
 	if err == nil {
 		err = sendPeeked(r.Context(), x, st, out)
 	}

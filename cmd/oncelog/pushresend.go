@@ -8,7 +8,10 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/paging"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 )
@@ -23,43 +26,137 @@ type pushResendCmd struct {
 func (pushResendCmd) Help() string {
 	return `Makes one attempt to send each record, under its original id, and prints a line with the result. If the target accepts a record, its dead letter is closed. The consumer's positions do not move. If another record is at a letter's offset, as after oncelog copy, nothing is sent, and the letter stays open.
 
+It resends as many records at once as the push's concurrency and rate allow, and those with the same key in order.
+
 The command exits with 1 unless all records were accepted. You can safely run it again.`
 }
 
 func (c *pushResendCmd) Validate() error { return c.check() }
 
-func (c *pushResendCmd) Run(ctx context.Context, std *stdio, client *producer.Client) (err error) {
-	list := openapi.DeadLetterList{Complete: true}
-	if !c.several() {
-		list.Items = []openapi.DeadLetter{{Partition: *c.Partition, Offset: *c.Offset}}
-	} else if list, err = c.openLetters(ctx, client, c.consumerName); err != nil {
+func (c *pushResendCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+	pages, err := c.chosenPages(ctx, client)
+	if err != nil {
 		return err
 	}
-	accepted := 0
-	for _, l := range list.Items {
-		out, err := client.Resend(ctx, c.Topic, c.Consumer, l.Partition, l.Offset)
-		switch {
-		case err == nil:
-			err = c.writeResult(std, resendLine{l.Partition, l.Offset, out})
-		case c.several() && concernsOneRecord(err):
-			_, err = fmt.Fprintf(std.err, "oncelog: partition %d offset %d: %s\n", l.Partition, l.Offset, explain(err))
-		}
-		if err != nil {
+	chosen, accepted, complete := 0, 0, true
+	for _, page := range pages {
+		r := resending{cmd: c, std: std, client: client, letters: page.Items, results: make([]*resendResult, len(page.Items))}
+		if err := r.run(ctx); err != nil {
 			return err
 		}
-		if out.Result == openapi.ResendAccepted {
-			accepted++
-		}
+		chosen, accepted, complete = chosen+len(page.Items), accepted+r.accepted, complete && page.Complete
 	}
 	switch {
-	case accepted < len(list.Items):
-		return fmt.Errorf("the target has accepted %d of %s", accepted, counted(len(list.Items), "record", "records"))
-	case !list.Complete:
+	case accepted < chosen:
+		return fmt.Errorf("the target has accepted %d of %s", accepted, counted(chosen, "record", "records"))
+	case !complete:
 		return errors.New(moreLetters)
 	case accepted == 0:
 		fmt.Fprintln(std.err, "oncelog: "+c.noneOpen())
 	}
 	return nil
+}
+
+// chosenPages returns the letters that the flags choose. It keeps the server's pages apart, because each has its own queues.
+func (c *pushResendCmd) chosenPages(ctx context.Context, client *producer.Client) ([]openapi.DeadLetterList, error) {
+	if !c.several() {
+		return []openapi.DeadLetterList{{Complete: true, Items: []openapi.DeadLetter{{Partition: *c.Partition, Offset: *c.Offset}}}}, nil
+	}
+	pages, err := paging.All(func(p producer.Page) (_ []openapi.DeadLetterList, _ *string, err error) {
+		var page openapi.DeadLetterList
+		if c.Key == "" {
+			page, err = client.DeadLetters(ctx, c.Topic, c.Consumer, p)
+		} else {
+			page, err = client.DeadLettersOfKey(ctx, c.Topic, c.Consumer, c.Key, p)
+		}
+		return []openapi.DeadLetterList{page}, page.NextPageToken, err
+	})
+	return pages, c.explainRefusal(err)
+}
+
+// resending resends one page of letters, and prints the results in the order of the page.
+type resending struct {
+	cmd     *pushResendCmd
+	std     *stdio
+	client  *producer.Client
+	letters []openapi.DeadLetter
+
+	mu       sync.Mutex      // guards what follows
+	results  []*resendResult // for each letter; nil: it has none yet
+	printed  int             // the index of the next result to print
+	accepted int
+	failure  error // after which no letter begins
+}
+
+// resendResult is the server's answer for one letter, or an error that concerns only that letter.
+type resendResult struct {
+	openapi.ResendResponse
+	err error
+}
+
+// run resends the server's queues at once. An older server names none, so all its letters are in one.
+func (r *resending) run(ctx context.Context) error {
+	var queues [][]int // the indexes of the letters that each has left
+	places := map[int]int{}
+	for i, l := range r.letters {
+		if _, known := places[l.ResendQueue]; !known {
+			places[l.ResendQueue], queues = len(queues), append(queues, nil)
+		}
+		queues[places[l.ResendQueue]] = append(queues[places[l.ResendQueue]], i)
+	}
+	err := fanout.Each(ctx, fanout.Numbers(len(queues)), func(q int) error {
+		for ; len(queues[q]) > 0 && !r.hasFailed(); queues[q] = queues[q][1:] {
+			if err := r.resend(ctx, queues[q][0]); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	for ; r.printed < len(r.results); r.printed++ { // after an error, letters without a result leave gaps
+		r.print(r.printed)
+	}
+	return cmp.Or(r.failure, err)
+}
+
+func (r *resending) hasFailed() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.failure != nil
+}
+
+// resend resends the letter with an index, and prints the results that no longer wait for an earlier one.
+func (r *resending) resend(ctx context.Context, i int) error {
+	out, err := r.client.Resend(ctx, r.cmd.Topic, r.cmd.Consumer, r.letters[i].Partition, r.letters[i].Offset)
+	if errors.Is(err, producer.CodeRateLimited) {
+		return err // fanout tries the rest of the queue again
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err != nil && !(r.cmd.several() && concernsOneRecord(err)) {
+		r.failure = cmp.Or(r.failure, err)
+		return err
+	}
+	r.results[i] = &resendResult{out, err}
+	if out.Result == openapi.ResendAccepted {
+		r.accepted++
+	}
+	for ; r.printed < len(r.results) && r.results[r.printed] != nil; r.printed++ {
+		r.print(r.printed)
+	}
+	return nil
+}
+
+// print prints the result of the letter with an index, if it has one.
+func (r *resending) print(i int) {
+	var err error
+	switch l, result := &r.letters[i], r.results[i]; {
+	case result == nil:
+	case result.err != nil:
+		_, err = fmt.Fprintf(r.std.err, "oncelog: partition %d offset %d: %s\n", l.Partition, l.Offset, explain(result.err))
+	default:
+		err = r.cmd.writeResult(r.std, resendLine{l.Partition, l.Offset, result.ResendResponse})
+	}
+	r.failure = cmp.Or(r.failure, err)
 }
 
 // concernsOneRecord reports whether other records may be resent in spite of an error.

@@ -101,8 +101,10 @@ func (s *Service) DeadLettersOfKey(ctx context.Context, topic, consumer, key str
 		listed = append(listed, l)
 	}
 	differing, originals := s.findDiffering(ctx, &t, listed), s.pages.Lookup(topic)
+	queues := newResendQueues(v.push(id))
 	for _, l := range listed {
 		item := letterBody(l)
+		item.ResendQueue = queues.add(l)
 		if item.Differs = differing[l]; item.Differs {
 			hideQuotes(&item, differsError)
 		} else if box.RecordErased(l) || originals.Of(ctx, item.Partition, item.Offset) == pages.Erased {

@@ -165,7 +165,14 @@ func (g *Gate) DeleteConsumer(ctx context.Context, topic, name, owner string) er
 
 // PutSetting implements [store.Settings].
 func (g *Gate) PutSetting(ctx context.Context, s store.Setting) error {
-	return g.do(ctx, func() error { return g.settings.PutSetting(ctx, s) })
+	t, err := g.rounds.enter()
+	if err != nil {
+		return err
+	}
+	if err = g.settings.PutSetting(ctx, s); err == nil && store.ConfirmsLater(ctx) {
+		return nil
+	}
+	return g.rounds.release(ctx, t, err)
 }
 
 // SettingsSince implements [store.SettingsFeed].

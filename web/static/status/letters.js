@@ -10,7 +10,7 @@ import { call, get, path, query } from "./api.js";
 import { h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { ago, count, counted, dateTime, position } from "./format.js";
 import { labeller } from "./labels.js";
-import { resend, resendNote } from "./resend.js";
+import { inQueues, resend, resendNote } from "./resend.js";
 import { retryLines } from "./retry.js";
 import { setting } from "./settings.js";
 import { address, link } from "./view.js";
@@ -105,7 +105,7 @@ export function letters(topic, consumer, refresh) {
     }
   }
 
-  // Tries each open letter once, in order.
+  // Tries each open letter once, and those of one key in order.
   async function resendAll() {
     const progress = h("p", { class: "note" }, "Resending…");
     const wanted = open;
@@ -114,19 +114,22 @@ export function letters(topic, consumer, refresh) {
     const failures = new Map();
     replace(report, progress);
     stopped = stop.hidden = false;
+    const tryOne = async (/** @type {Letter} */ letter) => {
+      const resent = await resend(topic, consumer, letter);
+      if (resent.result === "accepted") {
+        accepted++;
+      } else {
+        failures.set(`${resent.result} ${resent.reason}`, resendNote(letter, resent));
+      }
+      tried++;
+      setText(progress, `Resending: ${count(tried)} of ${count(Math.max(tried, wanted))} tried. Leaving this page stops it.`);
+    };
     try {
-      for await (const letter of everyLetter(at)) {
+      for await (const page of everyPage(at)) {
+        await inQueues(page, tryOne, () => stopped);
         if (stopped) {
           break;
         }
-        const resent = await resend(topic, consumer, letter);
-        if (resent.result === "accepted") {
-          accepted++;
-        } else {
-          failures.set(`${resent.result} ${resent.reason}`, resendNote(letter, resent));
-        }
-        tried++;
-        setText(progress, `Resending: ${count(tried)} of ${count(Math.max(tried, wanted))} tried. Leaving this page stops it.`);
       }
     } finally {
       stop.hidden = true;
@@ -166,17 +169,17 @@ export function letters(topic, consumer, refresh) {
 }
 
 /**
- * Yields the open letters of all pages.
+ * Yields the pages of open letters.
  * @param {string} at the API path of the list
- * @returns {AsyncGenerator<Letter>}
+ * @returns {AsyncGenerator<Letter[]>}
  */
-async function* everyLetter(at) {
+async function* everyPage(at) {
   /** @type {string | null} */
   let pageToken = "";
   while (pageToken !== null) {
     /** @type {components["schemas"]["DeadLetterList"]} */
-    const page = await get(at + query({ limit: 100, pageToken }));
-    yield* page.items;
+    const page = await get(at + query({ limit: 1000, pageToken }));
+    yield page.items;
     pageToken = page.nextPageToken;
   }
 }

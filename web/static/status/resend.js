@@ -34,6 +34,44 @@ export function resend(topic, consumer, { partition, offset }) {
   return call("POST", path`/topics/${topic}/consumers/${consumer}/push/resend`, { partition, offset });
 }
 
+/**
+ * Returns how many resends may be under way. Over HTTP/1.1 a browser has six connections, and the page's events need one.
+ * @returns {number}
+ */
+function mostAtOnce() {
+  const [page] = /** @type {PerformanceNavigationTiming[]} */ (performance.getEntriesByType("navigation"));
+  return ["h2", "h3"].includes(page?.nextHopProtocol ?? "") ? 32 : 5;
+}
+
+/**
+ * Calls send for the letters of one page: for several of the server's queues at once, and in order within each. After a
+ * stop or an error no more begin, and it waits for those under way.
+ * @template {{resendQueue?: number}} Letter
+ * @param {Letter[]} letters
+ * @param {(letter: Letter) => Promise<void>} send
+ * @param {() => boolean} stopped
+ * @returns {Promise<void>}
+ */
+export async function inQueues(letters, send, stopped) {
+  /** @type {unknown[]} */
+  const errors = [];
+  const senders = mostAtOnce();
+  const waiting = [...letters];
+  const busy = new Set(); // the queues that have a letter under way
+  const next = () => (stopped() || errors.length > 0 ? -1 : waiting.findIndex((letter) => !busy.has(letter.resendQueue)));
+  await Promise.all(Array.from({ length: senders }, async () => {
+    for (let i = next(); i >= 0; i = next()) {
+      const [letter] = waiting.splice(i, 1);
+      busy.add(letter.resendQueue);
+      await send(letter).catch((error) => errors.push(error));
+      busy.delete(letter.resendQueue);
+    }
+  }));
+  if (errors.length > 0) {
+    throw errors[0];
+  }
+}
+
 const notSent = {
   gone: "its record has been deleted",
   filtered: "the push's filter excludes it",

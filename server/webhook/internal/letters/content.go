@@ -76,6 +76,10 @@ func (l *Letter) hasKey(key string) bool {
 	return key == "" || l.content.key == maphash.String(contentSeed, key)
 }
 
+// KeyHash returns a number that letters with the same record key share, and whether the letter has a key at all. It
+// differs between processes.
+func (l *Letter) KeyHash() (hash uint64, hasKey bool) { return l.content.key, l.content.key != noKey }
+
 // sameRecord reports whether two letters with one origin may have been made from the same record.
 func (l *Letter) sameRecord(other *Letter) bool {
 	return l.has(other.content) || other.has(l.content)
