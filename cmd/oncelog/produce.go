@@ -26,7 +26,7 @@ type produceCmd struct {
 	Name               string        `placeholder:"NAME" help:"Continue where the last run with this name stopped, so that no line is stored twice. The input must be the same, except that it may have grown. A last line without a line feed is not stored yet. All lines go to one partition."`
 	IdempotencyKeyFrom string        `placeholder:"PLACE" help:"Give each record an idempotency key, and leave out records whose key the topic already has. each:/id takes the key from that JSON pointer, and each:digest from the record's bytes. The records must be JSON. Between runs, you may add, remove or reorder them."`
 	MissingKey         string        `default:"refuse" enum:"refuse,store" placeholder:"WHAT" help:"What --idempotency-key-from does with a line that has no usable idempotency key or is not JSON. refuse: stop with an error. store: store it too; a later run may store it again. Default ${default}."`
-	BatchBytes         *byteSize     `placeholder:"BYTES" help:"Largest batch to send. Default 256KiB, or 768KiB with --idempotency-key-from."`
+	BatchBytes         *byteSize     `placeholder:"BYTES" help:"Largest batch to send. Default 256KiB, or 768KiB with --idempotency-key-from, and then up to 3MiB if --key-from spreads the records over several partitions."`
 	GiveUpAfter        time.Duration `default:"2m" placeholder:"TIME" help:"How long to retry if the server does not answer. Default ${default}."`
 	remote
 	oldProduceFlags
@@ -107,7 +107,7 @@ func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 		c.Partition = new(int) // also saves the producer a look at the topic for each line
 	}
 	if c.IdempotencyKeyFrom != "" {
-		return c.importKeyed(ctx, std, client, int(topic.MaxBatchBytes))
+		return c.importKeyed(ctx, std, client, &topic)
 	}
 	return c.importNumbered(ctx, std, int(topic.MaxBatchBytes))
 }

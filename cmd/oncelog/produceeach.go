@@ -16,6 +16,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
 )
 
 const (
@@ -52,8 +53,9 @@ type keyedImport struct {
 	request   producer.EachRequest // without values
 	mostBytes int                  // of a batch
 
-	lines []input.Record // of the next batch
-	size  int            // of their values
+	lines  []input.Record // of the next batch
+	size   int            // of their values
+	shares shares         // of that size; nil: mostBytes limits the whole batch, and not each share
 
 	keys input.KeyTally
 
@@ -61,8 +63,31 @@ type keyedImport struct {
 	nulls                                       int64 // lines that are null, in batches that have stored something
 }
 
-// importKeyed stores the lines whose idempotency keys the topic does not know. most is the topic's largest batch.
-func (c *produceCmd) importKeyed(ctx context.Context, std *stdio, client *producer.Client, most int) error {
+// spreadBytes limits a batch that the server spreads over several partitions. Such a batch takes two writes to a bucket
+// whatever its size, and the topic's limit is for each partition's share.
+const spreadBytes = 3 << 20
+
+// shares has the bytes that a batch has for each partition.
+type shares []int
+
+// add counts a line, unless that would take a share beyond a limit. A line without a record key may go to any partition.
+func (s shares) add(l *input.Record, limit int) bool {
+	if !l.Keyless {
+		partition := batch.KeyPartition(l.Key, len(s))
+		s = s[partition : partition+1]
+	}
+	if slices.Max(s)+len(l.Value) > limit {
+		return false
+	}
+	for i := range s {
+		s[i] += len(l.Value)
+	}
+	return true
+}
+
+// importKeyed stores the lines whose idempotency keys the topic does not know.
+func (c *produceCmd) importKeyed(ctx context.Context, std *stdio, client *producer.Client, topic *openapi.Topic) error {
+	most := int(topic.MaxBatchBytes)
 	m := &keyedImport{
 		client: client, topic: c.Topic, retrying: retrying{c.GiveUpAfter, &outage{out: std.err}}, mostBytes: min(c.batchBytes(), most),
 		request: producer.EachRequest{IdempotencyKeyFrom: c.IdempotencyKeyFrom, RecordKeyFrom: c.KeyFrom, Partition: c.Partition},
@@ -71,7 +96,9 @@ func (c *produceCmd) importKeyed(ctx context.Context, std *stdio, client *produc
 		m.mostBytes = min(m.mostBytes, most/2)
 	}
 	if c.MissingKey == storeMissing {
-		m.request.MissingKey = storeMissing
+		m.request.MissingKey = storeMissing // only an equal batch is a retry then, so its size must never change
+	} else if c.KeyFrom != "" && topic.Partitions > 1 && c.BatchBytes == nil {
+		m.shares = make(shares, topic.Partitions)
 	}
 	start := time.Now()
 	delivering := context.WithoutCancel(ctx) // what has been read is delivered
@@ -95,32 +122,62 @@ func (c *produceCmd) importKeyed(ctx context.Context, std *stdio, client *produc
 
 // add adds a line to the next batch. It first sends the batch if the line does not fit.
 func (m *keyedImport) add(ctx context.Context, l *input.Record) error {
-	switch {
-	case len(bytes.TrimSpace(l.Value)) == 0:
+	if len(bytes.TrimSpace(l.Value)) == 0 {
 		return nil
-	case m.size+len(l.Value) > m.mostBytes || len(m.lines) == store.MaxBatchRecords:
+	}
+	if !m.makeRoom(l) {
 		if err := m.flush(ctx); err != nil {
 			return err
 		}
+		m.makeRoom(l) // a line that is too large goes into the batch all the same, and travels alone
 	}
 	m.lines = append(m.lines, *l)
 	m.size += len(l.Value)
 	return nil
 }
 
-// flush sends the batch, unless it is empty. Afterwards it is empty, also if that has failed.
-func (m *keyedImport) flush(ctx context.Context) error {
-	err := m.send(ctx, m.lines)
-	m.lines, m.size = m.lines[:0], 0
-	return err
+// makeRoom reports whether a line fits into the batch, and if so counts its share.
+func (m *keyedImport) makeRoom(l *input.Record) bool {
+	size := m.size + len(l.Value)
+	switch {
+	case len(m.lines) == store.MaxBatchRecords:
+		return false
+	case m.shares == nil, len(m.lines) == 1 && m.size > m.mostBytes:
+		return size <= m.mostBytes
+	}
+	return size <= spreadBytes && m.shares.add(l, m.mostBytes)
 }
 
-// send sends lines as one batch, or in halves if the server or a proxy takes only smaller requests.
-func (m *keyedImport) send(ctx context.Context, lines []input.Record) error {
-	if len(lines) == 0 {
+// flush sends the batch, unless it is empty. Afterwards it is empty, also if that has failed.
+func (m *keyedImport) flush(ctx context.Context) error {
+	lines, spread := m.lines, m.size > m.mostBytes && len(m.lines) > 1
+	m.lines, m.size = m.lines[:0], 0
+	if clear(m.shares); spread {
+		return m.sendSpread(ctx, lines)
+	}
+	return m.send(ctx, lines)
+}
+
+// sendSpread tries once to send a batch that is larger than mostBytes. A proxy may refuse it or cut it off, and a slow line
+// may take too long. So after any failure, it sends these lines and all later ones in batches of the ordinary size.
+func (m *keyedImport) sendSpread(ctx context.Context, lines []input.Record) error {
+	request, _ := m.requestFor(lines)
+	if answer, err := m.client.AppendEach(ctx, m.topic, request); err == nil {
+		m.count(lines, &answer)
 		return nil
 	}
-	request, size := m.request, 0
+	m.shares, m.lines = nil, nil
+	for i := range lines {
+		if err := m.add(ctx, &lines[i]); err != nil {
+			return err
+		}
+	}
+	return m.flush(ctx)
+}
+
+// requestFor returns the request that stores some lines, and the size of their values.
+func (m *keyedImport) requestFor(lines []input.Record) (request producer.EachRequest, size int) {
+	request = m.request
 	request.Values = make([][]byte, 0, len(lines)+1)
 	for i := range lines {
 		request.Values, size = append(request.Values, lines[i].Value), size+len(lines[i].Value)
@@ -128,6 +185,15 @@ func (m *keyedImport) send(ctx context.Context, lines []input.Record) error {
 	if request.MissingKey == storeMissing {
 		request.Values = append(request.Values, batchMark(lines[0].At))
 	}
+	return request, size
+}
+
+// send sends lines as one batch, or in halves if the server or a proxy takes only smaller requests.
+func (m *keyedImport) send(ctx context.Context, lines []input.Record) error {
+	if len(lines) == 0 {
+		return nil
+	}
+	request, size := m.requestFor(lines)
 	var answer openapi.AppendRecordResponse
 	err := m.retrying.retry(ctx, func() (err error) {
 		answer, err = m.client.AppendEach(ctx, m.topic, request)

@@ -223,8 +223,8 @@ func (l *Reader) split(text []byte, r *Record) (err error) {
 	case l.o.RecordKeyAt == nil:
 		return nil
 	case l.o.IdempotencyKeyAt != nil: // the server takes the key, and says what is wrong with it
-		key, _ := recordKeyAt(text, *l.o.RecordKeyAt)
-		r.Keyless = key == nil || len(key) > store.MaxKeyBytes
+		r.Key, _ = recordKeyAt(text, *l.o.RecordKeyAt)
+		r.Keyless = r.Key == nil || len(r.Key) > store.MaxKeyBytes
 		return nil
 	case !json && !isBlank(text) && SyntaxFault(text) != nil:
 		return NotJSON("--key-from", text)
