@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"sync"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store"
@@ -20,37 +22,72 @@ func (c *Copier) Next(ctx context.Context, p *Partition) (copied int64, err erro
 			return 0, err
 		}
 	}
-	if err := c.checkSource(ctx, p); err != nil { // it may have been restored during the append
+	// The next page is only read meanwhile. Its append has to wait for the commit, because a run after a kill looks for
+	// just one batch that was stored and not committed.
+	var ahead *page
+	var reading sync.WaitGroup
+	if p.uncommitted < p.End {
+		reading.Go(func() { ahead, _ = c.fetch(ctx, p, p.uncommitted) }) // after a failure, send reads again
+	}
+	err = c.commit(ctx, p)
+	if reading.Wait(); err != nil {
 		return 0, err
 	}
-	if _, err := c.Source.CommitPosition(ctx, p.Topic, p.Consumer, p.Number, openapi.CommitRequest{NextOffset: p.uncommitted}); err != nil {
-		return 0, err
-	}
-	p.Offset, p.committed, p.uncommitted = p.uncommitted, p.uncommitted, 0
+	p.Offset, p.committed, p.uncommitted, p.ahead = p.uncommitted, p.uncommitted, 0, ahead
 	return p.records, nil
 }
 
+// commit moves the position behind the batch that the target has stored.
+func (c *Copier) commit(ctx context.Context, p *Partition) error {
+	if err := c.checkSource(ctx, p); err != nil { // it may have been restored during the append
+		return err
+	}
+	_, err := c.Source.CommitPosition(ctx, p.Topic, p.Consumer, p.Number, openapi.CommitRequest{NextOffset: p.uncommitted})
+	return err
+}
+
 // send appends the next records to the target, or skips those that were trimmed.
-func (c *Copier) send(ctx context.Context, p *Partition) error {
-	p.records = 0
-	stored, next, err := c.read(ctx, p, p.Offset)
+func (c *Copier) send(ctx context.Context, p *Partition) (err error) {
+	next := p.ahead
+	if p.records, p.ahead = 0, nil; next == nil {
+		next, err = c.fetch(ctx, p, p.Offset)
+	}
 	if e, ok := errors.AsType[*producer.Error](err); ok && e.Code == producer.CodeRecordsTrimmed && e.Problem.EarliestOffset != nil {
 		p.Offset, p.Trimmed = *e.Problem.EarliestOffset, true
 		return nil
 	}
-	if err == nil {
-		err = c.checkSource(ctx, p)
+	if err != nil {
+		return err
+	}
+	end := next.end
+	if len(next.stored) > 0 { // or only offsets without records are left
+		end, err = c.append(ctx, p, next.stored, end)
 	}
 	if err == nil {
-		err = c.checkTopics(ctx, p) // a target that has lost earlier batches would get a gap
-	}
-	if err == nil && len(stored) > 0 { // or only offsets without records are left
-		next, err = c.append(ctx, p, stored, next)
-	}
-	if err == nil {
-		p.uncommitted = next
+		p.uncommitted = end
 	}
 	return err
+}
+
+// page is some batches of the source, and the offset behind them.
+type page struct {
+	stored []producer.StoredBatch
+	end    int64
+}
+
+// fetch reads the batches from an offset on, and then makes sure that both servers still have the planned topic.
+func (c *Copier) fetch(ctx context.Context, p *Partition, offset int64) (*page, error) {
+	stored, end, err := c.read(ctx, p, offset)
+	if err == nil {
+		err = fanout.All(ctx,
+			func() error { return c.checkSource(ctx, p) },
+			func() error { return c.checkTopics(ctx, p) }, // a target that has lost earlier batches would get a gap
+		)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &page{stored, end}, nil
 }
 
 // checkSource fails if the offsets no longer mean the same records: the topic was created again, or the source was restored.
@@ -67,7 +104,7 @@ func (c *Copier) checkSource(ctx context.Context, p *Partition) error {
 func (c *Copier) read(ctx context.Context, p *Partition, offset int64) (stored []producer.StoredBatch, next int64, err error) {
 	for ; ; offset = next {
 		stored, next, err = c.Source.StoredBatches(ctx, p.Topic, p.Number, producer.Read{
-			Offset: strconv.FormatInt(offset, 10), Limit: store.MaxReadRecords, MaxBytes: p.maxBytes() / 2, // to leave room for framing
+			Offset: strconv.FormatInt(offset, 10), Limit: store.MaxReadRecords, MaxBytes: p.maxBytes() + p.repeated,
 		})
 		if err != nil || len(stored) > 0 || next <= offset || next >= p.End {
 			return stored, next, err
@@ -158,6 +195,12 @@ func (p *Partition) join(stored []producer.StoredBatch, end int64, count int) (b
 	})
 	if err != nil {
 		return nil, 0, err
+	}
+	p.repeated = 0
+	for _, b := range stored {
+		if b.BaseOffset < next && next < b.BaseOffset+int64(batch.Count(b.Bytes)) {
+			p.repeated = min(len(b.Bytes), p.maxBytes())
+		}
 	}
 	p.records = int64(out.Len())
 	return out.Encode().Bytes, next, nil

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/inventory"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
@@ -27,19 +28,28 @@ type Survey struct {
 // Survey finds out what the topics of the last plan have in the source besides their records. Call it after Run. An
 // error does not end it, but becomes a line of the result, because the records have been copied all the same.
 func (c *Copier) Survey(ctx context.Context) Survey {
-	s := surveyor{source: c.Source, target: c.Target}
+	var s Survey
 	limits, err := c.Source.Limits(ctx)
-	if s.capabilities = limits.Capabilities; err != nil {
+	if err != nil {
 		s.Unseen = append(s.Unseen, fmt.Sprintf("sources, pushes and consumers: %v", err))
 	}
-	var forbidden []string
-	for i := range c.topics {
-		t := &c.topics[i]
-		s.settings(t)
+	topics, err := fanout.Map(ctx, c.topics, func(t topicPair) (surveyor, error) {
+		s := surveyor{source: c.Source, target: c.Target, capabilities: limits.Capabilities}
+		s.settings(&t)
 		isAdmin := s.webhookSource(ctx, t.from.Name)
-		if s.consumers(ctx, t, isAdmin); !isAdmin {
-			forbidden = append(forbidden, t.from.Name)
+		s.consumers(ctx, &t, isAdmin)
+		s.forbidden = !isAdmin
+		return s, s.limited
+	})
+	var forbidden []string
+	for i, t := range topics {
+		s.Left, s.Unseen, s.Consumers = append(s.Left, t.Left...), append(s.Unseen, t.Unseen...), s.Consumers || t.Consumers
+		if t.forbidden {
+			forbidden = append(forbidden, c.topics[i].from.Name)
 		}
+	}
+	if err != nil {
+		s.Unseen = append(s.Unseen, fmt.Sprintf("some topics: %v", err))
 	}
 	if len(forbidden) > 0 {
 		s.Unseen = append(s.Unseen, strings.Join(forbidden, ", ")+": sources, pushes, dead letters and other callers' consumers, "+
@@ -52,14 +62,16 @@ func (c *Copier) Survey(ctx context.Context) Survey {
 			s.Unseen = append(s.Unseen, "topics outside the token's prefixes, which it may not look at, and which were not copied")
 		}
 	}
-	return s.Survey
+	return s
 }
 
-// surveyor makes a survey.
+// surveyor makes the survey of one topic.
 type surveyor struct {
 	Survey
 	source, target *producer.Client
 	capabilities   []string // of the source
+	forbidden      bool     // the token lacks the scope admin
+	limited        error    // the refusal of a quota, after which the topic is surveyed again
 }
 
 func (s *surveyor) left(topic, format string, args ...any) {
@@ -68,6 +80,9 @@ func (s *surveyor) left(topic, format string, args ...any) {
 
 func (s *surveyor) failed(topic, what string, err error) {
 	s.Unseen = append(s.Unseen, fmt.Sprintf("%s: %s: %v", topic, what, err))
+	if errors.Is(err, producer.CodeRateLimited) {
+		s.limited = err
+	}
 }
 
 // settings names the settings that differ between a topic and its copy.
