@@ -12,6 +12,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/producer/consumer"
@@ -56,7 +57,7 @@ func (c *consumeCmd) Validate(command *kong.Context) error {
 	return cmp.Or(c.checkUntil(), c.checkSearch())
 }
 
-// Run prints records. Without --follow it reads one partition after the other, so that the same log always
+// Run prints records. Without --follow it prints one partition after the other, so that the same log always
 // gives the same output.
 func (c *consumeCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	c.outage, c.From = &outage{out: std.err}, standardTime(c.From)
@@ -182,24 +183,20 @@ func (c *consumeCmd) partitions(ctx context.Context, client *producer.Client, p 
 	var topic openapi.Topic
 	if err := c.retry(ctx, func() (err error) {
 		if topic, err = client.Topic(ctx, c.Topic); err == nil {
-			partitions, err = c.pick(ctx, client)
+			partitions, err = c.pickIn(ctx, client, &topic)
 		}
 		return err
 	}); err != nil {
 		return err
 	}
-	for i := range partitions {
-		// Resolve words such as "latest" only once: after a reconnect, "latest" would skip the records
-		// that have arrived in the meantime.
-		at := &partitions[i]
-		var from int64
-		if err := c.retry(ctx, func() (err error) {
-			from, err = offsetIn(ctx, client, at, c.From, len(partitions))
-			return err
-		}); err != nil {
-			return err
+	for some := range slices.Chunk(partitions, fanout.Width) {
+		spans, err := fanout.Map(ctx, some, func(at openapi.Partition) (*span, error) {
+			return c.spanOf(ctx, client, &at, len(partitions))
+		})
+		for i := 0; i < len(spans) && err == nil; i++ {
+			err, spans[i] = c.partition(ctx, client, spans[i], p), nil
 		}
-		if err := c.partition(ctx, client, at, from, p); err != nil {
+		if err != nil {
 			return err
 		}
 	}
@@ -215,22 +212,52 @@ func (c *consumeCmd) partitions(ctx context.Context, client *producer.Client, p 
 	})
 }
 
-// partition prints one partition: up to its end at the start, up to --until, or until the topic is closed.
-func (c *consumeCmd) partition(ctx context.Context, client *producer.Client, at *openapi.Partition, offset int64, p *printer) error {
-	const longPoll = 25 * time.Second
-	read, next := c.firstRead(), c.pageReader()
-	var page readPage
-	end, err := c.endOf(ctx, client, at)
-	if err != nil {
+// span is what to print of a partition: the records from offset to end − 1.
+type span struct {
+	at          *openapi.Partition
+	offset, end int64
+	page        readPage
+	readAhead   time.Time // when the first page was read, before the partition's turn; zero: it was not
+}
+
+// spanOf finds out what to print of a partition: up to its end at the start, up to --until, or until the topic is closed.
+// of is the number of partitions to print. If there are several, it also reads the first page.
+func (c *consumeCmd) spanOf(ctx context.Context, client *producer.Client, at *openapi.Partition, of int) (*span, error) {
+	s := &span{at: at, end: math.MaxInt64}
+	// Resolve words such as "latest" only once: after a reconnect, "latest" would skip the records
+	// that have arrived in the meantime.
+	err := c.retry(ctx, func() (err error) {
+		s.offset, err = offsetIn(ctx, client, at, c.From, of)
 		return err
+	})
+	if err == nil && !c.Follow {
+		s.end, err = c.endOf(ctx, client, at)
 	}
-	if c.Follow {
-		end = math.MaxInt64
+	if err == nil && of > 1 && s.offset < s.end {
+		read := c.firstRead()
+		read.Offset = strconv.FormatInt(s.offset, 10)
+		if c.pageReader()(ctx, client, at, read, &s.page) == nil { // a failure is for the partition's turn to report
+			s.readAhead = time.Now()
+		}
 	}
-	for offset < end {
+	return s, err
+}
+
+// partition prints a span.
+func (c *consumeCmd) partition(ctx context.Context, client *producer.Client, s *span, p *printer) error {
+	const (
+		longPoll = 25 * time.Second
+		pageTime = time.Second // an older page is read again, so that a record that was erased meanwhile is not printed
+	)
+	read, next := c.firstRead(), c.pageReader()
+	at, offset, end, page := s.at, s.offset, s.end, &s.page
+	for hasPage := time.Since(s.readAhead) < pageTime; offset < end; hasPage = false {
 		read.Offset = strconv.FormatInt(offset, 10)
 		asked := time.Now()
-		err := c.retry(ctx, func() error { return next(ctx, client, at, read, &page) })
+		var err error
+		if !hasPage {
+			err = c.retry(ctx, func() error { return next(ctx, client, at, read, page) })
+		}
 		if err == nil {
 			err = page.print(p, at.Partition, offset, end)
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/batch"
@@ -65,10 +66,13 @@ func (c *consumeCmd) endsOfTopic(ctx context.Context, client *producer.Client) (
 		partitions, err = c.pick(ctx, client)
 		return err
 	})
+	if err != nil {
+		return nil, err
+	}
+	all, err := fanout.Map(ctx, partitions, func(p openapi.Partition) (int64, error) { return c.endOf(ctx, client, &p) })
 	ends = partitionEnds{}
-	for i := 0; i < len(partitions) && err == nil; i++ {
-		var end int64
-		if end, err = c.endOf(ctx, client, &partitions[i]); end > partitions[i].EarliestOffset {
+	for i, end := range all {
+		if end > partitions[i].EarliestOffset {
 			ends[i] = end
 		}
 	}

@@ -166,14 +166,21 @@ type partitionsOf struct {
 }
 
 // pick describes the chosen partition, or all partitions of the topic.
-func (c *partitionsOf) pick(ctx context.Context, client *producer.Client) ([]openapi.Partition, error) {
+func (c *partitionsOf) pick(ctx context.Context, client *producer.Client) (_ []openapi.Partition, err error) {
+	var topic openapi.Topic
+	if c.Partition == nil {
+		if topic, err = client.Topic(ctx, c.Topic); err != nil {
+			return nil, err
+		}
+	}
+	return c.pickIn(ctx, client, &topic)
+}
+
+// pickIn is pick for a caller that has the topic's description.
+func (c *partitionsOf) pickIn(ctx context.Context, client *producer.Client, topic *openapi.Topic) ([]openapi.Partition, error) {
 	if c.Partition != nil {
 		p, err := client.Partition(ctx, c.Topic, *c.Partition)
 		return []openapi.Partition{p}, err
-	}
-	topic, err := client.Topic(ctx, c.Topic)
-	if err != nil {
-		return nil, err
 	}
 	return fanout.Map(ctx, fanout.Numbers(topic.Partitions), func(n int) (openapi.Partition, error) {
 		return client.Partition(ctx, c.Topic, n)
@@ -239,7 +246,7 @@ func (c *topicDescribeCmd) Run(ctx context.Context, std *stdio, client *producer
 	if err != nil {
 		return err
 	}
-	partitions, err := c.pick(ctx, client)
+	partitions, err := c.pickIn(ctx, client, &topic)
 	if err != nil {
 		return err
 	}

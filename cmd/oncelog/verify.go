@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"time"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/verify"
+	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 )
 
@@ -42,17 +45,17 @@ func (c *verifyCmd) Run(ctx context.Context, std *stdio) error {
 	}
 	var total verify.Result
 	partitions, problems := 0, 0
-	for _, t := range topics {
-		for n := range t.Partitions {
-			if c.Partition != nil && *c.Partition != n {
-				continue
-			}
-			r, err := c.one(ctx, std, client, t.Name, n)
+	for some := range slices.Chunk(c.chosen(topics), fanout.Width) {
+		if err := fanout.Each(ctx, some, func(p *toVerify) error { p.verifyIfSmall(ctx, client); return nil }); err != nil {
+			return err
+		}
+		for _, p := range some {
+			r, err := c.one(ctx, std, client, p)
 			if errors.Is(err, producer.CodeUnknownTopic) && c.Topic == "" {
-				break // deleted meanwhile
+				continue // deleted meanwhile
 			}
 			if err != nil {
-				return fmt.Errorf("%s/%d: %w", t.Name, n, err)
+				return fmt.Errorf("%s/%d: %w", p.topic, p.number, err)
 			}
 			partitions++
 			problems += len(r.Problems)
@@ -78,16 +81,47 @@ func (c *verifyCmd) Run(ctx context.Context, std *stdio) error {
 	return foundProblems("", problems)
 }
 
-// one verifies a partition and prints the result.
-func (c *verifyCmd) one(ctx context.Context, std *stdio, client *producer.Client, topic string, n int) (*verify.Result, error) {
-	name := fmt.Sprintf("%s/%d", topic, n)
-	bar := newCounter(std, name)
-	r, err := verify.Partition(ctx, client, topic, n, bar.set)
-	bar.end()
-	if err != nil {
-		return nil, err
+// toVerify is a partition that the command has chosen.
+type toVerify struct {
+	topic  string
+	number int
+	result *verify.Result // nil: it has not been verified yet
+}
+
+func (c *verifyCmd) chosen(topics []openapi.Topic) (all []*toVerify) {
+	for _, t := range topics {
+		for n := range t.Partitions {
+			if c.Partition == nil || *c.Partition == n {
+				all = append(all, &toVerify{topic: t.Name, number: n})
+			}
+		}
 	}
-	return r, c.print(std, name, r)
+	return all
+}
+
+// verifyIfSmall verifies a partition whose time goes into round trips, and not into reading. Large ones take turns, so that
+// the server keeps up with its other work. A failure is for the partition's turn to report.
+func (p *toVerify) verifyIfSmall(ctx context.Context, client *producer.Client) {
+	const small = 1 << 20
+	if info, err := client.Partition(ctx, p.topic, p.number); err != nil || info.Bytes > small {
+		return
+	}
+	if r, err := verify.Partition(ctx, client, p.topic, p.number, func(int64, int64) {}); err == nil {
+		p.result = r
+	}
+}
+
+// one verifies a partition, unless that is done, and prints the result.
+func (c *verifyCmd) one(ctx context.Context, std *stdio, client *producer.Client, p *toVerify) (_ *verify.Result, err error) {
+	name := fmt.Sprintf("%s/%d", p.topic, p.number)
+	if p.result == nil {
+		bar := newCounter(std, name)
+		p.result, err = verify.Partition(ctx, client, p.topic, p.number, bar.set)
+		if bar.end(); err != nil {
+			return nil, err
+		}
+	}
+	return p.result, c.print(std, name, p.result)
 }
 
 // print prints the result for a partition, or for what has no partition.

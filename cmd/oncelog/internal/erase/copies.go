@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/inventory"
 	"github.com/oncelog/oncelog/openapi"
 )
@@ -17,18 +18,19 @@ var copyConsumer = regexp.MustCompile(`^copy-[0-9a-f]{16}`)
 
 // Copied returns the topics with matches that oncelog copy has read. An erasure does not reach the other server.
 func (r *Run) Copied(ctx context.Context) (topics []string, err error) {
-	for _, topic := range slices.Sorted(maps.Keys(r.affected)) {
+	topics, err = fanout.Map(ctx, slices.Sorted(maps.Keys(r.affected)), func(topic string) (string, error) {
 		var consumers []openapi.ConsumerSummary
 		err := r.Retry(ctx, func() (err error) {
 			consumers, err = inventory.Consumers(ctx, r.Client, topic)
 			return err
 		})
 		if err != nil && !topicIsGone(err) {
-			return topics, fmt.Errorf("cannot tell whether oncelog copy has read %s: %w", topic, err)
+			return "", fmt.Errorf("cannot tell whether oncelog copy has read %s: %w", topic, err)
 		}
 		if slices.ContainsFunc(consumers, func(c openapi.ConsumerSummary) bool { return copyConsumer.MatchString(c.Name) }) {
-			topics = append(topics, topic)
+			return topic, nil
 		}
-	}
-	return topics, nil
+		return "", nil
+	})
+	return slices.DeleteFunc(topics, func(topic string) bool { return topic == "" }), err
 }

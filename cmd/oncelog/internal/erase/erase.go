@@ -5,12 +5,14 @@ package erase
 import (
 	"context"
 	"fmt"
+	"sync"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 )
 
-// Eraser searches the partitions of a server page by page, and erases what it finds.
+// Eraser searches several partitions of a server at once, each page by page, and erases what it finds.
 type Eraser struct {
 	Client *producer.Client
 	// Retry calls try until it succeeds or has failed for good.
@@ -18,9 +20,10 @@ type Eraser struct {
 	// Progress begins a progress bar, and returns the functions that move and remove it.
 	Progress func(title string) (show func(done, total int64), end func())
 
-	// Erased is the number of records that have been erased so far.
+	// Erased is the number of records that have been erased so far. Read it only between calls.
 	Erased int
 
+	mu              sync.Mutex // guards what the partitions of one call share, here and in a [Run]
 	show            func(done, total int64)
 	searched, total int64 // offsets, for the bar
 }
@@ -32,9 +35,18 @@ func (e *Eraser) begin(title string, total int64) (end func()) {
 	return end
 }
 
+// advance moves the bar by some offsets.
+func (e *Eraser) advance(offsets int64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.searched += offsets
+	e.show(e.searched, e.total)
+}
+
 // Offsets erases the records at some offsets of a partition.
 func (e *Eraser) Offsets(ctx context.Context, topic string, partition int, offsets []int64) error {
-	return e.erase(ctx, topic, partition, openapi.EraseRequest{Offsets: offsets})
+	_, err := e.erase(ctx, topic, partition, openapi.EraseRequest{Offsets: offsets})
+	return err
 }
 
 // Key erases the records with a record key, up to the described ends of the partitions.
@@ -48,11 +60,11 @@ func (e *Eraser) Key(ctx context.Context, partitions []openapi.Partition, key st
 	find := func(ctx context.Context, p *openapi.Partition, read producer.Read) (openapi.RecordList, error) {
 		return e.Client.RecordsWithKey(ctx, p.Topic, p.Partition, key, read)
 	}
-	for _, p := range partitions {
+	return fanout.Each(ctx, partitions, func(p openapi.Partition) error {
 		existed := func(r *openapi.StoredRecord) (bool, error) { return r.Offset < p.NextOffset, nil }
-		if err := e.sweep(ctx, find, &p, &bookmark{}, existed); err != nil {
+		if _, err := e.sweep(ctx, find, &p, &bookmark{}, existed); err != nil {
 			return fmt.Errorf("%s/%d: %w", p.Topic, p.Partition, err)
 		}
-	}
-	return nil
+		return nil
+	})
 }

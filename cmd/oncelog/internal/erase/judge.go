@@ -22,7 +22,8 @@ const (
 	Matching                // the record is erased; with any other ruling, it stays
 )
 
-// judge decides which of the records that the server has found are about the person, and shows why.
+// judge decides which of the records that the server has found are about the person, and shows why. It is not safe
+// for concurrent use, so each partition gets its own.
 type judge struct {
 	texts   []*search.Text // that of --contains, or else those of --where
 	exact   bool           // there is only --where, on which the server has the last word
@@ -129,9 +130,19 @@ type Tally struct {
 // AnyFound reports whether the server has found a record, whatever the ruling on it.
 func (t *Tally) AnyFound() bool { return t.Rulings != [Matching + 1]int64{} }
 
+const maxSamples = 3
+
+// join adds the tally of the topic's next partition.
+func (t *Tally) join(next *Tally) {
+	t.Searched += next.Searched
+	for v, n := range next.Rulings {
+		t.Rulings[v] += n
+	}
+	t.Samples = append(t.Samples, next.Samples[:min(len(next.Samples), maxSamples-len(t.Samples))]...)
+}
+
 // add counts the records of a page, and returns those that are to be erased.
 func (t *Tally) add(j *judge, partition int, page *openapi.RecordList) (doomed []openapi.StoredRecord, err error) {
-	const maxSamples = 3
 	t.Searched += page.Searched
 	for i := range page.Records {
 		r := &page.Records[i]

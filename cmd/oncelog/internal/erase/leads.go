@@ -19,14 +19,12 @@ type Lead struct {
 	Search
 	Spelling bool  // the text is another spelling of --contains, and not the text of --where
 	Others   int64 // the records that it finds, without those that the command itself erases
-
-	judge *judge
 }
 
 // Leads returns the further searches that belong to a search.
 func (s Search) Leads() (all []*Lead) {
 	add := func(further Search, spelling bool) {
-		all = append(all, &Lead{Search: further, Spelling: spelling, judge: newJudge(further)})
+		all = append(all, &Lead{Search: further, Spelling: spelling})
 	}
 	if s.Contains != "" {
 		for _, spelling := range languageSpellings(s.Contains) {
@@ -71,8 +69,9 @@ func findsWhole(t *search.Text, spelling string) bool {
 
 // count returns how many of the records before an offset the lead's command would erase.
 func (l *Lead) count(records []openapi.StoredRecord, before int64) (n int64, err error) {
+	judge := newJudge(l.Search)
 	for i := range records {
-		doomed, err := l.judge.dooms(&records[i])
+		doomed, err := judge.dooms(&records[i])
 		if err != nil {
 			return 0, err
 		}

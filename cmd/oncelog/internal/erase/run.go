@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/inventory"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
@@ -25,10 +26,10 @@ type Search struct {
 // one erases what has arrived meanwhile. It keeps no offsets between rounds, so a large topic needs no more memory.
 type Run struct {
 	*Eraser
-	find  finder   // of the records to erase
-	named []string // nil: all topics
-	judge *judge
-	leads []*Lead
+	wanted Search
+	find   finder   // of the records to erase
+	named  []string // nil: all topics
+	leads  []*Lead
 
 	affected map[string]bool          // topics with matches
 	resume   map[partitionID]bookmark // where the next round begins
@@ -44,13 +45,15 @@ type partitionID struct {
 // searchedPartition is a partition that a round searches up to its described end.
 type searchedPartition struct {
 	openapi.Partition
-	id partitionID
+	id    partitionID
+	at    bookmark // where the round begins, and afterwards where the next one does
+	tally Tally    // of the first round
 }
 
 // NewRun prepares a run through the named topics, or through all if none is named.
 func (e *Eraser) NewRun(s Search, topics []string) *Run {
 	return &Run{
-		Eraser: e, find: e.finderOf(s), judge: newJudge(s), named: slices.Compact(slices.Sorted(slices.Values(topics))),
+		Eraser: e, find: e.finderOf(s), wanted: s, named: slices.Compact(slices.Sorted(slices.Values(topics))),
 		affected: map[string]bool{}, resume: map[partitionID]bookmark{}, broken: map[string]bool{},
 	}
 }
@@ -78,9 +81,13 @@ func (r *Run) Preview(ctx context.Context, leads []*Lead) (tallies []*Tally, err
 		t := &Tally{Topic: topics[i].Name}
 		tallies, byTopic[t.Topic] = append(tallies, t), t
 	}
-	return tallies, r.round(ctx, "searching", topics, 1+len(leads), func(t *searchedPartition, at *bookmark) error {
-		return r.tally(ctx, &t.Partition, at, byTopic[t.Topic])
+	partitions, err := r.round(ctx, "searching", topics, 1+len(leads), func(t *searchedPartition) error {
+		return r.tally(ctx, &t.Partition, &t.at, &t.tally)
 	})
+	for _, t := range partitions {
+		byTopic[t.Topic].join(&t.tally)
+	}
+	return tallies, err
 }
 
 // tally follows the leads in a partition, and counts the matches there. It leaves the bookmark at the page with the
@@ -94,10 +101,11 @@ func (r *Run) tally(ctx context.Context, p *openapi.Partition, at *bookmark, t *
 		}
 	}
 	var firstMatch *bookmark
+	judge := newJudge(r.wanted)
 	err := r.search(ctx, r.find, p, at, func(page *openapi.RecordList) error {
-		doomed, err := t.add(r.judge, p.Partition, page)
+		doomed, err := t.add(judge, p.Partition, page)
 		if len(doomed) > 0 && firstMatch == nil {
-			firstMatch, r.affected[p.Topic] = new(*at), true
+			firstMatch = new(*at)
 		}
 		// A read cannot exclude the matches of a condition, so the records that both searches find are subtracted.
 		for i, l := range r.leads {
@@ -109,8 +117,10 @@ func (r *Run) tally(ctx context.Context, p *openapi.Partition, at *bookmark, t *
 		}
 		return err
 	})
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if firstMatch != nil {
-		*at = *firstMatch
+		*at, r.affected[p.Topic] = *firstMatch, true
 	}
 	for i, l := range r.leads {
 		l.Others += max(others[i], 0)
@@ -124,10 +134,11 @@ func (r *Run) EraseAll(ctx context.Context) error {
 	for _, title := range []string{"erasing", "erasing new records"} {
 		topics, err := r.topics(ctx, false)
 		if err == nil {
-			err = r.round(ctx, title, topics, 1, func(t *searchedPartition, at *bookmark) error {
-				before := r.Erased
-				err := r.sweep(ctx, r.find, &t.Partition, at, r.judge.dooms)
-				if r.Erased > before {
+			_, err = r.round(ctx, title, topics, 1, func(t *searchedPartition) error {
+				erased, err := r.sweep(ctx, r.find, &t.Partition, &t.at, newJudge(r.wanted).dooms)
+				r.mu.Lock()
+				defer r.mu.Unlock()
+				if erased > 0 {
 					r.affected[t.Topic] = true
 				}
 				return err
@@ -149,19 +160,16 @@ func (r *Run) topics(ctx context.Context, mustExist bool) (all []openapi.Topic, 
 		})
 		return all, err
 	}
-	for _, name := range r.named {
-		var found openapi.Topic
-		err := r.Retry(ctx, func() (err error) {
+	return fanout.Map(ctx, r.named, func(name string) (found openapi.Topic, err error) {
+		err = r.Retry(ctx, func() (err error) {
 			found, err = r.Client.Topic(ctx, name)
 			return err
 		})
-		if err == nil {
-			all = append(all, found)
-		} else if mustExist || !topicIsGone(err) {
-			return nil, err
+		if !mustExist && topicIsGone(err) {
+			return openapi.Topic{}, nil // which has no partitions to search
 		}
-	}
-	return all, nil
+		return found, err
+	})
 }
 
 // checkRights fails unless the token administers the topics. Its prefixes cover all that it can see, and its scopes are
@@ -179,37 +187,48 @@ func (r *Run) checkRights(ctx context.Context, topics []openapi.Topic) error {
 	})
 }
 
-// round calls work for each partition of the topics, with the bookmark that the last round has left there. For the
-// progress bar, passes says how many times work searches the partition.
-func (r *Run) round(ctx context.Context, title string, topics []openapi.Topic, passes int, work func(*searchedPartition, *bookmark) error) error {
-	var targets []searchedPartition
+// round calls work for the partitions of the topics, several at once, and returns them in order. For the progress bar,
+// passes says how many times work searches a partition.
+func (r *Run) round(
+	ctx context.Context, title string, topics []openapi.Topic, passes int, work func(*searchedPartition) error,
+) ([]*searchedPartition, error) {
+	partitions, err := r.describe(ctx, topics)
+	if err != nil {
+		return nil, err
+	}
 	var total int64
-	for i := range topics {
-		for number := range topics[i].Partitions {
-			t := searchedPartition{id: partitionID{topics[i].ID, number}}
-			err := r.Retry(ctx, func() (err error) {
-				t.Partition, err = r.Client.Partition(ctx, topics[i].Name, number)
-				return err
-			})
-			if err == nil {
-				t.Segments = nil // a large partition has many
-				targets, total = append(targets, t), total+int64(passes)*r.resume[t.id].left(&t.Partition)
-			} else if err := r.excuse(topics[i].Name, number, err); err != nil {
-				return err
-			}
-		}
+	for _, t := range partitions {
+		t.at = r.resume[t.id]
+		total += int64(passes) * t.at.left(&t.Partition)
 	}
 	end := r.begin(title, total)
 	defer end()
-	for i := range targets {
-		t := &targets[i]
-		at := r.resume[t.id]
-		if err := r.excuse(t.Topic, t.id.number, work(t, &at)); err != nil {
-			return err
-		}
-		r.resume[t.id] = at
+	err = fanout.Each(ctx, partitions, func(t *searchedPartition) error { return r.excuse(t.Topic, t.id.number, work(t)) })
+	for _, t := range partitions {
+		r.resume[t.id] = t.at
 	}
-	return nil
+	return partitions, err
+}
+
+// describe returns the partitions of the topics that can be searched.
+func (r *Run) describe(ctx context.Context, topics []openapi.Topic) (all []*searchedPartition, err error) {
+	for i := range topics {
+		for number := range topics[i].Partitions {
+			all = append(all, &searchedPartition{Partition: openapi.Partition{Topic: topics[i].Name}, id: partitionID{topics[i].ID, number}})
+		}
+	}
+	all, err = fanout.Map(ctx, all, func(t *searchedPartition) (*searchedPartition, error) {
+		topic := t.Topic
+		if err := r.Retry(ctx, func() (err error) {
+			t.Partition, err = r.Client.Partition(ctx, topic, t.id.number)
+			return err
+		}); err != nil {
+			return nil, r.excuse(topic, t.id.number, err)
+		}
+		t.Segments = nil // a large partition has many
+		return t, nil
+	})
+	return slices.DeleteFunc(all, func(t *searchedPartition) bool { return t == nil }), err
 }
 
 // excuse returns the error of a partition if it must end the command. A topic that has been deleted or has expired
@@ -218,6 +237,8 @@ func (r *Run) excuse(topic string, partition int, err error) error {
 	switch name := fmt.Sprintf("%s/%d", topic, partition); {
 	case err == nil, topicIsGone(err):
 	case errors.Is(err, producer.CodeRecordsDamaged):
+		r.mu.Lock()
+		defer r.mu.Unlock()
 		r.broken[name] = true
 	default:
 		return fmt.Errorf("%s: %w", name, err)

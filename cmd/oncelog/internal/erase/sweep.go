@@ -46,25 +46,28 @@ func (e *Eraser) search(ctx context.Context, find finder, p *openapi.Partition, 
 			return err
 		}
 		next := bookmark{offset: page.NextOffset, cursor: page.Cursor}
-		e.searched += at.left(p) - next.left(p)
-		e.show(e.searched, e.total)
+		e.advance(at.left(p) - next.left(p))
 		*at = next
 	}
 	return nil
 }
 
-// sweep searches a partition, and erases the found records that doomed accepts. It collects their offsets over many
-// pages, because each erasure costs the server a write to disk.
-func (e *Eraser) sweep(ctx context.Context, find finder, p *openapi.Partition, at *bookmark, doomed func(*openapi.StoredRecord) (bool, error)) error {
+// sweep searches a partition, erases the found records that doomed accepts, and returns how many. It collects their
+// offsets over many pages, because each erasure costs the server a write to disk.
+func (e *Eraser) sweep(
+	ctx context.Context, find finder, p *openapi.Partition, at *bookmark, doomed func(*openapi.StoredRecord) (bool, error),
+) (erased int, err error) {
 	var found openapi.EraseRequest
 	flush := func() error {
 		request := found
 		if found.Offsets = nil; len(request.Offsets) == 0 {
 			return nil
 		}
-		return e.erase(ctx, p.Topic, p.Partition, request)
+		n, err := e.erase(ctx, p.Topic, p.Partition, request)
+		erased += n
+		return err
 	}
-	err := e.search(ctx, find, p, at, func(page *openapi.RecordList) error {
+	err = e.search(ctx, find, p, at, func(page *openapi.RecordList) error {
 		// After a trim, a page is read without a cursor, and may be of another topic with the same name. Offsets from
 		// before that must keep their own cursor, or they could erase other people's records.
 		if at.cursor == "" || len(found.Offsets)+len(page.Records) > store.MaxErasedAtOnce {
@@ -85,13 +88,18 @@ func (e *Eraser) sweep(ctx context.Context, find finder, p *openapi.Partition, a
 	if err == nil || errors.Is(err, producer.CodeRecordsDamaged) { // the records before the damage can be erased
 		err = errors.Join(err, flush())
 	}
-	return err
+	return erased, err
 }
 
-func (e *Eraser) erase(ctx context.Context, topic string, partition int, r openapi.EraseRequest) error {
-	return e.Retry(ctx, func() error {
+// erase makes one erasure, and returns the number of its records.
+func (e *Eraser) erase(ctx context.Context, topic string, partition int, r openapi.EraseRequest) (erased int, err error) {
+	err = e.Retry(ctx, func() error {
 		answer, err := e.Client.Erase(ctx, topic, partition, r)
-		e.Erased += answer.Erased
+		erased += answer.Erased
 		return err
 	})
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.Erased += erased
+	return erased, err
 }
