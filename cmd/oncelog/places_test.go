@@ -47,7 +47,7 @@ func FuzzPlaces(f *testing.F) {
 	f.Fuzz(func(t *testing.T, place string) {
 		settings := openapi.SourceSettings{Preset: "github", IdempotencyKeyFrom: place}
 		server := webhook.CheckSource(&openapi.SourceRequest{SourceSettings: settings, Secrets: []string{"secret"}})
-		if err := (&sourceSetCmd{IdempotencyKeyFrom: place}).checkPlaces(); err != nil && server == nil {
+		if err := (&sourceFlags{IdempotencyKeyFrom: place}).checkPlaces(); err != nil && server == nil {
 			t.Errorf("a source may have it: %v", err)
 		}
 		_, server = push.NewTarget(openapi.PushRequest{URL: "https://example.org", Filter: map[string][]string{place: {"a"}}})
