@@ -99,6 +99,7 @@ func newParser(std *stdio, printed func(), more ...kong.Option) (*kong.Kong, err
 		kong.Help(printHelp),
 		kong.NamedMapper("bytes", limitMapper(parseBytes)),
 		kong.NamedMapper("age", limitMapper(parseAge)),
+		kong.NamedMapper("key", kong.MapperFunc(decodeKey)),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(decodeDuration)),
 		kong.WithHyphenPrefixedParameters(true), // --from -5
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true, FlagsLast: true, WrapUpperBound: 100}),

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"unicode/utf8"
 
@@ -38,25 +39,28 @@ func (p *recordPosition) given() (bool, error) {
 	return true, nil
 }
 
-// recordKey is the value of a flag that chooses records by their key.
-type recordKey string
-
-// Decode implements [kong.MapperValue]. kong would turn each byte that is not UTF-8 into U+FFFD, and the command would
-// then close or erase what belongs to another key.
-func (k *recordKey) Decode(c *kong.DecodeContext) error {
+// decodeKey reads a flag that chooses records by their key. kong would turn each byte that is not UTF-8 into U+FFFD,
+// and the command would then close or erase what belongs to another key.
+func decodeKey(c *kong.DecodeContext, target reflect.Value) error {
 	token, err := c.Scan.PopValue("key")
 	if err != nil {
 		return err
 	}
-	if *k = recordKey(token.String()); !utf8.ValidString(string(*k)) {
-		return fmt.Errorf("%q is not UTF-8; convert it, or if the stored key has these bytes, name the records with --partition and --offset", *k)
+	key := token.String()
+	if !utf8.ValidString(key) {
+		return fmt.Errorf("%q is not UTF-8; convert it, or if the stored key has these bytes, name the records with --partition and --offset", key)
+	}
+	if target.Kind() == reflect.Pointer {
+		target.Set(reflect.ValueOf(&key))
+	} else {
+		target.SetString(key)
 	}
 	return nil
 }
 
 // letterKey has the flag that narrows dead letters down to one record key.
 type letterKey struct {
-	Key recordKey `placeholder:"KEY" help:"The open dead letters with exactly this record key, such as those of one customer."`
+	Key string `type:"key" placeholder:"KEY" help:"The open dead letters with exactly this record key, such as those of one customer."`
 }
 
 // explainRefusal names the cause if a server does not know the flag. Such a server refuses the whole request.
@@ -100,7 +104,7 @@ func (k letterKey) openLetters(ctx context.Context, client *producer.Client, c c
 		if k.Key == "" {
 			list, err = client.DeadLetters(ctx, c.Topic, c.Consumer, p)
 		} else {
-			list, err = client.DeadLettersOfKey(ctx, c.Topic, c.Consumer, string(k.Key), p)
+			list, err = client.DeadLettersOfKey(ctx, c.Topic, c.Consumer, k.Key, p)
 		}
 		complete = complete && list.Complete
 		return list.Items, list.NextPageToken, err
@@ -155,7 +159,7 @@ func (c *deadLettersDismissCmd) Run(ctx context.Context, std *stdio, client *pro
 	var out openapi.DismissResponse
 	switch {
 	case c.Key != "":
-		out.Dismissed, err = client.DismissDeadLettersOfKey(ctx, c.Topic, c.Consumer, string(c.Key))
+		out.Dismissed, err = client.DismissDeadLettersOfKey(ctx, c.Topic, c.Consumer, c.Key)
 	case c.All:
 		out.Dismissed, err = client.DismissDeadLetters(ctx, c.Topic, c.Consumer)
 	default:

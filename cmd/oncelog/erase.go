@@ -15,8 +15,8 @@ import (
 
 type topicEraseCmd struct {
 	partitionsOf
-	Key    *recordKey `placeholder:"KEY" help:"Erase all records with this record key."`
-	Offset []int64    `placeholder:"N" help:"Erase the records at these offsets of --partition."`
+	Key    *string `type:"key" placeholder:"KEY" help:"Erase all records with this record key."`
+	Offset []int64 `placeholder:"N" help:"Erase the records at these offsets of --partition."`
 	retrying
 	output
 	remote
@@ -56,7 +56,7 @@ func (c *topicEraseCmd) Run(ctx context.Context, std *stdio, client *producer.Cl
 		return unfinished(e, err)
 	}
 	if c.Key != nil && e.Erased == 0 {
-		fmt.Fprintf(std.err, "oncelog: no record has this record key; to search values and headers too, run: oncelog erase --contains=%s\n", shellWord(string(*c.Key)))
+		fmt.Fprintf(std.err, "oncelog: no record has this record key; to search values and headers too, run: oncelog erase --contains=%s\n", shellWord(*c.Key))
 	}
 	if c.Output == outputJSON {
 		return writeJSON(std.out, openapi.EraseResponse{Erased: e.Erased})
@@ -78,7 +78,7 @@ func (c *topicEraseCmd) eraseKey(ctx context.Context, e *erase.Eraser) error {
 	if err != nil {
 		return err
 	}
-	return e.Key(ctx, partitions, string(*c.Key))
+	return e.Key(ctx, partitions, *c.Key)
 }
 
 // newEraser returns an eraser that shows its progress and the server's outages.
