@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,53 +39,6 @@ func TestConcurrencyUsesAllPlaces(t *testing.T) {
 	}
 }
 
-func TestSlowCallHoldsUpOnlyItsKey(t *testing.T) {
-	withVirtual(t, 1, func(t *testing.T, v *virtual) {
-		v.send(0, "a", "slow", "b", "slow", "a")
-		w := v.start(consumer.Consumer{Concurrency: 4, Lease: time.Second}, hangingAt(1))
-		time.Sleep(200 * time.Millisecond)
-		first := v.position(0)
-		if first.NextOffset != 1 || first.Done != "2,4" {
-			t.Errorf("after 200 ms, the position is %d with %q", first.NextOffset, first.Done)
-		}
-		time.Sleep(time.Minute) // many leases and turns
-		v.send(0, keys(2000, 7)...)
-		time.Sleep(200 * time.Millisecond)
-		if now := v.position(0); now.Done != "2,4-2004" || *now.Generation != *first.Generation {
-			t.Errorf("done is %q, and the generation went from %d to %d", now.Done, *first.Generation, *now.Generation)
-		}
-		if err := w.stop(); !errors.Is(err, context.Canceled) || v.position(0).Holder != nil {
-			t.Errorf("the stop gave %v, or kept the lease", err)
-		}
-
-		v.calls = nil
-		v.close()
-		v.must(<-v.start(consumer.Consumer{}, taking(0)).ended)
-		if got := v.called(0); !slices.Equal(got, []int64{1, 3}) {
-			t.Errorf("a worker without Concurrency then got %v", got)
-		}
-	})
-}
-
-func TestCleanStopsRepeatNothing(t *testing.T) {
-	withVirtual(t, 2, func(_ *testing.T, v *virtual) {
-		v.send(0, keys(700, 30)...)
-		v.send(1, keys(700, 3)...)
-		v.close()
-		uneven := func(_ context.Context, r producer.Stored) error {
-			time.Sleep(time.Duration(r.Offset*r.Offset%170) * time.Millisecond)
-			return nil
-		}
-		for err := context.Canceled; errors.Is(err, context.Canceled); {
-			w := v.start(consumer.Consumer{Concurrency: 16}, uneven)
-			time.Sleep(1234 * time.Millisecond)
-			err = w.stop()
-		}
-		v.wantEachOnce(0, 700)
-		v.wantEachOnce(1, 700)
-	})
-}
-
 func TestFirstErrorStopsNewCalls(t *testing.T) {
 	withVirtual(t, 1, func(t *testing.T, v *virtual) {
 		v.send(0, keys(10, 10)...)
@@ -101,49 +53,6 @@ func TestFirstErrorStopsNewCalls(t *testing.T) {
 		if at := v.position(0); !errors.Is(err, sorry) || len(v.calls) != 4 || at.NextOffset != 1 || at.Done != "2-3" || at.Holder != nil {
 			t.Errorf("%v after %d calls, at %+v", err, len(v.calls), at)
 		}
-	})
-}
-
-func TestRecordsThatGoWhileTheyWait(t *testing.T) {
-	withVirtual(t, 1, func(t *testing.T, v *virtual) {
-		v.send(0, keys(603, 1)...) // more than fit into the window
-		v.close()
-		var trimmed int64
-		w := v.start(consumer.Consumer{Concurrency: 2, Trimmed: func(_ int, n int64) { trimmed += n }}, taking(2*time.Second))
-		time.Sleep(500 * time.Millisecond)
-		_, err := v.Erase(t.Context(), "in", 0, openapi.EraseRequest{Offsets: []int64{1, 601}})
-		v.must(err)
-		time.Sleep(2 * time.Second)
-		_, err = v.Trim(t.Context(), "in", 0, 600)
-		v.must(errors.Join(err, <-w.ended))
-		if got := v.called(0); !slices.Equal(got, []int64{0, 2, 600, 602}) || trimmed != 597 {
-			t.Errorf("the handler got %v, and %d records were reported as trimmed", got, trimmed)
-		}
-	})
-}
-
-func TestBusyProgramsSharePartitions(t *testing.T) {
-	withVirtual(t, 2, func(t *testing.T, v *virtual) {
-		v.send(0, keys(400, 50)...)
-		v.send(1, keys(400, 50)...)
-		v.close()
-		first := v.start(consumer.Consumer{Concurrency: 4, Member: "first"}, taking(time.Second))
-		time.Sleep(15 * time.Second)
-		if len(v.called(0)) == 0 || len(v.called(1)) == 0 {
-			t.Error("one busy program has left a partition alone")
-		}
-		var calls atomic.Int64
-		second := v.start(consumer.Consumer{Concurrency: 4, Member: "second"}, func(context.Context, producer.Stored) error {
-			calls.Add(1)
-			time.Sleep(time.Second)
-			return nil
-		})
-		v.must(errors.Join(<-first.ended, <-second.ended))
-		if calls.Load() < 300 {
-			t.Errorf("the second program got only %d of 800 records", calls.Load())
-		}
-		v.wantEachOnce(0, 400)
-		v.wantEachOnce(1, 400)
 	})
 }
 

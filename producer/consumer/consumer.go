@@ -13,12 +13,12 @@
 package consumer
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"log/slog"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,7 +28,6 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
-	"github.com/oncelog/oncelog/store/offsets"
 )
 
 // Consumer says what to read, and how. Topic and Name are required.
@@ -46,16 +45,19 @@ type Consumer struct {
 	// have no order. The handler must be safe for concurrent use. It needs a server of release 0.7, and excludes
 	// several Workers and [Consumer.Transact].
 	Concurrency int
-	// Member names the workers, as member-0, member-1 and so on, which must be unique. A
-	// program that starts again under the same names goes on at once, and not when its old
-	// leases end. Default: random names.
+	// Member begins the names under which the workers hold partitions, such as member-0 and member-0.1. No other
+	// running program may use it. A program that starts again with the same Member goes on at once, and not when
+	// its old leases end. Default: random.
 	Member string
 	// From is where a new consumer begins: earliest, latest, -N for the last N records of each
 	// partition, or a time in RFC 3339. Default: earliest. If the consumer is deleted or lost while
 	// workers run, latest and -N stand for the time when they started.
 	From string
-	// MaxRecords is how many records a handler gets at most. Default: 100. With 100 or more, a worker of
-	// [Consumer.Run] that has a backlog and a quick handler fetches the records for several calls at once.
+	// MaxRecords is how many records a handler gets at most. Default: 100. With 100 or more, a worker that has a
+	// backlog and a quick handler fetches the records for several calls at once.
+	//
+	// Each call is committed before the next one begins, unless commits take 20 ms or more, and longer than the calls.
+	// Several calls then share a commit, up to MaxRecords records in all, or 1,000 if MaxRecords is not set.
 	MaxRecords int
 	// Exact is [producer.Read.Exact] for the records of a handler.
 	Exact bool
@@ -70,23 +72,26 @@ type Consumer struct {
 	// taken it over or its position was moved. Those records may come again. Workers may call it at
 	// the same time. Default: a warning through [slog.Default].
 	Fenced func(partition int, err error)
-	// Retry calls try until it succeeds or should be given up. Default: [producer.Retry], which
-	// goes on until ctx ends.
+	// Retry calls try, which is a request to the server, until it succeeds or should be given up. A worker calls it
+	// from several goroutines at once. Default: [producer.Retry], which goes on until ctx ends.
 	Retry func(ctx context.Context, try func() error) error
+
+	// Setting any of the next three turns retries on. The handler then gets one record for each call, and its error
+	// no longer ends the run: it is logged through [slog.Default], and the record is tried again later.
+
+	// DeadLetterTopic gets a copy of each record that has failed MaxAttempts times, which then counts as done. It must
+	// exist, and implies Exact. Without it, a record is tried for ever.
+	DeadLetterTopic string
+	// MaxAttempts is how often a record is tried before it becomes a dead letter. Default: 10.
+	MaxAttempts int
+	// RetryDelay is the time between a record's first two attempts. It then doubles, up to a minute. Default: 1 s.
+	RetryDelay time.Duration
 }
 
 // handler is what Run calls.
 type handler = func(context.Context, []producer.Stored) error
 
-const (
-	// longPoll is how late an idle worker may notice that its topic was closed, which does not end a claim's wait.
-	longPoll = 5 * time.Second
-	// maxBytes limits the records of a claim or a read. If many workers share a slow line, their leases would otherwise end
-	// before the records have arrived.
-	maxBytes = 256 << 10
-	// leaveTime is how long a worker that stops tries to say so.
-	leaveTime = 2 * time.Second
-)
+const maxConcurrency = 256
 
 // errFinished ends all workers when one learns that the consumer has committed all of a closed topic.
 var errFinished = errors.New("consumer: finished")
@@ -97,238 +102,141 @@ var errFinished = errors.New("consumer: finished")
 // closed and all of it is committed. It waits for a missing topic as [producer.Client.AwaitTopic] does.
 //
 // With Concurrency, the first error stops new calls. Run then waits for the calls under way, commits those that have
-// returned nil, and returns that error.
+// returned nil, and returns that error. With retries, such as a DeadLetterTopic, no error of handle stops it.
 func (c Consumer) Run(ctx context.Context, client *producer.Client, handle func(ctx context.Context, records []producer.Stored) error) error {
-	if err := c.checkConcurrency(false); err != nil {
+	if err := c.check(false); err != nil {
 		return err
 	}
-	if c.Concurrency > 1 {
-		return c.runPool(ctx, client, handle)
-	}
-	return c.run(ctx, client, func(ctx context.Context, w *worker, claim *producer.Claim) error {
-		return w.inPieces(ctx, claim, func(piece *producer.Claim) error { return w.handleAndCommit(ctx, piece, handle) })
-	})
-}
-
-// handleAndCommit calls handle with the records of a claim, and commits them. It returns nil only if they are committed.
-func (w *worker) handleAndCommit(ctx context.Context, claim *producer.Claim, handle handler) error {
-	l := w.newLease(claim)
-	if len(claim.Stored) > 0 { // or retention has removed them
-		if err := l.hold(ctx, func(ctx context.Context) error { return handle(ctx, claim.Stored) }); err != nil {
-			return err
+	return c.run(ctx, client, func(w *worker) error {
+		if c.Concurrency > 1 {
+			return runPool(w, handle)
 		}
-	}
-	l.reach(claim.NextOffset, offsets.Set{})
-	return l.settle(ctx, "the last "+strconv.Itoa(len(claim.Stored))+" records")
+		return runSerial(w, func(s *serial, p *piece) { s.handle(p, handle) })
+	})
 }
 
 // Transact is like Run for handlers whose results are records. What they send by tx is stored in
 // one transaction with the commit: each record read has its results stored exactly once, and for
-// each partition read they are stored in order. If the results are too many for one transaction,
-// handle is called again with fewer records.
+// each partition read they are stored in order. Several calls may share a transaction; see MaxRecords. If one of
+// them fails, or the results are too many for one transaction, handle is called again with fewer records.
 func (c Consumer) Transact(ctx context.Context, p *producer.Producer, handle func(ctx context.Context, tx *producer.Tx, records []producer.Stored) error) error {
-	if err := c.checkConcurrency(true); err != nil {
+	if err := c.check(true); err != nil {
 		return err
 	}
-	return c.run(ctx, p.Client(), func(ctx context.Context, w *worker, claim *producer.Claim) error {
-		next := claim.NextOffset
-		store := func(ctx context.Context, records []producer.Stored) error {
-			for {
-				var failed error
-				err := p.Transact(ctx, func(tx *producer.Tx) error {
-					if len(records) > 0 {
-						failed = handle(ctx, tx, copied(records)) // the next try needs them as they are
-					}
-					tx.Commit(openapi.TransactionCommit{
-						Topic: c.Topic, Consumer: c.Name, Partition: int64(claim.Partition),
-						NextOffset: next, Generation: claim.Generation,
-					})
-					return failed
-				})
-				tooMany := errors.Is(err, producer.CodeTooLarge) || errors.Is(err, producer.CodeInvalidArgument)
-				half := len(records) / 2
-				switch {
-				case failed != nil:
-					return failed
-				case lost(err):
-					return fencedError{err}
-				case !tooMany || half == 0:
-					return passing(err)
-				case producer.OutcomeOf(err) != openapi.NotApplied:
-					return nil // an earlier try may still arrive, but not after the next claim
-				}
-				// The results are too large, or go to too many partitions. The next claim gets the other half.
-				next, records = records[half].Offset, records[:half]
-			}
-		}
-		if len(claim.Stored) == 0 { // retention has removed them
-			return store(ctx, nil)
-		}
-		// The lease is held until the results are stored: over a slow line, it would end before.
-		return w.newLease(claim).hold(ctx, func(ctx context.Context) error { return store(ctx, claim.Stored) })
+	return c.run(ctx, p.Client(), func(w *worker) error {
+		return runSerial(w, func(s *serial, first *piece) { transactor{s, p, handle}.begin(first) })
 	})
 }
 
-// copied returns records that a handler may change.
-func copied(records []producer.Stored) []producer.Stored {
-	out := slices.Clone(records)
-	for i := range out {
-		r := &out[i]
-		r.Key, r.Value, r.Headers = bytes.Clone(r.Key), bytes.Clone(r.Value), slices.Clone(r.Headers)
+// check refuses settings that are out of range, or that cannot work together.
+func (c *Consumer) check(transacts bool) error {
+	switch {
+	case c.Concurrency < 0 || c.Concurrency > maxConcurrency:
+		return errors.New("consumer: Concurrency must be from 1 to " + strconv.Itoa(maxConcurrency))
+	case c.Concurrency > 1 && transacts:
+		return errors.New("consumer: Transact keeps the order of a partition, so it cannot have Concurrency; use Workers")
+	case c.Concurrency > 1 && c.Workers > 1:
+		return errors.New("consumer: set either Concurrency or Workers; Concurrency already covers all partitions")
+	case c.MaxAttempts < 0 || c.RetryDelay < 0:
+		return errors.New("consumer: MaxAttempts and RetryDelay must not be negative")
+	case c.DeadLetterTopic != "" && c.DeadLetterTopic == c.Topic:
+		return errors.New("consumer: DeadLetterTopic must differ from the topic that the worker reads")
 	}
-	return out
+	return nil
 }
 
-// passing drops errors of a commit after which a worker just claims again, such as the end of the
-// lease. Then it sees what has been committed.
-func passing(err error) error {
-	e, ok := errors.AsType[*producer.Error](err)
-	if errors.Is(err, context.DeadlineExceeded) || ok && e.Retryable {
-		return nil
-	}
-	return err
-}
-
-// worker is one member of the consumer.
-type worker struct {
+// job is what the workers of one run have in common. It does not change once they have started.
+type job struct {
 	Consumer
 	client *producer.Client
-	limit  int // of the next claim; 0: the server's default
-	// pace, unless it is nil, waits before each claim, and says whether that claim should wait for a partition.
-	pace func(context.Context) bool
-}
 
-func (c *Consumer) setDefaults(ctx context.Context) {
-	c.Member, c.Lease = cmp.Or(c.Member, rand.Text()), cmp.Or(c.Lease, 30*time.Second)
-	if c.Retry == nil {
-		c.Retry = producer.Retry
-	}
-	if c.Trimmed == nil {
-		c.Trimmed = func(int, int64) {}
-	}
-	if c.Fenced == nil {
-		c.Fenced = func(partition int, err error) {
-			slog.Default().WarnContext(ctx, "oncelog: a commit was fenced, so its records may come again",
-				slog.String("topic", c.Topic), slog.String("consumer", c.Name), slog.Int("partition", partition), slog.Any("error", err))
-		}
-	}
+	retries          bool // an error of the handler does not end the run
+	letterPartitions int  // of DeadLetterTopic
+	maxDoneRanges    int  // of the server, with Concurrency; 0 if it does not say
 }
 
 // run starts the workers, and waits for them.
-func (c Consumer) run(ctx context.Context, client *producer.Client, do func(context.Context, *worker, *producer.Claim) error) error {
-	c.setDefaults(ctx)
-	name := c.Member
+func (c Consumer) run(ctx context.Context, client *producer.Client, work func(*worker) error) error {
+	j := c.newJob(ctx, client)
+	if err := j.prepare(ctx, c.Member != ""); err != nil {
+		return cmp.Or(ctx.Err(), err)
+	}
 	group, working := errgroup.WithContext(ctx)
 	for i := range max(c.Workers, 1) {
-		c.Member = name + "-" + strconv.Itoa(i)
-		w := &worker{Consumer: c, client: client, limit: c.MaxRecords}
-		group.Go(func() error { return w.loop(working, do) })
+		group.Go(func() error { return work(j.newWorker(working, j.Member+"-"+strconv.Itoa(i))) })
 	}
-	return endOf(ctx, group.Wait())
-}
-
-// endOf returns the result of a run, given the first error of its goroutines.
-func endOf(ctx context.Context, err error) error {
+	err := group.Wait()
 	if errors.Is(err, errFinished) {
 		return nil
 	}
 	return cmp.Or(err, ctx.Err())
 }
 
-// loop claims and works until ctx ends or something fails for good.
-func (w *worker) loop(ctx context.Context, do func(context.Context, *worker, *producer.Claim) error) error {
-	defer w.leave(ctx)
-	q := openapi.ClaimRequest{
-		From: w.From, UntilClosed: true,
-		WaitMs: new(longPoll.Milliseconds()), TTLMs: new(w.Lease.Milliseconds()), MaxBytes: new(maxBytes),
+// newJob fills in the defaults.
+func (c Consumer) newJob(ctx context.Context, client *producer.Client) *job {
+	j := &job{Consumer: c, client: client, retries: c.DeadLetterTopic != "" || c.MaxAttempts != 0 || c.RetryDelay != 0}
+	j.Member, j.Lease = cmp.Or(c.Member, rand.Text()), cmp.Or(c.Lease, 30*time.Second)
+	j.MaxAttempts, j.RetryDelay = cmp.Or(c.MaxAttempts, 10), cmp.Or(c.RetryDelay, time.Second)
+	j.Exact = c.Exact || c.DeadLetterTopic != "" // a letter is a copy, byte for byte
+	if j.Retry == nil {
+		j.Retry = producer.Retry
 	}
-	if w.Exact {
-		q.Values = "exact"
+	if j.Trimmed == nil {
+		j.Trimmed = func(int, int64) {}
 	}
-	// If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end has
-	// moved, so only the first claim may count from there.
-	from := w.From
-	if from == producer.Latest || strings.HasPrefix(from, "-") {
-		from, *q.WaitMs = time.Now().UTC().Format(time.RFC3339Nano), 0
-	}
-	for first := true; ctx.Err() == nil; first = false {
-		if w.pace != nil && !w.pace(ctx) {
-			if ctx.Err() != nil {
-				break
-			}
-			*q.WaitMs = 0
-		}
-		if q.Member, q.Limit = w.Member, nil; w.limit != 0 {
-			q.Limit = new(w.limit)
-		}
-		var claims []producer.Claim
-		if err := w.Retry(ctx, func() (err error) {
-			if claims, err = w.claim(ctx, q); first && errors.Is(err, producer.CodeUnknownTopic) {
-				w.From, q.From = producer.Earliest, producer.Earliest // all its records come after this worker's start
-				if _, err = w.client.AwaitTopic(ctx, w.Topic); err == nil {
-					claims, err = w.claim(ctx, q)
-				}
-			}
-			return err
-		}); err != nil {
-			if ctx.Err() != nil {
-				break
-			}
-			if errors.Is(err, producer.CodeTopicClosed) {
-				return errFinished
-			}
-			return err
-		}
-		w.From, q.From, *q.WaitMs = from, from, longPoll.Milliseconds()
-		for i := range claims {
-			if n := claims[i].Trimmed; n > 0 {
-				w.Trimmed(claims[i].Partition, n)
-			}
-			if err := w.failure(ctx, claims[i].Partition, do(ctx, w, &claims[i])); err != nil {
-				return err
-			}
+	if j.Fenced == nil {
+		j.Fenced = func(partition int, err error) {
+			slog.Default().WarnContext(ctx, "oncelog: a commit was fenced, so its records may come again",
+				slog.String("topic", c.Topic), slog.String("consumer", c.Name), slog.Int("partition", partition), slog.Any("error", err))
 		}
 	}
-	return nil
+	return j
 }
 
-// failure returns the error of the work on a partition if it should end the run. It reports a lost partition.
-func (w *worker) failure(ctx context.Context, partition int, err error) error {
-	if fenced, ok := errors.AsType[fencedError](err); ok {
-		w.Fenced(partition, fenced.error)
-		return nil
+// prepare asks the server what the settings need. named says that an earlier run may have had the same Member.
+func (j *job) prepare(ctx context.Context, named bool) (err error) {
+	if j.Concurrency > 1 {
+		err = j.Retry(ctx, func() error { return j.askLimits(ctx) })
 	}
-	if errors.Is(err, ctx.Err()) { // the end of ctx would hide errors of others
-		return nil
+	if err == nil && j.DeadLetterTopic != "" {
+		err = j.Retry(ctx, func() error { return j.checkLetterTopic(ctx) })
+	}
+	if err == nil && named {
+		err = j.Retry(ctx, func() error { return j.releaseEarlierRun(ctx) })
 	}
 	return err
 }
 
-// claim waits for a partition. When ctx ends, it first tells the server and then hangs up. The
-// other way round, the claim could arrive last, and hold a partition for nobody.
-func (w *worker) claim(ctx context.Context, q openapi.ClaimRequest) (claims []producer.Claim, err error) {
-	waiting, hangUp := context.WithCancel(context.WithoutCancel(ctx))
-	defer hangUp()
-	left := make(chan struct{})
-	stop := context.AfterFunc(ctx, func() {
-		defer close(left)
-		w.leave(ctx)
-		hangUp()
-	})
-	defer func() {
-		if !stop() {
-			<-left
-			claims, err = nil, ctx.Err() // what it may have got has been given back, so others do it
+func (j *job) askLimits(ctx context.Context) error {
+	limits, err := j.client.Limits(ctx)
+	if err == nil && !slices.Contains(limits.Capabilities, "done") {
+		return &producer.Error{
+			Code: producer.CodeUnsupported, Outcome: openapi.NotApplied,
+			Detail: "the server lacks the capability done, which Concurrency needs; it needs release 0.7 or later",
 		}
-	}()
-	return w.client.Claim(waiting, w.Topic, w.Name, q)
+	}
+	j.maxDoneRanges = int(limits.MaxDoneRanges)
+	return err
 }
 
-// leave gives back what the worker holds, so that others need not wait for the lease to end. It reports whether the
-// consumer has committed all of a closed topic.
-func (w *worker) leave(ctx context.Context) (finished bool) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTime)
-	defer cancel()
-	_, err := w.client.Claim(ctx, w.Topic, w.Name, openapi.ClaimRequest{Member: w.Member, MaxPartitions: new(0), From: w.From, UntilClosed: true})
-	return errors.Is(err, producer.CodeTopicClosed)
+// releaseEarlierRun releases what is held under this run's names. An earlier run may have held a partition under a name
+// that this one would never get to.
+func (j *job) releaseEarlierRun(ctx context.Context) error {
+	now, err := j.client.Consumer(ctx, j.Topic, j.Name)
+	if refused(err) {
+		return nil // the first claim creates the consumer, or reports what is wrong
+	}
+	ours := regexp.MustCompile(`^` + regexp.QuoteMeta(strings.ToValidUTF8(j.Member, "?")) + `-\d+(\.\d+)?$`)
+	var releases errgroup.Group
+	for _, member := range now.Holders {
+		if ours.MatchString(member) {
+			releases.Go(func() error {
+				if err := j.release(ctx, member, j.From); retryable(err) {
+					return err
+				}
+				return nil
+			})
+		}
+	}
+	return cmp.Or(err, releases.Wait())
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
@@ -26,6 +27,7 @@ import (
 
 func TestMain(m *testing.M) {
 	testrun.Overlap()
+	slog.SetDefault(slog.New(slog.DiscardHandler)) // which would get each failed attempt
 	goleak.VerifyTestMain(m)
 }
 

@@ -1,11 +1,8 @@
 package consumer
 
 import (
-	"context"
 	"errors"
-	"fmt"
-	"math"
-	"sync"
+	"slices"
 	"time"
 
 	"github.com/oncelog/oncelog/producer"
@@ -14,268 +11,307 @@ import (
 )
 
 const (
-	// commitEvery is how often a held partition commits while it makes progress.
-	commitEvery = 100 * time.Millisecond
-	// none stands for no offset.
-	none = -1
+	// pageRecords is the limit of a claim, and of a read at the window's end.
+	pageRecords = 500
+	// fewRecords is the limit of a read for a record that starts, unless the starts follow one another.
+	fewRecords = 16
+	// brakeTime is the time between two calls while a window is braked.
+	brakeTime = time.Second
+	// readAheadPause keeps a wary window's reads below 16 MiB a second.
+	readAheadPause = time.Second * maxBytes / (16 << 20)
+	// maxLetters and maxLetterBytes limit a transaction of dead letters. No call begins while maxLetters are due.
+	maxLetters, maxLetterBytes = 100, 512 << 10
 )
 
-// held is a partition that a pool holds. One goroutine owns its fields, and waits only in held.await. Reads, commits
-// and calls of the handler have other goroutines, so a slow one holds up nothing else.
+// held is a partition that a pool holds.
 type held struct {
 	pool   *pool
 	lease  *lease
 	window *window.Window
 	pages  recentPages
 
-	end     int64 // of the partition, as last seen
-	barren  int64 // the offset of the last read, if that got no further; or none
-	taken   int64 // a record that has a place, and waits for its content; or none
-	calls   int   // under way
-	trimmed int64 // records that are not reported yet
-	wants   bool  // it is counted in pool.wanting
-	err     error // of a read
+	end        int64 // of the partition, as last seen
+	closed     bool  // it ends there for good
+	readsOn    bool  // a read at the window's end is under way
+	lastReadOn time.Time
 
-	ended   chan ending
-	onward  chan readResult // of the read at the window's end, which may wait for new records; nil if none is under way
-	again   chan readResult // of the read for the taken record; nil if none is under way
-	helpers sync.WaitGroup
+	taken     []taken // records that have a place, and wait for their content
+	fetches   []span  // the reads for them that are under way
+	lastFetch span
+
+	began     map[int64]time.Time // the calls under way, by offset
+	lastStart time.Time
+	failures  map[int64]int // of each open record that has any
+	letters   []letter      // that are due
+	fewer     int           // the most letters in the next transaction, if the last one was refused
+
+	turnBegan, drainBegan time.Time
+	rival                 bool // a partition had records and no holder
 }
 
-// ending says that a call of the handler has returned.
-type ending struct {
-	offset   int64
-	accepted bool
+type taken struct {
+	offset int64
+	retry  bool
 }
 
-func (p *pool) newHeld(member *worker, claim *producer.Claim) (*held, error) {
-	done, err := offsets.Parse(claim.Done)
-	if err != nil {
-		return nil, fmt.Errorf("partition %d: the claim's done: %w", claim.Partition, err)
-	}
-	first := firstOffset(claim)
-	h := &held{
-		pool: p, lease: member.newLease(claim), window: window.New(first, done),
-		end: math.MaxInt64, barren: none, taken: none, ended: make(chan ending, cap(p.places)),
-	}
-	h.pages.add(&recentPage{from: first, next: claim.NextOffset, records: claim.Stored})
-	claim.Stored, claim.Records = nil, nil // the lease keeps the claim for longer than the page may last
-	h.want(true)
-	return h, nil
+// span is the offsets that a read asks for.
+type span struct{ from, records int64 }
+
+// idle reports whether no record is open, and none is left to read.
+func (h *held) idle() bool { return h.window.Len() == 0 && h.window.Next() >= h.end }
+
+// readsPastRun reports whether no untried record is ready, but one may be further on.
+func (h *held) readsPastRun() bool {
+	return !h.window.CanTake(false) && h.window.Room() > 0 && h.window.Next() < h.end
 }
 
-// run works on the partition until it is to be returned, and commits. The handler gets ctx, and no call begins after
-// starting has ended.
-func (h *held) run(ctx, starting context.Context) error {
-	if err := h.lease.hold(ctx, func(ctx context.Context) error {
-		h.work(ctx, starting)
-		return nil
-	}); err != nil {
-		return err
-	}
-	if err := h.lease.settle(starting, "the records since the last commit"); err != nil {
-		return err
-	}
-	if errors.Is(h.err, producer.CodeOffsetOutOfRange) {
-		return nil // the partition has become shorter, as in a restore; the next claim says where to go on
-	}
-	return h.err
-}
-
-// work starts calls until nothing is left or something ends that, and then waits for those under way.
-func (h *held) work(ctx, starting context.Context) {
-	starting, stop := context.WithCancel(starting)
-	unbind := context.AfterFunc(ctx, stop) // ctx also ends when the lease is lost
-	defer unbind()
-	h.pool.keeping.Add(1)
-	h.helpers.Go(func() {
-		h.pool.awaitRival(starting)
-		h.pool.keeping.Add(-1)
-		stop()
-	})
-	tick := time.NewTicker(commitEvery)
-	defer tick.Stop()
-	for starting.Err() == nil && ctx.Err() == nil && h.err == nil && !h.lease.broken.Load() {
-		h.pages.expire()
-		if h.taken != none {
-			h.startTaken(ctx, starting, stop)
-		}
-		h.fill()
-		if h.window.Len() == 0 && h.window.Next() >= h.end {
-			break
-		}
-		h.readOn(starting)
-		h.await(starting, tick.C)
-	}
-	stop()
-	if h.taken != none {
-		<-h.pool.places
-	}
-	for h.want(false); h.calls > 0; h.want(false) {
-		select {
-		case e := <-h.ended:
-			h.finish(e)
-		case <-tick.C:
-			h.report()
+func (h *held) hasCallOlderThan(d time.Duration) bool {
+	for _, began := range h.began {
+		if h.pool.now.Sub(began) > d {
+			return true
 		}
 	}
-	h.helpers.Wait()
-	h.report()
-}
-
-// await waits for one event, and takes it in.
-func (h *held) await(starting context.Context, tick <-chan time.Time) {
-	var places chan<- struct{}
-	if h.taken == none && h.window.Ready() {
-		places = h.pool.places
-	}
-	h.want(h.taken != none || h.window.Ready() || h.window.Room() > 0 && h.window.Next() < h.end)
-	select {
-	case places <- struct{}{}:
-		h.taken, _ = h.window.Start()
-	case e := <-h.ended:
-		h.finish(e)
-	case r := <-h.onward:
-		h.onward = nil
-		h.receive(starting, &r)
-	case r := <-h.again:
-		h.again = nil
-		h.receive(starting, &r)
-	case <-tick:
-		h.report()
-	case <-starting.Done():
-	}
-}
-
-// want tells the pool whether this partition could use a place.
-func (h *held) want(wants bool) {
-	switch {
-	case wants && !h.wants:
-		h.pool.wanting.Add(1)
-	case !wants && h.wants:
-		h.pool.wanting.Add(-1)
-	}
-	if h.wants = wants; !wants {
-		nudge(h.pool.spare)
-	}
+	return false
 }
 
 // fill adds the records of recent pages to the window, as far as they fit.
 func (h *held) fill() {
-	for h.window.Room() > 0 {
-		from := h.window.Next()
-		page := h.pages.covering(from)
-		switch {
-		case page == nil:
-			return
-		case page.trimmed:
-			_, done := h.window.Progress()
-			h.trimmed += page.next - from - done.From(from).Below(page.next).Count()
+	from, open := h.window.Next(), h.window.Len()
+	for h.window.Room() > 0 && !h.lease.returning {
+		page := h.pages.covering(h.window.Next())
+		if page == nil || !h.add(page) {
+			break
 		}
-		for _, r := range page.since(from) {
-			if !h.window.Add(r.Offset, r.Key) {
-				h.window.Pass(r.Offset) // only the holes before it
-				return
-			}
-		}
-		h.window.Pass(page.next)
+	}
+	if h.window.Next()-from > int64(h.window.Len()-open) { // it has passed offsets without opening them
+		h.lease.touch()
 	}
 }
 
-// readOn begins a read at the window's end, unless there is enough to do: the page would be too old by its turn.
-func (h *held) readOn(ctx context.Context) {
-	if h.onward != nil || h.window.Ready() || h.window.Room() == 0 {
-		return
+// add adds what a page has after the window's end, and reports whether all of it fits.
+func (h *held) add(page *page) bool {
+	from := h.window.Next()
+	if page.trimmed {
+		_, done := h.window.Progress()
+		h.lease.trimmed += page.next - from - done.From(from).Below(page.next).Count()
 	}
-	var wait time.Duration
-	if h.window.Next() >= h.end {
-		wait = longPoll
-	}
-	h.onward = h.read(ctx, h.window.Next(), wait)
-}
-
-// read begins a read, and returns where its result will be.
-func (h *held) read(ctx context.Context, from int64, wait time.Duration) chan readResult {
-	result, repeated := make(chan readResult, 1), from == h.barren
-	h.helpers.Go(func() {
-		began := time.Now()
-		r := h.lease.readPage(ctx, h.lease.claim.Partition, from, wait)
-		if repeated && r.page.next <= from {
-			sleep(ctx, emptyPause-time.Since(began))
+	for _, r := range page.since(from) {
+		if !h.window.Add(r.Offset, r.Key) {
+			h.window.Pass(r.Offset) // only the holes before it
+			return false
 		}
-		result <- r
-	})
-	return result
+	}
+	h.window.Pass(page.next)
+	return true
 }
 
-// receive takes in the result of a read.
-func (h *held) receive(starting context.Context, r *readResult) {
+// readOn begins a read at the window's end, unless there is enough to do: the page would be too old by its turn. A wary
+// window reads on all the same, because it also starts its newest records.
+func (h *held) readOn() {
+	atEnd := h.window.Next() >= h.end
 	switch {
-	case starting.Err() != nil: // which may have broken the read off
+	case h.readsOn, h.lease.returning, h.window.Room() == 0, atEnd && h.closed:
 		return
-	case r.err != nil:
-		h.err = fmt.Errorf("partition %d: %w", h.lease.claim.Partition, r.err)
-	case r.page.next <= r.page.from:
-		h.barren = r.page.from
-	default:
-		h.pages.add(&r.page)
+	case h.window.CanTake(false) && (!h.window.Wary() || !h.pool.reached(h.lastReadOn.Add(readAheadPause))):
+		return
 	}
-	if !r.page.trimmed {
-		h.end = r.end
+	q := producer.Read{Limit: pageRecords, MaxBytes: maxBytes}
+	if atEnd {
+		q.Wait = longPoll
+	}
+	h.readsOn, h.lastReadOn = true, h.pool.now
+	h.pool.read(h.lease, h.window.Next(), q, func(p *page) {
+		h.readsOn = false
+		h.receive(p)
+	})
+}
+
+func (h *held) receive(p *page) {
+	if p.next > p.from {
+		h.pages.add(p)
+	}
+	if !p.trimmed && !h.closed {
+		h.end, h.closed = p.end, p.closed
 	}
 }
 
-// startTaken calls the handler with the taken record, unless that has to be read again or is gone. A call that fails
-// calls stop.
-func (h *held) startTaken(ctx, starting context.Context, stop func()) {
-	offset := h.taken
-	page := h.pages.covering(offset)
+// takePlace gives a free place to the window's next record, and reports whether there is one.
+func (h *held) takePlace() bool {
+	p := h.pool
+	mayRetry := window.MayRetry(p.retrying, p.Concurrency)
+	if !h.window.CanTake(mayRetry) || !p.mayStart(h.lease) || !h.drainBegan.IsZero() || len(h.letters) >= maxLetters ||
+		h.window.Braked() && !p.reached(h.lastStart.Add(brakeTime)) {
+		return false
+	}
+	offset, retry, _ := h.window.Take(mayRetry)
+	h.lastStart, p.lastWork = p.now, p.now
+	h.lease.calls++
+	if p.free--; retry {
+		p.retrying++
+	}
+	if t := (taken{offset, retry}); !h.start(t) {
+		h.taken = append(h.taken, t)
+	}
+	return true
+}
+
+func (h *held) leavePlace(t taken) {
+	h.lease.calls--
+	if h.pool.free++; t.retry {
+		h.pool.retrying--
+	}
+}
+
+// startTaken starts the taken records whose content has arrived.
+func (h *held) startTaken() { h.taken = slices.DeleteFunc(h.taken, h.start) }
+
+// start calls the handler with a taken record, or gives its place back. It returns false if the record has to be read first.
+func (h *held) start(t taken) bool {
+	if !h.pool.mayStart(h.lease) {
+		h.window.Postpone(t.offset)
+		h.window.Wake(t.offset)
+		h.leavePlace(t)
+		return true
+	}
+	page := h.pages.covering(t.offset)
 	if page == nil {
-		if h.again == nil {
-			h.again = h.read(starting, offset, 0)
-		}
-		return
+		h.fetch(t.offset)
+		return false
 	}
-	h.taken = none
-	records := page.since(offset)
-	if len(records) == 0 || records[0].Offset != offset {
+	records := page.since(t.offset)
+	if len(records) == 0 || records[0].Offset != t.offset {
 		if page.trimmed {
-			h.trimmed++
+			h.lease.trimmed++
 		}
-		h.window.Finish(offset, false)
-		<-h.pool.places
+		h.window.Finish(t.offset, false)
+		h.forget(t.offset)
+		h.leavePlace(t)
+		return true
+	}
+	r := records[0]
+	key := keyOf(h.lease.partition, &r)
+	if waiting, running := h.pool.running[key]; running { // under an earlier lease
+		h.window.Postpone(t.offset)
+		h.pool.running[key] = append(waiting, func() { h.window.Wake(t.offset) })
+		h.leavePlace(t)
+		return true
+	}
+	h.began[t.offset] = h.pool.now
+	h.pool.call(h.lease.calling, key, &r, func(err error) {
+		delete(h.began, t.offset)
+		h.leavePlace(t)
+		h.finish(&r, err)
+	})
+	return true
+}
+
+// fetch reads a taken record again, unless a read that is under way should bring it. Starts can be anywhere in the partition,
+// so it reads only a few records, and more while each start is near the last read.
+func (h *held) fetch(offset int64) {
+	if slices.ContainsFunc(h.fetches, func(s span) bool { return s.from <= offset && offset < s.from+s.records }) {
 		return
 	}
-	h.calls++
-	one := []producer.Stored{records[0]}
-	h.pool.group.Go(func() error {
-		err := h.pool.handle(ctx, one)
-		if err != nil {
-			stop()
-		}
-		interrupted := errors.Is(err, ctx.Err()) || lost(context.Cause(ctx))
-		h.ended <- ending{offset, err == nil}
-		if interrupted {
-			return nil
-		}
-		return err
+	s := span{offset, fewRecords}
+	if last := h.lastFetch; last.from < offset && offset < last.from+2*last.records {
+		s.records = min(2*last.records, pageRecords)
+	}
+	h.fetches, h.lastFetch = append(h.fetches, s), s
+	h.pool.read(h.lease, offset, producer.Read{Limit: int(s.records), MaxBytes: maxBytes, Wait: emptyPause}, func(p *page) {
+		h.fetches = slices.DeleteFunc(h.fetches, func(other span) bool { return other == s })
+		h.receive(p)
 	})
+}
+
+// forget notes that a record is no longer open.
+func (h *held) forget(offset int64) {
+	delete(h.failures, offset)
+	h.lease.touch()
 }
 
 // finish takes in the end of a call. A record that has failed stays open, so it is not committed.
-func (h *held) finish(e ending) {
-	if e.accepted {
-		h.window.Finish(e.offset, true)
+func (h *held) finish(r *producer.Stored, err error) {
+	p := h.pool
+	switch {
+	case err == nil:
+		h.window.Finish(r.Offset, true)
+		h.forget(r.Offset)
+	case p.interrupted(h.lease, err), errors.Is(err, errExited):
+	case !p.retries:
+		p.fail(&p.handlerErr, err)
+	default:
+		h.window.Fail(r.Offset)
+		h.failures[r.Offset]++
+		delay, last := p.countFailure(h.lease, r.Offset, h.failures[r.Offset], err)
+		if !last && (p.DeadLetterTopic == "" || !h.window.Sheds(r.Offset)) {
+			h.wakeAfter(r.Offset, delay)
+			return
+		}
+		if len(h.letters) == 0 {
+			h.lease.awaited = true
+		}
+		h.letters = append(h.letters, p.newLetter(h.lease, r, err))
+		h.lease.calls++
 	}
-	h.calls--
-	<-h.pool.places
 }
 
-// report passes on what has happened since the last time.
-func (h *held) report() {
-	if h.trimmed > 0 {
-		h.lease.Trimmed(h.lease.claim.Partition, h.trimmed)
-		h.trimmed = 0
+func (h *held) wakeAfter(offset int64, delay time.Duration) {
+	time.AfterFunc(delay, func() { h.pool.update(func() { h.window.Wake(offset) }) })
+}
+
+// storeLetters stores the letters that are due, in one transaction. It follows a commit of the progress, so that the stored
+// ranges have room for the letters' offsets.
+func (h *held) storeLetters() {
+	p, l := h.pool, h.lease
+	if len(h.letters) == 0 || l.committing || l.awaited && l.dirty || l.doubted {
+		return
 	}
-	h.lease.reach(h.window.Progress())
+	most := maxLetters
+	if p.maxDoneRanges == 0 { // an older server would not list letters that share a transaction
+		most = 1
+	} else if h.fewer > 0 {
+		most = h.fewer
+	}
+	n := 1
+	for bytes := h.letters[0].bytes; n < min(len(h.letters), most) && bytes+h.letters[n].bytes <= maxLetterBytes; n++ {
+		bytes += h.letters[n].bytes
+	}
+	letters, ranges := slices.Clone(h.letters[:n]), make([]offsets.Range, n)
+	slices.SortFunc(letters, func(a, b letter) int { return int(a.offset - b.offset) })
+	for i, letter := range letters {
+		ranges[i] = offsets.Range{First: letter.offset, Last: letter.offset}
+	}
+	c := p.commitOf(l, l.stored.next)
+	c.Done, l.committing = offsets.Of(ranges...).String(), true
+	p.spawn(func() func() {
+		err := p.storeLetters(letters, c)
+		return func() {
+			l.committing = false
+			h.endLetters(n, err)
+		}
+	})
+}
+
+// endLetters takes in the result of a transaction with the first n letters. If that was fenced, the lease is lost, which the
+// next commit shows, or one of the records has been erased.
+func (h *held) endLetters(n int, err error) {
+	h.lease.touch()
+	h.lease.awaited, h.fewer = err != nil || len(h.letters) > n, 0
+	curable := lost(err) || replaced(err) && !errors.Is(err, producer.CodeUnknownTopic) || blamesContent(err)
+	if curable && n > 1 {
+		h.fewer = n / 2
+		return
+	}
+	for _, letter := range h.letters[:n] {
+		switch {
+		case err == nil:
+			h.window.GiveUp(letter.offset)
+			h.forget(letter.offset)
+		case lost(err), replaced(err) && curable, errors.Is(err, producer.CodeInvalidArgument): // no room for one more range
+			h.wakeAfter(letter.offset, 2*pageTime) // the record is then read again
+		default:
+			h.pool.failAtLetter(h.lease, letter.offset, err)
+		}
+	}
+	h.letters = slices.Delete(h.letters, 0, n)
+	h.lease.calls -= n
 }

@@ -2,145 +2,107 @@ package consumer
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/oncelog/oncelog/openapi"
-	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/offsets"
 )
 
-// fencedError ends the work on a partition that another worker has by now. It wraps the refusal of a commit.
-type fencedError struct{ error }
-
-func (e fencedError) Unwrap() error { return e.error }
-
-// lost reports whether a commit was refused because another worker has gone on.
-func lost(err error) bool {
-	return errors.Is(err, producer.CodeConsumerFenced) || errors.Is(err, producer.CodeOffsetBehind)
-}
-
-// refused reports whether the server has answered with an error that no retry will cure.
-func refused(err error) bool {
-	e, ok := errors.AsType[*producer.Error](err)
-	return ok && e.FromServer && !e.Retryable
-}
-
-// progress is what a commit says.
+// progress is the first offset that is not done, and the later ones that are.
 type progress struct {
 	next int64
 	done offsets.Set
 }
 
-// lease makes all commits under one claim, one at a time. If concurrent calls of a handler each renewed the lease
-// with their own offset, one of them would commit past a record that is not done.
+// lease is a partition that a worker holds.
 type lease struct {
-	*worker
-	claim   *producer.Claim
-	reached atomic.Pointer[progress]
-	moved   chan struct{} // has an element if reached has changed since the last commit began
-	broken  atomic.Bool   // a commit during hold was refused
+	partition  int
+	member     string
+	generation int64
+	cursor     string // of the claim; "" before release 0.8
+
+	calling context.Context // that of the handler, which also ends with the lease
+	reading context.Context // which ends with the lease, or when the worker stops
+	cancel  func(cause error)
+
+	calls     int   // of the handler, and dead letters that are due; the lease is not returned before they have ended
+	trimmed   int64 // records that are not reported yet
+	returning bool  // nothing more begins
+	ended     bool
+
+	progress    func() progress
+	stored      progress  // as far as the server has confirmed it
+	renewed     time.Time // when it last did
+	manyRanges  bool      // stored has more than offsets.MaxRanges
+	dirty       bool      // there is progress that no commit has taken along
+	dirtySince  time.Time
+	awaited     bool      // something waits for the next commit
+	committing  bool      // a lease has one commit at a time, so that its position never goes back
+	transacting bool      // a transaction is moving the position, which a renewal may then find ahead of its own
+	doubted     bool      // a commit was fenced while the lease was overdue; see worker.adopt
+	notBefore   time.Time // of the next commit
 }
 
-// newLease returns the lease of a claim of which nothing is done yet.
-func (w *worker) newLease(claim *producer.Claim) *lease {
-	l := &lease{worker: w, claim: claim, moved: make(chan struct{}, 1)}
-	l.reached.Store(&progress{next: firstOffset(claim)})
+func (w *worker) newLease(partition int) *lease {
+	calling, endCalls := context.WithCancelCause(w.calling)
+	reading, endReads := context.WithCancel(w.starting)
+	l := &lease{partition: partition, calling: calling, reading: reading, cancel: func(cause error) {
+		endCalls(cause)
+		endReads()
+	}}
+	w.leases[partition] = l
 	return l
 }
 
-// firstOffset returns where the work on a claim begins. A claim has no records if they were trimmed or erased.
-func firstOffset(claim *producer.Claim) int64 {
-	if len(claim.Stored) == 0 {
-		return claim.NextOffset
-	}
-	return claim.Stored[0].Offset
-}
+// confirm notes what the server has stored.
+func (l *lease) confirm(p progress) { l.stored, l.manyRanges = p, p.done.Len() > offsets.MaxRanges }
 
-// reach sets what the next commit says. During hold, that commit follows at once.
-func (l *lease) reach(next int64, done offsets.Set) {
-	if p := (progress{next, done}); p != *l.reached.Load() {
-		l.reached.Store(&p)
-		nudge(l.moved)
+// touch notes that there is progress to commit.
+func (l *lease) touch() {
+	if !l.dirty {
+		l.dirty, l.dirtySince = true, time.Now()
 	}
 }
 
-// nudge wakes the receiver of a channel that has room for one element, and never waits.
-func nudge(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+// overdue reports whether renewals have failed for so long that another worker may have the partition soon.
+func (w *worker) overdue(l *lease) bool { return time.Since(l.renewed) > w.Lease*2/3 }
 
-// hold calls work and renews the lease meanwhile. If the partition goes to another worker, it ends the context of
-// work, and returns a fencedError.
-func (l *lease) hold(ctx context.Context, work func(context.Context) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	renewing, stop := context.WithCancel(context.WithoutCancel(ctx)) // a worker that is stopped may have to finish something
-	var renewal sync.WaitGroup
-	renewal.Go(func() {
-		for tick := time.Tick(l.Lease / 3); ; {
-			select {
-			case <-renewing.Done():
-				return
-			case <-tick:
-			case <-l.moved:
-			}
-			// An answer that never comes must not outlast the lease.
-			trying, end := context.WithTimeout(renewing, l.Lease/3)
-			if err := producer.Retry(trying, func() error { return l.commit(trying) }); lost(err) {
-				cancel(fencedError{err})
-				stop()
-			} else if refused(err) {
-				l.broken.Store(true)
-			}
-			end()
+func (w *worker) anyOverdue() bool {
+	for _, l := range w.leases {
+		if w.overdue(l) {
+			return true
 		}
-	})
-	err := work(ctx)
-	stop()
-	renewal.Wait()
-	if fenced, ok := errors.AsType[fencedError](context.Cause(ctx)); ok {
-		return fenced
 	}
-	return err
+	return false
 }
 
-// settle makes the last commit, after hold. It returns nil only if that is stored. what names the records for an error.
-func (l *lease) settle(ctx context.Context, what string) error {
-	// What is done is done, also if ctx has ended in the meantime. Before that, the commit may take longer than
-	// the lease: it counts until another worker has the partition, and without it, the records come again.
-	committing, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
-	stop := context.AfterFunc(ctx, func() { time.AfterFunc(l.Lease, cancel) })
-	defer stop()
-	err := l.Retry(committing, func() error { return l.commit(committing) })
-	if lost(err) {
-		return fencedError{err}
-	}
-	if errors.Is(err, context.Canceled) {
-		err = errors.New("the worker was stopped before it could commit them") // not just the end of ctx, which is how workers are stopped
-	}
-	if err != nil { // going on would do the same records again without telling anybody
-		return fmt.Errorf("partition %d: %s may come again: %w", l.claim.Partition, what, err)
-	}
-	return nil
+// mayStart reports whether a call of the handler may begin under a lease.
+func (w *worker) mayStart(l *lease) bool {
+	return !l.returning && !l.ended && !w.overdue(l) && !w.stopped()
 }
 
-// commit commits what has been reached. A server may have no room for the ranges; the position alone still renews the
-// lease, and loses no record.
-func (l *lease) commit(ctx context.Context) error {
-	at := l.reached.Load()
-	q := openapi.CommitRequest{NextOffset: at.next, Generation: &l.claim.Generation, Done: at.done.String()}
-	_, err := l.client.CommitPosition(ctx, l.Topic, l.Name, l.claim.Partition, q)
-	if q.Done != "" && refused(err) && !lost(err) {
-		q.Done = ""
-		_, err = l.client.CommitPosition(ctx, l.Topic, l.Name, l.claim.Partition, q)
+// lose ends a lease that the server no longer honours, and says so if work is lost with it.
+func (w *worker) lose(l *lease, err error) {
+	if !l.ended && (l.calls > 0 || l.progress() != l.stored) {
+		w.notices = append(w.notices, func() { w.Fenced(l.partition, err) })
 	}
-	return err
+	w.end(l, err)
+}
+
+// end forgets a lease, and has its member released. Calls that are still under way lose their context.
+func (w *worker) end(l *lease, cause error) {
+	if l.ended {
+		return
+	}
+	l.ended = true
+	l.cancel(cause)
+	w.reportTrimmed(l)
+	delete(w.leases, l.partition)
+	w.spent = append(w.spent, l.member)
+}
+
+func (w *worker) reportTrimmed(l *lease) {
+	if n := l.trimmed; n > 0 {
+		w.notices = append(w.notices, func() { w.Trimmed(l.partition, n) })
+	}
+	l.trimmed = 0
 }

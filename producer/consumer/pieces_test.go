@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 // backlog is a virtual server whose closed topic has one partition with backlogRecords.
 type backlog struct {
 	*virtual
-	claims int
+	claims atomic.Int64
 }
 
 const backlogRecords = 3050
@@ -28,7 +29,7 @@ func withBacklog(t *testing.T, f func(t *testing.T, b *backlog)) {
 		b, serve := &backlog{virtual: v}, v.serve
 		v.serve = func(r *http.Request) (*http.Response, error) {
 			if strings.HasSuffix(r.URL.Path, "/claim") {
-				b.claims++
+				b.claims.Add(1)
 			}
 			return serve(r)
 		}
@@ -48,15 +49,15 @@ func (b *backlog) committed(t *testing.T) int64 {
 }
 
 func TestEachCallIsCommittedHoweverMuchIsClaimed(t *testing.T) {
-	const last = 2 // claims: one learns that the consumer has finished, and one leaves
+	const last = 4 // claims at most: one waits for other partitions, and the others release
 	for name, c := range map[string]struct {
 		maxRecords, calls, claims int
 		takes                     time.Duration
 	}{
-		"a quick handler": {0, 31, 5 + last, 0},
-		"a slow handler":  {0, 31, 31 + last, time.Second},
-		"more records":    {1000, 4, 3 + last, 0},
-		"fewer records":   {50, 61, 61 + last, 0},
+		"a quick handler": {0, 31, 1 + last, 0},
+		"a slow handler":  {0, 31, 31 + 1, time.Second},
+		"more records":    {1000, 4, 1 + last, 0},
+		"fewer records":   {50, 61, 1 + last, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withBacklog(t, func(t *testing.T, b *backlog) {
@@ -72,16 +73,16 @@ func TestEachCallIsCommittedHoweverMuchIsClaimed(t *testing.T) {
 					time.Sleep(c.takes)
 					return nil
 				})
-				if err != nil || next != backlogRecords || calls != c.calls || b.claims != c.claims {
-					t.Errorf("%d records in %d calls and %d claims, want %d calls and %d claims; %v", next, calls, b.claims, c.calls, c.claims, err)
+				if err != nil || next != backlogRecords || calls != c.calls || int(b.claims.Load()) > c.claims {
+					t.Errorf("%d records in %d calls and %d claims, want %d calls and %d claims; %v", next, calls, b.claims.Load(), c.calls, c.claims, err)
 				}
 			})
 		})
 	}
 }
 
-// The third claim has the records from 300 to 699. Each case does something in the call that begins at 400.
-func TestRestOfAClaimIsDropped(t *testing.T) {
+// The first read has the records from 100 to 1099. Each case does something in the call that begins at 400.
+func TestRestOfAPageIsDropped(t *testing.T) {
 	sorry := errors.New("sorry")
 	for name, c := range map[string]struct {
 		do        func(ctx context.Context, b *backlog, stop func()) error

@@ -4,183 +4,193 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"slices"
-	"strconv"
-	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/offsets"
 	"github.com/oncelog/oncelog/store/window"
 )
 
 const (
-	maxConcurrency = 256
-	// turn is how long a worker with Concurrency keeps a partition while another one waits.
-	turn = 10 * time.Second
+	// poolTurn is how long a worker with Concurrency stays busy with a partition while there is other work.
+	poolTurn = 10 * time.Second
+	// shortestDrain is the least time for which a partition that is to be returned waits for its calls.
+	shortestDrain = time.Second
 )
 
-// pool is a worker with Concurrency. One goroutine claims partitions with the loop of all workers. Each partition that
-// it gets is then [held] by a goroutine of its own, which starts another for each call of the handler.
-//
-// A claim releases what its member holds, so each held partition has its own member name.
+// pool is the style of a worker with Concurrency. Each partition is [held] with a window, and each call of the handler has a
+// place and a goroutine.
 type pool struct {
-	*worker // the one that claims
-	handle  handler
-	group   *errgroup.Group // has the goroutines named above; their first error ends the starting of calls
+	*worker
+	handle handler
+	held   []*held
+	rotor  int // the index of the partition that gets the next place
 
-	places  chan struct{} // has an element for each call under way
-	wanting atomic.Int32  // held partitions that could use a place
-	keeping atomic.Int32  // held partitions that are not being returned
-	spare   chan struct{} // nudged when a place may have become free
+	free     int       // places
+	retrying int       // places that retries have
+	lastFree time.Time // when a place last was free
+	// running has the calls under way, also those of leases that have ended, and for each the records that wait for it.
+	running   map[callKey][]func()
+	durations []time.Duration // of the last calls
 
-	mu      sync.Mutex
-	members map[string]bool // the names that hold a partition
-	prefix  string          // of all names
+	lastClaim time.Time
+	gained    bool // the last claim has brought a partition
 }
 
-// runPool is Run with Concurrency.
-func (c Consumer) runPool(ctx context.Context, client *producer.Client, handle handler) error {
-	c.setDefaults(ctx)
-	group, starting := errgroup.WithContext(ctx)
-	p := &pool{
-		worker: &worker{Consumer: c, client: client, limit: window.Size}, handle: handle, group: group,
-		places: make(chan struct{}, c.Concurrency), spare: make(chan struct{}, 1),
-		members: map[string]bool{}, prefix: c.Member + "-",
+// callKey is what two calls at once must not share: a partition's record key, or the offset of a record without one.
+type callKey struct {
+	partition int
+	key       string
+	offset    int64
+}
+
+func keyOf(partition int, r *producer.Stored) callKey {
+	if r.Key == nil {
+		return callKey{partition: partition, offset: r.Offset}
 	}
-	p.pace = func(ctx context.Context) bool {
-		free := p.awaitPlace(ctx)
-		p.Member = p.unusedName() // which also releases a partition whose return has failed
-		return free
+	return callKey{partition: partition, key: string(r.Key), offset: -1}
+}
+
+func runPool(w *worker, handle handler) error {
+	return w.run(&pool{worker: w, handle: handle, free: w.Concurrency, running: map[callKey][]func(){}}, func() {})
+}
+
+func (p *pool) take(l *lease, first *page) {
+	h := &held{
+		pool: p, lease: l, window: window.OfRuns(first.from, l.stored.done, cmp.Or(p.maxDoneRanges, offsets.MaxRanges)),
+		end: math.MaxInt64, began: map[int64]time.Time{}, failures: map[int64]int{}, turnBegan: first.arrived,
 	}
-	group.Go(func() error {
-		if err := p.prepare(starting); err != nil {
-			return cmp.Or(starting.Err(), err)
+	l.progress = func() progress {
+		next, done := h.window.Progress()
+		return progress{next, done}
+	}
+	h.pages.add(first)
+	p.held, p.gained = append(p.held, h), true
+}
+
+func (p *pool) advance() {
+	for _, h := range p.held {
+		h.pages.expire(p.now)
+		h.fill()
+		h.startTaken()
+	}
+	p.held = slices.DeleteFunc(p.held, func(h *held) bool { return h.lease.ended })
+	if p.free > 0 {
+		p.lastFree = p.now
+	}
+	for passed := 0; p.free > 0 && passed < len(p.held); passed++ {
+		if p.rotor = (p.rotor + 1) % len(p.held); p.held[p.rotor].takePlace() {
+			passed = -1
 		}
-		return p.loop(starting, func(_ context.Context, _ *worker, claim *producer.Claim) error {
-			return p.take(ctx, starting, claim)
-		})
+	}
+	busy, idle := p.free == 0 && p.reached(p.lastFree.Add(busyTime)), 0
+	for _, h := range p.held {
+		switch h.storeLetters(); {
+		case h.lease.returning:
+		case h.idle():
+			idle++
+			h.turnBegan, h.drainBegan = p.now, time.Time{}
+			h.lease.returning = h.closed || busy || !p.keeps(h.lease, idle)
+		default:
+			p.shareOut(h)
+		}
+		h.readOn()
+	}
+}
+
+// wantsClaim claims while a place is free. A busy worker also claims once a turn, in case nobody else wants a partition, and
+// then goes on while that brings one, so that the others do not each wait for a turn.
+func (p *pool) wantsClaim() (limit int, waits bool) {
+	working, reading := 0, false
+	for _, h := range p.held {
+		if !h.idle() {
+			working, reading = working+1, reading || h.readsPastRun()
+		}
+	}
+	few := working < p.Concurrency
+	free := p.free > 0 && (few || !reading)
+	if !free && !(p.gained && few) && !p.reached(p.lastClaim.Add(poolTurn)) {
+		return 0, false
+	}
+	p.lastClaim, p.gained = p.now, false
+	return pageRecords, free
+}
+
+// shareOut returns a partition that has had its turn, if there is other work. For that it drains: it starts nothing more, and
+// waits for its calls. That stalls all its keys, so a drain is short, and does not begin while a slow call is under way.
+func (p *pool) shareOut(h *held) {
+	draining := !h.drainBegan.IsZero()
+	if !draining && !p.reached(h.turnBegan.Add(poolTurn)) {
+		return
+	}
+	// The next holder would count attempts anew, and would have to read past the same run again.
+	stays := len(h.failures) > 0 || h.readsPastRun()
+	otherWork := h.rival || slices.ContainsFunc(p.held, func(o *held) bool {
+		return o != h && !o.idle() && o.drainBegan.IsZero() && !o.lease.returning
 	})
-	return endOf(ctx, group.Wait())
-}
-
-// prepare checks the server, and releases what an earlier run has left under the pool's names. That run may have held
-// the only partition under a name that this one would never get to.
-func (p *pool) prepare(ctx context.Context) error {
-	return p.Retry(ctx, func() error {
-		limits, err := p.client.Limits(ctx)
-		if err != nil {
-			return err
-		}
-		if !slices.Contains(limits.Capabilities, "done") {
-			return &producer.Error{
-				Code: producer.CodeUnsupported, Outcome: openapi.NotApplied,
-				Detail: "the server lacks the capability done, which Concurrency needs; it needs release 0.7 or later",
-			}
-		}
-		now, err := p.client.Consumer(ctx, p.Topic, p.Name)
-		if refused(err) {
-			return nil // the first claim creates the consumer, or reports what is wrong
-		}
-		for _, name := range now.Holders {
-			if number, ours := strings.CutPrefix(name, p.prefix); ours && strings.Trim(number, "0123456789") == "" {
-				p.Member = name
-				p.leave(ctx)
-			}
-		}
-		return err
-	})
-}
-
-// unusedName returns the first name that holds no partition.
-func (p *pool) unusedName() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for i := 0; ; i++ {
-		if name := p.prefix + strconv.Itoa(i); !p.members[name] {
-			return name
-		}
-	}
-}
-
-func (p *pool) setHolding(name string, holds bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.members[name] = holds
-}
-
-// take begins the work on a claim, and gives the next claim another name. The handler gets ctx, which outlasts
-// starting: the error of one call does not interrupt the others.
-func (p *pool) take(ctx, starting context.Context, claim *producer.Claim) error {
-	member := *p.worker
-	h, err := p.newHeld(&member, claim)
-	if err != nil {
-		return err
-	}
-	p.setHolding(member.Member, true)
-	p.Member = p.unusedName() // at once, because a loop that ends releases what its name holds
-	p.group.Go(func() error {
-		err := member.failure(ctx, claim.Partition, h.run(ctx, starting))
-		finished := member.leave(ctx) // the claim that is waiting meanwhile would learn this only after seconds
-		p.setHolding(member.Member, false)
-		if err == nil && finished {
-			return errFinished
-		}
-		return err
-	})
-	return nil
-}
-
-// awaitPlace returns true when a place is free that no held partition can use. After a turn it returns false, so that a
-// busy worker also claims a partition that nobody else wants.
-func (p *pool) awaitPlace(ctx context.Context) (free bool) {
-	for over := time.After(turn); p.wanting.Load() > 0 || len(p.places) == cap(p.places); {
-		select {
-		case <-p.spare:
-		case <-over:
-			return false
-		case <-ctx.Done():
-			return false
-		}
-	}
-	return true
-}
-
-// awaitRival returns when ctx ends, or when a held partition has had its turn and should be returned: the worker keeps
-// another one, or one with records has no holder. The only partition with work is never returned, because one slow call
-// would then stall all its keys.
-func (p *pool) awaitRival(ctx context.Context) {
-	for sleep(ctx, turn) && p.keeping.Load() == 1 {
-		now, _ := p.client.Consumer(ctx, p.Topic, p.Name) // after an error, the partition gets another turn
-		if slices.ContainsFunc(now.Partitions, func(at openapi.ConsumerPosition) bool { return at.Lag > 0 && at.Holder == nil }) {
-			return
-		}
-	}
-}
-
-// sleep waits for d, and reports whether ctx has outlived it.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-// checkConcurrency refuses a Concurrency that is out of range, or that cannot work with the other settings.
-func (c Consumer) checkConcurrency(transacts bool) error {
 	switch {
-	case c.Concurrency < 0 || c.Concurrency > maxConcurrency:
-		return errors.New("consumer: Concurrency must be from 1 to " + strconv.Itoa(maxConcurrency))
-	case c.Concurrency > 1 && transacts:
-		return errors.New("consumer: Transact keeps the order of a partition, so it cannot have Concurrency; use Workers")
-	case c.Concurrency > 1 && c.Workers > 1:
-		return errors.New("consumer: set either Concurrency or Workers; Concurrency already covers all partitions")
+	case !draining && stays:
+	case !draining && !otherWork:
+		p.lookForRival(h)
+	case !draining && h.hasCallOlderThan(p.drainTime()):
+	case draining && (stays || !otherWork || p.reached(h.drainBegan.Add(p.drainTime()))):
+		h.turnBegan, h.drainBegan, h.rival = p.now, time.Time{}, false
+		p.wake = p.now // to start its records
+	case h.lease.calls == 0:
+		h.lease.returning = true
+	case !draining:
+		h.drainBegan = p.now
+		p.reached(p.now.Add(p.drainTime()))
 	}
-	return nil
+}
+
+// drainTime returns twice the median time of a call, and at least shortestDrain.
+func (p *pool) drainTime() time.Duration {
+	if len(p.durations) == 0 {
+		return shortestDrain
+	}
+	return max(2*slices.Sorted(slices.Values(p.durations))[len(p.durations)/2], shortestDrain)
+}
+
+// lookForRival asks whether a partition has records and no holder. If not, or after an error, h gets another turn.
+func (p *pool) lookForRival(h *held) {
+	h.turnBegan = p.now
+	p.spawn(func() func() {
+		now, _ := p.client.Consumer(h.lease.reading, p.Topic, p.Name)
+		return func() {
+			if slices.ContainsFunc(now.Partitions, func(at openapi.ConsumerPosition) bool { return at.Lag > 0 && at.Holder == nil }) {
+				h.rival, h.turnBegan = true, time.Time{}
+			}
+		}
+	})
+}
+
+// call calls the handler with a record that has a place.
+func (p *pool) call(ctx context.Context, key callKey, r *producer.Stored, ended func(error)) {
+	const remembered = 32
+	one, began := []producer.Stored{*r}, p.now
+	if p.retries {
+		one = copied(one) // a retry and a dead letter need it as it is
+	}
+	p.running[key] = nil
+	p.helpers++
+	go func() {
+		err := errExited
+		defer p.update(func() {
+			p.helpers--
+			p.durations = append(p.durations[max(len(p.durations)+1-remembered, 0):], time.Since(began))
+			for _, wake := range p.running[key] {
+				wake()
+			}
+			delete(p.running, key)
+			if errors.Is(err, errExited) {
+				p.fail(&p.handlerErr, err)
+			}
+			ended(err)
+		})
+		err = p.handle(ctx, one)
+	}()
 }

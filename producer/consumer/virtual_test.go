@@ -3,6 +3,7 @@ package consumer_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -20,8 +21,8 @@ import (
 	"github.com/oncelog/oncelog/store/memory"
 )
 
-// virtual is a server with the topic "in" that is reached without sockets, so that it works under virtual time. It also
-// notes the calls of handlers.
+// virtual is a server with the topics "in" and "out" that is reached without sockets, so that it works under virtual time. It
+// also notes the calls of handlers.
 type virtual struct {
 	*producer.Client
 	t *testing.T
@@ -41,6 +42,7 @@ func withVirtual(t *testing.T, partitions int, f func(t *testing.T, v *virtual))
 	synctest.Test(t, func(t *testing.T) {
 		st := memory.Open(memory.Options{})
 		_, errTopic := st.CreateTopic(t.Context(), "in", partitions, store.DefaultConfig())
+		_, errOut := st.CreateTopic(t.Context(), "out", 2, store.DefaultConfig())
 		s, errServer := server.New(server.Options{})
 		v := &virtual{t: t, busyKeys: map[string]bool{}, serve: func(r *http.Request) (resp *http.Response, err error) {
 			defer func() {
@@ -56,8 +58,9 @@ func withVirtual(t *testing.T, partitions int, f func(t *testing.T, v *virtual))
 		}}
 		var err error
 		v.Client, err = producer.NewClient("http://oncelog.test", producer.WithTransport(v))
-		v.must(errors.Join(errTopic, errServer, err))
+		v.must(errors.Join(errTopic, errOut, errServer, err))
 		s.Serve(st)
+		defer s.Drain()
 		f(t, v)
 	})
 }
@@ -101,7 +104,20 @@ func (v *virtual) position(partition int) openapi.ConsumerPosition {
 	return c.Partitions[partition]
 }
 
-// running is a call of Run.
+// records returns what a topic has.
+func (v *virtual) records(topic string) (list []producer.Stored) {
+	v.t.Helper()
+	page, err := v.TopicRecords(v.t.Context(), topic, producer.Read{Limit: 10_000, Exact: true})
+	v.must(err)
+	for _, r := range page.Records {
+		parsed, err := producer.ParseRecord(topic, r.Partition, &r.StoredRecord)
+		v.must(err)
+		list = append(list, parsed)
+	}
+	return list
+}
+
+// running is a call of Run or Transact.
 type running struct {
 	cancel func()
 	ended  chan error
@@ -130,6 +146,27 @@ func (v *virtual) start(c consumer.Consumer, handle func(context.Context, produc
 			}
 			return err
 		})
+	}()
+	return r
+}
+
+// startTransact is like start. Before it calls handle, it sends the record's partition and offset to the topic "out".
+func (v *virtual) startTransact(c consumer.Consumer, handle func(context.Context, producer.Stored) error) running {
+	p, err := producer.New("http://oncelog.test", producer.WithTransport(v))
+	v.must(err)
+	ctx, cancel := context.WithTimeout(v.t.Context(), time.Hour)
+	r := running{cancel, make(chan error, 1)}
+	c.Topic, c.Name = "in", "c"
+	go func() {
+		defer cancel()
+		err := c.Transact(ctx, p, func(ctx context.Context, tx *producer.Tx, records []producer.Stored) (err error) {
+			for i := 0; i < len(records) && err == nil; i++ {
+				result := producer.Record{Topic: "out", Partition: new(0), Value: fmt.Appendf(nil, "%d/%d", *records[i].Partition, records[i].Offset)}
+				err = errors.Join(tx.Send(result), handle(ctx, records[i]))
+			}
+			return err
+		})
+		r.ended <- errors.Join(err, p.Close(context.Background()))
 	}()
 	return r
 }
@@ -197,4 +234,10 @@ func hangingAt(offset int64) func(context.Context, producer.Stored) error {
 		}
 		return nil
 	}
+}
+
+// seek sets a position, which takes the partition from its holder.
+func (v *virtual) seek(ctx context.Context, partition int, offset int64) error {
+	_, err := v.CommitPosition(ctx, "in", "c", partition, openapi.CommitRequest{NextOffset: offset})
+	return err
 }

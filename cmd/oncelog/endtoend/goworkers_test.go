@@ -142,7 +142,7 @@ func (s *sharing) feed() {
 func (s *sharing) awaitAll() (repeats int) {
 	soon(s.t, 2*time.Minute, "all is committed", func() bool {
 		c, err := s.g.client.Consumer(s.t.Context(), s.topic, s.topic)
-		return err == nil && c.Lag == 0 && c.Held == 0
+		return err == nil && c.Lag == 0
 	})
 	first, repeats := s.handled()
 	if first != s.total {

@@ -1,0 +1,230 @@
+package consumer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/offsets"
+)
+
+const (
+	// maxBytes limits the records of a claim or a read. If many workers share a slow line, their leases would otherwise end
+	// before the records have arrived.
+	maxBytes = 256 << 10
+	// releaseTime is how long a worker tries to give a partition back.
+	releaseTime = 2 * time.Second
+)
+
+// errOverdue ends the retries of a claim. After an outage, it would otherwise take the worker's own partitions from it.
+var errOverdue = errors.New("consumer: a lease must be renewed first")
+
+// claims is the part of a worker that gets partitions and gives them back. A claim releases what its member holds, so each
+// lease has a member name of its own.
+type claims struct {
+	claiming bool            // one claim is under way at a time
+	claimed  bool            // one has succeeded
+	from     string          // where the consumer begins if a claim has to create it
+	members  map[string]bool // the names that are in use or spent
+	spent    []string        // the names that may hold a partition which is to be given back
+}
+
+func newClaims(from string) claims { return claims{from: from, members: map[string]bool{}} }
+
+// nextMember returns the name for a claim. It prefers a spent one, which saves its release.
+func (w *worker) nextMember() (member string) {
+	if n := len(w.spent); n > 0 {
+		member, w.spent = w.spent[n-1], w.spent[:n-1]
+		return member
+	}
+	member = w.name
+	for n := 1; w.members[member]; n++ {
+		member = w.name + "." + strconv.Itoa(n)
+	}
+	w.members[member] = true
+	return member
+}
+
+func (w *worker) claimIfWanted() {
+	if w.claiming || w.stopped() || w.anyOverdue() {
+		return
+	}
+	limit, waits := w.style.wantsClaim()
+	if limit == 0 {
+		return
+	}
+	// If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end has
+	// moved, so only the first claim may count from there.
+	from, first := w.from, !w.claimed
+	q := openapi.ClaimRequest{
+		Member: w.nextMember(), From: from, UntilClosed: true,
+		Limit: &limit, TTLMs: new(w.Lease.Milliseconds()), MaxBytes: new(maxBytes),
+	}
+	if from == producer.Latest || strings.HasPrefix(from, "-") {
+		from, waits = w.now.UTC().Format(time.RFC3339Nano), false
+	}
+	if waits {
+		q.WaitMs = new(longPoll.Milliseconds())
+	}
+	if w.Exact {
+		q.Values = "exact"
+	}
+	w.claiming = true
+	w.spawn(func() func() {
+		got, err := w.claimWithRetries(q, first)
+		return func() {
+			if w.claiming = false; err == nil {
+				w.from, w.claimed = from, true
+			}
+			w.receiveClaim(q.Member, got, err)
+		}
+	})
+}
+
+// claimWithRetries claims. The first claim of a worker also waits for a missing topic.
+func (w *worker) claimWithRetries(q openapi.ClaimRequest, first bool) (got []producer.Claim, err error) {
+	gaveUp := false
+	err = w.Retry(w.starting, func() (err error) {
+		w.mu.Lock()
+		gaveUp = w.anyOverdue()
+		w.mu.Unlock()
+		if gaveUp {
+			return nil
+		}
+		if got, err = w.claim(q); first && errors.Is(err, producer.CodeUnknownTopic) {
+			q.From = producer.Earliest // all its records come after this worker's start
+			if _, err = w.client.AwaitTopic(w.starting, w.Topic); err == nil {
+				got, err = w.claim(q)
+			}
+		}
+		return err
+	})
+	if gaveUp {
+		return nil, errOverdue
+	}
+	return got, err
+}
+
+// claim makes one request. When the worker stops, it first tells the server and then hangs up. The
+// other way round, the claim could arrive last, and hold a partition for nobody.
+func (w *worker) claim(q openapi.ClaimRequest) (got []producer.Claim, err error) {
+	waiting, hangUp := context.WithCancel(context.WithoutCancel(w.starting))
+	defer hangUp()
+	left := make(chan struct{})
+	stop := context.AfterFunc(w.starting, func() {
+		defer close(left)
+		_ = w.release(w.starting, q.Member, q.From) // it is tried once more, as a spent name
+		hangUp()
+	})
+	defer func() {
+		if !stop() {
+			<-left
+			got, err = nil, w.starting.Err() // what it may have got has been given back, so others do it
+		}
+	}()
+	return w.client.Claim(waiting, w.Topic, w.Name, q)
+}
+
+// receiveClaim takes in the result of a claim.
+func (w *worker) receiveClaim(member string, got []producer.Claim, err error) {
+	switch {
+	case err == nil && len(got) == 0:
+		delete(w.members, member)
+		return
+	case errors.Is(err, producer.CodeTopicClosed):
+		delete(w.members, member)
+		w.fail(&w.err, errFinished)
+		return
+	case err == nil:
+		if err = w.hold(member, &got[0]); err == nil {
+			return
+		}
+	}
+	w.spent = append(w.spent, member)
+	if !w.stopped() && !errors.Is(err, errOverdue) {
+		w.fail(&w.err, err)
+	}
+}
+
+// hold makes a lease of a claim.
+func (w *worker) hold(member string, c *producer.Claim) error {
+	done, err := offsets.Parse(c.Done)
+	if err != nil {
+		return fmt.Errorf("partition %d: the claim's done: %w", c.Partition, err)
+	}
+	first := &page{from: c.NextOffset, next: c.NextOffset, records: c.Stored, arrived: time.Now()}
+	if len(c.Stored) > 0 { // or they were trimmed or erased
+		first.from = c.Stored[0].Offset
+	}
+	l := w.leases[c.Partition]
+	isNew := l == nil || !w.adopt(l, first.from)
+	if isNew {
+		l = w.newLease(c.Partition)
+		l.cursor, l.trimmed = c.Cursor, c.Trimmed
+		w.reportTrimmed(l)
+	}
+	l.member, l.generation, l.renewed = member, c.Generation, first.arrived
+	l.confirm(progress{first.from, done.From(first.from)})
+	if w.lastWork = first.arrived; len(c.Stored) == 0 {
+		l.touch() // or the same claim would come again and again
+	}
+	if isNew {
+		w.style.take(l, first)
+	}
+	return nil
+}
+
+// adopt decides what becomes of a lease whose partition the worker has claimed again, beginning at first. After an outage,
+// a claim that was already waiting can get there before the renewal. The work then goes on under the new claim, and adopt
+// returns true. Otherwise somebody has set the position, and the lease is lost.
+func (w *worker) adopt(l *lease, first int64) bool {
+	if !w.overdue(l) || first < l.stored.next || first > l.progress().next {
+		w.lose(l, &producer.Error{
+			Code: producer.CodeConsumerFenced, Outcome: openapi.NotApplied,
+			Detail: "the partition was leased again, or its position was set",
+		})
+		return false
+	}
+	w.spent = append(w.spent, l.member)
+	l.doubted, l.notBefore = false, time.Time{}
+	l.touch()
+	return true
+}
+
+// releaseSpent gives back what the spent names hold, so that others need not wait for those leases to end.
+func (w *worker) releaseSpent() {
+	for _, member := range w.spent {
+		from := w.from
+		w.spawn(func() func() {
+			err := w.release(w.starting, member, from)
+			if retryable(err) {
+				sleep(w.starting, releaseTime)
+			}
+			return func() {
+				if retryable(err) && !w.stopped() {
+					w.spent = append(w.spent, member)
+					return
+				}
+				delete(w.members, member)
+				if errors.Is(err, producer.CodeTopicClosed) { // a claim that is waiting would learn this only after seconds
+					w.fail(&w.err, errFinished)
+				}
+			}
+		})
+	}
+	w.spent = nil
+}
+
+// release gives back what a member holds, even if ctx has ended. It fails with [producer.CodeTopicClosed] if the consumer
+// has committed all of a closed topic.
+func (j *job) release(ctx context.Context, member, from string) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
+	defer cancel()
+	_, err := j.client.Claim(ctx, j.Topic, j.Name, openapi.ClaimRequest{Member: member, MaxPartitions: new(0), From: from, UntilClosed: true})
+	return err
+}

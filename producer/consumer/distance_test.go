@@ -1,0 +1,227 @@
+package consumer_test
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/producer/consumer"
+)
+
+// distance delays the answers to a worker's writes, and counts those writes. A claim that waits and gets nothing is none.
+type distance struct {
+	writes atomic.Int64
+	mu     sync.Mutex
+	free   time.Time // when the newest write ends
+}
+
+// bucket has a write every 100 ms, which takes 40 ms and is shared by all that wait for it.
+func (d *distance) bucket() time.Time {
+	return time.Now().Truncate(100 * time.Millisecond).Add(140 * time.Millisecond)
+}
+
+// kafka has the writes of one consumer in a line, at 80 ms each.
+func (d *distance) kafka() time.Time {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.free.Before(time.Now()) {
+		d.free = time.Now()
+	}
+	d.free = d.free.Add(80 * time.Millisecond)
+	return d.free
+}
+
+func (v *virtual) moveAway(written func(*distance) time.Time) *distance {
+	d, serve := &distance{}, v.serve
+	v.serve = func(r *http.Request) (*http.Response, error) {
+		began := time.Now()
+		resp, err := serve(r)
+		if r.Method != http.MethodGet && !strings.HasPrefix(r.URL.Path, "/topics/in/partitions/") && time.Since(began) < 5*time.Second {
+			d.writes.Add(1)
+			time.Sleep(time.Until(written(d)))
+		}
+		return resp, err
+	}
+	return d
+}
+
+// eachKind runs a test with each kind of worker.
+func eachKind(t *testing.T, partitions int, f func(t *testing.T, v *virtual, start func(func(context.Context, producer.Stored) error) running)) {
+	for _, kind := range []string{"serial", "concurrent", "transact"} {
+		t.Run(kind, func(t *testing.T) {
+			withVirtual(t, partitions, func(t *testing.T, v *virtual) {
+				f(t, v, func(handle func(context.Context, producer.Stored) error) running {
+					switch kind {
+					case "concurrent":
+						return v.start(consumer.Consumer{Concurrency: 16}, handle)
+					case "transact":
+						return v.startTransact(consumer.Consumer{}, handle)
+					}
+					return v.start(consumer.Consumer{}, handle)
+				})
+			})
+		})
+	}
+}
+
+func TestPromptAtADistance(t *testing.T) {
+	for name, written := range map[string]func(*distance) time.Time{"bucket": (*distance).bucket, "kafka": (*distance).kafka} {
+		t.Run(name, func(t *testing.T) {
+			eachKind(t, 16, func(t *testing.T, v *virtual, start func(func(context.Context, producer.Stored) error) running) {
+				v.moveAway(written)
+				const events, apart = 60, 50 * time.Millisecond
+				var delays [events]time.Duration
+				began, random := time.Now(), rand.New(rand.NewPCG(1, 0))
+				w := start(func(_ context.Context, r producer.Stored) error {
+					n, err := strconv.Atoi(string(r.Key))
+					delays[n] = time.Since(began) - time.Duration(n)*apart
+					return err
+				})
+				for n := range events {
+					v.send(random.IntN(16), strconv.Itoa(n))
+					time.Sleep(apart)
+				}
+				v.close()
+				v.must(<-w.ended)
+				later := slices.Sorted(slices.Values(delays[20:]))
+				if median := later[len(later)/2]; median > 200*time.Millisecond { // the append takes another 100
+					t.Errorf("after the first second, the median delay is %v", median)
+				}
+			})
+		})
+	}
+}
+
+func TestAnEventCostsOneWrite(t *testing.T) {
+	eachKind(t, 16, func(t *testing.T, v *virtual, start func(func(context.Context, producer.Stored) error) running) {
+		d, w := v.moveAway((*distance).bucket), start(taking(0))
+		send := func(events int) (writes int64) {
+			d.writes.Store(0)
+			for n := range events {
+				v.send(n%16, "k")
+				time.Sleep(1003 * time.Millisecond) // never at the very moment of a renewal
+			}
+			return d.writes.Load()
+		}
+		send(16)
+		most := int64(100)
+		if strings.HasSuffix(t.Name(), "transact") {
+			most = 125 // a transaction with results cannot take renewals along
+		}
+		if writes := send(100); writes > most {
+			t.Errorf("100 events have cost the worker %d writes", writes)
+		}
+		time.Sleep(10 * time.Second)
+		d.writes.Store(0)
+		time.Sleep(time.Minute)
+		if c, err := v.Consumer(t.Context(), "in", "c"); err != nil || c.Held > 0 || c.Lag > 0 || d.writes.Load() > 0 {
+			t.Errorf("an idle worker holds %d partitions with a lag of %d, and has made %d writes; %v", c.Held, c.Lag, d.writes.Load(), err)
+		}
+		_ = w.stop()
+	})
+}
+
+func TestBacklogAtADistance(t *testing.T) {
+	eachKind(t, 1, func(t *testing.T, v *virtual, start func(func(context.Context, producer.Stored) error) running) {
+		const records = 3000
+		v.send(0, keys(records, 100)...)
+		v.close()
+		v.moveAway((*distance).bucket)
+		began := time.Now()
+		var calls, mostAhead atomic.Int64
+		v.must(<-start(func(_ context.Context, r producer.Stored) error {
+			if calls.Add(1); r.Offset%100 == 99 {
+				mostAhead.Store(max(mostAhead.Load(), r.Offset+1-v.position(0).NextOffset))
+			}
+			return nil
+		}).ended)
+		if rate := records / time.Since(began).Seconds(); rate < 2000 || calls.Load() != records {
+			t.Errorf("%d records at %.0f a second", calls.Load(), rate)
+		}
+		if !strings.HasSuffix(t.Name(), "concurrent") && mostAhead.Load() > 1000 {
+			t.Errorf("a crash would have repeated %d records", mostAhead.Load())
+		}
+	})
+}
+
+func TestMaxRecordsLimitsWhatACrashRepeats(t *testing.T) {
+	withVirtual(t, 1, func(t *testing.T, v *virtual) {
+		v.send(0, keys(200, 1)...)
+		v.close()
+		v.moveAway((*distance).bucket)
+		v.must(<-v.start(consumer.Consumer{MaxRecords: 10}, func(_ context.Context, r producer.Stored) error {
+			if at := v.position(0).NextOffset; r.Offset >= at+10 {
+				t.Errorf("record %d is handled at the position %d", r.Offset, at)
+			}
+			return nil
+		}).ended)
+	})
+}
+
+func TestSlowCallLeavesKeptPartitionsToOthers(t *testing.T) {
+	withVirtual(t, 3, func(t *testing.T, v *virtual) {
+		for p := range 3 {
+			v.send(p, "a")
+		}
+		first := v.start(consumer.Consumer{}, hangingAt(1))
+		time.Sleep(time.Second)
+		if c, _ := v.Consumer(t.Context(), "in", "c"); c.Held != 3 {
+			t.Errorf("the worker keeps %d partitions", c.Held)
+		}
+		second := v.start(consumer.Consumer{}, taking(0))
+		for p := range 3 {
+			v.send(p, "b")
+			time.Sleep(200 * time.Millisecond)
+		}
+		if c, _ := v.Consumer(t.Context(), "in", "c"); c.Lag != 1 {
+			t.Errorf("beside one slow call, the lag is %d", c.Lag)
+		}
+		_, _ = first.stop(), second.stop()
+	})
+}
+
+// A transaction has records of several partitions. Each result is stored once, although calls fail after they have sent theirs,
+// and leases are lost.
+func TestSharedTransactionsStoreEachResultOnce(t *testing.T) {
+	withVirtual(t, 4, func(t *testing.T, v *virtual) {
+		v.moveAway((*distance).bucket)
+		random := rand.New(rand.NewPCG(1, 0))
+		w := v.startTransact(consumer.Consumer{RetryDelay: time.Millisecond, Fenced: func(int, error) {}}, func(ctx context.Context, r producer.Stored) error {
+			switch random.IntN(40) {
+			case 0:
+				return errors.New("sorry")
+			case 1:
+				return v.seek(ctx, *r.Partition, v.position(*r.Partition).NextOffset)
+			}
+			return nil
+		})
+		for range 50 {
+			for p := range 4 {
+				v.send(p, "a", "b")
+			}
+			time.Sleep(300 * time.Millisecond)
+		}
+		v.close()
+		v.must(<-w.ended)
+		next := map[string]int{}
+		for _, r := range v.records("out") {
+			partition, offset, _ := strings.Cut(string(r.Value), "/")
+			if offset != strconv.Itoa(next[partition]) {
+				t.Fatalf("after %d results of its partition came %s", next[partition], r.Value)
+			}
+			next[partition]++
+		}
+		if n := len(v.records("out")); n != 400 {
+			t.Errorf("%d of 400 results", n)
+		}
+	})
+}
