@@ -130,9 +130,13 @@ func forward(ctx context.Context, log *remotelog.Log, sender *push.Client, targe
 			fail(fatal)
 		}
 	}
-	const member = "forward" // always the same, so that a restart takes over the lease at once
+	const member = "forward" // always the same, so that a restart takes over the leases at once
+	isOwn := func(holder string) bool { return holder == member || strings.HasPrefix(holder, member+"-") }
 	for running.Err() == nil {
-		err := log.Join(running, member)
+		err := createScheduled(running, log.Client, log.Topic, log.Consumer, log.From) // nobody forwards all day
+		if err == nil {
+			err = log.Join(running, member)
+		}
 		if onError(err); err == nil {
 			break
 		}
@@ -141,7 +145,7 @@ func forward(ctx context.Context, log *remotelog.Log, sender *push.Client, targe
 	if running.Err() == nil {
 		out.started(log.Name, target)
 		w := push.Start(push.Options{
-			Name: log.Name, Log: log, Client: sender, Gate: fair.NewGate(fair.Limits{}), Member: member, Serial: true,
+			Name: log.Name, Log: log, Client: sender, Gate: fair.NewGate(fair.Limits{}), Member: member, Serial: true, Evict: isOwn,
 			OnAttempt: out.attempt, OnError: onError, OnTrimmed: out.trimmed,
 		}, target)
 		<-running.Done()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -16,8 +17,12 @@ import (
 	"github.com/oncelog/oncelog/store/offsets"
 )
 
-// longPoll is how long the server is asked to wait for records.
-const longPoll = 10 * time.Second
+const (
+	// longPoll is how long the server is asked to wait for records.
+	longPoll = 10 * time.Second
+	// awaitedFor is how long the page that has ended a wait may answer a read. Its records may be erased after that.
+	awaitedFor = 100 * time.Millisecond
+)
 
 // Log is a [push.Log] without dead letters. Its errors wrap those of the client.
 type Log struct {
@@ -29,6 +34,31 @@ type Log struct {
 	OnFenced func(partition int, err error)
 
 	restoredAt string // of the topic
+
+	mu     sync.Mutex
+	leases map[int]lease // the newest of each partition
+}
+
+// lease is what the reads under a claim need.
+type lease struct {
+	cursor  string // of the claim; "" before release 0.8
+	checked bool   // the claim was for the topic that Join has found
+
+	awaited     store.Records // the page that has ended a wait
+	awaitedFrom int64
+	awaitedAt   time.Time
+}
+
+// withLease calls f with a partition's lease, which it may change.
+func (l *Log) withLease(partition int, f func(*lease)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.leases == nil {
+		l.leases = map[int]lease{}
+	}
+	held := l.leases[partition]
+	f(&held)
+	l.leases[partition] = held
 }
 
 // ErrReplaced says that the records are no longer those that the worker knows. Join again, and start another.
@@ -58,6 +88,15 @@ func (l *Log) identify(ctx context.Context) (id, restoredAt string, err error) {
 	return t.ID, t.RestoredAt, coded(err)
 }
 
+// check fails with ErrReplaced unless the topic is still the one that Join has found.
+func (l *Log) check(ctx context.Context) error {
+	id, restoredAt, err := l.identify(ctx)
+	if err == nil && (id != l.TopicID || restoredAt != l.restoredAt) {
+		return ErrReplaced
+	}
+	return err
+}
+
 // coded gives an error of the client its code as an engine would.
 func coded(err error) error {
 	if e, ok := errors.AsType[*producer.Error](err); ok {
@@ -74,26 +113,25 @@ func (l *Log) Claim(ctx context.Context, member string) ([]store.Lease, error) {
 	if err != nil || len(claims) == 0 {
 		return nil, coded(err)
 	}
-	id, restoredAt, err := l.identify(ctx)
-	if err == nil && (id != l.TopicID || restoredAt != l.restoredAt) {
-		err = ErrReplaced
-	}
-	if err != nil {
-		return nil, err // the next claim releases the lease
-	}
 	c := &claims[0]
-	lease := store.Lease{Partition: c.Partition, Generation: c.Generation, NextOffset: c.NextOffset, Trimmed: c.Trimmed}
-	if lease.Done, err = offsets.Parse(c.Done); err != nil {
+	if c.Trimmed > 0 { // the worker reports those before it reads, and remembers them for this topic
+		if err := l.check(ctx); err != nil {
+			return nil, err // the next claim releases the lease
+		}
+	}
+	l.withLease(c.Partition, func(held *lease) { *held = lease{cursor: c.Cursor} })
+	granted := store.Lease{Partition: c.Partition, Generation: c.Generation, NextOffset: c.NextOffset, Trimmed: c.Trimmed}
+	if granted.Done, err = offsets.Parse(c.Done); err != nil {
 		return nil, err
 	}
 	if len(c.Records) > 0 {
-		lease.NextOffset = c.Records[0].Offset
+		granted.NextOffset = c.Records[0].Offset
 	} else {
 		// All that was left has been deleted. The worker would see no progress to commit, and get the partition
 		// again and again.
-		_ = l.Commit(ctx, lease, lease.NextOffset, nil)
+		_ = l.Commit(ctx, granted, granted.NextOffset, nil)
 	}
-	return []store.Lease{lease}, nil
+	return []store.Lease{granted}, nil
 }
 
 // Release implements [push.Log].
@@ -113,17 +151,46 @@ func (l *Log) Positions(ctx context.Context) (out []push.Position, err error) {
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, push.Position{Next: p.NextOffset, Done: done})
+		at := push.Position{Next: p.NextOffset, Done: done}
+		if p.Holder != nil {
+			at.Holder = *p.Holder
+		}
+		out = append(out, at)
 	}
 	return out, coded(err)
 }
 
-// Read implements [push.Log]. It reads batches as they are stored: only they have both the exact bytes of each
-// value, and the form that decides its Content-Type.
+// Read implements [push.Log].
 func (l *Log) Read(ctx context.Context, partition int, offset int64) (page store.Records, err error) {
-	batches, next, err := l.Client.StoredBatches(ctx, l.Topic, partition, producer.Read{Offset: strconv.FormatInt(offset, 10)})
-	if err != nil {
+	found := false
+	l.withLease(partition, func(held *lease) {
+		found = held.awaitedFrom == offset && time.Since(held.awaitedAt) < awaitedFor
+		page, held.awaited, held.awaitedAt = held.awaited, store.Records{}, time.Time{}
+	})
+	if found {
+		return page, nil
+	}
+	return l.read(ctx, partition, offset, 0)
+}
+
+// read reads batches as they are stored: only they have both the exact bytes of each value, and the form that decides its
+// Content-Type. It fails with ErrReplaced rather than return the records of another topic. Once the claim's topic is checked,
+// the claim's cursor sees to that, and saves a request for each read.
+func (l *Log) read(ctx context.Context, partition int, offset int64, wait time.Duration) (page store.Records, err error) {
+	var before lease
+	l.withLease(partition, func(held *lease) { before = *held })
+	q := producer.Read{Offset: strconv.FormatInt(offset, 10), Within: before.cursor, Wait: wait}
+	batches, next, err := l.Client.StoredBatches(ctx, l.Topic, partition, q)
+	switch {
+	case errors.Is(err, producer.CodePositionLost):
+		return page, ErrReplaced
+	case err != nil:
 		return page, coded(err)
+	case next > offset && !before.checked:
+		if err := l.check(ctx); err != nil {
+			return page, err
+		}
+		l.withLease(partition, func(held *lease) { held.checked = held.cursor != "" && held.cursor == before.cursor })
 	}
 	page.Next = next
 	for _, b := range batches {
@@ -137,24 +204,28 @@ func (l *Log) Read(ctx context.Context, partition int, offset int64) (page store
 	return page, nil
 }
 
-// Wait implements [push.Log].
+// Wait implements [push.Log]. It keeps the page that ends the wait for the read that follows, which saves a round trip.
 func (l *Log) Wait(ctx context.Context, partition int, offset int64) error {
 	for {
-		list, err := l.Client.Records(ctx, l.Topic, partition, producer.Read{Offset: strconv.FormatInt(offset, 10), Limit: 1, Wait: longPoll})
-		if err != nil || list.NextOffset > offset {
-			return coded(err)
+		page, err := l.read(ctx, partition, offset, longPoll)
+		if err != nil {
+			return err
+		}
+		if page.Next > offset {
+			l.withLease(partition, func(held *lease) { held.awaited, held.awaitedFrom, held.awaitedAt = page, offset, time.Now() })
+			return nil
 		}
 	}
 }
 
 // Commit implements [push.Log].
-func (l *Log) Commit(ctx context.Context, lease store.Lease, next int64, d *push.DeadLetter) error {
+func (l *Log) Commit(ctx context.Context, granted store.Lease, next int64, d *push.DeadLetter) error {
 	if d != nil {
 		return store.Errorf(store.CodeUnsupported, "only a server stores dead letters")
 	}
-	_, err := l.Client.CommitPosition(ctx, l.Topic, l.Consumer, lease.Partition, openapi.CommitRequest{NextOffset: next, Generation: &lease.Generation})
+	_, err := l.Client.CommitPosition(ctx, l.Topic, l.Consumer, granted.Partition, openapi.CommitRequest{NextOffset: next, Generation: &granted.Generation})
 	if errors.Is(err, producer.CodeConsumerFenced) || errors.Is(err, producer.CodeOffsetBehind) || errors.Is(err, producer.CodeUnknownConsumer) {
-		l.OnFenced(lease.Partition, err)
+		l.OnFenced(granted.Partition, err)
 	}
 	return coded(err)
 }
