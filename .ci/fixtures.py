@@ -311,6 +311,28 @@ def fill_record_keys(s: Server) -> list[Json]:
     return [request("POST", each) | {"body": body} for body in (lines, [{"id": "new", "customer": "cus_1"}, lines[2]])]
 
 
+def fill_done(s: Server, target: Target) -> list[Json]:
+    """Adds a worker with 500 ranges of done offsets and a dead letter among them, and a paused concurrent push."""
+    for name in "scattered", "scattered-failed":
+        s.do(request("PUT", f"/topics/{name}", {"partitions": 1, **LASTING}))
+    s.do(request("POST", partition("scattered") + "/batches", {"records": [{"value": n} for n in range(1002)]}))
+    worker, wide = "/topics/scattered/consumers/worker", "/topics/scattered-failed/consumers/wide"
+    s.do(request("PUT", wide + "/push", {"url": f"http://{target.address}/wide", "concurrency": 16}))
+    s.do(request("PATCH", wide + "/push", {"paused": True}))
+    time.sleep(1)  # until its worker has stopped
+    claim = s.do(request("POST", worker + "/claim", {"member": "w1", "limit": 1}))["claims"][0]
+    position = {"nextOffset": 2, "generation": claim["generation"]}
+    s.do(request("PUT", worker + "/partitions/0", position | {"done": ",".join(map(str, range(5, 1002, 2)))}))
+    headers = [{"name": "oncelog-origin", "value": "scattered/0/3"}, {"name": "oncelog-error", "value": "KeyError"}]
+    letter = {"topic": "scattered-failed", "partition": 0, "records": [{"value": 3, "headers": headers}]}
+    commit = position | {"topic": "scattered", "consumer": "worker", "partition": 0, "done": "3"}
+    giving_up = request("POST", "/transactions", {"appends": [letter], "commits": [commit]}, key="letter")
+    s.do(giving_up)
+    paths = [worker, worker + "/dead-letters", wide + "/push"]
+    paths += [f"/topics/scattered/story?partition=0&offset={offset}" for offset in (1, 3, 4, 5)]
+    return [giving_up, *(request("GET", p) for p in paths)]
+
+
 def fill_removals(s: Server) -> list[Json]:
     """Trims half of a batch, and all records of a Durable Stream's producers. The next round removes their bytes."""
     s.do(request("PUT", "/topics/halved", {"partitions": 1, **LASTING}))
@@ -483,6 +505,7 @@ def make(binary: Path, writer: Path, kind: str, work: Path) -> Path:
     try:
         webhooks = fill_webhooks(s, target)  # its requests go last, because they resume a push
         writes = fill_keys(s) + fill_record_keys(s) + fill_removals(s) + fill_erased_letter(s, target)
+        writes += fill_done(s, target)
         writes += fill_packs(s)  # it runs the last round of tidying
         writes += fill(s) + fill_erasures(s) + fill_endings(s) + fill_streams(s) + webhooks
         if is_backup:
