@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/inventory"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
@@ -15,6 +16,7 @@ type consumersCmd struct {
 	List   consumersListCmd   `cmd:"" default:"withargs" help:"List the consumers of all topics or of one. The default."`
 	Show   consumersShowCmd   `cmd:"" help:"Show the position of a consumer in each partition."`
 	Seek   consumersSeekCmd   `cmd:"" help:"Move a consumer's position forward or back. If the consumer does not exist yet, it is created and belongs to your token's name, so use the token of the program that will read."`
+	Update consumersUpdateCmd `cmd:"" help:"Mark a consumer as scheduled, or remove the mark."`
 	Delete consumersDeleteCmd `cmd:"" help:"Forget a consumer and its position."`
 }
 
@@ -29,14 +31,13 @@ func (c *consumersListCmd) Run(ctx context.Context, std *stdio, client *producer
 	if err != nil {
 		return err
 	}
-	var all []openapi.ConsumerSummary
-	for _, t := range topics {
-		items, err := inventory.Consumers(ctx, client, t.Name)
-		if err != nil {
-			return err
-		}
-		all = append(all, items...)
+	lists, err := fanout.Map(ctx, topics, func(t openapi.Topic) ([]openapi.ConsumerSummary, error) {
+		return inventory.Consumers(ctx, client, t.Name)
+	})
+	if err != nil {
+		return err
 	}
+	all := slices.Concat(lists...)
 	if c.Output == outputJSON {
 		return writeItems(std, c.output, all, "")
 	}
@@ -48,7 +49,11 @@ func (c *consumersListCmd) Run(ctx context.Context, std *stdio, client *producer
 	for i := range all {
 		rows[i] = row{all[i], oldestWaiting(&all[i])}
 	}
-	return writeItems(std, c.output, rows, "topic name lag held committedAt oldestWaiting")
+	columns := "topic name lag held committedAt oldestWaiting"
+	if slices.ContainsFunc(all, func(c openapi.ConsumerSummary) bool { return c.Scheduled }) {
+		columns += " scheduled"
+	}
+	return writeItems(std, c.output, rows, columns)
 }
 
 // oldestWaiting says how long the oldest record of a consumer has waited, such as 4m10s; "" if the server does not tell.
@@ -103,34 +108,6 @@ func (c *consumersShowCmd) Run(ctx context.Context, std *stdio, client *producer
 		return err
 	}
 	return writePositions(std, c.output, consumer.Partitions)
-}
-
-type consumersSeekCmd struct {
-	consumerName
-	To        string `required:"" placeholder:"POSITION" help:"The new position: earliest, latest, an offset, -N for the last N records of each partition, or a time of arrival such as 2026-01-02T03:04:05Z."`
-	Partition *int   `placeholder:"P" help:"The partition. Default: all."`
-	output
-	remote
-}
-
-// Run moves it. Workers that hold a partition lose it, and their next commit is refused.
-func (c *consumersSeekCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
-	partitions, err := (&partitionsOf{c.Topic, c.Partition}).pick(ctx, client)
-	if err != nil {
-		return err
-	}
-	moved := make([]openapi.ConsumerPosition, len(partitions))
-	for i := range partitions {
-		to, err := offsetIn(ctx, client, &partitions[i], c.To, len(partitions))
-		if err != nil {
-			return err
-		}
-		r := openapi.CommitRequest{NextOffset: to, Rewind: true}
-		if moved[i], err = client.CommitPosition(ctx, c.Topic, c.Consumer, partitions[i].Partition, r); err != nil {
-			return err
-		}
-	}
-	return writePositions(std, c.output, moved)
 }
 
 type consumersDeleteCmd struct {

@@ -1,0 +1,169 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/offsets"
+)
+
+type consumersSeekCmd struct {
+	consumerName
+	To        string `required:"" placeholder:"POSITION" help:"The new position: earliest, latest, an offset, -N for the last N records of each partition, or a time of arrival such as 2026-01-02T03:04:05Z."`
+	Partition *int   `placeholder:"P" help:"The partition. Default: all."`
+	output
+	remote
+}
+
+func (consumersSeekCmd) Help() string {
+	return `Says how many records the consumer skips or repeats. Workers that hold a partition lose it, and their next commit is refused.
+
+A consumer that has finished later records while an earlier one still waits stands at that earlier one. A seek to a time or to -N that would skip it is refused, with exit code 1, and prints the seeks by offset to choose from.`
+}
+
+func (c *consumersSeekCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+	seeks, err := c.plan(ctx, client)
+	if err != nil {
+		return err
+	}
+	if c.meansReplay() && slices.ContainsFunc(seeks, partitionSeek.dropsGaps) {
+		c.printChoices(std, seeks)
+		return errors.New("the seek would skip records that still wait, although later ones are done; no partition was changed")
+	}
+	moved, err := fanout.Map(ctx, seeks, func(s partitionSeek) (openapi.ConsumerPosition, error) {
+		return client.CommitPosition(ctx, c.Topic, c.Consumer, s.partition, openapi.CommitRequest{NextOffset: s.to, Rewind: true})
+	})
+	if err != nil {
+		if len(seeks) > 1 {
+			return fmt.Errorf("some partitions may have been moved: %w", err)
+		}
+		return err
+	}
+	var skipped, repeated int64
+	for _, s := range seeks {
+		skipped, repeated = skipped+s.skips(), repeated+s.repeats()
+	}
+	fmt.Fprintf(std.err, "oncelog: the seek %s\n", seekEffect(skipped, repeated))
+	return writePositions(std, c.output, moved)
+}
+
+// plan finds out where the consumer stands in each partition, and where it would go. It changes nothing.
+func (c *consumersSeekCmd) plan(ctx context.Context, client *producer.Client) ([]partitionSeek, error) {
+	partitions, err := (&partitionsOf{c.Topic, c.Partition}).pick(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	to, err := offsetsIn(ctx, client, partitions, c.To)
+	if err != nil {
+		return nil, err
+	}
+	consumer, err := client.Consumer(ctx, c.Topic, c.Consumer)
+	if err != nil && !errors.Is(err, producer.CodeUnknownConsumer) {
+		return nil, err
+	}
+	seeks := make([]partitionSeek, len(partitions))
+	for i, p := range partitions {
+		seeks[i] = partitionSeek{partition: p.Partition, earliest: p.EarliestOffset, from: p.EarliestOffset, to: to[i]}
+		if p.Partition < len(consumer.Partitions) {
+			at := &consumer.Partitions[p.Partition]
+			seeks[i].from = at.NextOffset
+			if seeks[i].done, err = offsets.Parse(at.Done); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return seeks, nil
+}
+
+// meansReplay reports whether the place is a time or -N. Whoever gives one expects to go back, and does not see that the
+// consumer may stand further back still.
+func (c *consumersSeekCmd) meansReplay() bool {
+	n, err := strconv.ParseInt(c.To, 10, 64)
+	return c.To != producer.Earliest && c.To != producer.Latest && (err != nil || n < 0)
+}
+
+// printChoices prints seeks by offset for all partitions. Running the refused seek again would not do for the other
+// partitions: once the done offsets are cleared, it is no longer refused, and skips the waiting records after all.
+func (c *consumersSeekCmd) printChoices(std *stdio, seeks []partitionSeek) {
+	offer := func(s partitionSeek) {
+		fmt.Fprintf(std.err, "  This %s:\n    oncelog consumers seek %s %s --partition %d --to %d%s\n",
+			seekEffect(s.skips(), s.repeats()), shellWord(c.Topic), shellWord(c.Consumer), s.partition, s.to, c.urlFlag())
+	}
+	var others []partitionSeek
+	for _, s := range seeks {
+		switch {
+		case s.dropsGaps():
+			fmt.Fprintf(std.err, "In partition %d, offset %d still waits. Run one of these:\n", s.partition, s.firstWaiting())
+			again := s
+			again.to = s.from
+			offer(again)
+			offer(s)
+		case s.skips()+s.repeats() > 0:
+			others = append(others, s)
+		}
+	}
+	if len(others) > 0 {
+		fmt.Fprintln(std.err, "For the other partitions, run:")
+	}
+	for _, s := range others {
+		offer(s)
+	}
+}
+
+// urlFlag returns what a printed command needs so that it goes to the same server.
+func (c *consumersSeekCmd) urlFlag() string {
+	if c.URL == cmp.Or(os.Getenv("ONCELOG_URL"), "http://127.0.0.1:8080") {
+		return ""
+	}
+	return " --url " + shellWord(c.URL)
+}
+
+func seekEffect(skipped, repeated int64) string {
+	skips, repeats := "skips "+counted(skipped, "record", "records"), "repeats "+counted(repeated, "record", "records")
+	switch {
+	case skipped > 0 && repeated > 0:
+		return skips + " and " + repeats
+	case skipped > 0:
+		return skips
+	case repeated > 0:
+		return repeats
+	}
+	return "neither skips nor repeats a record"
+}
+
+// partitionSeek is a move of a consumer's position in one partition.
+type partitionSeek struct {
+	partition int
+	earliest  int64 // of the partition
+	from, to  int64
+	done      offsets.Set // before the move
+}
+
+func (s partitionSeek) firstWaiting() int64 {
+	first, _ := s.done.Gap(max(s.from, s.earliest))
+	return first
+}
+
+// skips returns how many waiting records the move passes.
+func (s partitionSeek) skips() int64 {
+	return offsets.Of(offsets.Range{First: max(s.from, s.earliest), Last: s.to - 1}).Without(s.done).Count()
+}
+
+// repeats returns how many finished records wait again. Only a move forward keeps the done offsets.
+func (s partitionSeek) repeats() int64 {
+	if s.to > s.from {
+		return 0
+	}
+	return offsets.Of(offsets.Range{First: s.to, Last: s.from - 1}).Union(s.done).From(s.earliest).Count()
+}
+
+// dropsGaps reports whether the move skips records of a consumer that finishes them out of order.
+func (s partitionSeek) dropsGaps() bool { return !s.done.Empty() && s.skips() > 0 }
