@@ -62,6 +62,9 @@ type CommitRequest struct {
 	Generation *int64 `json:"generation,omitzero" validate:"omitnil,min=1" example:"1"`
 	// Whether the position may move back.
 	Rewind bool `json:"rewind,omitzero" default:"false"`
+	// Without generation: the records that the position passes were processed. Otherwise their stories say that they were
+	// skipped. Needs the capability handled.
+	Handled bool `json:"handled,omitzero" default:"false"`
 	// Later offsets that are processed too, as ascending, inclusive ranges. They are added to the stored ones, and
 	// together may be maxDoneRanges ranges (see GET /limits), all below nextOffset + 1,000,000. Needs generation, and
 	// excludes rewind.

@@ -113,7 +113,7 @@ func textsOf(b batch.Batch) (out []openapi.AppendRecord) {
 }
 
 func (r *remote) commitPosition(ctx context.Context, c store.PositionCommit) error {
-	q := openapi.CommitRequest{NextOffset: c.NextOffset, Rewind: c.Rewind, Done: c.Done.String()}
+	q := openapi.CommitRequest{NextOffset: c.NextOffset, Rewind: c.Rewind, Done: c.Done.String(), Handled: c.Handled}
 	if c.Generation != 0 {
 		q.Generation = &c.Generation
 	}
@@ -178,7 +178,7 @@ func (r *remote) NameOf(id int64) string {
 	return p.Name
 }
 
-// namedOf gets the owner from the engine.
+// namedOf gets the owner and the past from the engine.
 func (r *remote) namedOf(ctx context.Context, p openapi.Producer) store.NamedProducer {
 	if p.Epoch == nil { // there was an error
 		return store.NamedProducer{}
@@ -228,7 +228,11 @@ func (r *remote) Consumer(ctx context.Context, topic, name string) (store.Consum
 		return store.Consumer{}, wire(err)
 	}
 	behind, err := asked[store.Consumers](r).Consumer(ctx, topic, name)
-	return store.Consumer{Topic: c.Topic, Name: c.Name, Owner: behind.Owner, Finished: c.Finished, Partitions: convert(c.Partitions, positionOf)}, err
+	positions := convert(c.Partitions, positionOf)
+	for i := range min(len(positions), len(behind.Partitions)) {
+		positions[i].Past = behind.Partitions[i].Past
+	}
+	return store.Consumer{Topic: c.Topic, Name: c.Name, Owner: behind.Owner, Finished: c.Finished, Partitions: positions}, err
 }
 
 func setOf(text string) offsets.Set {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -89,8 +90,7 @@ func (s *Server) markWaiting(ctx context.Context, st store.Engine, c *store.Cons
 // markReaders notes in a consumer's summary whether it has a push, and what is known of its workers.
 func (s *Server) markReaders(ctx context.Context, c *openapi.ConsumerSummary) {
 	c.Push = store.CodeOf(s.webhooks().CheckUnpushed(ctx, c.Topic, c.Name)) == store.CodeConsumerPushed
-	idle, seen := s.monitor.Workers(c.Topic, c.Name)
-	c.IdleWorkers, c.WorkerSeenAt = idle, codec.TimeOrNil(seen)
+	s.monitor.Describe(ctx, c)
 }
 
 // @Summary		Delete a consumer
@@ -110,11 +110,12 @@ func (s *Server) deleteConsumer(x *request.Exchange, r *http.Request, st store.E
 		return err
 	}
 	s.monitor.Forget(r.Context(), st, c.Topic, c.Name)
-	return noContent(x, afterChange(s.webhooks().ForgetConsumer(r.Context(), c.Topic, c.Name)))
+	err = cmp.Or(s.webhooks().ForgetConsumer(r.Context(), c.Topic, c.Name), s.webhooks().ForgetFormerPushes(r.Context(), c.Topic, c.Name))
+	return noContent(x, afterChange(err))
 }
 
 // @Summary		Commit a position
-// @Description	Says that all records before nextOffset are processed, and renews the lease. Send nextOffset and generation from the answer to the claim, or a lower nextOffset if you have processed only a part of the records. Without generation, the position is set in any case, and the member that holds the partition is fenced.
+// @Description	Says that all records before nextOffset are processed, and renews the lease. Send nextOffset and generation from the answer to the claim, or a lower nextOffset if you have processed only a part of the records. Without generation, the position is set in any case, the member that holds the partition is fenced, and the records in between count as skipped unless handled is true.
 // @Description	A worker that finishes records out of order also sends done. Those offsets are added to the stored ones, and no claim returns them again. Moving the position back clears them, and so does setting it, without generation, to where it is.
 // @Param			body		body		openapi.CommitRequest		true	"The position"
 // @Success		200			{object}	openapi.ConsumerPosition	"The new position"
@@ -135,6 +136,7 @@ func (s *Server) commitPosition(x *request.Exchange, r *http.Request, st store.E
 	}
 	u := store.Unit{Positions: []store.PositionCommit{{
 		Partition: p, Consumer: name, NextOffset: body.NextOffset, Generation: or(body.Generation, 0), Rewind: body.Rewind, Done: done,
+		Handled: body.Handled,
 	}}}
 	if err := s.mayCommit(r.Context(), x.Caller, st, &u); err != nil {
 		return err

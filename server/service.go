@@ -45,7 +45,7 @@ func (s *Server) limits(x *request.Exchange, r *http.Request, st store.Engine) e
 		ReorderWaitMs:     s.options.ReorderWait.Milliseconds(),
 		ProducerWindow:    sequence.Window,
 		MaxSequence:       sequence.Max,
-		Capabilities:      append(store.Capabilities(st), "search", "search-spellings", "export", "key-from"), // the server adds these to every engine
+		Capabilities:      append(store.Capabilities(st), "search", "search-spellings", "export", "key-from", "handled"), // the server adds these to every engine
 		StreamPrefixes:    s.options.StreamPrefixes,
 		BucketKeepMs:      bucketKeep,
 	})

@@ -275,6 +275,7 @@ type ConsumerPosition struct {
 	// it may be one of them. A commit that moves it back clears them, and so does one without a generation that leaves
 	// it where it is.
 	Done offsets.Set
+	Past Past // see [ConsumerPosition.Handled]
 }
 
 // Backups makes backups of a store while it is in use.

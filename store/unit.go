@@ -202,6 +202,9 @@ type PositionCommit struct {
 	// [MaxDoneRanges] and [offsets.MaxAhead], and drops all below NextOffset. They need a Generation, and exclude Rewind. In
 	// a unit with appends, none of them may be done or passed yet. See [Units] for whether an engine supports them.
 	Done offsets.Set
+	// Handled says that a commit without a Generation passes records that were processed. Otherwise such a commit is a
+	// seek, and skips them; see [Past].
+	Handled bool
 }
 
 // String returns the text by which engines recognise the retry of a unit. Its hashes are stored, so it must never change:

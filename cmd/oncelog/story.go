@@ -23,7 +23,7 @@ type storyCmd struct {
 func (storyCmd) Help() string {
 	return `Shows when a record arrived, and what each consumer has done with it. Name the record in exactly one way: by the sender's event id, by --idempotency-key, or by --partition and --offset. The command exits with 1 if there is no such record.
 
-The state passed means that the consumer's position is beyond the record. The consumer has either handled the record, or skipped it with a seek or a filter.`
+A record that a consumer has passed is delivered (by a push), handled (by a worker), skipped, filtered, or unknown if the server cannot tell. With -o json, that word is the member outcome, beside the state passed.`
 }
 
 func (c *storyCmd) Validate() error {
@@ -69,9 +69,17 @@ func (c *storyCmd) Run(ctx context.Context, std *stdio, client *producer.Client)
 	var rows []row
 	for i := range story.Consumers {
 		consumer := &story.Consumers[i]
-		rows = append(rows, row{consumer.Name, consumer.State, storyDetails(consumer, story.Erased)})
+		rows = append(rows, row{consumer.Name, storyState(consumer), storyDetails(consumer, story.Erased)})
 	}
 	return writePart(std, c.output, "Consumers", rows, "consumer state details")
+}
+
+// storyState returns a record's state for a consumer, or its outcome where that says more. Older servers send none.
+func storyState(c *openapi.StoryConsumer) string {
+	if c.State == openapi.StoryPassed && c.Outcome != "" {
+		return c.Outcome
+	}
+	return c.State
 }
 
 // storyDetails says what is known of a record besides its state for a consumer.
@@ -79,6 +87,14 @@ func storyDetails(c *openapi.StoryConsumer, erased bool) string {
 	var details []string
 	if erased {
 		details = append(details, "the record was erased")
+	}
+	switch {
+	case c.Outcome == openapi.StoryOutcomeSkipped:
+		details = append(details, "a seek passed it, the consumer began after it, or it was trimmed first")
+	case c.Outcome == openapi.StoryOutcomeUnknown:
+		details = append(details, "the consumer has passed it, but the server cannot tell how")
+	case c.Behind != nil:
+		details = append(details, fmt.Sprintf("behind offset %d, which has the same key", *c.Behind))
 	}
 	if c.Filtered {
 		details = append(details, "the filter excludes it")

@@ -87,7 +87,7 @@ func (w *world) state(offset int64, want string) openapi.StoryConsumer {
 	w.t.Helper()
 	synctest.Wait()
 	story, err := w.Story(w.t.Context(), &webhook.StoryRequest{
-		Partition: store.Partition{Topic: "t"}, Offset: offset, Answers: true,
+		Partition: store.Partition{Topic: "t"}, Offset: offset, Answers: true, MaySee: func(*store.Consumer) bool { return true },
 		Read: func(r store.Read) (store.Records, error) { return w.engine.Read(w.t.Context(), r) },
 	})
 	w.must(err)

@@ -33,9 +33,12 @@ type story struct {
 	view      *view
 	position  letters.Position
 	record    *batch.Record // nil: it is not stored
+	arrival   time.Time     // zero: it is not known
 	erased    bool
 	answers   bool
 	snapshots map[string]*letters.Snapshot // by dead-letter topic
+
+	letterTopics map[string]letterTopic // by name
 }
 
 // Story says what has become of a record. The caller calls [store.Confirm] before it shows that.
@@ -52,14 +55,14 @@ func (s *Service) Story(ctx context.Context, in *StoryRequest) (openapi.Story, e
 	st := story{
 		topic: t, view: v, position: letters.Position{Partition: in.Partition.Number, Offset: in.Offset},
 		erased: erased, answers: in.Answers, snapshots: map[string]*letters.Snapshot{},
+		arrival: in.AppendedAt, letterTopics: map[string]letterTopic{},
 	}
 	out.Erased = erased
-	at := in.AppendedAt
 	if stored != nil {
-		out.Stored, at, st.record = true, stored.AppendedAt, &stored.Record
+		out.Stored, st.arrival, st.record = true, stored.AppendedAt, &stored.Record
 	}
-	if !at.IsZero() {
-		out.AppendedAt = new(formatTime(at))
+	if !st.arrival.IsZero() {
+		out.AppendedAt = new(formatTime(st.arrival))
 	}
 	// All positions come before the letters. A letter is stored together with its position, so a record that
 	// has just been given up cannot look as if it had been handled.
@@ -69,9 +72,10 @@ func (s *Service) Story(ctx context.Context, in *StoryRequest) (openapi.Story, e
 	}
 	ctx, cancel := context.WithTimeout(ctx, catchUpTime) // for all dead-letter topics together
 	defer cancel()
-	for _, c := range consumers {
-		out.Consumers = append(out.Consumers, s.consumerStory(ctx, &st, c))
+	for i := range consumers {
+		out.Consumers = append(out.Consumers, s.consumerStory(ctx, &st, &consumers[i]))
 	}
+	s.nameBlockers(ctx, in, &st, consumers, out.Consumers)
 	return out, nil
 }
 
@@ -91,9 +95,10 @@ func (s *Service) readForStory(ctx context.Context, in *StoryRequest) (record *p
 	return record, record == nil && !s.clustered, err // Kafka's holes come from compaction and transactions
 }
 
-// storyConsumer is a consumer, and whether it has passed the story's record.
+// storyConsumer is a consumer, with its position in the partition of the story's record.
 type storyConsumer struct {
 	name   string
+	at     store.ConsumerPosition
 	passed bool
 }
 
@@ -111,13 +116,17 @@ func (s *Service) storyConsumers(ctx context.Context, st *story, maySee func(*st
 		case err != nil:
 			return nil, err
 		case st.view.push(pushID{st.topic.ID, name}) != nil || maySee(&c):
-			all = append(all, storyConsumer{name, hasPassed(&c, st.position)})
+			one := storyConsumer{name: name, passed: hasPassed(&c, st.position)}
+			if n := st.position.Partition; n < len(c.Partitions) {
+				one.at = c.Partitions[n]
+			}
+			all = append(all, one)
 		}
 	}
 	return all, nil
 }
 
-func (s *Service) consumerStory(ctx context.Context, st *story, c storyConsumer) openapi.StoryConsumer {
+func (s *Service) consumerStory(ctx context.Context, st *story, c *storyConsumer) openapi.StoryConsumer {
 	id, out := pushID{st.topic.ID, c.name}, openapi.StoryConsumer{Name: c.name}
 	if p := st.view.push(id); p != nil {
 		out.Push, out.Filtered = true, st.record != nil && p.target != nil && !p.target.Matches(st.record)
@@ -146,13 +155,13 @@ func (s *Service) consumerStory(ctx context.Context, st *story, c storyConsumer)
 	case !box.Complete():
 		out.State = openapi.StoryUnknown
 	case mark == letters.Resent:
-		out.State = openapi.StoryResent
+		out.State, out.Outcome = openapi.StoryResent, openapi.StoryOutcomeDelivered
 	case mark == letters.Dismissed:
 		out.State = openapi.StoryDismissed
 	case st.erased && !wasAccepted(out.Attempt): // a consumer passes a hole without handling anything
 		out.State = openapi.StoryUnknown
 	default:
-		out.State = openapi.StoryPassed
+		out.State, out.Outcome = openapi.StoryPassed, s.outcome(ctx, st, c, &out)
 	}
 	if letter != nil {
 		out.Letter = new(letterBody(letter))

@@ -43,6 +43,10 @@ func (c *checker) positions() {
 				c.report.problem("topic %q partition %d: consumer %q has the offsets %.100s as done, but it is at offset %d and the partition ends at %d",
 					p.name.Topic, p.name.Number, of.name, stray, at.Next, p.next())
 			}
+			if stray := at.Past.Handled.From(p.next()); !stray.Empty() {
+				c.report.problem("topic %q partition %d: consumer %q has handled the offsets %.100s, but the partition ends at %d",
+					p.name.Topic, p.name.Number, of.name, stray, p.next())
+			}
 		}
 	}
 }

@@ -80,7 +80,7 @@ func (s *Store) workOf(c *store.Claim) int {
 	case t.consumers[c.Consumer] == nil:
 		return 1 + len(t.partitions)
 	}
-	return 1 + min(c.MaxPartitions, len(t.partitions)) + len(t.partitions)/looksPerRow + t.consumers[c.Consumer].doneBytes/rowWork
+	return 1 + min(c.MaxPartitions, len(t.partitions)) + len(t.partitions)/looksPerRow + t.consumers[c.Consumer].setBytes/rowWork
 }
 
 // claimTime is how long a claim waits for the disk.

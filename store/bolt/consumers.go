@@ -9,7 +9,6 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
-	"github.com/oncelog/oncelog/store/fair"
 	"github.com/oncelog/oncelog/store/internal/deadletter"
 	"github.com/oncelog/oncelog/store/internal/position"
 	"github.com/oncelog/oncelog/store/offsets"
@@ -20,7 +19,7 @@ type consumer struct {
 	name      string
 	owner     string
 	positions []positionRow // by partition; there may be fewer than partitions
-	doneBytes int           // of all positions
+	setBytes  int           // of the offsets that all positions have as done or handled
 	freed     chan struct{} // closed and replaced when there may be more to claim
 	// line is held by the one member that waits for something to claim. The others wait for line.
 	// Otherwise each record would wake them all.
@@ -38,7 +37,11 @@ type positionRow struct {
 	TTL         int64  `json:"ttl"`   // of the lease (ms)
 
 	Done position.Stored `json:"done,omitzero"`
+	Past position.Past   `json:"past,omitzero"`
 }
+
+// setBytes returns the size of the row's sets of offsets.
+func (r *positionRow) setBytes() int { return r.Done.Size() + r.Past.Handled.Size() }
 
 func (r *positionRow) progress() position.Position {
 	return position.Position{Next: r.Next, Done: r.Done.Set}
@@ -109,7 +112,7 @@ func (s *Store) applyPosition(key, value []byte) error {
 	if now.Next < was.Next || now.Done.Empty() && !was.Done.Empty() || s.ends(&now) < s.ends(was) {
 		c.lookAgain()
 	}
-	c.doneBytes += now.Done.Size() - was.Done.Size()
+	c.setBytes += now.setBytes() - was.setBytes()
 	c.owner, *was = cmp.Or(now.Owner, c.owner), now // an admin may have written a row before there was an owner
 	return nil
 }
@@ -117,34 +120,6 @@ func (s *Store) applyPosition(key, value []byte) error {
 func (s *Store) dropConsumer(c *consumer) {
 	s.countPositions(c, -1)
 	close(c.freed)
-}
-
-// consumerSize is the memory of a consumer besides its positions, in positions. That includes its series in a scrape.
-const consumerSize = 8
-
-// positionBytes is how many bytes of done offsets count as one more position.
-const positionBytes = 256
-
-// countPositions adds a consumer to the totals, or with a sign of −1 subtracts it.
-func (s *Store) countPositions(c *consumer, sign int) {
-	if len(c.positions) > 0 {
-		n := sign * (len(c.positions) + consumerSize + c.doneBytes/positionBytes)
-		s.positions += n
-		s.positionsOf[c.owner] += n
-	}
-}
-
-// roomForPositions refuses more of something if all the memory for consumers is taken. A position may take as much as a
-// producer.
-func (s *Store) roomForPositions(principal, what string) error {
-	own := 0
-	if principal != "" {
-		own = s.positionsOf[principal]
-	}
-	if s.opts.maxPositions == 0 || fair.HasRoom(s.opts.maxPositions, s.positions, own) {
-		return nil
-	}
-	return store.Errorf(store.CodeInvalidArgument, "there is no memory left for %s; delete consumers that nobody needs, or raise --max-producers", what)
 }
 
 // consumer finds a consumer that a principal wants to change. If there is none, it creates one that
@@ -159,7 +134,7 @@ func (s *Store) consumer(t *topic, name, principal string, admin bool) (c *consu
 	case c == nil:
 		c = &consumer{name: name, owner: principal}
 		for _, p := range t.partitions {
-			c.positions = append(c.positions, positionRow{Owner: principal, Next: p.earliest})
+			c.positions = append(c.positions, positionRow{Owner: principal, Next: p.earliest, Past: position.NewPast()})
 		}
 		return c, true, nil
 	case c.owner == principal || admin:
@@ -217,7 +192,7 @@ type positionOf struct {
 func (g *group) putPosition(p *partition, consumer string, at positionRow) {
 	g.positions[positionOf{p, consumer}] = at
 	g.put(row.InConsumers, consumerKey(p.uid, consumer), at)
-	g.bytes += int64(at.Done.Size())
+	g.bytes += int64(at.setBytes())
 }
 
 // MaxDoneRanges implements [store.DoneLimit].
@@ -271,6 +246,7 @@ func (s *Store) commitPosition(g *group, u *store.Unit, c *store.PositionCommit)
 	if c.Progresses(row.Next, row.CommittedAt != 0) {
 		row.CommittedAt = g.now
 	}
+	row.Past = row.Past.After(row.progress(), c, p.earliest, s.pastRanges(of.owner, &row))
 	after := row.progress().After(c)
 	row.Next, row.Done.Set = after.Next, after.Done
 	switch {
@@ -319,6 +295,7 @@ func (s *Store) describe(t *topic, c *consumer, now int64) store.Consumer {
 		row := c.position(i)
 		at := store.ConsumerPosition{
 			Partition: i, NextOffset: row.Next, Done: row.Done.Set, Lag: row.progress().Lag(p.earliest, p.next()), Generation: row.Generation,
+			Past: row.Past.Shown(),
 		}
 		if row.CommittedAt > 0 {
 			at.CommittedAt = millis(row.CommittedAt)

@@ -65,7 +65,8 @@ func (s *Store) moreRowsFor(c *store.PositionCommit) int64 {
 	case t.consumers[c.Consumer] == nil:
 		return int64(len(t.partitions))
 	}
-	return int64(t.consumers[c.Consumer].position(c.Partition.Number).Done.Size()+c.Done.Size()) / rowWork
+	at := t.consumers[c.Consumer].position(c.Partition.Number)
+	return int64(at.setBytes()+c.Done.Size()) / rowWork
 }
 
 func (s *Store) admitAppend(r *request, i int) error {

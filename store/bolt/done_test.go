@@ -20,7 +20,7 @@ func scattered(n int64) offsets.Set {
 }
 
 // leaseOf claims the only partition of a topic for the consumer "c".
-func leaseOf(t *testing.T, s *bolt.Store, p store.Partition) store.Lease {
+func leaseOf(t testing.TB, s *bolt.Store, p store.Partition) store.Lease {
 	t.Helper()
 	leases, err := s.Claim(ctx, store.Claim{Topic: p.Topic, Consumer: "c", Member: "m", MaxPartitions: 1, TTL: time.Hour})
 	if err != nil || len(leases) != 1 {
@@ -40,6 +40,43 @@ func TestBackupKeepsDone(t *testing.T) {
 	}
 	if l := leaseOf(t, r.restored(r.copied()).Store, p); l.NextOffset != 2 || l.Done != c.Done {
 		t.Errorf("after the restore: %+v", l)
+	}
+}
+
+func TestBackupKeepsThePast(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	p := r.topic("t", nil)
+	r.must(store.Append{Partition: p, Batch: storetest.Batch("r", 10)})
+	skipScattered(t, r, p, 3)
+	c, err := r.restored(r.copied()).Consumer(ctx, "t", "c")
+	if err != nil || c.Partitions[0].Past != (store.Past{Kept: true, Handled: scattered(3)}) {
+		t.Errorf("after the restore: %+v, %v", c, err)
+	}
+}
+
+// skipScattered has the consumer "c" finish some odd offsets, and then seek past them.
+func skipScattered(t *testing.T, r *rig, p store.Partition, n int64) {
+	t.Helper()
+	done := store.PositionCommit{Partition: p, Consumer: "c", Generation: leaseOf(t, r.Store, p).Generation, Done: scattered(n)}
+	for _, c := range []store.PositionCommit{done, {Partition: p, Consumer: "c", NextOffset: 2 * n}} {
+		if _, err := r.Commit(ctx, store.Unit{Positions: []store.PositionCommit{c}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestPastCountsAsMemoryOfConsumers: a seek works when that memory is full, but most of what it passes is forgotten.
+func TestPastCountsAsMemoryOfConsumers(t *testing.T) {
+	t.Parallel()
+	for positions, want := range map[int]int{12: 10, 16: 400} { // a consumer counts as 9, and 400 ranges as 3
+		r := newRig(t, bolt.WithPositions(bolt.Options{}, positions))
+		p := r.topic("t", nil)
+		r.must(store.Append{Partition: p, Batch: storetest.Batch("r", 1000)})
+		skipScattered(t, r, p, 400)
+		if c, err := r.Consumer(ctx, "t", "c"); err != nil || c.Partitions[0].Past.Handled.Len() != want {
+			t.Errorf("with room for %d positions: %+v, %v; want %d ranges", positions, c, err, want)
+		}
 	}
 }
 

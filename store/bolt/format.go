@@ -26,7 +26,7 @@ var upgrades = [...]upgradeStep{
 	{adds: []row.Bucket{row.InErased, row.InUpkeep}},   // to format 3
 	{adds: []row.Bucket{row.InStreams, row.InWriters}}, // to format 4
 	{}, // to format 5: positions have done offsets, which an older release would drop, and then repeat their records
-	{}, // to format 6: positions have up to 10,000 ranges, which an older release could open but never commit
+	{}, // to format 6: positions have up to 10,000 ranges, which an older release could open but never commit, and a past
 }
 
 // format is the version of the layout that FORMAT.md describes.

@@ -15,7 +15,7 @@ type group struct {
 	now      int64 // arrival time of all of it (ms)
 	requests []*request
 	records  []record
-	bytes    int64 // of the batches, the keys of their records, and done offsets
+	bytes    int64 // of the batches, the keys of their records, and the sets of positions
 
 	parts  []*partition                   // those with a plan
 	states map[producerIn]*sequence.State // new states of producers

@@ -219,7 +219,7 @@ func (c *mixedClient) position() store.PositionCommit {
 
 func (c *mixedClient) positionByHand() store.PositionCommit {
 	p := c.partition()
-	return store.PositionCommit{Partition: p, Consumer: oneOf(c, mixedConsumers...), NextOffset: c.offset(p), Rewind: c.oneIn(2)}
+	return store.PositionCommit{Partition: p, Consumer: oneOf(c, mixedConsumers...), NextOffset: c.offset(p), Rewind: c.oneIn(2), Handled: c.oneIn(3)}
 }
 
 func (c *mixedClient) commitPosition() {

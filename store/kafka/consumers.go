@@ -53,6 +53,7 @@ type lease struct {
 	Ends        int64  `json:",omitzero"`
 
 	Done position.Stored `json:",omitzero"`
+	Past position.Past   `json:",omitzero"` // lost when an older gateway or a Kafka program commits
 }
 
 // maxDoneBytes limits the done offsets of a consumer in all partitions together. They are saved as one batch, of which
@@ -79,7 +80,7 @@ func newConsumer(t *topic, name string, bounds []store.Bounds, offsets kadm.Offs
 	c := &consumer{topic: t, name: name, positions: make([]standing, t.Partitions)}
 	for i := range c.positions {
 		at := &c.positions[i]
-		at.bounds, at.next = bounds[i], bounds[i].Earliest
+		at.bounds, at.next, at.Past = bounds[i], bounds[i].Earliest, position.NewPast()
 		if o, ok := offsets.Lookup(t.Name, int32(i)); ok {
 			var l lease
 			_ = json.Unmarshal([]byte(o.Metadata), &l) // other programs have other metadata
@@ -238,6 +239,7 @@ func (c *consumer) commit(u *store.Unit, pc *store.PositionCommit) error {
 	if pc.Progresses(at.next, at.CommittedAt != 0) {
 		at.CommittedAt = now
 	}
+	at.Past = at.Past.After(at.progress(), pc, at.bounds.Earliest, position.FewPastRanges)
 	at.next, at.Done.Set = after.Next, after.Done
 	switch {
 	case pc.Generation == 0:
@@ -265,7 +267,7 @@ func (c *consumer) describe() store.Consumer {
 	for i := range c.positions {
 		at := &c.positions[i]
 		p := store.ConsumerPosition{
-			Partition: i, NextOffset: at.next, Done: at.Done.Set, Generation: at.Generation,
+			Partition: i, NextOffset: at.next, Done: at.Done.Set, Generation: at.Generation, Past: at.Past.Shown(),
 			Lag: at.progress().Lag(at.bounds.Earliest, at.bounds.HighWatermark),
 		}
 		if at.CommittedAt > 0 {

@@ -22,6 +22,7 @@ type consumer struct {
 // standing is the position of a consumer in a partition, with the newest lease.
 type standing struct {
 	position.Position
+	past        position.Past
 	committedAt int64
 	generation  int64
 	holder      string // "" if the lease was given back or taken away
@@ -54,7 +55,7 @@ func (s *Store) consumer(t *topic, name, principal string, admin bool) (*consume
 		}
 		c = &consumer{owner: principal}
 		for _, p := range t.partitions {
-			c.positions = append(c.positions, standing{Position: position.Position{Next: p.earliest}})
+			c.positions = append(c.positions, standing{Position: position.Position{Next: p.earliest}, past: position.NewPast()})
 		}
 	case c.owner != "" && c.owner != principal && !admin:
 		return nil, store.Errorf(store.CodeForbidden, "consumer %q belongs to somebody else", name)
@@ -109,6 +110,7 @@ func (s *Store) commitPosition(u *store.Unit, pc *store.PositionCommit) {
 	if pc.Progresses(at.Next, at.committedAt != 0) {
 		at.committedAt = s.clock
 	}
+	at.past = at.past.After(at.Position, pc, t.partitions[pc.Partition.Number].earliest, position.PastRanges)
 	at.Position = at.After(pc)
 	switch {
 	case pc.Generation == 0: // by hand: whoever holds the partition is fenced
@@ -252,6 +254,7 @@ func (s *Store) describe(t *topic, name string) store.Consumer {
 		p := t.partitions[i]
 		shown := store.ConsumerPosition{
 			Partition: i, NextOffset: at.Next, Done: at.Done, Lag: at.Lag(p.earliest, p.next), Generation: at.generation,
+			Past: at.past.Shown(),
 		}
 		if at.committedAt > 0 {
 			shown.CommittedAt = fromMillis(at.committedAt)

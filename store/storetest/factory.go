@@ -104,6 +104,7 @@ func Run(t *testing.T, f Factory) {
 		{"Positions", testPositions},
 		{"Claims", testClaims},
 		{"Done", testDone},
+		{"Past", testPast},
 		{"Settings", testSettings},
 		{"Streams", testStreams},
 		{"Writers", testWriters},

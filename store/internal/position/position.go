@@ -105,13 +105,18 @@ func (p Position) checkLimits(maxRanges int) error {
 	return nil
 }
 
-// After returns the position after a commit. Whoever moves it back, or sets it by hand to where it is, wants all records
-// from there on again, so that clears the done offsets.
+// After returns the position after a commit.
 func (p Position) After(c *store.PositionCommit) Position {
-	if c.NextOffset < p.Next || c.NextOffset == p.Next && c.Generation == 0 {
+	if p.clears(c) {
 		return Position{Next: c.NextOffset}
 	}
 	return Position{Next: c.NextOffset, Done: p.Done.Union(c.Done).From(c.NextOffset)}
+}
+
+// clears reports whether a commit clears the done offsets. Whoever moves a position back, or sets it by hand to where it
+// is, wants all records from there on again.
+func (p Position) clears(c *store.PositionCommit) bool {
+	return c.NextOffset < p.Next || c.NextOffset == p.Next && c.Generation == 0
 }
 
 // Stored is a set of offsets as a member of stored JSON: its binary form in base64, without padding.

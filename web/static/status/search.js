@@ -43,11 +43,13 @@ export function recordPanel(topic, partition, refresh) {
   const understood = h("div", { class: "part", id: "search-understood", role: "status" });
   const marks = letterMarks(topic, results);
   let typing = 0;
+  let searching = false;
   /** @type {Part | undefined} */
   let shown;
 
   function showRecords() {
     const { selection, mistake } = parseSearch(box.value.trim(), whole);
+    searching = mistake === undefined && selection !== null;
     shown?.close();
     if (mistake === undefined) {
       shown = selection === null ? newest(topic, partition) : matches(topic, partition, selection);
@@ -96,7 +98,7 @@ export function recordPanel(topic, partition, refresh) {
       hint(whole), marks.element, understood, named.element, results),
     show: marks.show,
     async load(signal) {
-      await Promise.all([links?.load(signal), named.load(signal), marks.load(signal)]);
+      await Promise.all([links?.load(signal), named.load(signal), marks.load(signal, searching)]);
     },
     close() {
       clearTimeout(typing);

@@ -67,19 +67,25 @@ export function story(topic, position, name, changed) {
     list, nobody, report, hint, h("div", { class: "record-table" }, content), foot); // a long payload must not push the buttons out of sight
 
   function row(/** @type {Reader} */ { name: consumer }) {
-    const [state, sentence, answer] = [h("span"), h("span"), h("samp")];
+    const [state, sentence, blocker, answer] = [h("span"), h("span"), h("span"), h("samp")];
+    /** @type {number | undefined} */
+    let behind;
     const again = action("Resend", report, async () => {
       replace(report, resendNote(position, await resend(topic, consumer, position)));
       changed(false);
     });
     return {
       element: h("li", { "data-consumer": consumer },
-        link(consumer, "consumers", topic, consumer), state, h("p", null, sentence, answer), h("div", { class: "buttons" }, again)),
+        link(consumer, "consumers", topic, consumer), state, h("p", null, sentence, blocker, answer), h("div", { class: "buttons" }, again)),
       update(/** @type {Reader & {stored: boolean, erased: boolean}} */ now) {
         const says = describe(now, now.erased);
         setText(state, says.word);
         setAttribute(state, "class", `tag ${says.tone}`);
         setText(sentence, says.sentence);
+        if (now.behind !== behind) {
+          behind = now.behind;
+          replace(blocker, behind !== undefined && [" It waits behind ", link(`offset ${count(behind)}`, "story", topic, partition, behind), ", which has the same key."]);
+        }
         setText(answer, (now.attempt !== null && now.stored ? now.attempt.answer : now.letter?.answer) ?? "");
         // The server can send a trimmed record from its dead letter.
         again.hidden = !admin || !now.push || now.filtered || now.erased || ["waiting", "failing"].includes(now.state) || (!now.stored && now.letter === null);
@@ -137,17 +143,17 @@ export function story(topic, position, name, changed) {
 }
 
 /**
- * Says what a consumer has done with a record. Only an attempt with 2xx proves a delivery: a position that has
- * passed the record may have been moved there.
+ * Says what a consumer has done with a record.
  * @param {Reader} reader
  * @param {boolean} erased
  * @returns {{word: string, tone: string, sentence: string}}
  */
-function describe({ state, push, filtered, attempt, letter }, erased) {
+function describe(reader, erased) {
+  const { state, push, filtered, attempt, letter } = reader;
   const delivered = attempt !== null && accepted(attempt);
   const last = attempt === null ? "" : ` ${delivered ? "Delivered" : "Last attempt"} on ${dateTime(attempt.at)} (${outcome(attempt)}).`;
   const givenUp = letter === null ? "" : `Given up on ${dateTime(letter.at)} (${letter.error}).`;
-  const says = (/** @type {string} */ tone, /** @type {string} */ sentence) => ({ word: state.replace("-", " "), tone, sentence: sentence.trim() });
+  const says = (/** @type {string} */ tone, /** @type {string} */ sentence) => ({ word: word(reader), tone, sentence: sentence.trim() });
   switch (state) {
     case "failing":
       return says("wait", `The push keeps trying.${last}`);
@@ -162,6 +168,36 @@ function describe({ state, push, filtered, attempt, letter }, erased) {
     case "dismissed":
       return says("", `${givenUp} Closed without a resend.${delivered ? last : ""}`);
     default:
-      return says("", last || (filtered ? "The push's filter excludes it." : "Handled or skipped."));
+      return says(...passed(reader, last));
   }
+}
+
+/**
+ * Returns the tone and the sentence for a record that a consumer has passed.
+ * @param {Reader} reader
+ * @param {string} last tells of the last attempt, if one is known
+ * @returns {[string, string]}
+ */
+function passed({ outcome: how }, last) {
+  switch (how) {
+    case "delivered":
+      return ["good", last || "The target has accepted it."];
+    case "handled":
+      return ["good", "A worker has processed and committed it."];
+    case "skipped":
+      return ["wait", `A seek passed it, the consumer began after it, or it was trimmed first.${last}`];
+    case "filtered":
+      return ["", "The push's filter excluded it."];
+    default:
+      return ["", `The consumer has passed it, but the server cannot tell whether it was processed or skipped.${last}`];
+  }
+}
+
+/**
+ * Returns the word or two that sum up what a consumer has done with a record.
+ * @param {Reader} reader
+ * @returns {string}
+ */
+export function word({ state, outcome: how }) {
+  return (state === "passed" ? how ?? state : state).replace("-", " ");
 }
