@@ -36,7 +36,8 @@ type cluster struct {
 	client    *kgo.Client
 }
 
-// testCluster finds the cluster, or skips the test.
+// testCluster finds the cluster, or skips the test. A test may be parallel if it has its own topic names, stops no broker,
+// and sets no source or push, which all gateways would share.
 func testCluster(t *testing.T) *cluster {
 	t.Helper()
 	k := &cluster{t: t, addresses: os.Getenv("ONCELOG_TEST_KAFKA"), dir: os.Getenv("ONCELOG_TEST_KAFKA_DIR")}

@@ -39,6 +39,7 @@ func otherInKafka() map[string]string {
 
 // TestKafkaCases plays the cases of the append rule against a gateway.
 func TestKafkaCases(t *testing.T) {
+	t.Parallel()
 	k := testCluster(t)
 	g := k.gateway()
 	var cases []storetest.Case
@@ -82,6 +83,7 @@ func (c *kafkaCase) Expire(int64) storetest.CaseResult {
 // TestKafkaConsole lets Kafka's own programs read what was written over HTTP, and the other way
 // round.
 func TestKafkaConsole(t *testing.T) {
+	t.Parallel()
 	k := testCluster(t)
 	g := k.gateway()
 	k.topics(g, 1, "console")
@@ -123,6 +125,7 @@ func TestKafkaConsole(t *testing.T) {
 
 // TestKafkaLastRecords reads the last records of a partition in which Kafka has put a marker after each of them.
 func TestKafkaLastRecords(t *testing.T) {
+	t.Parallel()
 	k := testCluster(t)
 	g := k.gateway()
 	k.topics(g, 2, "last")
@@ -148,6 +151,7 @@ func TestKafkaLastRecords(t *testing.T) {
 
 // TestKafkaRecordsFromATime reads from a time on what a Kafka program has written with times that are not in order.
 func TestKafkaRecordsFromATime(t *testing.T) {
+	t.Parallel()
 	k := testCluster(t)
 	g := k.gateway()
 	k.topics(g, 1, "times")
@@ -169,6 +173,7 @@ func TestKafkaRecordsFromATime(t *testing.T) {
 
 // TestKafkaGatewayNamesItself shows which server has answered, and which cluster has the records.
 func TestKafkaGatewayNamesItself(t *testing.T) {
+	t.Parallel()
 	g := testCluster(t).gateway()
 	host, err := os.Hostname()
 	if err != nil {
@@ -187,6 +192,7 @@ func TestKafkaGatewayNamesItself(t *testing.T) {
 // TestKafkaUnknownOffset: Kafka does not tell where the last record of a producer is. An offset of -1 would mean the last
 // record of the partition.
 func TestKafkaUnknownOffset(t *testing.T) {
+	t.Parallel()
 	k := testCluster(t)
 	g := k.gateway()
 	k.topics(g, 1, "unknown")
@@ -219,6 +225,7 @@ func (k *cluster) tool(in, class string, args ...string) string {
 
 // TestKafkaCopy moves a topic from a server to a cluster while both are killed, and back.
 func TestKafkaCopy(t *testing.T) {
+	t.Parallel()
 	from, through, back := newGateway(t), testCluster(t).gateway(), newGateway(t)
 	copyThroughKills(t, from, through)
 	back.oncelog("copy", through.url, back.url, "mixed")
@@ -231,6 +238,7 @@ func TestKafkaCopy(t *testing.T) {
 // TestKafkaCopyTrimmed trims a cluster inside a batch that was copied but not committed. Its offsets can have gaps, so the
 // command does not guess where that batch has ended.
 func TestKafkaCopyTrimmed(t *testing.T) {
+	t.Parallel()
 	from, to := testCluster(t).gateway(), newGateway(t)
 	from.createTopic("trimmed", 1, openapi.TopicConfig{})
 	appendForms(t, from, "trimmed", 0)
@@ -253,6 +261,7 @@ func TestKafkaCopyTrimmed(t *testing.T) {
 // TestKafkaCopyOfOldRecords copies records that need much framing in a cluster: old timestamps, and
 // text that looks like JSON.
 func TestKafkaCopyOfOldRecords(t *testing.T) {
+	t.Parallel()
 	from, to := newGateway(t), testCluster(t).gateway()
 	from.createTopic("old", 1, openapi.TopicConfig{})
 	text, records := "{"+strings.Repeat("x", 39), make([]openapi.AppendRecord, 10_000)

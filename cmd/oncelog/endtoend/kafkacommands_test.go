@@ -13,6 +13,7 @@ import (
 
 // TestKafkaConsumeUntil: consume stops at the right record, although transaction markers take offsets around it.
 func TestKafkaConsumeUntil(t *testing.T) {
+	t.Parallel()
 	k := testCluster(t)
 	g, topic := k.gateway(), "until-"+rand.Text()
 	k.topics(g, 1, topic)

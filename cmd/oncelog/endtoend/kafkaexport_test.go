@@ -13,6 +13,7 @@ import (
 // TestKafkaExports: a gateway searches and exports, although transaction markers take offsets between the records and
 // after the last one. It refuses to erase.
 func TestKafkaExports(t *testing.T) {
+	t.Parallel()
 	k := testCluster(t)
 	g, other := k.gateway(), k.gateway()
 	topic := "export-" + rand.Text()
