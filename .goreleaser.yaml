@@ -42,8 +42,10 @@ nfpms:
     maintainer: oncelog maintainers <maintainers@oncelog.example>
     homepage: https://github.com/oncelog/oncelog
     description: |-
-      HTTP gateway in front of an idempotent, partitioned log.
-      Retries never store a record twice.
+      Append-only log over plain HTTP, where a retry never adds a record twice.
+      It receives webhooks, pushes records to HTTP endpoints, and shares topics
+      among workers. It keeps its data on its own disk, with an optional second
+      copy in a bucket, or in a Kafka cluster.
     section: net
     bindir: /usr/bin
     contents:
