@@ -367,6 +367,21 @@ linters:
           deny:
             - pkg: github.com/oncelog/oncelog/
               desc: status learns of the server through its Config
+        server-delivery:
+          list-mode: lax
+          files:
+            - "${base-path}/server/internal/delivery/**.go"
+            - "!$test"
+          allow:
+            - github.com/oncelog/oncelog/openapi$
+            - github.com/oncelog/oncelog/store$
+            - github.com/oncelog/oncelog/store/offsets$
+            - github.com/oncelog/oncelog/server/internal/codec$
+            - github.com/oncelog/oncelog/server/internal/problem$
+            - github.com/oncelog/oncelog/server/internal/status$
+          deny:
+            - pkg: github.com/oncelog/oncelog/
+              desc: delivery knows neither routes nor pushes
         server-webhook:
           list-mode: lax
           files:

@@ -32,11 +32,13 @@ jobs:
           - name: race detector
             steps: "race detector"
           - name: longer tests
-            steps: "longer tests"
+            steps: "longer tests|under overload"
           - name: Kafka and buckets
             steps: "Kafka cluster|logins and rights|MinIO|emulators"
           - name: clients
             steps: "^clients|eventsource|Durable Streams"
+          - name: workers
+            steps: "scenarios"
           - name: recipes
             steps: "senders|guide to testing|databases|schemathesis"
           - name: release

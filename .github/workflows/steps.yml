@@ -29,7 +29,7 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: "3.11"
-      - uses: mamba-org/setup-micromamba@v2 # for MinIO, Caddy and actionlint
+      - uses: mamba-org/setup-micromamba@v2 # for MinIO, Caddy, actionlint and other versions of Python
       - name: Run the steps
         # As root, so that the script can install the Debian packages that are missing.
         run: |

@@ -1,0 +1,134 @@
+# shellcheck shell=bash disable=SC2154 # .ci/run sets $only
+# Runs the steps of .ci/run whose names match $only, in lanes, and sums them up. Each step keeps its name, output,
+# times and exit status in a folder, because a lane in the background cannot set this shell's variables.
+
+tmp=$(mktemp -d)
+mkdir "$tmp/steps"
+lanes=() # the process groups of those in the background
+lane=first_lane
+steps_in_lane=0
+
+end_lanes() {
+  local group
+  for group in "${lanes[@]}"; do
+    kill -- "-$group" 2>/dev/null || true
+  done
+}
+trap 'end_lanes; rm -rf -- "$tmp"' EXIT
+
+# step NAME COMMAND... runs a command in a subshell that stops at the first error. Never call it as part of a
+# condition: bash would then ignore errors inside. Only the first lane shows a step's output while it runs.
+step() {
+  local name=$1 dir out tee i TIMEFORMAT='%0R %0U %0S'
+  shift
+  [[ $name =~ $only ]] || return 0
+  printf -v dir '%s/steps/%s-%02d' "$tmp" "$lane" "$((++steps_in_lane))"
+  mkdir "$dir"
+  echo "$name" >"$dir/name"
+  if [[ $lane == first_lane ]]; then
+    printf '\n=== %s\n' "$name"
+    exec {out}> >(exec tee "$dir/log")
+  else
+    exec {out}> >(exec cat >"$dir/log")
+  fi
+  tee=$!
+  set +e
+  {
+    time {
+      (
+        exec {out}>&-
+        set -e
+        "$@"
+      ) >&"$out" 2>&1
+      echo "$?" >"$dir/status"
+    }
+  } 2>"$dir/times"
+  set -e
+  exec {out}>&-
+  # Let tee write the rest, but don't wait for a process that was left behind.
+  for ((i = 0; i < 20; i++)); do
+    kill -0 "$tee" 2>/dev/null || break
+    sleep 0.1
+  done
+  printf -- '--- %s\n' "$(result "$dir")"
+}
+
+passed() {
+  [[ -s $1/status && $(<"$1/status") == 0 ]]
+}
+
+# result FOLDER prints a step's line of the summary. Processes that a step does not wait for, such as Kafka's
+# brokers, are missing from its processor time.
+result() {
+  local word=FAIL wall=0 user=0 system=0
+  ! passed "$1" || word=ok
+  [[ ! -s $1/times ]] || read -r wall user system < <(tail -n 1 "$1/times")
+  printf '%-4s %5ds wall %5ds processor  %s\n' "$word" "$wall" "$((user + system))" "$(<"$1/name")"
+}
+
+has_failed() {
+  local file
+  file=$(grep -rlxF --include=name -- "$1" "$tmp/steps") && ! passed "${file%/*}"
+}
+
+# start_lane NICENESS FUNCTION runs the steps of a function in the background.
+start_lane() {
+  if [[ -n ${ONCELOG_CI_SERIAL:-} ]]; then
+    "$2"
+    return
+  fi
+  # With job control, the lane gets a process group, so that all of it can be ended, and it does not ignore SIGINT.
+  set -m
+  (
+    set +m
+    lane=$2 steps_in_lane=0
+    (($1 == 0)) || renice -n "$1" -p "$BASHPID" >/dev/null
+    "$2"
+  ) </dev/null &
+  lanes+=("$!")
+  set +m
+}
+
+# await_lanes waits for the lanes in the background, and prints what their steps have written.
+await_lanes() {
+  local group dir
+  for group in "${lanes[@]}"; do
+    wait "$group" || broken_lane=1
+  done
+  lanes=()
+  for dir in "$tmp"/steps/*; do
+    if [[ -d $dir && ${dir##*/} != first_lane-* ]]; then
+      printf '\n=== %s\n' "$(<"$dir/name")"
+      cat "$dir/log"
+    fi
+  done
+}
+
+# finish prints the first lines of what each failed step has written, and the summary.
+finish() {
+  local dir dirs failed=0
+  mapfile -t dirs < <(find "$tmp/steps" -mindepth 1 -type d | sort)
+  for dir in "${dirs[@]}"; do
+    if ! passed "$dir"; then
+      failed=$((failed + 1))
+      printf '\n=== FAILED: %s\n' "$(<"$dir/name")"
+      # Without the lines of what has passed. sed reads to the end, so that the writer gets no SIGPIPE.
+      { grep -Ev '^(ok|\?)[[:space:]]|^fuzz: elapsed|^go: downloading' "$dir/log" || true; } | sed -n '1,100p'
+    fi
+  done
+  printf '\n=== summary (%ds)\n' "$SECONDS"
+  for dir in "${dirs[@]}"; do
+    result "$dir"
+  done
+  if ((failed)); then
+    printf '%d of %d steps failed\n' "$failed" "${#dirs[@]}"
+  elif [[ -n ${broken_lane:-} ]]; then
+    echo "a lane has ended before its last step"
+  elif ((${#dirs[@]} == 0)); then
+    echo "no step matches $only"
+  else
+    printf 'all %d steps passed\n' "${#dirs[@]}"
+    exit 0
+  fi
+  exit 1
+}
