@@ -7,7 +7,7 @@ import { randomName } from "./json.js";
 import { claimWaitMs, type Handle, type Lease, Leases, type Subscription } from "./leases.js";
 import { checkDeadLetterTopic } from "./letters.js";
 import { askLimits } from "./limits.js";
-import { onInterrupt } from "./process.js";
+import { untilInterrupt } from "./process.js";
 import { type Start, startText } from "./reader.js";
 import { decode, type Outgoing, type StoredRecord } from "./record.js";
 import { path, type Schemas, type Server } from "./server.js";
@@ -37,7 +37,7 @@ export interface WorkOptions {
   maxAttempts?: number;
   /** Also give the handler each value's bytes, in `raw`. */
   raw?: boolean;
-  /** Stops the workers after their current records. */
+  /** Stops the workers after their current records. With it, they do not listen to Ctrl-C. */
   signal?: AbortSignal;
   /** Called for each failed attempt. Default: console.warn. */
   onError?: (error: unknown, record: StoredRecord, attempt: number) => void;
@@ -81,8 +81,7 @@ export async function runWorkers(
       options.onLeaseLost ??
       ((partition, { message }) => console.warn(`${topic}, partition ${partition}: the worker could not commit, so records may come again: ${message}`)),
   };
-  const listening = [onInterrupt(() => halt.abort()), onAbort(signal, () => halt.abort())];
-  try {
+  const work = async () => {
     await prepare(subscription, target.transforms);
     const running = Array.from({ length: workers }, (_, n) => {
       const name = `${member}-${n}`;
@@ -90,9 +89,10 @@ export async function runWorkers(
     });
     await Promise.allSettled(running.map((worker) => worker.finally(() => halt.abort())));
     await Promise.all(running);
-  } finally {
-    for (const unlisten of listening) unlisten();
-  }
+  };
+  if (!signal) return untilInterrupt(work, () => halt.abort());
+  const unlisten = onAbort(signal, () => halt.abort());
+  return work().finally(unlisten);
 }
 
 function checkConcurrency(concurrency: number, workers: number, transforms: boolean): void {

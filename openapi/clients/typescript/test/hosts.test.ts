@@ -173,6 +173,27 @@ test("a Ctrl-C that a parent passes on is not a second one, but a later one is",
   }
 });
 
+test("Ctrl-C leaves a program with a listener or a signal alone, and ends a loop of workers", async () => {
+  const name = await topic("listener", [1]);
+  const work = (consumer: string, options = "{}") =>
+    `await new Client(url).work("${name}", "${consumer}", () => {
+      console.log("listeners", process.listenerCount("SIGINT"));
+      process.kill(process.pid, "SIGINT");
+      return new Promise((wake) => setTimeout(wake, 100));
+    }, ${options});`;
+  const programs = [
+    [`process.once("SIGINT", () => setTimeout(console.log, 2000, "clean")); ${work("once")}`, [0, null, "listeners 2\nclean\n"]],
+    [work("signal", "{ signal: new AbortController().signal }"), [null, "SIGINT", "listeners 0\n"]],
+    [`for (;;) ${work("loop")}`, [null, "SIGINT", "listeners 1\n"]],
+  ] as const;
+  const runs = programs.map(async ([code, want]) => {
+    const program = spawn(process.execPath, moduleFlags(code), { stdio: ["ignore", "pipe", "inherit"], timeout: 60_000 });
+    const [ending, output] = await Promise.all([once(program, "exit"), program.stdout.toArray()]);
+    assert.deepEqual([...ending, output.join("")], want);
+  });
+  await Promise.all(runs);
+});
+
 test("a program that exits with records on their way is told so, and one that flushes is not", async () => {
   const name = await topic("exit");
   const said = (end: string) => spawnSync(process.execPath, moduleFlags(`const log = new Client(url); log.send("${name}", 1); ${end}`), { encoding: "utf8" }).stderr;
