@@ -1,7 +1,8 @@
 // The client that programs use.
 import { Admin } from "./admin.js";
 import { Backlog } from "./backlog.js";
-import { type Place, Producer } from "./producer.js";
+import type { Place } from "./identities.js";
+import { Producer } from "./producer.js";
 import { type ReadOptions, type ReadTopicOptions, readPartition, readTopic, type TopicReader } from "./reader.js";
 import { type Ack, encode, type SendOptions, type StoredRecord } from "./record.js";
 import { Server, type ServerOptions } from "./server.js";

@@ -49,3 +49,9 @@ export const blamesContent = (error: unknown): boolean => error instanceof Oncel
 export function invalid(detail: string): TypeError {
   return Object.assign(new TypeError(detail), { code: "malformed-request", outcome: "not-applied", retryable: false });
 }
+
+/** Returns the error for a record of a named producer that comes after one that has failed. */
+export function stopped(failure: unknown): OncelogError {
+  const detail = `this record was not sent, because an earlier record has failed: ${(failure as Error).message}`;
+  return new OncelogError({ code: "stopped", detail, outcome: "not-applied", retryable: false });
+}

@@ -8,7 +8,7 @@ export type { PushSettings, RecordPosition, SourceSettings, StoryQuery, TopicSet
 export type { components, paths } from "./api.js";
 export { Client, type ClientOptions } from "./client.js";
 export { OncelogError } from "./errors.js";
-export type { Place } from "./producer.js";
+export type { Place } from "./identities.js";
 export type { ReadOptions, ReadTopicOptions, Start, TopicReader } from "./reader.js";
 export type { Ack, SendOptions, StoredRecord } from "./record.js";
 export type { SearchOptions, Where } from "./selection.js";

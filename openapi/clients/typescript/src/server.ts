@@ -45,7 +45,7 @@ const blamesARecord = ({ problem }: OncelogError) => problem?.errors?.some(({ po
 /** The server has forgotten earlier batches, so a retry cannot help. An earlier attempt may be stored all the same. */
 const gap = "out-of-order-sequence";
 
-interface Request {
+export interface Request {
   /** A member that a valid answer has; null if that is a 204. */
   member: string | null;
   deadline: number;
@@ -56,6 +56,9 @@ interface Request {
   /** How much longer than usual the server may take to answer. */
   waitMs?: number;
 }
+
+/** What has become of one request. */
+export type Attempt<T> = { answer: T } | { error: unknown; retryAfterMs: number };
 
 /** Sends requests, with retries. */
 export class Server {
@@ -81,32 +84,40 @@ export class Server {
     return this.#retrying > 0;
   }
 
-  /** Sends a request and retries it until the deadline. */
-  async call<T>(method: string, path: string, request: Request): Promise<T> {
+  /** Sends a request once. */
+  async attempt<T>(method: string, path: string, request: Request): Promise<Attempt<T>> {
+    let retryAfterMs = 0;
+    try {
+      const { answer, text } = await this.#fetch(method, path, request);
+      retryAfterMs = 1000 * (Number(answer.headers.get("Retry-After")) || 0);
+      return { answer: read<T>(answer, text, request.member) };
+    } catch (error) {
+      return { error, retryAfterMs };
+    }
+  }
+
+  /** Sends a request and retries it until the deadline. If the caller has made the `first` attempt, it goes on from there. */
+  async call<T>(method: string, path: string, request: Request, first?: Attempt<T>): Promise<T> {
     let maybeApplied = false;
     let retries = 0;
     try {
-      for (;;) {
-        let retryAfter = 0;
-        try {
-          const { answer, text } = await this.#fetch(method, path, request);
-          retryAfter = Number(answer.headers.get("Retry-After")) || 0;
-          return read<T>(answer, text, request.member);
-        } catch (error) {
-          request.signal?.throwIfAborted();
-          if (!(error instanceof OncelogError)) throw error;
-          maybeApplied = (maybeApplied || error.outcome !== "not-applied") && !blamesARecord(error);
-          const delay = Math.max(Math.min(100 * 2 ** retries, 2000) * (0.8 + 0.4 * Math.random()), retryAfter * 1000);
-          if (!error.retryable || error.code === gap || performance.now() + delay > request.deadline) {
-            if (maybeApplied) error.outcome = "unknown";
-            throw error;
-          }
-          if (retries++ === 0) {
-            this.#retrying++;
-            (this.#options.onRetry ?? warn)(error);
-          }
-          await pause(delay, request.signal);
+      for (let attempt = first; ; attempt = undefined) {
+        attempt ??= await this.attempt<T>(method, path, request);
+        if ("answer" in attempt) return attempt.answer;
+        const { error, retryAfterMs } = attempt;
+        request.signal?.throwIfAborted();
+        if (!(error instanceof OncelogError)) throw error;
+        maybeApplied = (maybeApplied || error.outcome !== "not-applied") && !blamesARecord(error);
+        const delay = Math.max(Math.min(100 * 2 ** retries, 2000) * (0.8 + 0.4 * Math.random()), retryAfterMs);
+        if (!error.retryable || error.code === gap || performance.now() + delay > request.deadline) {
+          if (maybeApplied) error.outcome = "unknown";
+          throw error;
         }
+        if (retries++ === 0) {
+          this.#retrying++;
+          (this.#options.onRetry ?? warn)(error);
+        }
+        await pause(delay, request.signal);
       }
     } finally {
       if (retries > 0) this.#retrying--;

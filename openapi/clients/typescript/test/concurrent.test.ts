@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, type components, type StoredRecord } from "oncelog";
-import { all, harness, quiet, stoppable, until, upTo } from "./harness.js";
+import { all, gate, harness, quiet, seeded, stoppable, until, upTo } from "./harness.js";
 
 const { server, client, request, values, topic } = harness();
 
@@ -21,24 +21,6 @@ async function positions(name: string): Promise<components["schemas"]["ConsumerP
 
 const progress = async (name: string) => (await positions(name)).map(({ nextOffset, done = "" }) => `${nextOffset} ${done}`.trim()).join();
 const origins = async (name: string) => (await all(client().read(name))).map(({ headers }) => new Map(headers).get("oncelog-origin"));
-
-/** Returns numbers from 0 to 1 that are the same in each run. */
-function seeded(seed: number): () => number {
-  let state = seed;
-  return () => {
-    state = (state * 48_271) % 2_147_483_647;
-    return state / 2_147_483_647;
-  };
-}
-
-/** A promise that a test resolves. */
-function gate(): Promise<void> & { open: () => void } {
-  let open = () => {};
-  const opened = new Promise<void>((resolve) => {
-    open = resolve;
-  });
-  return Object.assign(opened, { open });
-}
 
 // They mostly wait, so they run at the same time.
 describe("concurrency", { concurrency: true, timeout: 120_000 }, () => {

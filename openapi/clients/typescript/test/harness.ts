@@ -27,6 +27,24 @@ export async function all<T>(records: AsyncIterable<T>): Promise<T[]> {
   return list;
 }
 
+/** Returns numbers from 0 to 1 that are the same in each run. */
+export function seeded(seed: number): () => number {
+  let state = seed;
+  return () => {
+    state = (state * 48_271) % 2_147_483_647;
+    return state / 2_147_483_647;
+  };
+}
+
+/** A promise that a test resolves. */
+export function gate(): Promise<void> & { open: () => void } {
+  let open = () => {};
+  const opened = new Promise<void>((resolve) => {
+    open = resolve;
+  });
+  return Object.assign(opened, { open });
+}
+
 /** Returns the options of a worker that ends with `stop`, or else after a minute. */
 export function stoppable() {
   const controller = new AbortController();

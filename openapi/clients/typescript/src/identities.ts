@@ -1,0 +1,102 @@
+// The producer ids under which a client numbers its records.
+import { path, type Schemas, type Server } from "./server.js";
+
+/** The position of a named producer in a partition. */
+export interface Place {
+  /** The number of records that it has stored there, in all runs of the program. */
+  nextSeq: number;
+  /** The offset of the last of them. */
+  lastOffset: number | null;
+}
+
+export const start: Place = { nextSeq: 0, lastOffset: null };
+
+/** What a lane sends its batches under. */
+export interface Identity {
+  pid: number;
+  epoch: number;
+  /** The request that has returned the id. */
+  claim: Promise<Claim>;
+  /** How often the program may have been copied before that request. */
+  copies: number;
+}
+
+type Claim = Schemas["ProducerID"] & { partitions?: (Place & { topic: string; partition: number })[] };
+
+/** The program may have been restored from a snapshot if it was idle for so long, or its clocks have drifted so far apart. */
+const longIdleMs = 300_000;
+const clockJumpMs = 1_000;
+
+export class Identities {
+  readonly name: string | undefined;
+  /** A lane has gone, so the places from the claim may be out of date. */
+  placesAreStale = false;
+  readonly #server: Server;
+  #claim: Promise<Claim> | undefined;
+  #copies = 0;
+  /** The clocks at the last batch. */
+  #last = { wall: Date.now(), steady: performance.now() };
+
+  constructor(server: Server, name: string | undefined) {
+    this.#server = server;
+    this.name = name;
+  }
+
+  /** Returns the id that lanes begin with. */
+  async current(): Promise<Identity> {
+    const [claim, copies] = [this.#claimed(), this.#copies];
+    const { pid, epoch } = await claim;
+    return { pid, epoch, claim, copies };
+  }
+
+  /** Returns where the sequence of a new lane begins. */
+  async place(topic: string, partition: number): Promise<Place> {
+    if (this.name === undefined) return start;
+    let producer = await this.#claimed();
+    if (this.placesAreStale) {
+      producer = await this.#server.call("GET", path("producers", this.name), { member: "pid", deadline: this.#server.deadline() });
+    }
+    const state = producer.partitions?.find((p) => p.topic === topic && p.partition === partition);
+    return state ? { nextSeq: state.nextSeq, lastOffset: state.lastOffset } : start;
+  }
+
+  /**
+   * Makes sure that `current` never returns an id again which a lane gives up. If the lane got it back, the server would
+   * take a record that equals the lane's first one for a retry, and would not store it.
+   */
+  giveUp({ claim }: Identity): void {
+    if (this.#claim === claim) this.#claim = undefined;
+  }
+
+  /**
+   * Tells whether a new batch may be sent under an id. Copies of one snapshot of a program have the same id, so the server
+   * would take one's record for a retry of the other's equal record. The answer "duplicate" cannot tell us so, because a
+   * proxy that repeats a request causes it too. So where a restore is possible, all lanes get a new id before they send.
+   */
+  isOwn(identity: Identity | undefined): boolean {
+    const now = { wall: Date.now(), steady: performance.now() };
+    const idleMs = now.steady - this.#last.steady;
+    if (idleMs > longIdleMs || Math.abs(now.wall - this.#last.wall - idleMs) > clockJumpMs) this.noteCopy();
+    this.#last = now;
+    return identity?.copies === this.#copies;
+  }
+
+  /** A copy of the program may have every id that was claimed so far, so no lane may go on with one, or take one. */
+  noteCopy(): void {
+    if (this.name !== undefined) return; // a name has only one id
+    this.#copies++;
+    this.#claim = undefined;
+  }
+
+  #claimed(): Promise<Claim> {
+    if (!this.#claim) {
+      const request = { member: "pid", deadline: this.#server.deadline() };
+      this.#claim =
+        this.name === undefined ? this.#server.call("POST", "/producers", request) : this.#server.call("PUT", path("producers", this.name), request);
+      this.#claim.catch(() => {
+        this.#claim = undefined;
+      });
+    }
+    return this.#claim;
+  }
+}

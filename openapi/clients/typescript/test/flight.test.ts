@@ -1,0 +1,171 @@
+// Several batches in flight, on a line that loses, repeats and reorders them.
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Ack, Client, type ClientOptions, type OncelogError } from "oncelog";
+import { all, gate, harness, ownServer, quiet, seeded, until, upTo } from "./harness.js";
+
+const { server, client, values, topic } = harness();
+
+/** A batch has two records of the tests' size in such a topic. */
+const small = { maxBatchBytes: 330 };
+const value = (n: number) => String(n).padStart(36);
+const numbers = async (name: string) => (await values(name)).map(Number);
+const reset = () => Promise.reject(new TypeError("reset"));
+
+type Batch = { pid: number; epoch: number; baseSeq: number };
+type Line = (batch: Batch, pass: () => Promise<Response>) => Promise<Response>;
+
+/** Returns a client whose batches go through `line`. */
+function through(line: Line, options: ClientOptions = {}, url = server.url): Client {
+  const send: typeof fetch = (to, init) => {
+    const pass = () => fetch(to, { ...init, signal: null });
+    return String(to).endsWith("/batches") ? line(JSON.parse(String(init?.body)), pass) : fetch(to, init);
+  };
+  return new Client(url, { ...quiet, fetch: send, ...options });
+}
+
+/** Sends records, and returns the offset of each, or the outcome of its error. */
+function outcomes(log: Client, name: string, sent: unknown[]): Promise<unknown[]> {
+  return Promise.all(sent.map((each) => log.send(name, each).then(({ offset }) => offset, ({ outcome }) => outcome)));
+}
+
+describe("batches in flight", { concurrency: true, timeout: 120_000 }, () => {
+  test("are five, counted from the oldest without an answer", async () => {
+    const [name, answer, sent] = [await topic("five", [], small), gate(), [] as number[]];
+    const log = through(async ({ baseSeq }, pass) => {
+      sent.push(baseSeq);
+      const response = await pass();
+      if (baseSeq === 0) await answer;
+      return response;
+    });
+    const acks = outcomes(log, name, upTo(20).map(value));
+    await until(async () => (await values(name)).length >= 2).then(() => sleep(300));
+    assert.deepEqual(sent, [0, 2, 4, 6, 8]);
+    answer.open();
+    assert.deepEqual([await acks, await numbers(name)], [upTo(20), upTo(20)]);
+  });
+
+  test("are sent again one at a time, in order, and before anything new", async () => {
+    const [name, events] = [await topic("again", [], small), [] as string[]];
+    let count = 0;
+    const log = through(async ({ baseSeq }, pass) => {
+      if (++count <= 5) return baseSeq === 0 ? sleep(50).then(reset) : baseSeq === 4 ? reset() : pass();
+      events.push(`sent ${baseSeq}`);
+      return pass().finally(() => events.push(`answered ${baseSeq}`));
+    });
+    assert.deepEqual([await outcomes(log, name, upTo(14).map(value)), await numbers(name)], [upTo(14), upTo(14)]);
+    assert.deepEqual(events.slice(0, 10), [0, 2, 4, 6, 8].flatMap((seq) => [`sent ${seq}`, `answered ${seq}`]));
+  });
+
+  test("get a new id behind a refused record, so that their late copies store nothing", async () => {
+    const [name, late] = [await topic("hole", [], small), [] as (() => Promise<Response>)[]];
+    const log = through(async (_, pass) => {
+      const response = await pass();
+      if (response.ok) for (const copy of [...late]) await copy();
+      else late.push(pass);
+      return response;
+    });
+    // The last five records are so long that each is a batch, so the numbers of a late copy would soon fit again.
+    const sent = [value(0), "x".repeat(400), ...[1, 2, 3, 4, 5].map((n) => String(n).padStart(100))];
+    assert.deepEqual([await outcomes(log, name, sent), await numbers(name)], [[0, "not-applied", 1, 2, 3, 4, 5], upTo(6)]);
+  });
+
+  test("are not stored twice behind a record that is given up", async () => {
+    const name = await topic("given-up", [], small);
+    let stored: Promise<unknown> = Promise.resolve();
+    const line: Line = ({ epoch, baseSeq }, pass) => {
+      if (epoch > 0) return pass();
+      const response = stored.then(pass);
+      stored = response;
+      return baseSeq === 4 ? response : response.then(reset);
+    };
+    const got = await outcomes(through(line, { giveUpAfter: 0 }), name, upTo(12).map(value));
+    const unknown = (count: number) => Array(count).fill("unknown");
+    assert.deepEqual([got, await numbers(name)], [[...unknown(4), 4, 5, ...unknown(4), 10, 11], upTo(12)]);
+  });
+
+  test("a record that is given up cannot arrive after later ones", async () => {
+    const [name, late] = [await topic("fenced"), [] as (() => Promise<Response>)[]];
+    const log = through((_, pass) => (late.push(pass) === 1 ? reset() : pass()), { giveUpAfter: 0 });
+    assert.deepEqual([await outcomes(log, name, [0]), await outcomes(log, name, [1])], [["unknown"], [0]]);
+    await late[0]?.();
+    assert.deepEqual(await values(name), [1]);
+  });
+
+  test("of a named producer stop at a refused record", async () => {
+    const name = await topic("named", [], small);
+    const got = await outcomes(new Client(server.url, { producer: "p" }), name, upTo(12).map((n) => (n === 3 ? "x".repeat(400) : value(n))));
+    assert.deepEqual([got, await numbers(name)], [[0, 1, 2, ...Array(9).fill("not-applied")], upTo(3)]);
+  });
+
+  test("do not overtake a batch whose numbers a copy of the program has used", async () => {
+    const name = await topic("copy", [], small);
+    let copied: Promise<unknown> | undefined;
+    const log = through(async ({ pid, epoch }, pass) => {
+      const body = JSON.stringify({ pid, epoch, baseSeq: 0, records: [{ value: -2 }, { value: -1 }] });
+      copied ??= fetch(`${server.url}/topics/${name}/partitions/0/batches`, { method: "POST", body, headers: { "Content-Type": "application/json" } });
+      return copied.then(pass);
+    });
+    const got = await outcomes(log, name, upTo(5).map(value));
+    assert.deepEqual([got, await numbers(name)], [["not-applied", "not-applied", 2, 3, 4], [-2, -1, 2, 3, 4]]);
+  });
+
+  for (const [seed, options] of [[1, {}], [2, { giveUpAfter: 400 }], [3, { producer: "named" }]] as const) {
+    test(`in a storm, each record is stored once and in order, or its error tells the truth: ${JSON.stringify(options)}`, async (t) => {
+      const { server: own, url } = await ownServer(t, []);
+      const [chance, strays] = [seeded(seed * 7919), [] as Promise<unknown>[]];
+      const [named, impatient] = ["producer" in options, "giveUpAfter" in options];
+      await new Client(url).createTopic("storm", { ...small, partitions: 3 });
+      const stray = (ms: number, pass: () => Promise<Response>) => strays.push(sleep(ms).then(pass).then((r) => r.text()).catch(() => {}));
+      let [requests, restart] = [0, Promise.resolve()];
+      const line: Line = async ({ pid }, pass) => {
+        const [fate, ms] = [chance(), chance()];
+        if (++requests % 100 === 40) restart = restart.then(() => own.kill()).then(() => own.start());
+        if (fate < 0.03) return reset();
+        if (fate < 0.06) return pass().then(reset);
+        if (fate < 0.08) return pass().then(() => new Response("busy", { status: 503 }));
+        if (fate < 0.14) stray(ms * 600, pass);
+        if (fate < 0.11) return reset();
+        if (fate > 0.98 && !named) await fetch(`${url}/topics/storm/partitions/${requests % 3}/producers/${pid}`, { method: "DELETE" });
+        return sleep(fate > 0.95 ? 150 : ms * 10).then(pass);
+      };
+      const log = through(line, options, url);
+      const results: (Ack | OncelogError)[] = [];
+      const isBad = (n: number) => !named && n % 53 === 9;
+      for (const round of upTo(6)) {
+        const send = (n: number) => log.send("storm", isBad(n) ? "x".repeat(400) : value(n), { partition: n % 3 }).catch((error) => error);
+        results.push(...(await Promise.all(upTo(60).map((i) => send(60 * round + i)))));
+        await restart;
+      }
+      await Promise.all(strays);
+      const records = await all(new Client(url).readTopic("storm"));
+      for (const partition of upTo(3)) {
+        const stored = records.filter((record) => record.partition === partition).map(({ value }) => Number(value));
+        assert.deepEqual(stored, [...new Set(stored)].sort((a, b) => a - b));
+      }
+      const offsets = new Map(records.map(({ value, offset }) => [Number(value), offset]));
+      for (const [n, result] of results.entries()) {
+        if (!(result instanceof Error)) assert.ok(offsets.has(n) && [null, offsets.get(n)].includes(result.offset), `record ${n}`);
+        else if (result.outcome === "unknown") assert.ok(impatient || result.code === "too-large", `record ${n}: ${result.message}`);
+        else assert.ok((impatient || isBad(n)) && !offsets.has(n), `record ${n}: ${result.message}`);
+      }
+      assert.ok(offsets.size > 0);
+    });
+  }
+});
+
+test("a few records wait for the answer, and then share one request", async () => {
+  const [name, answer, sent] = [await topic("few"), gate(), [] as number[]];
+  const log = through(({ baseSeq }, pass) => {
+    sent.push(baseSeq);
+    return answer.then(pass);
+  });
+  for (const n of upTo(5)) {
+    void log.send(name, n);
+    await until(() => sent.length > 0).then(() => sleep(5));
+  }
+  answer.open();
+  await log.flush();
+  assert.deepEqual([sent, (await all(client().read(name))).length], [[0, 1], 5]);
+});
