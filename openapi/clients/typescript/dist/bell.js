@@ -1,21 +1,25 @@
 // Waiting for a state that other tasks change.
 export class Bell {
-    #sleepers = [];
-    /** Makes all who wait look at their conditions again. */
+    #sleepers = new Set();
+    /** Wakes those whose conditions hold now. */
     ring() {
-        for (const wake of this.#sleepers.splice(0))
-            wake();
+        for (const { condition, wake } of this.#sleepers)
+            if (condition())
+                wake();
     }
-    /** Waits until the condition holds, but at most for `ms`. */
-    async until(condition, ms) {
-        let late = false;
-        const timeUp = () => {
-            late = true;
-            this.ring();
-        };
-        const timer = ms === undefined ? undefined : setTimeout(timeUp, ms);
-        while (!late && !condition())
-            await new Promise((wake) => this.#sleepers.push(wake));
-        clearTimeout(timer);
+    /** Waits until the condition has held at a ring, but at most for `ms`. */
+    async until(condition, ms = Infinity) {
+        if (condition())
+            return;
+        await new Promise((resolve) => {
+            const wake = () => {
+                this.#sleepers.delete(sleeper);
+                clearTimeout(timer);
+                resolve();
+            };
+            const sleeper = { condition, wake };
+            const timer = ms === Infinity ? undefined : setTimeout(wake, ms);
+            this.#sleepers.add(sleeper);
+        });
     }
 }

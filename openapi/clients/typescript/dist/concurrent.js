@@ -1,37 +1,50 @@
 // The loop of a worker with a concurrency above 1: it claims partitions, and shares its places among them.
 import { onAbort } from "./abort.js";
 import { Bell } from "./bell.js";
-import { claimWaitMs, Leases } from "./leases.js";
+import { Commits } from "./commits.js";
+import { busyMs, claimWaitMs, keepMs, Leases, maxKept } from "./leases.js";
 import { Partition } from "./partition.js";
-import { windowSize } from "./window.js";
+import { Saver } from "./saver.js";
+import { Turns } from "./turns.js";
 /** Even a worker without a free place claims this often. Otherwise its first partition could keep all others waiting. */
 const claimEveryMs = 10_000;
+const claimRecords = 500;
 export class ConcurrentWorker {
     of;
     leases;
-    #halt = new AbortController();
-    #unlisten;
+    saver;
+    #commits;
+    #turns;
     #bell = new Bell();
     /** Each with the end of its run. The one that has waited longest for a place is first. */
     #held = new Map();
-    /** Aborting it ends the wait of the claim that is under way. */
-    #claiming = new AbortController();
+    #places;
     #free;
-    #errors = [];
+    #retrying = 0;
+    /** When a call last began. */
+    #lastStartAt = 0;
+    /** When a partition last had an open record. */
+    #lastRecordAt = 0;
+    /** It is random, so that no sender can choose keys that wait for another's. */
+    #seed = Math.floor(Math.random() * 2 ** 32);
     constructor(of, name, concurrency) {
-        this.of = { ...of, stop: this.#halt.signal };
-        this.leases = new Leases(this.of, name);
-        this.#free = concurrency;
-        this.#unlisten = onAbort(of.stop, () => this.#stop());
+        this.of = of;
+        this.leases = new Leases(of, name);
+        this.#commits = new Commits(of, this.leases);
+        this.saver = new Saver(of, this.#commits, this.offer);
+        this.#turns = new Turns(this.leases);
+        this.#free = this.#places = concurrency;
     }
     async run() {
-        await this.#claimOn().catch(this.fail);
-        this.#stop();
-        this.#unlisten();
+        const unlisten = onAbort(this.of.stop, () => this.#bell.ring());
+        const reviews = setInterval(() => this.#review(), busyMs);
+        await this.#claimOn().catch(this.of.fail);
+        clearInterval(reviews);
+        unlisten();
         await Promise.all(this.#held.values());
+        await this.saver.close();
+        await this.#commits.close();
         await this.leases.close();
-        if (this.#errors.length > 0)
-            throw this.#errors[0];
     }
     /** Fills the free places, from one partition after the other. */
     offer = () => {
@@ -39,55 +52,75 @@ export class ConcurrentWorker {
         for (const [partition, run] of this.#held) {
             if (this.#free === 0)
                 return;
-            const attempt = partition.start();
-            if (!attempt)
+            // Retries take at most half of the places, so that failing records leave room for the others.
+            const call = partition.start(this.#retrying < Math.max(1, this.#places >> 1));
+            if (!call)
                 continue;
+            const retries = call.retry ? 1 : 0;
             this.#free--;
+            this.#retrying += retries;
+            this.#lastStartAt = this.#lastRecordAt = call.began;
             this.#held.delete(partition);
             this.#held.set(partition, run);
-            attempt.then(() => {
+            call.ended.then(() => {
                 this.#free++;
+                this.#retrying -= retries;
+                this.#turns.noteCall(performance.now() - call.began);
                 this.offer();
             });
         }
         if (this.#free > 0)
             this.#bell.ring();
     };
-    fail = (error) => {
-        this.#errors.push(error);
-        this.#stop();
-    };
-    async hasOtherWork(partition) {
-        return [...this.#held.keys()].some((other) => other.active && other !== partition) || this.leases.isWorkLeft();
+    /** Returns 53 bits. Two keys with one hash merely wait for each other. */
+    hash(key) {
+        let [low, high] = [this.#seed, ~this.#seed];
+        for (let i = 0; i < key.length; i++) {
+            low = Math.imul(low ^ key.charCodeAt(i), 0x9e3779b1);
+            high = Math.imul(high ^ key.charCodeAt(i), 0x85ebca6b);
+            low ^= low >>> 15;
+            high ^= high >>> 13;
+        }
+        return (high >>> 11) * 2 ** 32 + (low >>> 0);
     }
     async #claimOn() {
         const { stop } = this.of;
-        while (!stop.aborted && !this.leases.finished) {
-            this.#claiming = new AbortController();
-            const lease = await this.leases.claim(windowSize, claimWaitMs, this.#claiming.signal);
-            if (lease)
-                this.#hold(lease);
-            await this.#bell.until(() => stop.aborted || this.leases.finished || this.#free > 0, claimEveryMs);
+        const wantsMore = () => [...this.#held.keys()].filter(({ idle, leaving }) => !idle && !leaving).length < this.#places;
+        while (!stop.aborted) {
+            const waitMs = this.#free > 0 ? claimWaitMs : 0; // new work should rather go to a program that has a place for it
+            const gave = await this.leases.claim(claimRecords, waitMs).then((got) => got && this.#hold(got.lease, got.claim));
+            await this.#bell.until(() => stop.aborted || this.#free > 0 || (gave !== undefined && wantsMore()), claimEveryMs);
         }
     }
-    #hold(lease) {
-        const earlier = [...this.#held].filter(([other]) => other.number === lease.partition);
-        for (const [other] of earlier)
-            other.lose(new Error("the lease has run out"));
-        const partition = new Partition(this, lease);
-        const run = partition.run(earlier.map(([, ended]) => ended)).catch(this.fail);
-        const ended = run.then(() => {
-            this.#held.delete(partition);
-            // The last commit of a closed topic wakes no claim, so the worker would end seconds late.
-            if (partition.closed && this.#held.size === 0)
-                this.#claiming.abort();
-        });
-        this.#held.set(partition, ended);
+    #hold(lease, claim) {
+        const oldCalls = [...this.#held.keys()].flatMap((other) => (other.lease.partition === lease.partition ? [...other.calls] : []));
+        const partition = new Partition(this, lease, claim, oldCalls);
+        const run = partition.run().catch(this.of.fail);
+        this.#held.set(partition, run.then(() => void this.#held.delete(partition)));
         this.offer();
+        return partition;
     }
-    #stop() {
-        this.#halt.abort();
-        this.#claiming.abort();
+    /** Decides which partitions to give back. */
+    #review() {
+        const now = performance.now();
+        const held = [...this.#held.keys()].filter(({ leaving }) => !leaving);
+        if (held.some(({ window }) => window.length > 0))
+            this.#lastRecordAt = now;
+        const isBusy = this.#free === 0 && now > this.#lastStartAt + busyMs;
+        const kept = isBusy || now > this.#lastRecordAt + keepMs ? 0 : maxKept;
+        for (const partition of held.filter(({ idle }) => idle).slice(kept))
+            partition.leave();
+        try {
+            for (const partition of held) {
+                this.#turns.review(partition, held);
+                partition.pages.dropOld();
+                partition.reportTrimmed();
+            }
+        }
+        catch (error) {
+            this.of.fail(error); // from `onTrimmed`
+        }
+        this.offer();
         this.#bell.ring();
     }
 }

@@ -30,9 +30,17 @@ Object.defineProperty(OncelogError, Symbol.hasInstance, {
     },
 });
 export const hasCode = (error, code) => error instanceof OncelogError && error.code === code;
+export const hasAnyCode = (error, codes) => codes.some((code) => hasCode(error, code));
+/** Tells whether a request has certainly changed nothing. */
+export const isRefusal = (error) => error instanceof OncelogError && error.outcome === "not-applied";
 /** Tells whether records were refused as malformed or too large, so that others may be taken. */
 export const blamesContent = (error) => error instanceof OncelogError && [400, 413, 422].includes(error.status);
 /** Returns an error for input that cannot be sent, with the code that the server would give. */
 export function invalid(detail) {
     return Object.assign(new TypeError(detail), { code: "malformed-request", outcome: "not-applied", retryable: false });
+}
+/** Returns the error for a record of a named producer that comes after one that has failed. */
+export function stopped(failure) {
+    const detail = `this record was not sent, because an earlier record has failed: ${failure.message}`;
+    return new OncelogError({ code: "stopped", detail, outcome: "not-applied", retryable: false });
 }

@@ -4,7 +4,7 @@ import { deadLetters } from "./letters.js";
 import { decode } from "./record.js";
 const maxDelayMs = 60_000;
 /** Reports a failure. Returns the delay before the next attempt, and after the last one the forms of the record's letter. */
-export function countFailure(of, { partition, record, attempt, error }) {
+export function countFailure(of, { partition, record, attempt, error, shed }) {
     const { deadLetterTopic, maxAttempts = 10, retryDelayMs = 1_000, onError, raw } = of.options;
     const origin = `${of.topic}/${partition}/${record.offset}`;
     if (onError)
@@ -13,7 +13,7 @@ export function countFailure(of, { partition, record, attempt, error }) {
         console.warn("%s: attempt %d has failed:", origin, attempt, error);
     const delay = Math.min(retryDelayMs * 2 ** Math.min(attempt - 1, 30), Math.max(maxDelayMs, retryDelayMs));
     const delayMs = delay * (0.8 + 0.4 * Math.random());
-    if (!deadLetterTopic || attempt < maxAttempts)
+    if (!deadLetterTopic || (attempt < maxAttempts && !shed))
         return { delayMs };
     return { delayMs, letters: deadLetters(deadLetterTopic, record, origin, of.consumer, error) };
 }

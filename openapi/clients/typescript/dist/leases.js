@@ -1,216 +1,224 @@
-// A worker's claims and commits, and the renewal of its leases.
-import { OncelogError } from "./errors.js";
-import { recordsPath } from "./reader.js";
-import { path, pause } from "./server.js";
+// The partitions that a worker holds: how it claims them, keeps them, and gives them back.
+import { onAbort } from "./abort.js";
+import { Bell } from "./bell.js";
+import { isProcess } from "./process.js";
+import { path } from "./server.js";
 /** Closing a topic wakes no claim, so this is how late a worker may learn of it. */
 export const claimWaitMs = 5_000;
-/** For how many milliseconds a worker that stops tries to say so. */
-const leaveTime = 2_000;
-/** For how long it tries to commit what it has done. */
-const lastCommitTime = 5_000;
-const isFenced = (error) => error instanceof OncelogError && ["consumer-fenced", "unknown-consumer"].includes(error.code);
-/** Returns the offset to commit when so many of the records are done. */
-const position = (lease, done) => lease.records[done]?.offset ?? lease.end;
 /**
- * The partitions of one worker. A claim gives back all that its member holds. So a partition that waits for a retry
- * keeps its member name, and the worker claims the next one under another.
+ * A worker keeps partitions that have caught up, and waits for their records by offset, because a claim would cost a write
+ * to the disk or the bucket each time. It gives them back when it has had no record for so long, or has been busy for so long.
  */
+export const keepMs = 5_000;
+export const busyMs = 250;
+/** Each kept partition needs a connection, and browsers open only six. */
+export const maxKept = isProcess ? 64 : 2;
+/** For how many milliseconds a worker tries to give a partition back. */
+const leaveMs = 2_000;
+/** How much later than a fenced commit the answer of the claim that has fenced it may come. */
+const adoptionMs = 1_000;
+/** A partition that a member holds. */
+export class Lease {
+    partition;
+    /** Ties reads to the topic of the claim. Servers before 0.8 give none, so their partitions are not kept. */
+    cursor;
+    member = "";
+    generation = 0;
+    /** The offset that was committed last, or else the first of the claim. */
+    position = 0;
+    /** What the server has confirmed under this generation. */
+    saved;
+    /** When the answer to its last commit arrived, or else the claim. */
+    renewedAt = 0;
+    /** Why another worker has the partition, or may have it. */
+    lost;
+    /** Returns the position that its holder would commit now. */
+    reached = () => this.position;
+    /** Called when it is lost, or has got a new generation. */
+    onChange = () => { };
+    constructor(member, claim) {
+        this.partition = claim.partition;
+        this.cursor = claim.cursor;
+        this.adopt(member, claim);
+    }
+    get ageMs() {
+        return performance.now() - this.renewedAt;
+    }
+    adopt(member, claim) {
+        this.member = member;
+        this.generation = claim.generation;
+        this.position = firstOffset(claim);
+        this.saved = undefined;
+        this.renewedAt = performance.now();
+        this.onChange();
+    }
+    lose(error) {
+        this.lost ??= error;
+        this.onChange();
+    }
+}
+const firstOffset = ({ records, nextOffset }) => records[0]?.offset ?? nextOffset;
+/** A claim gives back all that its member holds. So each partition of a worker has a member name of its own. */
 export class Leases {
     held = new Set();
-    /** The topic is closed, and the consumer has committed all of it. */
-    finished = false;
+    url;
     #of;
     #name;
-    #url;
-    #closed = new AbortController();
-    #keeper;
-    /** Those that may hold a partition. */
-    #members = new Set();
+    #bell = new Bell();
+    /** Members that may hold a partition which the worker no longer wants. */
+    #spare = new Set();
+    /** Members that are being released. A new claim under such a name could be ended by that release. */
+    #releasing = new Map();
+    #claiming = false;
     #from;
     /** An earlier run of the program may have had the same name, and its leases have not been looked for yet. */
     #mayInherit;
     constructor(of, name) {
         this.#of = of;
         this.#name = name;
-        this.#url = path("topics", of.topic, "consumers", of.consumer);
+        this.url = path("topics", of.topic, "consumers", of.consumer);
         this.#from = of.claim.from;
         this.#mayInherit = of.options.member !== undefined;
-        this.#keeper = this.#keep();
     }
+    /** Gives back all partitions. No claim may be under way. */
     async close() {
-        this.#closed.abort();
-        await this.#keeper;
-        await Promise.all(Array.from(this.#members, (member) => this.#release(member)));
+        for (const lease of this.held)
+            this.giveBack(lease);
+        for (const member of this.#spare)
+            this.#release(member);
+        await Promise.all(this.#releasing.values());
     }
-    /** Waits for a partition with records. Returns nothing if there is none in time, or `stop` is aborted. */
-    async claim(limit, waitMs, stop = this.#of.stop) {
-        const { server, claim } = this.#of;
+    /** Waits for a partition with records. Returns nothing if there is no new one in time, or the worker stops. */
+    async claim(limit, waitMs) {
+        const { stop } = this.#of;
         if (this.#mayInherit)
-            await this.#inheritMembers(stop);
-        const taken = new Set(Array.from(this.held, ({ member }) => member));
+            await this.#inheritMembers();
+        // If a lease has run out, the claim could take its partition from this very worker.
+        const unlisten = onAbort(stop, () => this.#bell.ring());
+        await this.#bell.until(() => stop.aborted || ![...this.held].some((lease) => this.isOverdue(lease)));
+        unlisten();
+        if (stop.aborted)
+            return undefined;
+        const member = this.#freeMember();
+        this.#claiming = true;
+        try {
+            const claim = await this.#ask(member, limit, waitMs);
+            const lease = claim && this.#hold(member, claim);
+            return lease && { lease, claim };
+        }
+        catch (error) {
+            this.#spare.add(member); // the server may have given it a partition all the same
+            if (stop.aborted)
+                return undefined;
+            throw error;
+        }
+        finally {
+            this.#claiming = false;
+            this.#bell.ring();
+        }
+    }
+    /** Stops renewing a lease, and releases its partition. If it was lost with work `uncommitted`, says so. */
+    giveBack(lease, uncommitted = false) {
+        this.drop(lease, uncommitted);
+        if (this.#spare.has(lease.member))
+            this.#release(lease.member);
+    }
+    /** Like `giveBack`, but if a claim comes next, that one releases the partition, which saves a write. */
+    drop(lease, uncommitted = false) {
+        if (!this.held.delete(lease))
+            return;
+        if (this.#claiming)
+            this.#release(lease.member);
+        else
+            this.#spare.add(lease.member);
+        this.#bell.ring();
+        if (lease.lost && uncommitted)
+            this.#of.onLeaseLost(lease.partition, lease.lost);
+    }
+    isOverdue(lease) {
+        return !lease.lost && lease.ageMs > (2 * this.#of.claim.ttlMs) / 3;
+    }
+    /** Notes that a commit has succeeded. */
+    renewed(lease) {
+        lease.renewedAt = performance.now();
+        this.#bell.ring();
+    }
+    /** Ends a lease whose commit under `generation` has failed, unless the worker's own claim has taken it over. */
+    async refused(lease, generation, error) {
+        await this.#bell.until(() => !(this.#claiming && this.isOverdue(lease)), adoptionMs);
+        if (lease.generation === generation)
+            lease.lose(error);
+        this.#bell.ring();
+    }
+    /** Tells whether the consumer has a partition with records that nobody holds, as far as the server says so at once. */
+    async isWorkLeft() {
+        const positions = await this.positions(0, this.#of.stop).catch(() => []);
+        return positions.some(({ lag, holder }) => lag > 0 && holder === null);
+    }
+    async positions(deadline, signal) {
+        return (await this.#of.server.call("GET", this.url, { member: "partitions", deadline, signal })).partitions;
+    }
+    /** Returns the name for the next claim, which releases what it holds. All other spare members are released here. */
+    #freeMember() {
+        const taken = new Set([...Array.from(this.held, ({ member }) => member), ...this.#releasing.keys()]);
         let n = 0;
         while (taken.has(`${this.#name}.${n}`))
             n++;
-        const member = `${this.#name}.${n}`;
-        taken.add(member);
-        for (const idle of this.#members)
-            if (!taken.has(idle))
-                await this.#release(idle);
-        this.#members = taken;
+        const [member = `${this.#name}.${n}`] = this.#spare;
+        this.#spare.delete(member);
+        for (const other of this.#spare)
+            this.#release(other);
+        return member;
+    }
+    async #ask(member, limit, waitMs) {
+        const { server, claim, stop, halt } = this.#of;
         // If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end has
         // moved, so only the first claim may count from there.
         const fromEnd = this.#from === "latest" || this.#from.startsWith("-");
         const later = fromEnd ? new Date().toISOString() : this.#from;
         const body = JSON.stringify({ ...claim, from: this.#from, member, limit, waitMs: fromEnd ? 0 : waitMs });
-        let got;
-        try {
-            const request = { member: "claims", deadline: Infinity, body, signal: stop };
-            const { claims, finished } = await server.call("POST", `${this.#url}/claim`, request);
-            [got] = claims;
-            this.finished = finished ?? false;
-        }
-        catch (error) {
-            if (stop.aborted)
-                return undefined;
-            throw error;
-        }
+        const request = { member: "claims", deadline: Infinity, body, signal: stop };
+        const { claims, finished } = await server.call("POST", `${this.url}/claim`, request);
         this.#from = later;
-        if (!got)
+        if (finished)
+            halt();
+        return claims[0];
+    }
+    /** Returns the lease for a claim, unless that claim only continues one which ran out during an outage. */
+    #hold(member, claim) {
+        const first = firstOffset(claim);
+        const old = [...this.held].find(({ partition, lost }) => partition === claim.partition && !lost);
+        if (old && this.isOverdue(old) && claim.generation > old.generation && old.position <= first && first <= old.reached()) {
+            old.adopt(member, claim);
             return undefined;
-        const { partition, generation, records, nextOffset, done, trimmed } = got;
-        if (trimmed > 0)
-            this.#of.onTrimmed(partition, trimmed);
-        const lease = { member, partition, generation, records, end: nextOffset, done, failures: 0, retryAt: 0 };
+        }
+        old?.lose(new Error("a seek or a new claim has ended the lease"));
+        const lease = new Lease(member, claim);
         this.held.add(lease);
+        if (claim.trimmed > 0)
+            this.#of.onTrimmed(claim.partition, claim.trimmed);
         return lease;
     }
-    /**
-     * Takes over the members under which an earlier run holds partitions, so that the first claim releases them. That
-     * claim uses only the first member name, and the partitions of the others would wait until their leases run out.
-     */
-    async #inheritMembers(stop) {
+    /** Finds the members under which an earlier run holds partitions. Otherwise those would wait until their leases run out. */
+    async #inheritMembers() {
         this.#mayInherit = false;
-        const positions = await this.#positions(0, stop).catch(() => []); // the claim says what is wrong
+        const positions = await this.positions(0, this.#of.stop).catch(() => []); // the claim says what is wrong
         for (const { holder } of positions) {
             if (holder?.match(/^(.*)\.\d+$/)?.[1] === this.#name)
-                this.#members.add(holder);
+                this.#spare.add(holder);
         }
     }
-    /** Commits the first records of a lease, together with their results. If it is fenced, sets `lease.lost`. */
-    async commit(lease, done, results) {
-        const failure = await this.tryCommit(lease, { nextOffset: position(lease, done) }, results);
-        if (failure)
-            lease.lost = failure; // the next claim shows what is committed, and fences attempts that are still under way
-        else
-            lease.records = lease.records.slice(done);
-    }
-    /** Commits a position, together with results. Returns an error that a new claim would mend, and throws any other. */
-    tryCommit(lease, at, results = []) {
-        const { writer, topic, consumer } = this.#of;
-        const commit = { topic, consumer, partition: lease.partition, generation: lease.generation, ...at };
-        return this.#insist(async (signal) => {
-            if (results.length > 0)
-                await writer.transact(results, { deadline: Infinity, commit, signal });
-            else
-                await this.#put(lease, at, signal);
-            return undefined;
+    /** Gives back what a member holds, in the background. If that fails, the lease runs out. */
+    #release(member) {
+        const { server, claim, halt } = this.#of;
+        const body = JSON.stringify({ member, maxPartitions: 0, from: this.#from, untilClosed: claim.untilClosed });
+        const request = { member: "claims", deadline: 0, body, signal: AbortSignal.timeout(leaveMs) };
+        const released = server.attempt("POST", `${this.url}/claim`, request).then((attempt) => {
+            this.#releasing.delete(member);
+            if ("answer" in attempt && attempt.answer.finished)
+                halt(); // the claim that waits would learn that seconds later
         });
+        this.#spare.delete(member);
+        this.#releasing.set(member, released);
     }
-    /** Returns the committed position of a lease's partition. If the lease has ended, sets `lease.lost` instead. */
-    async position(lease) {
-        const answer = await this.#insist((signal) => this.#positions(Infinity, signal));
-        const found = Array.isArray(answer) ? answer.find(({ partition }) => partition === lease.partition) : undefined;
-        if (found?.generation === lease.generation)
-            return found;
-        lease.lost = Array.isArray(answer) ? new Error("another claim or a seek has ended the lease") : answer;
-        return undefined;
-    }
-    /** Tells whether the consumer has a partition with records that nobody holds, as far as the server says so at once. */
-    async isWorkLeft() {
-        const positions = await this.#positions(0, this.#of.stop).catch(() => []);
-        return positions.some(({ lag, holder }) => lag > 0 && holder === null);
-    }
-    async #positions(deadline, signal) {
-        return (await this.#of.server.call("GET", this.#url, { member: "partitions", deadline, signal })).partitions;
-    }
-    /** Runs a request that goes on for a while after the worker has stopped. Returns an error that a new claim would mend. */
-    async #insist(request) {
-        const overdue = new AbortController();
-        const timer = setInterval(() => this.#of.stop.aborted && overdue.abort(new Error("the last commit got no answer")), lastCommitTime);
-        try {
-            return await request(overdue.signal);
-        }
-        catch (error) {
-            if (!overdue.signal.aborted && !mayGoOn(error))
-                throw error;
-            return error;
-        }
-        finally {
-            clearInterval(timer);
-        }
-    }
-    /** Forgets the record that waits for a retry if it has been erased: no handler or dead letter may get it. */
-    async skipErased(lease) {
-        const { server, topic, stop } = this.#of;
-        const offset = position(lease, 0);
-        const url = `${recordsPath(topic, lease.partition)}?offset=${offset}&limit=1`;
-        const request = { member: "records", deadline: 0, signal: stop };
-        const page = await server.call("GET", url, request).catch(() => { }); // then it is tried as usual
-        if (page && page.nextOffset > offset && page.records[0]?.offset !== offset)
-            lease.records = [];
-    }
-    /** Stops renewing a lease. If it was lost before all was committed, says so: that may happen again and again. */
-    drop(lease) {
-        this.held.delete(lease);
-        if (lease.lost && lease.records.length > 0)
-            this.#of.onLeaseLost(lease.partition, lease.lost);
-    }
-    /** Like `drop`, but it does not wait for the next claim to release the partition. */
-    async giveBack(lease, uncommitted) {
-        const { lost, member, partition } = lease;
-        lease.renew = () => true;
-        await this.#release(member);
-        this.held.delete(lease); // only now, or the release could end a new claim under the same name
-        this.#members.delete(member);
-        if (lost && uncommitted)
-            this.#of.onLeaseLost(partition, lost);
-    }
-    async #put({ partition, generation }, at, signal) {
-        const request = { member: "nextOffset", deadline: Infinity, body: JSON.stringify({ ...at, generation }), signal };
-        await this.#of.server.call("PUT", `${this.#url}/partitions/${partition}`, request);
-    }
-    /** Gives back what a member holds. If that fails, the lease runs out. */
-    async #release(member) {
-        const body = JSON.stringify({ member, maxPartitions: 0, from: this.#from });
-        const request = { member: "claims", deadline: 0, body, signal: AbortSignal.timeout(leaveTime) };
-        await this.#of.server.call("POST", `${this.#url}/claim`, request).catch(() => { });
-    }
-    /** Renews the leases three times in their duration. An answer that never comes must not outlast them. */
-    async #keep() {
-        const interval = this.#of.claim.ttlMs / 3;
-        const closed = this.#closed.signal;
-        while (!closed.aborted) {
-            const round = new AbortController();
-            const renewals = Array.from(this.held, async (lease) => {
-                try {
-                    if (!lease.renew?.(interval / 2))
-                        await this.#put(lease, { nextOffset: position(lease, 0) }, round.signal);
-                }
-                catch (error) {
-                    if (isFenced(error))
-                        lease.lost = error;
-                }
-            });
-            await pause(interval, closed);
-            round.abort();
-            await Promise.all(renewals);
-        }
-    }
-}
-/** Tells whether a commit has failed in a way that a new claim mends. */
-function mayGoOn(error) {
-    if (!(error instanceof OncelogError))
-        return false;
-    const refused = !error.retryable && (error.outcome === "not-applied" || error.code === "foreign-answer");
-    return !refused || isFenced(error) || error.code === "offset-behind";
 }

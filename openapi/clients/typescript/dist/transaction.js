@@ -63,26 +63,25 @@ export class Writer {
         return { partition, offset, count, duplicates, ...(withoutKey === undefined ? {} : { withoutKey }) };
     }
     /**
-     * Stores records, and a consumer's commit if there is one. Records without a record key follow the commit's
-     * partition, which keeps their order. Without a commit they follow the idempotency key, so that a repeat by another
-     * process is the same request.
+     * Stores records, together with a consumer's commits. Records without a record key follow their `home`, which keeps
+     * their order. Without one they follow the idempotency key, so that a repeat by another process is the same request.
      */
-    async transact(records, { deadline, idempotencyKey, commit, signal }) {
+    async transact(records, { deadline, idempotencyKey, commits = [], signal }) {
         if (records.length === 0)
             return [];
         const key = await sendableKey(idempotencyKey);
-        const home = commit?.partition ?? partitionOf(key, 2 ** 31);
+        const home = partitionOf(key, 2 ** 31);
         const batches = new Map(); // by their topic and partition as JSON
         for (const [i, record] of records.entries()) {
             const { partitions } = await this.#topics.get(record.topic);
-            const place = `"topic":${JSON.stringify(record.topic)},"partition":${route(record, partitions, () => home)}`;
+            const place = `"topic":${JSON.stringify(record.topic)},"partition":${route(record, partitions, () => record.home ?? home)}`;
             const batch = batches.get(place) ?? { indexes: [], records: [] };
             batches.set(place, batch);
             batch.indexes.push(i);
             batch.records.push(record.json);
         }
         const appends = Array.from(batches, ([place, batch]) => `{${place},"records":[${batch.records.join()}]}`);
-        const body = `{"appends":[${appends.join()}],"commits":${JSON.stringify(commit ? [commit] : [])}}`;
+        const body = `{"appends":[${appends.join()}],"commits":${JSON.stringify(commits)}}`;
         const request = { member: "appends", deadline, body, idempotencyKey: byteString(key), signal };
         const { appends: stored, duplicate } = await this.#server.call("POST", "/transactions", request);
         const acks = [];

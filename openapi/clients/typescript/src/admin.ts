@@ -10,6 +10,13 @@ export type TopicSettings = Schemas["PutTopicRequest"];
 export type SourceSettings = Schemas["SourceRequest"];
 export type PushSettings = Partial<Omit<Schemas["PushRequest"], "from">> & { url: string; from?: Start };
 
+/** Settings to change: one that is undefined is kept, and null clears it. `headers` and `filter` change member by member. */
+type Changes<Settings> = { [Name in keyof Settings]?: Settings[Name] | Members<Settings[Name]> | null | undefined };
+type Members<Value> = Value extends Record<string, infer Member> ? Record<string, Member | null> : never;
+
+export type SourceChanges = Changes<SourceSettings>;
+export type PushChanges = Changes<Omit<PushSettings, "from"> & { paused: boolean }>;
+
 /** Where a record is stored. A dead letter is named by the position of its original. */
 export interface RecordPosition {
   partition: number;
@@ -95,6 +102,11 @@ export class Admin {
     return this.#call("PUT", path("topics", topic, "source"), "preset", settings);
   }
 
+  /** Changes some settings of a topic's source, and keeps the others. It needs oncelog 0.8 or newer. */
+  async updateSource(topic: string, changes: SourceChanges): Promise<Schemas["Source"]> {
+    return this.#call("PATCH", path("topics", topic, "source"), "preset", changes);
+  }
+
   /** Returns the settings of a topic's source, and its last refusals. */
   async describeSource(topic: string): Promise<Schemas["Source"]> {
     return this.#call("GET", path("topics", topic, "source"), "preset");
@@ -115,6 +127,11 @@ export class Admin {
     return this.#call("PUT", pushPath(topic, consumer), "target", { ...settings, from: startText(settings.from) });
   }
 
+  /** Changes some settings of a push, and keeps the others. It needs oncelog 0.8 or newer. */
+  async updatePush(topic: string, consumer: string, changes: PushChanges): Promise<Schemas["Push"]> {
+    return this.#call("PATCH", pushPath(topic, consumer), "target", changes);
+  }
+
   /** Returns the settings of a push, its progress and its last attempts. */
   async describePush(topic: string, consumer: string): Promise<Schemas["Push"]> {
     return this.#call("GET", pushPath(topic, consumer), "target");
@@ -133,6 +150,14 @@ export class Admin {
   /** Ends a push. The consumer keeps its positions. */
   async deletePush(topic: string, consumer: string): Promise<void> {
     await this.#delete(pushPath(topic, consumer), "unknown-push");
+  }
+
+  /**
+   * Says whether a consumer's workers run only now and then. If so, the status page does not report that its records wait.
+   * It needs oncelog 0.8 or newer.
+   */
+  async setScheduled(topic: string, consumer: string, scheduled: boolean): Promise<Schemas["Consumer"]> {
+    return this.#call("PATCH", path("topics", topic, "consumers", consumer), "partitions", { scheduled });
   }
 
   /** Returns a consumer's open dead letters in `items`, or only those with a record key. `topic` is the one that it reads. */

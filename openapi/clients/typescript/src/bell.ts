@@ -1,22 +1,25 @@
 // Waiting for a state that other tasks change.
 
 export class Bell {
-  #sleepers: (() => void)[] = [];
+  readonly #sleepers = new Set<{ condition: () => boolean; wake: () => void }>();
 
-  /** Makes all who wait look at their conditions again. */
+  /** Wakes those whose conditions hold now. */
   ring(): void {
-    for (const wake of this.#sleepers.splice(0)) wake();
+    for (const { condition, wake } of this.#sleepers) if (condition()) wake();
   }
 
-  /** Waits until the condition holds, but at most for `ms`. */
-  async until(condition: () => boolean, ms?: number): Promise<void> {
-    let late = false;
-    const timeUp = () => {
-      late = true;
-      this.ring();
-    };
-    const timer = ms === undefined ? undefined : setTimeout(timeUp, ms);
-    while (!late && !condition()) await new Promise<void>((wake) => this.#sleepers.push(wake));
-    clearTimeout(timer);
+  /** Waits until the condition has held at a ring, but at most for `ms`. */
+  async until(condition: () => boolean, ms = Infinity): Promise<void> {
+    if (condition()) return;
+    await new Promise<void>((resolve) => {
+      const wake = () => {
+        this.#sleepers.delete(sleeper);
+        clearTimeout(timer);
+        resolve();
+      };
+      const sleeper = { condition, wake };
+      const timer = ms === Infinity ? undefined : setTimeout(wake, ms);
+      this.#sleepers.add(sleeper);
+    });
   }
 }

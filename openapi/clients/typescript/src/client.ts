@@ -6,9 +6,10 @@ import { Producer } from "./producer.js";
 import { type ReadOptions, type ReadTopicOptions, readPartition, readTopic, type TopicReader } from "./reader.js";
 import { type Ack, encode, type SendOptions, type StoredRecord } from "./record.js";
 import { Server, type ServerOptions } from "./server.js";
+import type { WorkOptions } from "./subscription.js";
 import { Topics } from "./topics.js";
 import { type AppendEachOptions, type AppendOptions, collect, type EachAck, type Transaction, Writer } from "./transaction.js";
-import { runWorkers, type WorkOptions } from "./worker.js";
+import { runWorkers } from "./worker.js";
 
 export interface ClientOptions extends ServerOptions {
   /** A name that no other running program uses. `place` then tells you what earlier runs have stored. */
@@ -90,9 +91,9 @@ export class Client extends Admin {
   }
 
   /**
-   * Calls `handler` for each record that the consumer has not done yet, until Ctrl-C, the `signal`, or the end of a
-   * closed topic. A record is done when the handler returns. If it throws, it is called again later, and the partition
-   * waits, or with `concurrency` only the record's key. After a crash, the last records may come again.
+   * Calls `handler` for each record that the consumer has not done yet, until the `signal`, or else Ctrl-C, or the end
+   * of a closed topic. A record is done when the handler returns. If it throws, it is called again later, and the
+   * partition waits, or with `concurrency` only the record's key. After a crash, the last records may come again.
    */
   work<T = unknown>(
     topic: string,

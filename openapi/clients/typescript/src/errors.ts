@@ -41,6 +41,10 @@ Object.defineProperty(OncelogError, Symbol.hasInstance, {
 });
 
 export const hasCode = (error: unknown, code: string): boolean => error instanceof OncelogError && error.code === code;
+export const hasAnyCode = (error: unknown, codes: string[]): boolean => codes.some((code) => hasCode(error, code));
+
+/** Tells whether a request has certainly changed nothing. */
+export const isRefusal = (error: unknown): error is OncelogError => error instanceof OncelogError && error.outcome === "not-applied";
 
 /** Tells whether records were refused as malformed or too large, so that others may be taken. */
 export const blamesContent = (error: unknown): boolean => error instanceof OncelogError && [400, 413, 422].includes(error.status);

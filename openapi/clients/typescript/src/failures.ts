@@ -1,9 +1,9 @@
 // What a worker does when its handler throws: it reports that, and tries again later or gives the record up.
 import { blamesContent } from "./errors.js";
-import type { Subscription } from "./leases.js";
 import { deadLetters } from "./letters.js";
 import { decode, type Outgoing } from "./record.js";
 import type { Schemas } from "./server.js";
+import type { Subscription } from "./subscription.js";
 
 const maxDelayMs = 60_000;
 
@@ -14,17 +14,19 @@ export interface Failure {
   /** Counted from 1. */
   attempt: number;
   error: unknown;
+  /** The record gets no further attempt, provided that there is a dead-letter topic. */
+  shed?: boolean;
 }
 
 /** Reports a failure. Returns the delay before the next attempt, and after the last one the forms of the record's letter. */
-export function countFailure(of: Subscription, { partition, record, attempt, error }: Failure): { delayMs: number; letters?: Outgoing[] } {
+export function countFailure(of: Subscription, { partition, record, attempt, error, shed }: Failure): { delayMs: number; letters?: Outgoing[] } {
   const { deadLetterTopic, maxAttempts = 10, retryDelayMs = 1_000, onError, raw } = of.options;
   const origin = `${of.topic}/${partition}/${record.offset}`;
   if (onError) onError(error, decode(partition, record, raw), attempt);
   else console.warn("%s: attempt %d has failed:", origin, attempt, error);
   const delay = Math.min(retryDelayMs * 2 ** Math.min(attempt - 1, 30), Math.max(maxDelayMs, retryDelayMs));
   const delayMs = delay * (0.8 + 0.4 * Math.random());
-  if (!deadLetterTopic || attempt < maxAttempts) return { delayMs };
+  if (!deadLetterTopic || (attempt < maxAttempts && !shed)) return { delayMs };
   return { delayMs, letters: deadLetters(deadLetterTopic, record, origin, of.consumer, error) };
 }
 

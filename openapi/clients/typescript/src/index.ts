@@ -3,7 +3,7 @@
  * A value is a string, a Uint8Array, or anything that can be JSON. When you read it, it has the same type.
  */
 
-export type { PushSettings, RecordPosition, SourceSettings, StoryQuery, TopicSettings } from "./admin.js";
+export type { PushChanges, PushSettings, RecordPosition, SourceChanges, SourceSettings, StoryQuery, TopicSettings } from "./admin.js";
 /** The types of the whole HTTP API, for example for `createClient<paths>()` of openapi-fetch. */
 export type { components, paths } from "./api.js";
 export { Client, type ClientOptions } from "./client.js";
@@ -13,5 +13,5 @@ export type { ReadOptions, ReadTopicOptions, Start, TopicReader } from "./reader
 export type { Ack, SendOptions, StoredRecord } from "./record.js";
 export type { SearchOptions, Where } from "./selection.js";
 export type { ServerOptions } from "./server.js";
+export type { WorkOptions } from "./subscription.js";
 export type { AppendEachOptions, AppendOptions, EachAck, Transaction } from "./transaction.js";
-export type { WorkOptions } from "./worker.js";

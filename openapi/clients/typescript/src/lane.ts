@@ -5,7 +5,7 @@
 // - A batch that was sent gets other numbers only if it cannot be stored under its old ones, because a batch before it
 //   is missing for good.
 import type { Backlog, Sent } from "./backlog.js";
-import { blamesContent, hasCode, OncelogError, stopped } from "./errors.js";
+import { blamesContent, hasAnyCode, hasCode, isRefusal, OncelogError, stopped } from "./errors.js";
 import { type Identities, type Identity, type Place, start } from "./identities.js";
 import { type Attempt, path, type Request, type Schemas, type Server } from "./server.js";
 import type { Shape, Topics } from "./topics.js";
@@ -274,8 +274,6 @@ async function gather(waiting: Sent[]): Promise<void> {
   }
 }
 
-const isRefusal = (error: unknown): error is OncelogError => error instanceof OncelogError && error.outcome === "not-applied";
-const hasAnyCode = (error: unknown, codes: string[]): boolean => codes.some((code) => hasCode(error, code));
 const isBadContent = (error: unknown): boolean => isRefusal(error) && blamesContent(error) && !hasAnyCode(error, numbersLost);
 
 function closed(topic: string): OncelogError {

@@ -1,9 +1,10 @@
 // The records of a held partition, read by offset. None is kept for long, because it may be erased while it waits.
 import { hasCode, type OncelogError } from "./errors.js";
-import type { Subscription } from "./leases.js";
+import type { Lease } from "./leases.js";
+import { search } from "./ranges.js";
 import { recordsPath } from "./reader.js";
 import { pause, type Schemas } from "./server.js";
-import { windowSize } from "./window.js";
+import type { Subscription } from "./subscription.js";
 
 type Stored = Schemas["StoredRecord"];
 
@@ -12,86 +13,120 @@ export interface Page {
   from: number;
   nextOffset: number;
   records: Stored[];
+  /** When it arrived. */
+  at: number;
   /** The partition had no more. */
   atEnd?: boolean;
   /** It will never have more. */
   closed?: boolean;
+  /** Retention has deleted all of its offsets. */
+  trimmed?: boolean;
 }
 
 /** A handler gets no record that was read longer ago. */
-const maxAgeMs = 1_000;
-/** With large records, a full window is spread over hundreds of pages. */
-const maxPages = 8;
+export const maxAgeMs = 1_000;
+export const pageRecords = 1_000;
+/** How many records are read for a start, unless the starts go through the partition in order. */
+const fewRecords = 16;
+const maxPages = 16;
 
+export const pageOf = (lease: Lease, { records, nextOffset }: Schemas["ConsumerClaim"]): Page => ({
+  from: lease.position,
+  nextOffset,
+  records,
+  at: performance.now(),
+});
+
+interface Read {
+  from: number;
+  limit: number;
+  waitMs?: number;
+  /** Default: it tries until it has an answer. */
+  deadline?: number;
+  signal: AbortSignal;
+}
+
+export async function readPage({ server, topic, claim }: Subscription, lease: Lease, read: Read): Promise<Page> {
+  const { from, limit, waitMs = 0, deadline = Infinity, signal } = read;
+  const query = new URLSearchParams({ offset: String(from), limit: String(limit), waitMs: String(waitMs) });
+  if (lease.cursor) query.set("within", lease.cursor);
+  if (claim.untilClosed) query.set("untilClosed", "true");
+  if (claim.values) query.set("values", claim.values);
+  try {
+    const url = `${recordsPath(topic, lease.partition)}?${query}`;
+    const list = await server.call<Schemas["RecordList"]>("GET", url, { member: "records", deadline, signal });
+    const { records, nextOffset, highWatermark, closed = false } = list;
+    if (waitMs > 0 && nextOffset <= from && !closed) await pause(100, signal); // a server that is shutting down answers at once
+    return { from, nextOffset, records, at: performance.now(), atEnd: nextOffset >= highWatermark || nextOffset <= from, closed };
+  } catch (error) {
+    if (!hasCode(error, "records-trimmed")) throw error;
+    return { from, nextOffset: (error as OncelogError).problem?.earliestOffset ?? from + 1, records: [], at: performance.now(), trimmed: true };
+  }
+}
+
+/** Returns the index of a page's first record from an offset on. */
+export const indexOf = ({ records }: Page, offset: number): number => search(records, (record) => record.offset >= offset);
+
+/** The pages of a window. */
 export class Pages {
   /** Retention has deleted the records before this offset. */
   earliest = 0;
   readonly #of: Subscription;
-  readonly #partition: number;
+  readonly #lease: Lease;
   readonly #signal: AbortSignal;
-  /** Oldest first. */
-  #kept: { page: Page; until: number }[] = [];
-  /** The read for a record that is about to start. Those after it will mostly be on its page. */
-  #loading: Promise<unknown> | undefined;
+  /** Newest first. */
+  readonly #kept: Page[] = [];
+  /** The reads for records that are about to start, with the offsets that they may bring. */
+  readonly #loading = new Set<{ from: number; end: number; page: Promise<Page> }>();
 
-  constructor(of: Subscription, partition: number, signal: AbortSignal) {
+  constructor(of: Subscription, lease: Lease, signal: AbortSignal) {
     this.#of = of;
-    this.#partition = partition;
+    this.#lease = lease;
     this.#signal = signal;
   }
 
   keep(page: Page): Page {
-    this.#kept = [...this.#kept.slice(1 - maxPages), { page, until: performance.now() + maxAgeMs }];
+    if (page.nextOffset > page.from && this.#kept.unshift(page) > maxPages) this.#kept.pop();
     return page;
   }
 
   dropOld(): void {
-    const now = performance.now();
-    while (this.#kept[0] && this.#kept[0].until < now) this.#kept.shift();
+    const oldest = performance.now() - maxAgeMs;
+    while ((this.#kept.at(-1)?.at ?? Infinity) < oldest) this.#kept.pop();
   }
 
   /** Returns the newest page that covers an offset, unless it is too old. */
   find(offset: number): Page | undefined {
     this.dropOld();
-    return this.#kept.filter(({ page }) => page.from <= offset && offset < page.nextOffset).at(-1)?.page;
+    return this.#kept.find((page) => page.from <= offset && offset < page.nextOffset);
   }
 
   /** Returns the record at an offset; undefined if it is gone. For a retry it always asks the server. */
   async record(offset: number, retry: boolean): Promise<Stored | undefined> {
     let page = retry ? await this.read(offset, 1) : this.find(offset);
+    if (!page && offset >= this.earliest) page = await this.#load(offset);
     // A page that ends before the offset says nothing about the record: it may come from a gateway that is behind.
-    while (offset >= this.earliest && !(page && offset < page.nextOffset)) {
-      if (this.#loading) await this.#loading;
-      else page = await this.#load(offset, page !== undefined);
-      page = this.find(offset) ?? page;
-    }
-    return page?.records.find((record) => record.offset === offset);
+    while (offset >= this.earliest && !(page && offset < page.nextOffset)) page = await this.#load(offset, maxAgeMs);
+    const record = page?.records[indexOf(page, offset)];
+    return record?.offset === offset ? record : undefined;
   }
 
-  #load(offset: number, again: boolean): Promise<Page> {
-    const loading = this.read(offset, windowSize, again ? maxAgeMs : 0)
-      .then((page) => this.keep(page))
-      .finally(() => {
-        this.#loading = undefined;
-      });
-    this.#loading = loading;
-    return loading;
-  }
-
-  /** Reads from an offset on, and tries until it has an answer. */
   async read(from: number, limit: number, waitMs = 0): Promise<Page> {
-    const { server, topic, claim } = this.#of;
-    const query = `offset=${from}&limit=${limit}&waitMs=${waitMs}&untilClosed=true${claim.values ? `&values=${claim.values}` : ""}`;
-    const request = { member: "records", deadline: Infinity, signal: this.#signal };
-    try {
-      const url = `${recordsPath(topic, this.#partition)}?${query}`;
-      const { records, nextOffset, highWatermark, closed = false } = await server.call<Schemas["RecordList"]>("GET", url, request);
-      if (waitMs > 0 && nextOffset <= from && !closed) await pause(100, this.#signal); // a server that is shutting down answers at once
-      return { from, nextOffset, records, atEnd: nextOffset >= highWatermark || nextOffset <= from, closed };
-    } catch (error) {
-      if (!hasCode(error, "records-trimmed")) throw error;
-      this.earliest = Math.max(this.earliest, (error as OncelogError).problem?.earliestOffset ?? from + 1);
-      return { from, nextOffset: this.earliest, records: [] };
-    }
+    const page = await readPage(this.#of, this.#lease, { from, limit, waitMs, signal: this.#signal });
+    if (page.trimmed) this.earliest = Math.max(this.earliest, page.nextOffset);
+    return page;
+  }
+
+  /** Reads a few records from an offset on, or joins a read that may bring it. After a page that was used up, it reads more. */
+  #load(from: number, waitMs = 0): Promise<Page> {
+    for (const other of this.#loading) if (other.from <= from && from < other.end) return other.page;
+    const before = this.#kept.find(({ nextOffset }) => nextOffset <= from && from < nextOffset + fewRecords);
+    const limit = Math.min(pageRecords, Math.max(fewRecords, 4 * (before?.records.length ?? 0)));
+    const page = this.read(from, limit, waitMs)
+      .then((got) => this.keep(got))
+      .finally(() => this.#loading.delete(loading));
+    const loading = { from, end: from + limit, page };
+    this.#loading.add(loading);
+    return page;
   }
 }

@@ -1,213 +1,267 @@
-// A partition that is held with a concurrency above 1: reading ahead, attempts, and the decision to give it back.
+// A partition that is held with a concurrency above 1: reading ahead, and the attempts of its records.
 import { onAbort } from "./abort.js";
 import { Bell } from "./bell.js";
-import { Commits } from "./commits.js";
-import { hasCode } from "./errors.js";
+import { hasAnyCode } from "./errors.js";
 import { countFailure } from "./failures.js";
-import type { Lease, Leases, Subscription } from "./leases.js";
-import { type Page, Pages } from "./pages.js";
-import { longPollMs } from "./reader.js";
-import { decode, partitionOf } from "./record.js";
+import { claimWaitMs, type Lease, type Leases } from "./leases.js";
+import { indexOf, type Page, Pages, pageOf, pageRecords } from "./pages.js";
+import { parseRanges } from "./ranges.js";
+import { decode, type Outgoing } from "./record.js";
+import type { Saved, Saver } from "./saver.js";
 import { pause, type Schemas } from "./server.js";
-import { Window, windowSize } from "./window.js";
+import type { Subscription } from "./subscription.js";
+import { type Taken, Window } from "./window.js";
 
 /** What a partition needs from the worker that holds it. */
 export interface Holder {
   of: Subscription;
   leases: Leases;
+  saver: Saver;
   /** Says that a record may be ready to start. */
   offer(): void;
-  /** Tells whether the worker has another partition with work, or could claim one. */
-  hasOtherWork(partition: Partition): Promise<boolean>;
-  /** Stops the worker with an error. */
-  fail(error: unknown): void;
+  /** Returns a number that stands for a record key. */
+  hash(key: string): number;
 }
 
-/** Progress is committed this long after a change, so that one commit covers many records. */
-const commitDelayMs = 100;
+/** An attempt that is under way. */
+export interface Call {
+  /** What it blocks: the hash of its key, or else its offset as a negative number. */
+  id: string | number;
+  retry: boolean;
+  began: number;
+  ended: Promise<void>;
+}
+
 /** The time between two attempts while the window is braked. */
 const brakeMs = 1_000;
-/** After its turn, a partition is given back if there is other work. That is checked again and again. */
-const turnMs = 10_000;
-const turnCheckMs = 1_000;
+/** The pause after a page of up to 1 MiB that was read only to find new records, which makes 16 MiB a second. */
+const waryMs = 64;
+/** After these, the offsets in the window are no longer those of the topic: it was deleted, created again or restored. */
+const topicChanges = ["position-lost", "unknown-topic", "unknown-partition", "offset-out-of-range"];
 
-export class Partition {
-  readonly number: number;
-  /** It was read to the end of a closed topic. */
-  closed = false;
+export class Partition implements Saved {
+  readonly lease: Lease;
+  readonly window: Window;
+  readonly pages: Pages;
+  readonly calls = new Set<Call>();
+  unsaved = 0;
+  savedAt = 0;
+  /** It starts nothing more, and is given back when its calls have ended. */
+  draining = false;
   readonly #holder: Holder;
-  readonly #lease: Lease;
-  readonly #window: Window;
-  readonly #pages: Pages;
-  readonly #commits: Commits;
+  readonly #maxRecords: number;
   readonly #bell = new Bell();
   /** Aborted when the worker stops, the lease is lost, or the partition is given back. */
   readonly #leaving = new AbortController();
-  /** The number of failed attempts of each open record that has any. */
-  readonly #failing = new Map<number, number>();
-  /** It starts nothing more, and is given back when its calls have ended. */
-  #draining = false;
-  #begun = false;
-  #underWay = 0;
+  /** The calls that this worker began under leases of this partition which it has lost, by their `id`. */
+  readonly #oldCalls = new Map<string | number, Promise<void>>();
+  /** The dead letters that are not stored yet. */
+  #letters = 0;
+  /** The read that is under way, unless it waits for new records. */
+  #reading: Promise<unknown> | undefined;
   #atEnd = false;
+  /** It was read to the end of a closed topic. */
+  #closed = false;
   #lastStart = -Infinity;
   #brakeTimer = false;
-  #commitTimer: ReturnType<typeof setTimeout> | undefined;
   /** Records that retention has deleted, and that have not been reported. */
   #trimmed = 0;
 
-  constructor(holder: Holder, lease: Lease) {
-    this.number = lease.partition;
+  constructor(holder: Holder, lease: Lease, claim: Schemas["ConsumerClaim"], oldCalls: Call[]) {
+    const { of } = holder;
     this.#holder = holder;
-    this.#lease = lease;
-    const { records, end } = lease;
-    const from = records[0]?.offset ?? end;
-    this.#window = new Window(from, lease.done);
-    this.#pages = new Pages(holder.of, lease.partition, this.#leaving.signal);
-    this.#commits = new Commits(holder.leases, lease, this.#window);
-    this.#add(this.#pages.keep({ from, nextOffset: end, records }));
-    lease.records = []; // from now on they are read when they start, and `end` is the committed position
-    lease.end = from;
-    lease.renew = (patienceMs) => {
-      this.#save(true);
-      return this.#commits.waitedMs < patienceMs;
-    };
+    this.#maxRecords = of.options.maxRecords ?? 1_000;
+    this.lease = lease;
+    this.window = new Window(lease.position, parseRanges(claim.done), of.maxDoneRanges ?? 500);
+    this.pages = new Pages(of, lease, this.#leaving.signal);
+    for (const { id, ended } of oldCalls) {
+      this.#oldCalls.set(id, ended);
+      ended.then(() => this.#oldCalls.delete(id));
+    }
+    this.#add(this.pages.keep(pageOf(lease, claim)));
+    lease.reached = () => this.window.position;
+    lease.onChange = () => (lease.lost ? this.leave() : holder.saver.soon(this));
   }
 
-  /** It still starts records. */
+  get leaving(): boolean {
+    return this.#leaving.signal.aborted;
+  }
+
+  /** It has no open record, and none to read. */
+  get idle(): boolean {
+    return this.#atEnd && this.window.length === 0;
+  }
+
+  /** It has work, and goes on with it. */
   get active(): boolean {
-    return !this.#draining && !this.#isOver();
+    return !this.idle && !this.draining && !this.leaving;
   }
 
-  /**
-   * Holds the partition until it is given back. `earlier` are this worker's runs under leases that it has lost. Until
-   * their calls have ended, a new call could handle the same key at the same time.
-   */
-  async run(earlier: Promise<void>[]): Promise<void> {
-    const { of, leases, fail } = this.#holder;
-    const { signal } = this.#leaving;
-    const unlisten = onAbort(of.stop, () => this.#leave());
-    if (earlier.length > 0) await Promise.all(earlier);
-    this.#begun = true;
-    const tasks = [this.#readOn(), this.#watchTurn()].map((task) => task.catch((error) => this.#failWith(error)));
-    this.#holder.offer();
-    await this.#bell.until(() => this.#underWay === 0 && (signal.aborted || this.#draining || (this.#atEnd && this.#window.length === 0)));
-    this.#leave();
+  /** All of its open records wait for others, and it looks for one that can start. */
+  get readsPastRun(): boolean {
+    return this.#reading !== undefined && !this.window.canTake(true);
+  }
+
+  /** Holds the partition until it is given back, and its calls have ended. */
+  async run(): Promise<void> {
+    const { of, leases, saver } = this.#holder;
+    const { lease, calls } = this;
+    const unlisten = onAbort(of.stop, () => this.leave());
+    const reading = this.#readOn().catch((error) => this.#failWith(error));
+    const isQuiet = () => calls.size === 0 && this.#letters === 0;
+    const isDone = () => this.leaving || this.draining || (this.idle && (this.#closed || !lease.cursor));
+    await this.#bell.until(() => lease.lost !== undefined || (isQuiet() && isDone()));
+    this.leave();
     unlisten();
-    await this.#commit().catch(fail);
-    await Promise.all(tasks);
-    clearTimeout(this.#commitTimer);
-    await leases.giveBack(this.#lease, this.#commits.unsaved > 0);
+    await this.#bell.until(() => lease.lost !== undefined || isQuiet()); // a record may have started while this task woke up
+    if (!lease.lost) await saver.now(this);
+    try {
+      leases.giveBack(lease, this.unsaved > 0 || !isQuiet());
+      this.reportTrimmed();
+    } finally {
+      await Promise.all([reading, this.#bell.until(isQuiet)]);
+    }
   }
 
-  /** Starts an attempt if a record is ready for one. The promise tells when its place is free again. */
-  start(): Promise<void> | undefined {
-    const { maxRecords = 1_000 } = this.#holder.of.options;
-    if (!this.#begun || !this.active || this.#commits.unsaved >= maxRecords || this.#waitsForBrake()) return undefined;
-    const offset = this.#window.start();
-    if (offset === undefined) return undefined;
+  /** Starts an attempt if a record is ready for one. */
+  start(mayRetry: boolean): Call | undefined {
+    while (this.active && this.unsaved < this.#maxRecords && this.window.canTake(mayRetry) && !this.#waitsForBrake()) {
+      const taken = this.window.take(mayRetry) as Taken;
+      const id = taken.key ?? -1 - taken.offset;
+      const oldCall = this.#oldCalls.get(id);
+      this.#bell.ring(); // it may have been the last that was ready
+      if (!oldCall) return this.#call(taken, id);
+      this.window.postpone(taken.offset);
+      oldCall.then(() => this.#wake(taken.offset));
+    }
+    return undefined;
+  }
+
+  /** Begins a drain, or calls it off. */
+  drain(draining: boolean): void {
+    this.draining = draining;
+    this.#bell.ring();
+  }
+
+  /** Starts nothing more, and gives the partition back when its calls have ended. */
+  leave(): void {
+    this.#leaving.abort();
+    this.#bell.ring();
+  }
+
+  reportTrimmed(): void {
+    const trimmed = this.#trimmed;
+    this.#trimmed = 0;
+    if (trimmed > 0) this.#holder.of.onTrimmed(this.lease.partition, trimmed);
+  }
+
+  #call(taken: Taken, id: string | number): Call {
     this.#lastStart = performance.now();
-    this.#underWay++;
-    return this.#attempt(offset)
+    const ended = this.#attempt(taken)
       .catch((error) => this.#failWith(error))
       .then(() => {
-        this.#underWay--;
-        if (this.#commits.unsaved >= maxRecords / 2) this.#save(); // before the bound holds up any record
+        this.calls.delete(call);
         this.#bell.ring();
       });
+    const call = { id, retry: taken.failures > 0, began: this.#lastStart, ended };
+    this.calls.add(call);
+    return call;
   }
 
-  /** Ends the run, because the partition may belong to another claim. */
-  lose(error: Error): void {
-    this.#lease.lost ??= error;
-    this.#leave();
-  }
-
-  async #attempt(offset: number): Promise<void> {
-    const { of } = this.#holder;
-    const attempt = (this.#failing.get(offset) ?? 0) + 1;
-    const record = await this.#pages.record(offset, attempt > 1);
-    if (this.#isOver()) return;
-    if (!record) {
-      if (offset < this.#pages.earliest) this.#trimmed++;
+  async #attempt({ offset, failures }: Taken): Promise<void> {
+    const { of, saver } = this.#holder;
+    const record = await this.pages.record(offset, failures > 0);
+    if (this.leaving) return;
+    if (record) {
+      try {
+        await of.handle(decode(this.lease.partition, record, of.options.raw));
+      } catch (error) {
+        return this.#retryOrGiveUp(record, failures + 1, error);
+      }
+      this.unsaved++;
+    } else {
+      if (offset < this.pages.earliest) this.#trimmed++;
       this.#lastStart = -Infinity; // that was no attempt
-      return this.#finish(offset, false);
     }
-    try {
-      await of.handle(decode(this.number, record, of.options.raw));
-    } catch (error) {
-      return this.#retryOrGiveUp(record, attempt, error);
-    }
-    this.#finish(offset, true);
+    this.window.finish(offset, record !== undefined);
+    if (this.unsaved >= this.#maxRecords / 2) saver.hurry(this); // before the bound holds up any record
+    else saver.soon(this);
   }
 
   async #retryOrGiveUp(record: Schemas["StoredRecord"], attempt: number, error: unknown): Promise<void> {
+    const { of, saver } = this.#holder;
     const { offset } = record;
-    this.#window.fail(offset);
-    this.#failing.set(offset, attempt);
-    this.#draining = false; // the next holder would count from 1 again, so a slow call that fails would never become a letter
-    const { delayMs, letters } = countFailure(this.#holder.of, { partition: this.number, record, attempt, error });
-    if (letters && (await this.#commits.giveUp(offset, letters))) return this.#finish(offset, false);
-    if (this.#lease.lost) this.#leave();
-    this.#after(delayMs, () => {
-      this.#window.wake(offset);
-      this.#holder.offer();
-    });
+    this.window.fail(offset);
+    this.drain(false); // the next holder would count from 1 again, so a slow call that fails would never become a letter
+    if (this.#reading && this.window.isHopeless(offset)) await this.#reading; // only then is it known whether the window is full
+    const { delayMs, letters } = countFailure(of, { partition: this.lease.partition, record, attempt, error, shed: this.window.sheds(offset) });
+    if (!letters) return this.#after(delayMs, () => this.#wake(offset));
+    const stored = this.#giveUp(offset, letters, delayMs);
+    if (saver.isBehind) await stored; // otherwise its place is free for another record meanwhile
   }
 
-  #finish(offset: number, accepted: boolean): void {
-    this.#window.finish(offset, accepted);
-    this.#failing.delete(offset);
-    if (accepted) this.#commits.unsaved++;
-    this.#saveSoon();
+  async #giveUp(offset: number, letters: Outgoing[], delayMs: number): Promise<void> {
+    const { saver, offer } = this.#holder;
+    this.#letters++;
+    if (await saver.giveUp(this, offset, letters)) {
+      this.window.giveUp(offset);
+      saver.soon(this);
+    } else this.#after(delayMs, () => this.#wake(offset));
+    this.#letters--;
+    this.#bell.ring();
+    offer();
   }
 
-  /** Reads on whenever the window has room. */
+  #wake(offset: number): void {
+    this.window.wake(offset);
+    this.#holder.offer();
+  }
+
+  /** Reads on while the window has room, and needs records: none is ready, or the newest should be a new one. */
   async #readOn(): Promise<void> {
-    const [window, pages] = [this.#window, this.#pages];
-    while (!this.closed) {
-      await this.#bell.until(() => this.#isOver() || (window.room > 0 && !this.#draining));
-      if (this.#isOver()) return;
-      const waitMs = this.#atEnd ? longPollMs : 0;
-      const refused = !this.#add(pages.find(window.next) ?? pages.keep(await pages.read(window.next, windowSize, waitMs)));
-      this.#saveSoon(); // it may have passed erased records
+    const { window, pages } = this;
+    const { saver, offer } = this.#holder;
+    const needsRecords = () => !window.canTake(false);
+    while (!this.#closed) {
+      await this.#bell.until(() => this.leaving || (window.room > 0 && !this.draining && (needsRecords() || window.wary)));
+      if (this.leaving) return;
+      const [kept, { position }] = [pages.find(window.next), window];
+      const fits = this.#add(kept ?? pages.keep(await this.#read()));
+      if (window.position !== position && window.length === 0) saver.soon(this); // it has passed erased records
       this.#bell.ring();
-      this.#holder.offer();
+      offer();
       const { length } = window;
-      if (refused) await this.#bell.until(() => this.#isOver() || window.length < length);
+      if (!fits) await this.#bell.until(() => this.leaving || window.length < length);
+      else if (!kept && !this.#atEnd) await this.#bell.until(() => this.leaving || needsRecords(), waryMs);
     }
+  }
+
+  async #read(): Promise<Page> {
+    const page = this.pages.read(this.window.next, pageRecords, this.#atEnd ? claimWaitMs : 0);
+    if (!this.#atEnd) this.#reading = page.then(() => pause(0)).catch(() => {}); // the pause lets the window take the page
+    return page.finally(() => {
+      this.#reading = undefined;
+    });
   }
 
   /** Adds the records of a page, and returns whether all of them fit. */
-  #add({ records, nextOffset, atEnd = false, closed = false }: Page): boolean {
-    const window = this.#window;
-    this.#trimmed += window.skip(this.#pages.earliest);
-    const fits = records.every(({ offset, key, keyBase64 }) => {
-      const text = key ?? keyBase64;
-      return offset < window.next || window.add(offset, text === undefined ? undefined : partitionOf(text, 2 ** 31));
-    });
+  #add(page: Page): boolean {
+    const { window } = this;
+    const { records, nextOffset, atEnd = false, closed = false } = page;
+    this.#trimmed += window.skip(this.pages.earliest);
+    let fits = true;
+    for (let i = indexOf(page, window.next); fits && i < records.length; i++) {
+      const { offset, keyBase64, key = keyBase64 } = records[i] as Schemas["StoredRecord"];
+      fits = window.add(offset, typeof key === "string" ? this.#holder.hash(key) : undefined);
+    }
     if (fits) window.pass(nextOffset);
     this.#atEnd = fits && atEnd;
-    this.closed = fits && closed;
+    this.#closed = fits && closed;
     return fits;
   }
 
-  /** Gives the partition back after its turn. One slow call then stalls all its keys, so it drains only while there is other work. */
-  async #watchTurn(): Promise<void> {
-    const turnEnd = performance.now() + turnMs;
-    const mayDrain = () => performance.now() >= turnEnd && this.#failing.size === 0 && !this.#isOver();
-    while (!this.#isOver()) {
-      await pause(turnCheckMs, this.#leaving.signal);
-      this.#pages.dropOld();
-      this.#draining = mayDrain() && (await this.#holder.hasOtherWork(this)) && mayDrain();
-      this.#bell.ring();
-      this.#holder.offer();
-    }
-    this.#leave();
-  }
-
   #waitsForBrake(): boolean {
-    const waitMs = this.#window.braked ? this.#lastStart + brakeMs - performance.now() : 0;
+    const waitMs = this.window.braked ? this.#lastStart + brakeMs - performance.now() : 0;
     if (waitMs > 0 && !this.#brakeTimer) {
       this.#brakeTimer = true;
       this.#after(waitMs, () => {
@@ -218,44 +272,14 @@ export class Partition {
     return waitMs > 0;
   }
 
-  #saveSoon(): void {
-    this.#commitTimer ??= setTimeout(() => {
-      this.#commitTimer = undefined;
-      this.#save();
-    }, commitDelayMs);
-  }
-
-  #save(renew = false): void {
-    this.#commit(renew).then(this.#holder.offer, this.#holder.fail);
-  }
-
-  async #commit(renew = false): Promise<void> {
-    const trimmed = this.#trimmed;
-    this.#trimmed = 0;
-    if (trimmed > 0) this.#holder.of.onTrimmed(this.number, trimmed);
-    await this.#commits.save(renew);
-    if (this.#lease.lost) this.#leave();
-  }
-
   /** Runs an action later, unless the partition is being left by then. */
   #after(ms: number, action: () => void): void {
-    const { signal } = this.#leaving;
-    pause(ms, signal).then(() => signal.aborted || action());
+    pause(ms, this.#leaving.signal).then(() => this.leaving || action());
   }
 
   #failWith(error: unknown): void {
-    if (error === this.#leaving.signal.reason) return; // a read that is no longer needed
-    // The partition ends before a record that we have seen, so it was restored or created again.
-    if (hasCode(error, "offset-out-of-range") || hasCode(error, "unknown-partition")) this.lose(error as Error);
-    else this.#holder.fail(error);
-  }
-
-  #isOver(): boolean {
-    return this.#leaving.signal.aborted || this.#lease.lost !== undefined;
-  }
-
-  #leave(): void {
-    this.#leaving.abort();
-    this.#bell.ring();
+    if (this.leaving && error === this.#leaving.signal.reason) return; // a read that is no longer needed
+    if (hasAnyCode(error, topicChanges)) this.lease.lose(error as Error);
+    else this.#holder.of.fail(error);
   }
 }

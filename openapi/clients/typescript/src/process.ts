@@ -14,6 +14,9 @@ interface Process {
 const found = (globalThis as { process?: Partial<Process> }).process;
 const node = found?.pid && found.listenerCount ? (found as Process) : undefined; // bundlers define a stand-in
 
+/** It is a program of its own, and no page or function with only a few connections. */
+export const isProcess = node !== undefined;
+
 /**
  * The terminal sends Ctrl-C to the program, and npm or another parent may pass it on too. Taken for a second Ctrl-C, that
  * echo would end a worker in the middle of its record.

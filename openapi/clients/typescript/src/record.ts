@@ -45,6 +45,8 @@ export interface Outgoing {
   partition: number | undefined;
   key: string | Uint8Array | undefined;
   json: string;
+  /** For a worker's result or letter, the partition of its cause. */
+  home?: number;
 }
 
 export const jsonType = "application/json";

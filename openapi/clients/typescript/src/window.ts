@@ -1,53 +1,79 @@
-// Which records of a partition may be handled at once, and what can be committed. It is a port of store/window, and
-// passes the same cases. It has no clock and makes no request, and it keeps no content of a record.
+// Which records of a partition may be handled at once, and what can be committed. It is a port of store/window, which
+// gives the reasons for its rules, and passes the same cases. It has no clock, makes no request, and keeps no content.
+import { covers, type Progress, type Range, search } from "./ranges.js";
 
-/** Offsets from the first to the last, both included. */
-type Range = [first: number, last: number];
-
-/** What a commit says: all offsets before `nextOffset` are done, and so are those in `done`, such as "12-40,42". */
-export interface Progress {
-  nextOffset: number;
-  done: string;
-}
-
-/** How many records can be open. At most one range follows each of them, so a position can store all ranges. */
-export const windowSize = 500;
 /** How far beyond its `nextOffset` a position can store offsets. */
 const maxAhead = 1_000_000;
-/** So many failures in a row brake a window. */
+/** So many first attempts that fail in a row brake a window. */
 const brakeAfter = 10;
+/** After a first attempt has failed, so many must succeed before the window is no longer wary. */
+const waryFor = 10;
 
-/** A record between `add` and `finish`. It is queued while an earlier open record has its key. */
-interface Open {
-  offset: number;
-  key: unknown;
+/** Open records at consecutive offsets, which have one key. Only the first can start or finish, so a run never splits. */
+interface Run {
+  first: number;
+  last: number;
+  key: Key | undefined;
+  nextOfKey: Run | undefined;
+  /** This and what follows describe the first record. It is queued while an earlier open record has its key. */
   state: "queued" | "ready" | "under way" | "delayed";
   failures: number;
-  /** The next open record with its key. */
-  successor?: Open | undefined;
+  /** The number of its newest attempt. */
+  began: number;
+  /** The number of the window's newest attempt when it first failed. */
+  firstFailed: number;
 }
 
-export function parseRanges(text = ""): Range[] {
-  return (text ? text.split(",") : []).map((range) => {
-    const [first, last = first] = range.split("-");
-    return [Number(first), Number(last)];
-  });
+/** A record key that has open records. */
+interface Key {
+  id: string | number;
+  first: Run;
+  last: Run;
+  /** The `firstFailed` of its first dead letter since its last success; 0 if it has had none. */
+  suspect: number;
+}
+
+/** A record that `take` has started. */
+export interface Taken {
+  offset: number;
+  key: string | number | undefined;
+  failures: number;
 }
 
 export class Window {
-  /** Ascending. */
-  readonly #open: Open[] = [];
-  /** The newest open record of each key. */
-  readonly #newest = new Map<unknown, Open>();
+  readonly #size: number;
+  /** Ascending, because they are added in that order. */
+  readonly #runs = new Set<Run>();
+  readonly #byFirst = new Map<number, Run>();
+  readonly #keys = new Map<string | number, Key>();
+  #lowest: Run | undefined;
+  /** The runs after the lowest. A new iterator would have to skip all that were deleted. */
+  #higher = this.#runs.values();
+  #newestRun: Run | undefined;
+  #length = 0;
+  #failing = 0;
+  /** Every offset before it is open or done. */
+  #next = 0;
   /** The claim's done ranges that reading has not reached. */
   readonly #ahead: Range[];
-  #next = 0;
-  /** Since the last accepted record. */
-  #failures = 0;
+  /** No run has been opened since reading passed one of those ranges. */
+  #afterGap = false;
+  /** The ready runs: the least failed first, and among those the oldest. */
+  readonly #untried: Run[] = [];
+  readonly #retries: Run[] = [];
+  #attempts = 0;
+  /** The highest number of an accepted attempt. */
+  #accepted = 0;
+  /** First attempts that have failed since the last success. */
+  #failed = 0;
+  /** How many more first attempts must succeed. */
+  #wary = 0;
+  #tookNewest = false;
 
-  /** It begins with a claim's first offset and ranges. */
-  constructor(first: number, done?: string) {
-    this.#ahead = parseRanges(done);
+  /** It begins with a claim's first offset and ranges, and stays one below the server's `maxRanges`, so that every commit fits. */
+  constructor(first: number, done: Range[], maxRanges: number) {
+    this.#size = maxRanges - 1;
+    this.#ahead = [...done];
     this.pass(first);
   }
 
@@ -56,19 +82,38 @@ export class Window {
     return this.#next;
   }
 
-  /** The number of open records. */
-  get length(): number {
-    return this.#open.length;
+  /** The lowest open offset, or else where reading is. */
+  get position(): number {
+    return this.#lowest?.first ?? this.#next;
   }
 
-  /** How many more records may fit. */
+  /** The number of open records. */
+  get length(): number {
+    return this.#length;
+  }
+
+  get runs(): number {
+    return this.#runs.size;
+  }
+
+  /** The number of open records that have failed. */
+  get failing(): number {
+    return this.#failing;
+  }
+
+  /** How many more runs may fit. */
   get room(): number {
-    return this.#fits(this.#next) ? windowSize - this.#open.length : 0;
+    return this.#inReach(this.#next) ? this.#free : 0;
   }
 
   /** Then the caller should start at most one attempt a second. */
   get braked(): boolean {
-    return this.#failures >= brakeAfter;
+    return this.#failed >= brakeAfter;
+  }
+
+  /** Then the caller should read on even while untried records are ready, so that the newest record is a new one. */
+  get wary(): boolean {
+    return this.#wary > 0;
   }
 
   /**
@@ -76,13 +121,15 @@ export class Window {
    * fit. The caller must then neither add a later record nor pass this one, which would count it as done.
    */
   add(offset: number, key: string | number | undefined): boolean {
-    if (offset >= this.#next && !this.#ahead.some(([first, last]) => first <= offset && offset <= last)) {
-      if (!this.#fits(offset)) return false;
-      const earlier = this.#newest.get(key);
-      const record: Open = { offset, key, state: earlier ? "queued" : "ready", failures: 0 };
-      if (earlier) earlier.successor = record;
-      if (key !== undefined) this.#newest.set(key, record);
-      this.#open.push(record);
+    if (offset >= this.#next && !covers(this.#ahead, offset)) {
+      const run = this.#newestRun;
+      const joins = run?.key !== undefined && run.key.id === key && run.last + 1 === offset;
+      const passesRange = (this.#ahead[0]?.[1] ?? Infinity) < offset;
+      if (!this.#inReach(offset) || !(joins || passesRange || this.#free > 0)) return false;
+      this.pass(offset);
+      if (joins) run.last = offset;
+      else this.#open(offset, key);
+      this.#length++;
     }
     this.pass(offset + 1);
     return true;
@@ -94,81 +141,184 @@ export class Window {
     for (let range = this.#ahead[0]; range && range[0] <= this.#next; range = this.#ahead[0]) {
       this.#next = Math.max(this.#next, range[1] + 1);
       this.#ahead.shift();
+      this.#afterGap = true;
     }
   }
 
   /** Like `pass`, but returns how many of the offsets that it passes were not done yet. */
   skip(offset: number): number {
+    if (offset <= this.#next) return 0;
     const done = this.#ahead.reduce((sum, [first, last]) => sum + Math.max(0, Math.min(last + 1, offset) - first), 0);
-    const skipped = Math.max(0, offset - this.#next - done);
+    const skipped = offset - this.#next - done;
     this.pass(offset);
     return skipped;
   }
 
+  canTake(mayRetry: boolean): boolean {
+    return this.#untried.length > 0 || (mayRetry && this.#retries.length > 0);
+  }
+
   /**
-   * Takes the lowest record that is ready. While braked, it takes the one that has failed least, and among those the
-   * newest: a healthy key's new record must not wait behind hundreds that are likely to fail.
+   * Starts a record. Retries go first, and untried records follow from the oldest on. While the window is wary, the oldest
+   * and the newest untried record take turns. While it is braked, the newest goes before all others.
    */
-  start(): number | undefined {
-    let best: Open | undefined;
-    for (const record of this.#open) {
-      if (record.state !== "ready" || (best && record.failures > best.failures)) continue;
-      best = record;
-      if (!this.braked) break;
+  take(mayRetry: boolean): Taken | undefined {
+    let run = mayRetry && !(this.braked && this.#untried.length > 0) ? this.#retries.shift() : undefined;
+    if (!run && this.#untried.length > 0) {
+      this.#tookNewest = this.braked || (this.wary && !this.#tookNewest);
+      run = this.#tookNewest ? this.#untried.pop() : this.#untried.shift();
     }
-    if (best) best.state = "under way";
-    return best?.offset;
+    if (!run) return undefined;
+    run.state = "under way";
+    run.began = ++this.#attempts;
+    return { offset: run.first, key: run.key?.id, failures: run.failures };
   }
 
   /** Delays a record that is under way, until `wake`. */
   fail(offset: number): void {
-    const record = this.#find(offset);
-    if (record?.state !== "under way") return;
-    record.state = "delayed";
-    record.failures++;
-    this.#failures++;
+    const run = this.#byFirst.get(offset);
+    if (run?.state !== "under way") return;
+    run.state = "delayed";
+    if (run.failures++ > 0) return;
+    run.firstFailed = this.#attempts;
+    this.#wary = waryFor;
+    this.#failed++;
+    this.#failing++;
+  }
+
+  /** Like `fail`, for a record whose attempt was never made. */
+  postpone(offset: number): void {
+    const run = this.#byFirst.get(offset);
+    if (run?.state === "under way") run.state = "delayed";
   }
 
   wake(offset: number): void {
-    const record = this.#find(offset);
-    if (record?.state === "delayed") record.state = "ready";
+    const run = this.#byFirst.get(offset);
+    if (run?.state === "delayed") this.#makeReady(run);
   }
 
-  /** Makes an open record done. One that was not accepted was given up, erased or trimmed, which does not end the brake. */
+  /** Makes the first record of a run done. One that was not accepted was erased or trimmed, which does not end the brake. */
   finish(offset: number, accepted: boolean): void {
-    const record = this.#find(offset);
-    if (!record) return;
-    this.#open.splice(this.#open.indexOf(record), 1);
-    const { key, successor } = record;
-    const earlier = record.state === "queued" ? this.#open.find((other) => other.successor === record) : undefined;
-    if (earlier) earlier.successor = successor;
-    else if (successor) successor.state = "ready";
-    if (earlier && !successor) this.#newest.set(key, earlier);
-    else if (!successor) this.#newest.delete(key);
-    if (accepted) this.unbrake();
+    const run = this.#byFirst.get(offset);
+    if (!run) return;
+    if (accepted) this.#noteAccepted(run);
+    const wasFirstOfKey = run.state !== "queued";
+    if (run.state === "ready") this.#lineOf(run).splice(this.#placeInLine(run), 1);
+    if (run.failures > 0) this.#failing--;
+    this.#length--;
+    this.#byFirst.delete(offset);
+    run.state = "queued";
+    run.failures = run.began = 0;
+    if (++run.first <= run.last) this.#byFirst.set(run.first, run);
+    else this.#close(run);
+    const following = run.key && this.#firstOpen(run.key);
+    if (following && wasFirstOfKey) this.#makeReady(following);
+  }
+
+  /** Finishes a record that has become a dead letter. Its key may then be hopeless. */
+  giveUp(offset: number): void {
+    const run = this.#byFirst.get(offset);
+    if (run?.key && run.failures > 0) run.key.suspect ||= run.firstFailed;
+    this.finish(offset, false);
+  }
+
+  /** Tells whether a record's key has had a letter and no success since, while others have succeeded: it is no outage. */
+  isHopeless(offset: number): boolean {
+    const suspect = this.#byFirst.get(offset)?.key?.suspect ?? 0;
+    return suspect > 0 && this.#accepted > suspect;
+  }
+
+  /** Tells whether a record that has just failed should become a dead letter at once, because all other keys wait for room. */
+  sheds(offset: number): boolean {
+    return this.isHopeless(offset) && this.room === 0;
   }
 
   unbrake(): void {
-    this.#failures = 0;
+    this.#failed = 0;
   }
 
-  /** Returns the lowest open offset, or else where reading is, and the done offsets after it, as far as they can be stored. */
+  /** Returns the position, and the done offsets after it as far as they can be stored. It looks at every run. */
   progress(): Progress {
-    const nextOffset = this.#open[0]?.offset ?? this.#next;
-    const gaps = this.#open.map(({ offset }, i): Range => [offset + 1, (this.#open[i + 1]?.offset ?? this.#next) - 1]);
-    const done = [...gaps, ...this.#ahead]
-      .map(([first, last]): Range => [first, Math.min(last, nextOffset + maxAhead - 1)])
-      .filter(([first, last]) => first <= last)
-      .map(([first, last]) => (first === last ? first : `${first}-${last}`));
-    return { nextOffset, done: done.join() };
+    const nextOffset = this.position;
+    const done: Range[] = [];
+    const add = (first: number, last: number) => {
+      const end = Math.min(last, nextOffset + maxAhead - 1);
+      if (first <= end) done.push([first, end]);
+    };
+    let from = nextOffset;
+    for (const { first, last } of this.#runs) {
+      add(from, first - 1);
+      from = last + 1;
+    }
+    add(from, this.#next - 1);
+    for (const [first, last] of this.#ahead) add(first, last);
+    return { nextOffset, done };
   }
 
-  #find(offset: number): Open | undefined {
-    return this.#open.find((record) => record.offset === offset);
+  #open(offset: number, id: string | number | undefined): void {
+    const key = id === undefined ? undefined : this.#keys.get(id);
+    const run: Run = { first: offset, last: offset, key, nextOfKey: undefined, state: "queued", failures: 0, began: 0, firstFailed: 0 };
+    this.#runs.add(run);
+    this.#byFirst.set(offset, run);
+    if (!this.#lowest) {
+      this.#higher = this.#runs.values();
+      this.#lowest = this.#higher.next().value;
+    }
+    this.#newestRun = run;
+    this.#afterGap = false;
+    if (key) {
+      key.last.nextOfKey = run;
+      key.last = run;
+      return;
+    }
+    if (id !== undefined) {
+      run.key = { id, first: run, last: run, suspect: 0 };
+      this.#keys.set(id, run.key);
+    }
+    this.#makeReady(run);
   }
 
-  #fits(offset: number): boolean {
-    const [lowest] = this.#open;
-    return !lowest || (this.#open.length < windowSize && offset - lowest.offset < maxAhead);
+  #close(run: Run): void {
+    this.#runs.delete(run);
+    if (run === this.#newestRun) this.#newestRun = undefined;
+    if (run === this.#lowest) this.#lowest = this.#higher.next().value;
+  }
+
+  /** Returns the run with a key's first open record. If there is none, it forgets the key. */
+  #firstOpen(key: Key): Run | undefined {
+    let run: Run | undefined = key.first;
+    while (run && run.first > run.last) run = run.nextOfKey;
+    if (run) key.first = run;
+    else this.#keys.delete(key.id);
+    return run;
+  }
+
+  #noteAccepted(run: Run): void {
+    this.#accepted = Math.max(this.#accepted, run.began);
+    this.unbrake();
+    if (run.failures === 0 && this.wary) this.#wary--;
+    if (run.key) run.key.suspect = 0;
+  }
+
+  #makeReady(run: Run): void {
+    this.#lineOf(run).splice(this.#placeInLine(run), 0, run);
+    run.state = "ready";
+  }
+
+  #lineOf(run: Run): Run[] {
+    return run.failures === 0 ? this.#untried : this.#retries;
+  }
+
+  #placeInLine(run: Run): number {
+    return search(this.#lineOf(run), (other) => (other.failures - run.failures || other.first - run.first) >= 0);
+  }
+
+  /** A run always fits after one of the claim's ranges, or a restart could leave no room to read past failing records. */
+  get #free(): number {
+    return Math.max(this.#size - this.#runs.size - this.#ahead.length, !this.#lowest || this.#afterGap ? 1 : 0);
+  }
+
+  #inReach(offset: number): boolean {
+    return !this.#lowest || offset - this.#lowest.first < maxAhead;
   }
 }

@@ -174,10 +174,15 @@ test("a push to a source", { timeout: 60_000 }, async (t) => {
   for (const name of ["outbox", "inbox"]) await log.createTopic(name);
   await log.setSource("inbox", { preset: "standard", secrets });
   assert.equal((await log.describeSource("inbox")).secretCount, 1);
-  await log.setPush("outbox", "c", { url: `${url}/hooks/inbox`, secrets, timeoutMs: 20_000 });
+  await log.setPush("outbox", "c", { url: `${url}/hooks/inbox`, secrets, timeoutMs: 20_000, rate: 20 });
   assert.equal((await log.pausePush("outbox", "c")).paused, true);
   assert.equal((await log.resumePush("outbox", "c")).paused, false);
-  assert.equal((await log.describePush("outbox", "c")).timeoutMs, 20_000);
+  const described = await log.describePush("outbox", "c");
+  const updated = await log.updatePush("outbox", "c", { concurrency: 4, rate: null, timeoutMs: undefined, headers: { "X-Old": null } });
+  assert.deepEqual([described, updated].map(({ timeoutMs, rate, concurrency }) => [timeoutMs, rate, concurrency]), [[20_000, 20, 1], [20_000, 0, 4]]);
+  assert.equal((await log.updateSource("inbox", { keyFrom: "body:/n" })).secretCount, 1);
+  assert.equal((await log.describeSource("inbox")).keyFrom, "body:/n");
+  await log.updateSource("inbox", { keyFrom: null });
   await log.append("outbox", { n: 1 });
   const { value: event } = await log.readTopic("inbox", { follow: true, signal: t.signal }).next();
   assert.deepEqual([event?.value, (await log.findEvent("inbox", String(event?.key))).offset], [{ n: 1 }, 0]);

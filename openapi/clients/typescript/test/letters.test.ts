@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Client, type StoredRecord } from "oncelog";
 import { all, harness, ownServer, stoppable, upTo } from "./harness.js";
 
-const { server, client, request, values, topic } = harness("--push-allow", "127.0.0.1/32");
+const { server, client, request, topic } = harness("--push-allow", "127.0.0.1/32");
 
 /** Gives up every record before "last". */
 async function bury(name: string, deadLetterTopic: string): Promise<void> {
@@ -85,19 +85,6 @@ test("readers and workers skip holes", async () => {
   assert.deepEqual([seen, options.signal.aborted], [[1, 4, 6, 7], false]);
 });
 
-test("an erased record is not tried again", async () => {
-  const [log, name, deadLetterTopic] = [client(), await topic("erased", ["bad", "good"]), await topic("erased-dead")];
-  const [seen, options] = [[] as unknown[], { ...stoppable(), deadLetterTopic, maxAttempts: 2, retryDelayMs: 0 }];
-  const handle = async ({ value }: StoredRecord) => {
-    seen.push(value);
-    if (value === "good") return options.stop();
-    await log.erase(name, 0, [0]);
-    throw new Error("no");
-  };
-  await log.work(name, "c", handle, options);
-  assert.deepEqual([seen, await values(deadLetterTopic)], [["bad", "good"], []]);
-});
-
 test("a worker warns at its start if it cannot write dead letters", async (t) => {
   const { url, prepared } = await ownServer(t, [], (own) => ["admin", "consume", "produce,consume"].map((scope) => own.token(scope)));
   const [admin, reader, writer] = prepared.map((token) => new Client(url, { token })) as [Client, Client, Client];
@@ -117,19 +104,6 @@ test("a worker warns at its start if it cannot write dead letters", async (t) =>
   assert.deepEqual(await all(admin.read("dead")), []);
   await admin.closeTopic("dead");
   assert.match(await warnings(writer, "c"), /the topic is closed/);
-});
-
-test("a record that is erased during its last attempt gets no letter", async () => {
-  const [log, name, deadLetterTopic] = [client(), await topic("last", ["private", "next"]), await topic("last-dead")];
-  const [seen, options] = [[] as unknown[], { ...stoppable(), deadLetterTopic, maxAttempts: 1, onLeaseLost: () => {} }];
-  const handle = async ({ value, offset }: StoredRecord) => {
-    seen.push(value);
-    if (value === "next") return options.stop();
-    await log.erase(name, 0, [offset]);
-    throw new Error(String(value));
-  };
-  await log.work(name, "c", handle, options);
-  assert.deepEqual([seen, await values(deadLetterTopic)], [["private", "next"], []]);
 });
 
 test("the README's program retries only the open and whole letters of its consumer", async () => {

@@ -1,4 +1,4 @@
-// Compares this client with that of release 0.6, which it takes from git, in records a second.
+// Compares this client with that of release 0.7, which it takes from git, in records a second.
 //   speed.js [PATTERN [MODULES KAFKA]]
 // PATTERN selects loads by name. With a node_modules and a broker, as peers/run passes them, ioredis and kafkajs take part.
 import { execFileSync, spawn } from "node:child_process";
@@ -13,7 +13,7 @@ import { Client } from "oncelog";
 import { Server } from "./faults.js";
 import { checkout, upTo } from "./harness.js";
 
-const release = "2a2daa6";
+const release = "ea1f1ef";
 const rounds = 5;
 const [pattern = "", modules, broker] = process.argv.slice(2);
 
@@ -116,7 +116,7 @@ try {
   for (const topic of ["sent", "full"]) await log.createTopic(topic);
   await Promise.all(upTo(100_000).map((n) => log.send("full", { n }, { key: `k${n % 1000}` })));
 
-  const both = (turn: (client: Client) => Turn) => ({ ours: () => turn(log), "0.6": () => turn(old) });
+  const both = (turn: (client: Client) => Turn) => ({ ours: () => turn(log), "0.7": () => turn(old) });
   const sender = (client: Client): Send => (value) => client.send("sent", value);
   const read: Turn = async () => {
     let count = 0;

@@ -1,5 +1,7 @@
 // Topics that end: closing, stream prefixes and tickets.
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { queryObjects } from "node:v8";
@@ -112,4 +114,18 @@ test("a ticket opens a Durable Stream", async (t) => {
       assert.equal((await fetch(`${url}/v1/stream/${stream}0?offset=-1&ticket=${ticket}`)).status, 401);
     }
   }
+});
+
+test("the README's writer closes a whole answer, and no other", async () => {
+  const [, code = ""] = /## Streams.*?```ts\n(.*?)```/s.exec(readFileSync("README.md", "utf8")) ?? [];
+  const log = client();
+  async function write(name: string) {
+    const input = code.replace("http://127.0.0.1:8080", server.url).replaceAll('"answer"', `"${name}"`);
+    const { stderr } = spawnSync(process.execPath, ["--input-type=module"], { input, encoding: "utf8" });
+    return [/too-large|topic-closed/.exec(stderr)?.[0] ?? stderr, (await log.describeTopic(name)).closedAt !== undefined];
+  }
+  assert.deepEqual(await write("whole"), ["", true]);
+  assert.equal((await valuesOf(log.read("whole"))).join(""), "Each of these words arrives once. ");
+  assert.deepEqual(await write("whole"), ["topic-closed", true]);
+  assert.deepEqual(await write(await topic("gap", [], { maxBatchBytes: 7 })), ["too-large", false]);
 });

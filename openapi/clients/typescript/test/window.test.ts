@@ -1,11 +1,12 @@
 // The cases that the windows of all languages pass.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { formatRanges, parseRanges } from "../src/ranges.js";
 import { Window } from "../src/window.js";
 import { projectFile } from "./harness.js";
 
-type Step = { call: string; offset?: number; key?: string; accepted?: boolean; times?: number; want?: unknown };
-const cases: { name: string; first: number; done: string; steps: Step[] }[] = JSON.parse(projectFile("store/window/testdata/cases.json"));
+type Step = { call: string; offset?: number; key?: string; accepted?: boolean; mayRetry?: boolean; times?: number; want?: unknown };
+const cases: { name: string; first: number; done: string; maxRanges?: number; steps: Step[] }[] = JSON.parse(projectFile("store/window/testdata/cases.json"));
 
 const calls: Record<string, (window: Window, offset: number, step: Step) => unknown> = {
   add: (window, offset, { key }) => window.add(offset, key),
@@ -14,16 +15,27 @@ const calls: Record<string, (window: Window, offset: number, step: Step) => unkn
   wake: (window, offset) => window.wake(offset),
   finish: (window, offset, { accepted = false }) => window.finish(offset, accepted),
   unbrake: (window) => window.unbrake(),
-  start: (window) => window.start() ?? null,
-  progress: (window) => Object.values(window.progress()),
+  postpone: (window, offset) => window.postpone(offset),
+  giveUp: (window, offset) => window.giveUp(offset),
+  sheds: (window, offset) => window.sheds(offset),
+  canTake: (window, _, { mayRetry = false }) => window.canTake(mayRetry),
+  take(window, _, { mayRetry = false }) {
+    const taken = window.take(mayRetry);
+    return taken ? [taken.offset, taken.failures > 0] : null;
+  },
+  start: (window) => window.take(true)?.offset ?? null,
+  progress: (window) => [window.progress().nextOffset, formatRanges(window.progress().done)],
+  wary: (window) => window.wary,
+  len: (window) => window.length,
+  runs: (window) => window.runs,
   braked: (window) => window.braked,
   next: (window) => window.next,
   room: (window) => window.room,
 };
 
-for (const { name, first, done, steps } of cases) {
+for (const { name, first, done, maxRanges = 501, steps } of cases) {
   test(name, () => {
-    const window = new Window(first, done);
+    const window = new Window(first, parseRanges(done), maxRanges);
     for (const [n, step] of steps.entries()) {
       const call = calls[step.call];
       assert.ok(call, `there is no call ${step.call}`);
@@ -36,6 +48,6 @@ for (const { name, first, done, steps } of cases) {
 }
 
 test("offsets that were done before retention deleted them are not counted", () => {
-  const window = new Window(2, "3-5,8-20");
+  const window = new Window(2, parseRanges("3-5,8-20"), 500);
   assert.deepEqual([window.skip(10), window.next, window.skip(10)], [3, 21, 0]);
 });

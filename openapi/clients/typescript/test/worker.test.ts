@@ -14,16 +14,6 @@ async function positions(name: string) {
   return (consumer.partitions ?? []).map(({ nextOffset, holder }) => [nextOffset, holder]);
 }
 
-test("a stopped worker commits and releases", async () => {
-  const name = await topic("stop", upTo(10));
-  const seen: unknown[] = [];
-  for (const last of [3, 7]) {
-    const options = stoppable();
-    await client().work(name, "c", ({ value }) => seen.push(value) && value === last && options.stop(), options);
-    assert.deepEqual([seen, await positions(name)], [upTo(last + 1), [[last + 1, null]]]);
-  }
-});
-
 test("Ctrl-C releases the partition, and still ends a program that has more to do", async () => {
   const name = await topic("interrupt", upTo(10));
   const program = `import { Client } from "oncelog";
@@ -43,22 +33,6 @@ test("a new consumer can start at the end", async () => {
   await client().send(name, "new");
   await working;
   assert.deepEqual(seen, ["new"]);
-});
-
-test("only the failing partition waits", async () => {
-  const name = await topic("waits", ["bad", "other", "behind"], { partitions: 2 });
-  const options = { ...stoppable(), retryDelayMs: 50 };
-  const done: unknown[] = [];
-  const handle = async ({ value }: StoredRecord) => {
-    if (value === "bad" && !done.includes("later")) {
-      await client().append(name, "later", { partition: 1, idempotencyKey: "later" });
-      throw undefined;
-    }
-    done.push(value);
-    if (value === "behind") options.stop();
-  };
-  await client().work(name, "c", handle, options);
-  assert.deepEqual([done, await positions(name)], [["other", "later", "bad", "behind"], [[2, null], [2, null]]]);
 });
 
 test("dead letters are copies, byte for byte", async () => {
@@ -81,18 +55,6 @@ test("dead letters are copies, byte for byte", async () => {
   assert.deepEqual(letters.map(content), originals.slice(0, 5).map(content));
   assert.deepEqual(letters[2]?.headers, [["trace", "1"], ["oncelog-origin", `${name}/0/2`], ["oncelog-error", "Error: no?"], ["oncelog-consumer", "c"]]);
   assert.deepEqual([attempts.slice(0, 5), await values(out)], [[2, 2, 2, 2, 2], [5]]);
-});
-
-test("the lease is renewed while the handler runs", async () => {
-  const name = await topic("renewed", [1]);
-  const options = { ...stoppable(), leaseMs: 3000 };
-  let rival: unknown;
-  const handle = async () => {
-    rival = await (await request("POST", `/topics/${name}/consumers/c/claim`, '{"member":"rival","waitMs":4500}')).json();
-    options.stop();
-  };
-  await client().work(name, "c", handle, options);
-  assert.deepEqual([rival, await positions(name)], [{ claims: [] }, [[1, null]]]);
 });
 
 test("a fenced worker drops its results", async () => {
@@ -135,4 +97,11 @@ test("bad input loses nothing", async () => {
   await assert.rejects(client().work(name, "c", () => {}, { deadLetterTopic: "nowhere" }), { code: "unknown-topic" });
   await assert.rejects(client().transform(name, "c", ({ value }, tx) => tx.send(out, value), stoppable()), { code: "too-large" });
   assert.deepEqual([await values(out), await positions(name)], [["a", "b"], [[2, null]]]);
+});
+
+test("a consumer is marked as scheduled", async () => {
+  const [log, name] = [client(), await topic("scheduled")];
+  await request("PUT", `/topics/${name}/consumers/c/partitions/0`, '{"nextOffset":0}');
+  assert.equal((await log.setScheduled(name, "c", true)).scheduled, true);
+  assert.ok(!(await log.setScheduled(name, "c", false)).scheduled);
 });

@@ -8,6 +8,15 @@ export type PushSettings = Partial<Omit<Schemas["PushRequest"], "from">> & {
     url: string;
     from?: Start;
 };
+/** Settings to change: one that is undefined is kept, and null clears it. `headers` and `filter` change member by member. */
+type Changes<Settings> = {
+    [Name in keyof Settings]?: Settings[Name] | Members<Settings[Name]> | null | undefined;
+};
+type Members<Value> = Value extends Record<string, infer Member> ? Record<string, Member | null> : never;
+export type SourceChanges = Changes<SourceSettings>;
+export type PushChanges = Changes<Omit<PushSettings, "from"> & {
+    paused: boolean;
+}>;
 /** Where a record is stored. A dead letter is named by the position of its original. */
 export interface RecordPosition {
     partition: number;
@@ -63,6 +72,8 @@ export declare class Admin {
     }>;
     /** Makes a topic accept a sender's signed webhooks at /hooks/TOPIC. It replaces all earlier settings. */
     setSource(topic: string, settings: SourceSettings): Promise<Schemas["Source"]>;
+    /** Changes some settings of a topic's source, and keeps the others. It needs oncelog 0.8 or newer. */
+    updateSource(topic: string, changes: SourceChanges): Promise<Schemas["Source"]>;
     /** Returns the settings of a topic's source, and its last refusals. */
     describeSource(topic: string): Promise<Schemas["Source"]>;
     /** Makes a topic refuse webhooks. Its records and the ids of its events are kept. */
@@ -71,6 +82,8 @@ export declare class Admin {
     findEvent(topic: string, eventId: string): Promise<Schemas["KeyResponse"]>;
     /** Makes the server post a consumer's records to a URL. It replaces all earlier settings, but keeps a pause. */
     setPush(topic: string, consumer: string, settings: PushSettings): Promise<Schemas["Push"]>;
+    /** Changes some settings of a push, and keeps the others. It needs oncelog 0.8 or newer. */
+    updatePush(topic: string, consumer: string, changes: PushChanges): Promise<Schemas["Push"]>;
     /** Returns the settings of a push, its progress and its last attempts. */
     describePush(topic: string, consumer: string): Promise<Schemas["Push"]>;
     /** Makes a push start no more requests. */
@@ -79,6 +92,11 @@ export declare class Admin {
     resumePush(topic: string, consumer: string): Promise<Schemas["Push"]>;
     /** Ends a push. The consumer keeps its positions. */
     deletePush(topic: string, consumer: string): Promise<void>;
+    /**
+     * Says whether a consumer's workers run only now and then. If so, the status page does not report that its records wait.
+     * It needs oncelog 0.8 or newer.
+     */
+    setScheduled(topic: string, consumer: string, scheduled: boolean): Promise<Schemas["Consumer"]>;
     /** Returns a consumer's open dead letters in `items`, or only those with a record key. `topic` is the one that it reads. */
     listDeadLetters(topic: string, consumer: string, { key }?: {
         key?: string;
@@ -94,3 +112,4 @@ export declare class Admin {
     /** Tells what each consumer has done with a record. */
     story(topic: string, record: StoryQuery): Promise<Schemas["Story"]>;
 }
+export {};

@@ -71,6 +71,10 @@ class Admin {
     async setSource(topic, settings) {
         return this.#call("PUT", (0, server_js_1.path)("topics", topic, "source"), "preset", settings);
     }
+    /** Changes some settings of a topic's source, and keeps the others. It needs oncelog 0.8 or newer. */
+    async updateSource(topic, changes) {
+        return this.#call("PATCH", (0, server_js_1.path)("topics", topic, "source"), "preset", changes);
+    }
     /** Returns the settings of a topic's source, and its last refusals. */
     async describeSource(topic) {
         return this.#call("GET", (0, server_js_1.path)("topics", topic, "source"), "preset");
@@ -87,6 +91,10 @@ class Admin {
     async setPush(topic, consumer, settings) {
         return this.#call("PUT", pushPath(topic, consumer), "target", { ...settings, from: (0, reader_js_1.startText)(settings.from) });
     }
+    /** Changes some settings of a push, and keeps the others. It needs oncelog 0.8 or newer. */
+    async updatePush(topic, consumer, changes) {
+        return this.#call("PATCH", pushPath(topic, consumer), "target", changes);
+    }
     /** Returns the settings of a push, its progress and its last attempts. */
     async describePush(topic, consumer) {
         return this.#call("GET", pushPath(topic, consumer), "target");
@@ -102,6 +110,13 @@ class Admin {
     /** Ends a push. The consumer keeps its positions. */
     async deletePush(topic, consumer) {
         await this.#delete(pushPath(topic, consumer), "unknown-push");
+    }
+    /**
+     * Says whether a consumer's workers run only now and then. If so, the status page does not report that its records wait.
+     * It needs oncelog 0.8 or newer.
+     */
+    async setScheduled(topic, consumer, scheduled) {
+        return this.#call("PATCH", (0, server_js_1.path)("topics", topic, "consumers", consumer), "partitions", { scheduled });
     }
     /** Returns a consumer's open dead letters in `items`, or only those with a record key. `topic` is the one that it reads. */
     async listDeadLetters(topic, consumer, { key } = {}) {

@@ -473,7 +473,13 @@ export interface paths {
         delete: operations["deleteConsumer"];
         options?: never;
         head?: never;
-        patch?: never;
+        /**
+         * Mark a consumer as scheduled
+         * @description Records that have waited for --stuck-after while no worker asks for them are a finding, unless their consumer is marked as scheduled. Mark the consumer of a program that runs only now and then, such as a nightly job. The mark ends with the consumer.
+         *
+         *     Scope: `consume`.
+         */
+        patch: operations["updateConsumer"];
         trace?: never;
     };
     "/topics/{topic}/consumers/{consumer}/claim": {
@@ -597,8 +603,9 @@ export interface paths {
         options?: never;
         head?: never;
         /**
-         * Pause or resume a push
-         * @description After a pause, requests under way finish, and no new one starts. Resuming also ends all waits for retries, even if the push was not paused.
+         * Change, pause or resume a push
+         * @description Changes the push with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default.
+         *     After a pause, requests under way finish, and no new one starts. Resuming also ends all waits for retries, even if the push was not paused.
          *
          *     Scope: `admin`.
          */
@@ -1007,7 +1014,11 @@ export interface paths {
         delete: operations["deleteSource"];
         options?: never;
         head?: never;
-        patch?: never;
+        /**
+         * Change a topic's source
+         * @description Changes the source with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default.
+         */
+        patch: operations["updateSource"];
         trace?: never;
     };
     "/topics/{topic}/source/keys/{key}": {
@@ -1410,7 +1421,7 @@ export interface components {
         };
         /** @description CommitRequest says that a consumer has processed all records before an offset. */
         CommitRequest: {
-            /** @description Later offsets that are processed too, as ascending, inclusive ranges. They are added to the stored ones, and together may be 500 ranges, all below nextOffset + 1,000,000. Needs generation, and excludes rewind. */
+            /** @description Later offsets that are processed too, as ascending, inclusive ranges. They are added to the stored ones, and together may be maxDoneRanges ranges (see GET /limits), all below nextOffset + 1,000,000. Needs generation, and excludes rewind. */
             done?: string;
             /**
              * Format: int64
@@ -1480,6 +1491,8 @@ export interface components {
             partitions: components["schemas"]["ConsumerPosition"][];
             /** @description True if the server pushes its records, which holds a partition only while there is something to send; otherwise absent. */
             push?: boolean;
+            /** @description True if it is marked as scheduled, so that records may wait for it without a finding; otherwise absent. */
+            scheduled?: boolean;
             /**
              * @description The topic.
              * @example orders
@@ -1494,6 +1507,8 @@ export interface components {
         };
         /** @description ConsumerClaim is a partition that a member has leased, with records to process. */
         ConsumerClaim: {
+            /** @description Names the topic and its history as they are now. If you read on by offset, send it as the parameter within. */
+            cursor?: string;
             /**
              * @description The offsets from the committed position on that are processed, as ascending, inclusive ranges; absent if there are none. Skip them if you read on by offset.
              * @example 5-7,9
@@ -1636,6 +1651,8 @@ export interface components {
             oldestWaitingAt?: string;
             /** @description True if the server pushes its records, which holds a partition only while there is something to send; otherwise absent. */
             push?: boolean;
+            /** @description True if it is marked as scheduled, so that records may wait for it without a finding; otherwise absent. */
+            scheduled?: boolean;
             /**
              * @description The topic.
              * @example orders
@@ -1647,6 +1664,14 @@ export interface components {
              * @example 2026-01-02T03:04:05.678Z
              */
             workerSeenAt?: string;
+        };
+        /** @description ConsumerUpdate changes a consumer. */
+        ConsumerUpdate: {
+            /**
+             * @description Whether its workers run only now and then, so that records may wait for them without a finding.
+             * @example true
+             */
+            scheduled?: boolean;
         };
         /** @description CreateTopicRequest describes a new topic. */
         CreateTopicRequest: {
@@ -2034,6 +2059,12 @@ export interface components {
             maxBodyBytes: number;
             /**
              * Format: int64
+             * @description The maximum number of ranges in the done offsets of a position. Servers before 0.8 leave it out, and accept 500.
+             * @example 10000
+             */
+            maxDoneRanges?: number;
+            /**
+             * Format: int64
              * @description The maximum size of a header's name, in bytes.
              * @example 256
              */
@@ -2296,13 +2327,54 @@ export interface components {
             /** @description The pageToken of the next page; null on the last page. */
             nextPageToken: string | null;
         };
-        /** @description PausePushRequest pauses or resumes a push. */
+        /** @description PausePushRequest is the older name of UpdatePushRequest. */
         PausePushRequest: {
             /**
-             * @description true: start no more requests. false: go on at once, even where a retry is waiting.
-             * @example true
+             * Format: int32
+             * @description How many requests may be under way at once; 1 means one after the other in each partition.
+             * @example 16
              */
-            paused: boolean;
+            concurrency?: number | null;
+            /** @description Another topic, for records that the target keeps refusing. */
+            deadLetterTopic?: string | null;
+            /** @description The places of the filter to set, and with null those to remove. Other places stay. */
+            filter?: {
+                [key: string]: string[] | null;
+            } | null;
+            /** @description The headers of the record to send along. The list replaces the stored one. */
+            forwardHeaders?: string[] | null;
+            /** @description The headers to set, and with null those to remove. Other headers stay. */
+            headers?: {
+                [key: string]: string | null;
+            } | null;
+            /**
+             * Format: int32
+             * @description After how many failures that may be its fault a record goes to deadLetterTopic.
+             */
+            maxAttempts?: number | null;
+            /**
+             * Format: int32
+             * @description The longest wait before a retry, in milliseconds.
+             */
+            maxDelayMs?: number | null;
+            /** @description true: start no more requests. false: go on at once, even where a retry is waiting. */
+            paused?: boolean;
+            /**
+             * @description Whose way of signing to use.
+             * @enum {string|null}
+             */
+            preset?: "standard" | "stripe" | "github" | "shopify" | "slack" | null;
+            /** @description The most requests that start in a second, from 0.001 to 10,000; 0 for no limit. */
+            rate?: number | null;
+            /** @description The secret to sign with, or two while you change it. */
+            secrets?: string[] | null;
+            /**
+             * Format: int32
+             * @description How long to wait for an answer, in milliseconds.
+             */
+            timeoutMs?: number | null;
+            /** @description Where to post each record. With another scheme, host or port, each stored header must be given again or cleared. A token with topic prefixes must then also give or clear the secrets. */
+            url?: string;
         };
         /** @description Problem is the body of every error. Only some codes have the members after requestId. */
         Problem: {
@@ -2590,6 +2662,12 @@ export interface components {
             headerNames: string[];
             /**
              * Format: int64
+             * @description How many of those places it uses now. It takes fewer while the target is overloaded.
+             * @example 12
+             */
+            limit: number;
+            /**
+             * Format: int64
              * @description After how many failures that may be its fault a record goes to deadLetterTopic.
              * @example 10
              */
@@ -2618,6 +2696,11 @@ export interface components {
              * @enum {string}
              */
             preset: "standard" | "stripe" | "github" | "shopify" | "slack";
+            /**
+             * @description The most requests that start in a second; 0 if there is no limit.
+             * @example 20
+             */
+            rate: number;
             /**
              * Format: int64
              * @description The number of secrets.
@@ -2839,6 +2922,8 @@ export interface components {
              * @enum {string}
              */
             preset?: "standard" | "stripe" | "github" | "shopify" | "slack";
+            /** @description The most requests that start in a second, from 0.001 to 10,000. They are evenly spaced, and include retries and resends. Absent or 0: there is no limit. */
+            rate?: number;
             /** @description The secret to sign with, or two while you change it. They are never shown again. Without them, requests are not signed. */
             secrets?: string[];
             /**
@@ -4034,6 +4119,101 @@ export interface components {
              */
             earliestOffset: number;
         };
+        /** @description UpdatePushRequest changes some settings of a push. An absent member keeps its setting, and null clears it. */
+        UpdatePushRequest: {
+            /**
+             * Format: int32
+             * @description How many requests may be under way at once; 1 means one after the other in each partition.
+             * @example 16
+             */
+            concurrency?: number | null;
+            /** @description Another topic, for records that the target keeps refusing. */
+            deadLetterTopic?: string | null;
+            /** @description The places of the filter to set, and with null those to remove. Other places stay. */
+            filter?: {
+                [key: string]: string[] | null;
+            } | null;
+            /** @description The headers of the record to send along. The list replaces the stored one. */
+            forwardHeaders?: string[] | null;
+            /** @description The headers to set, and with null those to remove. Other headers stay. */
+            headers?: {
+                [key: string]: string | null;
+            } | null;
+            /**
+             * Format: int32
+             * @description After how many failures that may be its fault a record goes to deadLetterTopic.
+             */
+            maxAttempts?: number | null;
+            /**
+             * Format: int32
+             * @description The longest wait before a retry, in milliseconds.
+             */
+            maxDelayMs?: number | null;
+            /** @description true: start no more requests. false: go on at once, even where a retry is waiting. */
+            paused?: boolean;
+            /**
+             * @description Whose way of signing to use.
+             * @enum {string|null}
+             */
+            preset?: "standard" | "stripe" | "github" | "shopify" | "slack" | null;
+            /** @description The most requests that start in a second, from 0.001 to 10,000; 0 for no limit. */
+            rate?: number | null;
+            /** @description The secret to sign with, or two while you change it. */
+            secrets?: string[] | null;
+            /**
+             * Format: int32
+             * @description How long to wait for an answer, in milliseconds.
+             */
+            timeoutMs?: number | null;
+            /** @description Where to post each record. With another scheme, host or port, each stored header must be given again or cleared. A token with topic prefixes must then also give or clear the secrets. */
+            url?: string;
+        };
+        /** @description UpdateSourceRequest changes some settings of a source. An absent member keeps its setting, and null clears it. */
+        UpdateSourceRequest: {
+            /**
+             * @description For hmac: how the signature is written.
+             * @enum {string|null}
+             */
+            encoding?: "hex" | "base64" | null;
+            /**
+             * @description For hmac: the hash function.
+             * @enum {string|null}
+             */
+            hash?: "sha256" | "sha1" | "sha512" | null;
+            /** @description For hmac: the header with the signature. For token: the header with the secret itself. */
+            header?: string | null;
+            /** @description Where the event id is. */
+            idempotencyKeyFrom?: string | null;
+            /** @description More request headers to store with the record. The list replaces the stored one. */
+            keepHeaders?: string[] | null;
+            /**
+             * @description Where the record key is.
+             * @example body:/customer
+             */
+            keyFrom?: string | null;
+            /**
+             * @description What becomes of an event without a usable id.
+             * @enum {string|null}
+             */
+            missingKey?: "refuse" | "store" | null;
+            /** @description For hmac: the text before the signature. */
+            prefix?: string | null;
+            /**
+             * @description The sender, which decides how the signature and the event id are found.
+             * @enum {string}
+             */
+            preset?: "standard" | "stripe" | "github" | "shopify" | "slack" | "twilio" | "hmac" | "token";
+            /** @description For twilio: the URL that Twilio calls, without a query. */
+            publicUrl?: string | null;
+            /** @description The secret that the sender signs with, or two while you change it. */
+            secrets?: string[];
+            /** @description For hmac: the text that is signed. */
+            signed?: string | null;
+            /** @description For hmac, if signed has {timestamp}: where the time is. */
+            timestampFrom?: string | null;
+            /** @description For hmac: the hub.verify_token with which the sender tests the URL. */
+            verifyToken?: string | null;
+        };
         /** @description UpdateTopicRequest is a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default. The number of partitions can only grow. */
         UpdateTopicRequest: {
             /**
@@ -4699,6 +4879,7 @@ export interface operations {
                      *       "maxBatchBytes": 33554432,
                      *       "maxBatchRecords": 65536,
                      *       "maxBodyBytes": 16777216,
+                     *       "maxDoneRanges": 10000,
                      *       "maxHeaderNameBytes": 256,
                      *       "maxHeaderValueBytes": 8192,
                      *       "maxHeaders": 64,
@@ -6811,6 +6992,116 @@ export interface operations {
             507: components["responses"]["StorageFull"];
         };
     };
+    updateConsumer: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /**
+                 * @description Topic
+                 * @example orders
+                 */
+                topic: string;
+                /**
+                 * @description Consumer
+                 * @example billing
+                 */
+                consumer: string;
+            };
+            cookie?: never;
+        };
+        /** @description The mark */
+        requestBody: {
+            content: {
+                /**
+                 * @example {
+                 *       "scheduled": true
+                 *     }
+                 */
+                "application/json": components["schemas"]["ConsumerUpdate"];
+            };
+        };
+        responses: {
+            /** @description The consumer */
+            200: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    /**
+                     * @example {
+                     *       "committedAt": "2026-01-02T03:04:05.678Z",
+                     *       "held": 1,
+                     *       "holders": [
+                     *         "worker-1"
+                     *       ],
+                     *       "idleWorkers": 1,
+                     *       "lag": 0,
+                     *       "name": "billing",
+                     *       "oldestWaitingAt": "2026-01-02T03:04:05.678Z",
+                     *       "partitions": [
+                     *         {
+                     *           "committedAt": "2026-01-02T03:04:05.678Z",
+                     *           "done": "5-7,9",
+                     *           "expiresAt": "2026-01-02T03:04:35.678Z",
+                     *           "generation": 1,
+                     *           "holder": "worker-1",
+                     *           "lag": 0,
+                     *           "nextOffset": 3,
+                     *           "partition": 0
+                     *         }
+                     *       ],
+                     *       "topic": "orders",
+                     *       "workerSeenAt": "2026-01-02T03:04:05.678Z"
+                     *     }
+                     */
+                    "application/json": components["schemas"]["Consumer"];
+                };
+            };
+            400: components["responses"]["MalformedRequest"];
+            401: components["responses"]["Unauthenticated"];
+            /** @description `cross-origin`: Pages of other origins may not change anything. `forbidden`: The caller may not do this. */
+            403: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unknown-consumer`: The topic has no such consumer. `unknown-topic`: There is no such topic. */
+            404: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            413: components["responses"]["TooLarge"];
+            415: components["responses"]["UnsupportedMediaType"];
+            429: components["responses"]["RateLimited"];
+            431: components["responses"]["HeadersTooLarge"];
+            500: components["responses"]["Internal"];
+            501: components["responses"]["Unsupported"];
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            503: {
+                headers: {
+                    "Retry-After": components["headers"]["RetryAfter"];
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            504: components["responses"]["CommitTimeout"];
+            507: components["responses"]["StorageFull"];
+        };
+    };
     claimPartitions: {
         parameters: {
             query?: never;
@@ -7274,6 +7565,7 @@ export interface operations {
                      *       "filter": null,
                      *       "forwardHeaders": [],
                      *       "headerNames": [],
+                     *       "limit": 12,
                      *       "maxAttempts": 10,
                      *       "maxDelayMs": 300000,
                      *       "partitions": [
@@ -7292,6 +7584,7 @@ export interface operations {
                      *       "paused": false,
                      *       "pausedBecause": "request",
                      *       "preset": "standard",
+                     *       "rate": 20,
                      *       "secretCount": 1,
                      *       "target": "https://shop.example",
                      *       "timeoutMs": 15000,
@@ -7390,6 +7683,7 @@ export interface operations {
                      *       "filter": null,
                      *       "forwardHeaders": [],
                      *       "headerNames": [],
+                     *       "limit": 12,
                      *       "maxAttempts": 10,
                      *       "maxDelayMs": 300000,
                      *       "partitions": [
@@ -7408,6 +7702,7 @@ export interface operations {
                      *       "paused": false,
                      *       "pausedBecause": "request",
                      *       "preset": "standard",
+                     *       "rate": 20,
                      *       "secretCount": 1,
                      *       "target": "https://shop.example",
                      *       "timeoutMs": 15000,
@@ -7445,6 +7740,7 @@ export interface operations {
                      *       "filter": null,
                      *       "forwardHeaders": [],
                      *       "headerNames": [],
+                     *       "limit": 12,
                      *       "maxAttempts": 10,
                      *       "maxDelayMs": 300000,
                      *       "partitions": [
@@ -7463,6 +7759,7 @@ export interface operations {
                      *       "paused": false,
                      *       "pausedBecause": "request",
                      *       "preset": "standard",
+                     *       "rate": 20,
                      *       "secretCount": 1,
                      *       "target": "https://shop.example",
                      *       "timeoutMs": 15000,
@@ -7606,15 +7903,21 @@ export interface operations {
             };
             cookie?: never;
         };
-        /** @description Whether to pause */
+        /** @description The change */
         requestBody: {
             content: {
                 /**
                  * @example {
-                 *       "paused": true
+                 *       "concurrency": 16
                  *     }
                  */
                 "application/json": components["schemas"]["PausePushRequest"];
+                /**
+                 * @example {
+                 *       "concurrency": 16
+                 *     }
+                 */
+                "application/merge-patch+json": components["schemas"]["UpdatePushRequest"];
             };
         };
         responses: {
@@ -7646,6 +7949,7 @@ export interface operations {
                      *       "filter": null,
                      *       "forwardHeaders": [],
                      *       "headerNames": [],
+                     *       "limit": 12,
                      *       "maxAttempts": 10,
                      *       "maxDelayMs": 300000,
                      *       "partitions": [
@@ -7664,6 +7968,7 @@ export interface operations {
                      *       "paused": false,
                      *       "pausedBecause": "request",
                      *       "preset": "standard",
+                     *       "rate": 20,
                      *       "secretCount": 1,
                      *       "target": "https://shop.example",
                      *       "timeoutMs": 15000,
@@ -7695,8 +8000,19 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
+            409: components["responses"]["TopicDeleting"];
             413: components["responses"]["TooLarge"];
             415: components["responses"]["UnsupportedMediaType"];
+            /** @description `invalid-argument`: A value in the request is not allowed. `target-refused`: The server does not push to this address. */
+            422: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
             429: components["responses"]["RateLimited"];
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
@@ -9075,6 +9391,8 @@ export interface operations {
                 from?: string;
                 /** @description Instead of offset: the header Next-Cursor of the previous answer */
                 cursor?: string;
+                /** @description With offset: the cursor of a claim or of any read. The read then fails with position-lost if the topic has been created again since, or a restore has undone records before the offset */
+                within?: string;
                 /** @description Only records with this key. One request searches only a part of the partition, so the list may be empty: continue at nextOffset until it reaches highWatermark */
                 key?: string;
                 /** @description PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match. As with key, the list may be empty */
@@ -9917,6 +10235,109 @@ export interface operations {
             };
             413: components["responses"]["TooLarge"];
             415: components["responses"]["UnsupportedMediaType"];
+            429: components["responses"]["RateLimited"];
+            431: components["responses"]["HeadersTooLarge"];
+            500: components["responses"]["Internal"];
+            501: components["responses"]["Unsupported"];
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            503: {
+                headers: {
+                    "Retry-After": components["headers"]["RetryAfter"];
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            504: components["responses"]["CommitTimeout"];
+            507: components["responses"]["StorageFull"];
+        };
+    };
+    updateSource: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /**
+                 * @description Topic
+                 * @example orders
+                 */
+                topic: string;
+            };
+            cookie?: never;
+        };
+        /** @description The change */
+        requestBody: {
+            content: {
+                /**
+                 * @example {
+                 *       "keyFrom": "body:/customer"
+                 *     }
+                 */
+                "application/json": components["schemas"]["UpdateSourceRequest"];
+                /**
+                 * @example {
+                 *       "keyFrom": "body:/customer"
+                 *     }
+                 */
+                "application/merge-patch+json": components["schemas"]["UpdateSourceRequest"];
+            };
+        };
+        responses: {
+            /** @description The source after the change */
+            200: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    /**
+                     * @example {
+                     *       "eventIdsKeptMs": 2678400000,
+                     *       "maxBytes": 1048576,
+                     *       "outages": null,
+                     *       "preset": "stripe",
+                     *       "refusals": [
+                     *         {
+                     *           "at": "2026-01-02T03:04:05.678Z",
+                     *           "code": "bad-signature",
+                     *           "detail": "the signature fits none of the source's secrets"
+                     *         }
+                     *       ],
+                     *       "secretCount": 1,
+                     *       "topic": "payments"
+                     *     }
+                     */
+                    "application/json": components["schemas"]["Source"];
+                };
+            };
+            400: components["responses"]["MalformedRequest"];
+            401: components["responses"]["Unauthenticated"];
+            /** @description `cross-origin`: Pages of other origins may not change anything. `forbidden`: The caller may not do this. */
+            403: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unknown-source`: The topic has no source. `unknown-topic`: There is no such topic. */
+            404: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            409: components["responses"]["TopicDeleting"];
+            413: components["responses"]["TooLarge"];
+            415: components["responses"]["UnsupportedMediaType"];
+            422: components["responses"]["InvalidArgument"];
             429: components["responses"]["RateLimited"];
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];

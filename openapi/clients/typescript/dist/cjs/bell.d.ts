@@ -1,7 +1,7 @@
 export declare class Bell {
     #private;
-    /** Makes all who wait look at their conditions again. */
+    /** Wakes those whose conditions hold now. */
     ring(): void;
-    /** Waits until the condition holds, but at most for `ms`. */
+    /** Waits until the condition has held at a ring, but at most for `ms`. */
     until(condition: () => boolean, ms?: number): Promise<void>;
 }

@@ -1,10 +1,10 @@
 import { Admin } from "./admin.js";
-import { type Place } from "./producer.js";
+import type { Place } from "./identities.js";
 import { type ReadOptions, type ReadTopicOptions, type TopicReader } from "./reader.js";
 import { type Ack, type SendOptions, type StoredRecord } from "./record.js";
 import { type ServerOptions } from "./server.js";
+import type { WorkOptions } from "./subscription.js";
 import { type AppendEachOptions, type AppendOptions, type EachAck, type Transaction } from "./transaction.js";
-import { type WorkOptions } from "./worker.js";
 export interface ClientOptions extends ServerOptions {
     /** A name that no other running program uses. `place` then tells you what earlier runs have stored. */
     producer?: string;
@@ -47,9 +47,9 @@ export declare class Client extends Admin {
     /** Reads all partitions, each in order, up to the end. With `follow`, it waits for more until the topic is closed. */
     readTopic<T = unknown>(topic: string, options?: ReadTopicOptions): TopicReader<T>;
     /**
-     * Calls `handler` for each record that the consumer has not done yet, until Ctrl-C, the `signal`, or the end of a
-     * closed topic. A record is done when the handler returns. If it throws, it is called again later, and the partition
-     * waits, or with `concurrency` only the record's key. After a crash, the last records may come again.
+     * Calls `handler` for each record that the consumer has not done yet, until the `signal`, or else Ctrl-C, or the end
+     * of a closed topic. A record is done when the handler returns. If it throws, it is called again later, and the
+     * partition waits, or with `concurrency` only the record's key. After a crash, the last records may come again.
      */
     work<T = unknown>(topic: string, consumer: string, handler: (record: StoredRecord<T>) => unknown, options?: WorkOptions): Promise<void>;
     /** Like `work`, but what the handler sends with its transaction is stored with the commit: exactly once. */

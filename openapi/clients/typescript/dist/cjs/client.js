@@ -74,9 +74,9 @@ class Client extends admin_js_1.Admin {
         return (0, reader_js_1.readTopic)(this.#server, topic, options);
     }
     /**
-     * Calls `handler` for each record that the consumer has not done yet, until Ctrl-C, the `signal`, or the end of a
-     * closed topic. A record is done when the handler returns. If it throws, it is called again later, and the partition
-     * waits, or with `concurrency` only the record's key. After a crash, the last records may come again.
+     * Calls `handler` for each record that the consumer has not done yet, until the `signal`, or else Ctrl-C, or the end
+     * of a closed topic. A record is done when the handler returns. If it throws, it is called again later, and the
+     * partition waits, or with `concurrency` only the record's key. After a crash, the last records may come again.
      */
     work(topic, consumer, handler, options = {}) {
         const handle = async (record) => {

@@ -1,18 +1,24 @@
 import type { Lease, Leases } from "./leases.js";
+import { type Progress } from "./ranges.js";
 import type { Outgoing } from "./record.js";
-import { type Window } from "./window.js";
+import type { Subscription } from "./subscription.js";
+/** What to commit for a lease. */
+export interface Move extends Progress {
+    lease: Lease;
+}
+/** A move that is stored together with results or dead letters. */
+export interface Part extends Move {
+    records: Outgoing[];
+}
 export declare class Commits {
     #private;
-    /** The number of records that are done and not committed. */
-    unsaved: number;
-    constructor(leases: Leases, lease: Lease, window: Window);
-    /** For how many milliseconds a commit has been waiting for its answer. */
-    get waitedMs(): number;
-    /** Commits the progress if it has changed, or in any case to `renew` the lease. If it is fenced, sets `lease.lost`. */
-    save(renew?: boolean): Promise<void>;
-    /**
-     * Stores a record's letter together with a commit of its offset alone. The server takes that only while the offset is
-     * not done, so there is never a second letter. Returns false if the record is still open.
-     */
-    giveUp(offset: number, letters: Outgoing[]): Promise<boolean>;
+    constructor(of: Subscription, leases: Leases);
+    /** Ends the renewals. */
+    close(): Promise<void>;
+    /** Commits progress, and renews other leases with it. Afterwards, each lease has `saved` its move, or is `lost`. */
+    commit(moves: Move[]): Promise<void>;
+    /** Stores records with their commits, all or nothing. Returns an error that a new claim would mend, and throws any other. */
+    transact(parts: Part[]): Promise<Error | undefined>;
+    /** Asks the server whether an offset is done. If the lease has ended, it is lost afterwards. */
+    isDone(lease: Lease, offset: number): Promise<boolean>;
 }

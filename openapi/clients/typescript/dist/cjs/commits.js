@@ -1,108 +1,178 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Commits = void 0;
-// The commits of a window, one at a time: its progress, and dead letters.
+// A worker's commits, and the renewal of its leases. Each commit is a write to the disk or the bucket, so one covers all
+// partitions that have something to say.
+const bell_js_1 = require("./bell.js");
 const errors_js_1 = require("./errors.js");
-const failures_js_1 = require("./failures.js");
-const window_js_1 = require("./window.js");
+const ranges_js_1 = require("./ranges.js");
+const server_js_1 = require("./server.js");
+/** For how many milliseconds a worker that stops tries to commit what it has done. */
+const lastCommitMs = 5_000;
+const renewal = (lease) => ({ lease, nextOffset: lease.position, done: [] });
 class Commits {
-    /** The number of records that are done and not committed. */
-    unsaved = 0;
+    #of;
     #leases;
-    #lease;
-    #window;
-    #queue = Promise.resolve();
-    /** A commit of the progress that has not begun. It will include whatever happens until then. */
-    #planned;
-    /** What was sent last; undefined if the lease has to be renewed even without a change. */
-    #saved;
-    /** When the commit that is under way began. */
-    #since = Infinity;
-    constructor(leases, lease, window) {
+    #closed = new AbortController();
+    #keeper;
+    constructor(of, leases) {
+        this.#of = of;
         this.#leases = leases;
-        this.#lease = lease;
-        this.#window = window;
+        this.#keeper = this.#keep();
     }
-    /** For how many milliseconds a commit has been waiting for its answer. */
-    get waitedMs() {
-        return Math.max(0, performance.now() - this.#since);
+    /** Ends the renewals. */
+    async close() {
+        this.#closed.abort();
+        await this.#keeper;
     }
-    /** Commits the progress if it has changed, or in any case to `renew` the lease. If it is fenced, sets `lease.lost`. */
-    save(renew = false) {
-        if (renew)
-            this.#saved = undefined;
-        this.#planned ??= this.#inTurn(async () => {
-            this.#planned = undefined;
-            await this.#save();
-        });
-        return this.#planned;
-    }
-    /**
-     * Stores a record's letter together with a commit of its offset alone. The server takes that only while the offset is
-     * not done, so there is never a second letter. Returns false if the record is still open.
-     */
-    giveUp(offset, letters) {
-        return this.#inTurn(async () => {
-            const lease = this.#lease;
-            const crowded = await this.#save();
-            if (lease.lost)
-                return false;
-            try {
-                const commit = { nextOffset: lease.end, done: String(offset) };
-                if (!(await (0, failures_js_1.storeLetter)(letters, (letter) => this.#leases.tryCommit(lease, commit, letter))))
-                    return true;
-            }
-            catch (error) {
-                if (!(crowded && (0, errors_js_1.hasCode)(error, "invalid-argument")))
-                    throw error;
-            }
-            // The letter of a record that is erased is refused as fenced too. Only the position shows what has happened.
-            const position = await this.#leases.position(lease);
-            if (!position)
-                return false;
-            return offset < position.nextOffset || (0, window_js_1.parseRanges)(position.done).some(([first, last]) => first <= offset && offset <= last);
-        });
-    }
-    #inTurn(commit) {
-        const result = this.#queue.then(async () => {
-            this.#since = performance.now();
-            try {
-                return await commit();
-            }
-            finally {
-                this.#since = Infinity;
-            }
-        });
-        this.#queue = result.catch(() => { });
-        return result;
-    }
-    /** Returns whether the server may have no room for another range. */
-    async #save() {
-        const lease = this.#lease;
-        const [progress, count] = [this.#window.progress(), this.unsaved];
-        const { nextOffset, done } = progress;
-        const full = (0, window_js_1.parseRanges)(done).length >= window_js_1.windowSize;
-        if (lease.lost)
-            return full;
-        let refused = false;
-        if (nextOffset !== this.#saved?.nextOffset || done !== this.#saved.done) {
-            let failure = await this.#leases.tryCommit(lease, done ? progress : { nextOffset }).catch((error) => {
-                if (done && (0, errors_js_1.blamesContent)(error))
-                    return error;
-                throw error;
-            });
-            refused = done !== "" && (0, errors_js_1.blamesContent)(failure);
-            if (refused)
-                failure = await this.#leases.tryCommit(lease, { nextOffset });
-            if (failure) {
-                lease.lost = failure;
-                return full;
-            }
-            lease.end = nextOffset;
-            this.#saved = refused ? undefined : progress;
+    /** Commits progress, and renews other leases with it. Afterwards, each lease has `saved` its move, or is `lost`. */
+    async commit(moves) {
+        if (moves.length === 0)
+            return;
+        const riders = this.#olderThan(1 / 6).filter((lease) => !moves.some((move) => move.lease === lease));
+        const all = [...moves, ...riders.map(renewal)];
+        if (all.length > 1 && (await this.#insist((signal) => this.#sendTogether(all, signal))) === true) {
+            for (const move of moves)
+                confirm(move);
+            return;
         }
-        this.unsaved -= count;
-        return full || refused;
+        const alone = await Promise.allSettled(moves.map((move) => this.#commitAlone(move)));
+        for (const result of alone)
+            if (result.status === "rejected")
+                throw result.reason;
+    }
+    /** Stores records with their commits, all or nothing. Returns an error that a new claim would mend, and throws any other. */
+    async transact(parts) {
+        for (const { lease, records } of parts)
+            for (const record of records)
+                record.home = lease.partition;
+        const [records, commits] = [parts.flatMap((part) => part.records), parts.map((part) => this.#describe(part))];
+        const answer = await this.#insist((signal) => this.#of.writer.transact(records, { deadline: Infinity, commits, signal }));
+        if (answer instanceof Error)
+            return answer;
+        for (const { lease, nextOffset } of parts) {
+            lease.position = nextOffset;
+            this.#leases.renewed(lease);
+        }
+        return undefined;
+    }
+    /** Asks the server whether an offset is done. If the lease has ended, it is lost afterwards. */
+    async isDone(lease, offset) {
+        const { generation } = lease;
+        const answer = await this.#insist((signal) => this.#leases.positions(Infinity, signal));
+        const found = Array.isArray(answer) ? answer.find(({ partition }) => partition === lease.partition) : undefined;
+        if (found?.generation === generation)
+            return offset < found.nextOffset || (0, ranges_js_1.covers)((0, ranges_js_1.parseRanges)(found.done), offset);
+        await this.#leases.refused(lease, generation, answer instanceof Error ? answer : new Error("another claim or a seek has ended the lease"));
+        return false;
+    }
+    async #commitAlone(move) {
+        const { lease } = move;
+        if (lease.lost)
+            return;
+        const { generation } = lease;
+        let failure;
+        try {
+            failure = await this.#insist((signal) => this.#put(move, Infinity, signal));
+        }
+        catch (error) {
+            if (move.done.length > 0 && (0, errors_js_1.blamesContent)(error))
+                return this.#commitAlone({ ...move, done: [] });
+            if (!(0, errors_js_1.hasAnyCode)(error, ["unknown-topic", "unknown-partition"]))
+                throw error;
+            failure = error;
+        }
+        if (!(failure instanceof Error))
+            return confirm(move);
+        // The next claim shows what is committed, and fences attempts that are still under way.
+        await this.#leases.refused(lease, generation, failure);
+        return this.#commitAlone(move); // unless it is lost, it has a new generation
+    }
+    /** Renews each lease after a third of its time. It waits for no commit longer than that, because an answer may never come. */
+    async #keep() {
+        const { ttlMs } = this.#of.claim;
+        const closed = this.#closed.signal;
+        const bell = new bell_js_1.Bell();
+        while (!closed.aborted) {
+            if (this.#olderThan(1 / 3).length > 0) {
+                let answered = false;
+                this.#renewAll(closed).then(() => {
+                    answered = true;
+                    bell.ring();
+                });
+                await bell.until(() => answered, ttlMs / 3);
+            }
+            await (0, server_js_1.pause)(Math.min(ttlMs / 12, 1_000), closed);
+        }
+    }
+    async #renewAll(signal) {
+        const leases = this.#olderThan(1 / 6);
+        if (leases.length > 1 && (await this.#sendTogether(leases.map(renewal), signal)))
+            return;
+        await Promise.all(leases.map((lease) => this.#renew(lease, signal)));
+    }
+    async #renew(lease, signal) {
+        const { generation } = lease;
+        try {
+            await this.#put(renewal(lease), 0, signal);
+        }
+        catch (error) {
+            // With "offset-behind", a commit of progress has overtaken this one.
+            if (error instanceof errors_js_1.OncelogError && !error.retryable && !(0, errors_js_1.hasCode)(error, "offset-behind"))
+                await this.#leases.refused(lease, generation, error);
+        }
+    }
+    /** Returns the leases that were renewed longer ago than that share of their time. */
+    #olderThan(share) {
+        return [...this.#leases.held].filter((lease) => !lease.lost && lease.ageMs > share * this.#of.claim.ttlMs);
+    }
+    /** Tries once to commit several partitions. If that fails, only separate commits can tell which of them is to blame. */
+    async #sendTogether(moves, signal) {
+        const body = JSON.stringify({ commits: moves.map((move) => this.#describe(move)) });
+        if ("error" in (await this.#of.server.attempt("POST", "/transactions", { member: "commits", deadline: 0, body, signal })))
+            return false;
+        for (const { lease } of moves)
+            this.#leases.renewed(lease);
+        return true;
+    }
+    async #put(move, deadline, signal) {
+        const { partition, nextOffset, generation, done } = this.#describe(move);
+        const request = { member: "nextOffset", deadline, body: JSON.stringify({ nextOffset, done, generation }), signal };
+        await this.#of.server.call("PUT", `${this.#leases.url}/partitions/${partition}`, request);
+        this.#leases.renewed(move.lease);
+    }
+    /** A commit adds its ranges, so it needs only those that the server has not confirmed. */
+    #describe({ lease, nextOffset, done }) {
+        const { topic, consumer } = this.#of;
+        const ranges = (0, ranges_js_1.formatRanges)((0, ranges_js_1.changedSince)(done, lease.saved?.done));
+        return { topic, consumer, partition: lease.partition, generation: lease.generation, nextOffset, ...(ranges ? { done: ranges } : {}) };
+    }
+    /** Runs a request that goes on for a while after the worker has stopped. Returns an error that a new claim would mend. */
+    async #insist(request) {
+        const overdue = new AbortController();
+        const timer = setInterval(() => this.#of.stop.aborted && overdue.abort(new Error("the last commit got no answer")), lastCommitMs);
+        try {
+            return await request(overdue.signal);
+        }
+        catch (error) {
+            if (!overdue.signal.aborted && !mayGoOn(error))
+                throw error;
+            return error;
+        }
+        finally {
+            clearInterval(timer);
+        }
     }
 }
 exports.Commits = Commits;
+function confirm({ lease, nextOffset, done }) {
+    lease.position = nextOffset;
+    lease.saved = { nextOffset, done };
+}
+/** Tells whether a commit has failed in a way that a new claim mends. */
+function mayGoOn(error) {
+    if (!(error instanceof errors_js_1.OncelogError))
+        return false;
+    const refused = !error.retryable && (error.outcome === "not-applied" || error.code === "foreign-answer");
+    return !refused || (0, errors_js_1.hasAnyCode)(error, ["consumer-fenced", "unknown-consumer", "offset-behind"]);
+}

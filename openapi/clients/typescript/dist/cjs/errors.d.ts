@@ -21,8 +21,13 @@ export declare class OncelogError extends Error {
     problem?: Problem | undefined);
 }
 export declare const hasCode: (error: unknown, code: string) => boolean;
+export declare const hasAnyCode: (error: unknown, codes: string[]) => boolean;
+/** Tells whether a request has certainly changed nothing. */
+export declare const isRefusal: (error: unknown) => error is OncelogError;
 /** Tells whether records were refused as malformed or too large, so that others may be taken. */
 export declare const blamesContent: (error: unknown) => boolean;
 /** Returns an error for input that cannot be sent, with the code that the server would give. */
 export declare function invalid(detail: string): TypeError;
+/** Returns the error for a record of a named producer that comes after one that has failed. */
+export declare function stopped(failure: unknown): OncelogError;
 export {};

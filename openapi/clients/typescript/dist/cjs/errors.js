@@ -1,7 +1,8 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.blamesContent = exports.hasCode = exports.OncelogError = void 0;
+exports.blamesContent = exports.isRefusal = exports.hasAnyCode = exports.hasCode = exports.OncelogError = void 0;
 exports.invalid = invalid;
+exports.stopped = stopped;
 /** A program may load the package twice, with import and with require. The errors of both copies have this mark. */
 const mark = Symbol.for("oncelog.error");
 /** A request was refused, or not answered in time. */
@@ -36,10 +37,20 @@ Object.defineProperty(OncelogError, Symbol.hasInstance, {
 });
 const hasCode = (error, code) => error instanceof OncelogError && error.code === code;
 exports.hasCode = hasCode;
+const hasAnyCode = (error, codes) => codes.some((code) => (0, exports.hasCode)(error, code));
+exports.hasAnyCode = hasAnyCode;
+/** Tells whether a request has certainly changed nothing. */
+const isRefusal = (error) => error instanceof OncelogError && error.outcome === "not-applied";
+exports.isRefusal = isRefusal;
 /** Tells whether records were refused as malformed or too large, so that others may be taken. */
 const blamesContent = (error) => error instanceof OncelogError && [400, 413, 422].includes(error.status);
 exports.blamesContent = blamesContent;
 /** Returns an error for input that cannot be sent, with the code that the server would give. */
 function invalid(detail) {
     return Object.assign(new TypeError(detail), { code: "malformed-request", outcome: "not-applied", retryable: false });
+}
+/** Returns the error for a record of a named producer that comes after one that has failed. */
+function stopped(failure) {
+    const detail = `this record was not sent, because an earlier record has failed: ${failure.message}`;
+    return new OncelogError({ code: "stopped", detail, outcome: "not-applied", retryable: false });
 }

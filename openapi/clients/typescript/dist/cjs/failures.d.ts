@@ -1,6 +1,6 @@
-import type { Subscription } from "./leases.js";
 import { type Outgoing } from "./record.js";
 import type { Schemas } from "./server.js";
+import type { Subscription } from "./subscription.js";
 /** A failed attempt. Anything can be thrown, even undefined. */
 export interface Failure {
     partition: number;
@@ -8,9 +8,11 @@ export interface Failure {
     /** Counted from 1. */
     attempt: number;
     error: unknown;
+    /** The record gets no further attempt, provided that there is a dead-letter topic. */
+    shed?: boolean;
 }
 /** Reports a failure. Returns the delay before the next attempt, and after the last one the forms of the record's letter. */
-export declare function countFailure(of: Subscription, { partition, record, attempt, error }: Failure): {
+export declare function countFailure(of: Subscription, { partition, record, attempt, error, shed }: Failure): {
     delayMs: number;
     letters?: Outgoing[];
 };

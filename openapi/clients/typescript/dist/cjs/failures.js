@@ -8,7 +8,7 @@ const letters_js_1 = require("./letters.js");
 const record_js_1 = require("./record.js");
 const maxDelayMs = 60_000;
 /** Reports a failure. Returns the delay before the next attempt, and after the last one the forms of the record's letter. */
-function countFailure(of, { partition, record, attempt, error }) {
+function countFailure(of, { partition, record, attempt, error, shed }) {
     const { deadLetterTopic, maxAttempts = 10, retryDelayMs = 1_000, onError, raw } = of.options;
     const origin = `${of.topic}/${partition}/${record.offset}`;
     if (onError)
@@ -17,7 +17,7 @@ function countFailure(of, { partition, record, attempt, error }) {
         console.warn("%s: attempt %d has failed:", origin, attempt, error);
     const delay = Math.min(retryDelayMs * 2 ** Math.min(attempt - 1, 30), Math.max(maxDelayMs, retryDelayMs));
     const delayMs = delay * (0.8 + 0.4 * Math.random());
-    if (!deadLetterTopic || attempt < maxAttempts)
+    if (!deadLetterTopic || (attempt < maxAttempts && !shed))
         return { delayMs };
     return { delayMs, letters: (0, letters_js_1.deadLetters)(deadLetterTopic, record, origin, of.consumer, error) };
 }

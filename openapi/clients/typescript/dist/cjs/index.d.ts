@@ -2,15 +2,15 @@
  * Write to and read from oncelog, a log that never stores a record twice, even after retries.
  * A value is a string, a Uint8Array, or anything that can be JSON. When you read it, it has the same type.
  */
-export type { PushSettings, RecordPosition, SourceSettings, StoryQuery, TopicSettings } from "./admin.js";
+export type { PushChanges, PushSettings, RecordPosition, SourceChanges, SourceSettings, StoryQuery, TopicSettings } from "./admin.js";
 /** The types of the whole HTTP API, for example for `createClient<paths>()` of openapi-fetch. */
 export type { components, paths } from "./api.js";
 export { Client, type ClientOptions } from "./client.js";
 export { OncelogError } from "./errors.js";
-export type { Place } from "./producer.js";
+export type { Place } from "./identities.js";
 export type { ReadOptions, ReadTopicOptions, Start, TopicReader } from "./reader.js";
 export type { Ack, SendOptions, StoredRecord } from "./record.js";
 export type { SearchOptions, Where } from "./selection.js";
 export type { ServerOptions } from "./server.js";
+export type { WorkOptions } from "./subscription.js";
 export type { AppendEachOptions, AppendOptions, EachAck, Transaction } from "./transaction.js";
-export type { WorkOptions } from "./worker.js";

@@ -1,6 +1,7 @@
 import type { Server } from "./server.js";
 export interface Limits {
     closesTopics: boolean;
+    maxDoneRanges: number | undefined;
     isStream(topic: string): boolean;
     /** Throws "unsupported" unless the server has the capability that a feature needs. */
     require(capability: string, feature: string, release?: string): void;

@@ -1,28 +1,48 @@
-import type { Subscription } from "./leases.js";
+import type { Lease } from "./leases.js";
 import { type Schemas } from "./server.js";
+import type { Subscription } from "./subscription.js";
 type Stored = Schemas["StoredRecord"];
 /** All records from the offset `from` up to `nextOffset`. An offset in between that has none is erased or trimmed. */
 export interface Page {
     from: number;
     nextOffset: number;
     records: Stored[];
+    /** When it arrived. */
+    at: number;
     /** The partition had no more. */
     atEnd?: boolean;
     /** It will never have more. */
     closed?: boolean;
+    /** Retention has deleted all of its offsets. */
+    trimmed?: boolean;
 }
+/** A handler gets no record that was read longer ago. */
+export declare const maxAgeMs = 1000;
+export declare const pageRecords = 1000;
+export declare const pageOf: (lease: Lease, { records, nextOffset }: Schemas["ConsumerClaim"]) => Page;
+interface Read {
+    from: number;
+    limit: number;
+    waitMs?: number;
+    /** Default: it tries until it has an answer. */
+    deadline?: number;
+    signal: AbortSignal;
+}
+export declare function readPage({ server, topic, claim }: Subscription, lease: Lease, read: Read): Promise<Page>;
+/** Returns the index of a page's first record from an offset on. */
+export declare const indexOf: ({ records }: Page, offset: number) => number;
+/** The pages of a window. */
 export declare class Pages {
     #private;
     /** Retention has deleted the records before this offset. */
     earliest: number;
-    constructor(of: Subscription, partition: number, signal: AbortSignal);
+    constructor(of: Subscription, lease: Lease, signal: AbortSignal);
     keep(page: Page): Page;
     dropOld(): void;
     /** Returns the newest page that covers an offset, unless it is too old. */
     find(offset: number): Page | undefined;
     /** Returns the record at an offset; undefined if it is gone. For a retry it always asks the server. */
     record(offset: number, retry: boolean): Promise<Stored | undefined>;
-    /** Reads from an offset on, and tries until it has an answer. */
     read(from: number, limit: number, waitMs?: number): Promise<Page>;
 }
 export {};

@@ -1,84 +1,112 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Pages = void 0;
+exports.Pages = exports.indexOf = exports.pageOf = exports.pageRecords = exports.maxAgeMs = void 0;
+exports.readPage = readPage;
 // The records of a held partition, read by offset. None is kept for long, because it may be erased while it waits.
 const errors_js_1 = require("./errors.js");
+const ranges_js_1 = require("./ranges.js");
 const reader_js_1 = require("./reader.js");
 const server_js_1 = require("./server.js");
-const window_js_1 = require("./window.js");
 /** A handler gets no record that was read longer ago. */
-const maxAgeMs = 1_000;
-/** With large records, a full window is spread over hundreds of pages. */
-const maxPages = 8;
+exports.maxAgeMs = 1_000;
+exports.pageRecords = 1_000;
+/** How many records are read for a start, unless the starts go through the partition in order. */
+const fewRecords = 16;
+const maxPages = 16;
+const pageOf = (lease, { records, nextOffset }) => ({
+    from: lease.position,
+    nextOffset,
+    records,
+    at: performance.now(),
+});
+exports.pageOf = pageOf;
+async function readPage({ server, topic, claim }, lease, read) {
+    const { from, limit, waitMs = 0, deadline = Infinity, signal } = read;
+    const query = new URLSearchParams({ offset: String(from), limit: String(limit), waitMs: String(waitMs) });
+    if (lease.cursor)
+        query.set("within", lease.cursor);
+    if (claim.untilClosed)
+        query.set("untilClosed", "true");
+    if (claim.values)
+        query.set("values", claim.values);
+    try {
+        const url = `${(0, reader_js_1.recordsPath)(topic, lease.partition)}?${query}`;
+        const list = await server.call("GET", url, { member: "records", deadline, signal });
+        const { records, nextOffset, highWatermark, closed = false } = list;
+        if (waitMs > 0 && nextOffset <= from && !closed)
+            await (0, server_js_1.pause)(100, signal); // a server that is shutting down answers at once
+        return { from, nextOffset, records, at: performance.now(), atEnd: nextOffset >= highWatermark || nextOffset <= from, closed };
+    }
+    catch (error) {
+        if (!(0, errors_js_1.hasCode)(error, "records-trimmed"))
+            throw error;
+        return { from, nextOffset: error.problem?.earliestOffset ?? from + 1, records: [], at: performance.now(), trimmed: true };
+    }
+}
+/** Returns the index of a page's first record from an offset on. */
+const indexOf = ({ records }, offset) => (0, ranges_js_1.search)(records, (record) => record.offset >= offset);
+exports.indexOf = indexOf;
+/** The pages of a window. */
 class Pages {
     /** Retention has deleted the records before this offset. */
     earliest = 0;
     #of;
-    #partition;
+    #lease;
     #signal;
-    /** Oldest first. */
+    /** Newest first. */
     #kept = [];
-    /** The read for a record that is about to start. Those after it will mostly be on its page. */
-    #loading;
-    constructor(of, partition, signal) {
+    /** The reads for records that are about to start, with the offsets that they may bring. */
+    #loading = new Set();
+    constructor(of, lease, signal) {
         this.#of = of;
-        this.#partition = partition;
+        this.#lease = lease;
         this.#signal = signal;
     }
     keep(page) {
-        this.#kept = [...this.#kept.slice(1 - maxPages), { page, until: performance.now() + maxAgeMs }];
+        if (page.nextOffset > page.from && this.#kept.unshift(page) > maxPages)
+            this.#kept.pop();
         return page;
     }
     dropOld() {
-        const now = performance.now();
-        while (this.#kept[0] && this.#kept[0].until < now)
-            this.#kept.shift();
+        const oldest = performance.now() - exports.maxAgeMs;
+        while ((this.#kept.at(-1)?.at ?? Infinity) < oldest)
+            this.#kept.pop();
     }
     /** Returns the newest page that covers an offset, unless it is too old. */
     find(offset) {
         this.dropOld();
-        return this.#kept.filter(({ page }) => page.from <= offset && offset < page.nextOffset).at(-1)?.page;
+        return this.#kept.find((page) => page.from <= offset && offset < page.nextOffset);
     }
     /** Returns the record at an offset; undefined if it is gone. For a retry it always asks the server. */
     async record(offset, retry) {
         let page = retry ? await this.read(offset, 1) : this.find(offset);
+        if (!page && offset >= this.earliest)
+            page = await this.#load(offset);
         // A page that ends before the offset says nothing about the record: it may come from a gateway that is behind.
-        while (offset >= this.earliest && !(page && offset < page.nextOffset)) {
-            if (this.#loading)
-                await this.#loading;
-            else
-                page = await this.#load(offset, page !== undefined);
-            page = this.find(offset) ?? page;
-        }
-        return page?.records.find((record) => record.offset === offset);
+        while (offset >= this.earliest && !(page && offset < page.nextOffset))
+            page = await this.#load(offset, exports.maxAgeMs);
+        const record = page?.records[(0, exports.indexOf)(page, offset)];
+        return record?.offset === offset ? record : undefined;
     }
-    #load(offset, again) {
-        const loading = this.read(offset, window_js_1.windowSize, again ? maxAgeMs : 0)
-            .then((page) => this.keep(page))
-            .finally(() => {
-            this.#loading = undefined;
-        });
-        this.#loading = loading;
-        return loading;
-    }
-    /** Reads from an offset on, and tries until it has an answer. */
     async read(from, limit, waitMs = 0) {
-        const { server, topic, claim } = this.#of;
-        const query = `offset=${from}&limit=${limit}&waitMs=${waitMs}&untilClosed=true${claim.values ? `&values=${claim.values}` : ""}`;
-        const request = { member: "records", deadline: Infinity, signal: this.#signal };
-        try {
-            const url = `${(0, reader_js_1.recordsPath)(topic, this.#partition)}?${query}`;
-            const { records, nextOffset, highWatermark, closed = false } = await server.call("GET", url, request);
-            if (waitMs > 0 && nextOffset <= from && !closed)
-                await (0, server_js_1.pause)(100, this.#signal); // a server that is shutting down answers at once
-            return { from, nextOffset, records, atEnd: nextOffset >= highWatermark || nextOffset <= from, closed };
-        }
-        catch (error) {
-            if (!(0, errors_js_1.hasCode)(error, "records-trimmed"))
-                throw error;
-            this.earliest = Math.max(this.earliest, error.problem?.earliestOffset ?? from + 1);
-            return { from, nextOffset: this.earliest, records: [] };
-        }
+        const page = await readPage(this.#of, this.#lease, { from, limit, waitMs, signal: this.#signal });
+        if (page.trimmed)
+            this.earliest = Math.max(this.earliest, page.nextOffset);
+        return page;
+    }
+    /** Reads a few records from an offset on, or joins a read that may bring it. After a page that was used up, it reads more. */
+    #load(from, waitMs = 0) {
+        for (const other of this.#loading)
+            if (other.from <= from && from < other.end)
+                return other.page;
+        const before = this.#kept.find(({ nextOffset }) => nextOffset <= from && from < nextOffset + fewRecords);
+        const limit = Math.min(exports.pageRecords, Math.max(fewRecords, 4 * (before?.records.length ?? 0)));
+        const page = this.read(from, limit, waitMs)
+            .then((got) => this.keep(got))
+            .finally(() => this.#loading.delete(loading));
+        const loading = { from, end: from + limit, page };
+        this.#loading.add(loading);
+        return page;
     }
 }
 exports.Pages = Pages;

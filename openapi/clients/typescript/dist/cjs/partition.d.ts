@@ -1,30 +1,52 @@
-import type { Lease, Leases, Subscription } from "./leases.js";
+import { type Lease, type Leases } from "./leases.js";
+import { Pages } from "./pages.js";
+import type { Saved, Saver } from "./saver.js";
+import { type Schemas } from "./server.js";
+import type { Subscription } from "./subscription.js";
+import { Window } from "./window.js";
 /** What a partition needs from the worker that holds it. */
 export interface Holder {
     of: Subscription;
     leases: Leases;
+    saver: Saver;
     /** Says that a record may be ready to start. */
     offer(): void;
-    /** Tells whether the worker has another partition with work, or could claim one. */
-    hasOtherWork(partition: Partition): Promise<boolean>;
-    /** Stops the worker with an error. */
-    fail(error: unknown): void;
+    /** Returns a number that stands for a record key. */
+    hash(key: string): number;
 }
-export declare class Partition {
+/** An attempt that is under way. */
+export interface Call {
+    /** What it blocks: the hash of its key, or else its offset as a negative number. */
+    id: string | number;
+    retry: boolean;
+    began: number;
+    ended: Promise<void>;
+}
+export declare class Partition implements Saved {
     #private;
-    readonly number: number;
-    /** It was read to the end of a closed topic. */
-    closed: boolean;
-    constructor(holder: Holder, lease: Lease);
-    /** It still starts records. */
+    readonly lease: Lease;
+    readonly window: Window;
+    readonly pages: Pages;
+    readonly calls: Set<Call>;
+    unsaved: number;
+    savedAt: number;
+    /** It starts nothing more, and is given back when its calls have ended. */
+    draining: boolean;
+    constructor(holder: Holder, lease: Lease, claim: Schemas["ConsumerClaim"], oldCalls: Call[]);
+    get leaving(): boolean;
+    /** It has no open record, and none to read. */
+    get idle(): boolean;
+    /** It has work, and goes on with it. */
     get active(): boolean;
-    /**
-     * Holds the partition until it is given back. `earlier` are this worker's runs under leases that it has lost. Until
-     * their calls have ended, a new call could handle the same key at the same time.
-     */
-    run(earlier: Promise<void>[]): Promise<void>;
-    /** Starts an attempt if a record is ready for one. The promise tells when its place is free again. */
-    start(): Promise<void> | undefined;
-    /** Ends the run, because the partition may belong to another claim. */
-    lose(error: Error): void;
+    /** All of its open records wait for others, and it looks for one that can start. */
+    get readsPastRun(): boolean;
+    /** Holds the partition until it is given back, and its calls have ended. */
+    run(): Promise<void>;
+    /** Starts an attempt if a record is ready for one. */
+    start(mayRetry: boolean): Call | undefined;
+    /** Begins a drain, or calls it off. */
+    drain(draining: boolean): void;
+    /** Starts nothing more, and gives the partition back when its calls have ended. */
+    leave(): void;
+    reportTrimmed(): void;
 }

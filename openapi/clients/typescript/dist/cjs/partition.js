@@ -1,202 +1,248 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Partition = void 0;
-// A partition that is held with a concurrency above 1: reading ahead, attempts, and the decision to give it back.
+// A partition that is held with a concurrency above 1: reading ahead, and the attempts of its records.
 const abort_js_1 = require("./abort.js");
 const bell_js_1 = require("./bell.js");
-const commits_js_1 = require("./commits.js");
 const errors_js_1 = require("./errors.js");
 const failures_js_1 = require("./failures.js");
+const leases_js_1 = require("./leases.js");
 const pages_js_1 = require("./pages.js");
-const reader_js_1 = require("./reader.js");
+const ranges_js_1 = require("./ranges.js");
 const record_js_1 = require("./record.js");
 const server_js_1 = require("./server.js");
 const window_js_1 = require("./window.js");
-/** Progress is committed this long after a change, so that one commit covers many records. */
-const commitDelayMs = 100;
 /** The time between two attempts while the window is braked. */
 const brakeMs = 1_000;
-/** After its turn, a partition is given back if there is other work. That is checked again and again. */
-const turnMs = 10_000;
-const turnCheckMs = 1_000;
+/** The pause after a page of up to 1 MiB that was read only to find new records, which makes 16 MiB a second. */
+const waryMs = 64;
+/** After these, the offsets in the window are no longer those of the topic: it was deleted, created again or restored. */
+const topicChanges = ["position-lost", "unknown-topic", "unknown-partition", "offset-out-of-range"];
 class Partition {
-    number;
-    /** It was read to the end of a closed topic. */
-    closed = false;
+    lease;
+    window;
+    pages;
+    calls = new Set();
+    unsaved = 0;
+    savedAt = 0;
+    /** It starts nothing more, and is given back when its calls have ended. */
+    draining = false;
     #holder;
-    #lease;
-    #window;
-    #pages;
-    #commits;
+    #maxRecords;
     #bell = new bell_js_1.Bell();
     /** Aborted when the worker stops, the lease is lost, or the partition is given back. */
     #leaving = new AbortController();
-    /** The number of failed attempts of each open record that has any. */
-    #failing = new Map();
-    /** It starts nothing more, and is given back when its calls have ended. */
-    #draining = false;
-    #begun = false;
-    #underWay = 0;
+    /** The calls that this worker began under leases of this partition which it has lost, by their `id`. */
+    #oldCalls = new Map();
+    /** The dead letters that are not stored yet. */
+    #letters = 0;
+    /** The read that is under way, unless it waits for new records. */
+    #reading;
     #atEnd = false;
+    /** It was read to the end of a closed topic. */
+    #closed = false;
     #lastStart = -Infinity;
     #brakeTimer = false;
-    #commitTimer;
     /** Records that retention has deleted, and that have not been reported. */
     #trimmed = 0;
-    constructor(holder, lease) {
-        this.number = lease.partition;
+    constructor(holder, lease, claim, oldCalls) {
+        const { of } = holder;
         this.#holder = holder;
-        this.#lease = lease;
-        const { records, end } = lease;
-        const from = records[0]?.offset ?? end;
-        this.#window = new window_js_1.Window(from, lease.done);
-        this.#pages = new pages_js_1.Pages(holder.of, lease.partition, this.#leaving.signal);
-        this.#commits = new commits_js_1.Commits(holder.leases, lease, this.#window);
-        this.#add(this.#pages.keep({ from, nextOffset: end, records }));
-        lease.records = []; // from now on they are read when they start, and `end` is the committed position
-        lease.end = from;
-        lease.renew = (patienceMs) => {
-            this.#save(true);
-            return this.#commits.waitedMs < patienceMs;
-        };
+        this.#maxRecords = of.options.maxRecords ?? 1_000;
+        this.lease = lease;
+        this.window = new window_js_1.Window(lease.position, (0, ranges_js_1.parseRanges)(claim.done), of.maxDoneRanges ?? 500);
+        this.pages = new pages_js_1.Pages(of, lease, this.#leaving.signal);
+        for (const { id, ended } of oldCalls) {
+            this.#oldCalls.set(id, ended);
+            ended.then(() => this.#oldCalls.delete(id));
+        }
+        this.#add(this.pages.keep((0, pages_js_1.pageOf)(lease, claim)));
+        lease.reached = () => this.window.position;
+        lease.onChange = () => (lease.lost ? this.leave() : holder.saver.soon(this));
     }
-    /** It still starts records. */
+    get leaving() {
+        return this.#leaving.signal.aborted;
+    }
+    /** It has no open record, and none to read. */
+    get idle() {
+        return this.#atEnd && this.window.length === 0;
+    }
+    /** It has work, and goes on with it. */
     get active() {
-        return !this.#draining && !this.#isOver();
+        return !this.idle && !this.draining && !this.leaving;
     }
-    /**
-     * Holds the partition until it is given back. `earlier` are this worker's runs under leases that it has lost. Until
-     * their calls have ended, a new call could handle the same key at the same time.
-     */
-    async run(earlier) {
-        const { of, leases, fail } = this.#holder;
-        const { signal } = this.#leaving;
-        const unlisten = (0, abort_js_1.onAbort)(of.stop, () => this.#leave());
-        if (earlier.length > 0)
-            await Promise.all(earlier);
-        this.#begun = true;
-        const tasks = [this.#readOn(), this.#watchTurn()].map((task) => task.catch((error) => this.#failWith(error)));
-        this.#holder.offer();
-        await this.#bell.until(() => this.#underWay === 0 && (signal.aborted || this.#draining || (this.#atEnd && this.#window.length === 0)));
-        this.#leave();
+    /** All of its open records wait for others, and it looks for one that can start. */
+    get readsPastRun() {
+        return this.#reading !== undefined && !this.window.canTake(true);
+    }
+    /** Holds the partition until it is given back, and its calls have ended. */
+    async run() {
+        const { of, leases, saver } = this.#holder;
+        const { lease, calls } = this;
+        const unlisten = (0, abort_js_1.onAbort)(of.stop, () => this.leave());
+        const reading = this.#readOn().catch((error) => this.#failWith(error));
+        const isQuiet = () => calls.size === 0 && this.#letters === 0;
+        const isDone = () => this.leaving || this.draining || (this.idle && (this.#closed || !lease.cursor));
+        await this.#bell.until(() => lease.lost !== undefined || (isQuiet() && isDone()));
+        this.leave();
         unlisten();
-        await this.#commit().catch(fail);
-        await Promise.all(tasks);
-        clearTimeout(this.#commitTimer);
-        await leases.giveBack(this.#lease, this.#commits.unsaved > 0);
+        await this.#bell.until(() => lease.lost !== undefined || isQuiet()); // a record may have started while this task woke up
+        if (!lease.lost)
+            await saver.now(this);
+        try {
+            leases.giveBack(lease, this.unsaved > 0 || !isQuiet());
+            this.reportTrimmed();
+        }
+        finally {
+            await Promise.all([reading, this.#bell.until(isQuiet)]);
+        }
     }
-    /** Starts an attempt if a record is ready for one. The promise tells when its place is free again. */
-    start() {
-        const { maxRecords = 1_000 } = this.#holder.of.options;
-        if (!this.#begun || !this.active || this.#commits.unsaved >= maxRecords || this.#waitsForBrake())
-            return undefined;
-        const offset = this.#window.start();
-        if (offset === undefined)
-            return undefined;
+    /** Starts an attempt if a record is ready for one. */
+    start(mayRetry) {
+        while (this.active && this.unsaved < this.#maxRecords && this.window.canTake(mayRetry) && !this.#waitsForBrake()) {
+            const taken = this.window.take(mayRetry);
+            const id = taken.key ?? -1 - taken.offset;
+            const oldCall = this.#oldCalls.get(id);
+            this.#bell.ring(); // it may have been the last that was ready
+            if (!oldCall)
+                return this.#call(taken, id);
+            this.window.postpone(taken.offset);
+            oldCall.then(() => this.#wake(taken.offset));
+        }
+        return undefined;
+    }
+    /** Begins a drain, or calls it off. */
+    drain(draining) {
+        this.draining = draining;
+        this.#bell.ring();
+    }
+    /** Starts nothing more, and gives the partition back when its calls have ended. */
+    leave() {
+        this.#leaving.abort();
+        this.#bell.ring();
+    }
+    reportTrimmed() {
+        const trimmed = this.#trimmed;
+        this.#trimmed = 0;
+        if (trimmed > 0)
+            this.#holder.of.onTrimmed(this.lease.partition, trimmed);
+    }
+    #call(taken, id) {
         this.#lastStart = performance.now();
-        this.#underWay++;
-        return this.#attempt(offset)
+        const ended = this.#attempt(taken)
             .catch((error) => this.#failWith(error))
             .then(() => {
-            this.#underWay--;
-            if (this.#commits.unsaved >= maxRecords / 2)
-                this.#save(); // before the bound holds up any record
+            this.calls.delete(call);
             this.#bell.ring();
         });
+        const call = { id, retry: taken.failures > 0, began: this.#lastStart, ended };
+        this.calls.add(call);
+        return call;
     }
-    /** Ends the run, because the partition may belong to another claim. */
-    lose(error) {
-        this.#lease.lost ??= error;
-        this.#leave();
-    }
-    async #attempt(offset) {
-        const { of } = this.#holder;
-        const attempt = (this.#failing.get(offset) ?? 0) + 1;
-        const record = await this.#pages.record(offset, attempt > 1);
-        if (this.#isOver())
+    async #attempt({ offset, failures }) {
+        const { of, saver } = this.#holder;
+        const record = await this.pages.record(offset, failures > 0);
+        if (this.leaving)
             return;
-        if (!record) {
-            if (offset < this.#pages.earliest)
+        if (record) {
+            try {
+                await of.handle((0, record_js_1.decode)(this.lease.partition, record, of.options.raw));
+            }
+            catch (error) {
+                return this.#retryOrGiveUp(record, failures + 1, error);
+            }
+            this.unsaved++;
+        }
+        else {
+            if (offset < this.pages.earliest)
                 this.#trimmed++;
             this.#lastStart = -Infinity; // that was no attempt
-            return this.#finish(offset, false);
         }
-        try {
-            await of.handle((0, record_js_1.decode)(this.number, record, of.options.raw));
-        }
-        catch (error) {
-            return this.#retryOrGiveUp(record, attempt, error);
-        }
-        this.#finish(offset, true);
+        this.window.finish(offset, record !== undefined);
+        if (this.unsaved >= this.#maxRecords / 2)
+            saver.hurry(this); // before the bound holds up any record
+        else
+            saver.soon(this);
     }
     async #retryOrGiveUp(record, attempt, error) {
+        const { of, saver } = this.#holder;
         const { offset } = record;
-        this.#window.fail(offset);
-        this.#failing.set(offset, attempt);
-        this.#draining = false; // the next holder would count from 1 again, so a slow call that fails would never become a letter
-        const { delayMs, letters } = (0, failures_js_1.countFailure)(this.#holder.of, { partition: this.number, record, attempt, error });
-        if (letters && (await this.#commits.giveUp(offset, letters)))
-            return this.#finish(offset, false);
-        if (this.#lease.lost)
-            this.#leave();
-        this.#after(delayMs, () => {
-            this.#window.wake(offset);
-            this.#holder.offer();
-        });
+        this.window.fail(offset);
+        this.drain(false); // the next holder would count from 1 again, so a slow call that fails would never become a letter
+        if (this.#reading && this.window.isHopeless(offset))
+            await this.#reading; // only then is it known whether the window is full
+        const { delayMs, letters } = (0, failures_js_1.countFailure)(of, { partition: this.lease.partition, record, attempt, error, shed: this.window.sheds(offset) });
+        if (!letters)
+            return this.#after(delayMs, () => this.#wake(offset));
+        const stored = this.#giveUp(offset, letters, delayMs);
+        if (saver.isBehind)
+            await stored; // otherwise its place is free for another record meanwhile
     }
-    #finish(offset, accepted) {
-        this.#window.finish(offset, accepted);
-        this.#failing.delete(offset);
-        if (accepted)
-            this.#commits.unsaved++;
-        this.#saveSoon();
+    async #giveUp(offset, letters, delayMs) {
+        const { saver, offer } = this.#holder;
+        this.#letters++;
+        if (await saver.giveUp(this, offset, letters)) {
+            this.window.giveUp(offset);
+            saver.soon(this);
+        }
+        else
+            this.#after(delayMs, () => this.#wake(offset));
+        this.#letters--;
+        this.#bell.ring();
+        offer();
     }
-    /** Reads on whenever the window has room. */
+    #wake(offset) {
+        this.window.wake(offset);
+        this.#holder.offer();
+    }
+    /** Reads on while the window has room, and needs records: none is ready, or the newest should be a new one. */
     async #readOn() {
-        const [window, pages] = [this.#window, this.#pages];
-        while (!this.closed) {
-            await this.#bell.until(() => this.#isOver() || (window.room > 0 && !this.#draining));
-            if (this.#isOver())
+        const { window, pages } = this;
+        const { saver, offer } = this.#holder;
+        const needsRecords = () => !window.canTake(false);
+        while (!this.#closed) {
+            await this.#bell.until(() => this.leaving || (window.room > 0 && !this.draining && (needsRecords() || window.wary)));
+            if (this.leaving)
                 return;
-            const waitMs = this.#atEnd ? reader_js_1.longPollMs : 0;
-            const refused = !this.#add(pages.find(window.next) ?? pages.keep(await pages.read(window.next, window_js_1.windowSize, waitMs)));
-            this.#saveSoon(); // it may have passed erased records
+            const [kept, { position }] = [pages.find(window.next), window];
+            const fits = this.#add(kept ?? pages.keep(await this.#read()));
+            if (window.position !== position && window.length === 0)
+                saver.soon(this); // it has passed erased records
             this.#bell.ring();
-            this.#holder.offer();
+            offer();
             const { length } = window;
-            if (refused)
-                await this.#bell.until(() => this.#isOver() || window.length < length);
+            if (!fits)
+                await this.#bell.until(() => this.leaving || window.length < length);
+            else if (!kept && !this.#atEnd)
+                await this.#bell.until(() => this.leaving || needsRecords(), waryMs);
         }
     }
-    /** Adds the records of a page, and returns whether all of them fit. */
-    #add({ records, nextOffset, atEnd = false, closed = false }) {
-        const window = this.#window;
-        this.#trimmed += window.skip(this.#pages.earliest);
-        const fits = records.every(({ offset, key, keyBase64 }) => {
-            const text = key ?? keyBase64;
-            return offset < window.next || window.add(offset, text === undefined ? undefined : (0, record_js_1.partitionOf)(text, 2 ** 31));
+    async #read() {
+        const page = this.pages.read(this.window.next, pages_js_1.pageRecords, this.#atEnd ? leases_js_1.claimWaitMs : 0);
+        if (!this.#atEnd)
+            this.#reading = page.then(() => (0, server_js_1.pause)(0)).catch(() => { }); // the pause lets the window take the page
+        return page.finally(() => {
+            this.#reading = undefined;
         });
+    }
+    /** Adds the records of a page, and returns whether all of them fit. */
+    #add(page) {
+        const { window } = this;
+        const { records, nextOffset, atEnd = false, closed = false } = page;
+        this.#trimmed += window.skip(this.pages.earliest);
+        let fits = true;
+        for (let i = (0, pages_js_1.indexOf)(page, window.next); fits && i < records.length; i++) {
+            const { offset, keyBase64, key = keyBase64 } = records[i];
+            fits = window.add(offset, typeof key === "string" ? this.#holder.hash(key) : undefined);
+        }
         if (fits)
             window.pass(nextOffset);
         this.#atEnd = fits && atEnd;
-        this.closed = fits && closed;
+        this.#closed = fits && closed;
         return fits;
     }
-    /** Gives the partition back after its turn. One slow call then stalls all its keys, so it drains only while there is other work. */
-    async #watchTurn() {
-        const turnEnd = performance.now() + turnMs;
-        const mayDrain = () => performance.now() >= turnEnd && this.#failing.size === 0 && !this.#isOver();
-        while (!this.#isOver()) {
-            await (0, server_js_1.pause)(turnCheckMs, this.#leaving.signal);
-            this.#pages.dropOld();
-            this.#draining = mayDrain() && (await this.#holder.hasOtherWork(this)) && mayDrain();
-            this.#bell.ring();
-            this.#holder.offer();
-        }
-        this.#leave();
-    }
     #waitsForBrake() {
-        const waitMs = this.#window.braked ? this.#lastStart + brakeMs - performance.now() : 0;
+        const waitMs = this.window.braked ? this.#lastStart + brakeMs - performance.now() : 0;
         if (waitMs > 0 && !this.#brakeTimer) {
             this.#brakeTimer = true;
             this.#after(waitMs, () => {
@@ -206,44 +252,17 @@ class Partition {
         }
         return waitMs > 0;
     }
-    #saveSoon() {
-        this.#commitTimer ??= setTimeout(() => {
-            this.#commitTimer = undefined;
-            this.#save();
-        }, commitDelayMs);
-    }
-    #save(renew = false) {
-        this.#commit(renew).then(this.#holder.offer, this.#holder.fail);
-    }
-    async #commit(renew = false) {
-        const trimmed = this.#trimmed;
-        this.#trimmed = 0;
-        if (trimmed > 0)
-            this.#holder.of.onTrimmed(this.number, trimmed);
-        await this.#commits.save(renew);
-        if (this.#lease.lost)
-            this.#leave();
-    }
     /** Runs an action later, unless the partition is being left by then. */
     #after(ms, action) {
-        const { signal } = this.#leaving;
-        (0, server_js_1.pause)(ms, signal).then(() => signal.aborted || action());
+        (0, server_js_1.pause)(ms, this.#leaving.signal).then(() => this.leaving || action());
     }
     #failWith(error) {
-        if (error === this.#leaving.signal.reason)
+        if (this.leaving && error === this.#leaving.signal.reason)
             return; // a read that is no longer needed
-        // The partition ends before a record that we have seen, so it was restored or created again.
-        if ((0, errors_js_1.hasCode)(error, "offset-out-of-range") || (0, errors_js_1.hasCode)(error, "unknown-partition"))
-            this.lose(error);
+        if ((0, errors_js_1.hasAnyCode)(error, topicChanges))
+            this.lease.lose(error);
         else
-            this.#holder.fail(error);
-    }
-    #isOver() {
-        return this.#leaving.signal.aborted || this.#lease.lost !== undefined;
-    }
-    #leave() {
-        this.#leaving.abort();
-        this.#bell.ring();
+            this.#holder.of.fail(error);
     }
 }
 exports.Partition = Partition;

@@ -1,7 +1,9 @@
+/** It is a program of its own, and no page or function with only a few connections. */
+export declare const isProcess: boolean;
 /**
- * Calls `listener` at Ctrl-C, until the returned function is called. Listening keeps Node.js from ending the program.
- * So if nobody else handles the signal, and the program still runs a second after the last worker, it is sent again.
+ * Runs `work`, and calls `stop` at Ctrl-C. Listening keeps Node.js from ending the program. So if the program has no
+ * listener of its own, and still runs a second after its last worker, the signal is sent again.
  */
-export declare function onInterrupt(listener: () => void): () => void;
+export declare function untilInterrupt(work: () => Promise<void>, stop: () => void): Promise<void>;
 /** Calls `listener` if the program ends before the returned function is called. It cannot wait for anything then. */
 export declare function onExit(listener: () => void): () => void;

@@ -1,16 +1,23 @@
 "use strict";
 // Ctrl-C and the end of the program, where there is a process as in Node.js.
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.onInterrupt = onInterrupt;
+exports.isProcess = void 0;
+exports.untilInterrupt = untilInterrupt;
 exports.onExit = onExit;
 const found = globalThis.process;
 const node = found?.pid && found.listenerCount ? found : undefined; // bundlers define a stand-in
+/** It is a program of its own, and no page or function with only a few connections. */
+exports.isProcess = node !== undefined;
 /**
  * The terminal sends Ctrl-C to the program, and npm or another parent may pass it on too. Taken for a second Ctrl-C, that
  * echo would end a worker in the middle of its record.
  */
 const echoMs = 500;
+/** How long a program may go on after its workers have stopped at Ctrl-C. */
+const graceMs = 1_000;
+/** The functions that stop the running workers. */
 const workers = new Set();
+/** A Ctrl-C would have ended the program if no worker had listened, and has not been sent again yet. */
 let swallowed = false;
 /** Like setTimeout, but it does not keep the program running. */
 function later(ms, action) {
@@ -24,26 +31,36 @@ function interrupted() {
     node.on("SIGINT", ignoreEcho);
     node.off("SIGINT", interrupted);
     later(echoMs, () => node.off("SIGINT", ignoreEcho)); // then a second Ctrl-C ends the program at once
-    for (const listener of workers)
-        listener();
+    for (const stop of workers)
+        stop();
+}
+function interruptAgain() {
+    swallowed = false;
+    if (node?.listenerCount("SIGINT") === 0)
+        node.kill(node.pid, "SIGINT");
 }
 /**
- * Calls `listener` at Ctrl-C, until the returned function is called. Listening keeps Node.js from ending the program.
- * So if nobody else handles the signal, and the program still runs a second after the last worker, it is sent again.
+ * Runs `work`, and calls `stop` at Ctrl-C. Listening keeps Node.js from ending the program. So if the program has no
+ * listener of its own, and still runs a second after its last worker, the signal is sent again.
  */
-function onInterrupt(listener) {
+async function untilInterrupt(work, stop) {
+    // The program is about to end. If a new worker began and listened, a loop around it would survive every Ctrl-C.
+    if (swallowed)
+        return new Promise((resolve) => setTimeout(resolve, graceMs));
+    // It has to be the first listener, because one that was added with `once` can no longer be counted after it has run.
     if (workers.size === 0)
-        node?.on("SIGINT", interrupted);
-    workers.add(listener);
-    return () => {
-        workers.delete(listener);
-        if (workers.size > 0)
-            return;
-        node?.off("SIGINT", interrupted);
-        if (swallowed)
-            later(1_000, () => node?.kill(node.pid, "SIGINT"));
-        swallowed = false;
-    };
+        node?.prependListener("SIGINT", interrupted);
+    workers.add(stop);
+    try {
+        await work();
+    }
+    finally {
+        workers.delete(stop);
+        if (workers.size === 0)
+            node?.off("SIGINT", interrupted);
+        if (workers.size === 0 && swallowed)
+            later(graceMs, interruptAgain);
+    }
 }
 const lastWords = new Set();
 function exiting() {

@@ -1,15 +1,8 @@
 import type { Backlog } from "./backlog.js";
+import { type Place } from "./identities.js";
 import { type Ack, type SendOptions } from "./record.js";
-import { type Server } from "./server.js";
+import type { Server } from "./server.js";
 import type { Topics } from "./topics.js";
-/** The position of a named producer in a partition. */
-export interface Place {
-    /** The number of records that it has stored there, in all runs of the program. */
-    nextSeq: number;
-    /** The offset of the last of them. */
-    lastOffset: number | null;
-}
-/** Numbers records, and sends them until their outcome is known. */
 export declare class Producer {
     #private;
     constructor(server: Server, topics: Topics, backlog: Backlog, name: string | undefined);

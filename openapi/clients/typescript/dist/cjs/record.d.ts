@@ -38,6 +38,8 @@ export interface Outgoing {
     partition: number | undefined;
     key: string | Uint8Array | undefined;
     json: string;
+    /** For a worker's result or letter, the partition of its cause. */
+    home?: number;
 }
 export declare const jsonType = "application/json";
 export declare function encode(topic: string, value: unknown, options: SendOptions): Outgoing;

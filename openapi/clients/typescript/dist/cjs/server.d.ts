@@ -14,7 +14,7 @@ export interface ServerOptions {
 export declare function path(...parts: (string | number)[]): string;
 /** Waits, but only until the signal is aborted. */
 export declare function pause(ms: number, signal?: AbortSignal): Promise<void>;
-interface Request {
+export interface Request {
     /** A member that a valid answer has; null if that is a 204. */
     member: string | null;
     deadline: number;
@@ -25,6 +25,13 @@ interface Request {
     /** How much longer than usual the server may take to answer. */
     waitMs?: number;
 }
+/** What has become of one request. */
+export type Attempt<T> = {
+    answer: T;
+} | {
+    error: unknown;
+    retryAfterMs: number;
+};
 /** Sends requests, with retries. */
 export declare class Server {
     #private;
@@ -32,7 +39,8 @@ export declare class Server {
     /** In the time of performance.now, which nobody can set. */
     deadline(): number;
     get failing(): boolean;
-    /** Sends a request and retries it until the deadline. */
-    call<T>(method: string, path: string, request: Request): Promise<T>;
+    /** Sends a request once. */
+    attempt<T>(method: string, path: string, request: Request): Promise<Attempt<T>>;
+    /** Sends a request and retries it until the deadline. If the caller has made the `first` attempt, it goes on from there. */
+    call<T>(method: string, path: string, request: Request, first?: Attempt<T>): Promise<T>;
 }
-export {};

@@ -53,35 +53,43 @@ class Server {
     get failing() {
         return this.#retrying > 0;
     }
-    /** Sends a request and retries it until the deadline. */
-    async call(method, path, request) {
+    /** Sends a request once. */
+    async attempt(method, path, request) {
+        let retryAfterMs = 0;
+        try {
+            const { answer, text } = await this.#fetch(method, path, request);
+            retryAfterMs = 1000 * (Number(answer.headers.get("Retry-After")) || 0);
+            return { answer: read(answer, text, request.member) };
+        }
+        catch (error) {
+            return { error, retryAfterMs };
+        }
+    }
+    /** Sends a request and retries it until the deadline. If the caller has made the `first` attempt, it goes on from there. */
+    async call(method, path, request, first) {
         let maybeApplied = false;
         let retries = 0;
         try {
-            for (;;) {
-                let retryAfter = 0;
-                try {
-                    const { answer, text } = await this.#fetch(method, path, request);
-                    retryAfter = Number(answer.headers.get("Retry-After")) || 0;
-                    return read(answer, text, request.member);
+            for (let attempt = first;; attempt = undefined) {
+                attempt ??= await this.attempt(method, path, request);
+                if ("answer" in attempt)
+                    return attempt.answer;
+                const { error, retryAfterMs } = attempt;
+                request.signal?.throwIfAborted();
+                if (!(error instanceof errors_js_1.OncelogError))
+                    throw error;
+                maybeApplied = (maybeApplied || error.outcome !== "not-applied") && !blamesARecord(error);
+                const delay = Math.max(Math.min(100 * 2 ** retries, 2000) * (0.8 + 0.4 * Math.random()), retryAfterMs);
+                if (!error.retryable || error.code === gap || performance.now() + delay > request.deadline) {
+                    if (maybeApplied)
+                        error.outcome = "unknown";
+                    throw error;
                 }
-                catch (error) {
-                    request.signal?.throwIfAborted();
-                    if (!(error instanceof errors_js_1.OncelogError))
-                        throw error;
-                    maybeApplied = (maybeApplied || error.outcome !== "not-applied") && !blamesARecord(error);
-                    const delay = Math.max(Math.min(100 * 2 ** retries, 2000) * (0.8 + 0.4 * Math.random()), retryAfter * 1000);
-                    if (!error.retryable || error.code === gap || performance.now() + delay > request.deadline) {
-                        if (maybeApplied)
-                            error.outcome = "unknown";
-                        throw error;
-                    }
-                    if (retries++ === 0) {
-                        this.#retrying++;
-                        (this.#options.onRetry ?? warn)(error);
-                    }
-                    await pause(delay, request.signal);
+                if (retries++ === 0) {
+                    this.#retrying++;
+                    (this.#options.onRetry ?? warn)(error);
                 }
+                await pause(delay, request.signal);
             }
         }
         finally {

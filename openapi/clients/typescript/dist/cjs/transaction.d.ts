@@ -38,7 +38,7 @@ export declare function collect(fill: (tx: Transaction) => unknown): Promise<Out
 interface TransactOptions {
     deadline: number;
     idempotencyKey?: string | undefined;
-    commit?: Schemas["TransactionCommit"];
+    commits?: Schemas["TransactionCommit"][];
     signal?: AbortSignal;
 }
 /** Sends one request for each write, until it is answered. */
@@ -48,11 +48,10 @@ export declare class Writer {
     append(record: Outgoing, idempotencyKey: string | undefined): Promise<Ack>;
     appendEach(topic: string, values: Iterable<unknown>, options: AppendEachOptions): Promise<EachAck>;
     /**
-     * Stores records, and a consumer's commit if there is one. Records without a record key follow the commit's
-     * partition, which keeps their order. Without a commit they follow the idempotency key, so that a repeat by another
-     * process is the same request.
+     * Stores records, together with a consumer's commits. Records without a record key follow their `home`, which keeps
+     * their order. Without one they follow the idempotency key, so that a repeat by another process is the same request.
      */
-    transact(records: Outgoing[], { deadline, idempotencyKey, commit, signal }: TransactOptions): Promise<Ack[]>;
+    transact(records: Outgoing[], { deadline, idempotencyKey, commits, signal }: TransactOptions): Promise<Ack[]>;
 }
 /** Returns an idempotency key as it is, or as a digest if it is too long or cannot be in a header. */
 export declare function sendableKey(key?: string): Promise<Uint8Array>;

@@ -1,41 +1,6 @@
-import { type Handle } from "./leases.js";
-import { type Start } from "./reader.js";
-import { type StoredRecord } from "./record.js";
 import { type Server } from "./server.js";
+import type { Handle, WorkOptions } from "./subscription.js";
 import type { Writer } from "./transaction.js";
-export interface WorkOptions {
-    /** Where a new consumer starts. Default: "earliest". */
-    from?: Start;
-    /**
-     * How many calls of the handler may run at the same time, from 1 to 256, and only in `work`. Above 1, only records with
-     * the same record key are in order. Default: 1.
-     */
-    concurrency?: number;
-    /** How many partitions are handled at the same time. Default: 1. */
-    workers?: number;
-    /** A name that no other running program uses. After a crash, it gets its partitions back at once. Default: random. */
-    member?: string;
-    /** How long after a crash others get the worker's partition, from 1 second to 1 hour. Default: 30 000. */
-    leaseMs?: number;
-    /** The most records that are committed at once, and so may come again after a crash. Default: 1000. */
-    maxRecords?: number;
-    /** The wait after a record's first failure. It doubles up to a minute. Default: 1000. */
-    retryDelayMs?: number;
-    /** Where a record goes after `maxAttempts` failures. Without it, the record is tried for ever. */
-    deadLetterTopic?: string;
-    /** Default: 10. */
-    maxAttempts?: number;
-    /** Also give the handler each value's bytes, in `raw`. */
-    raw?: boolean;
-    /** Stops the workers after their current records. */
-    signal?: AbortSignal;
-    /** Called for each failed attempt. Default: console.warn. */
-    onError?: (error: unknown, record: StoredRecord, attempt: number) => void;
-    /** Called if retention has deleted records before they were done. Default: console.warn. */
-    onTrimmed?: (partition: number, records: number) => void;
-    /** Called if a commit is fenced or its outcome is unknown, so that records may come again. Default: console.warn. */
-    onLeaseLost?: (partition: number, error: Error) => void;
-}
 /** Runs workers until they are stopped, have done all of a closed topic, or something fails for good. */
 export declare function runWorkers(target: {
     server: Server;

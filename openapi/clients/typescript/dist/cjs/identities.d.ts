@@ -1,0 +1,49 @@
+import { type Schemas, type Server } from "./server.js";
+/** The position of a named producer in a partition. */
+export interface Place {
+    /** The number of records that it has stored there, in all runs of the program. */
+    nextSeq: number;
+    /** The offset of the last of them. */
+    lastOffset: number | null;
+}
+export declare const start: Place;
+/** What a lane sends its batches under. */
+export interface Identity {
+    pid: number;
+    epoch: number;
+    /** The request that has returned the id. */
+    claim: Promise<Claim>;
+    /** How often the program may have been copied before that request. */
+    copies: number;
+}
+type Claim = Schemas["ProducerID"] & {
+    partitions?: (Place & {
+        topic: string;
+        partition: number;
+    })[];
+};
+export declare class Identities {
+    #private;
+    readonly name: string | undefined;
+    /** A lane has gone, so the places from the claim may be out of date. */
+    placesAreStale: boolean;
+    constructor(server: Server, name: string | undefined);
+    /** Returns the id that lanes begin with. */
+    current(): Promise<Identity>;
+    /** Returns where the sequence of a new lane begins. */
+    place(topic: string, partition: number): Promise<Place>;
+    /**
+     * Makes sure that `current` never returns an id again which a lane gives up. If the lane got it back, the server would
+     * take a record that equals the lane's first one for a retry, and would not store it.
+     */
+    giveUp({ claim }: Identity): void;
+    /**
+     * Tells whether a new batch may be sent under an id. Copies of one snapshot of a program have the same id, so the server
+     * would take one's record for a retry of the other's equal record. The answer "duplicate" cannot tell us so, because a
+     * proxy that repeats a request causes it too. So where a restore is possible, all lanes get a new id before they send.
+     */
+    isOwn(identity: Identity | undefined): boolean;
+    /** A copy of the program may have every id that was claimed so far, so no lane may go on with one, or take one. */
+    noteCopy(): void;
+}
+export {};

@@ -1,0 +1,24 @@
+import type { Backlog, Sent } from "./backlog.js";
+import { type Identities, type Place } from "./identities.js";
+import { type Server } from "./server.js";
+import type { Shape, Topics } from "./topics.js";
+/** What the lanes of a client share. */
+export interface Shared {
+    server: Server;
+    topics: Topics;
+    backlog: Backlog;
+    ids: Identities;
+    /** Called when a lane has no more records, and its topic is closed. */
+    onClosed(lane: Lane): Promise<void>;
+}
+export declare class Lane {
+    #private;
+    readonly topic: string;
+    readonly partition: number;
+    /** After the last batch that is stored; undefined before the first is sent. */
+    place: Place | undefined;
+    /** Ends when all records have an outcome. */
+    work: Promise<void> | undefined;
+    constructor(shared: Shared, topic: string, partition: number, { maxBatchBytes }: Shape);
+    add(sent: Sent): void;
+}

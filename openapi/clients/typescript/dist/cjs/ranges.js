@@ -1,0 +1,36 @@
+"use strict";
+// The offsets that are done ahead of a position.
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.changedSince = exports.formatRanges = void 0;
+exports.parseRanges = parseRanges;
+exports.search = search;
+exports.covers = covers;
+/** Reads a text such as "12-40,42". */
+function parseRanges(text = "") {
+    return (text ? text.split(",") : []).map((range) => {
+        const [first, last = first] = range.split("-");
+        return [Number(first), Number(last)];
+    });
+}
+const formatRanges = (ranges) => ranges.map(([first, last]) => (first === last ? first : `${first}-${last}`)).join();
+exports.formatRanges = formatRanges;
+/** Returns the index of the first item for which `isReached` holds, as it must for all later ones; or else the length. */
+function search(items, isReached) {
+    let [low, high] = [0, items.length];
+    while (low < high) {
+        const middle = (low + high) >> 1;
+        if (isReached(items[middle]))
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    return low;
+}
+/** Tells whether one of the ranges has all offsets from `first` to `last`. */
+function covers(ranges, first, last = first) {
+    const range = ranges[search(ranges, ([, end]) => end >= last)];
+    return range !== undefined && range[0] <= first;
+}
+/** Returns the ranges that are new or have grown. They stay whole, so they are never more than the server takes. */
+const changedSince = (ranges, earlier = []) => ranges.filter(([first, last]) => !covers(earlier, first, last));
+exports.changedSince = changedSince;

@@ -1,0 +1,76 @@
+// The producer ids under which a client numbers its records.
+import { path } from "./server.js";
+export const start = { nextSeq: 0, lastOffset: null };
+/** The program may have been restored from a snapshot if it was idle for so long, or its clocks have drifted so far apart. */
+const longIdleMs = 300_000;
+const clockJumpMs = 1_000;
+export class Identities {
+    name;
+    /** A lane has gone, so the places from the claim may be out of date. */
+    placesAreStale = false;
+    #server;
+    #claim;
+    #copies = 0;
+    /** The clocks at the last batch. */
+    #last = { wall: Date.now(), steady: performance.now() };
+    constructor(server, name) {
+        this.#server = server;
+        this.name = name;
+    }
+    /** Returns the id that lanes begin with. */
+    async current() {
+        const [claim, copies] = [this.#claimed(), this.#copies];
+        const { pid, epoch } = await claim;
+        return { pid, epoch, claim, copies };
+    }
+    /** Returns where the sequence of a new lane begins. */
+    async place(topic, partition) {
+        if (this.name === undefined)
+            return start;
+        let producer = await this.#claimed();
+        if (this.placesAreStale) {
+            producer = await this.#server.call("GET", path("producers", this.name), { member: "pid", deadline: this.#server.deadline() });
+        }
+        const state = producer.partitions?.find((p) => p.topic === topic && p.partition === partition);
+        return state ? { nextSeq: state.nextSeq, lastOffset: state.lastOffset } : start;
+    }
+    /**
+     * Makes sure that `current` never returns an id again which a lane gives up. If the lane got it back, the server would
+     * take a record that equals the lane's first one for a retry, and would not store it.
+     */
+    giveUp({ claim }) {
+        if (this.#claim === claim)
+            this.#claim = undefined;
+    }
+    /**
+     * Tells whether a new batch may be sent under an id. Copies of one snapshot of a program have the same id, so the server
+     * would take one's record for a retry of the other's equal record. The answer "duplicate" cannot tell us so, because a
+     * proxy that repeats a request causes it too. So where a restore is possible, all lanes get a new id before they send.
+     */
+    isOwn(identity) {
+        const now = { wall: Date.now(), steady: performance.now() };
+        const idleMs = now.steady - this.#last.steady;
+        if (idleMs > longIdleMs || Math.abs(now.wall - this.#last.wall - idleMs) > clockJumpMs)
+            this.noteCopy();
+        this.#last = now;
+        return identity?.copies === this.#copies;
+    }
+    /** A copy of the program may have every id that was claimed so far, so no lane may go on with one, or take one. */
+    noteCopy() {
+        if (this.name !== undefined)
+            return; // a name has only one id
+        this.#copies++;
+        this.#claim = undefined;
+    }
+    #claimed() {
+        if (!this.#claim) {
+            const request = { member: "pid", deadline: this.#server.deadline() };
+            this.#claim =
+                this.name === undefined ? this.#server.call("POST", "/producers", request) : this.#server.call("PUT", path("producers", this.name), request);
+            this.#claim.catch(() => {
+                this.#claim = undefined;
+            });
+        }
+        return this.#claim;
+    }
+}

@@ -1,0 +1,254 @@
+import { blamesContent, hasAnyCode, hasCode, isRefusal, OncelogError, stopped } from "./errors.js";
+import { start } from "./identities.js";
+import { path } from "./server.js";
+const maxInFlight = 5;
+const maxBatch = 1_000;
+const maxBatchChars = 256 << 10;
+/** Kafka has no higher epoch. */
+const maxEpoch = 32_766;
+/** These refusals mean that a copy of the program has used the producer id. */
+const collisions = ["sequence-reused", "sequence-overlap", "producer-fenced"];
+/** After these refusals, a producer without a name can go on under a new id. */
+const numbersLost = [...collisions, "out-of-order-sequence", "unknown-producer-id", "producer-expired"];
+/** How many promises may lie between a record's outcome and its caller's next record, if that is to join the same batch. */
+const gatherTicks = 16;
+export class Lane {
+    topic;
+    partition;
+    /** After the last batch that is stored; undefined before the first is sent. */
+    place;
+    /** Ends when all records have an outcome. */
+    work;
+    #shared;
+    /** No batch is too large for the topic: if it were refused after a lost answer, its outcome would be unknown. */
+    #maxChars;
+    /** The records that are in no batch yet, and their length. */
+    #waiting = [];
+    #waitingChars = 0;
+    /** The batches without an outcome, oldest first. */
+    #flight = [];
+    #identity;
+    /** The oldest batch has been given a new id once already. */
+    #renumbered = false;
+    /** The error after which a named producer stores nothing more here. */
+    #failure;
+    /** The topic has refused the last batch for that reason. */
+    #closed = false;
+    constructor(shared, topic, partition, { maxBatchBytes }) {
+        this.#shared = shared;
+        this.topic = topic;
+        this.partition = partition;
+        this.#maxChars = Math.min(maxBatchChars, maxBatchBytes / 3); // UTF-8 has up to 3 bytes for each
+    }
+    add(sent) {
+        this.#waiting.push(sent);
+        this.#waitingChars += sent.record.json.length;
+        this.work ??= this.#work();
+        this.#sendAhead();
+    }
+    async #work() {
+        while (this.#waiting.length > 0) {
+            await gather(this.#waiting);
+            this.#flight.push(this.#take());
+            for (let oldest = this.#flight[0]; oldest; oldest = this.#flight[0]) {
+                try {
+                    this.#resolve(oldest, await this.#store(oldest));
+                }
+                catch (error) {
+                    await this.#recover(oldest, error);
+                }
+            }
+        }
+        this.work = undefined;
+        if (this.#closed)
+            await this.#shared.onClosed(this);
+    }
+    /** Makes a batch of the first waiting records. */
+    #take() {
+        let count = 0;
+        let chars = 0;
+        for (const { record } of this.#waiting) {
+            if (count === maxBatch || (count > 0 && chars + record.json.length > this.#maxChars))
+                break;
+            chars += record.json.length;
+            count++;
+        }
+        this.#waitingChars -= chars;
+        return { records: this.#waiting.splice(0, count) };
+    }
+    /** Sends full batches behind those in flight. Fewer records wait for the answers, so that they share one request. */
+    #sendAhead() {
+        const flight = this.#flight;
+        while (this.#waiting.length >= maxBatch || this.#waitingChars > this.#maxChars) {
+            if (flight.length === 0 || flight.length >= maxInFlight || flight.some(({ first }) => !first || first.failed))
+                return;
+            if (!this.#shared.ids.isOwn(this.#identity))
+                return;
+            const batch = this.#take();
+            batch.first = this.#send(batch, flight);
+            flight.push(batch);
+        }
+    }
+    /** Numbers a batch to follow those `ahead` of it, and sends it once. */
+    #send({ records }, ahead) {
+        const baseSeq = ahead.reduce((seq, batch) => seq + batch.records.length, this.#nextSeq);
+        const json = records.map(({ record }) => record.json).join();
+        const body = `{"pid":${this.#identity?.pid},"epoch":${this.#identity?.epoch},"baseSeq":${baseSeq},"records":[${json}]}`;
+        const request = { member: "nextSeq", deadline: 0, body };
+        const first = { request, attempt: this.#shared.server.attempt("POST", this.#url, request), early: ahead.length > 0, failed: false };
+        first.attempt.then((attempt) => {
+            first.failed = "error" in attempt;
+        });
+        return first;
+    }
+    /** Sends the oldest batch until it is stored, is refused, or has been tried for too long. */
+    async #store(oldest) {
+        if (!this.#flight.some(({ first }) => first))
+            await this.#identify();
+        oldest.first ??= this.#send(oldest, []);
+        this.#sendAhead();
+        const { request, early } = oldest.first;
+        const attempt = await oldest.first.attempt;
+        if ("answer" in attempt)
+            return attempt.answer;
+        // The batches behind it end with it, so it is tried for as long as the newest of their records may be.
+        const deadline = this.#flight.at(-1)?.records.at(-1)?.deadline ?? 0;
+        // An early batch may have been refused only because it came before its turn.
+        const counted = early && isRefusal(attempt.error) ? undefined : attempt;
+        return this.#shared.server.call("POST", this.#url, { ...request, deadline }, counted);
+    }
+    /** Gets a producer id if the lane needs one. No batch has been sent under its present numbers. */
+    async #identify() {
+        const { ids, topics } = this.#shared;
+        if (this.#failure)
+            throw stopped(this.#failure);
+        if (ids.isOwn(this.#identity))
+            return;
+        this.#giveUpId();
+        // The server could take the numbers of a new lane for a retry.
+        if ((await topics.get(this.topic)).closedAt)
+            throw closed(this.topic);
+        const identity = await ids.current();
+        this.place = await ids.place(this.topic, this.partition);
+        this.#identity = identity;
+    }
+    #resolve(oldest, stored) {
+        this.#flight.shift();
+        this.#closed = this.#renumbered = false;
+        this.place = { nextSeq: this.#nextSeq + oldest.records.length, lastOffset: stored.lastOffset };
+        this.#acknowledge(oldest, stored);
+    }
+    #acknowledge({ records }, { baseOffset, duplicate }) {
+        records.forEach((sent, i) => {
+            this.#shared.backlog.resolve(sent, { partition: this.partition, offset: baseOffset === null ? null : baseOffset + i, duplicate });
+        });
+    }
+    #reject({ records }, error) {
+        for (const sent of records)
+            this.#shared.backlog.reject(sent, error);
+    }
+    /** Goes on after the oldest batch has failed, in a way that sending it again cannot mend. */
+    async #recover(oldest, error) {
+        const { records } = oldest;
+        if (error instanceof OncelogError) {
+            const { code, problem } = error;
+            if (code === "producer-expired" && typeof problem?.lastSeq === "number" && problem.lastEpoch === this.#identity?.epoch) {
+                // The server has said how far the producer had come, and takes no more from it.
+                if (problem.lastSeq >= this.#nextSeq + records.length - 1)
+                    return this.#resolve(oldest, { baseOffset: null, lastOffset: null, duplicate: true });
+                error.outcome = "not-applied";
+            }
+            // If a proxy has repeated an early request, one copy may have been refused, and the other stored when its turn came.
+            if (oldest.first?.early && error.retryable && !numbersLost.includes(code))
+                error.outcome = "unknown";
+        }
+        if (!isBadContent(error) || records.length === 1)
+            return this.#abandon(oldest, error);
+        // Store the others without the bad record. The halves keep their numbers, and so do the batches behind them.
+        const half = records.length >> 1;
+        this.#flight.splice(0, 1, { records: records.slice(0, half) }, { records: records.slice(half) });
+    }
+    /** Leaves the numbers of the oldest batch unused. It fails, unless a new id can help. */
+    async #abandon(oldest, error) {
+        const { ids } = this.#shared;
+        const sentAhead = this.#flight.some((batch) => batch !== oldest && batch.first);
+        const ended = await this.#endStranded(error);
+        for (const batch of this.#flight)
+            batch.first = undefined;
+        this.#closed = hasCode(error, "topic-closed");
+        const lost = hasAnyCode(error, numbersLost);
+        if (ids.name !== undefined)
+            this.#failure ??= error; // later records must not get its sequence
+        else if (hasAnyCode(error, collisions))
+            ids.noteCopy();
+        else if (!lost && (!isRefusal(error) || error.retryable))
+            this.#fence();
+        else if (sentAhead || !(isBadContent(error) || this.#closed))
+            this.#giveUpId();
+        this.#renumbered = lost && isRefusal(error) && !this.#failure && ended.length === 0 && !this.#renumbered;
+        if (this.#renumbered)
+            return;
+        this.#flight.shift();
+        this.#reject(oldest, error);
+        for (const { batch, attempt } of ended) {
+            if (attempt && "answer" in attempt)
+                this.#acknowledge(batch, attempt.answer);
+            else
+                this.#reject(batch, undecided(error));
+        }
+    }
+    /**
+     * Waits for the answers to the batches behind the oldest, which has failed with `error`. If one of them may be stored,
+     * new numbers could store it twice, so it removes them from the flight and returns them.
+     */
+    async #endStranded(error) {
+        const behind = await Promise.all(this.#flight.slice(1).map(async (batch) => ({ batch, attempt: await batch.first?.attempt })));
+        const mayBeStored = (attempt) => "answer" in attempt || !isRefusal(error) || (hasAnyCode(error, collisions) && !isRefusal(attempt.error));
+        if (!behind.some(({ attempt }) => attempt && mayBeStored(attempt)))
+            return [];
+        this.#flight.length = 1;
+        return behind;
+    }
+    /** Starts again at 0 under the next epoch. A request that is still on its way can then not be stored after newer records. */
+    #fence() {
+        if (this.#identity && this.#identity.epoch < maxEpoch)
+            this.#identity = { ...this.#identity, epoch: this.#identity.epoch + 1 };
+        else
+            this.#giveUpId();
+        this.place = start;
+    }
+    /** Starts again at 0 under a new id, so that no request that is still on its way can fit between new batches. */
+    #giveUpId() {
+        if (this.#identity)
+            this.#shared.ids.giveUp(this.#identity);
+        this.#identity = undefined;
+    }
+    get #nextSeq() {
+        return this.place?.nextSeq ?? 0;
+    }
+    get #url() {
+        return path("topics", this.topic, "partitions", this.partition, "batches");
+    }
+}
+/**
+ * Waits while callers keep adding records in this turn of the event loop. Otherwise the first would go alone, and the
+ * others would wait for its answer. It uses no timer, which would add a delay, and never fires under a test's fake timers.
+ */
+async function gather(waiting) {
+    for (let quiet = 0; quiet < gatherTicks && waiting.length < maxBatch;) {
+        const before = waiting.length;
+        await undefined;
+        quiet = waiting.length > before ? 0 : quiet + 1;
+    }
+}
+const isBadContent = (error) => isRefusal(error) && blamesContent(error) && !hasAnyCode(error, numbersLost);
+function closed(topic) {
+    return new OncelogError({ code: "topic-closed", detail: `the topic ${topic} is closed`, outcome: "not-applied", retryable: false }, 409);
+}
+/** Returns the error for a batch that was in flight behind one that has failed. */
+function undecided(failure) {
+    if (!(failure instanceof OncelogError))
+        return failure;
+    const detail = `this record may or may not be stored, because it was sent behind a record that has failed: ${failure.message}`;
+    return new OncelogError({ code: failure.code, detail, outcome: "unknown", retryable: failure.retryable }, failure.status);
+}
