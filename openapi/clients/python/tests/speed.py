@@ -1,4 +1,4 @@
-"""Compares this client with that of release 0.6, which it takes from git, in records a second.
+"""Compares this client with that of release 0.7, which it takes from git, in records a second.
 
     speed.py [PATTERN [KAFKA]]
 
@@ -21,13 +21,13 @@ from faults import Server
 
 from oncelog import Client
 
-RELEASE, ROUNDS = "2a2daa6", 5
+RELEASE, ROUNDS = "ea1f1ef", 5
 HERE = Path(__file__).resolve().parent
 pattern, kafka = [*sys.argv[1:], "", ""][:2]
 
 
 def turn(side, load, address, topic):
-    source = Path(folder, "openapi/clients/python/src") if side == "0.6" else HERE.parent / "src"
+    source = Path(folder, "openapi/clients/python/src") if side == "0.7" else HERE.parent / "src"
     command = [sys.executable, HERE / "speed_turn.py", load, address, topic]
     return float(subprocess.check_output(command, env={**os.environ, "PYTHONPATH": str(source)}))
 
@@ -40,7 +40,7 @@ def compare(name, load, records=0, peer=None, release=True, rounds=ROUNDS):
         topic = log.create_topic(uuid4().hex)["name"]
         for n in range(records):
             log.send(topic, {"n": n}, key=f"key {n % 1000}")
-    sides = {"this": (load, server.url)} | ({"0.6": (load, server.url)} if release else {})
+    sides = {"this": (load, server.url)} | ({"0.7": (load, server.url)} if release else {})
     if peer and kafka:
         sides[peer] = (peer.replace("-", "_"), kafka if "kafka" in peer else redis)
     rates = {side: [] for side in sides}
@@ -71,12 +71,16 @@ with ExitStack() as endings:
     folder = endings.enter_context(tempfile.TemporaryDirectory())
     archive = subprocess.check_output(["git", "archive", RELEASE, "openapi/clients/python/src"], cwd=HERE.parents[3])
     subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
-    endings.callback((server := Server()).close)
+    endings.callback((server := Server("--stream-prefix", "answer.")).close)
     redis = kafka and start_redis()
     compare("nobody waits", "nobody_waits", peer="confluent-kafka")
     compare("64 tasks", "tasks", peer="redis-py")
+    compare("bulk of 1 KiB", "bulk")
+    compare("bulk of 1 KiB, 40 ms away", "distant_bulk", rounds=1)
+    compare("new streams, 40 ms away", "distant_streams", rounds=1)
     compare("read", "read", records=100_000)
     compare("worker", "work", records=100_000)
     compare("worker in asyncio", "work_in_asyncio", records=100_000)
+    compare("worker with concurrency 16", "work_concurrently", records=20_000)
     compare("concurrency 64 at 200 ms, threads", "slow_threads", records=3_200, release=False, rounds=1)
     compare("concurrency 64 at 200 ms, tasks", "slow_tasks", records=3_200, release=False, rounds=1)

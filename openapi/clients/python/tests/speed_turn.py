@@ -12,6 +12,7 @@ from oncelog import AsyncClient, Client
 
 load, address, topic = sys.argv[1:]
 RECORDS, TASKS = 100_000, 64
+DISTANT = {"event_hooks": {"request": [lambda _: time.sleep(0.02)], "response": [lambda _: time.sleep(0.02)]}}
 
 
 def event(n):
@@ -37,6 +38,18 @@ def without_waiting(send, flush):
 def nobody_waits():
     with Client(address) as log:
         return without_waiting(lambda value: log.send(topic, value), log.flush)
+
+
+def send_to(topics, **options):
+    """Sends a record of 1 KiB to each topic in a list, and waits only at the end."""
+
+    def run():
+        with Client(address, **options) as log:
+            for n, one in enumerate(topics):
+                log.send(one, {"id": n, "text": "x" * 1000})
+        return len(topics)
+
+    return rate(run)
 
 
 def confluent_kafka():
@@ -104,10 +117,14 @@ def worker(kind, pause, **options):
     return rate(run)
 
 
-WORKERS = {
+LOADS = {
+    "bulk": lambda: send_to([topic] * 20_000),
+    "distant_bulk": lambda: send_to([topic] * 20_000, **DISTANT),
+    "distant_streams": lambda: send_to([f"answer.{uuid4().hex}" for _ in range(200)], **DISTANT),
+    "work_concurrently": lambda: worker(Client, 0, concurrency=16),
     "work": lambda: worker(Client, 0),
     "work_in_asyncio": lambda: worker(AsyncClient, 0),
     "slow_threads": lambda: worker(Client, 0.2, concurrency=64),
     "slow_tasks": lambda: worker(AsyncClient, 0.2, concurrency=64),
 }
-print((WORKERS.get(load) or globals()[load])())
+print((LOADS.get(load) or globals()[load])())

@@ -258,6 +258,9 @@ class WebhookTest(Case):
         self.assertFalse(self.log.resume_push(outbox, "c")["paused"])
         push = self.log.describe_push(outbox, "c")
         self.assertEqual((push["timeoutMs"], push["concurrency"]), (20_000, 8))
+        push = self.log.update_push(outbox, "c", rate=20, concurrency=None, secrets=secret)
+        self.assertEqual((push["timeoutMs"], push["concurrency"], push["rate"]), (20_000, 1, 20))
+        self.assertFalse(self.log.update_source(inbox, keep_headers=None).get("keepHeaders"))
         self.log.append(outbox, {"n": 1})
         event = next(self.log.read_topic(inbox, follow=True))
         self.assertEqual((event.value, self.log.find_event(inbox, event.key)["offset"]), ({"n": 1}, 0))
@@ -267,6 +270,14 @@ class WebhookTest(Case):
             self.log.describe_push(outbox, "c")
         with self.assertCode("unknown-source"):
             self.log.describe_source(inbox)
+
+
+class ConsumerTest(Case):
+    def test_scheduled(self):
+        topic = self.log.close_topic(self.topic())["name"]
+        self.log.work(topic, "c", print)
+        marks = [self.log.set_scheduled(topic, "c", mark).get("scheduled", False) for mark in (True, False)]
+        self.assertEqual(marks, [True, False])
 
 
 class AccessTest(Case):

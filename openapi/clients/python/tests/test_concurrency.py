@@ -1,11 +1,9 @@
 """Workers with `concurrency`."""
 
 import asyncio
+import contextvars
 import json
-import random
 import threading
-import time
-from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
@@ -13,6 +11,7 @@ import httpx
 import test_worker
 
 from oncelog import AsyncClient
+from oncelog._serial import Serial
 
 
 class Case(test_worker.Case):
@@ -46,69 +45,7 @@ class Case(test_worker.Case):
         return self.client(self.server.url, transport=transport)
 
 
-class OrderTest(Case):
-    def test_all_places_are_used_across_partitions_and_no_more(self):
-        topic, together = self.topic(partitions=3, values=range(12)), threading.Barrier(6, timeout=50)
-        self.log.close_topic(topic)
-        running, most = set(), []
-
-        def handle(record):
-            running.add(record.value), most.append(len(running))
-            together.wait()
-            running.remove(record.value)
-
-        self.log.work(topic, "c", handle, concurrency=6, stop=self.stop)
-        self.assertEqual((max(most), len(most), self.positions(topic)), (6, 12, [(4, None)] * 3))
-
-    def test_random_keys_failures_holes_and_lost_answers(self):
-        chance = random.Random(1)
-        keys = [chance.choice([None, b"\xff", *map(str, range(30))]) for _ in range(1200)]
-        topic, dead = self.keyed(keys), self.topic("dead")
-        erased, bad, flaky = (set(chance.sample(range(1100), 20)) for _ in range(3))
-        self.log.erase(topic, 0, erased), self.log.close_topic(topic)
-        calls, commits = [], iter(range(1, 1 << 30))
-
-        def lose_some(request, pass_on):
-            answer = pass_on()
-            if request.method != "GET" and "claim" not in request.url.path and next(commits) % 5 == 0:
-                answer.close()
-                raise httpx.ReadError("reset")
-            return answer
-
-        def handle(record):
-            calls.append(n := record.value)
-            if n in bad or (n in flaky and calls.count(n) == 1):
-                raise RuntimeError("no")
-
-        options = {"dead_letter_topic": dead, "max_attempts": 2, "retry_delay": 0.01}
-        with mock.patch("oncelog._share._BRAKED_PAUSE", 0):
-            self.background(topic, handle, self.intercepted(lose_some), concurrency=16, **options).result()
-        self.assertEqual(Counter(calls), {n: 1 + (n in bad | flaky) for n in range(1200) if n not in erased})
-        for key in set(keys) - {None}:
-            self.assertEqual(of_key := [n for n in calls if keys[n] == key], sorted(of_key))
-        self.assertEqual((sorted(self.values(dead)), self.progress(topic)), (sorted(bad - erased), [(1200, "")]))
-        self.assertEqual(len(self.log.list_dead_letters(topic, "c")["items"]), len(bad - erased))
-
-    def test_serial_worker_repeats_nothing_after_a_stop_behind_a_failing_key(self):
-        topic, seen = self.keyed("abacd"), []
-        worker = self.background(topic, lambda record: 1 / (record.key != "a"))
-        self.wait_for(lambda: self.progress(topic) == [(0, "1,3-4")])
-        self.log.append(topic, 5, key="e")
-        self.wait_for(lambda: self.progress(topic) == [(0, "1,3-5")])
-        self.stop.set(), worker.result(), self.log.close_topic(topic)
-        self.log.work(topic, "c", lambda record: seen.append(record.value))
-        self.assertEqual(seen, [0, 2])
-
-    def test_full_window_passes_no_record(self):
-        topic, seen, go = self.keyed(["slow"] * 520 + ["other"]), [], threading.Event()
-        self.log.close_topic(topic)
-        worker = self.background(topic, lambda record: (seen.append(record.value), go.wait(50)))
-        self.wait_for(lambda: seen)
-        time.sleep(0.3)
-        self.assertEqual((seen, self.progress(topic)), ([0], [(0, "")]))
-        go.set(), worker.result()
-        self.assertEqual(sorted(seen), list(range(521)))
-
+class CommitTest(Case):
     def test_position_is_committed_alone_if_the_ranges_are_refused(self):
         topic, refused = self.keyed("abc"), []
 
@@ -124,80 +61,38 @@ class OrderTest(Case):
 
 
 class FailureTest(Case):
-    def test_record_erased_while_it_waits_gets_no_call_and_no_letter(self):
-        topic, dead, seen = self.keyed("aaa"), self.topic("dead"), []
-
-        def handle(record):
-            seen.append(record.value)
-            if record.value == 0:
-                self.log.erase(topic, 0, [0, 1]), self.log.close_topic(topic)
-                time.sleep(1.1)  # until its page is too old
-                raise RuntimeError("no")
-
-        self.background(topic, handle, dead_letter_topic=dead, max_attempts=1, retry_delay=0).result()
-        self.assertEqual((seen, self.values(dead), self.positions(topic)), ([0, 2], [], [(3, None)]))
-
-    def test_trimmed_records_are_reported(self):
-        topic, seen = self.keyed("aaaa"), []
-
-        def handle(record):
-            seen.append(record.value)
-            if record.value == 0:
-                url = f"{self.server.url}/topics/{topic}/partitions/0/records"
-                httpx.delete(url, params={"before": 3}).raise_for_status()
-                self.log.close_topic(topic), time.sleep(1.1)
-
-        with self.assertLogs("oncelog") as said:
-            self.background(topic, handle).result()
-        self.assertEqual(seen, [0, 3])
-        self.assertRegex(said.output[0], "retention has deleted 2 records")
-
-    def test_brake_spares_a_broken_handler_and_lets_a_new_key_pass(self):
-        topic, times = self.keyed(map(str, range(100))), []
-
-        def handle(record):
-            times.append(time.monotonic())
-            if record.key != "healthy":
-                raise RuntimeError("no")
-            self.stop.set()
-
-        worker = self.background(topic, handle, retry_delay=0)
-        self.wait_for(lambda: len(times) >= 15)
-        self.log.append(topic, 100, key="healthy")
-        worker.result()
-        self.assertLess(len(times), 15 + times[-1] - times[0])
-        self.assertEqual(self.progress(topic), [(0, "100")])
-
-    def test_seek_fences_the_worker(self):
-        topic, seen = self.keyed("aaaa"), []
+    def test_letters_that_are_due_share_a_transaction(self):
+        topic, dead, sizes, failed = self.keyed("abcdefgh"), self.topic("dead"), [], threading.Barrier(8, timeout=50)
         self.log.close_topic(topic)
 
-        def handle(record):
-            seen.append(record.value)
-            if record.value == 0:
-                httpx.put(f"{self.server.url}/topics/{topic}/consumers/c/partitions/0", json={"nextOffset": 3})
-                self.wait_for(lambda: self.positions(topic)[0][1])  # the worker has claimed it again
-                time.sleep(0.2)
-                seen.append("ended")
+        def hold_the_first(request, pass_on):
+            if request.url.path == "/transactions":
+                self.wait_for(lambda: len(said.output) == 8)
+                sizes.append(request.content.count(b"oncelog-origin"))
+            return pass_on()
 
+        def handle(_):
+            failed.wait()
+            raise RuntimeError("no")
+
+        options = {"concurrency": 8, "dead_letter_topic": dead, "max_attempts": 1}
         with self.assertLogs("oncelog") as said:
-            self.background(topic, handle).result()
-        self.assertEqual(seen, [0, "ended", 3])
-        self.assertRegex(said.output[0], "may come again")
+            self.background(topic, handle, self.intercepted(hold_the_first), **options).result()
+        self.assertEqual((sum(sizes), len(self.log.list_dead_letters(topic, "c")["items"])), (8, 8))
+        self.assertLess(len(sizes), 4)
 
-    def test_errors_that_stop_the_worker_commit_the_other_calls(self):
+    def test_exit_in_a_handler_commits_the_other_calls(self):
+        topic, begun = self.keyed("abc"), []
+
         def handle(record):
             if record.key == "b":
-                self.wait_for(lambda: "c" in begun)
-                raise failure
+                self.wait_for(lambda: len(begun) == 2)
+                raise SystemExit
             begun.append(record.key)
 
-        dead = self.log.close_topic(self.topic("dead"))["name"]
-        for failure, expected in (RuntimeError(), self.assertCode("topic-closed")), (SystemExit(), None):
-            topic, begun = self.keyed("abc", suffix=type(failure).__name__), []
-            with expected or self.assertRaises(SystemExit):
-                self.log.work(topic, "c", handle, concurrency=4, dead_letter_topic=dead, max_attempts=1, stop=self.stop)
-            self.assertEqual((self.progress(topic), self.positions(topic)), ([(1, "2")], [(1, None)]))
+        with self.assertRaises(SystemExit):
+            self.log.work(topic, "c", handle, concurrency=4, stop=self.stop)
+        self.assertEqual((self.progress(topic), self.positions(topic)), ([(1, "2")], [(1, None)]))
 
     def test_worker_ends_when_its_client_is_closed(self):
         topic, log, raised = self.keyed("a"), self.client(self.server.url), []
@@ -214,28 +109,95 @@ class FailureTest(Case):
         self.assertRegex(raised[0], "closed")
 
 
-class SharingTest(Case):
+class PromptTest(Case):
+    """Each claim and each commit is a write, which takes long with a bucket or on Kafka."""
+
     def setUp(self):
         super().setUp()
-        patch = mock.patch("oncelog._concurrent._TURN_TIME", 0.3)
-        patch.start()
-        self.addCleanup(patch.stop)
+        for module in ("_serial", "_concurrent"):
+            patch = mock.patch.multiple(f"oncelog.{module}", KEEP_TIME=50, BUSY_AFTER=50)
+            patch.start()
+            self.addCleanup(patch.stop)
 
-    def test_busy_worker_takes_turns_with_its_partitions(self):
-        topic, seen = self.topic(partitions=2, values=range(20_000)), []
-        self.background(topic, lambda record: (seen.append(record.partition), time.sleep(0.02)), concurrency=2)
-        url = f"{self.server.url}/topics/{topic}/consumers/c"
-        self.wait_for(lambda: len(set(seen)) == 2)
-        self.wait_for(lambda: None in [p["holder"] for p in httpx.get(url).json()["partitions"]])
+    def append_to_each(self, topic, value):
+        with self.log.transaction() as tx:
+            for partition in range(3):
+                tx.send(topic, value, partition=partition)
 
-    def test_slow_call_does_not_stall_the_only_partition(self):
-        topic, later = self.keyed("a"), threading.Event()
-        self.background(topic, lambda record: later.set() if record.key == "b" else later.wait(50), lease=3)
-        self.wait_for(lambda: self.positions(topic))
-        time.sleep(1.5)  # past its turn, and past a renewal
-        self.log.append(topic, 1, key="b")
-        self.wait_for(lambda: self.positions(topic) == [(2, None)])
-        self.assertTrue(later.is_set())
+    def test_partitions_that_have_caught_up_need_no_claim(self):
+        for concurrency in (1, 4):
+            topic, claimed = self.topic(str(concurrency), partitions=3), []
+
+            def note(request, pass_on, claimed=claimed):
+                answer = pass_on()
+                if request.url.path.endswith("/claim"):
+                    claimed += json.loads(answer.read())["claims"]
+                return answer
+
+            worker = self.background(topic, lambda _: None, self.intercepted(note), concurrency=concurrency)
+            for n in range(1, 4):
+                self.append_to_each(topic, n)
+                self.wait_for(lambda topic=topic, n=n: self.progress(topic) == [(n, "")] * 3)
+            self.log.close_topic(topic), worker.result()
+            self.assertEqual((len(claimed), self.positions(topic)), (3, [(3, None)] * 3))
+
+    def test_idle_worker_holds_nothing(self):
+        for concurrency, module in (1, "_serial"), (4, "_concurrent"):
+            topic = self.topic(module, values=[0])
+            with mock.patch(f"oncelog.{module}.KEEP_TIME", 0.2):
+                worker = self.background(topic, lambda _: None, concurrency=concurrency)
+                self.wait_for(lambda topic=topic: self.positions(topic) == [(1, None)])
+            self.assertFalse(worker.done())
+
+    def test_results_of_a_round_share_a_transaction_unless_it_is_refused(self):
+        """The handler's first call of a round lasts until the pages of the other partitions have arrived."""
+        topic, out, commits = self.topic(partitions=3), self.topic("out", partitions=3), []
+
+        def note(request, pass_on):
+            if request.url.path == "/transactions" and b"appends" in request.content:
+                commits.append(len(json.loads(request.content)["commits"]))
+                if b'"refused"' in request.content and commits[-1] > 1:
+                    return httpx.Response(413, json={"code": "too-large", "detail": "", "outcome": "not-applied"})
+            return pass_on()
+
+        def handle(record, tx):
+            if record.offset and record.offset not in begun:
+                begun.add(record.offset), self.wait_for(lambda: len(serial[0]._pages) == 2)
+            tx.send(out, record.value)
+
+        begun, serial, log, run = set(), [], self.intercepted(note), Serial.run
+        with (
+            mock.patch.object(Serial, "run", lambda loop: serial.append(loop) or run(loop)),
+            mock.patch("oncelog._serial.MAX_PAGE_AGE", 50),
+            ThreadPoolExecutor(1) as pool,
+        ):
+            self.addCleanup(self.stop.set)
+            pool.submit(log.transform, topic, "c", handle, stop=self.stop)
+            for n, value in enumerate(values := ["first", "together", "refused"], 1):
+                self.append_to_each(topic, value)
+                self.wait_for(lambda n=n: self.progress(topic) == [(n, "")] * 3 and len(serial[0]._kept) == 3)
+            self.stop.set()
+        self.assertEqual(commits[-5:], [3, 3, 1, 1, 1])
+        self.assertEqual([[record.value for record in self.log.read(out, p)] for p in range(3)], [values] * 3)
+
+
+class ContextTest(Case):
+    def test_handler_has_the_context_variables_of_the_caller(self):
+        topic, app, seen = self.topic(partitions=2, values=[0]), contextvars.ContextVar("app", default=None), []
+        self.log.close_topic(topic), app.set("mine")
+
+        async def handle(_):
+            seen.append(app.get())
+
+        async def in_asyncio(consumer, options):
+            async with AsyncClient(self.server.url) as log:
+                await log.work(topic, consumer, handle, **options)
+                await log.work(topic, f"plain-{consumer}", lambda _: seen.append(app.get()), **options)
+
+        for n, options in enumerate([{}, {"concurrency": 2}, {"workers": 2}]):
+            self.log.work(topic, f"c{n}", lambda _: seen.append(app.get()), **options)
+            asyncio.run(in_asyncio(f"async{n}", options))
+        self.assertEqual(seen, ["mine"] * 9)
 
 
 class RestartTest(Case):

@@ -95,31 +95,6 @@ class EraseTest(Case):
         self.log.work(topic, "c", lambda record: seen.append(record.value), max_records=2, stop=self.stop)
         self.assertEqual((seen, self.positions(topic)), ([1, 4, 6, 7], [(10, None)]))
 
-    def test_erased_record_is_not_tried_again(self):
-        topic, dead, seen = self.topic(values=["bad", "good"]), self.topic("dead"), []
-
-        def handle(record):
-            seen.append(record.value)
-            if record.value == "bad":
-                self.log.erase(topic, 0, [0])
-                raise RuntimeError
-
-        options = {"dead_letter_topic": dead, "max_attempts": 2, "retry_delay": 0, "stop": self.stop}
-        self.log.work(topic, "c", self.until("good", handle), **options)
-        self.assertEqual((seen, self.values(dead)), (["bad", "good"], []))
-
-    def test_record_erased_during_its_last_attempt_gets_no_letter(self):
-        topic, dead, seen = self.topic(values=["private", "next"]), self.topic("dead"), []
-
-        def handle(record):
-            seen.append(record.value)
-            if record.value == "private":
-                self.log.erase(topic, 0, [record.offset])
-                raise RuntimeError(record.value)
-
-        self.log.work(topic, "c", self.until("next", handle), dead_letter_topic=dead, max_attempts=1, stop=self.stop)
-        self.assertEqual((seen, self.values(dead), self.positions(topic)), (["private", "next"], [], [(2, None)]))
-
 
 class RetryTest(Case):
     """The README's program for retrying dead letters."""

@@ -5,6 +5,7 @@ import unittest
 
 from test_calls import CHECKOUT
 
+from oncelog._ranges import parse_ranges, ranges_text
 from oncelog._window import Window
 
 CALLS = {
@@ -13,9 +14,17 @@ CALLS = {
     "fail": lambda window, step, offset: window.fail(offset),
     "wake": lambda window, step, offset: window.wake(offset),
     "finish": lambda window, step, offset: window.finish(offset, step["accepted"]),
-    "progress": lambda window, *_: list(window.progress()),
+    "postpone": lambda window, step, offset: window.postpone(offset),
+    "giveUp": lambda window, step, offset: window.give_up(offset),
+    "sheds": lambda window, step, offset: window.sheds(offset),
+    "take": lambda window, step, _: (taken := window.take(step.get("mayRetry", False))) and list(taken),
+    "canTake": lambda window, step, _: window.can_take(step.get("mayRetry", False)),
+    "progress": lambda window, *_: [window.progress().position, ranges_text(window.progress().done)],
+    "wary": lambda window, *_: window.wary(),
+    "len": lambda window, *_: len(window),
+    "runs": lambda window, *_: window.runs(),
     "next": lambda window, *_: window.next,
-    "start": lambda window, *_: window.start(),
+    "start": lambda window, *_: (taken := window.take(True)) and taken[0],
     "room": lambda window, *_: window.room(),
     "braked": lambda window, *_: window.braked(),
     "unbrake": lambda window, *_: window.unbrake(),
@@ -28,7 +37,7 @@ class WindowTest(unittest.TestCase):
         self.assertTrue(cases)
         for case in cases:
             with self.subTest(case["name"]):
-                window = Window(case["first"], case["done"])
+                window = Window(case["first"], parse_ranges(case["done"]), case.get("maxRanges", 501))
                 for step in case["steps"]:
                     for n in range(step.get("times", 1)):
                         got = CALLS[step["call"]](window, step, step.get("offset", 0) + n)

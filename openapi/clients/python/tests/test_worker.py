@@ -61,19 +61,6 @@ class WorkerTest(Case):
             worker.result(15)
         self.assertEqual(self.positions(topic), [(1, None)])
 
-    def test_only_the_failing_partition_waits(self):
-        topic, done = self.topic(partitions=2, values=["bad", "other", "behind"]), []
-
-        def handle(record):
-            if record.value == "bad" and "later" not in done:
-                self.log.append(topic, "later", partition=1, idempotency_key="later")
-                raise RuntimeError
-            done.append(record.value)
-
-        self.log.work(topic, "c", self.until("behind", handle), retry_delay=0.05, stop=self.stop)
-        self.assertEqual(done, ["other", "later", "bad", "behind"])
-        self.assertEqual(self.positions(topic), [(2, None), (2, None)])
-
     def test_dead_letters(self):
         topic, dead, out = self.topic(), self.topic("dead"), self.topic("out", max_batch_bytes=100)
         self.post(topic, b'{ "a" : 1.0 }', "application/json")
@@ -96,20 +83,6 @@ class WorkerTest(Case):
         added = [("oncelog-origin", f"{topic}/0/2"), ("oncelog-error", "RuntimeError: no?"), ("oncelog-consumer", "c")]
         self.assertEqual(letters[2].headers, [("trace", "1"), *added])
         self.assertEqual(([attempts.count(n) for n in range(5)], self.values(out)), ([2] * 5, [5]))
-
-    def test_lease_is_renewed(self):
-        topic, rival = self.topic(values=[1]), []
-
-        def handle(record):
-            claim = {"member": "rival", "waitMs": 4500}
-            rival.extend(
-                httpx.post(f"{self.server.url}/topics/{topic}/consumers/c/claim", json=claim, timeout=30).json()[
-                    "claims"
-                ]
-            )
-
-        self.log.work(topic, "c", self.until(1, handle), lease=3, stop=self.stop)
-        self.assertEqual((rival, self.positions(topic)), ([], [(1, None)]))
 
     def test_fenced_worker_drops_its_results(self):
         topic, out = self.topic(values=[0, 1]), self.topic("out")

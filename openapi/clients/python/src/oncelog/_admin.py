@@ -146,6 +146,11 @@ class Admin(ABC):
         """Ends a push. The consumer keeps its positions."""
         self._delete(_push(topic, consumer), "unknown-push")
 
+    def set_scheduled(self, topic: str, consumer: str, scheduled: bool = True) -> Json:
+        """Marks a consumer whose workers run only now and then, so that its waiting records raise no finding."""
+        url = path("topics", topic, "consumers", consumer)
+        return self._call("PATCH", url, "partitions", json={"scheduled": scheduled})
+
     def list_dead_letters(self, topic: str, consumer: str, *, key: str | None = None) -> Json:
         """Returns a consumer's open dead letters, or those with one record key, in `items`. It reads `topic`."""
         return self._all_pages(_dead_letters(topic, consumer), key=key)

@@ -17,6 +17,7 @@ from ._admin import Json
 from ._batches import Place
 from ._client import Client
 from ._exit import hurry
+from ._job import MAX_CONCURRENCY, Calls, Job
 from ._logs import logger
 from ._outcome import NO_CONTENT
 from ._reader import Page, Pages, Start, TopicPosition
@@ -25,7 +26,7 @@ from ._selection import Selection, Where
 from ._server import Error
 from ._threads import Pool, settle, start_thread
 from ._transaction import Transaction
-from ._worker import MAX_CONCURRENCY, Calls, Job
+from ._worker import run
 
 _P = ParamSpec("_P")
 _T = TypeVar("_T")
@@ -129,6 +130,7 @@ class AsyncClient:
     pause_push = _in_pool(Client.pause_push)
     resume_push = _in_pool(Client.resume_push)
     delete_push = _in_pool(Client.delete_push)
+    set_scheduled = _in_pool(Client.set_scheduled)
     list_dead_letters = _in_pool(Client.list_dead_letters)
     resend = _in_pool(Client.resend)
     dismiss_dead_letter = _in_pool(Client.dismiss_dead_letter)
@@ -306,7 +308,7 @@ async def _run(job: Job) -> None:
 
     job.on_loop = start_turn
     outcome: Future[None] = Future()
-    if not start_thread("oncelog-worker", partial(settle, outcome, job.run)):
+    if not start_thread("oncelog-worker", partial(settle, outcome, partial(run, job))):
         raise RuntimeError("the worker needs a thread, but Python cannot start one; use Client instead of AsyncClient")
     running = asyncio.wrap_future(outcome)
     try:

@@ -16,6 +16,7 @@ from ._admin import Admin
 from ._batches import Place
 from ._connect import Token, connect, read_token
 from ._exit import hurry
+from ._job import Job, Options
 from ._logs import logger
 from ._process import runtime_id
 from ._producer import Producer
@@ -25,7 +26,7 @@ from ._selection import Selection, Where
 from ._server import Error, Server, invalid
 from ._topics import Topics
 from ._transaction import Transaction, Writer
-from ._worker import Job, Options
+from ._worker import run
 
 
 class _Parts(NamedTuple):
@@ -244,13 +245,13 @@ class Client(Admin):
         once, and only records with the same record key wait for each other. The other options are `start`, `workers`,
         `member`, `lease`, `max_records`, `retry_delay`, `dead_letter_topic`, `max_attempts`, `raw` and `stop`.
         """
-        self._job(topic, consumer, handler, False, options).run()
+        run(self._job(topic, consumer, handler, False, options))
 
     def transform(
         self, topic: str, consumer: str, handler: Callable[[Record, Transaction], object], **options: Any
     ) -> None:
         """Like `work`, but what the handler sends with its transaction is stored with the commit: exactly once."""
-        self._job(topic, consumer, handler, True, options).run()
+        run(self._job(topic, consumer, handler, True, options))
 
     def _job(self, topic: str, consumer: str, handler: Callable[..., Any], tx: bool, options: dict[str, Any]) -> Job:
         return Job(self._server, self._parts.writer, topic, consumer, handler, tx, Options(**options))

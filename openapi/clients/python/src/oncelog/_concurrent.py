@@ -6,46 +6,67 @@ report back through its inbox.
 
 from __future__ import annotations
 
+import math
 import queue
 import time
+from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress
+from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeVar
+from statistics import median
+from typing import TypeVar
 
-from ._leases import CLAIM_WAIT_MS, Lease, Leases
-from ._share import Share, Stored
+from ._claims import BUSY_AFTER, KEEP_TIME, MAX_KEPT, WAIT_MS, Claims
+from ._job import Job, Turn
+from ._lease import Lease, Page, Stored
+from ._letters import Letter
+from ._record import key_of
+from ._share import Share
 from ._threads import Pool
-from ._window import SIZE
-
-if TYPE_CHECKING:
-    from ._worker import Job, Turn
+from ._window import may_retry
 
 _T = TypeVar("_T")
 
 _TICK = 0.05  # seconds between two looks at the clock and at `stop`
 _TURN_TIME = 10.0  # seconds after which other partitions, and other programs, get their turn
-_READ_WAIT_MS = 2_000
-_BUSY_CLAIM_WAIT_MS = 1_000  # this is how late a worker learns that it has done the last record of a closed topic
-_MIN_PAGE = 100  # records
+_MIN_DRAIN = 1.0  # seconds
+_COMMIT_PAUSE = 0.1  # seconds from the end of a commit to the next, in which claims get their turn on Kafka
+_BUSY_CLAIM_WAIT_MS = 1_000  # a longer claim could bring a partition when no place is free any more
+_TIMED_CALLS = 32
+_MAX_PAGE = 1_000  # records
 _MAX_REQUESTS = 1_024
+
+_Slot = tuple[int, str | bytes | int]  # a partition, and a record key or else an offset
+
+
+@dataclass
+class _Call:
+    is_retry: bool
+    waiting: list[tuple[Share, int]] = field(default_factory=list)  # records of later leases that need its slot
 
 
 class Dispatcher:
     """Keeps up to `concurrency` calls of the handler under way, across the partitions that it claims."""
 
-    def __init__(self, job: Job, leases: Leases) -> None:
-        self._job, self._leases = job, leases
+    def __init__(self, job: Job, claims: Claims) -> None:
+        self._job, self._claims, self._places = job, claims, job.options.concurrency
         self._shares: list[Share] = []
+        self._calls: dict[_Slot, _Call] = {}  # also those whose lease is lost
+        self._durations: deque[float] = deque([0], maxlen=_TIMED_CALLS)
         self._inbox: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
         self._requests = Pool("oncelog-worker", _MAX_REQUESTS)
-        self._page = min(job.options.max_records, SIZE)
-        self._claiming, self._claimed_at = False, 0.0
+        self._page = min(job.options.max_records, _MAX_PAGE)
+        self._claiming, self._claimed_at, self._claim_had_work = False, 0.0, False
+        self._committing: list[Share] = []
+        self._commit_at = 0.0
+        self._last_call = time.monotonic()
+        self._full_since = math.inf  # since then a ready record has waited for a place
         self._error: BaseException | None = None
 
     def run(self) -> None:
-        while self._shares or self._claiming or not self._is_over():
+        while self._shares or self._calls or self._claiming or not self._claims.is_over():
             self._step()
             with suppress(queue.Empty):
                 self._take(self._inbox.get(timeout=_TICK))
@@ -53,9 +74,6 @@ class Dispatcher:
                     self._take(self._inbox.get())
         if self._error:
             raise self._error
-
-    def _is_over(self) -> bool:
-        return self._job.stopped() or self._leases.finished
 
     def _take(self, report: Callable[[], None]) -> None:
         """After an error, the worker still waits for its calls and commits them."""
@@ -67,150 +85,182 @@ class Dispatcher:
     def _when_done(self, future: Future[_T], then: Callable[[Future[_T]], None]) -> None:
         future.add_done_callback(lambda _: self._inbox.put(partial(then, future)))
 
-    def _request(self, share: Share, kind: str, request: Callable[[], _T], then: Callable[[_T], None]) -> None:
-        def answered(future: Future[_T]) -> None:
-            share.requests.remove(kind)
-            if share in self._shares:
-                if kind == "commit" and (error := future.exception()):
-                    share.lease.lost = error  # or the worker would try it again and again while it stops
-                elif kind == "return":
-                    self._shares.remove(share)  # even if it has failed, or the worker would never end
-                then(future.result())
-
-        share.requests.add(kind)
-        self._when_done(self._requests.run(request), answered)
-
     def _step(self) -> None:
-        self._choose_leavers()
-        for share in self._shares:
+        if self._job.stopped():
+            self._job.halted = True  # for good, even if the program clears its event
+        for share in list(self._shares):
             share.tick()
+            self._consider_leaving(share)
         has_place = self._fill_places()
         for share in self._shares:
-            for record in share.startable():
-                self._call(share, record)
-            if not share.leaving:
-                self._read(share, has_place)
-            if "commit" not in share.requests:
-                self._commit_or_return(share)
-        if not self._claiming and not self._is_over():
-            if has_place or time.monotonic() > self._claimed_at + _TURN_TIME:
-                self._claim(has_place)
+            for record, is_retry in share.startable():
+                self._call(share, record, is_retry)
+            self._read(share, has_place)
+        if not self._committing:
+            self._commit()
+        if not self._claiming and not self._claims.is_over():
+            self._claim(has_place)
 
-    def _choose_leavers(self) -> None:
-        """A partition that has had its turn leaves only while another stays: its slowest call stalls all its keys.
+    def _consider_leaving(self, share: Share) -> None:
+        """Decides whether a partition is to be given back, and does that once its calls are committed."""
+        now = time.monotonic()
+        if share.lease.lost or self._job.halted or self._claims.finished:
+            share.leaving_since = now
+            share.unread.clear()
+        elif share.is_idle():
+            share.leaving_since = None if share.leaving_since is None and self._keeps(share, now) else now
+        elif share.leaving_since is None:
+            if now > share.turn_began + _TURN_TIME and self._may_drain(share, now):
+                share.leaving_since = now
+        elif share.places() and not self._may_drain(share, now):
+            share.leaving_since, share.turn_began = None, now
+        is_through = share.leaving_since is not None and not (share.places() or share.letters or share.changed)
+        if (is_through or share.lease.lost) and share not in self._committing:
+            self._shares.remove(share)
+            self._claims.give_back(share.lease, bool(share.window) or share.committed != share.window.progress())
 
-        A partition with records that nobody holds is claimed within a turn, so it is such another one. A partition
-        with a failing record stays, because the next holder would count its attempts from 1 again.
+    def _keeps(self, idle: Share, now: float) -> bool:
+        is_wanted = now < self._last_call + KEEP_TIME and now < self._full_since + BUSY_AFTER
+        is_spare = len(self._shares) > MAX_KEPT and sum(map(Share.is_idle, self._shares)) > MAX_KEPT
+        is_spare = is_spare and not any(map(Share.is_idle, self._shares[self._shares.index(idle) + 1 :]))
+        return is_wanted and not is_spare and not idle.closed and self._claims.may_keep(idle.lease)
+
+    def _may_drain(self, share: Share, now: float) -> bool:
+        """Tells whether a partition that has had its turn may stop starting calls, so that it can be given back.
+
+        A drain stalls all keys of the partition, so it needs other work, and never waits for a slow call. A partition
+        that has records and no holder is claimed within a turn, and is then such work. A partition with a failing
+        record or a long run stays, because its next holder would count the attempts, or read the run, from the start.
         """
-        if stopped := self._job.stopped():
-            self._job.halted = True  # for good, even if the program clears its event
-        one_stays, turn_began = False, time.monotonic() - _TURN_TIME
-        for share in reversed(self._shares):
-            if stopped or share.lease.lost:
-                share.leaving = True
-                share.unread.clear()
-            elif "return" not in share.requests:
-                share.leaving = one_stays and share.began < turn_began and not share.window.is_failing()
-                one_stays = one_stays or not share.leaving
+        if share.window.failing or share.is_reading_past_a_run():
+            return False
+        staying = (other for other in self._shares if other is not share and other.leaving_since is None)
+        if all(map(Share.is_idle, staying)):
+            return False
+        since = min(next(iter(share.calls.values()), now), share.leaving_since or now)
+        return now < since + max(_MIN_DRAIN, 2 * median(self._durations))
 
     def _fill_places(self) -> bool:
         """Gives each free place to the partition that has the fewest. Returns whether one is still free."""
-        free = self._job.options.concurrency - sum(share.places() for share in self._shares)
-        # Calls under a lost lease still keep their keys busy if the worker has claimed that partition again.
-        lost = {share.lease.partition for share in self._shares if share.lease.lost and share.calls}
-        candidates = [share for share in self._shares if share.lease.partition not in lost]
-        while free and candidates:
-            if (share := min(candidates, key=Share.places)).take_place():
-                free -= 1
-            else:
-                candidates.remove(share)
+        unread = [is_retry for share in self._shares for is_retry in share.unread.values()]
+        free = self._places - len(self._calls) - len(unread)
+        retrying = sum(unread) + sum([call.is_retry for call in self._calls.values()])
+        candidates = self._shares
+        while True:
+            retries_too = may_retry(retrying, self._places)
+            candidates = [share for share in candidates if share.can_start(retries_too)]
+            if not candidates or not free:
+                break
+            retrying += min(candidates, key=Share.places).take_place(retries_too)
+            free -= 1
+        self._full_since = min(self._full_since, time.monotonic()) if candidates else math.inf
         return free > 0
 
     def _claim(self, has_place: bool) -> None:
-        def claimed(future: Future[Lease | None]) -> None:
-            self._claiming, self._claimed_at = False, time.monotonic()
-            if lease := future.result():
-                self._shares.append(Share(lease))
+        """Claims if a place is free, and once a turn. While claims find work, it fills each place with a partition."""
 
-        wait_ms = 0 if not has_place else _BUSY_CLAIM_WAIT_MS if self._shares else CLAIM_WAIT_MS
-        self._claiming = True
-        self._when_done(self._requests.run(partial(self._leases.claim, self._page, wait_ms)), claimed)
+        def claimed(future: Future[Page | None]) -> None:
+            self._claiming, self._claimed_at = False, time.monotonic()
+            self._claim_had_work = bool(page := future.result())
+            if page:
+                self._shares.append(Share(page, self._job.max_ranges))
+
+        wants_more = self._claim_had_work and sum(not share.is_idle() for share in self._shares) < self._places
+        if has_place or wants_more or time.monotonic() > self._claimed_at + _TURN_TIME:
+            wait_ms = 0 if not has_place else _BUSY_CLAIM_WAIT_MS if self._calls else WAIT_MS
+            self._claiming = True
+            self._when_done(self._requests.run(partial(self._claims.claim, self._page, wait_ms)), claimed)
 
     def _read(self, share: Share, has_place: bool) -> None:
-        room = share.window.room()
-        if room >= (1 if has_place else _MIN_PAGE) and "read on" not in share.requests:
-            limit, wait_ms = min(self._page, max(room, _MIN_PAGE)), _READ_WAIT_MS if share.at_end else 0
-            self._read_page(share, "read on", share.window.next, limit, wait_ms)
-        if share.unread and "read again" not in share.requests:
-            self._read_page(share, "read again", min(share.unread), self._page, 0)
+        def read_on(future: Future[Page | None]) -> None:
+            share.reading_on = False
+            if page := self._page_of(share, future):
+                share.read_on(page)
 
-    def _read_page(self, share: Share, kind: str, offset: int, limit: int, wait_ms: int) -> None:
-        def read() -> tuple[dict[str, Any] | None, float]:
-            return self._leases.read(share.lease, offset, limit, wait_ms), time.monotonic()
+        def read_again(wanted: range, future: Future[Page | None]) -> None:
+            share.reading_again.remove(wanted)
+            if page := self._page_of(share, future):
+                share.read_again(wanted.start, page)
 
-        def take(answer: tuple[dict[str, Any] | None, float]) -> None:
-            page, arrived = answer
-            if not page:
-                return
-            if "records" not in page:
-                self._leases.report_trimmed(share.lease.partition, share.trim(page["earliestOffset"]))
-            elif kind == "read again":
-                share.read_again(offset, page["records"], page["nextOffset"], arrived)
-            else:
-                share.read_on(page["records"], page["nextOffset"], arrived)
-                share.at_end = share.window.next >= page["highWatermark"]
+        def start(offset: int, limit: int, wait_ms: int) -> Future[Page | None]:
+            return self._requests.run(partial(self._claims.read, share.lease, offset, limit, wait_ms))
 
-        self._request(share, kind, read, take)
+        if limit := share.next_read(self._places, has_place, self._page):
+            share.reading_on = True
+            self._when_done(start(share.window.next, limit, WAIT_MS if share.at_end else 0), read_on)
+        while wanted := share.next_second_read(self._page):
+            share.reading_again.append(wanted)
+            self._when_done(start(wanted.start, len(wanted), 0), partial(read_again, wanted))
 
-    def _call(self, share: Share, record: Stored) -> None:
-        turn, running = self._job.start_call(share.lease, record)
-        self._when_done(running, partial(self._called, share, record, turn))
+    def _page_of(self, share: Share, read: Future[Page | None]) -> Page | None:
+        page = read.result() if share in self._shares else None
+        if page and page.earliest is not None:
+            self._claims.report_trimmed(share.lease.partition, share.trim(page.earliest))
+            return None
+        return page
 
-    def _called(self, share: Share, record: Stored, turn: Turn, running: Future[None]) -> None:
-        job, offset = self._job, record["offset"]
-        share.calls.remove(offset)
+    def _call(self, share: Share, record: Stored, is_retry: bool) -> None:
+        """Hands a record to the handler, unless a call under a lease that is lost still has its key."""
+        offset, key = record["offset"], key_of(record)
+        slot = share.lease.partition, offset if key is None else key
+        if old := self._calls.get(slot):
+            share.window.postpone(offset)
+            old.waiting.append((share, offset))
+            return
+        self._calls[slot] = _Call(is_retry)
+        share.calls[offset] = self._last_call = time.monotonic()
+        turn = Turn(Page(share.lease, [record], offset + 1))
+        self._when_done(self._job.start_call(turn), partial(self._called, share, slot, turn))
+
+    def _called(self, share: Share, slot: _Slot, turn: Turn, running: Future[None]) -> None:
+        [record], job, window = turn.page.records, self._job, share.window
+        offset, self._last_call = record["offset"], time.monotonic()
+        self._durations.append(self._last_call - share.calls.pop(offset))
+        for later, waiting in self._calls.pop(slot).waiting:
+            later.window.wake(waiting)
         if turn.results:
-            share.window.finish(offset, accepted=True)
+            window.finish(offset, accepted=True)
+            share.changed = True
         elif failure := job.failure_of(turn):
-            share.window.fail(offset)
+            window.fail(offset)
             if share.lease.lost:
                 return
-            delay = job.count_failure(share.lease, record, share.window.failures(offset), failure)
+            delay = job.count_failure(share.lease, record, window.failures(offset), failure, window.sheds(offset))
             if delay is None:
-                share.letters[offset] = record, failure
+                share.letters[offset] = job.letter(share.lease, record, failure)
             else:
                 share.retry(offset, delay)
         else:  # the partition is being left, or the call has raised something like SystemExit
             running.result()
 
-    def _commit_or_return(self, share: Share) -> None:
-        lease = share.lease
-        is_through = not share.places() and (share.leaving or (share.at_end and not share.window))
-        if "return" in share.requests:
+    def _commit(self) -> None:
+        """Commits all partitions with one request, and then stores the letters that are due."""
+
+        def is_urgent(share: Share) -> bool:
+            return bool(share.letters) or (share.leaving_since is not None and share.changed and not share.places())
+
+        if time.monotonic() < self._commit_at and not any(map(is_urgent, self._shares)):
             return
-        if share.letters and not lease.lost:
-            self._give_up(share, min(share.letters))
-        elif not lease.lost and (progress := share.to_commit(at_once=is_through)):
-            commit = partial(self._leases.commit_progress, lease, *progress)
-            self._request(share, "commit", commit, lambda _: setattr(share, "committed", progress))
-        elif is_through:
-            share.leaving = True
-            uncommitted = bool(share.window) or share.committed != share.window.progress()
-            give_back = partial(self._leases.give_back, lease, uncommitted)
-            self._request(share, "return", give_back, lambda _: None)
+        shares = [share for share in self._shares if not share.lease.lost]
+        progress = {share.lease: reached for share in shares if (reached := share.take_progress(is_urgent(share)))}
+        due = {share.lease: list(share.letters.values()) for share in shares if share.letters}
+        self._committing = [share for share in shares if share.lease in progress or share.lease in due]
+        if self._committing:
+            commit = partial(self._claims.commits.commit_letters, progress, due)
+            self._when_done(self._requests.run(commit), partial(self._committed, due))
 
-    def _give_up(self, share: Share, offset: int) -> None:
-        progress = share.window.progress()
-        letters = self._job.letters(share.lease, *share.letters[offset])
-
-        def then(stored: bool) -> None:
-            del share.letters[offset]
-            share.committed = progress
-            if stored:
-                share.window.finish(offset, accepted=False)
-            else:  # if it has been erased, the read before its next attempt shows that
-                share.distrust_pages()
-                share.retry(offset, self._job.delay_after(share.window.failures(offset)))
-
-        commit = partial(self._leases.commit_letter, share.lease, *progress, offset, letters)
-        self._request(share, "commit", commit, then)
+    def _committed(self, due: dict[Lease, list[Letter]], future: Future[set[Letter]]) -> None:
+        shares, self._committing, self._commit_at = self._committing, [], time.monotonic() + _COMMIT_PAUSE
+        stored = set() if future.exception() else future.result()
+        for share in shares:
+            if share.lease.lost:
+                share.committed = None
+            for letter in due.get(share.lease, ()):
+                del share.letters[letter.offset]
+                if letter in stored:
+                    share.window.give_up(letter.offset)
+                    share.changed = True
+                else:  # if it has been erased, the read before its next attempt shows that
+                    share.distrust(letter.offset)
+                    share.retry(letter.offset, self._job.delay_after(share.window.failures(letter.offset)))
+        future.result()

@@ -5,11 +5,18 @@ from __future__ import annotations
 import math
 from base64 import b64decode
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
 from typing import Any
 
 from ._logs import logger
-from ._record import JSON, Outgoing, encode
+from ._record import JSON, Outgoing, encode, key_of
 from ._server import Error, Server, Stopped, blames_content, path
+
+
+@dataclass(eq=False)
+class Letter:
+    offset: int  # of its record
+    forms: list[Outgoing]  # see `dead_letters`
 
 
 def check_dead_letter_topic(server: Server, topic: str, stop: Stopped) -> None:
@@ -39,7 +46,7 @@ def dead_letters(
     reason = f"{type(failure).__name__}: {failure}"[:1000].encode(errors="replace").decode()
     added = {"oncelog-origin": origin, "oncelog-error": reason, "oncelog-consumer": consumer}
     headers = [(h["name"], h["value"]) for h in record["headers"] if h["name"] not in added] + list(added.items())
-    key = b64decode(record["keyBase64"]) if "keyBase64" in record else record.get("key")
+    key = key_of(record)
     value = record.get("valueText", b64decode(record["valueBase64"]) if "valueBase64" in record else None)
     content_type = record.get("contentType", JSON if "value" in record and value is not None else None)
     yield encode(topic, value, key, None, headers, None, content_type)

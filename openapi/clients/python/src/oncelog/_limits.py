@@ -12,12 +12,14 @@ class Limits:
     capabilities: frozenset[str]
     stream_prefixes: tuple[str, ...]
     auto_partitions: int
+    max_done_ranges: int | None
 
     @staticmethod
     def ask(server: Server, deadline: float, stop: Stopped | None) -> Limits:
         answer = server.call("GET", "/limits", "maxBodyBytes", deadline, stop)
         prefixes = tuple(stream["prefix"] for stream in answer.get("streamPrefixes") or ())
-        return Limits(frozenset(answer.get("capabilities", ())), prefixes, answer.get("autoCreateTopics") or 0)
+        capabilities = frozenset(answer.get("capabilities", ()))
+        return Limits(capabilities, prefixes, answer.get("autoCreateTopics") or 0, answer.get("maxDoneRanges"))
 
     @property
     def closes_topics(self) -> bool:

@@ -159,6 +159,11 @@ def decode(records: list[dict[str, Any]], partition: int | None, raw: bool) -> l
     return decoded
 
 
+def key_of(record: dict[str, Any]) -> str | bytes | None:
+    """Returns the record key of a record in an answer."""
+    return b64decode(record["keyBase64"]) if "keyBase64" in record else record.get("key")
+
+
 def _text(text: str, content_type: str | None) -> Any:
     """The server returns JSON as text if strict parsers would refuse it, as with half an emoji. Ours does not."""
     if content_type and content_type.partition(";")[0].strip().lower() == JSON:

@@ -4,122 +4,164 @@ from __future__ import annotations
 
 import math
 import time
-from base64 import b64decode
-from collections import deque
+from collections import OrderedDict
 from heapq import heappop, heappush
-from typing import Any, NamedTuple
 
-from ._leases import Lease
-from ._window import Window
+from ._lease import MAX_PAGE_AGE, Page, Stored
+from ._letters import Letter
+from ._ranges import parse_ranges
+from ._record import key_of
+from ._window import Progress, Window
 
-Stored = dict[str, Any]  #: a record as the server has sent it
-
-_MAX_PAGE_AGE = 1.0  # seconds; a record from an older page may have been erased since
-_MAX_PAGES = 4  # in memory
+_MAX_FRESH = 4_000  # records in memory
+_MIN_PAGE, _MIN_SECOND_READ = 100, 8  # records
+_WARY_PAUSE = 1 / 16  # seconds between reads that only look for the newest record; a page has up to 1 MiB
 _BRAKED_PAUSE = 1.0  # seconds between attempts
-_COMMIT_PAUSE = 0.1  # seconds
-
-
-class _Page(NamedTuple):
-    arrived: float
-    records: dict[int, Stored]  # by offset
+_MANY_RANGES, _MANY_RANGES_PAUSE = 500, 4.0  # seconds between commits, each of which makes the server rewrite them
 
 
 class Share:
-    """The window of a lease, and the times and pages that go with it. Only one thread may use it."""
+    """The window of a lease, and the times and records that go with it. Only one thread may use it."""
 
-    def __init__(self, lease: Lease) -> None:
-        self.lease, self.began = lease, time.monotonic()
-        self.window = Window(lease.position(), lease.done)
-        self.calls: set[int] = set()  # the offsets that the handler has now
-        self.unread: set[int] = set()  # those that have a place, but must be read again before they start
-        self.letters: dict[int, tuple[Stored, BaseException]] = {}  # those to give up, with their last failure
-        self.requests: set[str] = set()  # the kinds that are under way; there is at most one of each
+    def __init__(self, page: Page, max_ranges: int) -> None:
+        self.lease = page.lease
+        self.window = Window(self.lease.position, parse_ranges(self.lease.done), max_ranges)
+        self.calls: dict[int, float] = {}  # the offsets that the handler has now, and since when, oldest first
+        self.unread: dict[int, bool] = {}  # those that have a place but no content yet, and whether they are retries
+        self.letters: dict[int, Letter] = {}  # those to give up
+        self.reading_on = False
+        self.reading_again: list[range] = []
         self.at_end = False  # the last page has reached the end of the partition
-        self.leaving = False  # it starts nothing more
-        self._pages: deque[_Page] = deque(maxlen=_MAX_PAGES)
+        self.closed = False  # and its topic is closed
+        self.turn_began = time.monotonic()
+        self.leaving_since: float | None = None  # from then on it starts nothing more
+        self.committed = self.window.progress() if page.records else None  # None: it has begun with a hole
+        self.changed = True  # its progress may differ from that
+        self._fresh: OrderedDict[int, tuple[float, Stored]] = OrderedDict()  # by offset, with their arrival
         self._retries: list[tuple[float, int]] = []  # a heap of times, with offsets
-        self._braked_until = self._commit_at = -math.inf
-        self.committed = self.window.progress() if lease.records else None  # None: it has begun with a hole
-        self.read_on(lease.records, lease.end, lease.renewed)
-        lease.records, lease.end = [], lease.position()
+        self._starts = 0  # since it last read records again
+        self._braked_until = self._commit_at = self._read_at = -math.inf
+        self._add(page)
 
     def places(self) -> int:
         return len(self.calls) + len(self.unread)
 
-    def read_on(self, records: list[Stored], end: int, arrived: float) -> None:
+    def is_idle(self) -> bool:
+        return self.at_end and not self.window
+
+    def is_reading_past_a_run(self) -> bool:
+        return not self.at_end and not self.window.untried() and self.window.room() > 0
+
+    def next_read(self, places: int, has_place: bool, most: int) -> int:
+        """Returns how many records to read on, or 0. It reads ahead until each place could start one."""
+        window, now = self.window, time.monotonic()
+        is_wanted = window.untried() < places or (window.wary() and now > self._read_at + _WARY_PAUSE)
+        if self.reading_on or self.closed or self.leaving_since is not None or not is_wanted:
+            return 0
+        if (room := window.room()) < (1 if has_place else _MIN_PAGE):
+            return 0
+        self._read_at = now
+        return min(most, max(room, _MIN_PAGE))
+
+    def next_second_read(self, most: int) -> range | None:
+        """Returns offsets to read again, because a record has a place but its page is too old.
+
+        Starts may follow each other or be scattered, so the length depends on how many the last such read has served.
+        """
+        for offset in self.unread:
+            if not any(offset in wanted for wanted in self.reading_again):
+                length, self._starts = min(most, max(2 * self._starts, _MIN_SECOND_READ)), 0
+                return range(offset, offset + length)
+        return None
+
+    def read_on(self, page: Page) -> None:
         """Takes the next page of the partition, as far as the window has room."""
-        for record in records:
-            key = b64decode(record["keyBase64"]) if "keyBase64" in record else record.get("key")
-            if not self.window.add(record["offset"], key):
+        if self.is_idle():
+            self.turn_began = time.monotonic()
+        self._add(page)
+        is_whole = self.window.next >= page.end
+        self.at_end, self.closed = is_whole and page.is_last, is_whole and page.closed
+
+    def _add(self, page: Page) -> None:
+        end = page.end
+        for record in page.records:
+            if not self.window.add(record["offset"], key_of(record)):
                 end = record["offset"]
                 break
         self.window.pass_to(end)
-        self._keep(records, arrived)
+        self.changed = True
+        self._remember(page)
 
-    def read_again(self, first: int, records: list[Stored], end: int, arrived: float) -> None:
+    def read_again(self, first: int, page: Page) -> None:
         """Takes a page of records that were read before. Those that it has gone past without them are erased."""
-        self._keep(records, arrived)
-        found = {record["offset"] for record in records}
-        self.forget([offset for offset in self.window.open_before(end) if offset >= first and offset not in found])
+        self._remember(page)
+        for offset in (*(record["offset"] for record in page.records), page.end):
+            self._forget(first, offset)
+            first = offset + 1
 
     def trim(self, earliest: int) -> int:
         """Goes on at the first record that retention has kept. Returns how many the handler will not get."""
-        lost = self.forget(self.window.open_before(earliest)) + self.window.unread_before(earliest)
+        lost = self._forget(self.window.position(), earliest) + self.window.unread_before(earliest)
         self.window.pass_to(earliest)
+        self.changed = True
         return lost
 
-    def forget(self, offsets: list[int]) -> int:
-        """Finishes records that are gone, unless the handler has them. Returns how many it has finished."""
-        gone = [offset for offset in offsets if offset not in self.calls and offset not in self.letters]
-        for offset in gone:
-            self.window.finish(offset, accepted=False)
-            self.unread.discard(offset)
-        return len(gone)
+    def _forget(self, first: int, end: int) -> int:
+        """Finishes records that are gone, and counts them. Those behind a call in its run are found later."""
+        gone = 0
+        for offset in range(first, min(end, self.window.next)):
+            if offset not in self.calls and offset not in self.letters and self.window.finish(offset, accepted=False):
+                self.unread.pop(offset, None)
+                self.changed, gone = True, gone + 1
+        return gone
 
-    def _keep(self, records: list[Stored], arrived: float) -> None:
-        if wanted := {record["offset"]: record for record in records if record["offset"] in self.window}:
-            self._pages.append(_Page(arrived, wanted))
+    def _remember(self, page: Page) -> None:
+        for record in page.records:
+            self._fresh.pop(record["offset"], None)
+            self._fresh[record["offset"]] = page.arrived, record
+        while len(self._fresh) > max(_MAX_FRESH, len(page.records)):
+            self._fresh.popitem(last=False)
 
-    def distrust_pages(self) -> None:
-        self._pages.clear()
+    def distrust(self, offset: int) -> None:
+        self._fresh.pop(offset, None)
 
     def tick(self) -> None:
-        """Drops old pages, and ends the delays that are over."""
+        """Drops old records, and ends the delays that are over."""
         now = time.monotonic()
-        while self._pages and now - self._pages[0].arrived > _MAX_PAGE_AGE:
-            self._pages.popleft()
+        while self._fresh and now - next(iter(self._fresh.values()))[0] > MAX_PAGE_AGE:
+            self._fresh.popitem(last=False)
         while self._retries and self._retries[0][0] <= now:
             self.window.wake(heappop(self._retries)[1])
 
-    def take_place(self) -> bool:
-        """Gives the next record a place, if one may start."""
-        now = time.monotonic()
-        if self.leaving or (self.window.braked() and now < self._braked_until):
-            return False
-        if (offset := self.window.start()) is None:
-            return False
-        self._braked_until = now + _BRAKED_PAUSE
-        self.unread.add(offset)
-        return True
+    def can_start(self, may_retry: bool) -> bool:
+        is_braked = self.window.braked() and time.monotonic() < self._braked_until
+        return self.leaving_since is None and not is_braked and self.window.can_take(may_retry)
 
-    def startable(self) -> list[Stored]:
-        """Returns the records that have a place and are in a fresh page. They then count as calls."""
-        records, oldest = [], time.monotonic() - _MAX_PAGE_AGE
-        for offset in sorted(self.unread):
-            if pages := [page for page in self._pages if offset in page.records and page.arrived >= oldest]:
-                records.append(pages[-1].records[offset])
-                self.unread.remove(offset)
-                self.calls.add(offset)
-        return records
+    def take_place(self, may_retry: bool) -> bool:
+        """Gives the next record a place, after `can_start`. Returns whether it is a retry."""
+        taken = self.window.take(may_retry)
+        assert taken
+        offset, self.unread[offset] = taken
+        self._braked_until = time.monotonic() + _BRAKED_PAUSE
+        return taken[1]
+
+    def startable(self) -> list[tuple[Stored, bool]]:
+        """Takes the records that have a place and fresh content, and tells of each whether it is a retry."""
+        oldest = time.monotonic() - MAX_PAGE_AGE
+        ready = [offset for offset in self.unread if offset in self._fresh and self._fresh[offset][0] >= oldest]
+        self._starts += len(ready)
+        return [(self._fresh[offset][1], self.unread.pop(offset)) for offset in ready]
 
     def retry(self, offset: int, delay: float) -> None:
         heappush(self._retries, (time.monotonic() + delay, offset))
 
-    def to_commit(self, at_once: bool) -> tuple[int, str] | None:
-        """Returns the progress if it has changed, and a commit is due."""
-        if not at_once and time.monotonic() < self._commit_at:
+    def take_progress(self, at_once: bool) -> Progress | None:
+        """Returns the progress if it has changed, and a commit is due. It then counts as committed."""
+        if not self.changed or (not at_once and time.monotonic() < self._commit_at):
             return None
-        self._commit_at = time.monotonic() + _COMMIT_PAUSE
-        progress = self.window.progress()
-        return None if progress == self.committed else progress
+        progress, self.changed = self.window.progress(), False
+        if progress == self.committed:
+            return None
+        self.committed = progress
+        self._commit_at = time.monotonic() + (_MANY_RANGES_PAUSE if len(progress.done) > _MANY_RANGES else 0)
+        return progress

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
+import math
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
+from functools import partial
 from typing import Any
 from urllib.parse import urlencode
 from uuid import uuid4
@@ -87,33 +89,42 @@ class Writer:
         counts = answer["count"], answer["duplicates"], answer.get("withoutKey", 0)
         return EachAck(answer["partition"], answer["offset"], *counts)
 
-    def transact(
-        self,
-        records: Sequence[Outgoing],
-        deadline: float,
-        idempotency_key: str | None = None,
-        commit: dict[str, Any] | None = None,
-        stop: Stopped | None = None,
-    ) -> list[Ack]:
-        """Stores records, and a consumer's commit if there is one.
-
-        Records without a record key follow the commit's partition, which keeps their order. Without a commit they
-        follow the idempotency key, so that a repeat by another process is the same request.
-        """
+    def transact(self, records: Sequence[Outgoing], deadline: float, idempotency_key: str | None) -> list[Ack]:
+        """Records without a record key follow the idempotency key, so a repeat by another process is the same."""
         if not records:
             return []
         key = _key(idempotency_key)
-        home = commit["partition"] if commit else partition_of(key, 1 << 31)
+        return self._transact(records, [partition_of(key, 1 << 31)] * len(records), [], key, deadline, None)
+
+    def commit(self, parts: Sequence[tuple[dict[str, Any], Sequence[Outgoing]]], stop: Stopped) -> None:
+        """Stores a consumer's commits, each with its records.
+
+        Records without a record key follow the partition of their commit, which keeps their order.
+        """
+        records = [record for _, of_commit in parts for record in of_commit]
+        homes = [commit["partition"] for commit, of_commit in parts for _ in of_commit]
+        self._transact(records, homes, [commit for commit, _ in parts], _key(None), math.inf, stop)
+
+    def _transact(
+        self,
+        records: Sequence[Outgoing],
+        homes: list[int],
+        commits: list[dict[str, Any]],
+        key: bytes,
+        deadline: float,
+        stop: Stopped | None,
+    ) -> list[Ack]:
         counts = {topic: self._topics.get(topic, deadline, stop).partitions for topic in {r.topic for r in records}}
         batches: dict[tuple[str, int], list[int]] = {}  # indexes of records
         for i, record in enumerate(records):
-            batches.setdefault((record.topic, record.route(counts[record.topic], lambda: home)), []).append(i)
+            partition = record.route(counts[record.topic], partial(homes.__getitem__, i))
+            batches.setdefault((record.topic, partition), []).append(i)
         appends = b",".join(
             b'{"topic":%b,"partition":%d,"records":[%b]}'
             % (json.dumps(topic).encode(), partition, b",".join(records[i].json for i in batch))
             for (topic, partition), batch in batches.items()
         )
-        body = b'{"appends":[%b],"commits":%b}' % (appends, json.dumps([commit] if commit else []).encode())
+        body = b'{"appends":[%b],"commits":%b}' % (appends, json.dumps(commits).encode())
         answer = self._server.post("/transactions", "appends", body, deadline, key, stop)
         acks = {}
         for batch, stored in zip(batches.values(), answer["appends"], strict=False):

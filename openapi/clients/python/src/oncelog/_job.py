@@ -1,0 +1,168 @@
+"""One call of `work` or `transform`: its options, how its handler is called, and what a failure leads to."""
+
+from __future__ import annotations
+
+import math
+import random
+import time
+from asyncio import CancelledError
+from collections.abc import Callable, Coroutine
+from concurrent.futures import Future
+from contextlib import suppress
+from contextvars import Context, copy_context
+from dataclasses import dataclass, field
+from functools import partial
+from inspect import isawaitable
+from typing import Any, Protocol
+
+from ._lease import Lease, Page, Stored
+from ._letters import Letter, dead_letters
+from ._logs import logger
+from ._reader import Start
+from ._record import Outgoing, decode
+from ._server import Server, invalid, path
+from ._threads import Pool
+from ._transaction import Transaction, Writer
+
+# The calls end after so many seconds, or bytes of results. Then they are committed, and other partitions get a turn.
+TURN_TIME, TURN_BYTES = 1.0, 256 << 10
+_MAX_DELAY = 60.0  # seconds between two attempts, unless retry_delay is longer
+MAX_CONCURRENCY = 256
+
+
+class Flag(Protocol):
+    """A threading.Event or an asyncio.Event."""
+
+    def is_set(self) -> bool: ...
+
+
+@dataclass(frozen=True, kw_only=True)
+class Options:
+    """The keyword arguments of `work` and `transform`, which README.md explains."""
+
+    start: Start = "earliest"
+    workers: int = 1
+    concurrency: int = 1
+    member: str | None = None
+    lease: float = 30
+    max_records: int = 1_000
+    retry_delay: float = 1
+    dead_letter_topic: str | None = None
+    max_attempts: int = 10
+    raw: bool = False
+    stop: Flag | None = None
+
+    def check(self, topic: str, transactional: bool) -> None:
+        if min(self.workers, self.max_attempts) < 1:
+            raise invalid("workers and max_attempts must be at least 1")
+        if self.dead_letter_topic == topic:
+            raise invalid("the dead-letter topic must differ from the topic that the worker reads")
+        if type(self.concurrency) is not int or not 1 <= self.concurrency <= MAX_CONCURRENCY:
+            raise invalid(f"concurrency must be a whole number from 1 to {MAX_CONCURRENCY}")
+        if self.concurrency > 1 and transactional:
+            raise invalid("transform cannot take concurrency, because it commits its results in order; use workers")
+        if self.concurrency > 1 and self.workers > 1:
+            raise invalid("concurrency cannot be combined with several workers; it already covers all partitions")
+
+
+@dataclass(eq=False)
+class Turn:
+    """What the handler has done with the records of a page."""
+
+    page: Page
+    results: list[list[Outgoing]] = field(default_factory=list)  # of each record that is done
+    size: int = 0  # of the results, in bytes
+    failure: BaseException | None = None  # at the record after them
+
+
+Calls = Coroutine[Any, Any, None]  #: calls the handler
+
+
+def _drive_here(calls: Calls) -> None:
+    """Without a loop the coroutine awaits nothing, so one step runs all of it."""
+    with suppress(StopIteration):
+        calls.send(None)
+
+
+@dataclass
+class Job:
+    server: Server
+    writer: Writer
+    topic: str
+    consumer: str
+    handler: Callable[..., Any]
+    transactional: bool  # the handler also takes a Transaction
+    options: Options
+    on_loop: Callable[[Calls], Future[None]] | None = None  # starts a task, if the handler runs under asyncio
+    halted: bool = False
+    max_ranges: int = 500  # that the server stores with a position
+    takes_several_letters: bool = False  # the server lists them even if they come in one transaction
+    context: Context = field(default_factory=copy_context)  # the caller's; each thread and task gets a copy
+    _handlers: Pool = field(default_factory=lambda: Pool("oncelog-handler", MAX_CONCURRENCY))
+
+    @property
+    def url(self) -> str:
+        return path("topics", self.topic, "consumers", self.consumer)
+
+    def stopped(self) -> bool:
+        return self.halted or (self.options.stop is not None and self.options.stop.is_set())
+
+    def call(self, turn: Turn, end: float) -> None:
+        """Hands a page's records to the handler, until one fails or the time `end` has come."""
+        calls = self._call_handler(turn, end)
+        if self.on_loop:
+            self.context.copy().run(self.on_loop, calls).result()
+        else:
+            _drive_here(calls)
+
+    def start_call(self, turn: Turn) -> Future[None]:
+        """Like `call`, but in a task or a thread of its own."""
+        calls = self._call_handler(turn, math.inf)
+        if self.on_loop:
+            return self.context.copy().run(self.on_loop, calls)
+        return self._handlers.run(partial(self.context.copy().run, _drive_here, calls))
+
+    def failure_of(self, turn: Turn) -> BaseException | None:
+        """Returns what the handler has raised. Cancelling the worker cancels the handler, which does not count."""
+        return None if self.halted and isinstance(turn.failure, CancelledError) else turn.failure
+
+    async def _call_handler(self, turn: Turn, end: float) -> None:
+        """This is a coroutine so that asyncio can run a whole turn on its loop, with one change of threads."""
+        lease = turn.page.lease
+        for record in decode(turn.page.records, lease.partition, self.options.raw):
+            if lease.lost or self.stopped() or (turn.results and (turn.size > TURN_BYTES or time.monotonic() > end)):
+                return
+            tx = Transaction() if self.transactional else None
+            try:
+                returned = self.handler(record, tx) if tx else self.handler(record)
+                if self.on_loop:
+                    returned = await returned
+            except (Exception, CancelledError) as error:  # the handler may have awaited a task that was cancelled
+                turn.failure = error
+                return
+            finally:
+                results = tx._end() if tx else []
+            if returned is not None and not self.on_loop and isawaitable(returned):
+                raise TypeError("the handler is async, so use AsyncClient instead of Client")  # its record is not done
+            if results:
+                turn.size += sum(len(result.json) for result in results)
+            turn.results.append(results)
+
+    def count_failure(
+        self, lease: Lease, record: Stored, attempt: int, failure: BaseException, is_hopeless: bool = False
+    ) -> float | None:
+        """Logs a failed attempt. Returns the delay before the next, or None if it was the last."""
+        logger.warning("%s: attempt %d has failed", self._origin(lease, record), attempt, exc_info=failure)
+        is_last = self.options.dead_letter_topic and (is_hopeless or attempt >= self.options.max_attempts)
+        return None if is_last else self.delay_after(attempt)
+
+    def delay_after(self, attempt: int) -> float:
+        first = self.options.retry_delay
+        return min(first * 2.0 ** min(attempt - 1, 30), max(_MAX_DELAY, first)) * random.uniform(0.8, 1.2)
+
+    def letter(self, lease: Lease, record: Stored, failure: BaseException) -> Letter:
+        topic, origin = str(self.options.dead_letter_topic), self._origin(lease, record)
+        return Letter(record["offset"], list(dead_letters(topic, record, origin, self.consumer, failure)))
+
+    def _origin(self, lease: Lease, record: Stored) -> str:
+        return f"{self.topic}/{lease.partition}/{record['offset']}"

@@ -1,0 +1,17 @@
+"""Ranges of offsets, such as those that a consumer has done after its position."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+Range = tuple[int, int]  #: the first offset and the last
+
+
+def parse_ranges(text: str) -> list[Range]:
+    """Parses a text such as "12-40,42"."""
+    ends = (part.split("-") for part in text.split(",") if part)
+    return [(int(both[0]), int(both[-1])) for both in ends]
+
+
+def ranges_text(ranges: Iterable[Range]) -> str:
+    return ",".join(f"{first}-{last}" if first < last else str(first) for first, last in ranges)
