@@ -10,6 +10,7 @@ import (
 	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/server/internal/conns"
 	"github.com/oncelog/oncelog/server/internal/request"
+	"github.com/oncelog/oncelog/server/webhook"
 )
 
 // ConnectionMemory is how many bytes to allow for each connection. An idle one takes 28 KiB, and one with an unfinished
@@ -25,7 +26,7 @@ type ListenOptions struct {
 	HTTP2 bool
 	// MaxConnections limits the connections; see [ConnectionMemory]. Keep it below the limit on open files. 0: 1024.
 	MaxConnections int
-	// DrainTimeout is how long requests in progress may take after the context has ended. 0: 30 s.
+	// DrainTimeout is how long requests in progress, also those of pushes, may take after the context has ended. 0: 30 s.
 	DrainTimeout time.Duration
 	// HooksOnly serves nothing but /hooks/, so that a tunnel or a proxy does not expose the rest of the API.
 	HooksOnly bool
@@ -40,8 +41,9 @@ func (s *Server) Listen(ctx context.Context, socket net.Listener, o ListenOption
 	c := conns.Config{
 		Handler: s, Logger: s.options.Logger, HTTP2: o.HTTP2, MaxHeaderBytes: s.options.MaxHeaderBytes,
 		MaxConnections: cmp.Or(o.MaxConnections, 1024), DrainTimeout: cmp.Or(o.DrainTimeout, 30*time.Second),
-		ConnContext: s.ConnContext, MakeRoom: s.MakeRoom, Refuse: s.Refuse, Drain: s.Drain,
+		ConnContext: s.ConnContext, MakeRoom: s.MakeRoom, Refuse: s.Refuse,
 	}
+	c.Drain = func() { s.drainWith(func(pushes *webhook.Service) { pushes.CloseWithin(c.DrainTimeout) }) }
 	if o.TLS != nil {
 		c.TLS = o.TLS.Config()
 		c.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {

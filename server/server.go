@@ -83,6 +83,9 @@ type Options struct {
 	SecretKey *webhook.Key
 	// PushGuard says where pushes may go. The zero value allows public https addresses.
 	PushGuard push.Guard
+	// PushRequests limits the requests under way of all pushes. They may keep twice as many connections open, so keep it
+	// well below the limit on open files. 0: [push.MaxRequests].
+	PushRequests int
 	// Replica is the server's part in keeping a second copy in a bucket; nil: there is none. See [Server.StandBy].
 	Replica store.Replica
 	// BodyTimeout is the time within which a request body must arrive. 0: 60 s.
@@ -213,7 +216,7 @@ func (s *Server) ServeAndAnnounce(st store.Engine, announce func()) {
 	o := &s.options
 	in := &serving{engine: st, webhooks: webhook.Start(st, webhook.Options{
 		Key: o.SecretKey, Guard: o.PushGuard, MaxBodyBytes: o.MaxBodyBytes, Logger: o.Logger, Metrics: s.hookMetrics, Now: o.Now,
-		Memory: 2 * o.ReadMemory,
+		Memory: 2 * o.ReadMemory, Requests: o.PushRequests,
 	})}
 	if c, ok := store.As[store.Clustered](st); ok {
 		in.gateway.Cluster = c.ClusterID()
@@ -248,13 +251,16 @@ func (s *Server) Leave() {
 }
 
 // Drain refuses new appends, ends long polls and event streams, and makes /readyz fail.
-// Other requests are completed. It returns when the pushes have stopped and committed. It may be called more than once.
-func (s *Server) Drain() {
+// Other requests are completed. It returns when the pushes have stopped and committed, and gives their requests three
+// seconds. It may be called more than once.
+func (s *Server) Drain() { s.drainWith((*webhook.Service).Close) }
+
+func (s *Server) drainWith(stopPushes func(*webhook.Service)) {
 	s.Leave()
 	s.drain()
 	s.monitor.Take() // the last event; then all streams end
 	if in := s.served(); in != nil {
-		in.webhooks.Close()
+		stopPushes(in.webhooks)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/host"
 	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/server/webhook/push"
 )
 
 // requestMemory is how much memory requests may use, in bytes. set is the value of the flag; 0
@@ -39,6 +40,10 @@ func maxConnections(set int) int {
 	}
 	return int(min(n, host.OpenFiles()/4*3)) // a connection can only be replaced while another can be accepted
 }
+
+// pushRequests is the limit on the requests of all pushes. With their idle connections they take a fifth of the open files
+// at most, so that targets that hang leave files for appends and for the store.
+func pushRequests() int { return int(min(max(host.OpenFiles()/10, 1), push.MaxRequests)) }
 
 // maxProducers is how many producers the store remembers, counted in each partition; 0: no limit. set is the
 // value of the flag; nil means the default: they may take a quarter of the memory.

@@ -61,7 +61,7 @@ type serveCmd struct {
 	oldServeFlags
 
 	DrainDelay   time.Duration `group:"Stopping and logs:" default:"0s" placeholder:"TIME" help:"Before stopping, report draining at /readyz for this long, so that a load balancer notices. Default ${default}."`
-	DrainTimeout time.Duration `group:"Stopping and logs:" default:"30s" placeholder:"TIME" help:"How long the server waits for requests in progress when it stops. Event streams get at most 2s, and so do exports whose client does not read. Default ${default}."`
+	DrainTimeout time.Duration `group:"Stopping and logs:" default:"30s" placeholder:"TIME" help:"How long the server waits for requests in progress when it stops, also for those that pushes have sent. Event streams get at most 2s, and so do exports whose client does not read. Default ${default}."`
 	LogLevel     slog.Level    `group:"Stopping and logs:" default:"info" placeholder:"LEVEL" help:"debug, info, warn or error. Default ${default}."`
 	LogFormat    string        `group:"Stopping and logs:" default:"auto" enum:"auto,json,text" placeholder:"FORMAT" help:"json or text. Default: text on a terminal, otherwise json."`
 	LogSuccesses int           `group:"Stopping and logs:" default:"20" placeholder:"N" help:"Log at most N successful and N refused requests a second. Errors of the server are always logged. -1: no limit. Default ${default}."`
@@ -331,6 +331,7 @@ func (c *serveCmd) serverOptions(log *slog.Logger, control *access.Control, trac
 		DurableStreams:    c.DurableStreams,
 		CORSOrigins:       c.CORSOrigin,
 		Access:            control,
+		PushRequests:      pushRequests(),
 		PushGuard:         push.Guard{Allow: c.allowed()},
 	}
 }

@@ -159,7 +159,7 @@ func TestConcurrencyLimitsTheWholePush(t *testing.T) {
 
 func TestOtherRefusalsCountOnceAnotherRecordIsAccepted(t *testing.T) {
 	t.Parallel()
-	for status, counts := range map[int]bool{401: true, 404: true, 409: true, 410: true, 302: false, 408: false, 429: false, 503: false} {
+	for status, counts := range map[int]bool{401: true, 404: true, 409: true, 410: true, 302: false, 502: false, 408: false, 429: false, 503: false} {
 		t.Run(strconv.Itoa(status), func(t *testing.T) {
 			inWorld(t, 1, func(w *world) {
 				w.topic("dead", 1)
@@ -198,7 +198,7 @@ func TestBrakeSparesABrokenTarget(t *testing.T) {
 				settings := openapi.PushRequest{Concurrency: new(16), DeadLetterTopic: "dead"}
 				w.push(settings)
 				w.after(5 * time.Second)
-				if f := w.finds("push-blocked")[0]; *f.Offset != 0 || !strings.Contains(f.Advice, "is full") || !strings.Contains(f.Advice, "one a second") {
+				if f := w.finds("push-blocked")[0]; *f.Offset != 0 || !strings.Contains(f.Advice, "one a second") {
 					w.t.Errorf("%+v", f)
 				}
 				w.after(55 * time.Second)
@@ -269,23 +269,23 @@ func TestPushGivesBackAClosedPartition(t *testing.T) {
 func TestFailingKeyHoldsOthersUpOnlyWhenTheWindowIsFull(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		w.refusesKeys(0, http.StatusInternalServerError, "k0")
-		w.appendKeyed(0, append(customers(499, 1), "a-499", "b-500")...)
+		w.appendKeyed(0, append(customers(50_000, 1), "a-50000", "b-50001")...) // a single run
 		w.push(sixteen)
 		w.after(time.Minute)
-		w.committed(0, "499-500")
+		w.committed(0, "50000-50001")
 		if f := w.finds("push-blocked")[0]; !strings.Contains(f.Advice, "only later records with the same key wait") {
 			w.t.Errorf("%+v", f)
 		}
-		w.appendKeyed(0, "k0-501", "c-502")
+		w.refusesKeys(0, http.StatusInternalServerError, "k0", "k1")
+		w.appendKeyed(0, append(customers(9998, 2), "c-60000")...)
 		w.after(time.Minute)
 		if f := w.finds("push-blocked")[0]; !strings.Contains(f.Advice, "is full") || w.times("c") > 0 {
 			w.t.Errorf("%+v", f)
 		}
+		w.seek(59_990)
 		w.answers(nil)
-		w.must(w.PausePush(w.t.Context(), "t", "c", false))
-		w.after(time.Second)
-		w.committed(503, "")
-		w.inKeyOrder()
+		w.after(10 * time.Second)
+		w.committed(60_001, "")
 	})
 }
 

@@ -2,6 +2,8 @@ package webhook
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync/atomic"
 
 	"github.com/oncelog/oncelog/server/webhook/internal/letters"
@@ -83,17 +85,63 @@ func (l *engineLog) Commit(ctx context.Context, lease store.Lease, next int64, d
 }
 
 func (l *engineLog) CommitDone(ctx context.Context, lease store.Lease, next int64, done offsets.Set, d *push.DeadLetter) error {
-	u := store.Unit{
-		Principal: *l.owner.Load(),
-		Positions: []store.PositionCommit{{
-			Partition: l.partition(lease.Partition), Consumer: l.Consumer, NextOffset: next, Generation: lease.Generation, Done: done,
-		}},
-	}
+	u := l.unit(lease, next, done)
 	if d != nil {
 		return l.commitWithLetter(ctx, u, d)
 	}
 	_, err := l.engine.Commit(ctx, u)
 	return err
+}
+
+func (l *engineLog) MaxDoneRanges() int { return store.MaxDoneRanges(l.engine) }
+
+// CommitLetters stores several dead letters in one transaction.
+func (l *engineLog) CommitLetters(ctx context.Context, lease store.Lease, next int64, done offsets.Set, all []push.DeadLetter) error {
+	t, err := l.engine.Topic(ctx, all[0].Topic)
+	if err != nil {
+		return err
+	}
+	byPartition := map[int][]*batch.Record{}
+	for i := range all {
+		to := letterPartition(&t, lease.Partition, &all[i].Record)
+		byPartition[to] = append(byPartition[to], &all[i].Record)
+	}
+	u := l.unit(lease, next, done)
+	u.Key = &store.Key{Text: all[0].IdempotencyKey, AnyPayload: true}
+	for _, to := range slices.Sorted(maps.Keys(byPartition)) {
+		u.Appends = append(u.Appends, l.letterAppend(&t, to, byPartition[to]...))
+	}
+	_, err = l.engine.Commit(ctx, u)
+	return err
+}
+
+func (l *engineLog) unit(lease store.Lease, next int64, done offsets.Set) store.Unit {
+	return store.Unit{
+		Principal: *l.owner.Load(),
+		Positions: []store.PositionCommit{{
+			Partition: l.partition(lease.Partition), Consumer: l.Consumer, NextOffset: next, Generation: lease.Generation, Done: done,
+		}},
+	}
+}
+
+// letterPartition returns where in a dead-letter topic the letter of a record from a partition goes.
+func letterPartition(t *store.Topic, from int, letter *batch.Record) int {
+	if letter.Key != nil {
+		return batch.KeyPartition(letter.Key, t.Partitions)
+	}
+	return from % t.Partitions
+}
+
+func (l *engineLog) letterAppend(t *store.Topic, partition int, records ...*batch.Record) store.Append {
+	var builder batch.Builder
+	for _, r := range records {
+		builder.Add(r)
+	}
+	b := builder.Build()
+	if !l.clustered { // maxBatchBytes does not apply; a cluster's brokers make no such exception
+		b.PayloadBytes, b.LargestRecord = 0, 0
+	}
+	return store.Append{Partition: store.Partition{Topic: t.Name, Number: partition}, Batch: b}
 }
 
 // commitWithLetter adds a dead letter to the unit with a position, and commits it. A letter that was refused for its
@@ -103,21 +151,12 @@ func (l *engineLog) commitWithLetter(ctx context.Context, u store.Unit, d *push.
 	if err != nil {
 		return err
 	}
-	to := store.Partition{Topic: d.Topic, Number: u.Positions[0].Partition.Number % t.Partitions}
-	if d.Record.Key != nil {
-		to.Number = batch.KeyPartition(d.Record.Key, t.Partitions)
-	}
+	to := letterPartition(&t, u.Positions[0].Partition.Number, &d.Record)
 	short := letters.Shorten(d.Record)
 	withoutKey := short
 	withoutKey.Key = nil
 	for _, letter := range []*batch.Record{&d.Record, &short, &withoutKey} {
-		var builder batch.Builder
-		builder.Add(letter)
-		b := builder.Build()
-		if !l.clustered { // maxBatchBytes does not apply; a cluster's brokers make no such exception
-			b.PayloadBytes, b.LargestRecord = 0, 0
-		}
-		u.Key, u.Appends = &store.Key{Text: d.IdempotencyKey, AnyPayload: true}, []store.Append{{Partition: to, Batch: b}}
+		u.Key, u.Appends = &store.Key{Text: d.IdempotencyKey, AnyPayload: true}, []store.Append{l.letterAppend(&t, to, letter)}
 		if _, err = l.engine.Commit(ctx, u); store.CodeOf(err) != store.CodeTooLarge {
 			break
 		}

@@ -48,31 +48,37 @@ type resendable struct {
 	letter *letters.Letter // of the record; nil: it has none
 }
 
-// Resend makes one attempt to send a record of a push again, under its original id. If the target accepts it, its
-// dead letter is closed. The caller calls [store.Confirm] before it shows the result.
+// Resend makes one attempt to send a record of a push again, under its original id. It first waits until the push's
+// concurrency and rate allow that. If the target accepts the record, its dead letter is closed. The caller calls
+// [store.Confirm] before it shows the result.
 func (s *Service) Resend(ctx context.Context, topic, consumer string, in openapi.ResendRequest) (openapi.ResendResponse, error) {
 	r, err := s.prepareResend(ctx, topic, consumer, letters.Position{Partition: in.Partition, Offset: in.Offset})
 	if err != nil {
 		return openapi.ResendResponse{}, err
 	}
-	found, release, err := s.findResendable(ctx, r)
-	defer release()
-	switch {
-	case err != nil:
-		return openapi.ResendResponse{}, err
-	case found.record == nil:
-		return openapi.ResendResponse{Result: openapi.ResendGone, Reason: found.gone}, nil
-	case !r.setting.target.Matches(&found.record.Record):
-		return openapi.ResendResponse{Result: openapi.ResendFiltered}, nil
-	case found.letter == nil && !r.passed:
-		return openapi.ResendResponse{Result: openapi.ResendWaiting}, nil
+	out, found, release := openapi.ResendResponse{}, resendable{}, func() {}
+	attempt, err := r.worker.ResendFound(ctx, in.Partition, func(target *push.Target) (_ *push.Record, id string, err error) {
+		found, release, err = s.findResendable(ctx, r)
+		switch {
+		case err != nil:
+		case found.record == nil:
+			out = openapi.ResendResponse{Result: openapi.ResendGone, Reason: found.gone}
+		case !target.Matches(&found.record.Record):
+			out.Result = openapi.ResendFiltered
+		case found.letter != nil:
+			return found.record, found.letter.ID, nil // in a copy of the topic, the record itself may have another id
+		case !r.passed:
+			out.Result = openapi.ResendWaiting
+		default:
+			return found.record, "", nil
+		}
+		return nil, "", err
+	})
+	release()
+	if attempt == nil {
+		return out, err
 	}
-	id := ""
-	if found.letter != nil {
-		id = found.letter.ID // in a copy of the topic, the record itself may have another one
-	}
-	attempt := r.worker.Resend(ctx, r.setting.target, found.record, id)
-	out := openapi.ResendResponse{Result: openapi.ResendFailed, Attempt: new(attemptBody(&attempt))}
+	out = openapi.ResendResponse{Result: openapi.ResendFailed, Attempt: new(attemptBody(attempt))}
 	if !attempt.Delivered() {
 		return out, nil
 	}

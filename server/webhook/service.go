@@ -18,7 +18,7 @@ import (
 // MaxPushes limits the pushes of one server.
 const MaxPushes = 1000
 
-// stopGrace is how long the requests under way may take when a push is deleted or the server stops.
+// stopGrace is how long the requests under way may take when a push is deleted, and in [Service.Close].
 const stopGrace = 3 * time.Second
 
 // Options configure a [Service]. The zero value works, but cannot store sources or pushes.
@@ -30,8 +30,10 @@ type Options struct {
 	// MaxBodyBytes limits webhooks, besides their topic's MaxBatchBytes. 0: no further limit.
 	MaxBodyBytes int64
 	// Memory limits the bytes of the records that are being sent, and apart from that those of the headers of dead
-	// letters. 0: 256 MiB.
+	// letters. What pushes know of waiting records may take half as much. 0: 256 MiB.
 	Memory int64
+	// Requests limits the requests under way of all pushes, and also their idle connections. 0: [push.MaxRequests].
+	Requests int
 	// Logger is told when a push fails and when it goes on; nil: nothing is logged.
 	Logger *slog.Logger
 	// Metrics count requests and attempts; nil: nobody looks at them.
@@ -82,12 +84,14 @@ func Start(engine store.Engine, o Options) *Service {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
+	requests := cmp.Or(o.Requests, push.MaxRequests)
 	s := &Service{
 		o: o, engine: engine, client: push.NewClient(&o.Guard), member: memberPrefix, workers: map[pushID]*worker{},
-		gate:   fair.NewGate(fair.Limits{All: push.MaxRequests}),
+		gate:   fair.NewGate(fair.Limits{All: int64(requests)}),
 		loaded: newView(), changing: fair.NewGate(fair.Limits{Each: 1}),
 	}
 	memory := cmp.Or(o.Memory, 256<<20)
+	s.client.Limit(requests, memory/2)
 	s.pages, s.letters = pages.NewReader(engine, memory), newLetterWatch(engine, memory)
 	s.settings, _ = store.As[store.Settings](engine)
 	s.consumers, _ = store.As[store.Consumers](engine)
@@ -113,7 +117,7 @@ func (s *Service) follow() {
 		v, err := s.sync(s.alive)
 		switch {
 		case v == nil && store.CodeOf(err) == store.CodeDraining: // the engine is closed
-			s.dismissAll()
+			s.dismissAll(stopGrace)
 			return
 		case err != nil:
 			again = time.After(time.Second)
@@ -151,20 +155,24 @@ func (s *Service) syncNow(ctx context.Context) {
 }
 
 // dismissAll closes all workers, and lets no more start.
-func (s *Service) dismissAll() {
+func (s *Service) dismissAll(grace time.Duration) {
 	s.syncing.Lock()
 	defer s.syncing.Unlock()
 	s.closed = true
 	for id := range s.workers {
-		s.dismiss(id)
+		s.dismiss(id, grace)
 	}
 }
 
 // Close stops the pushes. It returns when they have committed and given their leases back. Webhooks are still
 // taken in. It may be called more than once.
-func (s *Service) Close() {
+func (s *Service) Close() { s.CloseWithin(stopGrace) }
+
+// CloseWithin is like [Service.Close], and waits this long for the requests under way. Those that it cuts off are sent
+// again after the next start.
+func (s *Service) CloseWithin(grace time.Duration) {
 	s.stop()
-	s.dismissAll()
+	s.dismissAll(grace)
 	s.running.Wait()
 	s.client.Close()
 }

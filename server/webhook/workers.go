@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/webhook/push"
@@ -69,7 +70,7 @@ func (s *Service) syncWorker(ctx context.Context, v *view, id pushID) error {
 	paused := v.pause(id) // first: a deletion removes it last, and a paused push must not run in between
 	p, w := v.push(id), s.workers[id]
 	if p == nil {
-		s.dismiss(id)
+		s.dismiss(id, stopGrace)
 		return nil
 	}
 	if w != nil && w.setting == p && w.pause == paused {
@@ -87,13 +88,13 @@ func (s *Service) syncWorker(ctx context.Context, v *view, id pushID) error {
 	return err
 }
 
-// dismiss closes the worker of a push, if it has one.
-func (s *Service) dismiss(id pushID) {
+// dismiss closes the worker of a push, if it has one. Its requests under way may take until the grace is over.
+func (s *Service) dismiss(id pushID, grace time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if w := s.workers[id]; w != nil {
 		delete(s.workers, id)
-		done := w.Close(stopGrace)
+		done := w.Close(grace)
 		s.running.Go(func() { <-done })
 	}
 }

@@ -31,7 +31,7 @@ type Config struct {
 	MakeRoom func(connections int) bool
 	// Refuse answers a request that net/http has refused.
 	Refuse refuser
-	// Drain is called before the socket is closed. It must end the requests that wait.
+	// Drain is called before the socket is closed. It must end the requests that wait. Its time counts as part of DrainTimeout.
 	Drain func()
 }
 
@@ -71,9 +71,9 @@ func Serve(ctx context.Context, socket net.Listener, c Config) error {
 	case <-ctx.Done():
 		defer func() { <-failed }() //nolint:errcheck // then the socket is closed
 	}
-	c.Drain()
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.DrainTimeout)
 	defer cancel()
+	c.Drain()
 	if err := web.Shutdown(limited); err != nil {
 		c.Logger.WarnContext(ctx, "requests were cut off", slog.Any("error", errors.Join(err, web.Close())))
 	}

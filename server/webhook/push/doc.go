@@ -5,20 +5,32 @@
 // the HTTP API for oncelog forward, and posts their records to a [Target]. A [Guard] keeps a server's requests away from
 // its own network.
 //
+// # Who decides
+//
+// Two types without goroutines or a clock decide what starts next. Each partition's window (package window) chooses the
+// record, and the push's limit (limit.go) says whether there is a place for it. Whatever has a record ready stands in the
+// worker's line, and Worker.schedule (schedule.go) serves that line after every change. It never waits.
+//
 // # Goroutines
 //
-// The worker's own goroutine claims one partition after another, and starts a lane for each lease. A lane keeps its open
-// records in a window, which says what may be sent next and what can be committed. At concurrency 1 the lane opens only
-// one record at a time, and is otherwise the same. It has these goroutines:
+// The worker's own goroutine claims one partition after another, and starts a lane for each lease. At concurrency 1 a
+// lane opens only one record at a time, and is otherwise the same. It has these goroutines:
 //
-//   - The dispatcher (lane.go) sleeps until a record can start or there is more to read. It then waits for a place at
-//     the gate, takes a record, and starts a turn.
-//   - A turn (send.go) has one place. It sends its record and takes the next (take.go), until none is ready or a quarter
-//     of a second is over. One turn takes at a time. At concurrency 1, the dispatcher runs the turn itself.
-//   - The committer (lease.go) commits soon after any progress, and regularly to renew the lease.
-//   - At the end of the partition, a watcher waits for the next record.
+//   - The reader (lane.go, read.go) fills the window, and waits at the end of the partition. It also ends the lane.
+//   - A turn (turn.go) has one place. It reads its record, sends it, and goes on with the next for a quarter of a second.
+//   - The committer (lease.go) commits soon after any progress, and regularly to renew the lease. It also stores the dead
+//     letters that are due (giveup.go).
 //
-// A record that waits for its retry has only a timer. The worker remembers its failures (retry.go), so they outlast a pause.
+// A record that waits for its retry has no goroutine and no timer of its own (delays.go). The worker remembers its
+// failures (failures.go), so they outlast a pause.
+//
+// # Locks
+//
+// No lock is held during a request, a call to the log, or a callback of [Options]. They are taken in this order:
+//
+//  1. Worker.mu, which guards the limit, the line, the failures, and the window of every lane.
+//  2. pageCache.mu, or Client.mu.
+//  3. The lock of the log's memory, when a page is released.
 //
 // # Rules
 //
@@ -26,9 +38,7 @@
 //     requests, commits, and only then gives the lease back. The partition's next lane waits for that.
 //   - A waiting record keeps no content. It is sent from a page that is at most a quarter of a second old (page.go), so
 //     an erasure also stops records that the lane has already seen.
-//   - A lane without a place has no page, and a page counts against the log's memory until its last request has ended.
-//   - Commits go one at a time. A dead letter is stored in the same commit that makes its record done (giveup.go).
-//   - After ten failures without a success, a lane starts one request a second. Otherwise a broken target would turn a
-//     whole window of records into dead letters every few minutes.
+//   - Commits go one at a time. Dead letters are stored in the same commit that makes their records done.
 //   - A failure counts towards a dead letter only if the record may have caused it; see [Failure].
+//   - No push can take all of what the pushes of a server share (shares.go).
 package push

@@ -2,73 +2,172 @@ package push
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/offsets"
 )
 
-// letterRefused begins the error of an attempt after which the record should have become a dead letter.
-const letterRefused = "the dead letter was not stored: "
+const (
+	// letterRefused begins the error of an attempt after which the record should have become a dead letter.
+	letterRefused = "the dead letter was not stored: "
+	// The most letters in one transaction, which may have 100 appends, and the size of their records.
+	maxLetters     = 100
+	maxLetterBytes = 512 << 10
+	// maxDue is how many letters may wait for the log before a lane starts no more requests. Each keeps its record.
+	maxDue = 2 * maxLetters
+)
 
-// giveUp skips a record or makes it a dead letter, if the target says so, and reports whether it has. If the letter is
-// not stored, it notes the reason in the attempt.
-func (l *lane) giveUp(t *Target, r *Record, last *Attempt) (bool, error) {
-	closed := last.unanswered == causeClosed
-	if !t.Skip && t.DeadLetterTopic == "" || closed && l.w.gaveUpOnClosed.Swap(true) {
-		return false, nil
-	}
-	if t.Skip {
-		l.finish(r.Offset, false)
-		return true, nil
-	}
-	err := l.bury(r.Offset, &DeadLetter{
-		Topic: t.DeadLetterTopic, Record: l.w.o.deadLetter(r, last),
-		// With the generation, a record that is replayed and fails again is not taken for a retry. The webhook-id would
-		// not do: two records of one event share it, and the second would get no letter.
-		IdempotencyKey: fmt.Sprintf("%s.%d", l.w.o.recordID(r), l.Generation),
-	})
-	if err == nil {
-		return true, nil
-	}
-	if closed {
-		l.w.gaveUpOnClosed.Store(false)
-	}
-	last.Error = letterRefused + string(store.CodeOf(err))
-	if e, ok := errors.AsType[*store.Error](err); ok {
-		last.Error += ": " + e.Detail
-	}
-	return false, err
+// letter is a record that is due to become a dead letter. It is delayed in the window meanwhile, so its key waits.
+type letter struct {
+	topic   string
+	record  *Record
+	release func()
+	last    Attempt
 }
 
-// bury stores a dead letter and finishes its record.
+// givesUp decides whether a record that has just failed gets no more attempts. The caller holds Worker.mu.
+func (l *lane) givesUp(t *Target, f *failure, a *Attempt) bool {
+	usedUp := a.Counts() && int(f.counted) >= t.MaxAttempts
+	shed := !l.inOrder && !a.asksForTime() && l.window.Sheds(f.offset)
+	closed := a.unanswered == causeClosed
+	if !usedUp && !shed || !t.Skip && t.DeadLetterTopic == "" || closed && l.w.gaveUpOnClosed {
+		return false
+	}
+	if closed {
+		l.w.gaveUpOnClosed = true
+	}
+	return true
+}
+
+// giveUp finishes the record of an attempt, which is skipped or has become a dead letter. The caller holds Worker.mu.
+func (l *lane) giveUp(last *Attempt) {
+	l.window.GiveUp(last.Offset)
+	l.finish(last.Offset, false)
+	last.GivenUp, last.RetryAt = true, time.Time{}
+}
+
+// storeLetters stores the letters that are due. Those that become due meanwhile go together in the next call.
+func (l *lane) storeLetters() {
+	l.w.mu.Lock()
+	due := l.due
+	l.w.mu.Unlock()
+	for len(due) > 0 {
+		batch := due[:l.batchSize(due)]
+		l.bury(batch)
+		due = due[len(batch):]
+		l.update(func() { l.due = append([]*letter(nil), l.due[len(batch):]...) })
+		for _, d := range batch {
+			d.release()
+			l.w.tell(&d.last)
+		}
+	}
+}
+
+// batchSize returns how many of the first letters fit into one transaction.
+func (l *lane) batchSize(due []*letter) int {
+	if _, takesSeveral := l.w.o.Log.(bulkLog); !takesSeveral {
+		return 1
+	}
+	n, bytes := 1, due[0].record.size()
+	for ; n < min(len(due), maxLetters) && due[n].topic == due[0].topic; n++ {
+		bytes += due[n].record.size()
+		if bytes > maxLetterBytes {
+			break
+		}
+	}
+	return n
+}
+
+// bury stores some dead letters and finishes their records. A record whose letter is not stored goes on waiting for its retry.
 //
-// An engine takes a letter only with a commit that makes something done that was not, so each record gets one. The
-// progress therefore goes first, in a commit of its own: together with it, a second letter would pass for new.
-func (l *lane) bury(offset int64, d *DeadLetter) error {
-	l.committing.Lock()
-	defer l.committing.Unlock()
-	if err := l.commitProgress(); err != nil {
+// An engine takes letters only with a commit whose offsets are all new, so each record gets one. The progress therefore
+// goes first, in a commit of its own: if an earlier commit of it had lost its answer, the letters would be refused.
+func (l *lane) bury(batch []*letter) {
+	var err error
+	if l.progress() != l.committed || l.doubtful() {
+		err = l.commit()
+	}
+	if err == nil {
+		err = l.writeLetters(batch)
+		if len(batch) > 1 && l.held.Err() == nil && concernsOneLetter(err) {
+			for i := range batch {
+				l.settleLetters(batch[i:i+1], l.writeLetters(batch[i:i+1]))
+			}
+			return
+		}
+	}
+	l.settleLetters(batch, err)
+}
+
+// concernsOneLetter reports whether a transaction may have been refused for only some of its letters, such as one whose
+// record has just been erased.
+func concernsOneLetter(err error) bool {
+	code := store.CodeOf(err)
+	return code == store.CodeConsumerFenced || code == store.CodeTooLarge || code == store.CodeInvalidArgument
+}
+
+// writeLetters commits letters together with their records.
+func (l *lane) writeLetters(batch []*letter) error {
+	o, first := &l.w.o, batch[0].record
+	letters, ranges := make([]DeadLetter, len(batch)), make([]offsets.Range, len(batch))
+	for i, d := range batch {
+		letters[i] = DeadLetter{Topic: d.topic, Record: o.deadLetter(d.record, &d.last)}
+		ranges[i] = offsets.Range{First: d.record.Offset, Last: d.record.Offset}
+	}
+	with := progress{l.committed.next, offsets.Of(ranges...)}
+	if l.inOrder {
+		with = progress{next: first.Offset + 1}
+	}
+	// With the generation, a record that is replayed and fails again is not taken for a retry. The webhook-id would
+	// not do: two records of one event share it, and the second would get no letter.
+	letters[0].IdempotencyKey = fmt.Sprintf("%s.%d", o.recordID(first), l.Generation)
+	if len(batch) > 1 { // another set of letters must not be taken for a retry either
+		letters[0].IdempotencyKey += fmt.Sprintf(".%.8x", sha256.Sum256(with.done.Append(nil)))
+	}
+	if err := l.write(with, letters); err != nil && !l.isDone(first.Offset) {
 		return err
 	}
-	with := progress{l.committed.next, offsets.Of(offsets.Range{First: offset, Last: offset})}
-	if l.serial {
-		with = progress{next: offset + 1}
-	}
-	if err := l.write(with, d); err != nil && !l.isDone(offset) {
-		return err
-	}
-	l.finish(offset, false) // before the next commit, which would otherwise move the position back
 	return nil
+}
+
+// settleLetters finishes the records of some letters, or else notes why they were not stored.
+func (l *lane) settleLetters(batch []*letter, refusal error) {
+	w := l.w
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, d := range batch {
+		a := &d.last
+		if refusal == nil {
+			l.giveUp(a)
+			continue
+		}
+		if a.unanswered == causeClosed {
+			w.gaveUpOnClosed = false
+		}
+		a.Error = letterRefused + string(store.CodeOf(refusal))
+		if e, ok := errors.AsType[*store.Error](refusal); ok {
+			a.Error += ": " + e.Detail
+		}
+		if f := w.failureAt(l.Partition, a.Offset); f != nil {
+			f.noteResult(a)
+		}
+		// The letter of a record that has just been erased is refused too, and a new page shows that at once. If the
+		// record is still there, beginRequest makes it wait for its retry.
+		l.pages.clear()
+		l.wakeAt(a.Offset, time.Now())
+	}
 }
 
 // isDone finds out whether a dead letter was stored although its commit has failed, as when only the answer is lost.
 // The error cannot tell, nor whether the lease is lost: the letter of an erased record is refused as fenced too.
-func (l *lease) isDone(offset int64) bool {
+func (l *lane) isDone(offset int64) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
-	positions, err := l.worker.o.Log.Positions(ctx)
+	positions, err := l.w.o.Log.Positions(ctx)
 	if err != nil || l.Partition >= len(positions) {
 		l.doubt()
 		return false

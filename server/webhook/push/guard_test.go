@@ -70,7 +70,7 @@ func TestDialerChecksEachAddressAgain(t *testing.T) {
 			},
 		})
 		a := client.post(t.Context(), target(t, c.url), &Name{}, &Record{}, "")
-		if !slices.Equal(dialed, strings.Fields(c.dialed)) || strings.Contains(a.Error, "--push-allow") != (c.dialed == "") || a.counts() {
+		if !slices.Equal(dialed, strings.Fields(c.dialed)) || strings.Contains(a.Error, "--push-allow") != (c.dialed == "") || a.Counts() {
 			t.Errorf("%+v: dialed %q, attempt %+v", c, dialed, a)
 		}
 	}

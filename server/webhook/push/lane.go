@@ -10,51 +10,60 @@ import (
 	"github.com/oncelog/oncelog/store/window"
 )
 
-const (
-	// linger is how long a lane waits at the end of its partition. A record that comes meanwhile needs no claim.
-	linger = 2 * time.Second
-	// serialTime is how long a serial worker stays with one partition.
-	serialTime = time.Second
-)
-
 // lane sends the records of one partition while it has the lease.
 type lane struct {
-	*lease
-	w      *Worker
-	member string
-	serial bool          // as its plans say; a plan that differs gets a new lane
-	before *lane         // that had the partition, and may still have requests under way
-	ended  chan struct{} // closed when it sends nothing more and has given the lease back
-	until  time.Time     // when a serial worker moves on
-
-	changed chan struct{} // wakes the dispatcher
-	turns   sync.WaitGroup
-	taking  chan struct{} // a lock, which is held while the log is read; see take
+	lease
+	w       *Worker
+	member  string
+	inOrder bool          // as its plans say; a plan that differs gets a new lane
+	before  *lane         // that had the partition, and may still have requests under way
+	ended   chan struct{} // closed when it sends nothing more and has given the lease back
+	hungry  chan struct{} // wakes the reader
 	pages   pageCache
+	running sync.WaitGroup // turns
 
-	mu        sync.Mutex
+	// Worker.mu guards the rest.
+	stint     *stint // nil before the first
 	window    *window.Window
-	places    int       // that the dispatcher and the turns have
+	unopened  unopened
+	delays    delays
+	alarm     *alarm
+	due       []*letter
+	inLine    bool
+	turns     int
 	underWay  int       // requests
-	lastStart time.Time // of a request
-	atEnd     bool      // there is nothing to read until the watcher says so
-	broken    bool      // a read has failed
+	lastStart time.Time // of a request, for the brake
+	lastDone  time.Time // when a record last finished
+	earliest  int64     // of the partition, as far as a read has shown that
+	trimmed   int64     // records that OnTrimmed has not been told of
+	memory    int64     // that is counted for it
+}
+
+// stint is the time in which a lane follows one plan.
+type stint struct {
+	*plan
+	live context.Context //nolint:containedctx // ends with the plan, the lease, or a failed read
+	fail context.CancelCauseFunc
 }
 
 func (w *Worker) newLane(member string, granted store.Lease) *lane {
-	p, _ := w.current()
-	l := &lane{
-		w: w, member: member, serial: p.serial, ended: make(chan struct{}), changed: make(chan struct{}, 1),
-		taking: make(chan struct{}, 1), window: window.New(granted.NextOffset, granted.Done),
-	}
-	l.lease = newLease(w, granted, l.progress)
-	l.pages = pageCache{o: &w.o, partition: granted.Partition, serial: p.serial}
-	if w.o.Serial {
-		l.until = time.Now().Add(serialTime)
-	}
 	w.tellTrimmed(granted.Partition, w.newlyTrimmed(granted.Partition, granted.NextOffset-granted.Trimmed, granted.NextOffset, offsets.Set{}))
+	maxRanges := offsets.MaxRanges
+	if log, ok := w.o.Log.(bulkLog); ok {
+		maxRanges = log.MaxDoneRanges()
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	l := &lane{
+		w: w, member: member, inOrder: w.plan.inOrder, ended: make(chan struct{}), hungry: make(chan struct{}, 1),
+		window: window.OfRuns(granted.NextOffset, granted.Done, maxRanges), lastDone: time.Now(),
+		pages: pageCache{o: &w.o, partition: granted.Partition, inOrder: w.plan.inOrder},
+	}
+	l.begin(granted)
+	l.alarm = w.newAlarm(func() {
+		l.refresh()
+		w.schedule()
+	})
 	if l.before = w.lanes[granted.Partition]; l.before != nil {
 		l.before.lose() // somebody has set the position, or its lease has run out
 	}
@@ -62,41 +71,73 @@ func (w *Worker) newLane(member string, granted store.Lease) *lane {
 	return l
 }
 
-// progress returns what the lane can commit. A serial lane commits no ranges: it has only those that are stored already,
-// and its log may be too old to know them.
-func (l *lane) progress() progress {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	next, done := l.window.Progress()
-	if l.serial {
-		return progress{next: next}
-	}
-	return progress{next, done}
-}
-
-// update changes what mu guards, and wakes the dispatcher.
+// update changes what Worker.mu guards, and starts what can start then.
 func (l *lane) update(change func()) {
-	l.mu.Lock()
+	l.w.mu.Lock()
+	defer l.w.mu.Unlock()
 	change()
-	l.mu.Unlock()
-	signal(l.changed)
+	l.refresh()
+	l.w.schedule()
 }
 
-// run is the dispatcher.
+// refresh acts on any change of the lane: it opens records, ends delays, wakes the reader, and joins the worker's line.
+// The caller holds Worker.mu, and then calls Worker.schedule.
+func (l *lane) refresh() {
+	if !l.isLive() {
+		return
+	}
+	now := time.Now()
+	l.countMemory(int64(l.window.Runs()*runBytes + l.w.failingIn(l.Partition)*failureBytes))
+	l.window.SetCramped(!l.w.o.Client.shares.hasMemory(l.w.memory))
+	l.fill()
+	l.wakeDue(now)
+	if l.need() != needsNothing {
+		signal(l.hungry)
+	}
+	if !l.inLine && l.staysInLine(now) {
+		l.w.line = append(l.w.line, l)
+	}
+}
+
+// isLive reports whether the lane follows a plan that has not ended. The caller holds Worker.mu.
+func (l *lane) isLive() bool {
+	return l.stint != nil && l.stint.live.Err() == nil && l.held.Err() == nil
+}
+
+func (l *lane) countMemory(bytes int64) {
+	if more := bytes - l.memory; more != 0 {
+		l.memory = bytes
+		l.w.memory += more
+		l.w.o.Client.shares.memory.Add(more)
+	}
+}
+
+// finish makes an open record done. The caller holds Worker.mu.
+func (l *lane) finish(offset int64, accepted bool) {
+	l.window.Finish(offset, accepted)
+	l.w.forget(l.Partition, offset)
+	l.lastDone = time.Now()
+	signal(l.moved)
+}
+
+// run is the lane's own goroutine.
 func (l *lane) run() {
-	stopRenewing := l.renew()
+	stopCommitter := l.startCommitter()
 	if l.before != nil {
 		<-l.before.ended
 		l.before = nil
 	}
 	for l.followPlan() {
 	}
-	l.turns.Wait()
-	stopRenewing()
+	l.running.Wait()
+	stopCommitter()
+	l.storeLetters()
 	l.giveBack()
 
 	l.w.mu.Lock()
 	defer l.w.mu.Unlock()
+	l.alarm.timer.Stop()
+	l.countMemory(0)
 	delete(l.w.members, l.member)
 	if l.w.lanes[l.Partition] == l {
 		delete(l.w.lanes, l.Partition)
@@ -104,74 +145,42 @@ func (l *lane) run() {
 	close(l.ended)
 }
 
-// followPlan starts turns until the worker's plan ends, and reports whether the lane may go on with the next plan.
+// followPlan reads until the worker's plan ends, and reports whether the lane may go on with the next plan.
 func (l *lane) followPlan() bool {
 	p, _ := l.w.current()
-	if p.target == nil || p.serial != l.serial || l.held.Err() != nil {
+	if p.target == nil || p.inOrder != l.inOrder || l.held.Err() != nil {
 		return false
 	}
-	ctx, cancel := context.WithCancel(p.ctx)
-	defer cancel()
-	stop := context.AfterFunc(l.held, cancel)
+	s := &stint{plan: p}
+	s.live, s.fail = context.WithCancelCause(p.ctx)
+	stop := context.AfterFunc(l.held, func() { s.fail(nil) })
 	defer stop()
-	l.update(l.window.Unbrake)
-	for ctx.Err() == nil && l.held.Err() == nil {
-		if !l.step(ctx, p) || l.w.o.Serial && !time.Now().Before(l.until) {
-			return false
-		}
-	}
-	return true
-}
-
-// step starts a turn or waits, and reports whether the lane goes on.
-func (l *lane) step(ctx context.Context, p *plan) bool {
-	l.mu.Lock()
-	move, braking := l.nextMove()
-	broken, idle := l.broken, l.window.Len() == 0
-	l.mu.Unlock()
-	switch {
-	case broken:
-		sleep(ctx, afterError)
+	l.update(func() {
+		l.stint, l.unopened = s, unopened{} // those were chosen by the old filter
+		l.window.Unbrake()
+		l.wakeAll()
+	})
+	l.readOn(s)
+	idle := s.live.Err() == nil
+	l.update(func() { s.fail(nil) })            // with the lock, so that no turn starts afterwards
+	if context.Cause(s.live) == errUnreadable { //nolint:errorlint // it is never wrapped
+		sleep(p.ctx, afterError)
 		return false // a new claim finds out what has become of the partition
-	case move == moveNone && idle:
-		return !l.w.o.Serial && l.await(ctx, linger)
-	case move == moveNone && l.w.o.Serial:
-		l.await(ctx, time.Until(l.until))
-	case move == moveNone:
-		l.await(ctx, claimWait) // any time would do, because every change wakes it
-	case move == moveBrake:
-		l.await(ctx, braking)
-	case l.doubtful() && l.commit() != nil: //nolint:contextcheck // a commit outlasts the plan
-		sleep(ctx, afterError)
-	default:
-		l.startTurn(ctx, p)
 	}
-	return true
-}
-
-// await waits for a change or the end of ctx, and reports whether one has come in time.
-func (l *lane) await(ctx context.Context, limit time.Duration) bool {
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
-	select {
-	case <-l.changed:
-	case <-ctx.Done():
-	case <-timer.C:
-		return false
-	}
-	return true
+	return !idle
 }
 
 // giveBack commits what is left and gives the lease back. While the log is away it keeps trying: otherwise the push
 // would afterwards wait until its own lease has run out, and then send the last records again.
 func (l *lane) giveBack() {
+	l.pages.clear()
 	for deadline := time.Now().Add(LeaseTime); ; {
-		if l.held.Err() == nil && l.progress() != l.committed {
+		if l.progress() != l.committed && l.held.Err() == nil {
 			_ = l.commit() // otherwise the records are sent again
 		}
 		err := l.w.release(l.member)
 		p, closed := l.w.current()
-		if err == nil || closed || l.w.o.Serial || time.Now().After(deadline) { // a serial worker's next claim releases it
+		if err == nil || closed || time.Now().After(deadline) {
 			break
 		}
 		sleep(p.ctx, afterError)

@@ -25,29 +25,32 @@ type progress struct {
 	done offsets.Set
 }
 
-// lease keeps a partition claimed, and commits the progress in it.
+// lease is the part of a lane that keeps its partition claimed, and commits the progress in it.
 type lease struct {
 	store.Lease
-	worker *Worker
-	held   context.Context //nolint:containedctx // ends when the lease is known to be lost
-	lose   context.CancelFunc
+	held context.Context //nolint:containedctx // ends when the lease is known to be lost
+	lose context.CancelFunc
 
-	current func() progress
-	moved   chan struct{} // the progress has changed
+	// These wake the committer.
+	moved, lettersDue chan struct{}
 	// renewed is when the last commit began, by the wall clock, which also counts the time that a laptop sleeps.
 	// 0: that commit has failed.
 	renewed atomic.Int64
 
-	committing sync.Mutex // held during a commit, so that positions never go back
-	committed  progress
+	// committed belongs to the committer, and after its end to the lane's own goroutine. No other goroutine commits, so
+	// positions never go back.
+	committed progress
 }
 
-func newLease(w *Worker, granted store.Lease, current func() progress) *lease {
-	l := &lease{Lease: granted, worker: w, current: current, moved: make(chan struct{}, 1)}
+// begin starts a lane's lease.
+func (l *lane) begin(granted store.Lease) {
+	l.Lease, l.moved, l.lettersDue = granted, make(chan struct{}, 1), make(chan struct{}, 1)
 	l.committed.next = granted.NextOffset - granted.Trimmed
+	if !l.inOrder {
+		l.committed.done = granted.Done
+	}
 	l.held, l.lose = context.WithCancel(context.Background())
 	l.renewed.Store(time.Now().UnixMilli())
-	return l
 }
 
 // doubtful reports whether another worker may have the partition by now. No request may start then.
@@ -56,21 +59,31 @@ func (l *lease) doubtful() bool { return time.Since(time.UnixMilli(l.renewed.Loa
 // doubt makes the lease doubtful until a commit succeeds.
 func (l *lease) doubt() { l.renewed.Store(0) }
 
-// renew starts the committer, which commits soon after any progress and regularly without it.
-func (l *lease) renew() (stop func()) {
+// progress returns what the lane can commit. It also forgets the failures of records that are done, and tells of those
+// that were trimmed.
+//
+// A lane that is in order commits no ranges: it has only those that are stored already, and its log may be too old to
+// know them.
+func (l *lane) progress() progress {
+	l.w.mu.Lock()
+	p := progress{next: l.window.Position()}
+	if !l.inOrder {
+		p.next, p.done = l.window.Progress()
+	}
+	l.w.forgetDone(l.Partition, p)
+	trimmed := l.trimmed
+	l.trimmed = 0
+	l.w.mu.Unlock()
+	l.w.tellTrimmed(l.Partition, trimmed)
+	return p
+}
+
+// startCommitter starts the committer, which commits soon after any progress and regularly without it.
+func (l *lane) startCommitter() (stop func()) {
 	ctx, cancel := context.WithCancel(l.held)
 	var running sync.WaitGroup
 	running.Go(func() {
-		for {
-			select {
-			case <-l.moved:
-				sleep(ctx, commitDelay)
-			case <-time.After(renewEvery):
-			case <-ctx.Done():
-			}
-			if ctx.Err() != nil {
-				return
-			}
+		for l.awaitCommit(ctx) {
 			_ = l.commit() //nolint:contextcheck // it must also work after ctx has ended; a failure makes the lease doubtful
 		}
 	})
@@ -80,26 +93,46 @@ func (l *lease) renew() (stop func()) {
 	}
 }
 
-// commit commits the progress.
-func (l *lease) commit() error {
-	l.committing.Lock()
-	defer l.committing.Unlock()
-	return l.commitProgress()
+// awaitCommit waits until the next commit is due, and stores dead letters meanwhile. It returns false when ctx ends.
+func (l *lane) awaitCommit(ctx context.Context) bool {
+	due, moved := time.Now().Add(renewEvery), l.moved
+	switch {
+	case l.doubtful():
+		due, moved = time.Now().Add(afterError), nil
+	case l.committed.done.Len() > offsets.MaxRanges:
+		moved = nil // the engine writes all ranges for each commit, and appends to other topics would wait for that
+	}
+	for ctx.Err() == nil && time.Now().Before(due) {
+		timer := time.NewTimer(time.Until(due))
+		select {
+		case <-moved:
+			moved = nil
+			if soon := time.Now().Add(commitDelay); soon.Before(due) {
+				due = soon
+			}
+		case <-l.lettersDue:
+			l.storeLetters() //nolint:contextcheck // a commit outlasts the committer
+		case <-timer.C:
+		case <-ctx.Done():
+		}
+		timer.Stop()
+	}
+	return ctx.Err() == nil
 }
 
-// commitProgress is commit for a caller that holds committing.
-func (l *lease) commitProgress() error {
-	began, p := time.Now(), l.current()
-	l.worker.forgetDone(l.Partition, p)
-	err := l.write(p, nil)
-	if !p.done.Empty() && refusesRanges(err) {
-		p.done = offsets.Set{} // at worst, those records are sent again
-		err = l.write(p, nil)
+// commit commits the progress.
+func (l *lane) commit() error {
+	began, p := time.Now(), l.progress()
+	news := progress{p.next, p.done.ChangedSince(l.committed.done)}
+	err := l.write(news, nil)
+	if !news.done.Empty() && refusesRanges(err) {
+		p.done = l.committed.done // at worst, the other records are sent again
+		err = l.write(progress{next: p.next}, nil)
 	}
 	switch code := store.CodeOf(err); {
 	case err == nil:
 		l.committed = p
-		l.renewed.Store(began.UnixMilli())
+		l.update(func() { l.renewed.Store(began.UnixMilli()) })
 	case code == store.CodeConsumerFenced, code == store.CodeOffsetBehind, code == store.CodeUnknownConsumer:
 		l.lose()
 		return err
@@ -108,7 +141,7 @@ func (l *lease) commitProgress() error {
 	default:
 		l.doubt()
 	}
-	l.worker.report(err)
+	l.w.report(err)
 	return err
 }
 
@@ -118,12 +151,19 @@ func refusesRanges(err error) bool {
 	return code == store.CodeInvalidArgument || code == store.CodeTooLarge || code == store.CodeUnsupported
 }
 
-// write makes one call to the log. d may be nil.
-func (l *lease) write(p progress, d *DeadLetter) error {
+// write makes one call to the log. Only a [bulkLog] takes several letters.
+func (l *lane) write(p progress, letters []DeadLetter) error {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
-	if log, ok := l.worker.o.Log.(RangeLog); ok && !p.done.Empty() {
+	if log, ok := l.w.o.Log.(bulkLog); ok && len(letters) > 1 {
+		return log.CommitLetters(ctx, l.Lease, p.next, p.done, letters)
+	}
+	var d *DeadLetter
+	if len(letters) > 0 {
+		d = &letters[0]
+	}
+	if log, ok := l.w.o.Log.(RangeLog); ok && !p.done.Empty() {
 		return log.CommitDone(ctx, l.Lease, p.next, p.done, d)
 	}
-	return l.worker.o.Log.Commit(ctx, l.Lease, p.next, d)
+	return l.w.o.Log.Commit(ctx, l.Lease, p.next, d)
 }

@@ -38,6 +38,13 @@ type RangeLog interface {
 	CommitDone(ctx context.Context, l store.Lease, next int64, done offsets.Set, d *DeadLetter) error
 }
 
+// bulkLog is a [RangeLog] that may store more than [offsets.MaxRanges] ranges, and takes several dead letters at once.
+type bulkLog interface {
+	MaxDoneRanges() int
+	// CommitLetters is like CommitDone. All letters are for one topic, and the first has the idempotency key of all.
+	CommitLetters(ctx context.Context, l store.Lease, next int64, done offsets.Set, letters []DeadLetter) error
+}
+
 // Position is where a consumer is in a partition.
 type Position struct {
 	Next     int64 // committed

@@ -15,17 +15,24 @@ import (
 const (
 	// freshFor is how long after a read its records may be sent. A record that is erased is not sent any later.
 	freshFor = 250 * time.Millisecond
-	// pagesKept is how many pages a lane keeps above concurrency 1. Its keys move at different speeds, so with one page
-	// it would read back and forth for every record.
-	pagesKept = 4
+	// The most pages that a lane keeps above concurrency 1, and their bytes before it reads another. Its keys move at
+	// different speeds, so with one page it would read back and forth for every record.
+	pagesKept = 16
+	bytesKept = 2 << 20
 	// pageRecords limits the records that are decoded from one read, whose first batch may have any number.
 	pageRecords = 1024
+	// fewRecords takes its place for a start that is far from all others, such as a retry.
+	fewRecords = 32
+	// copyUpTo is the size of the largest record that a request copies out of its page. The page then need not wait for
+	// the answer, so targets that hang cannot take the memory for pages with a few small records.
+	copyUpTo = 16 << 10
 )
 
 // page has the records at the offsets from first to end, without end. It does not change, so requests can share it.
 type page struct {
 	first, end int64
 	records    []Record
+	bytes      int64 // of the batches that they are in
 	readAt     time.Time
 	expiry     *time.Timer
 
@@ -54,47 +61,96 @@ func (p *page) find(offset int64) *Record {
 	return nil
 }
 
+// lend hands the caller's use of the page on to one of its records, which must be released.
+func (p *page) lend(r *Record) (_ *Record, release func()) {
+	if r.size() > copyUpTo {
+		return r, p.release
+	}
+	r = r.clone()
+	p.release()
+	return r, func() {}
+}
+
 // pageCache reads the pages of one partition, and keeps the last few while they are fresh.
 type pageCache struct {
 	o         *Options
 	partition int
-	serial    bool // the lane never goes back, so it needs no page but the last
+	inOrder   bool // the lane never goes back, so it needs no page but the last
 
-	mu    sync.Mutex
-	pages []*page // oldest first
+	mu      sync.Mutex
+	pages   []*page // oldest first
+	reading []*reading
+}
+
+// reading is a read that is under way. It will probably bring the records from first to end, without end.
+type reading struct {
+	first, end int64
+	done       chan struct{}
 }
 
 // at returns a fresh page that has the offset, or that ends there if the partition does. The caller must release it.
-// Only one goroutine may call at at a time.
-func (c *pageCache) at(ctx context.Context, t *Target, offset int64) (*page, error) {
-	if p := c.cached(offset); p != nil {
-		return p, nil
+// Unless whole is set, it may read only a few records. It waits for no other read but one of the same records.
+func (c *pageCache) at(ctx context.Context, t *Target, offset int64, whole bool) (*page, error) {
+	for {
+		p, r, isOwn := c.lookUp(offset, whole)
+		switch {
+		case p != nil:
+			return p, nil
+		case isOwn:
+			p, err := c.read(ctx, t, offset, int(r.end-r.first))
+			c.endReading(r)
+			return p, err
+		}
+		select {
+		case <-r.done:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
 	}
-	p, err := c.read(ctx, t, offset)
-	if err != nil {
-		return nil, err
-	}
-	p.users.Store(1)
-	if p.end > offset {
-		c.keep(p)
-	}
-	return p, nil
 }
 
-// cached returns a fresh page with the offset. If there is none, it makes room for one.
-func (c *pageCache) cached(offset int64) *page {
+// lookUp returns a fresh page with the offset, or else a read for it. If that read is new, the caller has to make it.
+func (c *pageCache) lookUp(offset int64, whole bool) (_ *page, _ *reading, isOwn bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range slices.Backward(c.pages) {
 		if p.first <= offset && offset < p.end && time.Since(p.readAt) < freshFor {
 			p.users.Add(1)
-			return p
+			return p, nil, false
+		}
+		whole = whole || p.end <= offset && offset < p.end+fewRecords // the lane has used that page up, so it is quick here
+	}
+	for _, r := range c.reading {
+		if r.first <= offset && offset < min(r.end, r.first+fewRecords) {
+			return nil, r, false
 		}
 	}
-	if n := len(c.pages); n == pagesKept || n > 0 && c.serial {
+	c.makeRoom()
+	r := &reading{first: offset, end: offset + fewRecords, done: make(chan struct{})}
+	if whole {
+		r.end = offset + pageRecords
+	}
+	c.reading = append(c.reading, r)
+	return nil, r, true
+}
+
+// makeRoom drops old pages, whose memory the next read may need. The caller holds mu.
+func (c *pageCache) makeRoom() {
+	var bytes int64
+	for _, p := range c.pages {
+		bytes += p.bytes
+	}
+	for len(c.pages) > 0 && (c.inOrder || len(c.pages) >= pagesKept || bytes > bytesKept) {
+		bytes -= c.pages[0].bytes
 		c.remove(c.pages[0])
 	}
-	return nil
+}
+
+func (c *pageCache) endReading(r *reading) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.reading = slices.DeleteFunc(c.reading, func(other *reading) bool { return other == r })
+	close(r.done)
 }
 
 // keep adds a page. It leaves by itself when it is stale, because the next read may be waiting for its memory.
@@ -127,37 +183,41 @@ func (c *pageCache) clear() {
 	}
 }
 
-// read reads a page from the log, within the log's memory if that is limited.
-func (c *pageCache) read(ctx context.Context, t *Target, offset int64) (*page, error) {
+// read reads a page with at most some records, within the log's memory if that is limited, and keeps it.
+func (c *pageCache) read(ctx context.Context, t *Target, offset int64, records int) (*page, error) {
 	var (
 		stored store.Records
 		err    error
 	)
 	p := &page{first: offset, free: func() {}}
 	if log, counts := c.o.Log.(CountingLog); counts {
-		stored, p.free, err = log.ReadCounted(ctx, t.url.String(), c.partition, offset)
+		stored, p.free, err = log.ReadCounted(pages.AtMost(ctx, records), t.url.String(), c.partition, offset)
 	} else {
 		stored, err = c.o.Log.Read(ctx, c.partition, offset)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := c.decode(&stored, p); err != nil {
+	if err := c.decode(&stored, p, records); err != nil {
 		p.free()
 		return nil, err
+	}
+	p.users.Store(1)
+	if p.end > offset {
+		c.keep(p)
 	}
 	return p, nil
 }
 
 // decode fills a page with the records of a read.
-func (c *pageCache) decode(stored *store.Records, p *page) error {
+func (c *pageCache) decode(stored *store.Records, p *page, records int) error {
 	if id := stored.Bounds.TopicID; id != "" && id != c.o.TopicID {
 		return store.UnknownTopic(c.o.Topic) // it was deleted, and another one has its name
 	}
-	p.readAt, p.end = time.Now(), stored.End(p.first)
-	p.records = make([]Record, 0, min(p.end-p.first, pageRecords))
+	p.readAt, p.end, p.bytes = time.Now(), stored.End(p.first), pages.Size(stored)
+	p.records = make([]Record, 0, min(p.end-p.first, int64(records)))
 	_, err := pages.Each(stored, p.first, func(s *pages.Record) bool {
-		if len(p.records) == pageRecords {
+		if len(p.records) == records {
 			p.end = s.Offset
 			return false
 		}

@@ -1,9 +1,12 @@
 package push
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/oncelog/oncelog/server/internal/place"
@@ -18,6 +21,30 @@ type Record struct {
 	Partition int
 	Offset    int64
 }
+
+// size returns about how many bytes the record has.
+func (r *Record) size() int {
+	n := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		n += len(h.Name) + len(h.Value)
+	}
+	return n
+}
+
+// clone returns a record that shares no memory with this one's page.
+func (r *Record) clone() *Record {
+	c := *r
+	c.Key, c.Value, c.ContentType = bytes.Clone(r.Key), bytes.Clone(r.Value), strings.Clone(r.ContentType)
+	c.Headers = slices.Clone(r.Headers)
+	for i := range c.Headers {
+		h := &c.Headers[i]
+		h.Name, h.Value = strings.Clone(h.Name), strings.Clone(h.Value)
+	}
+	return &c
+}
+
+// idPrefix begins each webhook-id, and 32 hex digits follow.
+const idPrefix = "msg_"
 
 // Name identifies a push.
 type Name struct{ Topic, TopicID, Consumer string }
@@ -40,7 +67,7 @@ func (n *Name) recordID(r *Record) string {
 	fmt.Fprintf(h, "%q %q %d %d %d %d %d\n", n.TopicID, n.Consumer, r.Partition, r.Offset, r.Timestamp, len(r.Key), len(r.Value))
 	h.Write(r.Key)
 	h.Write(r.Value)
-	return "msg_" + hex.EncodeToString(h.Sum(nil)[:16])
+	return idPrefix + hex.EncodeToString(h.Sum(nil)[:16])
 }
 
 func (r *Record) contentType() string {

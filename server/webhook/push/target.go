@@ -59,7 +59,7 @@ func NewTarget(p openapi.PushRequest) (t *Target, err error) {
 	t = &Target{
 		Timeout: time.Duration(*p.TimeoutMs) * time.Millisecond, MaxDelay: time.Duration(*p.MaxDelayMs) * time.Millisecond,
 		MaxAttempts: *p.MaxAttempts, DeadLetterTopic: p.DeadLetterTopic, forward: signature.KeptHeaders(), secrets: p.Secrets,
-		Concurrency: *p.Concurrency,
+		Concurrency: *p.Concurrency, Rate: p.Rate,
 	}
 	if t.url, err = parseURL(p.URL); err != nil {
 		return nil, &signature.SettingError{Member: "url", Detail: err.Error()}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/oncelog/oncelog/store/fair"
@@ -27,11 +26,11 @@ type Options struct {
 	Name
 	Log    Log
 	Client *Client
-	// Gate limits the requests under way of all workers that share it.
+	// Gate limits the requests under way of all workers that share it; nil: only the target's concurrency does.
 	Gate *fair.Gate
-	// Member is the name under which the worker claims. Unless it is Serial, each lease adds a number to it.
+	// Member is the name under which the worker claims. Each lease adds a hyphen and a number to it.
 	Member string
-	// Serial makes the worker hold one partition at a time, each for about a second, and send one record at a time.
+	// Serial makes the worker send one record at a time, in all partitions together.
 	Serial bool
 	// Evict says whose leases the worker ends when it starts. Nil: they run out.
 	Evict func(holder string) bool
@@ -49,37 +48,45 @@ type Worker struct {
 	abort   context.CancelFunc
 	done    chan struct{} // closed when the worker and all its lanes have ended
 	running sync.WaitGroup
-	places  *fair.Gate // of this push alone; see plan.share
-	verdict verdict
-
-	// gaveUpOnClosed is set from giving a record up for a closed connection until the next HTTP answer or plan. A
-	// proxy without its backend closes the connection for every record, and they would all become dead letters.
-	gaveUpOnClosed atomic.Bool
+	started time.Time
 
 	mu       sync.Mutex
 	plan     *plan
 	closed   bool
 	members  map[string]*lane // that have a lease
 	lanes    map[int]*lane    // the newest of each partition
-	failures map[int]failures
+	failures map[int]*failures
 	trimmed  map[int]int64 // the offset up to which OnTrimmed has been told
 	failing  bool          // the last call to the log
+	memory   int64         // of all its lanes
+
+	limit    limit
+	line     []starter
+	placesIn map[int]int // by partition
+	alarm    *alarm      // for when the limit allows the next start
+	history  history
+	// gaveUpOnClosed is set from giving a record up for a closed connection until the next HTTP answer or plan. A
+	// proxy without its backend closes the connection for every record, and they would all become dead letters.
+	gaveUpOnClosed bool
 }
 
 // Start starts a worker; see [Worker.Set] for the target. Call [Worker.Close] to end it.
 func Start(o Options, t *Target) *Worker {
 	w := &Worker{
-		o: o, done: make(chan struct{}), members: map[string]*lane{}, lanes: map[int]*lane{},
-		failures: map[int]failures{}, trimmed: map[int]int64{}, places: fair.NewGate(fair.Limits{All: allPlaces}),
+		o: o, done: make(chan struct{}), started: time.Now(), members: map[string]*lane{}, lanes: map[int]*lane{},
+		failures: map[int]*failures{}, trimmed: map[int]int64{}, placesIn: map[int]int{},
+		limit: limit{most: 1, tenths: 10},
 	}
 	w.sending, w.abort = context.WithCancel(context.Background())
+	w.alarm, w.history.since = w.newAlarm(w.schedule), w.started
 	w.replace(t)
 	go w.run()
 	return w
 }
 
-// Set makes the worker send to a target from now on, and ends the brake and all waits for retries. Nil pauses it:
-// requests under way finish, and then it commits and gives its leases back.
+// Set makes the worker send to a target from now on, over new connections and at its full concurrency. It also ends the
+// brake and all waits for retries. Nil pauses the worker: requests under way finish, and then it commits and gives its
+// leases back.
 func (w *Worker) Set(t *Target) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -92,11 +99,16 @@ func (w *Worker) replace(t *Target) {
 	if w.plan != nil {
 		w.plan.end()
 	}
-	w.gaveUpOnClosed.Store(false)
-	w.plan = newPlan(&w.o, t)
+	w.plan, w.gaveUpOnClosed = newPlan(&w.o, t), false
+	if t != nil {
+		w.limit.set(w.plan)
+		w.history = history{since: time.Now(), lastAccepted: w.history.lastAccepted, newestThen: w.limit.newest}
+		w.o.Client.Close()
+	}
+	now := w.instantOf(time.Now())
 	for _, failed := range w.failures {
-		for _, f := range failed {
-			f.RetryAt = time.Now()
+		for _, f := range failed.byOffset {
+			f.retryAt = now
 		}
 	}
 }
@@ -194,20 +206,12 @@ func (w *Worker) claimOne(ctx context.Context) (leased bool, err error) {
 		w.report(err)
 		return false, err
 	}
-	l := w.newLane(member, leases[0])
-	if w.o.Serial {
-		l.run() //nolint:contextcheck // a lane outlasts the plan, to commit and to give its lease back
-	} else {
-		w.running.Go(l.run)
-	}
+	w.running.Go(w.newLane(member, leases[0]).run) //nolint:contextcheck // a lane outlasts the plan, to commit and to give its lease back
 	return true, nil
 }
 
 // freeMember returns a name that no lane has. A claim releases what its member holds, so each lease needs its own.
 func (w *Worker) freeMember() string {
-	if w.o.Serial {
-		return w.o.Member
-	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for n := 1; ; n++ {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
-	"github.com/oncelog/oncelog/store/fair"
 )
 
 // Limits of one read. Its first batch may exceed them.
@@ -21,24 +20,20 @@ func From(p store.Partition, offset int64) store.Read {
 	return store.Read{Partition: p, Offset: offset, MaxRecords: maxRecords, MaxBytes: maxBytes}
 }
 
+type atMostKey struct{}
+
+// AtMost returns a context under which [Reader.Read] reads no more batches than it needs for some records.
+func AtMost(ctx context.Context, records int) context.Context {
+	return context.WithValue(ctx, atMostKey{}, records)
+}
+
 // Reader reads pages of records, and counts them until they are released. It is safe for concurrent use.
 //
-// Large pages have memory of their own, so that ordinary ones never wait behind them. One account may have half of
-// each kind, so that a target that hangs leaves room for the others.
+// Large pages have memory of their own, so that ordinary ones never wait behind them.
 type Reader struct {
 	engine       store.Engine
 	headers      store.Partitions // nil: they cost as much as the records
-	small, large pool
-}
-
-type pool struct {
-	gate  *fair.Gate
-	share int64 // of one account; a larger page counts as this much, or it could never be read
-}
-
-func newPool(size int64) pool {
-	share := max(size/2, 1)
-	return pool{gate: fair.NewGate(fair.Limits{Each: share, Anonymous: share, All: 2 * share}), share: share}
+	small, large *pool
 }
 
 // NewReader returns a reader whose pages take about this many bytes at most.
@@ -52,34 +47,37 @@ func NewReader(engine store.Engine, memory int64) *Reader {
 
 func (r *Reader) poolFor(size int64) *pool {
 	if size > maxBytes {
-		return &r.large
+		return r.large
 	}
-	return &r.small
+	return r.small
 }
 
 // Read returns some batches from an offset on. It waits until there is memory for them. Unless it fails, the
 // caller must call release when it no longer needs them.
 func (r *Reader) Read(ctx context.Context, account string, p store.Partition, offset int64) (_ store.Records, release func(), err error) {
+	read := From(p, offset)
+	if records, ok := ctx.Value(atMostKey{}).(int); ok {
+		read.MaxRecords = min(read.MaxRecords, records)
+	}
 	for reserved := r.largeFirstBatch(ctx, p, offset); ; {
-		var pass fair.Pass
-		if pool := r.poolFor(reserved); reserved > 0 {
-			if pass, err = pool.gate.Enter(ctx, account, min(reserved, pool.share)); err != nil {
+		release = func() {}
+		if reserved > 0 {
+			if release, err = r.poolFor(reserved).take(ctx, account, reserved); err != nil {
 				return store.Records{}, nil, err
 			}
 		}
-		page, err := r.engine.Read(ctx, From(p, offset))
+		page, err := r.engine.Read(ctx, read)
 		if err != nil {
-			pass.Leave()
+			release()
 			return store.Records{}, nil, err
 		}
-		size := sizeOf(&page)
+		size := Size(&page)
 		if size <= reserved {
-			return page, pass.Leave, nil
+			return page, release, nil
 		}
-		pass.Leave()
-		pool := r.poolFor(size)
-		if pass, ok := pool.gate.TryEnter(account, min(size, pool.share)); ok {
-			return page, pass.Leave, nil
+		release()
+		if release, ok := r.poolFor(size).tryTake(account, size); ok {
+			return page, release, nil
 		}
 		reserved = max(size, maxBytes) // the page is dropped for the wait, and may have grown by its end
 	}
@@ -98,7 +96,8 @@ func (r *Reader) largeFirstBatch(ctx context.Context, p store.Partition, offset 
 	return first[0].Bytes
 }
 
-func sizeOf(page *store.Records) (bytes int64) {
+// Size returns the bytes of a page's batches.
+func Size(page *store.Records) (bytes int64) {
 	for i := range page.Batches {
 		bytes += int64(len(page.Batches[i].Bytes))
 	}

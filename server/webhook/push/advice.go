@@ -1,0 +1,55 @@
+package push
+
+import "fmt"
+
+// Advice says what the failure holds up, and what to do about it. It mentions a dead-letter topic only if the last
+// attempt has counted, because other failures, such as a 503, never make a dead letter.
+func (f *Failure) Advice() string { return f.holdsUp() + " " + f.remedy() }
+
+func (f *Failure) holdsUp() string {
+	const braked = " Ten records in a row have failed, so it sends only one a second until one succeeds."
+	var text string
+	switch {
+	case !f.around.concurrent:
+		return "The push keeps trying, and the later records of the partition wait."
+	case f.around.full:
+		text = "The push keeps trying, but its window is full, so all later records of the partition wait."
+	default:
+		text = "The push keeps trying, and only later records with the same key wait."
+	}
+	if f.around.braked {
+		text += braked
+	}
+	return text
+}
+
+func (f *Failure) remedy() string {
+	const resume = "oncelog push resume then retries at once."
+	counts := f.Counts()
+	switch {
+	case f.LetterRefused():
+		return "Check that the dead-letter topic exists and takes records; " + resume + f.seek()
+	case f.Last.unanswered == causeClosed && f.around.giveUpAt > 0 && f.counted >= f.around.giveUpAt:
+		return "Closed connections make no more dead letters until the target answers. Get the target working again; " + resume + f.seek()
+	case counts && f.around.giveUpAt > 0:
+		return fmt.Sprintf("Mend the target; %s After %d such failures, the record becomes a dead letter.", resume, f.around.giveUpAt) + f.seek()
+	case counts:
+		return "Mend the target, or give the push a dead-letter topic, which takes such records." + f.seek()
+	case f.Last.mayBeSingledOut() && f.around.concurrent:
+		return "The target has accepted nothing since the record failed, and until it does, the push gives nothing up. " +
+			"Check the URL and the secrets; " + resume + f.seek()
+	case f.Last.refused():
+		return "The push never gives a record up for this status. Check the URL and the secrets; " + resume +
+			" If the target refuses only some keys, set the push with --concurrency, so that the others go on." + f.seek()
+	}
+	return "A failure of this kind is not the record's fault, so the push never gives the record up. Get the target working again; " + resume
+}
+
+// seek returns a sentence with the command that skips the record, unless that would skip others too.
+func (f *Failure) seek() string {
+	if f.around.behindOpen {
+		return ""
+	}
+	return fmt.Sprintf(" To skip the record, run oncelog consumers seek %s %s --partition %d --to %d.",
+		f.around.name.Topic, f.around.name.Consumer, f.Last.Partition, f.Offset+1)
+}

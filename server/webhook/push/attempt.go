@@ -1,0 +1,102 @@
+package push
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Attempt is one request and what came of it.
+type Attempt struct {
+	At        time.Time
+	Duration  time.Duration
+	ID        string
+	Partition int
+	Offset    int64
+	Status    int // 0: there was no answer
+	// Error says why there was no answer, or why the record could not be stored as a dead letter. It contains
+	// no secret.
+	Error string
+	// Answer is the beginning of the body of a failure, without the push's secrets.
+	Answer string
+	// GivenUp says that the record has become a dead letter, or was skipped.
+	GivenUp bool
+	// RetryAt is when the record is sent again; zero if it is done.
+	RetryAt time.Time
+	// OthersFailing says that the worker is retrying other records.
+	OthersFailing bool
+
+	request    int64 // its number; see limit
+	retryAfter time.Duration
+	outcome
+}
+
+// outcome is what the rules need to know of a failure, besides its status.
+type outcome struct {
+	unanswered string // causeTimeout or causeClosed if the whole request was sent, but no answer came
+	timedOut   bool   // whether or not it was sent
+	cutOff     bool   // the target has ended the connection during the upload
+	singledOut bool   // the target has shown that it accepts other records; see [Failure]
+}
+
+// Why a request has no answer, as a dead letter says it.
+const (
+	causeTimeout     = "timeout"
+	causeClosed      = "closed"
+	causeUnreachable = "unreachable"
+)
+
+// Delivered reports whether the target has accepted the record.
+func (a *Attempt) Delivered() bool { return a.Status/100 == 2 }
+
+// Result says for people what came of the attempt, such as "503 Service Unavailable".
+func (a *Attempt) Result() string {
+	if a.Status == 0 {
+		return a.Error
+	}
+	answer := strings.TrimSpace(strconv.Itoa(a.Status) + " " + http.StatusText(a.Status))
+	if a.Error != "" {
+		return answer + "; " + a.Error
+	}
+	return answer
+}
+
+// Counts reports whether a failure may be the record's fault. Other failures would hit any record, so giving
+// this one up would not help.
+func (a *Attempt) Counts() bool {
+	switch a.Status {
+	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType,
+		http.StatusUnprocessableEntity, http.StatusRequestHeaderFieldsTooLarge, http.StatusInternalServerError:
+		return true
+	}
+	return a.unanswered != "" || a.singledOut
+}
+
+// busy reports whether the target says that it has too much to do.
+func (a *Attempt) busy() bool {
+	return a.Status == http.StatusTooManyRequests || a.Status == http.StatusServiceUnavailable
+}
+
+// asksForTime reports whether the target wants the same request again later. That never makes a dead letter.
+func (a *Attempt) asksForTime() bool { return a.busy() || a.Status == http.StatusRequestTimeout }
+
+// refused reports whether the status blames the request. That may be about this record, as with a 404 for an unknown
+// customer, or about all records, as with a 404 for a wrong URL.
+func (a *Attempt) refused() bool { return a.Status/100 == 4 && !a.asksForTime() }
+
+// mayBeSingledOut reports whether a failure could be the record's own, as the 502 of a function that throws is.
+func (a *Attempt) mayBeSingledOut() bool { return a.Status != 0 && !a.asksForTime() || a.cutOff }
+
+// cause describes a failure for a dead letter.
+func (a *Attempt) cause() string {
+	switch {
+	case a.Status != 0:
+		return strconv.Itoa(a.Status)
+	case a.timedOut:
+		return causeTimeout
+	case a.unanswered != "", a.cutOff:
+		return causeClosed
+	}
+	return causeUnreachable
+}

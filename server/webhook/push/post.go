@@ -1,0 +1,142 @@
+package push
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// The body of a success is read only to reuse the connection, so little time and few bytes are spent on it.
+	drainTime  = 100 * time.Millisecond
+	drainBytes = 64 << 10
+	// answerTime is how long the body of a failure may take, which people want to read.
+	answerTime = time.Second
+	// maxRetryAfter limits how long a target can make a push wait.
+	maxRetryAfter = time.Hour
+)
+
+// post makes one attempt to send a record under an id.
+func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id string) (a Attempt) {
+	a = Attempt{At: time.Now(), ID: id, Partition: r.Partition, Offset: r.Offset}
+	defer func() { a.Duration = time.Since(a.At) }()
+	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
+	defer cancel()
+	var connected, sent atomic.Bool
+	traced := httptrace.WithClientTrace(context.WithValue(ctx, secureKey{}, t.url.Scheme == "https"), &httptrace.ClientTrace{
+		GetConn: func(string) { // the transport replaces a connection that has gone stale
+			connected.Store(false)
+			sent.Store(false)
+		},
+		GotConn:      func(httptrace.GotConnInfo) { connected.Store(true) },
+		WroteRequest: func(w httptrace.WroteRequestInfo) { sent.Store(w.Err == nil) },
+	})
+	req, err := http.NewRequestWithContext(traced, http.MethodPost, t.url.String(), bytes.NewReader(r.Value))
+	if err != nil {
+		a.Error = "the URL is not valid"
+		return a
+	}
+	if req.Header = t.header(n, r, a.ID, a.At); req.Header["User-Agent"] == nil {
+		req.Header["User-Agent"] = []string{"oncelog"}
+	}
+	resp, err := c.transport(a.At).RoundTrip(req)
+	a.timedOut = err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded)
+	switch {
+	case err == nil:
+		a.Status, a.retryAfter = resp.StatusCode, retryAfter(resp.Header.Get("Retry-After"), time.Now())
+		defer resp.Body.Close()
+		if a.Delivered() {
+			readBody(io.Discard, resp, drainTime, cancel)
+		} else {
+			var body strings.Builder
+			whole := readBody(&body, resp, answerTime, cancel)
+			a.Answer = excerpt(body.String(), whole, t.secretPieces(req.Header))
+		}
+	case a.timedOut && sent.Load():
+		a.unanswered, a.Error = causeTimeout, fmt.Sprintf("timeout: no answer within %v", t.Timeout)
+	case a.timedOut:
+		a.Error = fmt.Sprintf("timeout: the request could not be sent within %v", t.Timeout)
+	case sent.Load() && ctx.Err() == nil && closedByPeer(err):
+		// This was a new connection, or an answer had begun. If an old one was closed as idle just then, the
+		// transport has sent the request again.
+		a.unanswered, a.Error = causeClosed, closedText
+	default:
+		a.cutOff, a.Error = connected.Load() && !sent.Load() && ctx.Err() == nil, explain(err)
+	}
+	return a
+}
+
+// readBody copies the beginning of an answer's body, and reports whether that was all of it.
+func readBody(to io.Writer, resp *http.Response, limit time.Duration, abort func()) (whole bool) {
+	if resp.ContentLength == 0 || resp.StatusCode < http.StatusOK {
+		return true
+	}
+	timer := time.AfterFunc(limit, abort)
+	defer timer.Stop()
+	_, err := io.CopyN(to, resp.Body, drainBytes)
+	return errors.Is(err, io.EOF)
+}
+
+const (
+	closedText  = "the target closed the connection without an answer"
+	stoppedText = "the push was stopped"
+)
+
+// closedByPeer reports whether the other side has closed or reset the connection.
+func closedByPeer(err error) bool {
+	e, isNetwork := errors.AsType[*net.OpError](err)
+	return isNetwork && e.Op == "read" && !e.Timeout() || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}
+
+// explain says why a request failed. It passes on only errors of known kinds: others may quote what the target
+// has sent, and that may be an echo of the request with its secrets.
+func explain(err error) string {
+	if e, ok := errors.AsType[*RefusedError](err); ok {
+		return e.Error()
+	}
+	if e, ok := errors.AsType[*net.DNSError](err); ok {
+		return "cannot look up " + e.Name + ": " + e.Err
+	}
+	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return fmt.Sprintf("%.300s", e.Error())
+	}
+	if e, ok := errors.AsType[*net.OpError](err); ok {
+		return e.Op + ": " + e.Err.Error()
+	}
+	timeout, _ := errors.AsType[net.Error](err)
+	switch {
+	case errors.Is(err, context.Canceled):
+		return stoppedText
+	case timeout != nil && timeout.Timeout():
+		return "timeout: no connection could be made"
+	case errors.As(err, new(tls.RecordHeaderError)):
+		return "the target does not speak TLS; is its URL http?"
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		return closedText
+	}
+	return "the connection ended without a valid HTTP answer"
+}
+
+// retryAfter parses the header Retry-After, which has seconds or a date. Anything else is 0.
+func retryAfter(value string, now time.Time) time.Duration {
+	if value == "" {
+		return 0
+	}
+	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
+		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
+	}
+	if at, err := http.ParseTime(value); err == nil {
+		return max(0, min(at.Sub(now), maxRetryAfter))
+	}
+	return 0
+}
