@@ -4,7 +4,7 @@
 
 tmp=$(mktemp -d)
 mkdir "$tmp/steps"
-lanes=() # the process groups of those in the background
+declare -A lanes=() # the process group of each lane in the background
 lane=first_lane
 steps_in_lane=0
 
@@ -85,19 +85,18 @@ start_lane() {
     (($1 == 0)) || renice -n "$1" -p "$BASHPID" >/dev/null
     "$2"
   ) </dev/null &
-  lanes+=("$!")
+  lanes[$2]=$!
   set +m
 }
 
-# await_lanes waits for the lanes in the background, and prints what their steps have written.
-await_lanes() {
-  local group dir
-  for group in "${lanes[@]}"; do
-    wait "$group" || broken_lane=1
-  done
-  lanes=()
-  for dir in "$tmp"/steps/*; do
-    if [[ -d $dir && ${dir##*/} != first_lane-* ]]; then
+# await_lane FUNCTION waits for a lane in the background, and prints what its steps have written.
+await_lane() {
+  local dir
+  [[ -n ${lanes[$1]:-} ]] || return 0
+  wait "${lanes[$1]}" || broken_lane=1
+  unset "lanes[$1]"
+  for dir in "$tmp/steps/$1"-*; do
+    if [[ -d $dir ]]; then
       printf '\n=== %s\n' "$(<"$dir/name")"
       cat "$dir/log"
     fi

@@ -39,7 +39,6 @@ func otherInKafka() map[string]string {
 
 // TestKafkaCases plays the cases of the append rule against a gateway.
 func TestKafkaCases(t *testing.T) {
-	t.Parallel()
 	k := testCluster(t)
 	g := k.gateway()
 	var cases []storetest.Case
@@ -125,7 +124,6 @@ func TestKafkaConsole(t *testing.T) {
 
 // TestKafkaLastRecords reads the last records of a partition in which Kafka has put a marker after each of them.
 func TestKafkaLastRecords(t *testing.T) {
-	t.Parallel()
 	k := testCluster(t)
 	g := k.gateway()
 	k.topics(g, 2, "last")

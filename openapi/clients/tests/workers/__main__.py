@@ -59,8 +59,8 @@ def main():
     given = parser.parse_args()
     kinds = [word for word in given.words if word in KINDS] or KINDS
     parts = [word for word in given.words if word not in KINDS] or [""]
-    if given.kafka:  # every gateway on these brokers would take part in a push
-        kinds = [kind for kind in kinds if kind != "push"]
+    if given.kafka:  # every gateway on these brokers would take part in a push, and asyncio sends nothing of its own
+        kinds = [kind for kind in kinds if kind not in ("push", "asyncio")]
     plays = [
         (name, kind)
         for name, (_, applies_to, on_gateway) in reversed(SCENARIOS.items())  # the longest are at the end of the list

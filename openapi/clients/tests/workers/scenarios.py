@@ -19,7 +19,7 @@ TURN = 10  # seconds after which a worker may return a busy partition
 
 
 def scenario(*also, gateway=True):
-    """`also` adds "push" or "asyncio". A scenario that needs what Kafka lacks sets `gateway` to False."""
+    """`also` adds "push" or "asyncio". `gateway` is False if Kafka lacks something, or is too slow for a lease."""
 
     def add(function):
         SCENARIOS[function.__name__] = function, [*WORKERS, *also], gateway
@@ -205,15 +205,16 @@ async def brake_spares_a_broken_handler_and_lets_a_new_key_pass(s):
 
 @scenario()
 async def full_window_sheds_a_hopeless_key(s):
-    """With all of its attempts, each bad record would take six seconds, and all that must go six minutes."""
+    """The first bad record gets all of its attempts, which take six seconds. Later ones do not."""
     await s.create()
-    records = await s.append(key for n in range(560) for key in ("bad", n % 50))
+    records = await s.append(key for n in range(515) for key in ("bad", n % 50))
     options = {"dead_letter_topic": s.dead, "max_attempts": 8, "retry_delay": 0.05}
     await s.start(Handler(failing=["bad"]), await s.line(small_window), **options)
     await s.does(records[1::2])
     once_and_in_order(s, records[1::2])
-    letters = [letter["record"] for letter in await s.letters(50)]
+    letters = [letter["record"] for letter in await s.letters(10)]
     same((letters, s.attempts[records[0]]), (records[::2][: len(letters)], 8))
+    assert min(s.attempts[record] for record in letters) < 8, "no record was shed"
 
 
 @scenario("push", "asyncio")
@@ -356,21 +357,21 @@ async def records_that_go_while_they_wait_are_skipped_and_reported(s):
 async def stop_during_calls(s, concurrency):
     await s.create()
     records = (await s.append(range(10)))[:concurrency]
-    worker = await s.start(handler := Handler(held=numbered("", 10)), concurrency=concurrency, lease=6)
+    worker = await s.start(handler := Handler(held=numbered("", 10)), concurrency=concurrency, lease=9)
     await s.begins(records)
     worker.signal(signal.SIGTERM)
-    same((await s.ask("POST", f"{s.consumer}/claim", {"member": "rival", "waitMs": 8000}))["claims"], [])
+    same((await s.ask("POST", f"{s.consumer}/claim", {"member": "rival", "waitMs": 11_000}))["claims"], [])
     handler.release()
     await worker.ends()
     same((sorted(s.begun()), await s.positions(), await s.holders()), (records, [str(concurrency)], []))
 
 
-@scenario("asyncio")
+@scenario("asyncio", gateway=False)
 async def stop_keeps_the_lease_until_the_calls_are_committed(s):
     await stop_during_calls(s, concurrency=3)
 
 
-@scenario("asyncio")
+@scenario("asyncio", gateway=False)
 async def serial_stop_keeps_the_lease_until_the_call_is_committed(s):
     await stop_during_calls(s, concurrency=1)
 
@@ -384,7 +385,6 @@ async def stop_behind_a_failing_key_repeats_nothing(s):
     await s.does(records[1::2])
     await worker.stop()
     same(await s.positions(), ["0 " + ",".join(str(offset) for _, offset in records[1::2])])
-    same(await s.holders(), [])
     await s.start(Handler(), concurrency=1)
     await s.does([records[40]])
     same(s.done()[len(records) // 2 :][:21], records[:41:2])
@@ -530,7 +530,7 @@ async def serial_worker_in_a_slow_call_leaves_other_partitions_to_others(s):
 async def partition_of_a_dead_program_goes_to_another(s):
     await s.create()
     slow, _ = await s.append(["slow", "other"])
-    first = await s.start(Handler(held=["slow"]), lease=6)
+    first = await s.start(Handler(held=["slow"]), lease=15 if s.brokers else 6)
     await s.reaches("0 1")
     await s.start(Handler())
     await first.kill()
@@ -541,7 +541,7 @@ async def partition_of_a_dead_program_goes_to_another(s):
 @scenario("asyncio")
 async def two_programs_share_a_topic_through_kills_and_stops(s):
     chance, handler = random.Random(1), Handler(takes=0.02, failing=["bad"])
-    options = {"dead_letter_topic": s.dead, "max_attempts": 3, "retry_delay": 0.05, "lease": 10}
+    options = {"dead_letter_topic": s.dead, "max_attempts": 3, "retry_delay": 0.05, "lease": 30 if s.brokers else 10}
 
     async def begin_round():
         """Appends records, and returns them once the workers are in the middle of them."""

@@ -249,7 +249,9 @@ class Stage(contextlib.AsyncExitStack):
                 writer.write(f"{head}Content-Length: {len(content)}\r\n\r\n".encode() + content)
                 headers, _, text = (await reader.read()).partition(b"\r\n\r\n")
             status, answer = int(headers.split()[1]), json.loads(text or "{}")
-            if status < 300 or not answer.get("retryable"):
+            # A busy broker may not yet know the topic that it has just created.
+            too_early = self.brokers and answer.get("code") == "unknown-topic"
+            if status < 300 or not (answer.get("retryable") or too_early):
                 break
             await asyncio.sleep(0.5)
         if (method, path, status) == ("GET", self.consumer, 404):
