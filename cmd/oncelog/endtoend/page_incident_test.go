@@ -126,7 +126,7 @@ func TestPageResendsAnEvent(t *testing.T) {
 			const shop = `#event-found [data-consumer="shop"]`
 			p.untilText(shop+" .tag.wait", "dead letter")
 			p.untilText(shop+" samp", handlerSays)
-			p.untilText(`#event-found [data-consumer="audit"] .tag:not(.good)`, "passed")
+			p.untilText(`#event-found [data-consumer="audit"] .tag:not(.good)`, "skipped")
 			if found := p.texts("main img, main b, #event-found .good"); len(found) > 0 {
 				t.Errorf("the answer became markup, or the story looks like a success: %q", found)
 			}

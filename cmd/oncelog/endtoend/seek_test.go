@@ -15,24 +15,23 @@ func TestSeekRefusesToDropAWaitingRecord(t *testing.T) {
 	t.Parallel()
 	g := newGateway(t)
 	g.oncelog("topic", "create", "t", "--partitions", "2")
-	client := g.as("")
 	for partition := range 2 {
 		g.mustPipe("0\n1\n2\n3\n", "produce", "t", "--partition", strconv.Itoa(partition))
 	}
-	claims, err := client.Claim(t.Context(), "t", "c", openapi.ClaimRequest{Member: "m", MaxPartitions: new(2)})
+	claims, err := g.client.Claim(t.Context(), "t", "c", openapi.ClaimRequest{Member: "m", MaxPartitions: new(2)})
 	if err != nil || len(claims) != 2 {
 		t.Fatal(claims, err)
 	}
 	for _, c := range claims {
 		progress := []openapi.CommitRequest{{NextOffset: 0, Done: "1-3"}, {NextOffset: 4}}[c.Partition]
 		progress.Generation = &c.Generation
-		if _, err := client.CommitPosition(t.Context(), "t", "c", c.Partition, progress); err != nil {
+		if _, err := g.client.CommitPosition(t.Context(), "t", "c", c.Partition, progress); err != nil {
 			t.Fatal(err)
 		}
 	}
 	stands := func(want string) {
 		t.Helper()
-		c, err := client.Consumer(t.Context(), "t", "c")
+		c, err := g.client.Consumer(t.Context(), "t", "c")
 		if err != nil {
 			t.Fatal(err)
 		}

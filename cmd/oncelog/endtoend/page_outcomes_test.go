@@ -1,0 +1,47 @@
+package endtoend
+
+import (
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+// TestPageShowsWhatAConsumerHasNotFinished: a worker has finished the first record of cus_7 and those of cus_8, and is stuck
+// on the second of cus_7.
+func TestPageShowsWhatAConsumerHasNotFinished(t *testing.T) {
+	t.Parallel()
+	g := newGateway(t)
+	g.oncelog("topic", "create", "orders")
+	for _, key := range []string{"cus_7", "cus_7", "cus_8", "cus_7", "cus_8"} {
+		g.appendRecords("orders", 0, jsonRecord(key, `{}`))
+	}
+	claims, err := g.client.Claim(t.Context(), "orders", "billing", openapi.ClaimRequest{Member: "m"})
+	must(t, err)
+	_, err = g.client.CommitPosition(t.Context(), "orders", "billing", 0, openapi.CommitRequest{NextOffset: 1, Generation: &claims[0].Generation, Done: "2,4"})
+	must(t, err)
+
+	p := openPage(t, g)
+	const marks = `[...document.querySelectorAll(".record-mark")].map((e) => e.dataset.offset + e.textContent).sort().join()`
+	p.visit("#/topics/orders?q=key%3Dcus_7", "orders – oncelog")
+	p.until(marks + ` === "0,1waiting,3waiting"`)
+	p.looksRight("unfinished")
+
+	eval[string](p, `location.hash = "#/story/orders/0/3"`)
+	p.untilText(`[data-consumer="billing"] a[href="#/story/orders/0/1"]`, "offset 1")
+	p.looksRight("behind")
+
+	p.visit("#/consumers/orders/billing", "billing – oncelog")
+	p.press("main", "Move…")
+	p.untilText("dialog", "2 records wait. 2 later records are done already.")
+	for _, move := range [][2]string{{"1", "billing gets 2 records again."}, {"3", "This skips 1 record,"}} {
+		eval[bool](p, `{ const input = document.querySelector("#move-offset"); input.value = `+move[0]+`; input.dispatchEvent(new Event("input")) }`)
+		p.untilText("#move-consequence", move[1])
+	}
+	p.press("dialog", "Move")
+	p.until(`!document.querySelector("dialog")`)
+
+	p.visit("#/topics/orders?q=key%3Dcus_7", "orders – oncelog")
+	p.until(marks + ` === "0,1skipped,3waiting"`)
+	eval[string](p, `location.hash = "#/story/orders/0/2"`)
+	p.untilText(`[data-consumer="billing"] .tag.good`, "handled")
+}
