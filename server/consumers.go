@@ -110,7 +110,7 @@ func (s *Server) deleteConsumer(x *request.Exchange, r *http.Request, st store.E
 		return err
 	}
 	s.monitor.Forget(r.Context(), st, c.Topic, c.Name)
-	err = cmp.Or(s.webhooks().ForgetConsumer(r.Context(), c.Topic, c.Name), s.webhooks().ForgetFormerPushes(r.Context(), c.Topic, c.Name))
+	err = cmp.Or(s.webhooks().ForgetConsumer(r.Context(), c.Topic, c.Name), s.webhooks().ForgetPast(r.Context(), c.Topic, c.Name))
 	return noContent(x, afterChange(err))
 }
 

@@ -94,8 +94,8 @@ func (c *consumersSeekCmd) meansReplay() bool {
 // partitions: once the done offsets are cleared, it is no longer refused, and skips the waiting records after all.
 func (c *consumersSeekCmd) printChoices(std *stdio, seeks []partitionSeek) {
 	offer := func(s partitionSeek) {
-		fmt.Fprintf(std.err, "  This %s:\n    oncelog consumers seek %s %s --partition %d --to %d%s\n",
-			seekEffect(s.skips(), s.repeats()), shellWord(c.Topic), shellWord(c.Consumer), s.partition, s.to, c.urlFlag())
+		fmt.Fprintf(std.err, "  This %s:\n", seekEffect(s.skips(), s.repeats()))
+		fmt.Fprintf(std.err, "    oncelog consumers seek %s %s --partition %d --to %d%s\n", shellWord(c.Topic), shellWord(c.Consumer), s.partition, s.to, c.urlFlag())
 	}
 	var others []partitionSeek
 	for _, s := range seeks {

@@ -12,15 +12,15 @@ import (
 // outcome says how a consumer has passed the story's record, of which it has no dead letter. It says delivered or handled
 // only if nothing else can have let the consumer pass the record.
 func (s *Service) outcome(ctx context.Context, st *story, c *storyConsumer, shown *openapi.StoryConsumer) string {
+	id := pushID{st.topic.ID, c.name}
 	switch handled, known := c.at.Handled(st.position.Offset); {
-	case wasAccepted(shown.Attempt): // also by a resend, or just before a seek
+	case wasAccepted(shown.Attempt), st.view.resent(id)[st.position.Partition].Contains(st.position.Offset):
 		return openapi.StoryOutcomeDelivered
 	case !known:
 		return openapi.StoryOutcomeUnknown
 	case !handled:
 		return openapi.StoryOutcomeSkipped
 	}
-	id := pushID{st.topic.ID, c.name}
 	rules, complete := st.possibleRules(id)
 	passes := func(r pushRules) bool { return len(r.Filter) == 0 || st.record != nil && r.matches(st.record) }
 	switch {
@@ -39,7 +39,7 @@ func (s *Service) outcome(ctx context.Context, st *story, c *storyConsumer, show
 // possibleRules returns the rules of each push that may have passed the record: the present one, and those that ended
 // after the record arrived. complete is false if one of them has been forgotten.
 func (st *story) possibleRules(id pushID) (rules []pushRules, complete bool) {
-	former, _ := st.view.formerPushes(id)
+	former := st.view.formerPushes(id)
 	for _, r := range former.Pushes {
 		if st.arrivedBy(time.UnixMilli(r.Until)) {
 			rules = append(rules, r)

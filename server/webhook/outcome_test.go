@@ -48,6 +48,9 @@ func TestStoryTellsDeliveredFromSkipped(t *testing.T) {
 		}
 		w.seek(4)
 		w.outcomes("delivered skipped delivered skipped filtered delivered delivered")
+		w.resend(1, openapi.ResendFailed)
+		w.resend(3, openapi.ResendAccepted)
+		w.outcomes("delivered skipped delivered delivered")
 	})
 }
 

@@ -55,14 +55,18 @@ func (r *pushRules) matches(record *batch.Record) bool {
 	return filter.Matches(record)
 }
 
-func (v *view) formerPushes(id pushID) (former formerPushes, exists bool) {
+// value returns the value of a setting, or nil if there is none.
+func (v *view) value(id settingID) []byte {
 	v.mu.RLock()
-	setting, exists := v.stored[settingID{id.topicID, formerPrefix + id.consumer}]
-	v.mu.RUnlock()
-	if exists && json.Unmarshal(setting.Value, &former) != nil {
-		return formerPushes{ForgottenUntil: time.Now().UnixMilli()}, true
+	defer v.mu.RUnlock()
+	return v.stored[id].Value
+}
+
+func (v *view) formerPushes(id pushID) (former formerPushes) {
+	if value := v.value(settingID{id.topicID, formerPrefix + id.consumer}); value != nil && json.Unmarshal(value, &former) != nil {
+		return formerPushes{ForgottenUntil: time.Now().UnixMilli()}
 	}
-	return former, exists
+	return former
 }
 
 // retirePush remembers the rules of a consumer's push, if it has one and next has others. next is nil if the push is
@@ -82,7 +86,7 @@ func (s *Service) retirePush(ctx context.Context, t *store.Topic, consumer strin
 		return nil
 	}
 	old.Until = time.Now().UnixMilli()
-	former, _ := v.formerPushes(id)
+	former := v.formerPushes(id)
 	former.Pushes = append(former.Pushes, old)
 	for {
 		value, err := json.Marshal(former)
@@ -96,17 +100,16 @@ func (s *Service) retirePush(ctx context.Context, t *store.Topic, consumer strin
 	}
 }
 
-// ForgetFormerPushes deletes what is remembered of the earlier pushes of a consumer that has been deleted.
-func (s *Service) ForgetFormerPushes(ctx context.Context, topic, consumer string) error {
+// ForgetPast deletes the former pushes and the resent records of a consumer that has been deleted.
+func (s *Service) ForgetPast(ctx context.Context, topic, consumer string) error {
 	if s.settings == nil {
 		return nil
 	}
 	t, v, err := s.find(ctx, topic)
-	if err != nil {
-		return err
+	for _, name := range []string{formerPrefix + consumer, resentPrefix + consumer} {
+		if err == nil && v.value(settingID{t.ID, name}) != nil {
+			err = s.remove(ctx, &t, name)
+		}
 	}
-	if _, exists := v.formerPushes(pushID{t.ID, consumer}); !exists {
-		return nil
-	}
-	return s.remove(ctx, &t, formerPrefix+consumer)
+	return err
 }

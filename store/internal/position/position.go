@@ -28,7 +28,11 @@ func (p Position) First(earliest int64) int64 {
 // Lag returns the number of offsets that still wait.
 func (p Position) Lag(earliest, end int64) int64 {
 	from := max(p.Next, earliest)
-	return end - from - p.Done.From(from).Below(end).Count()
+	lag := end - from
+	for r := range p.Done.Ranges() {
+		lag -= max(0, min(r.Last+1, end)-max(r.First, from))
+	}
+	return lag
 }
 
 // Trimmed returns how many records were trimmed while they waited. records counts those from one offset up to another.
