@@ -6,6 +6,7 @@
 
 import { get, path, query } from "./api.js";
 import { h, keyed, replace, setText } from "./dom.js";
+import { counted } from "./format.js";
 import { isAdmin, serverCan } from "./settings.js";
 import { word } from "./story.js";
 import { link } from "./view.js";
@@ -15,6 +16,7 @@ const keptFor = 30_000;
 const keptWhileWaiting = 4000;
 const checksAtOnce = 40; // a search can list hundreds of records
 const checksInParallel = 4; // a browser opens six connections to a server
+const longestNames = 24; // characters in a tag, which has to fit on a phone
 
 /**
  * Returns a note that names the consumers with open letters, and keeps the marks in a list of records up to date.
@@ -42,15 +44,17 @@ export function letterMarks(topic, list) {
   const unmarked = h("p", { hidden: true }, "Without the scope admin, the letters of other callers' workers are not marked below.");
   const element = h("div", { class: "note wait small part", id: "records-letters", hidden: true }, lines, unmarked);
 
-  /** Fills the mark of one record. counts are the numbers of open letters for which it holds. */
+  /** Fills the mark of one record, and reports whether the topic has consumers. counts are the numbers of open letters. */
   async function check(/** @type {HTMLElement} */ mark, /** @type {string} */ counts, /** @type {boolean} */ searching, /** @type {AbortSignal} */ signal) {
     const { partition, offset } = mark.dataset;
     /** @type {components["schemas"]["Story"]} */
     const { consumers } = await get(path`/topics/${topic}/story` + query({ partition, offset }), signal);
     unmarked.hidden = open.every((f) => consumers.some((c) => c.name === f.consumer)) || await isAdmin(topic, signal);
-    replace(mark, tags(consumers.filter((c) => (searching ? isUnfinished(c) : c.state === "dead-letter"))));
+    const hasLetter = consumers.some((c) => c.state === "dead-letter");
+    replace(mark, searching ? tags(consumers.filter(isUnfinished)) : hasLetter && h("span", { class: "tag wait" }, "dead letter"));
     const waits = searching && consumers.some((c) => c.state === "waiting" || c.state === "failing");
     checked.set(mark, { counts, until: performance.now() + (waits ? keptWhileWaiting : keptFor) });
+    return consumers.length > 0;
   }
 
   return {
@@ -69,7 +73,15 @@ export function letterMarks(topic, list) {
       }
       const until = (/** @type {HTMLElement} */ mark) => checked.get(mark)?.until ?? 0;
       const due = marks.filter((mark) => checked.get(mark)?.counts !== counts || until(mark) <= performance.now());
-      const queue = due.sort((a, b) => until(a) - until(b)).slice(0, checksAtOnce).values();
+      const [first, ...others] = due.sort((a, b) => until(a) - until(b));
+      if (first === undefined || !await check(first, counts, searching, signal)) {
+        return;
+      }
+      // In a search, a row without a mark reads as finished.
+      for (const mark of others.slice(checksAtOnce).filter((later) => searching && !checked.has(later))) {
+        replace(mark, h("span", { class: "muted small" }, "not checked yet"));
+      }
+      const queue = others.slice(0, checksAtOnce).values();
       await Promise.all(Array.from({ length: checksInParallel }, async () => {
         for (const mark of queue) {
           await check(mark, counts, searching, signal);
@@ -88,13 +100,14 @@ function isUnfinished({ state, outcome, filtered }) {
 }
 
 /**
- * Returns a tag for each state that some of the consumers are in. Its title names them.
+ * Returns a tag for each state that some of the consumers are in.
  * @param {Reader[]} consumers
  * @returns {HTMLElement[]}
  */
 function tags(consumers) {
   return [...new Set(consumers.map(word))].map((state) => {
-    const names = consumers.filter((c) => word(c) === state).map((c) => c.name).join(", ");
-    return h("span", { class: state === "waiting" ? "tag" : "tag wait", title: names }, state);
+    const names = consumers.filter((c) => word(c) === state).map((c) => c.name);
+    const who = names.join(", ").length <= longestNames ? names.join(", ") : counted(names.length, "consumer");
+    return h("span", { class: state === "waiting" ? "tag" : "tag wait", title: names.join(", ") }, `${who}: ${state}`);
   });
 }
