@@ -7,10 +7,12 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -192,6 +194,74 @@ func TestConcurrencyIsRefused(t *testing.T) {
 		}
 		if err := (consumer.Consumer{Concurrency: 2}).Transact(t.Context(), nil, nil); err == nil || len(v.calls) > 0 {
 			t.Errorf("Transact returned %v, and there were %d calls", err, len(v.calls))
+		}
+	})
+}
+
+func TestHandlerThatEndsItsGoroutine(t *testing.T) {
+	for _, concurrency := range []int{1, 4} {
+		withVirtual(t, 1, func(t *testing.T, v *virtual) {
+			v.send(0, "a")
+			err := <-v.start(consumer.Consumer{Concurrency: concurrency, RetryDelay: time.Second}, func(context.Context, producer.Stored) error {
+				runtime.Goexit()
+				return nil
+			}).ended
+			if at := v.position(0); err == nil || !strings.Contains(err.Error(), "goroutine") || at.Lag != 1 || at.Holder != nil {
+				t.Errorf("concurrency %d: %v at %+v", concurrency, err, at)
+			}
+		})
+	}
+}
+
+// Every other record of 1,400 waits behind a call that hangs, which leaves 700 ranges.
+func TestManyRangesAreCommittedRarelyAndOnce(t *testing.T) {
+	withVirtual(t, 1, func(t *testing.T, v *virtual) {
+		v.send(0, keys(1400, 2)...)
+		var commits, longest atomic.Int64
+		serve := v.serve
+		v.serve = func(r *http.Request) (*http.Response, error) {
+			if r.Method == http.MethodPut {
+				commits.Add(1)
+				longest.Store(max(longest.Load(), r.ContentLength))
+			}
+			return serve(r)
+		}
+		w := v.start(consumer.Consumer{Concurrency: 2}, hangingAt(0))
+		time.Sleep(time.Second)
+		commits.Store(0)
+		longest.Store(0)
+		for range 100 {
+			v.send(0, "1")
+			time.Sleep(200 * time.Millisecond)
+		}
+		if commits.Load() != 5 || longest.Load() > 100 {
+			t.Errorf("%d commits in 20 s, of up to %d bytes", commits.Load(), longest.Load())
+		}
+		if _ = w.stop(); v.position(0).Lag != 700 {
+			t.Errorf("a stop has left a lag of %d", v.position(0).Lag)
+		}
+	})
+}
+
+// A call that begins just before the partition's turn ends must not stall the other keys until it returns.
+func TestDrainIsCalledOff(t *testing.T) {
+	withVirtual(t, 2, func(t *testing.T, v *virtual) {
+		var longest atomic.Int64
+		began := time.Now()
+		w := v.start(consumer.Consumer{Concurrency: 16}, func(ctx context.Context, r producer.Stored) error {
+			longest.Store(max(longest.Load(), int64(time.Since(began)-time.Duration(r.Offset)*100*time.Millisecond)))
+			if time.Sleep(300 * time.Millisecond); *r.Partition == 0 && r.Offset == 99 {
+				<-ctx.Done()
+			}
+			return nil
+		})
+		for n := range 400 {
+			v.send(0, strconv.Itoa(n))
+			v.send(1, strconv.Itoa(n))
+			time.Sleep(100 * time.Millisecond)
+		}
+		if _ = w.stop(); time.Duration(longest.Load()) > 1100*time.Millisecond || len(v.called(0)) < 390 {
+			t.Errorf("a record has waited %v, and %d of 400 were handled", time.Duration(longest.Load()), len(v.called(0)))
 		}
 	})
 }

@@ -281,12 +281,7 @@ func (s *serial) handle(p *piece, handle handler) {
 		}
 		return handle(p.turn.calling, records)
 	})
-	s.update(func() {
-		if p.next > p.turn.next {
-			p.turn.touch()
-		}
-		s.finish(p)
-	})
+	s.update(func() { s.finish(p) })
 }
 
 // finish takes in a piece that has been handled, and decides whether its partition is kept.
@@ -295,7 +290,10 @@ func (s *serial) finish(p *piece) {
 	if t.calls--; len(p.records) > 0 {
 		t.failures = 0
 	}
-	t.next = max(t.next, p.next)
+	if p.next > t.next { // and no transaction has committed that
+		t.next = p.next
+		t.touch()
+	}
 	if t.page != nil {
 		if t.page.records = t.page.records[len(p.records):]; len(t.page.records) == 0 || p.err != nil {
 			t.page = nil

@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/producer/consumer"
 	"github.com/oncelog/oncelog/store/batch"
@@ -43,13 +42,7 @@ func concurrentWorker() {
 	}
 }
 
-func TestConcurrentWorkersThroughKills(t *testing.T) {
-	t.Parallel()
-	g := newGateway(t)
-	g.createTopic("mails", 2, openapi.TopicConfig{})
-	shareThroughKills(t, g, "mails")
-}
-
+// The scenarios in openapi/clients/tests/workers do the same with a disk.
 func TestKafkaConcurrentWorkers(t *testing.T) {
 	k := testCluster(t)
 	g := k.gateway()
