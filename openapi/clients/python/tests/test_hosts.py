@@ -114,6 +114,8 @@ class ChildrenTest(Program):
 
     def test_send_waits_where_no_handler_can_be_installed(self):
         code = """
+            import oncelog._producer
+            oncelog._producer.GRACE = 600
             def child():
                 thread = threading.Thread(target=Client(url, **DISTANT).send, args=(topic, 1))
                 thread.start(), thread.join(), os.kill(os.getpid(), signal.SIGTERM)
@@ -123,6 +125,19 @@ class ChildrenTest(Program):
         """
         self.run_program(topic := self.topic(), HEAD, code)
         self.assertEqual(self.values(topic), [1])
+
+    def test_send_that_has_waited_in_vain_says_so(self):
+        code = """
+            import oncelog._producer
+            oncelog._producer.GRACE = 0.1
+            def child():
+                log = Client(url, event_hooks={"request": [lambda _: time.sleep(600)]})
+                thread = threading.Thread(target=log.send, args=(topic, 1))
+                thread.start(), thread.join(), os.kill(os.getpid(), signal.SIGTERM)
+            process = multiprocessing.get_context("fork").Process(target=child)
+            process.start(), process.join()
+        """
+        self.assertIn("1 record perhaps not stored", self.run_program(self.topic(), HEAD, code))
 
     def test_celery_replaces_its_children(self):
         code = """

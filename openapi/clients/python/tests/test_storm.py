@@ -190,7 +190,7 @@ class StormTest(Case):
             if dice.random() > harm:
                 return network.deliver(request)
             fault = dice.choice(["lost", "answer lost", "doubled", "overtaken", "late", "503", "502 after", "server"])
-            if fault in ("doubled", "late"):
+            if fault == "late":
                 network.delayed.append(request)
             if fault == "overtaken":
                 time.sleep(dice.random() / 8)
@@ -199,6 +199,8 @@ class StormTest(Case):
             if fault == "503":
                 return httpx.Response(503)
             answer = network.deliver(request)
+            if fault == "doubled":  # not earlier: a request that has found no connection cannot be repeated
+                network.delayed.append(request)
             if fault == "server" and expires:
                 self.expire(topic, batch)
             if fault == "server" and next(kills, None) is not None:

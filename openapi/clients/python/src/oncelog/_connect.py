@@ -10,7 +10,7 @@ from typing import Any
 
 import httpx
 
-from ._logs import logger
+from ._logs import logger, requesting
 from ._proxies import proxy_for
 
 Token = str | bytes | os.PathLike[str]
@@ -63,6 +63,14 @@ def _unquote(text: str) -> str:
 
 def connect(url: str, token: str, options: dict[str, Any]) -> httpx.Client:
     """Returns an HTTP client whose base URL has no password, so that errors can show it."""
+    before = requesting.set(True)  # httpx 0.27 logs its set-up, and a log handler may need this very client
+    try:
+        return _connect(url, token, options)
+    finally:
+        requesting.reset(before)
+
+
+def _connect(url: str, token: str, options: dict[str, Any]) -> httpx.Client:
     if not (url := _unquote(url)):
         raise httpx.InvalidURL("the server's URL is empty")
     try:

@@ -22,6 +22,7 @@ from ._logs import is_echo, report, reporting
 from ._outcome import NO_CONTENT, Outcome, awaiting, resolve, wake_tasks
 from ._record import Ack, encode
 from ._server import Error, Server
+from ._sigterm import GRACE
 from ._threads import Pool
 from ._topics import Shape, Topics
 
@@ -106,8 +107,16 @@ class Producer:
             if _exit.is_too_late():
                 _exit.drain(last=True)
             elif not _exit.guard() and not outcome.waiter:
-                self._wait([outcome])
+                self._wait_unguarded(outcome, record.topic)
         return True
+
+    def _wait_unguarded(self, outcome: Outcome, topic: str) -> None:
+        """Does at once what a handler of SIGTERM would do later: waits a while for a record, or else logs it."""
+        with self._lock:
+            self._changed.wait_for(lambda: outcome.verdict, GRACE)
+        if not outcome.verdict and not outcome.muted:
+            why = "the server has not answered yet, and the record is lost if this process is terminated now"
+            _report(topic, 1, "perhaps not stored", why)
 
     def _may_send(self) -> bool:
         """A callback must not wait, because it keeps the next batch from making room. Nor may a signal's handler."""
