@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"net/http"
-	"time"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/delivery"
@@ -27,15 +26,6 @@ func (s *Server) newMonitor() monitor {
 		StreamTopic: s.durableTopics(), Replica: o.Replica, Delivery: watcher.Report,
 		Parts: []status.Part{{Metrics: s.exportMetrics}, s.webhookStatus(), s.deadLetterStatus(), {Metrics: watcher.Export}},
 	}), watcher}
-}
-
-// Workers returns how many workers of a consumer wait for records, and when one was last seen.
-func (m monitor) Workers(topic, consumer string) (idle int, seen time.Time) {
-	c := openapi.ConsumerSummary{Topic: topic, Name: consumer}
-	if m.Describe(context.Background(), &c); c.WorkerSeenAt != nil {
-		seen, _ = time.Parse(time.RFC3339, *c.WorkerSeenAt)
-	}
-	return c.IdleWorkers, seen
 }
 
 // @Summary		Mark a consumer as scheduled
@@ -64,10 +54,10 @@ func (s *Server) updateConsumer(x *request.Exchange, r *http.Request, st store.E
 }
 
 // pushOf tells the monitor about a consumer's push; nil if it has none.
-func (s *Server) pushOf(ctx context.Context, topic, consumer string) (*openapi.Push, error) {
+func (s *Server) pushOf(ctx context.Context, topic, consumer string) (*delivery.Push, error) {
 	push, err := s.webhooks().DescribePush(ctx, topic, consumer)
 	if code := store.CodeOf(err); code == store.CodeUnknownPush || code == store.CodeUnsupported {
 		return nil, nil //nolint:nilnil // most consumers have none
 	}
-	return &push, err
+	return &delivery.Push{Paused: push.Paused, Explain: func() openapi.Finding { return s.webhooks().ExplainPush(ctx, topic, consumer) }}, err
 }

@@ -28,7 +28,8 @@ func TestDashboardAndAlertsNameMetricsThatExist(t *testing.T) {
 	exist["up"] = map[string][]string{"job": nil} // Prometheus adds it
 	// Only a consumer with a dead-letter topic has this one.
 	exist["oncelog_dead_letters_open"] = map[string][]string{"topic": nil, "consumer": nil}
-	exist["oncelog_cluster_info"] = map[string][]string{} // only a gateway has it; TestKafkaDeployedGateways looks for it
+	exist["oncelog_consumer_scheduled"] = map[string][]string{"topic": nil, "consumer": nil} // only a scheduled consumer has it
+	exist["oncelog_cluster_info"] = map[string][]string{}                                    // only a gateway has it; TestKafkaDeployedGateways looks for it
 	named := map[string]bool{}
 	for _, expr := range append(dashboardQueries(t), alertQueries(t)...) {
 		metrics, faults := exist.faults(expr)

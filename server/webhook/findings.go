@@ -23,6 +23,8 @@ const (
 	// blockedTime is about how long those take. A braked push counts as blocked after this time, because it tries its
 	// other records first, and could need half an hour to try any of them three times.
 	blockedTime = 3 * time.Second
+	// manyRefusals a second make an overloaded target a finding, although the push slows down and few records fail again.
+	manyRefusals = 0.5
 )
 
 // Findings returns what needs attention, the most urgent first. It is fast enough to be called every second.
@@ -157,19 +159,10 @@ func (s *Service) blocked(ctx context.Context, w *worker) (openapi.Finding, bool
 			Advice:   fmt.Sprintf("If this server replaces the original, run oncelog push resume %s %s. What was sent since the backup is sent again.", topic, consumer),
 		}, true
 	}
-	if worst, is := w.longestFailing(); is && because == "" { // whoever has paused it knows
-		key := keyOf(ctx, s.pages.Lookup(topic), &worst)
-		if key != "" {
-			key = fmt.Sprintf(" with the key %.100q", key)
+	if because == "" { // whoever has paused it knows
+		if f, is := s.failing(ctx, w); is {
+			return f, true
 		}
-		return openapi.Finding{
-			Code: status.CodePushBlocked, Since: formatTime(worst.Since), Times: int64(worst.Times),
-			Partition: &worst.Last.Partition, Offset: &worst.Offset,
-			Sentence: fmt.Sprintf("The push %s has failed %s to deliver offset %d of %s/%d%s, last at %s: %s.",
-				consumer, counted(int64(worst.Times), "time", "times"), worst.Offset, topic, worst.Last.Partition, key,
-				formatTime(worst.Last.At), worst.Last.Result()),
-			Advice: worst.Advice(),
-		}, true
 	}
 	stalled := &w.stalled
 	stalled.mu.Lock()
@@ -184,15 +177,38 @@ func (s *Service) blocked(ctx context.Context, w *worker) (openapi.Finding, bool
 	}, true
 }
 
-// longestFailing returns the lowest failing record of the partition that has been blocked longest.
-func (w *worker) longestFailing() (worst push.Failure, blocked bool) {
+// failing returns the finding of a push whose records fail again and again, or whose target keeps turning requests away.
+func (s *Service) failing(ctx context.Context, w *worker) (f openapi.Finding, is bool) {
+	setting := s.loaded.push(pushID{w.name.TopicID, w.name.Consumer})
+	oldest, blocked := w.longestFailing()
+	if setting == nil || setting.target == nil || !blocked && w.Limit() >= setting.target.Concurrency {
+		return f, false
+	}
+	c := w.Condition()
+	if !blocked && (!c.Overloaded || c.Refused < manyRefusals || len(c.Partitions) == 0 || !paceOf(w.attempts.list(), time.Now()).known) {
+		return f, false
+	}
+	v := s.facts(ctx, w, setting, &c, oldest).Diagnose()
+	f = openapi.Finding{
+		Code: status.CodePushBlocked, Cause: v.Cause, Key: v.Key, Since: formatTime(c.LastOverload.At), Times: 1, Advice: v.Advice,
+		Sentence: fmt.Sprintf("The push %s of %s is held up. %s", w.name.Consumer, w.name.Topic, v.Reason),
+	}
+	if oldest != nil {
+		f.Since, f.Times, f.Partition, f.Offset = formatTime(oldest.Since), int64(oldest.Times), &oldest.Last.Partition, &oldest.Offset
+	}
+	return f, true
+}
+
+// longestFailing returns the lowest failing record of the partition that has been blocked longest. If none is blocked,
+// it goes by all partitions with failures. It returns nil if no record fails.
+func (w *worker) longestFailing() (oldest *push.Failure, blocked bool) {
 	for _, a := range w.Activity() {
 		is := a.MostFailures >= blockedAfter || a.Braked && time.Since(a.Lowest.Since) >= blockedTime
-		if is && (!blocked || a.Lowest.Since.Before(worst.Since)) {
-			worst, blocked = a.Lowest, true
+		if a.Failing > 0 && (oldest == nil || is && !blocked || is == blocked && a.Lowest.Since.Before(oldest.Since)) {
+			oldest, blocked = &a.Lowest, is
 		}
 	}
-	return worst, blocked
+	return oldest, blocked
 }
 
 func counted(n int64, one, more string) string {

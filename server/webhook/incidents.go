@@ -170,7 +170,7 @@ func (h *Hook) repeatedID(id string, bodyHash uint64) {
 		Sentence: func(topic string, times int64) string {
 			return fmt.Sprintf("%d different webhooks for %s were dropped as repeats, the last with the event id %.60q.", times, orSeveral(topic), id)
 		},
-		Advice: place + " does not seem to tell the sender's events apart. Set the source again with another --idempotency-key-from, " +
+		Advice: place + " does not seem to tell the sender's events apart. Run oncelog source update with another --idempotency-key-from, " +
 			"then have the sender resend the events.",
 	})
 }

@@ -2,13 +2,18 @@ package endtoend
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
@@ -16,54 +21,148 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// customersTarget returns the URL of a target that takes its time, and knows every customer except cus_7 of the topic refunds.
-func customersTarget(t *testing.T, takes time.Duration) string {
+// answeringTarget returns the URL of a target that takes its time, and then answers with the status for the record's key.
+func answeringTarget(t *testing.T, takes time.Duration, status func(key string) int) string {
 	t.Helper()
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if time.Sleep(takes); r.Header.Get("Oncelog-Key") == "cus_7" && r.Header.Get("Oncelog-Topic") == "refunds" {
-			http.Error(w, "no such customer", http.StatusNotFound)
-		}
+		time.Sleep(takes)
+		w.WriteHeader(status(r.Header.Get("Oncelog-Key")))
 	}))
 	t.Cleanup(target.Close)
 	return target.URL
 }
 
+// customersTarget returns the URL of a target that knows every customer.
+func customersTarget(t *testing.T, takes time.Duration) string {
+	t.Helper()
+	return answeringTarget(t, takes, always(http.StatusOK))
+}
+
+func always(status int) func(string) int { return func(string) int { return status } }
+
+func notFoundForCus7(key string) int {
+	if key == "cus_7" {
+		return http.StatusNotFound
+	}
+	return http.StatusOK
+}
+
 // startWorker runs a worker of the Go client until stop is called, or the test ends.
 func (g *gateway) startWorker(topic, name string) (stop func()) {
+	return g.runWorker(consumer.Consumer{Topic: topic, Name: name}, "")
+}
+
+// runWorker is startWorker for a worker whose handler fails for one key, unless that is empty.
+func (g *gateway) runWorker(worker consumer.Consumer, failsFor string) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
-		worker := consumer.Consumer{Topic: topic, Name: name}
-		_ = worker.Run(ctx, g.client, func(context.Context, []producer.Stored) error { return nil })
+		_ = worker.Run(ctx, g.client, func(_ context.Context, records []producer.Stored) error {
+			if failsFor != "" && string(records[0].Key) == failsFor {
+				return errors.New("no such customer")
+			}
+			return nil
+		})
 	})
 	stop = func() { cancel(); running.Wait() }
 	g.tb.Cleanup(stop)
 	return stop
 }
 
+// appendEvents appends events of 50 customers.
 func (g *gateway) appendEvents(topic string, n int) {
+	g.tb.Helper()
+	g.appendEventsOf(topic, n, func(i int) int { return i % 50 })
+}
+
+func (g *gateway) appendEventsOf(topic string, n int, customer func(i int) int) {
 	g.tb.Helper()
 	events := make([]batch.Record, n)
 	for i := range events {
-		events[i] = jsonRecord(fmt.Sprint("cus_", i%50), `{"type":"invoice.paid"}`)
+		events[i] = jsonRecord(fmt.Sprint("cus_", customer(i)), `{"type":"invoice.paid"}`)
 	}
-	g.appendRecords(topic, 0, events...)
+	for part := range slices.Chunk(events, 5000) {
+		g.appendRecords(topic, 0, part...)
+	}
 }
 
-func TestPageOverviewTellsHowDeliveryGoes(t *testing.T) {
+func deliveryRow(topic, name string) string {
+	return fmt.Sprintf(`.delivery tr:has(a[href="#/consumers/%s/%s"])`, topic, name)
+}
+
+func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 	g := newPageGateway(t, "--push-allow", "127.0.0.1", "--stuck-after", "4s")
-	for _, topic := range []string{"stripe-payments", "refunds", "orders"} {
+	down := httptest.NewServer(nil)
+	down.Close()
+	limiter := rate.NewLimiter(20, 1)
+	limited := func(string) int {
+		if limiter.Allow() {
+			return http.StatusOK
+		}
+		return http.StatusTooManyRequests
+	}
+	p := openPage(t, g)
+	for _, c := range []struct {
+		topic, url  string
+		concurrency int
+		events      int
+		customer    func(i int) int // nil: one of 50
+		headline    string
+		says        []string
+		omits       string
+	}{
+		{"down", down.URL, 16, 200, nil, "A push's target accepts nothing.", []string{"accepted nothing since", "No record gets through"}, "cus_|same key|seek"},
+		{"broken", answeringTarget(t, 0, always(500)), 16, 200, nil, "A push's target accepts nothing.", []string{"500 Internal"}, "cus_|same key|seek"},
+		{"limited", answeringTarget(t, 20*time.Millisecond, limited), 16, 4000, nil, "overloaded or limits the rate.", []string{"it accepts about", "push update limited shop --rate"}, "cus_|seek"},
+		{"refunds", answeringTarget(t, 0, notFoundForCus7), 16, 200, nil, "A push fails for some keys.", []string{`"cus_7" (4 waiting)`, "leaves no copy", "keys fail"}, "Done in"},
+		{"imports", customersTarget(t, 200*time.Millisecond), 16, 2000, func(int) int { return 3 }, "A busy key holds a push up.", []string{`"cus_3"`, "will not help"}, "push update"},
+		{"crowded", answeringTarget(t, 0, notFoundForCus7), 16, 22_000, func(i int) int { return 7 + i%2*(1+i%50) }, "A push's window is full.", []string{`"cus_7"`, "all later records"}, "only later"},
+		{"payments", customersTarget(t, 200*time.Millisecond), 1, 2000, nil, "A push is behind.", []string{"push update payments shop --concurrency 16", "The lag falls"}, "Done in"},
+	} {
+		g.createTopic(c.topic, 1, openapi.TopicConfig{})
+		g.putPush(c.topic, "shop", openapi.PushRequest{URL: c.url, Concurrency: &c.concurrency, MaxDelayMs: new(int64(1000))})
+		if c.customer == nil {
+			g.appendEvents(c.topic, c.events)
+		} else {
+			g.appendEventsOf(c.topic, c.events, c.customer)
+		}
+		p.untilText(".urgent summary", "shop of "+c.topic)
+		p.untilText("#sentence", c.headline)
+		p.untilText(deliveryRow(c.topic, "shop"), "shop")
+		for _, text := range c.says {
+			p.says(text)
+		}
+		if text := eval[string](p, `document.querySelector("main").innerText`); regexp.MustCompile(c.omits).MatchString(text) {
+			t.Errorf("%s: the overview says %s:\n%s", c.topic, c.omits, text)
+		}
+		p.looksRight("delivery-" + c.topic)
+		if c.topic == "refunds" {
+			p.click(deliveryRow("refunds", "shop") + " th a")
+			p.untilText("#push-obstacles", `Offset 7 of partition 0 fails. Its key is "cus_7".`)
+			p.untilText("#push-obstacles", "(404)")
+			p.until(`[...document.querySelectorAll("#push-load dd:not([data-fact='Under way'])")].map((e) => e.textContent).join() === "16,16,no limit,1,189"`)
+			p.looksRight("delivery-failing-push")
+			p.visit("#/", "oncelog")
+		}
+		if c.topic != "payments" {
+			g.oncelog("topic", "delete", c.topic)
+		}
+	}
+	g.oncelog("push", "pause", "payments", "shop")
+	p.untilText(deliveryRow("payments", "shop"), "paused")
+	p.untilText(`[data-level="ok"] #sentence`, "Nothing lost")
+}
+
+func TestPageOverviewTellsHowWorkersDo(t *testing.T) {
+	g := newPageGateway(t, "--push-allow", "127.0.0.1", "--stuck-after", "4s")
+	for _, topic := range []string{"refunds", "orders"} {
 		g.createTopic(topic, 1, openapi.TopicConfig{})
 	}
-	g.putPush("stripe-payments", "shop", openapi.PushRequest{URL: customersTarget(t, 200*time.Millisecond)})
-	g.putPush("refunds", "accounts", openapi.PushRequest{URL: customersTarget(t, 0), Concurrency: new(16), MaxDelayMs: new(int64(1000))})
+	g.putPush("refunds", "accounts", openapi.PushRequest{URL: customersTarget(t, 0)})
 	stopWorker := g.startWorker("orders", "ledger")
 	g.appendEvents("orders", 20)
 	p := openPage(t, g)
-	row := func(topic, name string) string {
-		return fmt.Sprintf(`.delivery tr:has(a[href="#/consumers/%s/%s"])`, topic, name)
-	}
-	p.untilText("#delivery-summary", "All 3 consumers are up to date.")
+	p.untilText("#delivery-summary", "All 2 consumers are up to date.")
 	p.untilText(`[data-level="ok"] #sentence`, "Nothing lost")
 	p.looksRight("delivery-healthy")
 	p.visit("#/consumers", "Consumers – oncelog")
@@ -75,35 +174,28 @@ func TestPageOverviewTellsHowDeliveryGoes(t *testing.T) {
 	}
 	p.visit("#/", "oncelog")
 
-	g.appendEvents("stripe-payments", 4252)
-	p.untilText("#sentence", "A push is behind.")
-	p.untilText(".urgent details[open]", "--concurrency 16")
-	p.untilText(row("stripe-payments", "shop"), "Done in about")
-	p.looksRight("delivery-slow")
-	g.oncelog("push", "pause", "stripe-payments", "shop")
-	p.untilText(row("stripe-payments", "shop"), "paused")
-	p.untilText(`[data-level="ok"] #sentence`, "Nothing lost")
-
-	g.appendEvents("refunds", 200)
-	p.untilText("#sentence", "A push is blocked.")
-	p.untilText(".urgent summary", `"cus_7"`)
-	p.untilText(row("refunds", "accounts"), "blocked")
-	p.looksRight("delivery-failing")
-	p.click(row("refunds", "accounts") + " th a")
-	p.untilText("#push-obstacles", `Offset 7 of partition 0 fails. Its key is "cus_7".`)
-	p.untilText("#push-obstacles", "(404)")
-	p.until(`[...document.querySelectorAll("#push-load dd:not([data-fact='Under way'])")].map((e) => e.textContent).join() === "16,1,189"`)
-	p.looksRight("delivery-failing-push")
-	g.oncelog("push", "delete", "refunds", "accounts")
-	p.visit("#/", "oncelog")
-
 	stopWorker()
 	g.appendEvents("orders", 300)
-	p.untilText("#sentence", "A consumer's workers have stopped.")
+	p.untilText("#sentence", "A consumer has no worker.")
 	p.untilText(".urgent summary", "300 records wait")
-	p.untilText(row("orders", "ledger"), "None has asked since")
+	p.untilText(deliveryRow("orders", "ledger"), "None has asked since")
 	p.looksRight("delivery-dead")
+	p.click(".urgent .links > button")
+	p.untilText(`[data-level="ok"] #sentence`, "Nothing lost")
+	p.untilText(deliveryRow("orders", "ledger"), "scheduled")
 	p.visit("#/consumers", "Consumers – oncelog")
 	p.says("last worker")
 	p.looksRight("delivery-consumers")
+	p.visit("#/consumers/orders/ledger", "ledger – oncelog")
+	p.untilText("#consumer-schedule", "It is marked as scheduled")
+	p.looksRight("delivery-scheduled")
+	g.oncelog("consumers", "update", "orders", "ledger", "--no-scheduled")
+	p.visit("#/", "oncelog")
+	p.untilText("#sentence", "A consumer has no worker.")
+
+	g.runWorker(consumer.Consumer{Topic: "orders", Name: "ledger", Concurrency: 16, RetryDelay: time.Second}, "cus_7")
+	p.untilText("#sentence", "A consumer is stuck.")
+	p.untilText(".urgent details[open]", "finished later records, but not this one")
+	p.untilText(deliveryRow("orders", "ledger"), "stuck")
+	p.looksRight("delivery-worker-fails")
 }

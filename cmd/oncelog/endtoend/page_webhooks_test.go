@@ -90,7 +90,7 @@ func TestPageShowsAPush(t *testing.T) {
 	var mended atomic.Bool
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Oncelog-Offset") != "0" && !mended.Load() {
-			w.WriteHeader(http.StatusServiceUnavailable)
+			w.WriteHeader(http.StatusInternalServerError)
 		}
 	}))
 	t.Cleanup(target.Close)
@@ -100,12 +100,13 @@ func TestPageShowsAPush(t *testing.T) {
 
 	p := openPage(t, g)
 	p.untilText(`[data-level="attention"] #sentence`, "A push is blocked.")
-	p.untilText(".urgent", "to deliver offset 1 of payments/0")
+	p.untilText(".urgent", "Offset 1 of partition 0")
+	p.untilText(".urgent", "That leaves no copy")
 	p.untilText(".urgent .inline-command:has(button) code", "oncelog push resume payments shop")
 	p.click(`.urgent a[href="#/consumers/payments/shop"]`)
 	p.untilText("#push-state", "blocked")
 	p.untilText("#push-obstacles", "Offset 1 blocks partition 0, where 2 records wait.")
-	p.untilText(`[aria-label="attempts"] tbody tr:first-child`, "503")
+	p.untilText(`[aria-label="attempts"] tbody tr:first-child`, "500")
 	p.untilText(`[aria-label="attempts"] tbody tr:last-child`, "200")
 	p.untilText(`[aria-label="Push"]`, "key is order-* or "+markup)
 	if text := p.text("main"); !strings.Contains(text, target.URL) || strings.Contains(text, "a-secret-path") {

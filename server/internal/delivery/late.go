@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -16,7 +17,6 @@ const (
 	// longestSilence is how long workers may stay away from overdue records, and how long they have to come back after
 	// a start of the server. A shorter [Config.StuckAfter] takes its place.
 	longestSilence = time.Minute
-	maxConcurrency = 64 // of a push
 )
 
 // findings returns what needs attention. Overdue records that have one finding get another when that ends, so the page
@@ -35,9 +35,7 @@ func (s *standing) findings(c *store.Consumer, l *look) []openapi.Finding {
 	case s.push != nil && s.progressed.IsZero() && l.now.Sub(s.began) < l.period:
 		return nil // it has only just been given old records
 	case s.push != nil:
-		f := s.finding(status.CodePushBehind, "The push %s of %s is behind: %s")
-		f.Advice = pushAdvice(s.push)
-		return []openapi.Finding{f}
+		return []openapi.Finding{s.pushBehind()}
 	case s.scheduled || l.now.Sub(s.began) < l.period: // a nightly job begins with old records, and so does a replay
 		return nil
 	}
@@ -54,6 +52,13 @@ func (s *standing) finding(code, format string) openapi.Finding {
 		Level: status.LevelAttention, Code: code, Topic: s.id.topic, Consumer: s.id.name, Since: codec.FormatTime(s.overdueSince),
 		Sentence: fmt.Sprintf(format, s.id.name, s.id.topic, waiting),
 	}
+}
+
+func (s *standing) pushBehind() openapi.Finding {
+	f, why := s.finding(status.CodePushBehind, "The push %s of %s is behind: %s"), s.push.Explain()
+	f.Cause, f.Key, f.Sentence = why.Cause, why.Key, strings.TrimSpace(f.Sentence+" "+why.Sentence)
+	f.Advice = cmp.Or(why.Advice, "Only the server that sends its records knows why, so on a cluster, look at the other gateways' status pages.")
+	return f
 }
 
 func (s *standing) stopped() openapi.Finding {
@@ -85,37 +90,4 @@ func (s *standing) behind(c *store.Consumer, l *look) openapi.Finding {
 			"handle several keys at once, or start more of them, up to one for each partition."
 	}
 	return f
-}
-
-// pushAdvice says how a push that makes progress can make more.
-func pushAdvice(p *openapi.Push) string {
-	var failed, tookMs int64
-	for i := range p.Attempts {
-		a := &p.Attempts[i]
-		if tookMs += a.DurationMs; a.Status == nil || *a.Status/100 != 2 {
-			failed++
-		}
-	}
-	attempts := int64(len(p.Attempts))
-	if slices.ContainsFunc(p.Partitions, func(p openapi.PushPartition) bool { return p.Failing > 0 }) {
-		return fmt.Sprintf("Some records fail, and the later ones with their keys wait. oncelog push show %s %s names the last failure.", p.Topic, p.Consumer)
-	}
-	if failed > 0 && failed*4 >= attempts {
-		return fmt.Sprintf("%d of its last %d attempts have failed, and each failure costs a wait. Mend the target first: "+
-			"oncelog push show %s %s lists its answers.", failed, attempts, p.Topic, p.Consumer)
-	}
-	pace := "It delivers"
-	if attempts > 0 { // another gateway may be making them
-		pace = fmt.Sprintf("The target accepts the records, but takes %s ms for each, and the push sends", status.Grouped(tookMs/attempts))
-	}
-	switch {
-	case p.Concurrency <= 1:
-		return pace + " one at a time in each partition. Run oncelog push update with --concurrency 16. " +
-			"Records with the same key then still arrive in order."
-	case p.Concurrency < maxConcurrency:
-		return fmt.Sprintf("%s at most %d at a time. Run oncelog push update with a higher --concurrency, up to %d. "+
-			"That helps only if the records have many different keys.", pace, p.Concurrency, maxConcurrency)
-	}
-	return fmt.Sprintf("%s at most %d at a time, the highest --concurrency. Make the target answer sooner. "+
-		"If most records share a few keys, they go one after the other.", pace, p.Concurrency)
 }

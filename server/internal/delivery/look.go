@@ -37,8 +37,8 @@ type look struct {
 type standing struct {
 	*lagWatch
 	id        consumerName
-	oldest    time.Time     // when the oldest waiting record arrived
-	push      *openapi.Push // nil: it has none
+	oldest    time.Time // when the oldest waiting record arrived
+	push      *Push     // nil: it has none
 	held      bool
 	scheduled bool
 	seen      time.Time // when it last had a worker

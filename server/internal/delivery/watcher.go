@@ -33,10 +33,17 @@ type Config struct {
 	State    func() (store.Engine, error)
 	Draining context.Context //nolint:containedctx // it ends when the server drains
 	// Push returns the push of a consumer; nil if it has none. It is called only while there is an engine.
-	Push func(ctx context.Context, topic, consumer string) (*openapi.Push, error)
+	Push func(ctx context.Context, topic, consumer string) (*Push, error)
 	// StuckAfter, the period, is how long records may wait, and how long a partition may be in use without moving,
 	// before that is a finding.
 	StuckAfter time.Duration
+}
+
+// Push is a consumer's push.
+type Push struct {
+	Paused bool
+	// Explain says why it is not faster, in a finding's Cause, Key, Sentence and Advice. It may know none of them.
+	Explain func() openapi.Finding
 }
 
 // Watcher looks at all consumers again and again. However many pages are open, they share these looks. It uses a timer

@@ -42,7 +42,7 @@ func TestDiagnose(t *testing.T) {
 	}{
 		{"one customer", failing(404, true), nil, openapi.CauseKeysFail, `"cus_7" (40 waiting)|only later records|--dead-letter-topic|` + skip, ""},
 		{"one customer, with letters", failing(404, true), changes{letters}, openapi.CauseKeysFail, "after 8 such failures", "seek"},
-		{"one customer's 429 makes no letter", failing(429, false), changes{letters}, openapi.CauseKeysFail, "never makes a dead letter|" + skip, ""},
+		{"one customer's 429 makes no letter", failing(429, false), changes{letters}, openapi.CauseKeysFail, "never puts a record aside|" + skip, ""},
 		{"a seek would skip an open record", failing(404, true), changes{func(p *Push) { p.Record.BehindOpen = true }}, openapi.CauseKeysFail, "", "seek"},
 		{"many customers on a quiet day", failing(500, true), changes{many}, openapi.CauseKeysFail, "16 records|cus_7", ""},
 		{"one customer's letters, one after the other", failing(500, true), changes{nothingSince, func(p *Push) { p.FailedSince, p.Braked = 12, true }}, openapi.CauseKeysFail, "cus_7", ""},

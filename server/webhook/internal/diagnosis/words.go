@@ -96,16 +96,19 @@ func (p *Push) letterRefused() Verdict {
 func (p *Push) remedy() string {
 	r := p.Record
 	mend := fmt.Sprintf("Mend the target, and run %s to retry at once.", p.command("push resume"))
-	if r.WillGiveUp {
-		return sentences(mend, fmt.Sprintf("Otherwise the record becomes a dead letter, which you can resend later, after %s%s.",
-			counted(p.MaxAttempts, "such failure"), when(!r.Last.Counts, " with other records accepted in between")))
+	failures := counted(p.MaxAttempts, "such failure")
+	switch {
+	case r.WillGiveUp && r.Last.Counts:
+		return sentences(mend, fmt.Sprintf("Otherwise the record becomes a dead letter after %s, and you can resend it later.", failures))
+	case r.WillGiveUp:
+		return sentences(mend, fmt.Sprintf("The push puts the record aside only after %s with other records accepted in between.", failures))
 	}
-	letters := "Such a failure never makes a dead letter."
+	letters := "The push never puts a record aside for such a failure."
 	if p.MaxAttempts == 0 {
 		letters = when(r.Last.Counts, fmt.Sprintf("Or let the push put such records aside in a dead-letter topic, with %s --dead-letter-topic TOPIC.", p.command("push update")))
 	}
 	return sentences(mend, letters, when(!r.BehindOpen, fmt.Sprintf(
-		"As a last resort, skip the record with %s --partition %d --to %d. That leaves no copy: it is neither delivered nor kept as a dead letter.",
+		"As a last resort, skip the record with %s --partition %d --to %d. That leaves no copy to resend later.",
 		p.command("consumers seek"), r.Partition, r.Offset+1)))
 }
 

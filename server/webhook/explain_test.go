@@ -1,0 +1,29 @@
+package webhook
+
+import (
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+func TestPaceLeavesOutTheQuietTimeBeforeABurst(t *testing.T) {
+	t.Parallel()
+	now := time.Unix(1_800_000_000, 0)
+	var attempts []openapi.PushAttempt
+	add := func(ago time.Duration, status int) {
+		attempts = append(attempts, openapi.PushAttempt{At: formatTime(now.Add(-ago)), Status: &status, DurationMs: 50})
+	}
+	for n := range 40 { // ten a second
+		add(time.Duration(n)*100*time.Millisecond, 200)
+	}
+	if p := paceOf(attempts, now); p.known || p.takes != 50*time.Millisecond {
+		t.Errorf("without a refusal: %+v", p)
+	}
+	add(4*time.Second, 429)
+	add(15*time.Second, 200)
+	add(time.Hour, 429)
+	if p := paceOf(attempts, now); !p.known || p.accepts != 10 {
+		t.Errorf("%+v", p)
+	}
+}
