@@ -158,6 +158,9 @@ func (s *Service) PutPush(ctx context.Context, topic, consumer string, in *opena
 	if err != nil {
 		return false, err
 	}
+	if err := s.retirePush(ctx, &t, consumer, in); err != nil {
+		return false, err
+	}
 	// The push is stored last, so that a failure in between leaves none that starts in the wrong place.
 	if _, err = s.consumers.Claim(ctx, claim); err == nil && created {
 		err = s.putPause(ctx, &t, consumer, false)
@@ -248,6 +251,7 @@ func (s *Service) DeletePush(ctx context.Context, topic, consumer string) error 
 	t, _, err := s.push(ctx, topic, consumer)
 	w := s.worker(pushID{t.ID, consumer})
 	if err == nil {
+		_ = s.retirePush(ctx, &t, consumer, nil) // a push must be able to go even if the disk is full
 		err = s.remove(ctx, &t, pushPrefix+consumer)
 	}
 	if err == nil {
@@ -305,6 +309,9 @@ func (s *Service) DescribePush(ctx context.Context, topic, consumer string) (ope
 		activity, out.Attempts = w.Activity(), w.attempts.list()
 		out.Attempts = out.Attempts[:min(len(out.Attempts), attemptsShown)]
 		s.hideAnswersOfDeleted(ctx, topic, out.Attempts)
+		if because == "" && setting.target != nil { // a push that sends nothing has learnt nothing about its target
+			out.Limit = min(w.Limit(), out.Concurrency)
+		}
 	}
 	c, err := s.consumers.Consumer(ctx, topic, consumer)
 	if err != nil && store.CodeOf(err) != store.CodeUnknownConsumer { // the worker creates one that is lost

@@ -83,6 +83,9 @@ func (s *Service) changePush(ctx context.Context, topic, consumer string, change
 	if err != nil {
 		return err
 	}
+	if err := s.retirePush(ctx, &t, consumer, in); err != nil {
+		return err
+	}
 	defer s.syncNow(ctx)
 	if change.Paused != nil && *change.Paused { // first, so that no record is sent with the new settings
 		if err := s.putPause(ctx, &t, consumer, true); err != nil {
