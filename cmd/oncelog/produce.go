@@ -26,7 +26,7 @@ type produceCmd struct {
 	Name               string        `placeholder:"NAME" help:"Continue where the last run with this name stopped, so that no line is stored twice. The input must be the same, except that it may have grown. A last line without a line feed is not stored yet. All lines go to one partition."`
 	IdempotencyKeyFrom string        `placeholder:"PLACE" help:"Give each record an idempotency key, and leave out records whose key the topic already has. each:/id takes the key from that JSON pointer, and each:digest from the record's bytes. The records must be JSON. Between runs, you may add, remove or reorder them."`
 	MissingKey         string        `default:"refuse" enum:"refuse,store" placeholder:"WHAT" help:"What --idempotency-key-from does with a line that has no usable idempotency key or is not JSON. refuse: stop with an error. store: store it too; a later run may store it again. Default ${default}."`
-	BatchBytes         *byteSize     `placeholder:"BYTES" help:"Largest batch to send. Default 256KiB, or 768KiB with --idempotency-key-from, and then up to 3MiB if --key-from spreads the records over several partitions."`
+	BatchBytes         *byteSize     `placeholder:"BYTES" help:"Largest batch to send. Default 256KiB, or 768KiB with --idempotency-key-from."`
 	GiveUpAfter        time.Duration `default:"2m" placeholder:"TIME" help:"How long to retry if the server does not answer. Default ${default}."`
 	remote
 	oldProduceFlags
@@ -43,7 +43,7 @@ An empty line of plain text is a record. Blank lines are skipped with --input js
 // largestBatch is the most that the Go client collects in one batch. A larger record travels alone.
 const largestBatch = 8 << 20
 
-// batchBytes is the largest batch to send. With idempotency keys, only one batch is on its way at a time, and each
+// batchBytes is the largest batch to send. With idempotency keys, only one batch for each partition is on its way, and each
 // waits for a sync to disk, so they are larger. They stay below the 1 MiB that proxies often allow.
 func (c *produceCmd) batchBytes() int {
 	switch {

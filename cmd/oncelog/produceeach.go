@@ -10,13 +10,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/input"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store"
-	"github.com/oncelog/oncelog/store/batch"
 )
 
 const (
@@ -45,44 +46,25 @@ func (c *produceCmd) checkEachPlace() error {
 	return checkPlace("--idempotency-key-from", c.IdempotencyKeyFrom, eachPlace, eachDigestPlace)
 }
 
-// keyedImport sends lines that each have an idempotency key. It sends one batch at a time, so their order is kept.
+// keyedImport sends lines that each have an idempotency key. It has only one batch for each partition under way, so
+// their order is kept.
 type keyedImport struct {
-	client    *producer.Client
-	topic     string
-	retrying  retrying
-	request   producer.EachRequest // without values
-	mostBytes int                  // of a batch
+	client   *producer.Client
+	topic    string
+	retrying retrying
+	request  producer.EachRequest // without values
 
-	lines  []input.Record // of the next batch
+	lines  []input.Record // to send next
 	size   int            // of their values
-	shares shares         // of that size; nil: mostBytes limits the whole batch, and not each share
+	spread *spread        // of those lines, as far as it has taken them; nil: they always go as one batch
+
+	mu        sync.Mutex // guards what follows while several batches are under way
+	mostBytes int        // of a batch
 
 	keys input.KeyTally
 
 	stored, leftOut, withoutKey, batches, bytes int64
 	nulls                                       int64 // lines that are null, in batches that have stored something
-}
-
-// spreadBytes limits a batch that the server spreads over several partitions. Such a batch takes two writes to a bucket
-// whatever its size, and the topic's limit is for each partition's share.
-const spreadBytes = 3 << 20
-
-// shares has the bytes that a batch has for each partition.
-type shares []int
-
-// add counts a line, unless that would take a share beyond a limit. A line without a record key may go to any partition.
-func (s shares) add(l *input.Record, limit int) bool {
-	if !l.Keyless {
-		partition := batch.KeyPartition(l.Key, len(s))
-		s = s[partition : partition+1]
-	}
-	if slices.Max(s)+len(l.Value) > limit {
-		return false
-	}
-	for i := range s {
-		s[i] += len(l.Value)
-	}
-	return true
 }
 
 // importKeyed stores the lines whose idempotency keys the topic does not know.
@@ -96,9 +78,9 @@ func (c *produceCmd) importKeyed(ctx context.Context, std *stdio, client *produc
 		m.mostBytes = min(m.mostBytes, most/2)
 	}
 	if c.MissingKey == storeMissing {
-		m.request.MissingKey = storeMissing // only an equal batch is a retry then, so its size must never change
-	} else if c.KeyFrom != "" && topic.Partitions > 1 && c.BatchBytes == nil {
-		m.shares = make(shares, topic.Partitions)
+		m.request.MissingKey = storeMissing // only an equal batch is a retry then, so lines must stay in the same batches
+	} else if c.KeyFrom != "" && topic.Partitions > 1 {
+		m.spread = newSpread(*after(c.IdempotencyKeyFrom, "each:"), topic.Partitions)
 	}
 	start := time.Now()
 	delivering := context.WithoutCancel(ctx) // what has been read is delivered
@@ -120,72 +102,39 @@ func (c *produceCmd) importKeyed(ctx context.Context, std *stdio, client *produc
 	return fmt.Errorf("not all lines are stored, and it is safe to run this again: %w", err)
 }
 
-// add adds a line to the next batch. It first sends the batch if the line does not fit.
+// add adds a line to those to send next. It first sends them if the line does not fit.
 func (m *keyedImport) add(ctx context.Context, l *input.Record) error {
 	if len(bytes.TrimSpace(l.Value)) == 0 {
 		return nil
 	}
-	if !m.makeRoom(l) {
+	size := m.size + len(l.Value)
+	if len(m.lines) == store.MaxBatchRecords || !(size <= spreadBytes && m.spreads(l)) && size > m.mostBytes {
 		if err := m.flush(ctx); err != nil {
 			return err
 		}
-		m.makeRoom(l) // a line that is too large goes into the batch all the same, and travels alone
+		m.spreads(l)
 	}
 	m.lines = append(m.lines, *l)
 	m.size += len(l.Value)
 	return nil
 }
 
-// makeRoom reports whether a line fits into the batch, and if so counts its share.
-func (m *keyedImport) makeRoom(l *input.Record) bool {
-	size := m.size + len(l.Value)
-	switch {
-	case len(m.lines) == store.MaxBatchRecords:
-		return false
-	case m.shares == nil, len(m.lines) == 1 && m.size > m.mostBytes:
-		return size <= m.mostBytes
-	}
-	return size <= spreadBytes && m.shares.add(l, m.mostBytes)
+// spreads adds a line to the spread, if that has all earlier lines and can take this one.
+func (m *keyedImport) spreads(l *input.Record) bool {
+	return m.spread != nil && m.spread.lines == len(m.lines) && m.spread.add(l, m.mostBytes)
 }
 
-// flush sends the batch, unless it is empty. Afterwards it is empty, also if that has failed.
+// flush sends the lines: as one batch if they fit, and otherwise as the parts of the spread. Afterwards none are left,
+// also if that has failed.
 func (m *keyedImport) flush(ctx context.Context) error {
-	lines, spread := m.lines, m.size > m.mostBytes && len(m.lines) > 1
+	lines, fit := m.lines, m.size <= m.mostBytes || len(m.lines) == 1
 	m.lines, m.size = m.lines[:0], 0
-	if clear(m.shares); spread {
-		return m.sendSpread(ctx, lines)
-	}
-	return m.send(ctx, lines)
-}
-
-// sendSpread tries once to send a batch that is larger than mostBytes. A proxy may refuse it or cut it off, and a slow line
-// may take too long. So after any failure, it sends these lines and all later ones in batches of the ordinary size.
-func (m *keyedImport) sendSpread(ctx context.Context, lines []input.Record) error {
-	request, _ := m.requestFor(lines)
-	if answer, err := m.client.AppendEach(ctx, m.topic, request); err == nil {
-		m.count(lines, &answer)
-		return nil
-	}
-	m.shares, m.lines = nil, nil
-	for i := range lines {
-		if err := m.add(ctx, &lines[i]); err != nil {
-			return err
+	if m.spread != nil {
+		if parts := m.spread.take(); !fit {
+			return fanout.Each(ctx, parts, func(part []input.Record) error { return m.send(ctx, part) })
 		}
 	}
-	return m.flush(ctx)
-}
-
-// requestFor returns the request that stores some lines, and the size of their values.
-func (m *keyedImport) requestFor(lines []input.Record) (request producer.EachRequest, size int) {
-	request = m.request
-	request.Values = make([][]byte, 0, len(lines)+1)
-	for i := range lines {
-		request.Values, size = append(request.Values, lines[i].Value), size+len(lines[i].Value)
-	}
-	if request.MissingKey == storeMissing {
-		request.Values = append(request.Values, batchMark(lines[0].At))
-	}
-	return request, size
+	return m.send(ctx, lines)
 }
 
 // send sends lines as one batch, or in halves if the server or a proxy takes only smaller requests.
@@ -193,7 +142,14 @@ func (m *keyedImport) send(ctx context.Context, lines []input.Record) error {
 	if len(lines) == 0 {
 		return nil
 	}
-	request, size := m.requestFor(lines)
+	request, size := m.request, 0
+	request.Values = make([][]byte, 0, len(lines)+1)
+	for i := range lines {
+		request.Values, size = append(request.Values, lines[i].Value), size+len(lines[i].Value)
+	}
+	if request.MissingKey == storeMissing {
+		request.Values = append(request.Values, batchMark(lines[0].At))
+	}
 	var answer openapi.AppendRecordResponse
 	err := m.retrying.retry(ctx, func() (err error) {
 		answer, err = m.client.AppendEach(ctx, m.topic, request)
@@ -202,7 +158,9 @@ func (m *keyedImport) send(ctx context.Context, lines []input.Record) error {
 	refusal, refused := errors.AsType[*producer.Error](err)
 	switch half := len(lines) / 2; {
 	case refused && refusal.Status == http.StatusRequestEntityTooLarge && half > 0:
+		m.mu.Lock()
 		m.mostBytes = min(m.mostBytes, size/2)
+		m.mu.Unlock()
 		if err := m.send(ctx, lines[:half]); err != nil {
 			return err
 		}
@@ -220,6 +178,8 @@ func (m *keyedImport) send(ctx context.Context, lines []input.Record) error {
 
 // count adds the outcome of a batch to the totals.
 func (m *keyedImport) count(lines []input.Record, answer *openapi.AppendRecordResponse) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	for i := range lines {
 		m.keys.Add(&lines[i])
 		m.bytes += int64(len(lines[i].Value))
