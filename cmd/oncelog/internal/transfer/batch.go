@@ -42,7 +42,7 @@ func (c *Copier) commit(ctx context.Context, p *Partition) error {
 	if err := c.checkSource(ctx, p); err != nil { // it may have been restored during the append
 		return err
 	}
-	_, err := c.Source.CommitPosition(ctx, p.Topic, p.Consumer, p.Number, openapi.CommitRequest{NextOffset: p.uncommitted})
+	_, err := c.Source.CommitPosition(ctx, p.Topic, p.Consumer, p.Number, openapi.CommitRequest{NextOffset: p.uncommitted, Handled: c.handled})
 	return err
 }
 

@@ -31,6 +31,11 @@ func (c *Copier) Plan(ctx context.Context, names ...string) (work []Partition, e
 		func() (err error) { topics, err = c.sourceTopics(ctx, names); return err },
 		func() (err error) { target.limits, err = c.Target.Limits(ctx); return err },
 		func() (err error) { target.version, err = c.Target.Version(ctx); return err },
+		func() error {
+			limits, _ := c.Source.Limits(ctx) // they only matter for stories, so a failure must not stop the copy
+			c.handled = slices.Contains(limits.Capabilities, "handled")
+			return nil
+		},
 	); err != nil {
 		return nil, err
 	}

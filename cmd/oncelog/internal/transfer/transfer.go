@@ -28,6 +28,7 @@ type Copier struct {
 	// What the last plan was made for.
 	topics    []topicPair
 	allTopics bool
+	handled   bool // the source takes a commit that says so for work that was done, and not for a seek
 }
 
 // topicPair is a topic on both servers.
