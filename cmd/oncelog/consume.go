@@ -262,7 +262,7 @@ func (c *consumeCmd) partition(ctx context.Context, client *producer.Client, s *
 			err = page.print(p, at.Partition, offset, end)
 		}
 		if err == nil && page.isEmpty() && page.highWatermark < at.NextOffset && !c.Follow {
-			err = errors.New("the partition has become shorter; was the server restored from a backup?")
+			err = errors.New("the partition has become shorter; was the topic created again, or the server restored from a backup?")
 		}
 		if err != nil {
 			return fmt.Errorf("partition %d at offset %d: %w", at.Partition, offset, err)

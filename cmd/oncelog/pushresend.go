@@ -67,7 +67,7 @@ func (c *pushResendCmd) chosenPages(ctx context.Context, client *producer.Client
 		if c.Key == "" {
 			page, err = client.DeadLetters(ctx, c.Topic, c.Consumer, p)
 		} else {
-			page, err = client.DeadLettersOfKey(ctx, c.Topic, c.Consumer, string(c.Key), p)
+			page, err = client.DeadLettersOfKey(ctx, c.Topic, c.Consumer, c.Key, p)
 		}
 		return []openapi.DeadLetterList{page}, page.NextPageToken, err
 	})

@@ -25,7 +25,7 @@ const Width = 32
 // If the token's quota refuses a request, work is called again for that item, so it must be safe to repeat.
 func Map[T, R any](ctx context.Context, items []T, work func(T) (R, error)) ([]R, error) {
 	results, errs := make([]R, len(items)), make([]error, len(items))
-	var l loop
+	l := loop{turn: make(chan struct{}, 1)}
 	var workers sync.WaitGroup
 	for range min(Width, len(items)) {
 		workers.Go(func() {
@@ -52,7 +52,7 @@ func Map[T, R any](ctx context.Context, items []T, work func(T) (R, error)) ([]R
 type loop struct {
 	next   atomic.Int64 // the index of the next item
 	failed atomic.Bool
-	turn   sync.Mutex // held while an item is tried again
+	turn   chan struct{} // full while an item is tried again
 }
 
 // try does the work of one item. Items that the quota has refused are tried again one at a time. Otherwise a quota that
@@ -66,8 +66,8 @@ func (l *loop) try(ctx context.Context, work func() error) error {
 	if quotaWait(err) == 0 {
 		return err
 	}
-	l.turn.Lock()
-	defer l.turn.Unlock()
+	l.turn <- struct{}{}
+	defer func() { <-l.turn }()
 	for retries := 1; !l.failed.Load(); retries++ {
 		if err = work(); quotaWait(err) == 0 || retries == mostRetries {
 			break
