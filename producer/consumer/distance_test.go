@@ -132,7 +132,7 @@ func TestAnEventCostsOneWrite(t *testing.T) {
 
 func TestBacklogAtADistance(t *testing.T) {
 	eachKind(t, 1, func(t *testing.T, v *virtual, start func(func(context.Context, producer.Stored) error) running) {
-		const records = 3000
+		const records, takes = 6000, 25 * time.Millisecond // for each hundred
 		v.send(0, keys(records, 100)...)
 		v.close()
 		v.moveAway((*distance).bucket)
@@ -140,6 +140,7 @@ func TestBacklogAtADistance(t *testing.T) {
 		var calls, mostAhead atomic.Int64
 		v.must(<-start(func(_ context.Context, r producer.Stored) error {
 			if calls.Add(1); r.Offset%100 == 99 {
+				time.Sleep(takes)
 				mostAhead.Store(max(mostAhead.Load(), r.Offset+1-v.position(0).NextOffset))
 			}
 			return nil

@@ -15,8 +15,8 @@ const (
 	backlogRecords = 1000
 	// backlogBytes limits such a read. The lease is renewed meanwhile, so it can be larger than a claim.
 	backlogBytes = 1 << 20
-	// quickCall is the time within which a call counts as quick. A slower handler gets a backlog one claim at a time, so
-	// other programs get their share of the partitions.
+	// quickCall is the time within which a call counts as quick, unless a commit takes longer. A slower handler gets a
+	// backlog one claim at a time, so other programs get their share of the partitions.
 	quickCall = 20 * time.Millisecond
 	// serialTurn is how long a quick handler stays with the backlog of one partition.
 	serialTurn = time.Second
@@ -40,7 +40,7 @@ type turn struct {
 	*lease
 	next    int64         // all records before it are done
 	page    *page         // that waits for the handler, or nil
-	queued  time.Duration // serial.workTime when the page arrived
+	queued  time.Duration // serial.workTime when the page began to wait
 	claimed bool          // the page is that of the claim
 	fetches bool          // a read is under way
 	// readsOn is false if the position has done ranges, which only a claim skips, or if the server gives no cursor.
@@ -101,7 +101,7 @@ func (s *serial) take(l *lease, first *page) {
 	t := &turn{lease: l, next: first.from, claimed: true, readsOn: l.cursor != "" && l.stored.done.Empty()}
 	l.progress = func() progress { return progress{t.next, l.stored.done} }
 	s.turns = append(s.turns, t)
-	s.queue(t, first, len(first.records) >= s.size)
+	s.queue(t, first, len(first.records) >= s.size || first.size() >= maxBytes)
 }
 
 // queue makes a page wait for the handler. behind says that more records may follow it.
@@ -299,11 +299,12 @@ func (s *serial) finish(p *piece) {
 			t.page = nil
 		}
 	}
+	t.queued = s.workTime()
 	hasBacklog := t.page != nil || !t.behindSince.IsZero()
 	switch {
 	case p.err != nil:
 		s.retryOrFail(t, &p.failed, p.err)
-	case !t.readsOn, s.lastCall >= busyTime, hasBacklog && s.lastCall >= quickCall:
+	case !t.readsOn, s.lastCall >= busyTime, hasBacklog && s.lastCall >= max(quickCall, s.lastTook):
 		t.returning = true
 	case !t.behindSince.IsZero() && t.page == nil && time.Since(t.behindSince) >= serialTurn:
 		t.returning = true
