@@ -153,7 +153,7 @@ func TestObjectLockIsFound(t *testing.T) {
 	}
 	err := check(configured("<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>30</Days></DefaultRetention></Rule>"))
 	want(t, err, bucket.ErrLocked)
-	tells(t, err, "Object Lock retains each object for 30 days")
+	tells(t, err, "its period in days is 30")
 	want(t, check(configured("")), nil) // it retains only the objects that ask for it
 	want(t, check(func(w http.ResponseWriter, _ *http.Request) { refuse(w, 404, "ObjectLockConfigurationNotFoundError") }), nil)
 	want(t, check(func(w http.ResponseWriter, _ *http.Request) { refuse(w, 403, "AccessDenied") }), bucket.ErrDenied)

@@ -163,7 +163,7 @@ func (s *S3) CheckUnlocked(ctx context.Context) error {
 	case mode == nil || length == nil:
 		return nil
 	}
-	return locked(brief(fmt.Sprintf("Object Lock retains each object for %d %s, in the mode %s", *length, strings.ToLower(string(*unit)), *mode)))
+	return locked(brief(fmt.Sprintf("Object Lock retains each object; its mode is %s, and its period in %s is %d", *mode, strings.ToLower(string(*unit)), *length)))
 }
 
 // AbortUploads implements [Bucket]. It looks at the first thousand.
