@@ -1,4 +1,4 @@
-"""Runs the example of docs/streams.md in Chromium, with answers that are slow, empty, stopped or abandoned.
+"""Runs the example of docs/streams.md in Chromium, with answers that are slow, empty, stopped, refused or abandoned.
 
 It runs as written, but for the ports, and for the model, which makes a piece whenever this test says so.
 It needs the Python client, FastAPI and uvicorn.
@@ -128,7 +128,7 @@ class Answer:
     def press_stop(self):
         self.evaluate("document.querySelector('button').click()")
 
-    def await_cancellation(self):
+    def await_end_of_model(self):
         assert self.model.recv(1) == b""
 
 
@@ -186,10 +186,23 @@ def check_stop():
     late.press_stop()
     late.shows("one ", "done")
     late.write("two ")
-    late.await_cancellation()
+    late.await_end_of_model()
     late.reload()
     late.shows("one ", "done")
-    early.await_cancellation()  # although its model has never made a piece
+    early.await_end_of_model()  # although its model has never made a piece
+
+
+def check_failed_piece():
+    answer = Answer()
+    answer.write("one ")
+    answer.shows("one ", "writing")
+    answer.model.sendall(b"'x' * 2_000_000\n")
+    answer.await_end_of_model()
+    until("the backend's error", lambda: "too-large" in Path("backend.log").read_text())
+    assert "closedAt" not in admin.get(answer.topic).json()
+    Path("backend.log").write_text("")
+    admin.delete(answer.topic).raise_for_status()  # or this tab would reconnect during the crashes too
+    answer.shows("one ", "gone")
 
 
 def check_crashes(server, backend):
@@ -211,6 +224,7 @@ def check_crashes(server, backend):
     server.kill(), server.wait()
     answer.write("arrives ", "once. ")
     answer.end()
+    answer.await_end_of_model()  # the model has got to its end, so no piece has waited for the one before it
     answer_as_a_proxy_without_its_server()
     start(*serve)
     answer.shows("Each of these words arrives once. ", "done")
@@ -287,5 +301,6 @@ with ExitStack() as ends:
     assert slow.evaluate("said.join()") == "done"
     assert Path("backend.log").read_text() == ""
 
+    check_failed_piece()
     check_crashes(server, backend)
 print("docs/streams.md: the example works")
