@@ -54,6 +54,7 @@ export type Fate = "pass" | "lost answer" | "503 before" | "503 after" | "reset"
 /** A proxy that treats appends as `fates` says, in turn. */
 export async function line(target: Server, ...fates: Fate[]): Promise<{ url: string; close: () => void }> {
   let appends = 0;
+  let restart = Promise.resolve();
   const server = http.createServer(async (request, response) => {
     const body = Buffer.concat(await request.toArray());
     const fate = /\/(batches|transactions)$/.test(request.url!) ? fates[appends++ % fates.length] : "pass";
@@ -61,11 +62,12 @@ export async function line(target: Server, ...fates: Fate[]): Promise<{ url: str
     if (fate === "503 before") return response.writeHead(503).end("busy");
     const key = request.headers["idempotency-key"];
     const init = { method: request.method!, headers: { "Content-Type": "application/json", ...(key && { "Idempotency-Key": String(key) }) } };
-    const answer = await fetch(target.url + request.url, body.length > 0 ? { ...init, body } : init);
-    const text = await answer.text();
+    const answer = await fetch(target.url + request.url, body.length > 0 ? { ...init, body } : init).catch(() => {});
+    const text = await answer?.text().catch(() => {});
+    if (!answer || text === undefined) return request.socket.destroy(); // the server was killed for another request
     if (fate === "server killed") {
-      await target.kill();
-      await target.start();
+      restart = restart.then(() => target.kill()).then(() => target.start());
+      await restart;
     }
     if (fate === "lost answer" || fate === "server killed") return request.socket.destroy();
     if (fate === "503 after") return response.writeHead(503).end("busy");
