@@ -44,12 +44,13 @@ export class Commits {
             for (const record of records)
                 record.home = lease.partition;
         const [records, commits] = [parts.flatMap((part) => part.records), parts.map((part) => this.#describe(part))];
+        const sentAt = performance.now();
         const answer = await this.#insist((signal) => this.#of.writer.transact(records, { deadline: Infinity, commits, signal }));
         if (answer instanceof Error)
             return answer;
         for (const { lease, nextOffset } of parts) {
             lease.position = nextOffset;
-            this.#leases.renewed(lease);
+            this.#leases.renewed(lease, sentAt);
         }
         return undefined;
     }
@@ -121,22 +122,24 @@ export class Commits {
     }
     /** Returns the leases that were renewed longer ago than that share of their time. */
     #olderThan(share) {
-        return [...this.#leases.held].filter((lease) => !lease.lost && lease.ageMs > share * this.#of.claim.ttlMs);
+        return [...this.#leases.held].filter((lease) => !lease.lost && performance.now() - lease.renewedAt > share * this.#of.claim.ttlMs);
     }
     /** Tries once to commit several partitions. If that fails, only separate commits can tell which of them is to blame. */
     async #sendTogether(moves, signal) {
         const body = JSON.stringify({ commits: moves.map((move) => this.#describe(move)) });
+        const sentAt = performance.now();
         if ("error" in (await this.#of.server.attempt("POST", "/transactions", { member: "commits", deadline: 0, body, signal })))
             return false;
         for (const { lease } of moves)
-            this.#leases.renewed(lease);
+            this.#leases.renewed(lease, sentAt);
         return true;
     }
     async #put(move, deadline, signal) {
         const { partition, nextOffset, generation, done } = this.#describe(move);
         const request = { member: "nextOffset", deadline, body: JSON.stringify({ nextOffset, done, generation }), signal };
+        const sentAt = performance.now();
         await this.#of.server.call("PUT", `${this.#leases.url}/partitions/${partition}`, request);
-        this.#leases.renewed(move.lease);
+        this.#leases.renewed(move.lease, sentAt);
     }
     /** A commit adds its ranges, so it needs only those that the server has not confirmed. */
     #describe({ lease, nextOffset, done }) {

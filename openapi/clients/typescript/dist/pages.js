@@ -71,14 +71,14 @@ export class Pages {
         this.dropOld();
         return this.#kept.find((page) => page.from <= offset && offset < page.nextOffset);
     }
-    /** Returns the record at an offset; undefined if it is gone. For a retry it always asks the server. */
-    async record(offset, retry) {
-        let page = retry ? await this.read(offset, 1) : this.find(offset);
+    /** Returns the record that is about to start; undefined if it is gone. For a retry it always asks the server. */
+    async record({ offset, failures, newest }) {
+        let page = failures > 0 ? await this.read(offset, 1) : this.find(offset);
         if (!page && offset >= this.earliest)
-            page = await this.#load(offset);
+            page = await this.#load(offset, newest ? Math.max(this.earliest, offset + 1 - fewRecords) : offset);
         // A page that ends before the offset says nothing about the record: it may come from a gateway that is behind.
         while (offset >= this.earliest && !(page && offset < page.nextOffset))
-            page = await this.#load(offset, maxAgeMs);
+            page = await this.#load(offset, offset, maxAgeMs);
         const record = page?.records[indexOf(page, offset)];
         return record?.offset === offset ? record : undefined;
     }
@@ -88,10 +88,10 @@ export class Pages {
             this.earliest = Math.max(this.earliest, page.nextOffset);
         return page;
     }
-    /** Reads a few records from an offset on, or joins a read that may bring it. After a page that was used up, it reads more. */
-    #load(from, waitMs = 0) {
+    /** Reads a few records for an offset, or joins a read that may bring it. After a page that was used up, it reads more. */
+    #load(offset, from, waitMs = 0) {
         for (const other of this.#loading)
-            if (other.from <= from && from < other.end)
+            if (other.from <= offset && offset < other.end)
                 return other.page;
         const before = this.#kept.find(({ nextOffset }) => nextOffset <= from && from < nextOffset + fewRecords);
         const limit = Math.min(pageRecords, Math.max(fewRecords, 4 * (before?.records.length ?? 0)));

@@ -136,9 +136,10 @@ export class Partition {
         this.calls.add(call);
         return call;
     }
-    async #attempt({ offset, failures }) {
+    async #attempt(taken) {
+        const { offset, failures } = taken;
         const { of, saver } = this.#holder;
-        const record = await this.pages.record(offset, failures > 0);
+        const record = await this.pages.record(taken);
         if (this.leaving)
             return;
         if (record) {

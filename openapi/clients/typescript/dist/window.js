@@ -129,7 +129,7 @@ export class Window {
             return undefined;
         run.state = "under way";
         run.began = ++this.#attempts;
-        return { offset: run.first, key: run.key?.id, failures: run.failures };
+        return { offset: run.first, key: run.key?.id, failures: run.failures, newest: run.failures === 0 && this.#tookNewest };
     }
     /** Delays a record that is under way, until `wake`. */
     fail(offset) {

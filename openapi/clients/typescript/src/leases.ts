@@ -35,6 +35,8 @@ export class Lease {
   saved: Progress | undefined;
   /** When the answer to its last commit arrived, or else the claim. */
   renewedAt = 0;
+  /** When that commit was sent. The server's count may have begun then, however late the answer was. */
+  sentAt = 0;
   /** Why another worker has the partition, or may have it. */
   lost: Error | undefined;
   /** Returns the position that its holder would commit now. */
@@ -48,16 +50,12 @@ export class Lease {
     this.adopt(member, claim);
   }
 
-  get ageMs(): number {
-    return performance.now() - this.renewedAt;
-  }
-
   adopt(member: string, claim: Schemas["ConsumerClaim"]): void {
     this.member = member;
     this.generation = claim.generation;
     this.position = firstOffset(claim);
     this.saved = undefined;
-    this.renewedAt = performance.now();
+    this.renewedAt = this.sentAt = performance.now();
     this.onChange();
   }
 
@@ -140,19 +138,21 @@ export class Leases {
     if (lease.lost && uncommitted) this.#of.onLeaseLost(lease.partition, lease.lost);
   }
 
-  isOverdue(lease: Lease): boolean {
-    return !lease.lost && lease.ageMs > (2 * this.#of.claim.ttlMs) / 3;
+  /** Tells whether two thirds of a lease have passed `since` a time. */
+  isOverdue(lease: Lease, since = lease.renewedAt): boolean {
+    return !lease.lost && performance.now() - since > (2 * this.#of.claim.ttlMs) / 3;
   }
 
-  /** Notes that a commit has succeeded. */
-  renewed(lease: Lease): void {
+  /** Notes that a commit which was sent at that time has succeeded. */
+  renewed(lease: Lease, sentAt: number): void {
     lease.renewedAt = performance.now();
+    lease.sentAt = Math.max(lease.sentAt, sentAt);
     this.#bell.ring();
   }
 
   /** Ends a lease whose commit under `generation` has failed, unless the worker's own claim has taken it over. */
   async refused(lease: Lease, generation: number, error: Error): Promise<void> {
-    await this.#bell.until(() => !(this.#claiming && this.isOverdue(lease)), adoptionMs);
+    await this.#bell.until(() => !(this.#claiming && this.isOverdue(lease, lease.sentAt)), adoptionMs);
     if (lease.generation === generation) lease.lose(error);
     this.#bell.ring();
   }
@@ -196,7 +196,7 @@ export class Leases {
   #hold(member: string, claim: Schemas["ConsumerClaim"]): Lease | undefined {
     const first = firstOffset(claim);
     const old = [...this.held].find(({ partition, lost }) => partition === claim.partition && !lost);
-    if (old && this.isOverdue(old) && claim.generation > old.generation && old.position <= first && first <= old.reached()) {
+    if (old && this.isOverdue(old, old.sentAt) && claim.generation > old.generation && old.position <= first && first <= old.reached()) {
       old.adopt(member, claim);
       return undefined;
     }

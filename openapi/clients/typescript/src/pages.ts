@@ -5,6 +5,7 @@ import { search } from "./ranges.js";
 import { recordsPath } from "./reader.js";
 import { pause, type Schemas } from "./server.js";
 import type { Subscription } from "./subscription.js";
+import type { Taken } from "./window.js";
 
 type Stored = Schemas["StoredRecord"];
 
@@ -101,12 +102,12 @@ export class Pages {
     return this.#kept.find((page) => page.from <= offset && offset < page.nextOffset);
   }
 
-  /** Returns the record at an offset; undefined if it is gone. For a retry it always asks the server. */
-  async record(offset: number, retry: boolean): Promise<Stored | undefined> {
-    let page = retry ? await this.read(offset, 1) : this.find(offset);
-    if (!page && offset >= this.earliest) page = await this.#load(offset);
+  /** Returns the record that is about to start; undefined if it is gone. For a retry it always asks the server. */
+  async record({ offset, failures, newest }: Taken): Promise<Stored | undefined> {
+    let page = failures > 0 ? await this.read(offset, 1) : this.find(offset);
+    if (!page && offset >= this.earliest) page = await this.#load(offset, newest ? Math.max(this.earliest, offset + 1 - fewRecords) : offset);
     // A page that ends before the offset says nothing about the record: it may come from a gateway that is behind.
-    while (offset >= this.earliest && !(page && offset < page.nextOffset)) page = await this.#load(offset, maxAgeMs);
+    while (offset >= this.earliest && !(page && offset < page.nextOffset)) page = await this.#load(offset, offset, maxAgeMs);
     const record = page?.records[indexOf(page, offset)];
     return record?.offset === offset ? record : undefined;
   }
@@ -117,9 +118,9 @@ export class Pages {
     return page;
   }
 
-  /** Reads a few records from an offset on, or joins a read that may bring it. After a page that was used up, it reads more. */
-  #load(from: number, waitMs = 0): Promise<Page> {
-    for (const other of this.#loading) if (other.from <= from && from < other.end) return other.page;
+  /** Reads a few records for an offset, or joins a read that may bring it. After a page that was used up, it reads more. */
+  #load(offset: number, from: number, waitMs = 0): Promise<Page> {
+    for (const other of this.#loading) if (other.from <= offset && offset < other.end) return other.page;
     const before = this.#kept.find(({ nextOffset }) => nextOffset <= from && from < nextOffset + fewRecords);
     const limit = Math.min(pageRecords, Math.max(fewRecords, 4 * (before?.records.length ?? 0)));
     const page = this.read(from, limit, waitMs)

@@ -168,9 +168,10 @@ export class Partition implements Saved {
     return call;
   }
 
-  async #attempt({ offset, failures }: Taken): Promise<void> {
+  async #attempt(taken: Taken): Promise<void> {
+    const { offset, failures } = taken;
     const { of, saver } = this.#holder;
-    const record = await this.pages.record(offset, failures > 0);
+    const record = await this.pages.record(taken);
     if (this.leaving) return;
     if (record) {
       try {

@@ -38,6 +38,8 @@ export interface Taken {
   offset: number;
   key: string | number | undefined;
   failures: number;
+  /** It was the newest untried record, so the next such starts will be at the offsets before it. */
+  newest: boolean;
 }
 
 export class Window {
@@ -171,7 +173,7 @@ export class Window {
     if (!run) return undefined;
     run.state = "under way";
     run.began = ++this.#attempts;
-    return { offset: run.first, key: run.key?.id, failures: run.failures };
+    return { offset: run.first, key: run.key?.id, failures: run.failures, newest: run.failures === 0 && this.#tookNewest };
   }
 
   /** Delays a record that is under way, until `wake`. */

@@ -24,6 +24,8 @@ export declare class Lease {
     saved: Progress | undefined;
     /** When the answer to its last commit arrived, or else the claim. */
     renewedAt: number;
+    /** When that commit was sent. The server's count may have begun then, however late the answer was. */
+    sentAt: number;
     /** Why another worker has the partition, or may have it. */
     lost: Error | undefined;
     /** Returns the position that its holder would commit now. */
@@ -31,7 +33,6 @@ export declare class Lease {
     /** Called when it is lost, or has got a new generation. */
     onChange: () => void;
     constructor(member: string, claim: Schemas["ConsumerClaim"]);
-    get ageMs(): number;
     adopt(member: string, claim: Schemas["ConsumerClaim"]): void;
     lose(error: Error): void;
 }
@@ -52,9 +53,10 @@ export declare class Leases {
     giveBack(lease: Lease, uncommitted?: boolean): void;
     /** Like `giveBack`, but if a claim comes next, that one releases the partition, which saves a write. */
     drop(lease: Lease, uncommitted?: boolean): void;
-    isOverdue(lease: Lease): boolean;
-    /** Notes that a commit has succeeded. */
-    renewed(lease: Lease): void;
+    /** Tells whether two thirds of a lease have passed `since` a time. */
+    isOverdue(lease: Lease, since?: number): boolean;
+    /** Notes that a commit which was sent at that time has succeeded. */
+    renewed(lease: Lease, sentAt: number): void;
     /** Ends a lease whose commit under `generation` has failed, unless the worker's own claim has taken it over. */
     refused(lease: Lease, generation: number, error: Error): Promise<void>;
     /** Tells whether the consumer has a partition with records that nobody holds, as far as the server says so at once. */

@@ -1,6 +1,7 @@
 import type { Lease } from "./leases.js";
 import { type Schemas } from "./server.js";
 import type { Subscription } from "./subscription.js";
+import type { Taken } from "./window.js";
 type Stored = Schemas["StoredRecord"];
 /** All records from the offset `from` up to `nextOffset`. An offset in between that has none is erased or trimmed. */
 export interface Page {
@@ -41,8 +42,8 @@ export declare class Pages {
     dropOld(): void;
     /** Returns the newest page that covers an offset, unless it is too old. */
     find(offset: number): Page | undefined;
-    /** Returns the record at an offset; undefined if it is gone. For a retry it always asks the server. */
-    record(offset: number, retry: boolean): Promise<Stored | undefined>;
+    /** Returns the record that is about to start; undefined if it is gone. For a retry it always asks the server. */
+    record({ offset, failures, newest }: Taken): Promise<Stored | undefined>;
     read(from: number, limit: number, waitMs?: number): Promise<Page>;
 }
 export {};

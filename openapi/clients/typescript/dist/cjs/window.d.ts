@@ -4,6 +4,8 @@ export interface Taken {
     offset: number;
     key: string | number | undefined;
     failures: number;
+    /** It was the newest untried record, so the next such starts will be at the offsets before it. */
+    newest: boolean;
 }
 export declare class Window {
     #private;
