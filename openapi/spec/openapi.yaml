@@ -381,6 +381,7 @@ paths:
                 maxBatchBytes: 33554432
                 maxBatchRecords: 65536
                 maxBodyBytes: 16777216
+                maxDoneRanges: 10000
                 maxHeaderNameBytes: 256
                 maxHeaderValueBytes: 8192
                 maxHeaders: 64
@@ -3274,6 +3275,152 @@ paths:
         - consumers
       x-scopes:
         - consume
+    patch:
+      description: |-
+        Records that have waited for --stuck-after while no worker asks for them are a finding, unless their consumer is marked as scheduled. Mark the consumer of a program that runs only now and then, such as a nightly job. The mark ends with the consumer.
+
+        Scope: `consume`.
+      operationId: updateConsumer
+      parameters:
+        - description: Topic
+          example: orders
+          in: path
+          name: topic
+          required: true
+          schema:
+            maxLength: 249
+            minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
+            type: string
+        - description: Consumer
+          example: billing
+          in: path
+          name: consumer
+          required: true
+          schema:
+            maxLength: 249
+            minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
+            type: string
+      requestBody:
+        content:
+          application/json:
+            example:
+              scheduled: true
+            schema:
+              $ref: '#/components/schemas/ConsumerUpdate'
+        description: The mark
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              example:
+                committedAt: "2026-01-02T03:04:05.678Z"
+                held: 1
+                holders:
+                  - worker-1
+                idleWorkers: 1
+                lag: 0
+                name: billing
+                oldestWaitingAt: "2026-01-02T03:04:05.678Z"
+                partitions:
+                  - committedAt: "2026-01-02T03:04:05.678Z"
+                    done: 5-7,9
+                    expiresAt: "2026-01-02T03:04:35.678Z"
+                    generation: 1
+                    holder: worker-1
+                    lag: 0
+                    nextOffset: 3
+                    partition: 0
+                topic: orders
+                workerSeenAt: "2026-01-02T03:04:05.678Z"
+              schema:
+                $ref: '#/components/schemas/Consumer'
+          description: The consumer
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "400":
+          $ref: '#/components/responses/MalformedRequest'
+        "401":
+          $ref: '#/components/responses/Unauthenticated'
+        "403":
+          content:
+            application/problem+json:
+              examples:
+                cross-origin:
+                  $ref: '#/components/examples/cross-origin'
+                forbidden:
+                  $ref: '#/components/examples/forbidden'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`cross-origin`: Pages of other origins may not change anything.
+            `forbidden`: The caller may not do this.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "404":
+          content:
+            application/problem+json:
+              examples:
+                unknown-consumer:
+                  $ref: '#/components/examples/unknown-consumer'
+                unknown-topic:
+                  $ref: '#/components/examples/unknown-topic'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`unknown-consumer`: The topic has no such consumer. `unknown-topic`:
+            There is no such topic.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/UnsupportedMediaType'
+        "429":
+          $ref: '#/components/responses/RateLimited'
+        "431":
+          $ref: '#/components/responses/HeadersTooLarge'
+        "500":
+          $ref: '#/components/responses/Internal'
+        "501":
+          $ref: '#/components/responses/Unsupported'
+        "503":
+          content:
+            application/problem+json:
+              examples:
+                draining:
+                  $ref: '#/components/examples/draining'
+                not-ready:
+                  $ref: '#/components/examples/not-ready'
+                overloaded:
+                  $ref: '#/components/examples/overloaded'
+                storage-failed:
+                  $ref: '#/components/examples/storage-failed'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`draining`: The server is shutting down. `not-ready`: The
+            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            The storage has failed.'
+          headers:
+            Retry-After:
+              $ref: '#/components/headers/RetryAfter'
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "504":
+          $ref: '#/components/responses/CommitTimeout'
+        "507":
+          $ref: '#/components/responses/StorageFull'
+      security:
+        - {}
+        - bearer: []
+      summary: Mark a consumer as scheduled
+      tags:
+        - consumers
+      x-scopes:
+        - consume
   /topics/{topic}/consumers/{consumer}/claim:
     post:
       description: |-
@@ -3500,6 +3647,7 @@ paths:
                     id: msg_5d41402abc4b2a76b9719d911017c592
                     offset: 23
                     partition: 0
+                    resendQueue: 1
                 nextPageToken: null
                 open: 1
               schema:
@@ -3697,7 +3845,7 @@ paths:
   /topics/{topic}/consumers/{consumer}/partitions/{partition}:
     put:
       description: |-
-        Says that all records before nextOffset are processed, and renews the lease. Send nextOffset and generation from the answer to the claim, or a lower nextOffset if you have processed only a part of the records. Without generation, the position is set in any case, and the member that holds the partition is fenced.
+        Says that all records before nextOffset are processed, and renews the lease. Send nextOffset and generation from the answer to the claim, or a lower nextOffset if you have processed only a part of the records. Without generation, the position is set in any case, the member that holds the partition is fenced, and the records in between count as skipped unless handled is true.
         A worker that finishes records out of order also sends done. Those offsets are added to the stored ones, and no claim returns them again. Moving the position back clears them, and so does setting it, without generation, to where it is.
 
         Scope: `consume`.
@@ -4028,6 +4176,7 @@ paths:
                 filter: null
                 forwardHeaders: []
                 headerNames: []
+                limit: 12
                 maxAttempts: 10
                 maxDelayMs: 300000
                 partitions:
@@ -4043,6 +4192,7 @@ paths:
                 paused: false
                 pausedBecause: request
                 preset: standard
+                rate: 20
                 secretCount: 1
                 target: https://shop.example
                 timeoutMs: 15000
@@ -4111,6 +4261,7 @@ paths:
         - admin
     patch:
       description: |-
+        Changes the push with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default.
         After a pause, requests under way finish, and no new one starts. Resuming also ends all waits for retries, even if the push was not paused.
 
         Scope: `admin`.
@@ -4140,10 +4291,15 @@ paths:
         content:
           application/json:
             example:
-              paused: true
+              concurrency: 16
             schema:
               $ref: '#/components/schemas/PausePushRequest'
-        description: Whether to pause
+          application/merge-patch+json:
+            example:
+              concurrency: 16
+            schema:
+              $ref: '#/components/schemas/UpdatePushRequest'
+        description: The change
         required: true
       responses:
         "200":
@@ -4166,6 +4322,7 @@ paths:
                 filter: null
                 forwardHeaders: []
                 headerNames: []
+                limit: 12
                 maxAttempts: 10
                 maxDelayMs: 300000
                 partitions:
@@ -4181,6 +4338,7 @@ paths:
                 paused: false
                 pausedBecause: request
                 preset: standard
+                rate: 20
                 secretCount: 1
                 target: https://shop.example
                 timeoutMs: 15000
@@ -4225,10 +4383,27 @@ paths:
           headers:
             X-Request-Id:
               $ref: '#/components/headers/RequestId'
+        "409":
+          $ref: '#/components/responses/TopicDeleting'
         "413":
           $ref: '#/components/responses/TooLarge'
         "415":
           $ref: '#/components/responses/UnsupportedMediaType'
+        "422":
+          content:
+            application/problem+json:
+              examples:
+                invalid-argument:
+                  $ref: '#/components/examples/invalid-argument'
+                target-refused:
+                  $ref: '#/components/examples/target-refused'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`invalid-argument`: A value in the request is not allowed.
+            `target-refused`: The server does not push to this address.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
         "429":
           $ref: '#/components/responses/RateLimited'
         "431":
@@ -4266,7 +4441,7 @@ paths:
       security:
         - {}
         - bearer: []
-      summary: Pause or resume a push
+      summary: Change, pause or resume a push
       tags:
         - webhooks
       x-scopes:
@@ -4328,6 +4503,7 @@ paths:
                 filter: null
                 forwardHeaders: []
                 headerNames: []
+                limit: 12
                 maxAttempts: 10
                 maxDelayMs: 300000
                 partitions:
@@ -4343,6 +4519,7 @@ paths:
                 paused: false
                 pausedBecause: request
                 preset: standard
+                rate: 20
                 secretCount: 1
                 target: https://shop.example
                 timeoutMs: 15000
@@ -4373,6 +4550,7 @@ paths:
                 filter: null
                 forwardHeaders: []
                 headerNames: []
+                limit: 12
                 maxAttempts: 10
                 maxDelayMs: 300000
                 partitions:
@@ -4388,6 +4566,7 @@ paths:
                 paused: false
                 pausedBecause: request
                 preset: standard
+                rate: 20
                 secretCount: 1
                 target: https://shop.example
                 timeoutMs: 15000
@@ -6848,6 +7027,13 @@ paths:
           name: cursor
           schema:
             type: string
+        - description: 'With offset: the cursor of a claim or of any read. The read
+            then fails with position-lost if the topic has been created again since,
+            or a restore has undone records before the offset'
+          in: query
+          name: within
+          schema:
+            type: string
         - description: 'Only records with this key. One request searches only a part
             of the partition, so the list may be empty: continue at nextOffset until
             it reaches highWatermark'
@@ -7952,6 +8138,142 @@ paths:
         - webhooks
       x-scopes:
         - admin
+    patch:
+      description: |-
+        Changes the source with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default.
+
+        Scope: `admin`.
+      operationId: updateSource
+      parameters:
+        - description: Topic
+          example: orders
+          in: path
+          name: topic
+          required: true
+          schema:
+            maxLength: 249
+            minLength: 1
+            pattern: ^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$
+            type: string
+      requestBody:
+        content:
+          application/json:
+            example:
+              keyFrom: body:/customer
+            schema:
+              $ref: '#/components/schemas/UpdateSourceRequest'
+          application/merge-patch+json:
+            example:
+              keyFrom: body:/customer
+            schema:
+              $ref: '#/components/schemas/UpdateSourceRequest'
+        description: The change
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              example:
+                eventIdsKeptMs: 2678400000
+                maxBytes: 1048576
+                outages: null
+                preset: stripe
+                refusals:
+                  - at: "2026-01-02T03:04:05.678Z"
+                    code: bad-signature
+                    detail: the signature fits none of the source's secrets
+                secretCount: 1
+                topic: payments
+              schema:
+                $ref: '#/components/schemas/Source'
+          description: The source after the change
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "400":
+          $ref: '#/components/responses/MalformedRequest'
+        "401":
+          $ref: '#/components/responses/Unauthenticated'
+        "403":
+          content:
+            application/problem+json:
+              examples:
+                cross-origin:
+                  $ref: '#/components/examples/cross-origin'
+                forbidden:
+                  $ref: '#/components/examples/forbidden'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`cross-origin`: Pages of other origins may not change anything.
+            `forbidden`: The caller may not do this.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "404":
+          content:
+            application/problem+json:
+              examples:
+                unknown-source:
+                  $ref: '#/components/examples/unknown-source'
+                unknown-topic:
+                  $ref: '#/components/examples/unknown-topic'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`unknown-source`: The topic has no source. `unknown-topic`:
+            There is no such topic.'
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "409":
+          $ref: '#/components/responses/TopicDeleting'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/UnsupportedMediaType'
+        "422":
+          $ref: '#/components/responses/InvalidArgument'
+        "429":
+          $ref: '#/components/responses/RateLimited'
+        "431":
+          $ref: '#/components/responses/HeadersTooLarge'
+        "500":
+          $ref: '#/components/responses/Internal'
+        "501":
+          $ref: '#/components/responses/Unsupported'
+        "503":
+          content:
+            application/problem+json:
+              examples:
+                draining:
+                  $ref: '#/components/examples/draining'
+                not-ready:
+                  $ref: '#/components/examples/not-ready'
+                overloaded:
+                  $ref: '#/components/examples/overloaded'
+                storage-failed:
+                  $ref: '#/components/examples/storage-failed'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`draining`: The server is shutting down. `not-ready`: The
+            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            The storage has failed.'
+          headers:
+            Retry-After:
+              $ref: '#/components/headers/RetryAfter'
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "504":
+          $ref: '#/components/responses/CommitTimeout'
+        "507":
+          $ref: '#/components/responses/StorageFull'
+      security:
+        - {}
+        - bearer: []
+      summary: Change a topic's source
+      tags:
+        - webhooks
+      x-scopes:
+        - admin
     put:
       description: |-
         Makes the topic accept the signed webhooks of one sender at /hooks/{topic}. It replaces all earlier settings of the source. The secrets are stored sealed, and are never shown again.
@@ -8275,9 +8597,11 @@ paths:
                 appendedAt: "2026-01-02T03:04:05.678Z"
                 consumers:
                   - attempt: null
+                    behind: 17
                     filtered: false
                     letter: null
                     name: shop
+                    outcome: delivered
                     push: true
                     state: dead-letter
                 erased: false
@@ -10177,8 +10501,9 @@ components:
       properties:
         done:
           description: Later offsets that are processed too, as ascending, inclusive
-            ranges. They are added to the stored ones, and together may be 500 ranges,
-            all below nextOffset + 1,000,000. Needs generation, and excludes rewind.
+            ranges. They are added to the stored ones, and together may be maxDoneRanges
+            ranges (see GET /limits), all below nextOffset + 1,000,000. Needs generation,
+            and excludes rewind.
           type: string
         generation:
           description: The generation of the claim that returned the records. Without
@@ -10190,6 +10515,12 @@ components:
           maximum: 9007199254740991
           minimum: 1
           type: integer
+        handled:
+          default: false
+          description: 'Without generation: the records that the position passes were
+            processed. Otherwise their stories say that they were skipped. Needs the
+            capability handled.'
+          type: boolean
         nextOffset:
           description: The offset of the first record that is not processed yet.
           examples:
@@ -10272,6 +10603,10 @@ components:
           description: True if the server pushes its records, which holds a partition
             only while there is something to send; otherwise absent.
           type: boolean
+        scheduled:
+          description: True if it is marked as scheduled, so that records may wait
+            for it without a finding; otherwise absent.
+          type: boolean
         topic:
           description: The topic.
           examples:
@@ -10299,6 +10634,10 @@ components:
       description: ConsumerClaim is a partition that a member has leased, with records
         to process.
       properties:
+        cursor:
+          description: Names the topic and its history as they are now. If you read
+            on by offset, send it as the parameter within.
+          type: string
         done:
           description: The offsets from the committed position on that are processed,
             as ascending, inclusive ranges; absent if there are none. Skip them if
@@ -10517,6 +10856,10 @@ components:
           description: True if the server pushes its records, which holds a partition
             only while there is something to send; otherwise absent.
           type: boolean
+        scheduled:
+          description: True if it is marked as scheduled, so that records may wait
+            for it without a finding; otherwise absent.
+          type: boolean
         topic:
           description: The topic.
           examples:
@@ -10538,6 +10881,17 @@ components:
         - lag
         - name
         - topic
+      type: object
+    ConsumerUpdate:
+      additionalProperties: false
+      description: ConsumerUpdate changes a consumer.
+      properties:
+        scheduled:
+          description: Whether its workers run only now and then, so that records
+            may wait for them without a finding.
+          examples:
+            - true
+          type: boolean
       type: object
     CreateTopicRequest:
       additionalProperties: false
@@ -10704,6 +11058,17 @@ components:
             - 0
           format: int32
           maximum: 1023
+          minimum: 0
+          type: integer
+        resendQueue:
+          description: To resend many letters, send those of one queue one after the
+            other, and several queues at once. Finish a page before you begin the
+            next, whose numbers mean other queues. That keeps each record key's order.
+            Absent without a push.
+          examples:
+            - 1
+          format: int64
+          maximum: 9007199254740991
           minimum: 0
           type: integer
       required:
@@ -11077,7 +11442,7 @@ components:
             support: keys, record-keys, key-lookup, names, conditions, transactions,
             consumers, done, roll, snapshots, backup, erase, tidy, expire-producer,
             hooks, push, dead-letters, streams, search, search-spellings, export,
-            key-from.'
+            key-from, handled.'
           examples:
             - - roll
               - snapshots
@@ -11116,6 +11481,15 @@ components:
             bytes.
           examples:
             - 16777216
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
+        maxDoneRanges:
+          description: The maximum number of ranges in the done offsets of a position.
+            Servers before 0.8 leave it out, and accept 500.
+          examples:
+            - 10000
           format: int64
           maximum: 9007199254740991
           minimum: 0
@@ -11556,16 +11930,117 @@ components:
       type: object
     PausePushRequest:
       additionalProperties: false
-      description: PausePushRequest pauses or resumes a push.
+      description: PausePushRequest is the older name of UpdatePushRequest.
+      minProperties: 1
       properties:
+        concurrency:
+          description: How many requests may be under way at once; 1 means one after
+            the other in each partition.
+          examples:
+            - 16
+          format: int32
+          maximum: 64
+          minimum: 1
+          type:
+            - integer
+            - "null"
+        deadLetterTopic:
+          description: Another topic, for records that the target keeps refusing.
+          type:
+            - string
+            - "null"
+        filter:
+          additionalProperties:
+            items:
+              type: string
+            type:
+              - array
+              - "null"
+          description: The places of the filter to set, and with null those to remove.
+            Other places stay.
+          type:
+            - object
+            - "null"
+        forwardHeaders:
+          description: The headers of the record to send along. The list replaces
+            the stored one.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        headers:
+          additionalProperties:
+            type:
+              - string
+              - "null"
+          description: The headers to set, and with null those to remove. Other headers
+            stay.
+          type:
+            - object
+            - "null"
+        maxAttempts:
+          description: After how many failures that may be its fault a record goes
+            to deadLetterTopic.
+          format: int32
+          maximum: 100
+          minimum: 1
+          type:
+            - integer
+            - "null"
+        maxDelayMs:
+          description: The longest wait before a retry, in milliseconds.
+          format: int32
+          maximum: 3600000
+          minimum: 1000
+          type:
+            - integer
+            - "null"
         paused:
           description: 'true: start no more requests. false: go on at once, even where
             a retry is waiting.'
-          examples:
-            - true
           type: boolean
-      required:
-        - paused
+        preset:
+          description: Whose way of signing to use.
+          enum:
+            - standard
+            - stripe
+            - github
+            - shopify
+            - slack
+            - null
+          type:
+            - string
+            - "null"
+        rate:
+          description: The most requests that start in a second, from 0.001 to 10,000;
+            0 for no limit.
+          maximum: 10000
+          minimum: 0
+          type:
+            - number
+            - "null"
+        secrets:
+          description: The secret to sign with, or two while you change it.
+          items:
+            type: string
+          maxItems: 2
+          type:
+            - array
+            - "null"
+        timeoutMs:
+          description: How long to wait for an answer, in milliseconds.
+          format: int32
+          maximum: 300000
+          minimum: 1000
+          type:
+            - integer
+            - "null"
+        url:
+          description: Where to post each record. With another scheme, host or port,
+            each stored header must be given again or cleared. A token with topic
+            prefixes must then also give or clear the secrets.
+          type: string
       type: object
     Problem:
       description: Problem is the body of every error. Only some codes have the members
@@ -12056,6 +12531,15 @@ components:
           items:
             type: string
           type: array
+        limit:
+          description: How many of those places it uses now. It takes fewer while
+            the target is overloaded.
+          examples:
+            - 12
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
         maxAttempts:
           description: After how many failures that may be its fault a record goes
             to deadLetterTopic.
@@ -12102,6 +12586,12 @@ components:
           examples:
             - standard
           type: string
+        rate:
+          description: The most requests that start in a second; 0 if there is no
+            limit.
+          examples:
+            - 20
+          type: number
         secretCount:
           description: The number of secrets.
           examples:
@@ -12136,12 +12626,14 @@ components:
         - filter
         - forwardHeaders
         - headerNames
+        - limit
         - maxAttempts
         - maxDelayMs
         - partitions
         - paused
         - pausedBecause
         - preset
+        - rate
         - secretCount
         - target
         - timeoutMs
@@ -12458,6 +12950,13 @@ components:
             - shopify
             - slack
           type: string
+        rate:
+          description: 'The most requests that start in a second, from 0.001 to 10,000.
+            They are evenly spaced, and include retries and resends. Absent or 0:
+            there is no limit.'
+          maximum: 10000
+          minimum: 0
+          type: number
         secrets:
           description: The secret to sign with, or two while you change it. They are
             never shown again. Without them, requests are not signed.
@@ -13673,6 +14172,17 @@ components:
           type:
             - object
             - "null"
+        behind:
+          description: 'For a waiting record: the offset of the first record of its
+            key that the consumer has not finished. Absent if that is this record,
+            or if the server has not found one among the consumer''s next 32,000 records
+            or 16 MiB.'
+          examples:
+            - 17
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
         filtered:
           description: Whether the push's present filter excludes the record.
           examples:
@@ -13735,6 +14245,17 @@ components:
               maximum: 1023
               minimum: 0
               type: integer
+            resendQueue:
+              description: To resend many letters, send those of one queue one after
+                the other, and several queues at once. Finish a page before you begin
+                the next, whose numbers mean other queues. That keeps each record
+                key's order. Absent without a push.
+              examples:
+                - 1
+              format: int64
+              maximum: 9007199254740991
+              minimum: 0
+              type: integer
           required:
             - answer
             - at
@@ -13750,6 +14271,22 @@ components:
           examples:
             - shop
           type: string
+        outcome:
+          description: 'What the states passed and resent mean; absent for the others.
+            delivered: the push''s target has accepted the record. handled: a worker
+            has committed it. skipped: a seek passed it, the consumer began after
+            it, or it was trimmed first. filtered: the push''s filter excluded it.
+            unknown: the server cannot tell, as for records passed before release
+            0.8.'
+          enum:
+            - delivered
+            - handled
+            - skipped
+            - filtered
+            - unknown
+          examples:
+            - delivered
+          type: string
         push:
           description: Whether it has a push.
           examples:
@@ -13760,8 +14297,8 @@ components:
             is retrying the record. dead-letter: its dead letter is open. waiting:
             the consumer has yet to pass it. unknown: the server has not read all
             dead letters, or the record was erased and the server knows of no delivery.
-            resent, dismissed: its dead letter was closed that way. passed: it was
-            handled or skipped.'
+            resent, dismissed: its dead letter was closed that way. passed: the consumer
+            is beyond it, and outcome says how.'
           enum:
             - failing
             - dead-letter
@@ -14334,6 +14871,229 @@ components:
           type: integer
       required:
         - earliestOffset
+      type: object
+    UpdatePushRequest:
+      additionalProperties: false
+      description: UpdatePushRequest changes some settings of a push. An absent member
+        keeps its setting, and null clears it.
+      minProperties: 1
+      properties:
+        concurrency:
+          description: How many requests may be under way at once; 1 means one after
+            the other in each partition.
+          examples:
+            - 16
+          format: int32
+          maximum: 64
+          minimum: 1
+          type:
+            - integer
+            - "null"
+        deadLetterTopic:
+          description: Another topic, for records that the target keeps refusing.
+          type:
+            - string
+            - "null"
+        filter:
+          additionalProperties:
+            items:
+              type: string
+            type:
+              - array
+              - "null"
+          description: The places of the filter to set, and with null those to remove.
+            Other places stay.
+          type:
+            - object
+            - "null"
+        forwardHeaders:
+          description: The headers of the record to send along. The list replaces
+            the stored one.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        headers:
+          additionalProperties:
+            type:
+              - string
+              - "null"
+          description: The headers to set, and with null those to remove. Other headers
+            stay.
+          type:
+            - object
+            - "null"
+        maxAttempts:
+          description: After how many failures that may be its fault a record goes
+            to deadLetterTopic.
+          format: int32
+          maximum: 100
+          minimum: 1
+          type:
+            - integer
+            - "null"
+        maxDelayMs:
+          description: The longest wait before a retry, in milliseconds.
+          format: int32
+          maximum: 3600000
+          minimum: 1000
+          type:
+            - integer
+            - "null"
+        paused:
+          description: 'true: start no more requests. false: go on at once, even where
+            a retry is waiting.'
+          type: boolean
+        preset:
+          description: Whose way of signing to use.
+          enum:
+            - standard
+            - stripe
+            - github
+            - shopify
+            - slack
+            - null
+          type:
+            - string
+            - "null"
+        rate:
+          description: The most requests that start in a second, from 0.001 to 10,000;
+            0 for no limit.
+          maximum: 10000
+          minimum: 0
+          type:
+            - number
+            - "null"
+        secrets:
+          description: The secret to sign with, or two while you change it.
+          items:
+            type: string
+          maxItems: 2
+          type:
+            - array
+            - "null"
+        timeoutMs:
+          description: How long to wait for an answer, in milliseconds.
+          format: int32
+          maximum: 300000
+          minimum: 1000
+          type:
+            - integer
+            - "null"
+        url:
+          description: Where to post each record. With another scheme, host or port,
+            each stored header must be given again or cleared. A token with topic
+            prefixes must then also give or clear the secrets.
+          type: string
+      type: object
+    UpdateSourceRequest:
+      additionalProperties: false
+      description: UpdateSourceRequest changes some settings of a source. An absent
+        member keeps its setting, and null clears it.
+      minProperties: 1
+      properties:
+        encoding:
+          description: 'For hmac: how the signature is written.'
+          enum:
+            - hex
+            - base64
+            - null
+          type:
+            - string
+            - "null"
+        hash:
+          description: 'For hmac: the hash function.'
+          enum:
+            - sha256
+            - sha1
+            - sha512
+            - null
+          type:
+            - string
+            - "null"
+        header:
+          description: 'For hmac: the header with the signature. For token: the header
+            with the secret itself.'
+          type:
+            - string
+            - "null"
+        idempotencyKeyFrom:
+          description: Where the event id is.
+          type:
+            - string
+            - "null"
+        keepHeaders:
+          description: More request headers to store with the record. The list replaces
+            the stored one.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        keyFrom:
+          description: Where the record key is.
+          examples:
+            - body:/customer
+          type:
+            - string
+            - "null"
+        missingKey:
+          description: What becomes of an event without a usable id.
+          enum:
+            - refuse
+            - store
+            - null
+          type:
+            - string
+            - "null"
+        prefix:
+          description: 'For hmac: the text before the signature.'
+          type:
+            - string
+            - "null"
+        preset:
+          description: The sender, which decides how the signature and the event id
+            are found.
+          enum:
+            - standard
+            - stripe
+            - github
+            - shopify
+            - slack
+            - twilio
+            - hmac
+            - token
+          type: string
+        publicUrl:
+          description: 'For twilio: the URL that Twilio calls, without a query.'
+          type:
+            - string
+            - "null"
+        secrets:
+          description: The secret that the sender signs with, or two while you change
+            it.
+          items:
+            type: string
+          maxItems: 2
+          minItems: 1
+          type: array
+        signed:
+          description: 'For hmac: the text that is signed.'
+          type:
+            - string
+            - "null"
+        timestampFrom:
+          description: 'For hmac, if signed has {timestamp}: where the time is.'
+          type:
+            - string
+            - "null"
+        verifyToken:
+          description: 'For hmac: the hub.verify_token with which the sender tests
+            the URL.'
+          type:
+            - string
+            - "null"
       type: object
     UpdateTopicRequest:
       additionalProperties: false

@@ -558,7 +558,7 @@ export interface paths {
         get?: never;
         /**
          * Commit a position
-         * @description Says that all records before nextOffset are processed, and renews the lease. Send nextOffset and generation from the answer to the claim, or a lower nextOffset if you have processed only a part of the records. Without generation, the position is set in any case, and the member that holds the partition is fenced.
+         * @description Says that all records before nextOffset are processed, and renews the lease. Send nextOffset and generation from the answer to the claim, or a lower nextOffset if you have processed only a part of the records. Without generation, the position is set in any case, the member that holds the partition is fenced, and the records in between count as skipped unless handled is true.
          *     A worker that finishes records out of order also sends done. Those offsets are added to the stored ones, and no claim returns them again. Moving the position back clears them, and so does setting it, without generation, to where it is.
          *
          *     Scope: `consume`.
@@ -1017,6 +1017,8 @@ export interface paths {
         /**
          * Change a topic's source
          * @description Changes the source with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default.
+         *
+         *     Scope: `admin`.
          */
         patch: operations["updateSource"];
         trace?: never;
@@ -1430,6 +1432,11 @@ export interface components {
              */
             generation?: number;
             /**
+             * @description Without generation: the records that the position passes were processed. Otherwise their stories say that they were skipped. Needs the capability handled.
+             * @default false
+             */
+            handled: boolean;
+            /**
              * Format: int64
              * @description The offset of the first record that is not processed yet.
              * @example 3
@@ -1788,6 +1795,12 @@ export interface components {
              * @example 0
              */
             partition: number;
+            /**
+             * Format: int64
+             * @description To resend many letters, send those of one queue one after the other, and several queues at once. Finish a page before you begin the next, whose numbers mean other queues. That keeps each record key's order. Absent without a push.
+             * @example 1
+             */
+            resendQueue?: number;
         };
         /** @description DeadLetterList is a page of a consumer's open dead letters, sorted by partition and offset. */
         DeadLetterList: {
@@ -2024,7 +2037,7 @@ export interface components {
              */
             bucketKeepMs?: number;
             /**
-             * @description The optional features that the server and its storage engine support: keys, record-keys, key-lookup, names, conditions, transactions, consumers, done, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, dead-letters, streams, search, search-spellings, export, key-from.
+             * @description The optional features that the server and its storage engine support: keys, record-keys, key-lookup, names, conditions, transactions, consumers, done, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, dead-letters, streams, search, search-spellings, export, key-from, handled.
              * @example [
              *       "roll",
              *       "snapshots",
@@ -3695,6 +3708,12 @@ export interface components {
                 status: number | null;
             } | null;
             /**
+             * Format: int64
+             * @description For a waiting record: the offset of the first record of its key that the consumer has not finished. Absent if that is this record, or if the server has not found one among the consumer's next 32,000 records or 16 MiB.
+             * @example 17
+             */
+            behind?: number;
+            /**
              * @description Whether the push's present filter excludes the record.
              * @example false
              */
@@ -3739,6 +3758,12 @@ export interface components {
                  * @example 0
                  */
                 partition: number;
+                /**
+                 * Format: int64
+                 * @description To resend many letters, send those of one queue one after the other, and several queues at once. Finish a page before you begin the next, whose numbers mean other queues. That keeps each record key's order. Absent without a push.
+                 * @example 1
+                 */
+                resendQueue?: number;
             } | null;
             /**
              * @description The consumer.
@@ -3746,12 +3771,18 @@ export interface components {
              */
             name: string;
             /**
+             * @description What the states passed and resent mean; absent for the others. delivered: the push's target has accepted the record. handled: a worker has committed it. skipped: a seek passed it, the consumer began after it, or it was trimmed first. filtered: the push's filter excluded it. unknown: the server cannot tell, as for records passed before release 0.8.
+             * @example delivered
+             * @enum {string}
+             */
+            outcome?: "delivered" | "handled" | "skipped" | "filtered" | "unknown";
+            /**
              * @description Whether it has a push.
              * @example true
              */
             push: boolean;
             /**
-             * @description The first of these that fits. failing: this server's push is retrying the record. dead-letter: its dead letter is open. waiting: the consumer has yet to pass it. unknown: the server has not read all dead letters, or the record was erased and the server knows of no delivery. resent, dismissed: its dead letter was closed that way. passed: it was handled or skipped.
+             * @description The first of these that fits. failing: this server's push is retrying the record. dead-letter: its dead letter is open. waiting: the consumer has yet to pass it. unknown: the server has not read all dead letters, or the record was erased and the server knows of no delivery. resent, dismissed: its dead letter was closed that way. passed: the consumer is beyond it, and outcome says how.
              * @example dead-letter
              * @enum {string}
              */
@@ -7274,7 +7305,8 @@ export interface operations {
                      *           "error": "500",
                      *           "id": "msg_5d41402abc4b2a76b9719d911017c592",
                      *           "offset": 23,
-                     *           "partition": 0
+                     *           "partition": 0,
+                     *           "resendQueue": 1
                      *         }
                      *       ],
                      *       "nextPageToken": null,
@@ -10480,9 +10512,11 @@ export interface operations {
                      *       "consumers": [
                      *         {
                      *           "attempt": null,
+                     *           "behind": 17,
                      *           "filtered": false,
                      *           "letter": null,
                      *           "name": "shop",
+                     *           "outcome": "delivered",
                      *           "push": true,
                      *           "state": "dead-letter"
                      *         }
