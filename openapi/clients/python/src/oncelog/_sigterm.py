@@ -23,7 +23,7 @@ class Handler:
 
     def __init__(self, last: Callable[[], None]) -> None:
         self._last, self._begun = last, False
-        self.installed = False
+        self.installed, self._is_possible = False, os.name == "posix"
         self._lock = threading.RLock()
         self._wakeup: socket.socket | None = None  # Python writes the number of each signal to it
 
@@ -32,10 +32,11 @@ class Handler:
         with self._lock:
             if self.installed or signal.getsignal(signal.SIGTERM) != signal.SIG_DFL:
                 return True
-            if os.name != "posix" or not _in_main_thread() or not (wakeup := self._wakeup or self._listen()):
+            if not self._is_possible or not _in_main_thread() or not (wakeup := self._wakeup or self._listen()):
                 return False
             if (earlier := signal.set_wakeup_fd(wakeup.fileno())) != -1:
                 signal.set_wakeup_fd(earlier)
+                self._is_possible = False  # each further look could take a signal from the program's event loop
                 return False
             signal.signal(signal.SIGTERM, self)
             self.installed = True
