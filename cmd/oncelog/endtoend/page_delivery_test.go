@@ -94,7 +94,7 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 	g := newPageGateway(t, "--push-allow", "127.0.0.1", "--stuck-after", "4s")
 	down := httptest.NewServer(nil)
 	down.Close()
-	limiter := rate.NewLimiter(20, 1)
+	limiter := rate.NewLimiter(20, 20)
 	limited := func(string) int {
 		if limiter.Allow() {
 			return http.StatusOK
@@ -140,7 +140,7 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 			p.click(deliveryRow("refunds", "shop") + " th a")
 			p.untilText("#push-obstacles", `Offset 7 of partition 0 fails. Its key is "cus_7".`)
 			p.untilText("#push-obstacles", "(404)")
-			p.until(`[...document.querySelectorAll("#push-load dd:not([data-fact='Under way'])")].map((e) => e.textContent).join() === "16,16,no limit,1,189"`)
+			p.until(`[...document.querySelectorAll("#push-load dd:not([data-fact='Under way'])")].map((e) => e.textContent).join() === "16,16,1,189"`)
 			p.looksRight("delivery-failing-push")
 			p.visit("#/", "oncelog")
 		}

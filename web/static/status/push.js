@@ -40,8 +40,8 @@ export function push(topic, consumer, refresh) {
   const pause = h("button", { type: "button", id: "push-pause", onclick: () => setPaused(!paused) });
   const retry = h("button", { type: "button", id: "push-retry", onclick: () => setPaused(false) }, "Retry now");
   const target = h("code");
-  const about = facts(["Signature", "Timeout", "Longest delay", "Dead letters"]);
-  const load = facts(["Concurrency", "Limit now", "Rate", "Under way", "Failing", "Done ahead"], { id: "push-load" });
+  const about = facts(["Rate", "Signature", "Timeout", "Longest delay", "Dead letters"]);
+  const load = facts(["Concurrency", "Limit now", "Under way", "Failing", "Done ahead"], { id: "push-load" });
   const filter = h("p", { class: "muted small" });
   const notes = h("div", { class: "part", id: "push-obstacles" });
   const showNotes = keyed(notes, () => obstacleNote(topic));
@@ -96,12 +96,12 @@ export function push(topic, consumer, refresh) {
         replace(filter, breakable(skips));
       }
       about.set({
-        Signature: now.secretCount === 0 ? "none" : now.preset, Timeout: duration(now.timeoutMs), "Longest delay": duration(now.maxDelayMs),
+        Rate: rateOf(now.rate ?? 0), Signature: now.secretCount === 0 ? "none" : now.preset, Timeout: duration(now.timeoutMs), "Longest delay": duration(now.maxDelayMs),
         "Dead letters": now.deadLetterTopic === null ? "none" : `to ${now.deadLetterTopic} after ${counted(now.maxAttempts, "failure")}`,
       });
       const total = (/** @type {(p: Push["partitions"][number]) => number} */ of) => count(now.partitions.reduce((n, p) => n + of(p), 0));
       load.set({
-        Concurrency: count(now.concurrency), "Limit now": count(now.limit ?? now.concurrency), Rate: rateOf(now.rate ?? 0),
+        Concurrency: count(now.concurrency), "Limit now": count(now.limit ?? now.concurrency),
         "Under way": total((p) => p.underWay), Failing: total((p) => p.failing), "Done ahead": total((p) => offsetsIn(p.done)),
       });
       // Successes soon fill the last attempts, and the failures matter most.
@@ -202,7 +202,7 @@ function describeFailure(p, concurrency) {
  */
 function rateOf(perSecond) {
   if (perSecond === 0) {
-    return "no limit";
+    return "any";
   }
   return perSecond >= 10 || Number.isInteger(perSecond) ? `${count(perSecond)} a second` : `${Number((60 * perSecond).toFixed(2))} a minute`;
 }

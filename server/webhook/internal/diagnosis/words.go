@@ -30,26 +30,27 @@ func (p *Push) targetFails() Verdict {
 			counted(p.MaxAttempts, "time"), p.command("push pause"))))
 }
 
+// overloaded advises the target's own limit first. What it accepts now can be far less: a limiter that allows no bursts
+// refuses requests that follow each other closely, and the push then rests.
 func (p *Push) overloaded(last Failure) Verdict {
-	reason, remedy := "Its target is overloaded or limits the rate, and accepts nothing at the moment", "Find out the target's limit, and set it with oncelog push update and --rate."
+	reason, start := "Its target is overloaded or limits the rate, and accepts nothing at the moment.", ""
 	if p.Accepts > 0 {
 		words, flag := pace(p.Accepts)
-		reason = fmt.Sprintf("Its target is overloaded or limits the rate: it accepts about %s", words)
-		remedy = fmt.Sprintf("To stay within that, run %s --rate %s, or give the target's own limit if you know it.", p.command("push update"), flag)
+		reason = fmt.Sprintf("Its target is overloaded or limits the rate: at the moment it accepts about %s.", words)
+		start = fmt.Sprintf("If you do not know it, start with %s --rate %s, and raise that while nothing is refused.", p.command("push update"), flag)
 	}
-	if last.Result != "" {
-		reason += fmt.Sprintf(". It last turned a request away at %s: %s", codec.FormatTime(last.At), last.Result)
-	}
-	return verdict(openapi.CauseTargetOverloaded, nil, reason+".", "The push retries what the target turns away.",
+	return verdict(openapi.CauseTargetOverloaded, nil,
+		sentences(reason, when(last.Result != "", fmt.Sprintf("It last turned a request away at %s: %s.", codec.FormatTime(last.At), last.Result))),
+		"The push retries what the target turns away.",
 		when(p.Limit < p.Concurrency, fmt.Sprintf("It has slowed down, and sends %d at a time instead of %d.", p.Limit, p.Concurrency)),
-		remedy, "To deliver sooner, the target must take more: a higher --concurrency will not help.")
+		"Give the push the target's limit as its --rate, so that it spaces its requests evenly.", start, "A higher --concurrency will not help.")
 }
 
 func (p *Push) windowFull() Verdict {
 	keys := p.Full.Busiest()
 	reason := fmt.Sprintf("Its window for partition %d is full, with %s.", p.Full.Partition, counted(p.Full.Records, "waiting record"))
 	if len(keys) > 0 {
-		reason += fmt.Sprintf(" The most are those of %s.", list(keys))
+		reason += fmt.Sprintf(" The largest share belongs to %s.", list(keys))
 	}
 	const holdsUp = "While the window is full, all later records of the partition wait, whatever their key."
 	if p.Record == nil {
@@ -77,7 +78,7 @@ func (p *Push) recordsFail() Verdict {
 	case len(keys) == p.Failing:
 		reason = fmt.Sprintf("It fails for %s.", list(keys))
 	case len(keys) > 0:
-		reason += fmt.Sprintf(" The most wait behind those of %s.", list(keys))
+		reason += fmt.Sprintf(" The most records wait for %s.", list(keys))
 	}
 	return verdict(openapi.CauseKeysFail, keys, sentences(reason, r.describe()), holdsUp, when(!p.acceptsOthers(), unsure), p.remedy())
 }
@@ -113,7 +114,7 @@ func (p *Push) remedy() string {
 }
 
 func (p *Push) keyBusy(keys []Key) Verdict {
-	return verdict(openapi.CauseKeyBusy, keys, fmt.Sprintf("The most are those of %s.", list(keys)), p.pace(), oneAfterTheOther)
+	return verdict(openapi.CauseKeyBusy, keys, fmt.Sprintf("The largest share belongs to %s.", list(keys)), p.pace(), oneAfterTheOther)
 }
 
 func (p *Push) atRate() Verdict {
