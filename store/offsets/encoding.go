@@ -136,13 +136,25 @@ func (c *cursor) peek() Range {
 	return ahead.next()
 }
 
-// skipBelow passes the ranges that end below an offset, and returns their bytes.
+// skipBelow passes the ranges that end below an offset, and returns their bytes. An engine's writer spends most of a commit
+// to a large set here, so ranges of two bytes, which such a set mostly has, take a short cut.
 func (c *cursor) skipBelow(offset int64) string {
-	all := c.rest
-	for ahead := *c; ahead.rest != "" && ahead.next().Last < offset; {
-		*c = ahead
+	all, size, after := c.rest, 0, c.after
+	for size < len(all) {
+		gap, more, next := int64(all[size]), int64(all[size+1]), size+2
+		if gap|more >= 0x80 {
+			var rest string
+			gap, rest = cutVarint(all[size:])
+			more, rest = cutVarint(rest)
+			next = len(all) - len(rest)
+		}
+		if after+gap+more >= offset {
+			break
+		}
+		size, after = next, after+gap+more+1
 	}
-	return all[:len(all)-len(c.rest)]
+	c.rest, c.after = all[size:], after
+	return all[:size]
 }
 
 // cutVarint takes a varint from the start of a binary form that is known to be sound.
