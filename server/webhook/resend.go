@@ -84,6 +84,7 @@ func (s *Service) Resend(ctx context.Context, topic, consumer string, in openapi
 	}
 	out.Result = openapi.ResendAccepted
 	if found.letter == nil {
+		s.noteResent(ctx, &r.topic, consumer, r.original)
 		return out, nil
 	}
 	marking, cancel := context.WithTimeout(context.WithoutCancel(ctx), markTime) // it was delivered, even if the caller has gone

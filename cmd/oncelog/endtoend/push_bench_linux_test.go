@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -23,7 +24,7 @@ func withBacklog(b *testing.B, program string, events int) *gateway {
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.createTopic("dead", 1, openapi.TopicConfig{})
 	for first := 0; first < events; first += 100 {
-		g.appendRecords("t", 0, customerRecords(first, 100, 1000, strings.Repeat(" ", 1020))...)
+		g.appendRecords("t", 0, customerRecords(first, min(100, events-first), 1000, strings.Repeat(" ", 1020))...)
 	}
 	return g
 }
@@ -67,19 +68,34 @@ func BenchmarkPushConcurrency(b *testing.B) {
 	}
 }
 
-// BenchmarkSerialPushAgainstRelease pushes one partition to a receiver that answers at once, with today's program and the
-// one that ONCELOG_RELEASE names, in turns.
-func BenchmarkSerialPushAgainstRelease(b *testing.B) {
-	const events = 3000
+// BenchmarkPushAgainstRelease pushes one partition on a calm day, with today's program and the one that ONCELOG_RELEASE
+// names, in turns. The receiver answers at once, or takes 200 ms.
+func BenchmarkPushAgainstRelease(b *testing.B) {
 	program := os.Getenv("ONCELOG_RELEASE")
 	if program == "" {
 		b.Skip("ONCELOG_RELEASE does not name the program of a release")
 	}
+	for _, takes := range []time.Duration{0, 200 * time.Millisecond} {
+		for _, concurrency := range []int{1, 16, 64} {
+			b.Run(fmt.Sprintf("%v/%d", takes, concurrency), func(b *testing.B) {
+				events := 5000
+				if takes > 0 {
+					events = 5 * concurrency
+				}
+				racePushes(b, program, events, concurrency, takes)
+			})
+		}
+	}
+}
+
+func racePushes(b *testing.B, program string, events, concurrency int, takes time.Duration) {
+	b.Helper()
 	today, release := withBacklog(b, "", events), withBacklog(b, program, events)
 	var arrived atomic.Int64
 	done := make(chan struct{}, 1)
 	url := promptTarget(b, func() {
-		if arrived.Add(1)%events == 0 {
+		time.Sleep(takes)
+		if arrived.Add(1)%int64(events) == 0 {
 			done <- struct{}{}
 		}
 	})
@@ -87,12 +103,69 @@ func BenchmarkSerialPushAgainstRelease(b *testing.B) {
 	for b.Loop() {
 		for _, g := range []*gateway{today, release, release, today} {
 			began := time.Now()
-			g.putPush("t", fmt.Sprint("consumer-", arrived.Load()), openapi.PushRequest{URL: url})
+			g.putPush("t", fmt.Sprint("consumer-", arrived.Load()), openapi.PushRequest{URL: url, Concurrency: &concurrency})
 			<-done
 			took[g] += time.Since(began)
 		}
 	}
 	reportRates(b, 2*events, took[today], took[release])
+}
+
+// BenchmarkPushBesideAnImport measures how long other customers' events wait while one customer stores 100,000 records, at
+// concurrency 16 and with a receiver that takes 200 ms. The first of those events comes right behind the import.
+func BenchmarkPushBesideAnImport(b *testing.B) {
+	g, arrived := withBacklog(b, "", 0), make(chan struct{}, 1)
+	target := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		time.Sleep(200 * time.Millisecond)
+		if r.Header.Get("Oncelog-Key") != "cus_0" {
+			arrived <- struct{}{}
+		}
+	}))
+	b.Cleanup(target.Close)
+	g.putPush("t", "shop", openapi.PushRequest{URL: target.URL, Concurrency: new(16)})
+	for first := 0; first < 100_000; first += 500 {
+		g.appendRecords("t", 0, customerRecords(first, 500, 1, strings.Repeat(" ", 1020))...)
+	}
+	var longest time.Duration
+	for b.Loop() {
+		began := time.Now()
+		g.appendRecords("t", 0, customerRecords(1, 1, 2, "")...)
+		<-arrived
+		longest = max(longest, time.Since(began))
+	}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(float64(longest.Milliseconds()), "ms-at-most")
+	g.stop()
+}
+
+// BenchmarkPushLetters measures dead letters with the bucket 40 ms away, while a receiver refuses one record in four.
+func BenchmarkPushLetters(b *testing.B) {
+	const letters = 500
+	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		time.Sleep(20 * time.Millisecond)
+		if offset, _ := strconv.Atoi(r.Header.Get("Oncelog-Offset")); offset%4 == 0 {
+			w.WriteHeader(http.StatusBadRequest)
+		}
+	}))
+	b.Cleanup(target.Close)
+	prepare := func(l *layout, _ int) func() {
+		g, _ := l.server(1, 1, 4*letters)
+		g.createTopic("dead", 1, openapi.TopicConfig{})
+		return func() {
+			g.putPush("t0", "shop", openapi.PushRequest{URL: target.URL, Concurrency: new(16), DeadLetterTopic: "dead", MaxAttempts: new(1)})
+			for lag := int64(1); lag > 0; time.Sleep(10 * time.Millisecond) {
+				c, err := g.client.Consumer(b.Context(), "t0", "shop")
+				l.must(err)
+				lag = c.Lag
+			}
+		}
+	}
+	var took time.Duration
+	for b.Loop() {
+		took += (&layout{b: b, far: "bucket"}).time(prepare, letters)
+	}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(float64(b.N*letters)/took.Seconds(), "letters/s")
 }
 
 // BenchmarkPushMemory compares the most memory that two servers take, without mapped files, while they push 10,000 and

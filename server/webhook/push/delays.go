@@ -2,16 +2,15 @@ package push
 
 import (
 	"container/heap"
-	"math/rand/v2"
 	"time"
 )
 
 const firstDelay = time.Second
 
-// delay returns the wait after a number of failures in a row. The jitter keeps records from retrying in step.
-func delay(failures int, longest time.Duration) time.Duration {
+// delay returns the wait after a number of failures in a row. The jitter, from 0 to 1, keeps records from retrying in step.
+func delay(failures int, longest time.Duration, jitter float64) time.Duration {
 	d := min(firstDelay<<min(failures-1, 20), longest)
-	return time.Duration(float64(d) * (0.8 + 0.4*rand.Float64()))
+	return time.Duration(float64(d) * (0.8 + 0.4*jitter))
 }
 
 // delayed is a record that waits until a time.

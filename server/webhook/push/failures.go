@@ -3,6 +3,7 @@ package push
 import (
 	"cmp"
 	"encoding/hex"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -137,7 +138,7 @@ func (w *Worker) addFailure(p *plan, r *Record, a *Attempt) *failure {
 
 	a.RetryAt = time.Now()
 	if p == w.plan { // a new plan ends this wait, too
-		a.RetryAt = a.RetryAt.Add(max(delay(int(f.times), p.target.MaxDelay), a.retryAfter))
+		a.RetryAt = a.RetryAt.Add(max(delay(int(f.times), p.target.MaxDelay, rand.Float64()), a.retryAfter))
 	}
 	f.at, f.duration, f.retryAt = w.instantOf(a.At), a.Duration, w.instantOf(a.RetryAt)
 	_, _ = hex.Decode(f.id[:], []byte(strings.TrimPrefix(a.ID, idPrefix))) // all ids of a lane have this form

@@ -29,12 +29,15 @@ type letter struct {
 	last    Attempt
 }
 
+// isLast reports whether an attempt that has just failed should be a record's last. shed is the result of [window.Window.Sheds].
+func (f *failure) isLast(a *Attempt, maxAttempts int, shed bool) bool {
+	return a.Counts() && int(f.counted) >= maxAttempts || shed && !a.asksForTime()
+}
+
 // givesUp decides whether a record that has just failed gets no more attempts. The caller holds Worker.mu.
 func (l *lane) givesUp(t *Target, f *failure, a *Attempt) bool {
-	usedUp := a.Counts() && int(f.counted) >= t.MaxAttempts
-	shed := !l.inOrder && !a.asksForTime() && l.window.Sheds(f.offset)
 	closed := a.unanswered == causeClosed
-	if !usedUp && !shed || !t.Skip && t.DeadLetterTopic == "" || closed && l.w.gaveUpOnClosed {
+	if !f.isLast(a, t.MaxAttempts, !l.inOrder && l.window.Sheds(f.offset)) || !t.Skip && t.DeadLetterTopic == "" || closed && l.w.gaveUpOnClosed {
 		return false
 	}
 	if closed {

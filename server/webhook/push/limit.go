@@ -13,6 +13,9 @@ const (
 	// singledOutAfter is how many retries must be refused again, while the target accepts other records, before 429 and
 	// 503 are taken to concern only some customers.
 	singledOutAfter = 3
+	// crowdedAfter is how many first attempts must be refused in a row to undo that. A target that is always full
+	// refuses every retry too, and the limit would otherwise never come down again.
+	crowdedAfter = 5
 	// timerSlack is how late a timer may fire. At a high rate, the limit makes up for that much.
 	timerSlack = 2 * time.Millisecond
 	// onTime is how long reading a record may take without disturbing the spacing of requests.
@@ -32,6 +35,7 @@ type limit struct {
 	taken        int // places
 	retrying     int // those of them that retries have
 	refusedAgain int // retries in a row; see singledOutAfter
+	refusedFirst int // first attempts in a row; see crowdedAfter
 
 	nextStart, restUntil, lastSent time.Time
 
@@ -103,6 +107,9 @@ func (l *limit) send(now, taken time.Time) (request int64, ok bool) {
 // learn takes in the result of an attempt, and reports whether it shows that the target is overloaded. past has the
 // record's earlier failures, and is nil for a first attempt.
 func (l *limit) learn(now time.Time, a *Attempt, past *failure) (overloaded bool) {
+	if past == nil {
+		l.countFirst(a)
+	}
 	switch {
 	case a.Delivered():
 		l.accepted = max(l.accepted, a.request)
@@ -125,6 +132,17 @@ func (l *limit) learn(now time.Time, a *Attempt, past *failure) (overloaded bool
 		return true
 	}
 	return false
+}
+
+func (l *limit) countFirst(a *Attempt) {
+	if !a.busy() {
+		l.refusedFirst = 0
+		return
+	}
+	l.refusedFirst++
+	if l.refusedFirst >= crowdedAfter {
+		l.refusedAgain = 0
+	}
 }
 
 func later(a, b time.Time) time.Time {

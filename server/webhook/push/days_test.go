@@ -1,0 +1,217 @@
+package push
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+)
+
+const (
+	ms     = time.Millisecond
+	second = time.Second
+	usual  = 200 * ms // what the target takes
+)
+
+// day is a bad day of a push, and what may come of it at worst. The waits are those of records that are not odd.
+type day struct {
+	name    string
+	records []arrival
+	target  answerer
+	length  time.Duration
+	rate    float64
+
+	mended   time.Duration // waits count from here
+	p99      time.Duration // 0: any
+	longest  time.Duration // 0: any
+	refusals int           // answers with 429; 0: any number
+	letters  [2]int        // from, to
+}
+
+// steady returns records of 300 customers at a rate.
+func steady(r *rand.Rand, rate int, from, length time.Duration) (records []arrival) {
+	for at := from; at < from+length; at += second / time.Duration(rate) {
+		records = append(records, arrival{at: at, key: fmt.Sprint("c", r.IntN(300))})
+	}
+	return records
+}
+
+// series returns records that are some time apart, and whose keys take turns.
+func series(n, keys int, apart time.Duration, odd func(i int) bool) (records []arrival) {
+	for i := range n {
+		records = append(records, arrival{at: time.Duration(i) * apart, key: fmt.Sprint("b", i%keys), odd: odd(i)})
+	}
+	return records
+}
+
+func none(int) bool  { return false }
+func every(int) bool { return true }
+
+func picky(status int, takes time.Duration) answerer {
+	return func(_ time.Duration, r *arrival) (int, time.Duration) {
+		if r.odd {
+			return status, takes
+		}
+		return http.StatusOK, usual
+	}
+}
+
+func outage(status int, until time.Duration) answerer {
+	return func(now time.Duration, _ *arrival) (int, time.Duration) {
+		if now < until {
+			return status, 10 * ms
+		}
+		return http.StatusOK, usual
+	}
+}
+
+// oneProcess handles one request after another, also those whose client has left.
+func oneProcess(takes time.Duration) answerer {
+	var free time.Duration
+	return func(now time.Duration, _ *arrival) (int, time.Duration) {
+		free = max(free, now) + takes
+		return http.StatusOK, free - now
+	}
+}
+
+// instances refuses a request while all of them are busy.
+func instances(n int) answerer {
+	free := make([]time.Duration, n)
+	return func(now time.Duration, _ *arrival) (int, time.Duration) {
+		i := slices.IndexFunc(free, func(at time.Duration) bool { return at <= now })
+		if i < 0 {
+			return http.StatusTooManyRequests, 10 * ms
+		}
+		free[i] = now + usual
+		return http.StatusOK, usual
+	}
+}
+
+// eachSecond accepts 20 requests in each second of the clock.
+func eachSecond(takes time.Duration) answerer {
+	used := map[time.Duration]int{}
+	return func(now time.Duration, _ *arrival) (int, time.Duration) {
+		used[now/second]++
+		if used[now/second] > 20 {
+			return http.StatusTooManyRequests, 5 * ms
+		}
+		return http.StatusOK, takes
+	}
+}
+
+// byTokens gains 20 tokens a second, keeps as many, and takes one for each request.
+func byTokens(takes time.Duration) answerer {
+	tokens, then := 20.0, time.Duration(0)
+	return func(now time.Duration, _ *arrival) (int, time.Duration) {
+		tokens, then = min(20, tokens+20*(now-then).Seconds()), now
+		if tokens < 1 {
+			return http.StatusTooManyRequests, 5 * ms
+		}
+		tokens--
+		return http.StatusOK, takes
+	}
+}
+
+// daysOfCustomers are those on which some keys or types of event are the trouble.
+func daysOfCustomers(r *rand.Rand) []day {
+	chance := func(p float64) func(int) bool { return func(int) bool { return r.Float64() < p } }
+	beside := func(odd []arrival, rate int, length time.Duration) []arrival {
+		return append(odd, steady(r, rate, second, length)...)
+	}
+	days := []day{
+		{name: "calm", records: series(8000, 1000, 0, none), target: picky(200, usual), length: 300 * second, longest: 101 * second},
+		{name: "import", records: beside(series(20_000, 1, 5*ms, every), 5, 600*second), target: picky(200, usual), length: 620 * second, p99: 400 * ms},
+		{
+			name: "200 fail", records: beside(series(200, 200, 0, every), 20, 600*second), target: picky(500, usual), length: 620 * second,
+			p99: 600 * ms, letters: [2]int{190, 200},
+		},
+		{
+			name: "5000 fail", records: beside(series(5000, 5000, 0, every), 20, 600*second), target: picky(500, usual), length: 620 * second,
+			p99: second, letters: [2]int{0, 5000},
+		},
+		{
+			name: "bursts amid a backlog", records: series(4000, 4000, 0, func(i int) bool { return i%1000 < 300 && i/1000%3 > 0 }),
+			target: picky(500, usual), length: 900 * second, longest: 100 * second, letters: [2]int{600, 600},
+		},
+		{
+			name: "half fails", records: series(4000, 4000, 0, chance(.5)), target: picky(500, usual), length: 900 * second,
+			longest: 130 * second, letters: [2]int{1900, 2100},
+		},
+		{
+			name: "forty keys hang", records: beside(series(40, 40, second, every), 10, 900*second), target: picky(200, time.Hour),
+			length: 920 * second, p99: 35 * second, letters: [2]int{0, 40},
+		},
+		{
+			name: "a tenth of the keys gets 429", records: series(8000, 300, 0, func(i int) bool { return i%10 == 0 }),
+			target: picky(429, 10*ms), length: 900 * second, longest: 110 * second,
+		},
+		{name: "a fifth of the events gets 429", records: series(6000, 6000, 100*ms, chance(.2)), target: picky(429, 10*ms), length: 620 * second, p99: second},
+	}
+	for _, status := range []int{500, 404, 502} {
+		days = append(days, day{
+			name: fmt.Sprint("a big customer gets ", status), records: beside(series(21_600, 1, 500*ms, every), 8, 3*time.Hour),
+			target: picky(status, usual), length: 3*time.Hour + 20*second, p99: second, letters: [2]int{1000, 21_600},
+		})
+	}
+	return days
+}
+
+// daysOfTargets are those on which the target is the trouble.
+func daysOfTargets(r *rand.Rand) []day {
+	flaky := func(time.Duration, *arrival) (int, time.Duration) {
+		if r.IntN(50) == 0 {
+			return http.StatusServiceUnavailable, usual
+		}
+		return http.StatusOK, usual
+	}
+	days := []day{
+		{name: "one in fifty gets 503", records: series(8000, 1000, 0, none), target: flaky, length: 900 * second, longest: 125 * second},
+		{
+			name: "outage with a backlog", records: series(20_000, 5, 0, none), target: outage(500, time.Hour), length: 5000 * second,
+			mended: time.Hour, p99: 1100 * second, letters: [2]int{0, 40},
+		},
+		{name: "one process", records: series(200, 200, 0, none), target: oneProcess(1500 * ms), length: time.Hour, longest: 360 * second},
+		{name: "two instances", records: series(1000, 1000, 0, none), target: instances(2), length: 1500 * second, longest: 130 * second, refusals: 300},
+		{name: "at the target's rate", records: series(5000, 300, 0, none), target: eachSecond(usual), rate: 20, length: 2000 * second, longest: 251 * second, refusals: 1},
+	}
+	for _, status := range []int{500, 502, 503} {
+		days = append(days, day{
+			name: fmt.Sprint("outage with ", status), records: steady(r, 5, 0, 700*second), target: outage(status, 600*second),
+			length: 1000 * second, mended: 600 * second, p99: 60 * second,
+		})
+	}
+	for _, takes := range []time.Duration{usual, 10 * ms} {
+		for name, target := range map[string]answerer{"each second": eachSecond(takes), "by tokens": byTokens(takes)} {
+			days = append(days, day{
+				name: fmt.Sprint("twenty ", name, " in ", takes), records: series(5000, 300, 0, none), target: target, length: 2000 * second,
+				longest: 450 * second, refusals: 900,
+			})
+		}
+	}
+	return days
+}
+
+func TestBadDays(t *testing.T) {
+	t.Parallel()
+	r := rand.New(rand.NewPCG(1, 0))
+	for _, d := range append(daysOfCustomers(r), daysOfTargets(r)...) {
+		t.Run(d.name, func(t *testing.T) {
+			*r = *rand.New(rand.NewPCG(2, 0))
+			s := simulate(r, d.records, d.target, d.length, d.rate)
+			waits := s.waits(d.mended)
+			p99, longest, refusals := waits[len(waits)*99/100], waits[len(waits)-1], s.statuses[http.StatusTooManyRequests]
+			t.Logf("the others wait %v (p99) and %v at most; %d letters; answers %v", p99, longest, s.letters, s.statuses)
+			if d.p99 > 0 && p99 > d.p99 || d.longest > 0 && longest > d.longest {
+				t.Errorf("they should wait %v (p99) and %v at most", d.p99, d.longest)
+			}
+			if d.refusals > 0 && refusals >= d.refusals {
+				t.Errorf("there should be fewer than %d refusals", d.refusals)
+			}
+			if s.letters < d.letters[0] || s.letters > d.letters[1] {
+				t.Errorf("there should be from %d to %d letters", d.letters[0], d.letters[1])
+			}
+		})
+	}
+}
