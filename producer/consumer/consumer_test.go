@@ -108,9 +108,9 @@ func TestLatestCountsOnce(t *testing.T) {
 	defer cancel()
 	const apart = 50 * time.Millisecond // times of arrival are not exact
 	time.Sleep(apart)
-	calls := 0
+	var calls atomic.Int64
 	c := consumer.Consumer{Topic: "in", Name: "c", From: producer.Latest, Retry: func(ctx context.Context, try func() error) error {
-		if calls++; calls == 2 {
+		if calls.Add(1) == 2 {
 			time.Sleep(apart)
 			p.Send(ctx, producer.Record{Topic: "in", Value: []byte("new")})
 			if err := errors.Join(p.Flush(ctx), p.Client().DeleteConsumer(ctx, "in", "c")); err != nil {
@@ -447,9 +447,9 @@ func TestLongOutageBeforeACommit(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var outage sync.Once
-	done := 0
+	var done atomic.Int64
 	c := consumer.Consumer{Topic: "in", Name: "late", Lease: lease, Retry: func(ctx context.Context, try func() error) error {
-		if done == 25 {
+		if done.Load() == 25 {
 			outage.Do(func() {
 				select {
 				case <-ctx.Done():
@@ -460,7 +460,7 @@ func TestLongOutageBeforeACommit(t *testing.T) {
 		return try()
 	}}
 	err := c.Run(ctx, p.Client(), func(_ context.Context, records []producer.Stored) error {
-		if done += len(records); done == 100 {
+		if done.Add(int64(len(records))) == 100 {
 			cancel()
 		}
 		return nil
@@ -476,18 +476,18 @@ func TestLongOutageBeforeACommit(t *testing.T) {
 // A worker whose commit is given up says that its records may come again, and does not just claim them once more.
 func TestCommitIsGivenUp(t *testing.T) {
 	for name, why := range map[string]error{"out of time": &producer.Error{Code: producer.CodeUnreachable, Retryable: true}, "stopped": context.Canceled} {
-		done := 0
+		var done atomic.Int64
 		c := consumer.Consumer{Topic: "in", Name: "late", Retry: func(_ context.Context, try func() error) error {
-			if done > 0 {
+			if done.Load() > 0 {
 				return why
 			}
 			return try()
 		}}
 		err := c.Run(t.Context(), serve(t).Client(), func(_ context.Context, records []producer.Stored) error {
-			done += len(records)
+			done.Add(int64(len(records)))
 			return nil
 		})
-		if err == nil || errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), fmt.Sprintf("the last %d records may come again", done)) {
+		if err == nil || errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), fmt.Sprintf("the last %d records may come again", done.Load())) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

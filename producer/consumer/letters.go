@@ -15,6 +15,7 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/batch"
 )
 
 // maxDelay is the longest time between two attempts, unless RetryDelay is longer.
@@ -87,7 +88,7 @@ func (j *job) newLetter(l *lease, r *producer.Stored, failure error) letter {
 
 	partition := l.partition % j.letterPartitions
 	if r.Key != nil {
-		partition = producer.KeyPartition(r.Key, j.letterPartitions)
+		partition = batch.KeyPartition(r.Key, j.letterPartitions)
 	}
 	return letter{
 		offset: r.Offset, partition: partition, bytes: sizeOf(&r.Record) + len(added[0].Value) + len(added[1].Value),
