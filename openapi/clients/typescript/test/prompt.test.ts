@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, type components, type StoredRecord } from "oncelog";
-import { all, harness, quiet, stoppable, until, upTo } from "./harness.js";
+import { all, gate, harness, quiet, stoppable, until, upTo } from "./harness.js";
 
 const { server, client, topic } = harness();
 
@@ -46,6 +46,26 @@ for (const concurrency of [1, 16]) {
     await working;
   });
 }
+
+test("one request commits all partitions", async (t) => {
+  const name = await topic("together", upTo(4), { partitions: 4 });
+  stopClock(t);
+  const [options, allBegun, commits] = [{ ...stoppable(), concurrency: 8 }, gate(), [] as string[]];
+  const counting: typeof fetch = (url, init) => {
+    if (String(init?.body).includes('"generation"')) commits.push(new URL(String(url)).pathname);
+    return fetch(url, init);
+  };
+  let calls = 0;
+  const handle = () => {
+    if (++calls === 4) allBegun.open();
+    return allBegun;
+  };
+  const working = new Client(server.url, { fetch: counting }).work(name, "c", handle, options);
+  await until(async () => calls === 4 && (await consumer(name)).lag === 0);
+  options.stop();
+  await working;
+  assert.deepEqual(commits, ["/transactions"]);
+});
 
 test("the results of several partitions share a transaction, and one that is refused fails alone", { timeout: 120_000 }, async (t) => {
   const [name, deadLetterTopic] = [await topic("rounds", [], { partitions: 4 }), await topic("rounds-dead")];

@@ -131,7 +131,7 @@ class Commits {
     async #sendTogether(moves, signal) {
         const body = JSON.stringify({ commits: moves.map((move) => this.#describe(move)) });
         const sentAt = performance.now();
-        if ("error" in (await this.#of.server.attempt("POST", "/transactions", { member: "commits", deadline: 0, body, signal })))
+        if ("error" in (await this.#of.server.attempt("POST", "/transactions", { member: "appends", deadline: 0, body, signal })))
             return false;
         for (const { lease } of moves)
             this.#leases.renewed(lease, sentAt);
