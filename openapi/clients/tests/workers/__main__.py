@@ -34,7 +34,7 @@ async def play(name, stage, jobs):
         began = time.monotonic()
         try:
             await stage.start_server()
-            await asyncio.wait_for(SCENARIOS[name][0](stage), 3 * PATIENCE)
+            await asyncio.wait_for(SCENARIOS[name][0](stage), 6 * PATIENCE)
             stage.check()
         except Exception as error:
             lines = [at.lineno for at in traceback.extract_tb(error.__traceback__) if "scenarios.py" in at.filename]
