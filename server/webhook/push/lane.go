@@ -33,7 +33,7 @@ type lane struct {
 	turns     int
 	underWay  int       // requests
 	lastStart time.Time // of a request, for the brake
-	lastDone  time.Time // when a record last finished
+	lastBusy  time.Time // when it last read or finished a record
 	earliest  int64     // of the partition, as far as a read has shown that
 	trimmed   int64     // records that OnTrimmed has not been told of
 	memory    int64     // that is counted for it
@@ -56,7 +56,7 @@ func (w *Worker) newLane(member string, granted store.Lease) *lane {
 	defer w.mu.Unlock()
 	l := &lane{
 		w: w, member: member, inOrder: w.plan.inOrder, ended: make(chan struct{}), hungry: make(chan struct{}, 1),
-		window: window.OfRuns(granted.NextOffset, granted.Done, maxRanges), lastDone: time.Now(),
+		window: window.OfRuns(granted.NextOffset, granted.Done, maxRanges), lastBusy: time.Now(),
 		pages: pageCache{o: &w.o, partition: granted.Partition, inOrder: w.plan.inOrder},
 	}
 	l.begin(granted)
@@ -116,7 +116,7 @@ func (l *lane) countMemory(bytes int64) {
 func (l *lane) finish(offset int64, accepted bool) {
 	l.window.Finish(offset, accepted)
 	l.w.forget(l.Partition, offset)
-	l.lastDone = time.Now()
+	l.lastBusy = time.Now()
 	signal(l.moved)
 }
 

@@ -150,7 +150,7 @@ func (l *lane) readPage(s *stint, offset int64) (bytes int64, atEnd bool) {
 		return 0, true
 	}
 	seen := sight(s.target, p, offset)
-	l.update(func() { l.unopened = seen })
+	l.update(func() { l.unopened, l.lastBusy = seen, time.Now() })
 
 	l.w.mu.Lock()
 	defer l.w.mu.Unlock()
@@ -166,7 +166,7 @@ func (l *lane) awaitRecord(ctx context.Context, offset int64) bool {
 		l.w.mu.Lock()
 		wait := linger
 		if l.window.Len() == 0 {
-			wait -= time.Since(l.lastDone)
+			wait -= time.Since(l.lastBusy)
 		}
 		l.w.mu.Unlock()
 		if wait <= 0 {
