@@ -271,6 +271,7 @@ func TestNoErrorShowsASAS(t *testing.T) {
 		"refused the credentials":    {"2999-01-02", azureError(403, "AuthenticationFailed", secret)},
 		"was valid until " + expired: {expired, azureError(403, "AuthenticationFailed", secret)},
 		"malformed HTTP": {"2999-01-02", func(w http.ResponseWriter, r *http.Request) {
+			_, _ = io.ReadAll(r.Body) // or the client may fail while it still sends
 			conn, _, _ := http.NewResponseController(w).Hijack()
 			defer conn.Close()
 			fmt.Fprintf(conn, "%s %s HTTP/1.1\r\n\r\n", r.Method, r.URL)

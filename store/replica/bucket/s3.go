@@ -155,8 +155,8 @@ func (s *S3) Delete(ctx context.Context, name string) error {
 // succeeds, and only hides the object. The check needs the permission s3:GetBucketObjectLockConfiguration.
 func (s *S3) CheckUnlocked(ctx context.Context) error {
 	_, mode, length, unit, err := s.core.GetObjectLockConfig(ctx, s.bucket)
-	switch answer := minio.ToErrorResponse(err); {
-	case answer.StatusCode == 404 || answer.StatusCode == 501: // the bucket, or the whole object store, has no Object Lock
+	switch status := minio.ToErrorResponse(err).StatusCode; {
+	case status == 404 || status == 501: // the bucket, or the whole object store, has no Object Lock
 		return nil
 	case err != nil:
 		return s.translate(err)
