@@ -175,11 +175,35 @@ func importFile(t *testing.T, file string, args ...string) (code int, said strin
 	return cmd.ProcessState.ExitCode(), string(out)
 }
 
-// TestResendAtOnceKeepsEachKeysOrder has six customers with four letters each, for a push with a concurrency of 4.
 func TestResendAtOnceKeepsEachKeysOrder(t *testing.T) {
 	t.Parallel()
-	const letters, customers, concurrency = 24, 6, 4
 	g := newGateway(t, "--push-allow", "127.0.0.1")
+	resendsInOrder(t, g, func(letters int) {
+		printed := strings.Split(g.oncelog("push", "resend", "t", "shop", "--all"), "\n")
+		for offset := range letters {
+			if !strings.HasPrefix(printed[offset], fmt.Sprintf("partition 0 offset %d  accepted", offset)) {
+				t.Fatalf("line %d is %q", offset, printed[offset])
+			}
+		}
+	})
+}
+
+func TestPageResendsAtOnce(t *testing.T) {
+	g := newPageGateway(t, "--push-allow", "127.0.0.1")
+	resendsInOrder(t, g, func(letters int) {
+		p := openPage(t, g)
+		p.visit("#/consumers/t/shop", "shop – oncelog")
+		p.untilText("#letters-open", fmt.Sprint(letters, " open"))
+		p.press(`[aria-label="Dead letters"]`, "Resend all")
+		p.untilText("#letters-report", fmt.Sprintf("%d of %[1]d dead letters were delivered.", letters))
+	})
+}
+
+// resendsInOrder makes four letters for each of six customers, and checks what their push with a concurrency of 4 sends
+// during resendAll.
+func resendsInOrder(t *testing.T, g *gateway, resendAll func(letters int)) {
+	t.Helper()
+	const letters, customers, concurrency = 24, 6, 4
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.createTopic("dead", 1, openapi.TopicConfig{})
 	g.appendRecords("t", 0, customerRecords(0, letters, customers, "")...)
@@ -205,18 +229,13 @@ func TestResendAtOnceKeepsEachKeysOrder(t *testing.T) {
 	}))
 	defer target.Close()
 	g.putPush("t", "shop", openapi.PushRequest{URL: target.URL, DeadLetterTopic: "dead", Concurrency: new(concurrency)})
-	printed := strings.Split(strings.TrimSpace(g.oncelog("push", "resend", "t", "shop", "--all")), "\n")
-	for offset, line := range printed {
-		if !strings.HasPrefix(line, fmt.Sprintf("partition 0 offset %d  accepted", offset)) {
-			t.Errorf("line %d is %s", offset, line)
-		}
-	}
+	resendAll(letters)
 	g.awaitOpen("t", 0)
 	mu.Lock()
 	defer mu.Unlock()
 	for key, events := range got {
-		if len(printed) != letters || len(events) != letters/customers || !slices.IsSorted(events) {
-			t.Errorf("%d lines; %s has got %v", len(printed), key, events)
+		if len(got) != customers || len(events) != letters/customers || !slices.IsSorted(events) {
+			t.Errorf("%d customers; %s has got %v", len(got), key, events)
 		}
 	}
 }
