@@ -81,7 +81,7 @@ func TestCommandsAskAtOnce(t *testing.T) {
 		{"push list --url URL", `/consumers$`, ""},
 		{"producers list t0 --url URL", `/producers$`, ""},
 		{"verify --url URL", `/batches$`, "16 partitions, 16 batches, 16 records"},
-		{"copy URL " + other.url, `^GET /topics/t\d/consumers/copy-`, ""},
+		{"copy URL " + other.url, `^GET /topics/t\d/partitions/0/records`, ""},
 		{"erase --contains anna --yes --url URL", `/erase$`, "t0: 4 records match\n  0:0  anna 0 0\n  1:0  anna 0 1\n  2:0  anna 0 2\nt1: "},
 		{"topic trim t0 --before latest --url URL", `^(POST|DELETE) `, ""},
 	} {

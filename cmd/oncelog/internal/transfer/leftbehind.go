@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/inventory"
@@ -33,6 +34,11 @@ func (c *Copier) Survey(ctx context.Context) Survey {
 	if err != nil {
 		s.Unseen = append(s.Unseen, fmt.Sprintf("sources, pushes and consumers: %v", err))
 	}
+	var hidden []string
+	var looking sync.WaitGroup
+	if c.allTopics {
+		looking.Go(func() { hidden = c.hiddenTopics(ctx) })
+	}
 	topics, err := fanout.Map(ctx, c.topics, func(t topicPair) (surveyor, error) {
 		s := surveyor{source: c.Source, target: c.Target, capabilities: limits.Capabilities}
 		s.settings(&t)
@@ -55,14 +61,22 @@ func (c *Copier) Survey(ctx context.Context) Survey {
 		s.Unseen = append(s.Unseen, strings.Join(forbidden, ", ")+": sources, pushes, dead letters and other callers' consumers, "+
 			"because the token may not look at them; it needs the scope admin")
 	}
-	if c.allTopics {
-		if all, err := inventory.SeesAllTopics(ctx, c.Source); err != nil {
-			s.Unseen = append(s.Unseen, fmt.Sprintf("whether the token sees all topics: %v", err))
-		} else if !all {
-			s.Unseen = append(s.Unseen, "topics outside the token's prefixes, which it may not look at, and which were not copied")
-		}
-	}
+	looking.Wait()
+	s.Unseen = append(s.Unseen, hidden...)
 	return s
+}
+
+// hiddenTopics returns a line for [Survey.Unseen] unless the token sees all topics of the source.
+func (c *Copier) hiddenTopics(ctx context.Context) []string {
+	var all bool
+	ask := func() (err error) { all, err = inventory.SeesAllTopics(ctx, c.Source); return err }
+	switch err := fanout.All(ctx, ask); { // which waits if the survey has used up a quota
+	case err != nil:
+		return []string{fmt.Sprintf("whether the token sees all topics: %v", err)}
+	case !all:
+		return []string{"topics outside the token's prefixes, which it may not look at, and which were not copied"}
+	}
+	return nil
 }
 
 // surveyor makes the survey of one topic.
@@ -126,13 +140,16 @@ func (s *surveyor) webhookSource(ctx context.Context, topic string) (isAdmin boo
 // finished must be named too: on the target, its workers would get all records again.
 func (s *surveyor) consumers(ctx context.Context, t *topicPair, isAdmin bool) {
 	topic := t.from.Name
+	var there []openapi.ConsumerSummary
+	var errThere error
+	var asking sync.WaitGroup
+	asking.Go(func() { there, errThere = inventory.Consumers(ctx, s.target, t.to.Name) })
 	all, err := inventory.Consumers(ctx, s.source, topic)
-	if err != nil {
+	if asking.Wait(); err != nil {
 		s.failed(topic, "the consumers", err)
 	}
-	there, err := inventory.Consumers(ctx, s.target, t.to.Name)
-	if err != nil {
-		s.failed(topic, "the consumers of the copy", err)
+	if errThere != nil {
+		s.failed(topic, "the consumers of the copy", errThere)
 	}
 	for i := range all {
 		c := &all[i]

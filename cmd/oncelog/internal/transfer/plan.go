@@ -1,7 +1,6 @@
 package transfer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,7 +56,7 @@ func (c *Copier) Plan(ctx context.Context, names ...string) (work []Partition, e
 		return c.planPartition(ctx, at.topic, at.number, &target.limits)
 	})
 	if err == nil {
-		err = fanout.Each(ctx, c.topics, func(t topicPair) error { return cmp.Or(c.markScheduled(ctx, &t), c.forgetReverse(ctx, &t)) })
+		err = fanout.Each(ctx, c.topics, func(t topicPair) error { return c.forgetReverse(ctx, &t) })
 	}
 	if err != nil {
 		return nil, err
@@ -95,7 +94,7 @@ func (c *Copier) pair(ctx context.Context, from openapi.Topic, target *targetSer
 	default:
 		err = c.lock(ctx, from) // before the positions are read, so that no other caller moves them
 	}
-	if err != nil {
+	if err != nil || t.created { // the consumer's name has the id of the new topic
 		return t, err
 	}
 	done, err := c.Source.Consumer(ctx, from.Name, consumerName(from, t.to))
@@ -120,29 +119,29 @@ func (c *Copier) planPartition(ctx context.Context, t *topicPair, n int, limits 
 		p.committed = t.positions[n].NextOffset
 		p.Offset, p.Trimmed = max(p.Offset, p.committed), p.Offset > p.committed
 	} else if p.Offset < p.End {
-		if err = c.checkEmpty(ctx, &p); err == nil { // the next run has to know where the first batch began
+		if !t.created {
+			err = c.checkEmpty(ctx, &p)
+		}
+		if err == nil { // the next run has to know where the first batch began
 			_, err = c.Source.CommitPosition(ctx, p.Topic, p.Consumer, n, openapi.CommitRequest{NextOffset: p.Offset})
 		}
 	}
 	return p, err
 }
 
-// markScheduled marks a consumer that the plan has created. Records wait for the next run of the copy, and without the mark
-// the source would take that for a dead worker.
-func (c *Copier) markScheduled(ctx context.Context, t *topicPair) error {
-	if t.positions != nil {
+// markScheduled marks the consumers that the plan has created. Records wait for the next run of the copy, and without the
+// mark the source would take that for a dead worker. A failure must not stop the copy: an older source has no such mark,
+// and a newer one then shows a finding, with a button that sets it.
+func (c *Copier) markScheduled(ctx context.Context) {
+	_ = fanout.Each(ctx, c.topics, func(t topicPair) error {
+		if t.positions != nil {
+			return nil
+		}
+		if _, err := c.Source.SetScheduled(ctx, t.from.Name, consumerName(t.from, t.to), true); errors.Is(err, producer.CodeRateLimited) {
+			return err // so that it is tried again
+		}
 		return nil
-	}
-	_, err := c.Source.SetScheduled(ctx, t.from.Name, consumerName(t.from, t.to), true)
-	harmless := []producer.Code{
-		producer.CodeUnknownConsumer,                            // the topic is empty, so the plan has created none
-		producer.CodeMethodNotAllowed, producer.CodeUnsupported, // the server has no such mark
-		producer.CodeStorageFull, // which may be why the records are being moved
-	}
-	if slices.ContainsFunc(harmless, func(code producer.Code) bool { return errors.Is(err, code) }) {
-		return nil
-	}
-	return err
+	})
 }
 
 // checkEmpty fails if the target partition has ever had records. Without a position in the source, nothing tells

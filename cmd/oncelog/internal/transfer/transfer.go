@@ -72,6 +72,7 @@ func (c *Copier) Run(ctx context.Context, work []Partition, progress func(done, 
 	var copied, done atomic.Int64
 	group, copying := errgroup.WithContext(ctx) // unlike fanout, it stops the others at once, which any run can continue
 	group.SetLimit(parallel)
+	group.Go(func() error { c.markScheduled(ctx); return nil })
 	for i := range work {
 		p := &work[i]
 		group.Go(func() error {
