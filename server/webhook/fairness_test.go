@@ -119,6 +119,24 @@ func TestPushRestsAsLongAsTheTargetAsks(t *testing.T) {
 	})
 }
 
+func TestLongRetryAfterOfSomeCustomersMakesNobodyRest(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.answers(func(out http.ResponseWriter, r *received) {
+			time.Sleep(10 * time.Millisecond)
+			if offset, _ := strconv.Atoi(r.Header.Get("Oncelog-Offset")); offset%3 > 0 {
+				out.Header().Set("Retry-After", "3600")
+				out.WriteHeader(http.StatusTooManyRequests)
+			}
+		})
+		w.appendKeyed(0, customers(300, 300)...)
+		w.push(openapi.PushRequest{Concurrency: new(4)})
+		w.after(5 * time.Second)
+		if n := w.times("k"); n != 300 {
+			w.t.Errorf("%d requests for 300 records", n)
+		}
+	})
+}
+
 func TestRateSpacesAllRequests(t *testing.T) {
 	t.Parallel()
 	for _, concurrency := range []int{1, 16} {

@@ -53,8 +53,7 @@ type history struct {
 	since   time.Time // of the settings
 	seconds [tallySeconds]tally
 
-	lastAccepted              time.Time
-	newestThen                int64 // the number of the newest request at that time
+	newestThen                int64 // the number of the newest request when one was last accepted
 	failedSince               int
 	lastFailure, lastOverload Attempt
 }
@@ -79,7 +78,7 @@ func (w *Worker) learn(a *Attempt, past *failure, retry bool) {
 	switch {
 	case a.Delivered():
 		t.accepted++
-		h.lastAccepted, h.newestThen, h.failedSince = now, w.limit.newest, 0
+		h.newestThen, h.failedSince = w.limit.newest, 0
 	case a.busy(), a.timedOut:
 		t.refused++
 	default:
@@ -120,7 +119,7 @@ func (w *Worker) Condition() Condition {
 	w.mu.Lock()
 	now, h := time.Now(), &w.history
 	c := Condition{
-		Limit: w.shownLimit(), LastAccepted: h.lastAccepted, FailedSince: h.failedSince, LastFailure: h.lastFailure,
+		Limit: w.shownLimit(), LastAccepted: w.limit.lastAccepted, FailedSince: h.failedSince, LastFailure: h.lastFailure,
 		LastOverload: h.lastOverload, Overloaded: now.Sub(h.lastOverload.At.Add(h.lastOverload.Duration)) < tallySeconds*time.Second,
 		Partitions: map[int]PartitionCondition{},
 	}

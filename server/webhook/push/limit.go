@@ -10,6 +10,9 @@ const (
 	// A refusal with fewer than two places makes the push rest, for the answer's Retry-After within these bounds.
 	shortestRest = time.Second
 	longestRest  = 10 * time.Second
+	// A Retry-After above ownWait, from a target that has just accepted another record, is one customer's. Its retries
+	// come too late to show that, and each of its records would make all other customers rest.
+	ownWait = time.Minute
 	// singledOutAfter is how many retries must be refused again, while the target accepts other records, before 429 and
 	// 503 are taken to concern only some customers.
 	singledOutAfter = 3
@@ -37,7 +40,7 @@ type limit struct {
 	refusedAgain int // retries in a row; see singledOutAfter
 	refusedFirst int // first attempts in a row; see crowdedAfter
 
-	nextStart, restUntil, lastSent time.Time
+	nextStart, restUntil, lastSent, lastAccepted time.Time
 
 	// Requests are numbered, to tell whether the target refuses one record or all of them.
 	newest   int64
@@ -112,7 +115,7 @@ func (l *limit) learn(now time.Time, a *Attempt, past *failure) (overloaded bool
 	}
 	switch {
 	case a.Delivered():
-		l.accepted = max(l.accepted, a.request)
+		l.accepted, l.lastAccepted = max(l.accepted, a.request), now
 		if a.Duration < l.quick {
 			l.tenths = min(10*l.most, l.tenths+1)
 		}
@@ -124,7 +127,8 @@ func (l *limit) learn(now time.Time, a *Attempt, past *failure) (overloaded bool
 			l.refusedAgain++
 		}
 	case l.follows && (a.busy() && l.refusedAgain < singledOutAfter || a.timedOut && l.accepted < a.request):
-		if l.places() < 2 {
+		isOwn := a.retryAfter > ownWait && now.Sub(l.lastAccepted) < shortestRest
+		if l.places() < 2 && !isOwn {
 			rest := min(max(a.retryAfter, shortestRest), longestRest)
 			l.restUntil = later(l.restUntil, now.Add(rest))
 		}

@@ -102,7 +102,7 @@ func (w *Worker) replace(t *Target) {
 	w.plan, w.gaveUpOnClosed = newPlan(&w.o, t), false
 	if t != nil {
 		w.limit.set(w.plan)
-		w.history = history{since: time.Now(), lastAccepted: w.history.lastAccepted, newestThen: w.limit.newest}
+		w.history = history{since: time.Now(), newestThen: w.limit.newest}
 		w.o.Client.Close()
 	}
 	now := w.instantOf(time.Now())
