@@ -29,6 +29,7 @@ var errOverdue = errors.New("consumer: a lease must be renewed first")
 type claims struct {
 	claiming bool            // one claim is under way at a time
 	claimed  bool            // one has succeeded
+	lastGain time.Time       // when one last brought a partition
 	from     string          // where the consumer begins if a claim has to create it
 	members  map[string]bool // the names that are in use or spent
 	spent    []string        // the names that may hold a partition which is to be given back
@@ -170,7 +171,7 @@ func (w *worker) hold(member string, c *producer.Claim) error {
 	}
 	l.member, l.generation, l.renewed = member, c.Generation, first.arrived
 	l.confirm(progress{first.from, done.From(first.from)})
-	if w.lastWork = first.arrived; len(c.Stored) == 0 {
+	if w.lastWork, w.lastGain = first.arrived, first.arrived; len(c.Stored) == 0 {
 		l.touch() // or the same claim would come again and again
 	}
 	if isNew {

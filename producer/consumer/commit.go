@@ -12,9 +12,11 @@ import (
 )
 
 const (
-	// commitDelay is how long progress is gathered for a commit that nothing waits for. On Kafka, where the writes of a
-	// consumer stand in one line, it also lets claims through.
+	// commitDelay is how long progress is gathered for a commit that nothing waits for.
 	commitDelay = 100 * time.Millisecond
+	// claimsFirstTime is how long such a commit, if it is slow, gives way to claims that keep bringing partitions. On Kafka
+	// the writes of a consumer stand in one line, so a worker would otherwise need twice as long to get its partitions.
+	claimsFirstTime = 800 * time.Millisecond
 	// manyRangesDelay is the time between such commits while a position has more than [offsets.MaxRanges] ranges, because the
 	// server writes them all each time.
 	manyRangesDelay = 4 * time.Second
@@ -92,7 +94,8 @@ func (w *worker) isDue(l *lease) bool {
 	case l.manyRanges:
 		return w.reached(l.renewed.Add(manyRangesDelay))
 	}
-	return w.reached(l.dirtySince.Add(commitDelay)) && w.reached(w.lastEnded.Add(commitDelay))
+	claimsFirst := w.slowInARow > 0 && w.claiming && !w.reached(w.lastGain.Add(2*w.lastTook)) && !w.reached(l.dirtySince.Add(claimsFirstTime))
+	return !claimsFirst && w.reached(l.dirtySince.Add(commitDelay)) && w.reached(w.lastEnded.Add(commitDelay))
 }
 
 func (w *worker) beginCommit(l *lease) commit {

@@ -183,6 +183,7 @@ func TestSlowCallLeavesKeptPartitionsToOthers(t *testing.T) {
 			v.send(p, "b")
 			time.Sleep(200 * time.Millisecond)
 		}
+		time.Sleep(500 * time.Millisecond)
 		if c, _ := v.Consumer(t.Context(), "in", "c"); c.Lag != 1 {
 			t.Errorf("beside one slow call, the lag is %d", c.Lag)
 		}

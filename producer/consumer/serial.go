@@ -193,7 +193,8 @@ func (s *serial) readOn(t *turn, q producer.Read) {
 // under that name saves the release.
 func (s *serial) wantsClaim() (limit int, waits bool) {
 	if !s.callBegan.IsZero() || slices.ContainsFunc(s.turns, func(t *turn) bool {
-		return !t.ended && (t.calls > 0 || t.returning || t.page != nil && (t.claimed || !t.behindSince.IsZero()))
+		hasWork := t.calls > 0 || t.page != nil
+		return !t.ended && (t.returning || hasWork && (!t.behindSince.IsZero() || !s.sharesCommits() && (t.claimed || t.calls > 0)))
 	}) {
 		return 0, false
 	}
@@ -204,7 +205,7 @@ func (s *serial) wantsClaim() (limit int, waits bool) {
 // only for a worker that would otherwise spend most of its time waiting for a distant server.
 func (s *serial) sharesCommits() bool { return s.slowInARow >= 2 && s.lastCall < s.lastTook }
 
-// pickOrCommit returns the next piece. If there is none, it asks for the commit of what is done.
+// pickOrCommit returns the next piece. If there is none, and the next call would have to wait for a commit, it asks for that.
 func (s *serial) pickOrCommit() *piece {
 	uncommitted, asked := 0, false
 	for _, l := range s.leases {
@@ -213,6 +214,9 @@ func (s *serial) pickOrCommit() *piece {
 	if p := s.pick(uncommitted); p != nil {
 		s.step() // which sets the time at which other partitions are returned
 		return p
+	}
+	if s.sharesCommits() && uncommitted+s.size <= s.budget {
+		return nil
 	}
 	for _, l := range s.leases {
 		if l.dirty && !l.awaited {

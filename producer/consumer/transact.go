@@ -9,6 +9,10 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
+// gatherTime is how long a slow transaction waits for the pages of other partitions. Records that were stored in one write
+// arrive a moment apart, and all but the first would otherwise wait for the next transaction.
+const gatherTime = 5 * time.Millisecond
+
 // transactor is the work of [Consumer.Transact]. While commits are slow, one transaction has a piece of each partition that
 // has records waiting.
 type transactor struct {
@@ -22,6 +26,9 @@ func (x transactor) begin(first *piece) {
 	var pieces []*piece
 	records := 0
 	x.mu.Lock()
+	if x.sharesCommits() && first.turn.behindSince.IsZero() {
+		x.unlocked(func() { time.Sleep(gatherTime) })
+	}
 	for p := first; p != nil; p = x.pick(records) {
 		if x.sharesCommits() {
 			p.extend(x.budget - records - len(p.records))
