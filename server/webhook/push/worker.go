@@ -206,7 +206,7 @@ func (w *Worker) claimOne(ctx context.Context) (leased bool, err error) {
 		w.report(err)
 		return false, err
 	}
-	w.running.Go(w.newLane(member, leases[0]).run) //nolint:contextcheck // a lane outlasts the plan, to commit and to give its lease back
+	w.running.Go(w.newLane(member, leases[0]).run)
 	return true, nil
 }
 
