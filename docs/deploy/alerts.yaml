@@ -126,7 +126,7 @@ groups:
           description: The status page names the topics and the period. Have their senders redeliver it; GitHub allows that for three days.
 
       - alert: OncelogPushBlocked
-        # A failure now and then is normal. Three in a row make a finding.
+        # A failure now and then is normal, and makes no finding.
         expr: oncelog_findings_open{code="push-blocked"} > 0
         for: 15m
         labels: {severity: ticket}
