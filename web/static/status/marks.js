@@ -68,7 +68,10 @@ export function letterMarks(topic, list) {
       const counts = open.map((f) => `${f.consumer} ${f.times}`).join();
       const marks = /** @type {HTMLElement[]} */ ([...list.querySelectorAll(".record-mark")]);
       if (counts === "" && !(searching && await serverCan("consumers"))) {
-        marks.forEach((mark) => replace(mark));
+        for (const mark of marks) {
+          replace(mark);
+          checked.delete(mark);
+        }
         return;
       }
       const until = (/** @type {HTMLElement} */ mark) => checked.get(mark)?.until ?? 0;
