@@ -43,13 +43,13 @@ func Relay(tb testing.TB, target string, trip time.Duration) string {
 
 // relay serves one connection until both sides have closed it, or until ctx ends.
 func relay(ctx context.Context, near net.Conn, address string, trip time.Duration) {
-	defer near.Close()
+	defer func() { _ = near.Close() }()
 	connected := time.Now().Add(trip)
 	far, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return
 	}
-	defer far.Close()
+	defer func() { _ = far.Close() }()
 	stop := context.AfterFunc(ctx, func() { _, _ = near.Close(), far.Close() })
 	defer stop()
 	var answers sync.WaitGroup
