@@ -1,5 +1,5 @@
 // Package batch is the binary form of a record batch: what the Go producer sends,
-// what an engine stores and what reads decode. docs/BATCH.md draws it.
+// what an engine stores and what reads decode. docs/internals/BATCH-ENCODING.md draws it.
 //
 //	0   magic "OL"            2 bytes
 //	2   version               1 byte, 1

@@ -14,9 +14,9 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-const batchDoc = "../../docs/BATCH.md"
+const batchDoc = "../../docs/internals/BATCH-ENCODING.md"
 
-// The examples of BATCH.md, by the heading above them. The bytes lie on disks and
+// The examples of BATCH-ENCODING.md, by the heading above them. The bytes lie on disks and
 // come from encoders that others have written: a change of them needs a new version.
 func golden() map[string][]batch.Record {
 	tombstone := batch.Record{Key: []byte("user-7"), KeyForm: batch.FormText, ValueForm: batch.FormJSON, Timestamp: batch.NoTimestamp}
@@ -34,10 +34,10 @@ func golden() map[string][]batch.Record {
 	}
 }
 
-// example is what BATCH.md shows under a heading.
+// example is what BATCH-ENCODING.md shows under a heading.
 type example struct{ Bytes, Digest string }
 
-// examples reads the hex blocks of BATCH.md: bytes, then what they are after a #.
+// examples reads the hex blocks of BATCH-ENCODING.md: bytes, then what they are after a #.
 func examples(t *testing.T) map[string]example {
 	t.Helper()
 	doc, err := os.ReadFile(batchDoc)
@@ -74,7 +74,7 @@ func TestGolden(t *testing.T) {
 		want[name] = example{Bytes: hex.EncodeToString(b.Bytes), Digest: hex.EncodeToString(b.Digest[:])}
 	}
 	if d := cmp.Diff(examples(t), want); d != "" {
-		t.Errorf("BATCH.md (−) and the encoder (+):\n%s", d)
+		t.Errorf("BATCH-ENCODING.md (−) and the encoder (+):\n%s", d)
 	}
 }
 
@@ -90,7 +90,7 @@ func TestGoldenIsRead(t *testing.T) {
 			continue
 		}
 		if got := hex.EncodeToString(b.Digest[:]); got != e.Digest {
-			t.Errorf("%s: digest %s, BATCH.md says %s", name, got, e.Digest)
+			t.Errorf("%s: digest %s, BATCH-ENCODING.md says %s", name, got, e.Digest)
 		}
 		if d := cmp.Diff(golden()[name], read(t, data)); d != "" {
 			t.Errorf("%s (−) is read as (+):\n%s", name, d)
@@ -98,7 +98,7 @@ func TestGoldenIsRead(t *testing.T) {
 	}
 }
 
-// The numbers that the text of BATCH.md gives.
+// The numbers that the text of BATCH-ENCODING.md gives.
 func TestDocumentedNumbers(t *testing.T) {
 	doc, err := os.ReadFile(batchDoc)
 	if err != nil {
@@ -111,7 +111,7 @@ func TestDocumentedNumbers(t *testing.T) {
 		fmt.Sprintf("| %d | forms |", batch.HeaderLen),
 	} {
 		if !bytes.Contains(doc, []byte(want)) {
-			t.Errorf("BATCH.md does not say %q", want)
+			t.Errorf("BATCH-ENCODING.md does not say %q", want)
 		}
 	}
 }
