@@ -88,7 +88,7 @@ func BenchmarkWorkerWrites(b *testing.B) {
 			for b.Loop() {
 				w := newWorkerBench(b, "bucket", 1)
 				w.start(kind)
-				time.Sleep(time.Second)
+				w.send(10, time.Second) // a new server has other things to write at first
 				writes -= w.bucketWrites()
 				w.send(events, time.Second)
 				writes += w.bucketWrites()
@@ -113,6 +113,7 @@ type workerBench struct {
 }
 
 func newWorkerBench(b *testing.B, far string, partitions int) *workerBench {
+	b.Helper()
 	w := &workerBench{layout: &layout{b: b, far: far}, topic: rand.Text(), handled: map[int]time.Time{}, stop: func() {}}
 	if far == "kafka" {
 		w.g = newGateway(b, "--kafka", w.farBroker())

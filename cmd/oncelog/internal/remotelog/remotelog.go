@@ -2,12 +2,15 @@
 package remotelog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
@@ -21,7 +24,7 @@ const (
 	// longPoll is how long the server is asked to wait for records.
 	longPoll = 10 * time.Second
 	// awaitedFor is how long the page that has ended a wait may answer a read. Its records may be erased after that.
-	awaitedFor = 100 * time.Millisecond
+	awaitedFor = 250 * time.Millisecond
 )
 
 // Log is a [push.Log] without dead letters. Its errors wrap those of the client.
@@ -43,6 +46,7 @@ type Log struct {
 type lease struct {
 	cursor  string // of the claim; "" before release 0.8
 	checked bool   // the claim was for the topic that Join has found
+	end     int64  // of the partition at the last read; 0 if that has failed
 
 	awaited     store.Records // the page that has ended a wait
 	awaitedFrom int64
@@ -160,40 +164,56 @@ func (l *Log) Positions(ctx context.Context) (out []push.Position, err error) {
 	return out, coded(err)
 }
 
-// Read implements [push.Log].
+// Read implements [push.Log]. The worker sends nothing while it reads, so Read avoids requests where it can. At the last known
+// end it returns nothing, and leaves it to Wait to find what has come since.
 func (l *Log) Read(ctx context.Context, partition int, offset int64) (page store.Records, err error) {
-	found := false
+	var known lease
 	l.withLease(partition, func(held *lease) {
-		found = held.awaitedFrom == offset && time.Since(held.awaitedAt) < awaitedFor
-		page, held.awaited, held.awaitedAt = held.awaited, store.Records{}, time.Time{}
+		known = *held
+		held.awaited, held.awaitedAt = store.Records{}, time.Time{}
 	})
-	if found {
-		return page, nil
+	switch {
+	case known.awaitedFrom == offset && time.Since(known.awaitedAt) < awaitedFor:
+		return known.awaited, nil
+	case known.end > 0 && known.end == offset:
+		return store.Records{Next: offset}, nil
 	}
 	return l.read(ctx, partition, offset, 0)
 }
 
-// read reads batches as they are stored: only they have both the exact bytes of each value, and the form that decides its
-// Content-Type. It fails with ErrReplaced rather than return the records of another topic. Once the claim's topic is checked,
-// the claim's cursor sees to that, and saves a request for each read.
-func (l *Log) read(ctx context.Context, partition int, offset int64, wait time.Duration) (page store.Records, err error) {
+// readChecked fails with ErrReplaced rather than return the records of another topic. A claim's cursor ties reads to the
+// claim's topic, so that has to be checked only once, at any time. Without a cursor, each read is checked afterwards.
+func (l *Log) readChecked(ctx context.Context, partition int, q producer.Read) (list producer.BatchList, err error) {
 	var before lease
 	l.withLease(partition, func(held *lease) { before = *held })
-	q := producer.Read{Offset: strconv.FormatInt(offset, 10), Within: before.cursor, Wait: wait}
-	batches, next, err := l.Client.StoredBatches(ctx, l.Topic, partition, q)
-	switch {
-	case errors.Is(err, producer.CodePositionLost):
-		return page, ErrReplaced
-	case err != nil:
-		return page, coded(err)
-	case next > offset && !before.checked:
-		if err := l.check(ctx); err != nil {
-			return page, err
-		}
-		l.withLease(partition, func(held *lease) { held.checked = held.cursor != "" && held.cursor == before.cursor })
+	var check errgroup.Group
+	if q.Within = before.cursor; q.Within != "" && !before.checked {
+		check.Go(func() error { return l.check(ctx) })
 	}
-	page.Next = next
-	for _, b := range batches {
+	list, err = l.Client.ReadBatches(ctx, l.Topic, partition, q)
+	if errors.Is(err, producer.CodePositionLost) {
+		err = ErrReplaced
+	}
+	if err = cmp.Or(check.Wait(), coded(err)); err == nil && q.Within == "" && len(list.Batches) > 0 {
+		err = l.check(ctx)
+	}
+	l.withLease(partition, func(held *lease) {
+		if held.end = 0; err == nil && held.cursor == before.cursor {
+			held.checked, held.end = true, list.HighWatermark
+		}
+	})
+	return list, err
+}
+
+// read reads batches as they are stored: only they have both the exact bytes of each value, and the form that decides its
+// Content-Type.
+func (l *Log) read(ctx context.Context, partition int, offset int64, wait time.Duration) (page store.Records, err error) {
+	list, err := l.readChecked(ctx, partition, producer.Read{Offset: strconv.FormatInt(offset, 10), Wait: wait})
+	if err != nil {
+		return page, err
+	}
+	page.Next = list.NextOffset
+	for _, b := range list.Batches {
 		r, err := batch.NewReader(b.Bytes)
 		if err != nil {
 			return page, err
