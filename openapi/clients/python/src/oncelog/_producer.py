@@ -27,7 +27,7 @@ from ._threads import Pool
 from ._topics import Shape, Topics
 
 _MAX_UNSETTLED = 10_000  # records without an outcome, before send waits
-_MAX_BATCH, _MAX_BATCH_BYTES = 2_500, 256 << 10
+_MAX_BATCH, _MAX_BATCH_BYTES = 2_500, 512 << 10
 _MAX_PARTITIONS = 1_024
 _LOOKUP_WAIT = 0.5  # seconds for which send waits to learn whether a topic exists
 
