@@ -52,7 +52,7 @@ class Serial:
         self._pages: deque[Page] = deque()  # that wait for the handler
         self._kept: set[Lease] = set()  # that wait for their next page
         self._calling_since = math.inf
-        self._last_round = time.monotonic()
+        self._last_round, self._was_quick = time.monotonic(), False
         claims.on_tick = self._share_if_busy
 
     def run(self) -> None:
@@ -91,15 +91,24 @@ class Serial:
                 return
             in_background = in_background or bool(self._kept or self._pages)
         if in_background:
-            self._claiming = self._requests.run(partial(self._queue_claim, WAIT_MS))
+            self._claiming = self._requests.run(self._claim_while_quick)
             self._claiming.add_done_callback(lambda _: self._wakeups.put(None))
         else:
             self._queue_claim(round(self._until_retry() * 1000))
 
-    def _queue_claim(self, wait_ms: int) -> None:
+    def _claim_while_quick(self) -> None:
+        """Gathers the partitions that are nearly caught up, without waiting for a round's commit after each."""
+        while (page := self._queue_claim(WAIT_MS)) and page.is_last:
+            self._wakeups.put(None)
+            is_quick = self._was_quick and time.monotonic() < self._calling_since + BUSY_AFTER
+            if not is_quick or not self._claims.may_keep(page.lease) or len(self._claims.held) >= MAX_KEPT:
+                return
+
+    def _queue_claim(self, wait_ms: int) -> Page | None:
         if page := self._claims.claim(self._limit, wait_ms):
             with self._lock:
                 self._pages.append(page)
+        return page
 
     def _watch(self, lease: Lease, offset: int) -> None:
         """Waits for the next page of a kept partition, or gives it back once the worker has been idle for long."""
@@ -151,8 +160,8 @@ class Serial:
             raise
         finally:
             self._calling_since, self._last_round = math.inf, time.monotonic()
-        is_quick = self._last_round < began + BUSY_AFTER
-        kept = [turn for turn in turns if is_quick and self._has_caught_up(turn)]
+        self._was_quick = self._last_round < began + BUSY_AFTER
+        kept = [turn for turn in turns if self._was_quick and self._has_caught_up(turn)]
         if len(kept) == len(turns):  # the next partition need not wait for this commit
             self._claim(in_background=True)
         for turn in turns:  # a slow handler should not fetch records that it will not get to
