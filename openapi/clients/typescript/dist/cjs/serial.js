@@ -63,18 +63,27 @@ class SerialWorker {
     #claim() {
         if (this.#claiming || this.#queue.length > 0)
             return false;
-        const limit = this.#limit;
-        this.#claiming = this.#leases
-            .claim(limit, Math.round(Math.min(leases_js_1.claimWaitMs, this.#msToRetry())))
-            .then((got) => {
-            if (got)
-                this.#enqueue(got.lease, { ...(0, pages_js_1.pageOf)(got.lease, got.claim), atEnd: got.claim.records.length < limit && !got.claim.done });
-        }, this.#of.fail)
+        this.#claiming = this.#claimWhileKeepingUp()
+            .catch(this.#of.fail)
             .then(() => {
             this.#claiming = undefined;
             this.#bell.ring();
         });
         return true;
+    }
+    /** A worker that keeps partitions is not busy. So after a partition with only a few records, it claims the next at once. */
+    async #claimWhileKeepingUp() {
+        for (let again = true; again;) {
+            const limit = this.#limit;
+            const got = await this.#leases.claim(limit, Math.round(Math.min(leases_js_1.claimWaitMs, this.#msToRetry())));
+            if (!got)
+                return;
+            const atEnd = got.claim.records.length < limit && !got.claim.done;
+            this.#enqueue(got.lease, { ...(0, pages_js_1.pageOf)(got.lease, got.claim), atEnd });
+            again = atEnd && this.#kept.size > 0 && this.#failing.size === 0 && this.#leases.held.size < leases_js_1.maxKept;
+            if (again)
+                this.#bell.ring();
+        }
     }
     #msToRetry() {
         return Math.max(0, Math.min(...this.#failing.values()) - performance.now());
