@@ -23,8 +23,9 @@ import (
 const (
 	// longPoll is how long the server is asked to wait for records.
 	longPoll = 10 * time.Second
-	// awaitedFor is how long the page that has ended a wait may answer a read. Its records may be erased after that.
-	awaitedFor = 250 * time.Millisecond
+	// awaitedFor is how long the page that has ended a wait may answer a read. With the time for which the worker keeps a
+	// page, an erased record is sent for at most a second, as by other workers.
+	awaitedFor = 750 * time.Millisecond
 )
 
 // Log is a [push.Log] without dead letters. Its errors wrap those of the client.
