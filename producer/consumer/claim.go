@@ -27,7 +27,7 @@ var errOverdue = errors.New("consumer: a lease must be renewed first")
 // claims is the part of a worker that gets partitions and gives them back. A claim releases what its member holds, so each
 // lease has a member name of its own.
 type claims struct {
-	claiming bool            // one claim is under way at a time
+	claiming int             // under way
 	claimed  bool            // one has succeeded
 	lastGain time.Time       // when one last brought a partition
 	from     string          // where the consumer begins if a claim has to create it
@@ -51,8 +51,13 @@ func (w *worker) nextMember() (member string) {
 	return member
 }
 
+// gaining reports whether writes are slow, and claims keep bringing partitions.
+func (w *worker) gaining() bool { return w.slowInARow > 0 && !w.reached(w.lastGain.Add(2*w.lastTook)) }
+
+// claimIfWanted starts a claim unless one is under way. A worker that is gaining has two: with one, the round trip between
+// them would make each miss a write of the bucket.
 func (w *worker) claimIfWanted() {
-	if w.claiming || w.stopped() || w.anyOverdue() {
+	if w.claiming > 1 || w.claiming == 1 && !w.gaining() || w.stopped() || w.anyOverdue() {
 		return
 	}
 	limit, waits := w.style.wantsClaim()
@@ -75,11 +80,11 @@ func (w *worker) claimIfWanted() {
 	if w.Exact {
 		q.Values = "exact"
 	}
-	w.claiming = true
+	w.claiming++
 	w.spawn(func() func() {
 		got, err := w.claimWithRetries(q, first)
 		return func() {
-			if w.claiming = false; err == nil {
+			if w.claiming--; err == nil {
 				w.from, w.claimed = from, true
 			}
 			w.receiveClaim(q.Member, got, err)

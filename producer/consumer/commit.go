@@ -94,7 +94,7 @@ func (w *worker) isDue(l *lease) bool {
 	case l.manyRanges:
 		return w.reached(l.renewed.Add(manyRangesDelay))
 	}
-	claimsFirst := w.slowInARow > 0 && w.claiming && !w.reached(w.lastGain.Add(2*w.lastTook)) && !w.reached(l.dirtySince.Add(claimsFirstTime))
+	claimsFirst := w.claiming > 0 && w.gaining() && !w.reached(l.dirtySince.Add(claimsFirstTime))
 	return !claimsFirst && w.reached(l.dirtySince.Add(commitDelay)) && w.reached(w.lastEnded.Add(commitDelay))
 }
 
@@ -204,7 +204,7 @@ func (w *worker) endCommit(c commit, err error) {
 			l.confirm(c.at)
 		}
 	case errors.Is(err, producer.CodeOffsetBehind) && overtaken:
-	case lost(err) && w.overdue(l) && w.claiming && !l.doubted:
+	case lost(err) && w.overdue(l) && w.claiming > 0 && !l.doubted:
 		l.doubted, l.notBefore, l.awaited = true, w.lastEnded.Add(adoptTime), c.settles
 		l.touch()
 	case lost(err), replaced(err):
