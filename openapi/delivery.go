@@ -58,8 +58,8 @@ type ConsumerDelivery struct {
 	WorkerSeenAt string `json:"workerSeenAt,omitzero" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
 }
 
-// ConsumerUpdate changes a consumer.
-type ConsumerUpdate struct {
+// UpdateConsumerRequest changes a consumer.
+type UpdateConsumerRequest struct {
 	// Whether its workers run only now and then, so that records may wait for them without a finding.
 	Scheduled bool `json:"scheduled" example:"true"`
 }

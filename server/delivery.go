@@ -30,12 +30,12 @@ func (s *Server) newMonitor() monitor {
 
 // @Summary		Mark a consumer as scheduled
 // @Description	Records that have waited for --stuck-after while no worker asks for them are a finding, unless their consumer is marked as scheduled. Mark the consumer of a program that runs only now and then, such as a nightly job. The mark ends with the consumer.
-// @Param			body		body		openapi.ConsumerUpdate	true	"The mark"
+// @Param			body		body		openapi.UpdateConsumerRequest	true	"The mark"
 // @Success		200			{object}	openapi.Consumer		"The consumer"
 // @Failure	default	{object}	openapi.Problem	"unknown-consumer, storage-full, overloaded, commit-timeout"
 // @Router			/topics/{topic}/consumers/{consumer} [patch]
 func (s *Server) updateConsumer(x *request.Exchange, r *http.Request, st store.Engine, consumers store.Consumers) error {
-	var body openapi.ConsumerUpdate
+	var body openapi.UpdateConsumerRequest
 	nulls, err := s.decode(x, r, &body, bodyRules{required: []string{"scheduled"}, patch: true})
 	if err != nil {
 		return err
