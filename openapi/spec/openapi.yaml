@@ -3308,7 +3308,7 @@ paths:
             example:
               scheduled: true
             schema:
-              $ref: '#/components/schemas/ConsumerUpdate'
+              $ref: '#/components/schemas/UpdateConsumerRequest'
         description: The mark
         required: true
       responses:
@@ -10882,17 +10882,6 @@ components:
         - name
         - topic
       type: object
-    ConsumerUpdate:
-      additionalProperties: false
-      description: ConsumerUpdate changes a consumer.
-      properties:
-        scheduled:
-          description: Whether its workers run only now and then, so that records
-            may wait for them without a finding.
-          examples:
-            - true
-          type: boolean
-      type: object
     CreateTopicRequest:
       additionalProperties: false
       description: CreateTopicRequest describes a new topic.
@@ -14871,6 +14860,17 @@ components:
           type: integer
       required:
         - earliestOffset
+      type: object
+    UpdateConsumerRequest:
+      additionalProperties: false
+      description: UpdateConsumerRequest changes a consumer.
+      properties:
+        scheduled:
+          description: Whether its workers run only now and then, so that records
+            may wait for them without a finding.
+          examples:
+            - true
+          type: boolean
       type: object
     UpdatePushRequest:
       additionalProperties: false

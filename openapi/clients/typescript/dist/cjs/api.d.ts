@@ -1672,14 +1672,6 @@ export interface components {
              */
             workerSeenAt?: string;
         };
-        /** @description ConsumerUpdate changes a consumer. */
-        ConsumerUpdate: {
-            /**
-             * @description Whether its workers run only now and then, so that records may wait for them without a finding.
-             * @example true
-             */
-            scheduled?: boolean;
-        };
         /** @description CreateTopicRequest describes a new topic. */
         CreateTopicRequest: {
             /**
@@ -4149,6 +4141,14 @@ export interface components {
              * @example 3
              */
             earliestOffset: number;
+        };
+        /** @description UpdateConsumerRequest changes a consumer. */
+        UpdateConsumerRequest: {
+            /**
+             * @description Whether its workers run only now and then, so that records may wait for them without a finding.
+             * @example true
+             */
+            scheduled?: boolean;
         };
         /** @description UpdatePushRequest changes some settings of a push. An absent member keeps its setting, and null clears it. */
         UpdatePushRequest: {
@@ -7049,7 +7049,7 @@ export interface operations {
                  *       "scheduled": true
                  *     }
                  */
-                "application/json": components["schemas"]["ConsumerUpdate"];
+                "application/json": components["schemas"]["UpdateConsumerRequest"];
             };
         };
         responses: {
