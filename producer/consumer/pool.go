@@ -22,7 +22,7 @@ const (
 )
 
 // pool is the style of a worker with Concurrency. Each partition is [held] with a window, and each call of the handler has a
-// place and a goroutine.
+// place.
 type pool struct {
 	*worker
 	handle handler
@@ -35,6 +35,10 @@ type pool struct {
 	// running has the calls under way, also those of leases that have ended, and for each the records that wait for it.
 	running   map[callKey][]func()
 	durations []time.Duration // of the last calls
+
+	// calls go to goroutines that last, because growing a new one's stack takes longer than all else in a quick call.
+	calls   chan func()
+	callers int
 
 	lastClaim time.Time
 	gained    bool // the last claim has brought a partition
@@ -55,7 +59,9 @@ func keyOf(partition int, r *producer.Stored) callKey {
 }
 
 func runPool(w *worker, handle handler) error {
-	return w.run(&pool{worker: w, handle: handle, free: w.Concurrency, running: map[callKey][]func(){}}, func() {})
+	p := &pool{worker: w, handle: handle, free: w.Concurrency, running: map[callKey][]func(){}, calls: make(chan func(), w.Concurrency)}
+	defer close(p.calls)
+	return w.run(p, func() {})
 }
 
 func (p *pool) take(l *lease, first *page) {
@@ -176,8 +182,15 @@ func (p *pool) call(ctx context.Context, key callKey, r *producer.Stored, ended 
 		one = copied(one) // a retry and a dead letter need it as it is
 	}
 	p.running[key] = nil
-	p.helpers++
-	go func() {
+	if p.helpers++; p.callers < len(p.running) {
+		p.callers++
+		go func() {
+			for call := range p.calls {
+				call()
+			}
+		}()
+	}
+	p.calls <- func() {
 		err := errExited
 		defer p.update(func() {
 			p.helpers--
@@ -192,5 +205,5 @@ func (p *pool) call(ctx context.Context, key callKey, r *producer.Stored, ended 
 			ended(err)
 		})
 		err = p.handle(ctx, one)
-	}()
+	}
 }

@@ -60,6 +60,7 @@ type worker struct {
 	now     time.Time // of the current step
 	wake    time.Time // of the next step, if nothing happens before
 	alarm   *time.Timer
+	alarmAt time.Time
 
 	leases   map[int]*lease // by partition
 	lastWork time.Time      // when a record last arrived or started
@@ -164,7 +165,8 @@ func (w *worker) step() {
 	}
 	w.claimIfWanted()
 	w.releaseSpent()
-	if !w.wake.IsZero() {
+	if !w.wake.IsZero() && (w.wake.Before(w.alarmAt) || !w.now.Before(w.alarmAt)) { // an alarm that is too early only causes a step
+		w.alarmAt = w.wake
 		w.alarm.Reset(w.wake.Sub(w.now))
 	}
 	if len(w.notices) > 0 || w.ended() {
