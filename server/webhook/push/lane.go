@@ -67,7 +67,7 @@ func (w *Worker) newLane(member string, granted store.Lease) *lane {
 	if l.before = w.lanes[granted.Partition]; l.before != nil {
 		l.before.lose() // somebody has set the position, or its lease has run out
 	}
-	w.members[member], w.lanes[granted.Partition] = l, l
+	w.members[member], w.lanes[granted.Partition], w.lastGain = l, l, time.Now()
 	return l
 }
 

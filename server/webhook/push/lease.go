@@ -13,6 +13,8 @@ import (
 const (
 	// commitDelay is how long progress is gathered for one commit.
 	commitDelay = 200 * time.Millisecond
+	// claimsFirstFor is how long a commit lets the worker's claims go first.
+	claimsFirstFor = 2 * time.Second
 	// renewEvery is the longest time between two commits.
 	renewEvery = 4 * time.Second
 	// trustFor is how long after a commit has begun its lease is relied on.
@@ -102,22 +104,29 @@ func (l *lane) awaitCommit(ctx context.Context) bool {
 	case l.committed.done.Len() > offsets.MaxRanges:
 		moved = nil // the engine writes all ranges for each commit, and appends to other topics would wait for that
 	}
+	latest := due
 	for ctx.Err() == nil && time.Now().Before(due) {
 		timer := time.NewTimer(time.Until(due))
 		select {
 		case <-moved:
-			moved = nil
-			if soon := time.Now().Add(commitDelay); soon.Before(due) {
-				due = soon
-			}
+			moved, due, latest = nil, earlier(due, time.Now().Add(commitDelay)), earlier(due, time.Now().Add(claimsFirstFor))
 		case <-l.lettersDue:
 			l.storeLetters() //nolint:contextcheck // a commit outlasts the committer
 		case <-timer.C:
+			due = earlier(l.w.claimsFirstUntil(), latest)
 		case <-ctx.Done():
 		}
 		timer.Stop()
 	}
 	return ctx.Err() == nil
+}
+
+// claimsFirstUntil returns until when commits should wait, because a claim has just brought a partition and the next may do
+// so too. On Kafka, all writes of a consumer stand in one line, and new partitions would wait behind the others' commits.
+func (w *Worker) claimsFirstUntil() time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.lastGain.Add(2 * w.commitTook)
 }
 
 // commit commits the progress.
@@ -132,7 +141,10 @@ func (l *lane) commit() error {
 	switch code := store.CodeOf(err); {
 	case err == nil:
 		l.committed = p
-		l.update(func() { l.renewed.Store(began.UnixMilli()) })
+		l.update(func() {
+			l.renewed.Store(began.UnixMilli())
+			l.w.commitTook = time.Since(began)
+		})
 	case code == store.CodeConsumerFenced, code == store.CodeOffsetBehind, code == store.CodeUnknownConsumer:
 		l.lose()
 		return err

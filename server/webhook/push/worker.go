@@ -60,6 +60,9 @@ type Worker struct {
 	failing  bool          // the last call to the log
 	memory   int64         // of all its lanes
 
+	lastGain   time.Time     // when a claim last brought a partition
+	commitTook time.Duration // the last one
+
 	limit    limit
 	line     []starter
 	placesIn map[int]int // by partition

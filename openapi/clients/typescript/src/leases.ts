@@ -78,7 +78,8 @@ export class Leases {
   readonly #spare = new Set<string>();
   /** Members that are being released. A new claim under such a name could be ended by that release. */
   readonly #releasing = new Map<string, Promise<void>>();
-  #claiming = false;
+  /** Members whose claim is under way. */
+  readonly #claiming = new Set<string>();
   #from: string;
   /** An earlier run of the program may have had the same name, and its leases have not been looked for yet. */
   #mayInherit: boolean;
@@ -108,7 +109,7 @@ export class Leases {
     unlisten();
     if (stop.aborted) return undefined;
     const member = this.#freeMember();
-    this.#claiming = true;
+    this.#claiming.add(member);
     try {
       const claim = await this.#ask(member, limit, waitMs);
       const lease = claim && this.#hold(member, claim);
@@ -118,7 +119,7 @@ export class Leases {
       if (stop.aborted) return undefined;
       throw error;
     } finally {
-      this.#claiming = false;
+      this.#claiming.delete(member);
       this.#bell.ring();
     }
   }
@@ -132,7 +133,7 @@ export class Leases {
   /** Like `giveBack`, but if a claim comes next, that one releases the partition, which saves a write. */
   drop(lease: Lease, uncommitted = false): void {
     if (!this.held.delete(lease)) return;
-    if (this.#claiming) this.#release(lease.member);
+    if (this.#claiming.size > 0) this.#release(lease.member);
     else this.#spare.add(lease.member);
     this.#bell.ring();
     if (lease.lost && uncommitted) this.#of.onLeaseLost(lease.partition, lease.lost);
@@ -152,7 +153,7 @@ export class Leases {
 
   /** Ends a lease whose commit under `generation` has failed, unless the worker's own claim has taken it over. */
   async refused(lease: Lease, generation: number, error: Error): Promise<void> {
-    await this.#bell.until(() => !(this.#claiming && this.isOverdue(lease, lease.sentAt)), adoptionMs);
+    await this.#bell.until(() => !(this.#claiming.size > 0 && this.isOverdue(lease, lease.sentAt)), adoptionMs);
     if (lease.generation === generation) lease.lose(error);
     this.#bell.ring();
   }
@@ -169,7 +170,7 @@ export class Leases {
 
   /** Returns the name for the next claim, which releases what it holds. All other spare members are released here. */
   #freeMember(): string {
-    const taken = new Set([...Array.from(this.held, ({ member }) => member), ...this.#releasing.keys()]);
+    const taken = new Set([...Array.from(this.held, ({ member }) => member), ...this.#releasing.keys(), ...this.#claiming]);
     let n = 0;
     while (taken.has(`${this.#name}.${n}`)) n++;
     const [member = `${this.#name}.${n}`] = this.#spare;

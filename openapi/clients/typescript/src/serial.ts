@@ -27,6 +27,8 @@ interface Turn {
 /** A round ends after so much time, or so many results. Then its work is committed, and other partitions get their turn. */
 const roundMs = 1_000;
 const roundChars = 256 << 10;
+/** A commit that takes this long goes to a bucket or a cluster. */
+const slowCommitMs = 20;
 
 export class SerialWorker {
   readonly #of: Subscription;
@@ -43,6 +45,7 @@ export class SerialWorker {
   /** How many records to fetch at once. */
   #limit: number;
   #lastRecordAt = 0;
+  #commitMs = 0;
 
   constructor(of: Subscription, name: string) {
     this.#of = of;
@@ -86,17 +89,23 @@ export class SerialWorker {
     return true;
   }
 
-  /** A worker that keeps partitions is not busy. So after a partition with only a few records, it claims the next at once. */
-  async #claimWhileKeepingUp(): Promise<void> {
+  /**
+   * A worker that keeps partitions is not busy. So after a partition with only a few records, it claims the next at once.
+   * Where writes are slow, a second series of claims runs beside the first, or 16 partitions would take seconds.
+   */
+  async #claimWhileKeepingUp(isSecond = false): Promise<void> {
+    let second: Promise<void> | undefined;
     for (let again = true; again; ) {
       const limit = this.#limit;
       const got = await this.#leases.claim(limit, Math.round(Math.min(claimWaitMs, this.#msToRetry())));
-      if (!got) return;
+      if (!got) break;
       const atEnd = got.claim.records.length < limit && !got.claim.done;
       this.#enqueue(got.lease, { ...pageOf(got.lease, got.claim), atEnd });
       again = atEnd && this.#kept.size > 0 && this.#failing.size === 0 && this.#leases.held.size < maxKept;
-      if (again) this.#bell.ring();
+      this.#bell.ring();
+      if (again && !isSecond && this.#commitMs > slowCommitMs) second ??= this.#claimWhileKeepingUp(true).catch(this.#of.fail);
     }
+    await second;
   }
 
   #msToRetry(): number {
@@ -140,7 +149,9 @@ export class SerialWorker {
       quick && !failure && !lease.lost && lease.cursor && page.atEnd && !page.closed && results.length === page.records.length;
     // No partition has to be released, so the next claim need not wait for the commit.
     if (turns.every(keeps) && this.#failing.size === 0) this.#claim();
+    const storing = performance.now();
     await this.#store(turns);
+    this.#commitMs = performance.now() - storing;
     for (const turn of turns) {
       const { lease, page, failure } = turn;
       if (failure && !lease.lost && (await this.#retryLater(turn, failure.error))) continue;

@@ -72,7 +72,8 @@ class Leases {
     #spare = new Set();
     /** Members that are being released. A new claim under such a name could be ended by that release. */
     #releasing = new Map();
-    #claiming = false;
+    /** Members whose claim is under way. */
+    #claiming = new Set();
     #from;
     /** An earlier run of the program may have had the same name, and its leases have not been looked for yet. */
     #mayInherit;
@@ -103,7 +104,7 @@ class Leases {
         if (stop.aborted)
             return undefined;
         const member = this.#freeMember();
-        this.#claiming = true;
+        this.#claiming.add(member);
         try {
             const claim = await this.#ask(member, limit, waitMs);
             const lease = claim && this.#hold(member, claim);
@@ -116,7 +117,7 @@ class Leases {
             throw error;
         }
         finally {
-            this.#claiming = false;
+            this.#claiming.delete(member);
             this.#bell.ring();
         }
     }
@@ -130,7 +131,7 @@ class Leases {
     drop(lease, uncommitted = false) {
         if (!this.held.delete(lease))
             return;
-        if (this.#claiming)
+        if (this.#claiming.size > 0)
             this.#release(lease.member);
         else
             this.#spare.add(lease.member);
@@ -150,7 +151,7 @@ class Leases {
     }
     /** Ends a lease whose commit under `generation` has failed, unless the worker's own claim has taken it over. */
     async refused(lease, generation, error) {
-        await this.#bell.until(() => !(this.#claiming && this.isOverdue(lease, lease.sentAt)), adoptionMs);
+        await this.#bell.until(() => !(this.#claiming.size > 0 && this.isOverdue(lease, lease.sentAt)), adoptionMs);
         if (lease.generation === generation)
             lease.lose(error);
         this.#bell.ring();
@@ -165,7 +166,7 @@ class Leases {
     }
     /** Returns the name for the next claim, which releases what it holds. All other spare members are released here. */
     #freeMember() {
-        const taken = new Set([...Array.from(this.held, ({ member }) => member), ...this.#releasing.keys()]);
+        const taken = new Set([...Array.from(this.held, ({ member }) => member), ...this.#releasing.keys(), ...this.#claiming]);
         let n = 0;
         while (taken.has(`${this.#name}.${n}`))
             n++;

@@ -16,6 +16,8 @@ const record_js_1 = require("./record.js");
 /** A round ends after so much time, or so many results. Then its work is committed, and other partitions get their turn. */
 const roundMs = 1_000;
 const roundChars = 256 << 10;
+/** A commit that takes this long goes to a bucket or a cluster. */
+const slowCommitMs = 20;
 class SerialWorker {
     #of;
     #leases;
@@ -31,6 +33,7 @@ class SerialWorker {
     /** How many records to fetch at once. */
     #limit;
     #lastRecordAt = 0;
+    #commitMs = 0;
     constructor(of, name) {
         this.#of = of;
         this.#leases = new leases_js_1.Leases(of, name);
@@ -71,19 +74,25 @@ class SerialWorker {
         });
         return true;
     }
-    /** A worker that keeps partitions is not busy. So after a partition with only a few records, it claims the next at once. */
-    async #claimWhileKeepingUp() {
+    /**
+     * A worker that keeps partitions is not busy. So after a partition with only a few records, it claims the next at once.
+     * Where writes are slow, a second series of claims runs beside the first, or 16 partitions would take seconds.
+     */
+    async #claimWhileKeepingUp(isSecond = false) {
+        let second;
         for (let again = true; again;) {
             const limit = this.#limit;
             const got = await this.#leases.claim(limit, Math.round(Math.min(leases_js_1.claimWaitMs, this.#msToRetry())));
             if (!got)
-                return;
+                break;
             const atEnd = got.claim.records.length < limit && !got.claim.done;
             this.#enqueue(got.lease, { ...(0, pages_js_1.pageOf)(got.lease, got.claim), atEnd });
             again = atEnd && this.#kept.size > 0 && this.#failing.size === 0 && this.#leases.held.size < leases_js_1.maxKept;
-            if (again)
-                this.#bell.ring();
+            this.#bell.ring();
+            if (again && !isSecond && this.#commitMs > slowCommitMs)
+                second ??= this.#claimWhileKeepingUp(true).catch(this.#of.fail);
         }
+        await second;
     }
     #msToRetry() {
         return Math.max(0, Math.min(...this.#failing.values()) - performance.now());
@@ -126,7 +135,9 @@ class SerialWorker {
         // No partition has to be released, so the next claim need not wait for the commit.
         if (turns.every(keeps) && this.#failing.size === 0)
             this.#claim();
+        const storing = performance.now();
         await this.#store(turns);
+        this.#commitMs = performance.now() - storing;
         for (const turn of turns) {
             const { lease, page, failure } = turn;
             if (failure && !lease.lost && (await this.#retryLater(turn, failure.error)))
