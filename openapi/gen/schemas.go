@@ -172,6 +172,7 @@ func patchSchemas(all openapi3.Schemas) error {
 	// A problem's outcome can be "unknown" too. oapi-codegen would rename the constants of both enums, and so break
 	// programs that use those of the outcome.
 	nameEnumValues(all["StoryConsumer"].Value.Properties["state"].Value, "State")
+	nameEnumValues(all["StoryConsumer"].Value.Properties["outcome"].Value, "StoryOutcome")
 	// Exactly one of three members, and at most one of two. Unions would say the same, but client
 	// generators would create a type for each case.
 	record.Not = without("value", "valueText", "valueBase64")

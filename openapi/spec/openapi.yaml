@@ -14276,6 +14276,12 @@ components:
           examples:
             - delivered
           type: string
+          x-enum-varnames:
+            - StoryOutcomeDelivered
+            - StoryOutcomeHandled
+            - StoryOutcomeSkipped
+            - StoryOutcomeFiltered
+            - StoryOutcomeUnknown
         push:
           description: Whether it has a push.
           examples:

@@ -112,8 +112,9 @@ func TestForwardReportsFencingAndTrims(t *testing.T) {
 	g.appendRecords("t", 0, textRecord("slow"), textRecord("bad"), textRecord("trimmed"), textRecord("last"))
 	in.gets(asText + "slow")
 	in.hangs.Store(false)
-	g.oncelog("consumers", "seek", "t", "c", "--to", "1")
+	g.oncelog("consumers", "seek", "t", "c", "--to", "4") // with nothing to claim, only a commit can show that
 	f.says("fenced")
+	g.oncelog("consumers", "seek", "t", "c", "--to", "1")
 	in.gets(asText + "bad")
 	g.oncelog("topic", "trim", "t", "--before", "3")
 	in.gets(asText+"last", asText+"bad")

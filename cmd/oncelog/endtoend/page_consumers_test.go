@@ -59,14 +59,19 @@ func TestPageLinksAStuckConsumerToItsRecord(t *testing.T) {
 	if _, err := g.client.CommitPosition(t.Context(), "orders", "mail", 0, openapi.CommitRequest{NextOffset: 1}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := g.client.Claim(t.Context(), "orders", "mail", openapi.ClaimRequest{Member: "worker", TTLMs: new(int64(300_000))}); err != nil {
-		t.Fatal(err)
+	claim := func() {
+		if _, err := g.client.Claim(t.Context(), "orders", "mail", openapi.ClaimRequest{Member: "worker", TTLMs: new(int64(300_000))}); err != nil {
+			t.Fatal(err)
+		}
 	}
+	claim()
 	p := openPage(t, g)
 	const story = `a[href="#/story/orders/0/1"]`
 	p.until(`document.querySelector('.urgent ` + story + `')`)
 	p.visit("#/consumers/orders/mail", "mail – oncelog")
 	p.untilText("#consumer-findings", "is stuck at offset 1")
+	p.untilText("#consumer-findings", "no sign of life")
+	claim()
 	p.untilText("#consumer-findings .inline-command:not(:has(button))", "oncelog consumers seek") // it lacks its arguments
 	p.click("#consumer-findings " + story)
 	p.untilText(".story .record-value", "poison")

@@ -78,7 +78,7 @@ public final class Script {
         equal("retryable", gap.getRetryable(), true);
         equal("expectedSeq", gap.getExpectedSeq(), 2L);
 
-        RecordList read = records.readRecords(topic, 0, 0L, null, null, null, null, null, 10, null, null, null, null, null, null);
+        RecordList read = records.readRecords(topic, 0, 0L, null, null, null, null, null, null, 10, null, null, null, null, null, null);
         equal("highWatermark", read.getHighWatermark(), 2L);
         equal("value", read.getRecords().get(0).getValue(), Map.of("n", 1.0));
         equal("headers", read.getRecords().get(0).getHeaders(), List.of(new Header().name("trace").value("1")));
