@@ -166,6 +166,7 @@ func patchSchemas(all openapi3.Schemas) error {
 	all["SnapshotRequest"].Value.DependentRequired = map[string][]string{"partition": {"topic"}}
 	// The validator's tag for a required member would refuse 0.
 	all["ResendRequest"].Value.Required = []string{"partition", "offset"}
+	all["UpdateConsumerRequest"].Value.Required = []string{"scheduled"}
 	allowNull(all["PushPartition"], "lastFailure")
 	allowNull(all["ResendResponse"], "attempt")
 	allowNull(all["StoryConsumer"], "attempt", "letter")

@@ -14877,6 +14877,8 @@ components:
           examples:
             - true
           type: boolean
+      required:
+        - scheduled
       type: object
     UpdatePushRequest:
       additionalProperties: false

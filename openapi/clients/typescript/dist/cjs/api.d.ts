@@ -4148,7 +4148,7 @@ export interface components {
              * @description Whether its workers run only now and then, so that records may wait for them without a finding.
              * @example true
              */
-            scheduled?: boolean;
+            scheduled: boolean;
         };
         /** @description UpdatePushRequest changes some settings of a push. An absent member keeps its setting, and null clears it. */
         UpdatePushRequest: {
