@@ -30,6 +30,7 @@ _MAX_UNSETTLED = 10_000  # records without an outcome, before send waits
 _MAX_BATCH, _MAX_BATCH_BYTES = 2_500, 512 << 10
 _MAX_PARTITIONS = 1_024
 _LOOKUP_WAIT = 0.5  # seconds for which send waits to learn whether a topic exists
+_MAX_LOOKUPS, _LOOKUP_TURN = 16, 5.0  # at once, and the seconds for which one waits for its turn
 
 # True in a thread that stores batches. It runs their callbacks, so it must not wait for records.
 _is_worker = ContextVar("oncelog_is_worker", default=False)
@@ -62,6 +63,7 @@ class Producer:
         self._unsettled: dict[Outcome, str] = {}  # with their topics
         self._failed: dict[str, Error] = {}  # the first error of each topic since the last flush
         self._workers = Pool("oncelog", _MAX_PARTITIONS)  # one for each busy lane
+        self._lookups = threading.Semaphore(_MAX_LOOKUPS)
         self._has_sent = False
         self.closed = False
 
@@ -304,7 +306,7 @@ class Producer:
         try:
             if intake.failure:
                 raise stopped(intake.failure)
-            shape = self._topics.get(intake.topic, batch[-1].deadline)
+            shape = self._look_up(intake.topic, batch[-1].deadline)
         except Exception as raised:
             error = as_verdict(raised)
             error.outcome = "not-applied"
@@ -315,6 +317,15 @@ class Producer:
             intake.waiting.clear()
             intake.in_send.clear()
             self._next_batch(intake)  # which ends the intake before another record can join it
+
+    def _look_up(self, topic: str, deadline: float) -> Shape:
+        """Asks about a few topics at a time, because httpx becomes very slow with hundreds of connections."""
+        has_turn = self._lookups.acquire(timeout=max(0, min(_LOOKUP_TURN, deadline - time.monotonic())))
+        try:
+            return self._topics.get(topic, deadline)
+        finally:
+            if has_turn:
+                self._lookups.release()
 
     def _settle(self, lane: Lane, batch: list[Outcome], verdicts: list[Ack] | Error) -> None:
         """Gives records their verdicts. It logs an error if nobody has asked: the program may never call `flush`."""
