@@ -52,6 +52,9 @@ func (c *storyCmd) Run(ctx context.Context, std *stdio, client *producer.Client)
 		record.Partition, record.Offset = *c.Partition, *c.Offset
 	}
 	story, err := client.Story(ctx, c.Topic, record)
+	if c.ID != "" && errors.Is(err, producer.CodeUnknownKey) {
+		fmt.Fprintln(std.err, "oncelog: an event id finds only a webhook that a source has stored; for other records, use --idempotency-key")
+	}
 	if err != nil {
 		return err
 	}
