@@ -67,13 +67,10 @@ func (w *Worker) Failures() map[int]Failure {
 	return lowest
 }
 
-// Counts reports whether the last attempt counts towards giving the record up.
-func (f *Failure) Counts() bool { return f.Last.Counts() }
-
 // WillGiveUp reports whether the record becomes a dead letter if it goes on failing like this while the target accepts
 // other records. It is known only for [Activity.Lowest].
 func (f *Failure) WillGiveUp() bool {
-	return f.around.giveUpAt > 0 && !f.LetterRefused() && (f.Counts() || f.around.concurrent && f.Last.mayBeSingledOut())
+	return f.around.giveUpAt > 0 && !f.LetterRefused() && (f.Last.Counts() || f.around.concurrent && f.Last.mayBeSingledOut())
 }
 
 // BehindOpen reports whether an earlier record is open, which a seek past this one would skip too. It is known only for

@@ -25,7 +25,7 @@ func (f *Failure) holdsUp() string {
 
 func (f *Failure) remedy() string {
 	const resume = "oncelog push resume then retries at once."
-	counts := f.Counts()
+	counts := f.Last.Counts()
 	switch {
 	case f.LetterRefused():
 		return "Check that the dead-letter topic exists and takes records; " + resume + f.seek()

@@ -17,11 +17,9 @@ const (
 
 // Condition is how a push is doing. It has what is needed to tell a failing target from a failing or a busy key.
 type Condition struct {
-	Limit    int // see [Worker.Limit]
-	UnderWay int // requests
-	// Requests a second over the last 20 seconds: those that were accepted; those that got 429 or 503 or timed out; and
-	// all other failures.
-	Accepted, Refused, Failed float64
+	Limit int // see [Worker.Limit]
+	// Requests a second over the last 20 seconds: those that were accepted, and those that got 429 or 503 or timed out.
+	Accepted, Refused float64
 	// Overloaded says that the target has cost the push a place within that time. LastOverload is the attempt.
 	Overloaded   bool
 	LastOverload Attempt
@@ -60,8 +58,8 @@ type history struct {
 
 // tally counts the attempts that have ended in one second.
 type tally struct {
-	second                    int64 // after history.since
-	accepted, refused, failed int
+	second            int64 // after history.since
+	accepted, refused int
 }
 
 // learn takes in the result of an attempt. past has the record's earlier failures, or is nil. The caller holds mu.
@@ -81,8 +79,6 @@ func (w *Worker) learn(a *Attempt, past *failure, retry bool) {
 		h.newestThen, h.failedSince = w.limit.newest, 0
 	case a.busy(), a.timedOut:
 		t.refused++
-	default:
-		t.failed++
 	}
 	if !a.Delivered() {
 		h.lastFailure = *a
@@ -123,13 +119,12 @@ func (w *Worker) Condition() Condition {
 		LastOverload: h.lastOverload, Overloaded: now.Sub(h.lastOverload.At.Add(h.lastOverload.Duration)) < tallySeconds*time.Second,
 		Partitions: map[int]PartitionCondition{},
 	}
-	c.Accepted, c.Refused, c.Failed = h.rates(now)
+	c.Accepted, c.Refused = h.rates(now)
 	hasPlace, _ := w.limit.hasPlace()
 	var lanes []*lane
 	ready := false
 	for _, l := range w.lanes {
 		lanes, ready = append(lanes, l), ready || l.window.Ready()
-		c.UnderWay += l.underWay
 	}
 	c.AtRate = ready && hasPlace && now.Before(w.limit.nextStart)
 	c.Starved = !ready && w.limit.taken < w.limit.most
@@ -141,7 +136,7 @@ func (w *Worker) Condition() Condition {
 }
 
 // rates returns the attempts a second.
-func (h *history) rates(now time.Time) (accepted, refused, failed float64) {
+func (h *history) rates(now time.Time) (accepted, refused float64) {
 	elapsed := now.Sub(h.since)
 	first := max(0, int64(elapsed/time.Second)-tallySeconds+1)
 	span := max(1, elapsed.Seconds()-float64(first))
@@ -149,10 +144,9 @@ func (h *history) rates(now time.Time) (accepted, refused, failed float64) {
 		if t.second >= first {
 			accepted += float64(t.accepted) / span
 			refused += float64(t.refused) / span
-			failed += float64(t.failed) / span
 		}
 	}
-	return accepted, refused, failed
+	return accepted, refused
 }
 
 func (l *lane) condition() PartitionCondition {
