@@ -5,6 +5,7 @@ import subprocess
 import sys
 import tempfile
 import textwrap
+import time
 from pathlib import Path
 
 from test_calls import Case
@@ -156,7 +157,7 @@ class ChildrenTest(Program):
             self.assertIn("task done\n", program.stdout)
         program.terminate()
         program.communicate(timeout=120)
-        self.assertEqual(self.values(topic), [0, 1])
+        self.assertEqual(sorted(self.values(topic)), [0, 1])  # this broker shuffles tasks of the same millisecond
 
 
 class LogHandlerTest(Program):
@@ -197,6 +198,24 @@ class LogHandlerTest(Program):
         self.assertEqual(self.values(topic)[0], "hello")
 
 
+def await_sleep(program):
+    """Returns when all threads of a program are blocked, or at once where there is no /proc to tell.
+
+    Python overlooks a signal that comes just before its main thread blocks.
+    """
+
+    def is_asleep(thread):
+        try:
+            return (thread / "stat").read_text().rpartition(")")[2].split()[0] in "SZ"
+        except OSError:  # it has just ended
+            return False
+
+    looks = 0
+    while looks < 3:  # a single look can miss that one thread wakes another
+        looks = looks + 1 if all(map(is_asleep, Path(f"/proc/{program.pid}").glob("task/*"))) else 0
+        time.sleep(0.02)
+
+
 class InterruptTest(Program):
     def test_one_ctrl_c_ends_the_wait_for_a_server_that_is_down(self):
         """The program says when it has begun to wait for its last records."""
@@ -216,5 +235,22 @@ class InterruptTest(Program):
         for code in in_block, "Client(url, **hang).send(topic, 1)", in_asyncio:
             program = self.start("orders", HEAD, head, code)
             self.assertEqual(program.stdout.readline(), "waiting\n")
+            await_sleep(program)
             program.send_signal(signal.SIGINT)
             self.assertEqual(program.communicate(timeout=60)[1].count("orders: 1 record perhaps not stored"), 1, code)
+
+    def test_ctrl_c_that_is_raised_in_the_closing_task(self):
+        """Python 3.10 does not turn Ctrl-C into a cancellation while the task is running."""
+        code = """
+            def interrupted(thread):
+                raise KeyboardInterrupt
+            async def main():
+                async with AsyncClient(url, event_hooks={"request": [lambda _: time.sleep(600)]}) as log:
+                    asyncio.create_task(log.send(topic, 1))
+                    await asyncio.sleep(0)
+                    threading.Thread.start = interrupted
+            asyncio.run(main())
+        """
+        said = self.start("orders", HEAD, code).communicate(timeout=60)[1]
+        self.assertIn("KeyboardInterrupt", said)
+        self.assertEqual(said.count("orders: 1 record perhaps not stored"), 1, said)

@@ -261,7 +261,9 @@ class AsyncClient:
 
         try:
             await self._after_sends(wait_and_close)
-        except asyncio.CancelledError:  # which is how Ctrl-C arrives
+        except (asyncio.CancelledError, KeyboardInterrupt):
+            # Ctrl-C usually cancels the task, but Python 3.10 raises it in whatever code is running. If we missed
+            # that, the program would begin to wait for its records again at its exit.
             hurry()
             raise
 
