@@ -148,7 +148,7 @@ class ChildrenTest(Program):
             @app.task
             def note(n):
                 log.send(topic, n), os.write(1, b"task done\\n")
-            note.delay(0), note.delay(1)
+            note.delay(0), time.sleep(0.01), note.delay(1)  # this broker shuffles tasks of the same millisecond
             quiet = ["--without-mingle", "--without-gossip", "--without-heartbeat", "--hostname", "test@localhost"]
             app.worker_main(["worker", "--concurrency=1", "--max-tasks-per-child=1", *quiet])
         """
@@ -157,7 +157,7 @@ class ChildrenTest(Program):
             self.assertIn("task done\n", program.stdout)
         program.terminate()
         program.communicate(timeout=120)
-        self.assertEqual(sorted(self.values(topic)), [0, 1])  # this broker shuffles tasks of the same millisecond
+        self.assertEqual(self.values(topic), [0, 1])
 
 
 class LogHandlerTest(Program):
@@ -210,8 +210,9 @@ def await_sleep(program):
         except OSError:  # it has just ended
             return False
 
-    looks = 0
+    looks, deadline = 0, time.monotonic() + 60
     while looks < 3:  # a single look can miss that one thread wakes another
+        assert time.monotonic() < deadline, "the program keeps running"
         looks = looks + 1 if all(map(is_asleep, Path(f"/proc/{program.pid}").glob("task/*"))) else 0
         time.sleep(0.02)
 
