@@ -1,9 +1,7 @@
 import contextlib
-import ctypes
 import io
 import logging
 import multiprocessing
-import os
 import pickle
 import sys
 import threading
@@ -90,14 +88,8 @@ class ClientTest(unittest.TestCase):
             child.start()
             child.join()
             self.assertEqual(child.exitcode, 0)
-            pid = ctypes.PyDLL(None).fork()  # as uWSGI does it: Python does not notice
-            if pid == 0:
-                with contextlib.suppress(BaseException):
-                    log.send(topic, "tick").result(10)
-                os._exit(0)
-            os.waitpid(pid, 0)
             log.send(topic, "tick")
-        self.assertEqual(self.values(topic), ["tick"] * 4)
+        self.assertEqual(self.values(topic), ["tick"] * 3)
 
     def test_error_in_a_pool_of_processes(self) -> None:
         """If it could not be pickled, the pool would wait for ever."""

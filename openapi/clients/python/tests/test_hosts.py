@@ -1,4 +1,4 @@
-"""Whole programs in the places where people run them: gevent, Celery, pools of processes, and a terminal."""
+"""Whole programs in the places where people run them: gevent, uWSGI, Celery, pools of processes, and a terminal."""
 
 import signal
 import subprocess
@@ -64,6 +64,29 @@ class GeventTest(Program):
         after = "for n in 1, 2: log.send(topic, n).result()"
         self.run_program(topic := self.topic(), HEAD, before, PATCH, after)
         self.assertEqual(self.values(topic), [0, 1, 2])
+
+
+class UwsgiTest(Program):
+    def test_fork_that_python_is_not_told_of(self):
+        """The master leaves no thread waiting, and the worker's record is not taken for a retry of the master's."""
+        code = """
+            import ctypes, types, oncelog._threads
+            oncelog._threads._IDLE_TIME = 600
+            uwsgi = sys.modules["uwsgi"] = types.SimpleNamespace(worker_id=lambda: 0)
+            log = Client(url)
+            log.send(topic, "tick").result()
+            for thread in set(threading.enumerate()) - {threading.main_thread()}:
+                thread.join(30)
+            assert threading.active_count() == 1, "a thread of the master waits for work"
+            if (worker := ctypes.PyDLL(None).fork()) == 0:
+                uwsgi.worker_id = lambda: 1
+                log.send(topic, "tick").result(60)
+                os._exit(0)
+            assert os.waitpid(worker, 0)[1] == 0
+            log.send(topic, "tick").result()
+        """
+        self.assertEqual(self.run_program(topic := self.topic(), HEAD, code), "")
+        self.assertEqual(self.values(topic), ["tick"] * 3)
 
 
 class ChildrenTest(Program):

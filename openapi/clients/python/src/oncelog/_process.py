@@ -35,6 +35,12 @@ def runtime_id() -> object:
     return os.getpid(), _forks, threading.Lock
 
 
+def may_fork_unnoticed() -> bool:
+    """Tells whether this is uWSGI's master, which forks its workers without telling Python."""
+    worker_id = getattr(sys.modules.get("uwsgi"), "worker_id", None)
+    return worker_id is not None and worker_id() == 0
+
+
 def run_in_this_process(run: Callable[[], object]) -> None:
     """Is the body of each of the client's threads."""
     process = process_id()

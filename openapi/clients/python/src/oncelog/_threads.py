@@ -11,7 +11,7 @@ from collections.abc import Callable
 from concurrent.futures import Future, wait
 from typing import Any, TypeVar
 
-from ._process import Forked, run_in_this_process, runtime_id
+from ._process import Forked, may_fork_unnoticed, run_in_this_process, runtime_id
 
 _T = TypeVar("_T")
 
@@ -38,6 +38,15 @@ def settle(outcome: Future[_T], call: Callable[[], _T]) -> None:
         raise
     except BaseException as error:
         outcome.set_exception(error)
+
+
+def _idle_time() -> float:
+    """Returns how long a thread waits for more work.
+
+    From 3.13 on, Python keeps a list of the threads that wait for a lock, and clears it only after a fork that it is
+    told of. After any other fork, the child would crash or hang on the entry of a thread that it does not have.
+    """
+    return 0 if may_fork_unnoticed() else _IDLE_TIME
 
 
 class Pool:
@@ -71,7 +80,7 @@ class Pool:
             self._unfinished.add(outcome)
             self._queued.notify()
             if len(self._threads) < min(len(self._unfinished), self._limit):
-                if thread := start_thread(self._name, lambda: self._serve(_IDLE_TIME)):
+                if thread := start_thread(self._name, lambda: self._serve(_idle_time())):
                     self._threads.add(thread)
         return outcome
 
