@@ -39,12 +39,14 @@ test("a page of another origin follows a topic with a token, through a restart",
   const next = async () => (await reports.next()).value[0];
   const profile = mkdtempSync(join(tmpdir(), "oncelog-"));
   const flags = ["--headless", "--no-sandbox", "--disable-background-networking", "--remote-debugging-port=0", `--user-data-dir=${profile}`];
-  const browser = spawn(String(chromium), [...flags, origin], { stdio: "ignore" });
-  const ended = once(browser, "exit");
+  const browser = spawn(String(chromium), [...flags, origin], { stdio: ["ignore", "ignore", "pipe"] });
+  // Its child processes outlive it for a moment, and still write to the profile. The pipe closes with the last of them.
+  browser.stderr.resume();
+  const ended = once(browser, "close");
   t.after(async () => {
     browser.kill();
     await ended;
-    rmSync(profile, { recursive: true, force: true, maxRetries: 10 });
+    rmSync(profile, { recursive: true, force: true });
   });
   assert.deepEqual([await next(), await next()], ["forbidden", "18446744073709551616"]);
   await server.kill();

@@ -48,11 +48,19 @@ describe("batches in flight", { concurrency: true, timeout: 120_000 }, () => {
 
   test("are sent again one at a time, in order, and before anything new", async () => {
     const [name, events] = [await topic("again", [], small), [] as string[]];
-    let count = 0;
+    let [count, refused] = [0, 0];
     const log = through(async ({ baseSeq }, pass) => {
-      if (++count <= 5) return baseSeq === 0 ? sleep(50).then(reset) : baseSeq === 4 ? reset() : pass();
-      events.push(`sent ${baseSeq}`);
-      return pass().finally(() => events.push(`answered ${baseSeq}`));
+      if (++count > 5) {
+        events.push(`sent ${baseSeq}`);
+        return pass().finally(() => events.push(`answered ${baseSeq}`));
+      }
+      // The oldest fails last. A first attempt that arrived after its retry would be stored, and not be sent again.
+      if (baseSeq === 0) return until(() => refused === 3).then(reset);
+      if (baseSeq === 4) return reset();
+      const refusal = await pass();
+      await refusal.clone().text();
+      refused++;
+      return refusal;
     });
     assert.deepEqual([await outcomes(log, name, upTo(14).map(value)), await numbers(name)], [upTo(14), upTo(14)]);
     assert.deepEqual(events.slice(0, 10), [0, 2, 4, 6, 8].flatMap((seq) => [`sent ${seq}`, `answered ${seq}`]));
