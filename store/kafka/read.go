@@ -73,15 +73,25 @@ func (l leader) fetchFrom(ctx context.Context, offset int64, maxBytes int, upTo 
 	if got.ErrorCode != 0 {
 		return out, refused(onTopic("Read", l.topic.Name).explain(kerr.ErrorForCode(got.ErrorCode)), "")
 	}
+	out, err = decodeFetch(got, offset, upTo)
+	out.bounds.TopicID = l.topic.ID
+	return out, err
+}
+
+// decodeFetch returns the records and the bounds in a broker's answer to a fetch from an offset.
+func decodeFetch(got *kmsg.FetchResponseTopicPartition, offset int64, upTo end) (fetched, error) {
 	options := kgo.ProcessFetchPartitionOpts{IsolationLevel: kgo.ReadCommitted()}
 	records, next := kgo.ProcessFetchPartition(options, got, kgo.DefaultDecompressor(), nil)
 	if records.Err != nil && len(records.Records) == 0 {
-		return out, &store.Error{Code: store.CodeRecordsDamaged, Detail: "the records cannot be decoded", Err: records.Err}
+		return fetched{}, &store.Error{Code: store.CodeRecordsDamaged, Detail: "the records cannot be decoded", Err: records.Err}
 	}
-	return fetched{
-		records: records.Records, batches: got.RecordBatches, next: max(offset, next),
-		bounds: store.Bounds{Earliest: got.LogStartOffset, HighWatermark: got.LastStableOffset, TopicID: l.topic.ID},
-	}, nil
+	bounds := store.Bounds{Earliest: got.LogStartOffset, HighWatermark: got.LastStableOffset}
+	if upTo == stable {
+		// A broker notes the end of the committed records before it reads, so the answer can hold a batch that was
+		// committed in between. A reader would then get records that lie above the high watermark.
+		bounds.HighWatermark = max(bounds.HighWatermark, next)
+	}
+	return fetched{records: records.Records, batches: got.RecordBatches, next: max(offset, next), bounds: bounds}, nil
 }
 
 // Read returns the batches in which the records were stored. A batch with gaps, from compaction, is

@@ -1,0 +1,40 @@
+package kafka
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// batchAt returns a batch of one record in Kafka's format.
+func batchAt(offset int64) []byte {
+	const afterLength, atChecksum, afterChecksum = 12, 17, 21
+	record := kmsg.Record{Value: []byte("a")}
+	record.Length = int32(len(record.AppendTo(nil)) - 1)
+	b := kmsg.RecordBatch{FirstOffset: offset, Magic: 2, ProducerID: -1, NumRecords: 1, Records: record.AppendTo(nil)}
+	b.Length = int32(len(b.AppendTo(nil)) - afterLength)
+	out := b.AppendTo(nil)
+	binary.BigEndian.PutUint32(out[atChecksum:], crc32.Checksum(out[afterChecksum:], crc32.MakeTable(crc32.Castagnoli)))
+	return out
+}
+
+func TestHighWatermarkOfAFetch(t *testing.T) {
+	for name, c := range map[string]struct {
+		upTo           end
+		reported, want int64
+	}{
+		"the batch was committed while the broker read": {stable, 7, 8},
+		"more records follow":                           {stable, 20, 20},
+		"the batch lies behind an open transaction":     {replicated, 3, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			answer := kmsg.FetchResponseTopicPartition{LastStableOffset: c.reported, RecordBatches: batchAt(7)}
+			got, err := decodeFetch(&answer, 7, c.upTo)
+			if err != nil || len(got.records) != 1 || got.next != 8 || got.bounds.HighWatermark != c.want {
+				t.Errorf("%d records, next %d, high watermark %d, %v; want 1, 8, %d", len(got.records), got.next, got.bounds.HighWatermark, err, c.want)
+			}
+		})
+	}
+}
