@@ -181,10 +181,10 @@ export class Lane {
             this.#failure ??= error; // later records must not get its sequence
         else if (hasAnyCode(error, collisions))
             ids.noteCopy();
-        else if (!lost && (!isRefusal(error) || error.retryable))
-            this.#fence();
-        else if (sentAhead || !(isBadContent(error) || this.#closed))
+        else if (lost || hasCode(error, "forbidden"))
             this.#giveUpId();
+        else if (sentAhead || !(isBadContent(error) || (this.#closed && isRefusal(error))))
+            this.#fence();
         this.#renumbered = lost && isRefusal(error) && !this.#failure && ended.length === 0 && !this.#renumbered;
         if (this.#renumbered)
             return;
@@ -209,7 +209,11 @@ export class Lane {
         this.#flight.length = 1;
         return behind;
     }
-    /** Starts again at 0 under the next epoch. A request that is still on its way can then not be stored after newer records. */
+    /**
+     * Starts again at 0 under the next epoch. A request that is still on its way can then not be stored after newer records.
+     * A new id would not do: the server learns of an epoch only from a batch that it stores, so a record that was given up
+     * before this failure could still be stored under the old id.
+     */
     #fence() {
         if (this.#identity && this.#identity.epoch < maxEpoch)
             this.#identity = { ...this.#identity, epoch: this.#identity.epoch + 1 };
@@ -217,7 +221,7 @@ export class Lane {
             this.#giveUpId();
         this.place = start;
     }
-    /** Starts again at 0 under a new id, so that no request that is still on its way can fit between new batches. */
+    /** Starts again at 0 under a new id, for when the old one is of no more use. */
     #giveUpId() {
         if (this.#identity)
             this.#shared.ids.giveUp(this.#identity);

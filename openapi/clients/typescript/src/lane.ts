@@ -215,8 +215,8 @@ export class Lane {
     const lost = hasAnyCode(error, numbersLost);
     if (ids.name !== undefined) this.#failure ??= error; // later records must not get its sequence
     else if (hasAnyCode(error, collisions)) ids.noteCopy();
-    else if (!lost && (!isRefusal(error) || error.retryable)) this.#fence();
-    else if (sentAhead || !(isBadContent(error) || this.#closed)) this.#giveUpId();
+    else if (lost || hasCode(error, "forbidden")) this.#giveUpId();
+    else if (sentAhead || !(isBadContent(error) || (this.#closed && isRefusal(error)))) this.#fence();
     this.#renumbered = lost && isRefusal(error) && !this.#failure && ended.length === 0 && !this.#renumbered;
     if (this.#renumbered) return;
     this.#flight.shift();
@@ -240,14 +240,18 @@ export class Lane {
     return behind;
   }
 
-  /** Starts again at 0 under the next epoch. A request that is still on its way can then not be stored after newer records. */
+  /**
+   * Starts again at 0 under the next epoch. A request that is still on its way can then not be stored after newer records.
+   * A new id would not do: the server learns of an epoch only from a batch that it stores, so a record that was given up
+   * before this failure could still be stored under the old id.
+   */
   #fence(): void {
     if (this.#identity && this.#identity.epoch < maxEpoch) this.#identity = { ...this.#identity, epoch: this.#identity.epoch + 1 };
     else this.#giveUpId();
     this.place = start;
   }
 
-  /** Starts again at 0 under a new id, so that no request that is still on its way can fit between new batches. */
+  /** Starts again at 0 under a new id, for when the old one is of no more use. */
   #giveUpId(): void {
     if (this.#identity) this.#shared.ids.giveUp(this.#identity);
     this.#identity = undefined;

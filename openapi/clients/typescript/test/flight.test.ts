@@ -66,7 +66,7 @@ describe("batches in flight", { concurrency: true, timeout: 120_000 }, () => {
     assert.deepEqual(events.slice(0, 10), [0, 2, 4, 6, 8].flatMap((seq) => [`sent ${seq}`, `answered ${seq}`]));
   });
 
-  test("get a new id behind a refused record, so that their late copies store nothing", async () => {
+  test("get new numbers behind a refused record, so that their late copies store nothing", async () => {
     const [name, late] = [await topic("hole", [], small), [] as (() => Promise<Response>)[]];
     const log = through(async (_, pass) => {
       const response = await pass();
@@ -99,6 +99,15 @@ describe("batches in flight", { concurrency: true, timeout: 120_000 }, () => {
     assert.deepEqual([await outcomes(log, name, [0]), await outcomes(log, name, [1])], [["unknown"], [0]]);
     await late[0]?.();
     assert.deepEqual(await values(name), [1]);
+  });
+
+  test("a record that is given up cannot arrive after later ones if the next record is refused", async () => {
+    const [name, late] = [await topic("fenced-twice", [], small), [] as (() => Promise<Response>)[]];
+    const log = through((_, pass) => (late.push(pass) === 1 ? reset() : pass()), { giveUpAfter: 0 });
+    assert.deepEqual(await outcomes(log, name, [value(0)]), ["unknown"]);
+    const got = await outcomes(log, name, ["x".repeat(400), ...[1, 2, 3, 4].map(value)]);
+    await late[0]?.();
+    assert.deepEqual([got, await numbers(name)], [["not-applied", 0, 1, 2, 3], [1, 2, 3, 4]]);
   });
 
   test("of a named producer stop at a refused record", async () => {
