@@ -33,7 +33,8 @@ step() {
   fi
   tee=$!
   set +e
-  {
+  # The time is taken in a subshell. This shell's would include a lane that has ended meanwhile.
+  (
     time {
       (
         exec {out}>&-
@@ -42,7 +43,7 @@ step() {
       ) >&"$out" 2>&1
       echo "$?" >"$dir/status"
     }
-  } 2>"$dir/times"
+  ) 2>"$dir/times"
   set -e
   exec {out}>&-
   # Let tee write the rest, but don't wait for a process that was left behind.
