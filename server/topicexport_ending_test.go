@@ -139,8 +139,10 @@ func TestStalledAnswersDoNotDelayTheStop(t *testing.T) {
 
 // TestStopLeavesASlowReaderTheLastLine: the line does not wait behind the rest of a page or of a large record. With
 // HTTP/1.1, it even reaches a client that reads only after the stop.
+//
+// It does not run beside the other tests. The server has two seconds to encode the rest of a record, and with the race
+// detector, they can leave it too little of the processor for that.
 func TestStopLeavesASlowReaderTheLastLine(t *testing.T) {
-	t.Parallel()
 	if runtime.GOOS != "linux" {
 		t.Skip("other systems do not say what a connection has still to send")
 	}
