@@ -10,13 +10,12 @@ import (
 
 // batchAt returns a batch of one record in Kafka's format.
 func batchAt(offset int64) []byte {
-	const afterLength, atChecksum, afterChecksum = 12, 17, 21
 	record := kmsg.Record{Value: []byte("a")}
 	record.Length = int32(len(record.AppendTo(nil)) - 1)
 	b := kmsg.RecordBatch{FirstOffset: offset, Magic: 2, ProducerID: -1, NumRecords: 1, Records: record.AppendTo(nil)}
-	b.Length = int32(len(b.AppendTo(nil)) - afterLength)
+	b.Length = int32(len(b.AppendTo(nil)) - atLength - 4)
 	out := b.AppendTo(nil)
-	binary.BigEndian.PutUint32(out[atChecksum:], crc32.Checksum(out[afterChecksum:], crc32.MakeTable(crc32.Castagnoli)))
+	binary.BigEndian.PutUint32(out[atCRC:], crc32.Checksum(out[atAttributes:], castagnoli))
 	return out
 }
 
