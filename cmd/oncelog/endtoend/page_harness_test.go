@@ -213,12 +213,12 @@ func (p *page) texts(selector string) []string {
 	return eval[[]string](p, fmt.Sprintf(`[...document.querySelectorAll(%q)].map((e) => e.textContent)`, selector))
 }
 
-// click clicks an element with the mouse.
+// click waits until an element is visible, scrolls to it, and clicks it with the mouse.
 func (p *page) click(selector string) {
 	p.tb.Helper()
 	eval[chromedp.Void](p, fmt.Sprintf(`window.hit = false; document.addEventListener("click", e => { window.hit ||= !!e.target.closest(%q) }, true)`, selector))
 	for range 10 { // what has just loaded may push the element away from under the mouse
-		p.do(chromedp.ScrollIntoView(chromedp.CSS(selector)), chromedp.Click(chromedp.CSS(selector), chromedp.NodeVisible))
+		p.do(chromedp.Click(chromedp.CSS(selector)))
 		missed, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool](`window.hit === false`))
 		if err != nil || !missed { // it may have led to another page, even at this moment
 			return
