@@ -140,8 +140,8 @@ func TestStalledAnswersDoNotDelayTheStop(t *testing.T) {
 // TestStopLeavesASlowReaderTheLastLine: the line does not wait behind the rest of a page or of a large record. With
 // HTTP/1.1, it even reaches a client that reads only after the stop.
 //
-// It does not run beside the other tests. The server has two seconds to encode the rest of a record, and with the race
-// detector, they can leave it too little of the processor for that.
+// Each case runs alone. The server has two seconds to encode the rest of a record, and with the race detector,
+// parallel tests can leave it too little of the processor for that.
 func TestStopLeavesASlowReaderTheLastLine(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("other systems do not say what a connection has still to send")
@@ -157,7 +157,6 @@ func TestStopLeavesASlowReaderTheLastLine(t *testing.T) {
 		{"tls", "HTTP/1.0", "ndjson", 100},
 	} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
-			t.Parallel()
 			e := newEnv(t).unchecked()
 			p, noise := e.topic("t"), make([]byte, c.recordSize*3/4-10)
 			for range 2 {
