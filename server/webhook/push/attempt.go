@@ -34,9 +34,8 @@ type Attempt struct {
 
 // outcome is what the rules need to know of a failure, besides its status.
 type outcome struct {
-	unanswered string // causeTimeout or causeClosed if the whole request was sent, but no answer came
+	unanswered string // causeTimeout after the whole request was sent, or causeClosed after any part of it
 	timedOut   bool   // whether or not it was sent
-	cutOff     bool   // the target has ended the connection during the upload
 	singledOut bool   // the target has shown that it accepts other records; see [Failure]
 }
 
@@ -86,7 +85,7 @@ func (a *Attempt) asksForTime() bool { return a.busy() || a.Status == http.Statu
 func (a *Attempt) refused() bool { return a.Status/100 == 4 && !a.asksForTime() }
 
 // mayBeSingledOut reports whether a failure could be the record's own, as the 502 of a function that throws is.
-func (a *Attempt) mayBeSingledOut() bool { return a.Status != 0 && !a.asksForTime() || a.cutOff }
+func (a *Attempt) mayBeSingledOut() bool { return a.Status != 0 && !a.asksForTime() }
 
 // cause describes a failure for a dead letter.
 func (a *Attempt) cause() string {
@@ -95,7 +94,7 @@ func (a *Attempt) cause() string {
 		return strconv.Itoa(a.Status)
 	case a.timedOut:
 		return causeTimeout
-	case a.unanswered != "", a.cutOff:
+	case a.unanswered != "":
 		return causeClosed
 	}
 	return causeUnreachable

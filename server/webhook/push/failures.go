@@ -20,8 +20,8 @@ const keyBytes = 200
 // 404 makes dead letters, and a wrong URL does not:
 //
 //   - any other 4xx, if it has accepted a request that began after the record first failed;
-//   - any other status, and a reset during the upload, if that request began after the record's previous failure. A
-//     502 is also what a proxy answers in an outage, which must make no letters.
+//   - any other status, if that request began after the record's previous failure. A 502 is also what a proxy
+//     answers in an outage, which must make no letters.
 //
 // 408, 429 and 503 never count.
 type Failure struct {

@@ -66,12 +66,12 @@ func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id str
 		a.unanswered, a.Error = causeTimeout, fmt.Sprintf("timeout: no answer within %v", t.Timeout)
 	case a.timedOut:
 		a.Error = fmt.Sprintf("timeout: the request could not be sent within %v", t.Timeout)
-	case sent.Load() && ctx.Err() == nil && closedByPeer(err):
+	case connected.Load() && ctx.Err() == nil && closedByPeer(err):
 		// This was a new connection, or an answer had begun. If an old one was closed as idle just then, the
 		// transport has sent the request again.
 		a.unanswered, a.Error = causeClosed, closedText
 	default:
-		a.cutOff, a.Error = connected.Load() && !sent.Load() && ctx.Err() == nil, explain(err)
+		a.Error = explain(err)
 	}
 	return a
 }
@@ -92,10 +92,13 @@ const (
 	stoppedText = "the push was stopped"
 )
 
-// closedByPeer reports whether the other side has closed or reset the connection.
+// closedByPeer reports whether the other side has closed or reset the connection. During the upload of a large body, that
+// fails the write instead of the read, with "broken pipe" or "use of closed network connection".
 func closedByPeer(err error) bool {
-	e, isNetwork := errors.AsType[*net.OpError](err)
-	return isNetwork && e.Op == "read" && !e.Timeout() || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	if e, isNetwork := errors.AsType[*net.OpError](err); isNetwork {
+		return (e.Op == "read" || e.Op == "write" || e.Op == "readfrom") && !e.Timeout()
+	}
+	return errors.Is(err, net.ErrClosed) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // explain says why a request failed. It passes on only errors of known kinds: others may quote what the target

@@ -16,7 +16,7 @@ func TestResetDuringTheUploadMayBeTheRecordsFault(t *testing.T) {
 	}
 	defer socket.Close()
 	go func() {
-		if conn, err := socket.Accept(); err == nil {
+		for conn, err := socket.Accept(); err == nil; conn, err = socket.Accept() {
 			_, _ = conn.Read(make([]byte, 1000))
 			_ = conn.Close() // with unread bytes, that is a reset
 		}
@@ -27,12 +27,14 @@ func TestResetDuringTheUploadMayBeTheRecordsFault(t *testing.T) {
 	}
 	client := NewClient(nil)
 	defer client.Close()
-	large := &Record{Record: batch.Record{Value: make([]byte, 32<<20)}}
-	if a := client.post(t.Context(), target, &Name{}, large, "id"); !a.mayBeSingledOut() || a.Counts() || a.cause() != causeClosed {
-		t.Errorf("after a reset: %+v", a)
+	large := &Record{Record: batch.Record{Value: make([]byte, 6<<20)}}
+	for range 30 { // the error depends on whether the transport's reader or its writer notices first
+		if a := client.post(t.Context(), target, &Name{}, large, "id"); !a.Counts() || a.cause() != causeClosed {
+			t.Fatalf("after a reset: %+v", a)
+		}
 	}
 	_ = socket.Close()
-	if a := client.post(t.Context(), target, &Name{}, large, "id"); a.mayBeSingledOut() || a.cause() != causeUnreachable {
+	if a := client.post(t.Context(), target, &Name{}, large, "id"); a.Counts() || a.cause() != causeUnreachable {
 		t.Errorf("without a connection: %+v", a)
 	}
 }
