@@ -86,13 +86,14 @@ func TestLimitFollowsTheTarget(t *testing.T) {
 		w.appendKeyed(1, customers(1000, 1000)...)
 		w.push(sixteen)
 		w.after(20 * time.Second)
-		if p := w.shown(); p.Limit > 5 || w.times("k") > 550 {
-			w.t.Errorf("the limit is %d, after %d requests", p.Limit, w.times("k"))
+		slowed := w.times("k")
+		if p := w.shown(); p.Limit != 16 || slowed > 400 {
+			w.t.Errorf("the limit is %d, after %d requests", p.Limit, slowed)
 		}
 		capacity.Store(100)
 		w.after(10 * time.Second)
-		if p := w.shown(); p.Limit != 16 {
-			w.t.Errorf("the limit has recovered only to %d", p.Limit)
+		if n := w.times("k") - slowed; n < 500 {
+			w.t.Errorf("only %d requests in the ten seconds after the target has recovered", n)
 		}
 	})
 }
@@ -113,7 +114,7 @@ func TestPushRestsAsLongAsTheTargetAsks(t *testing.T) {
 		w.after(8 * time.Second)
 		resting := w.times("k")
 		w.after(2 * time.Second)
-		if before > 17 || resting != before || w.times("k") != before+1 {
+		if before > 18 || resting != before || w.times("k") == before || w.times("k") > before+5 {
 			w.t.Errorf("%d requests at first, %d after 9 seconds, and %d after 11", before, resting, w.times("k"))
 		}
 	})

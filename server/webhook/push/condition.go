@@ -20,7 +20,8 @@ type Condition struct {
 	Limit int // see [Worker.Limit]
 	// Requests a second over the last 20 seconds: those that were accepted, and those that got 429 or 503 or timed out.
 	Accepted, Refused float64
-	// Overloaded says that the target has cost the push a place within that time. LastOverload is the attempt.
+	// Overloaded says that the target has slowed the push down within that time, or that records still wait because it
+	// did so earlier. LastOverload is the attempt.
 	Overloaded   bool
 	LastOverload Attempt
 	// AtRate says that records are ready, and wait only for the push's own rate.
@@ -95,8 +96,8 @@ func (w *Worker) learn(a *Attempt, past *failure, retry bool) {
 	}
 }
 
-// Limit returns how many requests the worker lets be under way now. That is less than the target's concurrency while the
-// target is overloaded.
+// Limit returns how many requests the worker lets be under way now. That is less than the target's concurrency after
+// timeouts.
 func (w *Worker) Limit() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -126,7 +127,10 @@ func (w *Worker) Condition() Condition {
 	for _, l := range w.lanes {
 		lanes, ready = append(lanes, l), ready || l.window.Ready()
 	}
-	c.AtRate = ready && hasPlace && now.Before(w.limit.nextStart)
+	if waitsForSpacing := ready && hasPlace && now.Before(w.limit.nextStart); waitsForSpacing {
+		c.AtRate = w.limit.interval > 0 && w.limit.interval >= w.limit.gap
+		c.Overloaded = c.Overloaded || !c.AtRate
+	}
 	c.Starved = !ready && w.limit.taken < w.limit.most
 	w.mu.Unlock()
 	for _, l := range lanes {

@@ -26,7 +26,7 @@ type day struct {
 	mended   time.Duration // waits count from here
 	p99      time.Duration // 0: any
 	longest  time.Duration // 0: any
-	refusals int           // answers with 429; 0: any number
+	refusals int           // answers with 429 or 503; 0: any number
 	letters  [2]int        // from, to
 }
 
@@ -77,12 +77,12 @@ func oneProcess(takes time.Duration) answerer {
 }
 
 // instances refuses a request while all of them are busy.
-func instances(n int) answerer {
+func instances(n, status int) answerer {
 	free := make([]time.Duration, n)
 	return func(now time.Duration, _ *arrival) (int, time.Duration) {
 		i := slices.IndexFunc(free, func(at time.Duration) bool { return at <= now })
 		if i < 0 {
-			return http.StatusTooManyRequests, 10 * ms
+			return status, 10 * ms
 		}
 		free[i] = now + usual
 		return http.StatusOK, usual
@@ -111,6 +111,28 @@ func byTokens(takes time.Duration) answerer {
 		}
 		tokens--
 		return http.StatusOK, takes
+	}
+}
+
+// withoutBursts refuses a request within 50 ms of the last one that it has accepted, as nginx's limit_req does.
+func withoutBursts(status int, takes time.Duration) answerer {
+	var next time.Duration
+	return func(now time.Duration, _ *arrival) (int, time.Duration) {
+		if now < next {
+			return status, ms
+		}
+		next = now + 50*ms
+		return http.StatusOK, takes
+	}
+}
+
+// flaky answers some requests with 503, whatever their rate.
+func flaky(r *rand.Rand, oneIn int) answerer {
+	return func(time.Duration, *arrival) (int, time.Duration) {
+		if r.IntN(oneIn) == 0 {
+			return http.StatusServiceUnavailable, usual
+		}
+		return http.StatusOK, usual
 	}
 }
 
@@ -160,20 +182,16 @@ func daysOfCustomers(r *rand.Rand) []day {
 
 // daysOfTargets are those on which the target is the trouble.
 func daysOfTargets(r *rand.Rand) []day {
-	flaky := func(time.Duration, *arrival) (int, time.Duration) {
-		if r.IntN(50) == 0 {
-			return http.StatusServiceUnavailable, usual
-		}
-		return http.StatusOK, usual
-	}
 	days := []day{
-		{name: "one in fifty gets 503", records: series(8000, 1000, 0, none), target: flaky, length: 900 * second, longest: 125 * second},
+		{name: "one in fifty gets 503", records: series(8000, 1000, 0, none), target: flaky(r, 50), length: 900 * second, longest: 125 * second},
+		{name: "a quarter gets 503", records: series(5000, 300, 0, none), target: flaky(r, 4), length: 2000 * second, p99: 100 * second},
+		{name: "two instances with 503", records: series(1000, 1000, 0, none), target: instances(2, 503), length: 1500 * second, longest: 250 * second, refusals: 1500},
 		{
 			name: "outage with a backlog", records: series(20_000, 5, 0, none), target: outage(500, time.Hour), length: 5000 * second,
 			mended: time.Hour, p99: 1100 * second, letters: [2]int{0, 40},
 		},
 		{name: "one process", records: series(200, 200, 0, none), target: oneProcess(1500 * ms), length: time.Hour, longest: 360 * second},
-		{name: "two instances", records: series(1000, 1000, 0, none), target: instances(2), length: 1500 * second, longest: 130 * second, refusals: 300},
+		{name: "two instances", records: series(1000, 1000, 0, none), target: instances(2, 429), length: 1500 * second, longest: 130 * second, refusals: 300},
 		{name: "at the target's rate", records: series(5000, 300, 0, none), target: eachSecond(usual), rate: 20, length: 2000 * second, longest: 251 * second, refusals: 1},
 	}
 	for _, status := range []int{500, 502, 503} {
@@ -189,6 +207,13 @@ func daysOfTargets(r *rand.Rand) []day {
 				longest: 450 * second, refusals: 900,
 			})
 		}
+		days = append(days, day{
+			name: fmt.Sprint("no bursts, with 429, in ", takes), records: series(5000, 300, 0, none), target: withoutBursts(429, takes),
+			length: 2000 * second, longest: 330 * second, refusals: 900,
+		}, day{
+			name: fmt.Sprint("no bursts, with 503, in ", takes), records: series(5000, 300, 0, none), target: withoutBursts(503, takes),
+			length: 2000 * second, longest: 650 * second, refusals: 6500,
+		})
 	}
 	return days
 }
@@ -201,7 +226,7 @@ func TestBadDays(t *testing.T) {
 			*r = *rand.New(rand.NewPCG(2, 0))
 			s := simulate(r, d.records, d.target, d.length, d.rate)
 			waits := s.waits(d.mended)
-			p99, longest, refusals := waits[len(waits)*99/100], waits[len(waits)-1], s.statuses[http.StatusTooManyRequests]
+			p99, longest, refusals := waits[len(waits)*99/100], waits[len(waits)-1], s.statuses[429]+s.statuses[503]
 			t.Logf("the others wait %v (p99) and %v at most; %d letters; answers %v", p99, longest, s.letters, s.statuses)
 			if d.p99 > 0 && p99 > d.p99 || d.longest > 0 && longest > d.longest {
 				t.Errorf("they should wait %v (p99) and %v at most", d.p99, d.longest)
