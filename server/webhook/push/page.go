@@ -17,11 +17,14 @@ const (
 	freshFor = 250 * time.Millisecond
 	// The most pages that a lane keeps above concurrency 1, and their bytes before it reads another. Its keys move at
 	// different speeds, so with one page it would read back and forth for every record.
-	pagesKept = 16
+	pagesKept = 128
 	bytesKept = 2 << 20
+	// decodedBytes is the memory of a [Record] in a page, besides its content.
+	decodedBytes = 128
 	// pageRecords limits the records that are decoded from one read, whose first batch may have any number.
 	pageRecords = 1024
-	// fewRecords takes its place for a start that is far from all others, such as a retry.
+	// fewRecords takes its place for a start that is far from all others, such as a retry. The number doubles
+	// each time the lane uses up a page while that is fresh.
 	fewRecords = 32
 	// copyUpTo is the size of the largest record that a request copies out of its page. The page then need not wait for
 	// the answer, so targets that hang cannot take the memory for pages with a few small records.
@@ -33,6 +36,7 @@ type page struct {
 	first, end int64
 	records    []Record
 	bytes      int64 // of the batches that they are in
+	asked      int   // the records that its read has asked for
 	readAt     time.Time
 	expiry     *time.Timer
 
@@ -46,6 +50,8 @@ func (p *page) release() {
 		p.free()
 	}
 }
+
+func (p *page) memory() int64 { return p.bytes + int64(cap(p.records))*decodedBytes }
 
 // since returns the records from an offset on.
 func (p *page) since(offset int64) []Record {
@@ -113,12 +119,18 @@ func (c *pageCache) at(ctx context.Context, t *Target, offset int64, whole bool)
 func (c *pageCache) lookUp(offset int64, whole bool) (_ *page, _ *reading, isOwn bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	records := fewRecords
+	if whole {
+		records = pageRecords
+	}
 	for _, p := range slices.Backward(c.pages) {
 		if p.first <= offset && offset < p.end && time.Since(p.readAt) < freshFor {
 			p.users.Add(1)
 			return p, nil, false
 		}
-		whole = whole || p.end <= offset && offset < p.end+fewRecords // the lane has used that page up, so it is quick here
+		if p.end <= offset && offset < p.end+fewRecords {
+			records = max(records, min(2*p.asked, pageRecords))
+		}
 	}
 	for _, r := range c.reading {
 		if r.first <= offset && offset < min(r.end, r.first+fewRecords) {
@@ -126,10 +138,7 @@ func (c *pageCache) lookUp(offset int64, whole bool) (_ *page, _ *reading, isOwn
 		}
 	}
 	c.makeRoom()
-	r := &reading{first: offset, end: offset + fewRecords, done: make(chan struct{})}
-	if whole {
-		r.end = offset + pageRecords
-	}
+	r := &reading{first: offset, end: offset + int64(records), done: make(chan struct{})}
 	c.reading = append(c.reading, r)
 	return nil, r, true
 }
@@ -138,10 +147,10 @@ func (c *pageCache) lookUp(offset int64, whole bool) (_ *page, _ *reading, isOwn
 func (c *pageCache) makeRoom() {
 	var bytes int64
 	for _, p := range c.pages {
-		bytes += p.bytes
+		bytes += p.memory()
 	}
 	for len(c.pages) > 0 && (c.inOrder || len(c.pages) >= pagesKept || bytes > bytesKept) {
-		bytes -= c.pages[0].bytes
+		bytes -= c.pages[0].memory()
 		c.remove(c.pages[0])
 	}
 }
@@ -189,16 +198,19 @@ func (c *pageCache) read(ctx context.Context, t *Target, offset int64, records i
 		stored store.Records
 		err    error
 	)
-	p := &page{first: offset, free: func() {}}
+	p := &page{first: offset, asked: records, free: func() {}}
+	if records < pageRecords {
+		ctx = pages.AtMost(ctx, records)
+	}
 	if log, counts := c.o.Log.(CountingLog); counts {
-		stored, p.free, err = log.ReadCounted(pages.AtMost(ctx, records), t.url.String(), c.partition, offset)
+		stored, p.free, err = log.ReadCounted(ctx, t.url.String(), c.partition, offset)
 	} else {
 		stored, err = c.o.Log.Read(ctx, c.partition, offset)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := c.decode(&stored, p, records); err != nil {
+	if err := c.decode(&stored, p); err != nil {
 		p.free()
 		return nil, err
 	}
@@ -210,14 +222,14 @@ func (c *pageCache) read(ctx context.Context, t *Target, offset int64, records i
 }
 
 // decode fills a page with the records of a read.
-func (c *pageCache) decode(stored *store.Records, p *page, records int) error {
+func (c *pageCache) decode(stored *store.Records, p *page) error {
 	if id := stored.Bounds.TopicID; id != "" && id != c.o.TopicID {
 		return store.UnknownTopic(c.o.Topic) // it was deleted, and another one has its name
 	}
 	p.readAt, p.end, p.bytes = time.Now(), stored.End(p.first), pages.Size(stored)
-	p.records = make([]Record, 0, min(p.end-p.first, int64(records)))
+	p.records = make([]Record, 0, min(p.end-p.first, int64(p.asked)))
 	_, err := pages.Each(stored, p.first, func(s *pages.Record) bool {
-		if len(p.records) == records {
+		if len(p.records) == p.asked {
 			p.end = s.Offset
 			return false
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/oncelog/oncelog/server/internal/place"
 	"github.com/oncelog/oncelog/server/webhook/internal/event"
 	"github.com/oncelog/oncelog/server/webhook/internal/letters"
+	"github.com/oncelog/oncelog/server/webhook/internal/pages"
 	"github.com/oncelog/oncelog/store/batch"
 )
 
@@ -23,13 +24,7 @@ type Record struct {
 }
 
 // size returns about how many bytes the record has.
-func (r *Record) size() int {
-	n := len(r.Key) + len(r.Value)
-	for _, h := range r.Headers {
-		n += len(h.Name) + len(h.Value)
-	}
-	return n
-}
+func (r *Record) size() int { return pages.RecordSize(&r.Record) }
 
 // clone returns a record that shares no memory with this one's page.
 func (r *Record) clone() *Record {

@@ -22,7 +22,8 @@ func From(p store.Partition, offset int64) store.Read {
 
 type atMostKey struct{}
 
-// AtMost returns a context under which [Reader.Read] reads no more batches than it needs for some records.
+// AtMost returns a context under which [Reader.Read] reads no more batches than it needs for some records, and
+// returns only an [excerpt] of a large batch.
 func AtMost(ctx context.Context, records int) context.Context {
 	return context.WithValue(ctx, atMostKey{}, records)
 }
@@ -56,28 +57,41 @@ func (r *Reader) poolFor(size int64) *pool {
 // caller must call release when it no longer needs them.
 func (r *Reader) Read(ctx context.Context, account string, p store.Partition, offset int64) (_ store.Records, release func(), err error) {
 	read := From(p, offset)
-	if records, ok := ctx.Value(atMostKey{}).(int); ok {
+	records, few := ctx.Value(atMostKey{}).(int)
+	if few {
 		read.MaxRecords = min(read.MaxRecords, records)
 	}
-	for reserved := r.largeFirstBatch(ctx, p, offset); ; {
-		release = func() {}
+	page, memory, err := r.readCounted(ctx, account, read)
+	if err != nil {
+		return store.Records{}, nil, err
+	}
+	if few {
+		page = excerpt(&page, offset, records)
+		memory.shrink(Size(&page))
+	}
+	return page, memory.release, nil
+}
+
+// readCounted returns a page together with its memory.
+func (r *Reader) readCounted(ctx context.Context, account string, read store.Read) (_ store.Records, memory *request, err error) {
+	for reserved := r.largeFirstBatch(ctx, read.Partition, read.Offset); ; {
 		if reserved > 0 {
-			if release, err = r.poolFor(reserved).take(ctx, account, reserved); err != nil {
+			if memory, err = r.poolFor(reserved).take(ctx, account, reserved); err != nil {
 				return store.Records{}, nil, err
 			}
 		}
 		page, err := r.engine.Read(ctx, read)
 		if err != nil {
-			release()
+			memory.release()
 			return store.Records{}, nil, err
 		}
 		size := Size(&page)
 		if size <= reserved {
-			return page, release, nil
+			return page, memory, nil
 		}
-		release()
-		if release, ok := r.poolFor(size).tryTake(account, size); ok {
-			return page, release, nil
+		memory.release()
+		if memory, ok := r.poolFor(size).tryTake(account, size); ok {
+			return page, memory, nil
 		}
 		reserved = max(size, maxBytes) // the page is dropped for the wait, and may have grown by its end
 	}

@@ -19,6 +19,7 @@ type pool struct {
 
 // request is an account's wish for some bytes.
 type request struct {
+	pool    *pool
 	account string
 	bytes   int64
 	granted chan struct{}
@@ -28,7 +29,7 @@ func newPool(size int64) *pool { return &pool{size: max(size, 2), by: map[string
 
 // newRequest counts a page as half of the pool at most, because a larger one could never be read.
 func (p *pool) newRequest(account string, bytes int64) *request {
-	return &request{account: account, bytes: min(bytes, p.size/2)}
+	return &request{pool: p, account: account, bytes: min(bytes, p.size/2)}
 }
 
 // grant takes a request's bytes if they fit, and reports whether they do. The caller holds mu.
@@ -45,19 +46,19 @@ func (p *pool) grant(r *request) bool {
 	return true
 }
 
-// tryTake takes some bytes until release is called, unless it would have to wait or to go before the account's earlier requests.
-func (p *pool) tryTake(account string, bytes int64) (release func(), ok bool) {
+// tryTake takes some bytes until they are released, unless it would have to wait or to go before the account's earlier requests.
+func (p *pool) tryTake(account string, bytes int64) (_ *request, ok bool) {
 	r := p.newRequest(account, bytes)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if slices.ContainsFunc(p.waiting, func(w *request) bool { return w.account == account }) || !p.grant(r) {
 		return nil, false
 	}
-	return func() { p.release(r) }, true
+	return r, true
 }
 
-// take waits for some bytes, and has them until release is called.
-func (p *pool) take(ctx context.Context, account string, bytes int64) (release func(), err error) {
+// take waits for some bytes, and has them until they are released.
+func (p *pool) take(ctx context.Context, account string, bytes int64) (*request, error) {
 	r := p.newRequest(account, bytes)
 	r.granted = make(chan struct{})
 	p.mu.Lock()
@@ -66,7 +67,7 @@ func (p *pool) take(ctx context.Context, account string, bytes int64) (release f
 	p.mu.Unlock()
 	select {
 	case <-r.granted:
-		return func() { p.release(r) }, nil
+		return r, nil
 	case <-ctx.Done():
 	}
 	p.mu.Lock()
@@ -74,22 +75,30 @@ func (p *pool) take(ctx context.Context, account string, bytes int64) (release f
 	if i := slices.Index(p.waiting, r); i >= 0 {
 		p.waiting = slices.Delete(p.waiting, i, i+1)
 	} else {
-		p.giveBack(r)
+		p.giveBack(r, r.bytes)
 	}
 	p.serve()
 	return nil, ctx.Err()
 }
 
-func (p *pool) release(r *request) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.giveBack(r)
-	p.serve()
+// release gives the bytes of a granted request back. The request may be nil.
+func (r *request) release() { r.shrink(0) }
+
+// shrink is like release, but keeps some of the bytes.
+func (r *request) shrink(to int64) {
+	if r == nil {
+		return
+	}
+	r.pool.mu.Lock()
+	defer r.pool.mu.Unlock()
+	r.pool.giveBack(r, max(0, r.bytes-to))
+	r.pool.serve()
 }
 
-func (p *pool) giveBack(r *request) {
-	p.taken -= r.bytes
-	p.by[r.account] -= r.bytes
+func (p *pool) giveBack(r *request, bytes int64) {
+	r.bytes -= bytes
+	p.taken -= bytes
+	p.by[r.account] -= bytes
 	if p.by[r.account] == 0 {
 		delete(p.by, r.account)
 	}
