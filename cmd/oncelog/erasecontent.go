@@ -146,6 +146,7 @@ func (c *eraseCmd) listUnreached(std *stdio, limits *openapi.Limits, limited, ot
 	if keep := limits.BucketKeepMs; keep != nil {
 		fmt.Fprintf(std.out, "  the bucket, which keeps erased records for up to %s\n", counted(hoursInBucket(time.Duration(*keep)*time.Millisecond), "hour", "hours"))
 	}
+	fmt.Fprintln(std.out, "  the filters of pushes; a text that you take out of one stays until the next erasure in its topic")
 	fmt.Fprintln(std.out, "  older backups, exports, and the copies that consumers and receivers have made")
 }
 

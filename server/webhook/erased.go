@@ -50,7 +50,8 @@ func hideQuotes(l *openapi.DeadLetter, instead string) {
 }
 
 // ForgetErased makes the server forget the dead letters that an erasure has removed, if its topic is a dead-letter
-// topic, and what the dead letters of the erased records quote. Call it when the erasure has succeeded.
+// topic, what the dead letters of the erased records quote, and the former filters of the topic's pushes. Call it when the
+// erasure has succeeded.
 func (s *Service) ForgetErased(ctx context.Context, e *store.Erasure) {
 	erased := make([]letters.Position, len(e.Offsets))
 	for i, offset := range e.Offsets {
@@ -63,6 +64,10 @@ func (s *Service) ForgetErased(ctx context.Context, e *store.Erasure) {
 	if err := s.noteErased(ctx, e.Partition.Topic, erased); err != nil { // as in a full store, which must not fail the erasure
 		s.o.Logger.WarnContext(ctx, "dead letters of erased records will show their answers again after the records' offsets are trimmed; "+
 			"erase those letters too", slog.String("topic", e.Partition.Topic), slog.Any("error", err))
+	}
+	if err := s.forgetFormerFilters(ctx, e.Partition.Topic); err != nil {
+		s.o.Logger.WarnContext(ctx, "the former filters of pushes stay until the next erasure in their topic",
+			slog.String("topic", e.Partition.Topic), slog.Any("error", err))
 	}
 }
 

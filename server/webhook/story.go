@@ -38,7 +38,7 @@ type story struct {
 	answers   bool
 	snapshots map[string]*letters.Snapshot // by dead-letter topic
 
-	letterTopics map[string]letterTopic // by name
+	letterTopics map[string]*letterTopic // by name
 }
 
 // Story says what has become of a record. The caller calls [store.Confirm] before it shows that.
@@ -55,7 +55,7 @@ func (s *Service) Story(ctx context.Context, in *StoryRequest) (openapi.Story, e
 	st := story{
 		topic: t, view: v, position: letters.Position{Partition: in.Partition.Number, Offset: in.Offset},
 		erased: erased, answers: in.Answers, snapshots: map[string]*letters.Snapshot{},
-		arrival: in.AppendedAt, letterTopics: map[string]letterTopic{},
+		arrival: in.AppendedAt, letterTopics: map[string]*letterTopic{},
 	}
 	out.Erased = erased
 	if stored != nil {

@@ -62,11 +62,18 @@ func (s *Service) noteDeadLetterTopic(ctx context.Context, principal string, com
 		return err
 	}
 	dead, err := s.engine.Topic(ctx, name)
-	if old := v.marks(pushID{t.ID, commit.Consumer}); err != nil || old != nil && old.Worker && old.TopicID == dead.ID {
+	before := v.marks(pushID{t.ID, commit.Consumer})
+	hadLetters := before != nil && before.Worker
+	if err != nil || hadLetters && before.TopicID == dead.ID {
 		return err
 	}
 	if passes, err := s.justPasses(ctx, principal, commit, originals); err != nil || !passes {
 		return err
+	}
+	if hadLetters {
+		if err := s.retireLetterTopic(ctx, &t, commit.Consumer, before.Topic); err != nil {
+			return err
+		}
 	}
 	defer s.syncNow(ctx) // from now on there are letters to watch
 	return s.changeMarks(ctx, &t, commit.Consumer, func(v *view, id pushID) *letters.Marks {

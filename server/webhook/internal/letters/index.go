@@ -41,6 +41,14 @@ type Snapshot struct {
 type partition struct {
 	earliest, next int64
 	letters        []*Letter // by offset
+	holesEnd       int64     // the offset after the last one that has no record
+}
+
+// skipTo notes that there are no records from next up to an offset.
+func (p *partition) skipTo(offset int64) {
+	if offset > p.next {
+		p.next, p.holesEnd = offset, offset
+	}
 }
 
 // between returns the letters between two offsets, neither of them included.
@@ -51,6 +59,14 @@ func (p *partition) between(after, before int64) []*Letter {
 
 // Unread returns since when some letters have not been read, and why. The error is nil if all have.
 func (s *Snapshot) Unread() (since time.Time, why error) { return s.unreadSince, s.unread }
+
+// LastHole returns the highest offset of a partition at which a letter may have been erased, or -1.
+func (s *Snapshot) LastHole(partition int) int64 {
+	if partition >= len(s.partitions) {
+		return -1
+	}
+	return s.partitions[partition].holesEnd - 1
+}
 
 // Source is what the indexes of one engine share.
 type Source struct {
@@ -216,8 +232,10 @@ func (u *update) dropErased(erased []Position) {
 	gone := map[*Letter]bool{}
 	for _, at := range erased {
 		if at.Partition < len(u.partitions) {
-			for _, l := range u.partitions[at.Partition].between(at.Offset-1, at.Offset+1) {
+			p := &u.partitions[at.Partition]
+			for _, l := range p.between(at.Offset-1, at.Offset+1) {
 				gone[l] = true
+				p.holesEnd = max(p.holesEnd, at.Offset+1)
 			}
 		}
 	}
@@ -261,6 +279,7 @@ func (u *update) readPartition(ctx context.Context, number int, end int64) error
 		}
 		var full error
 		_, err = pages.Each(&page, from, func(r *pages.Record) bool {
+			p.skipTo(r.Offset)
 			if full = u.add(number, r); full == nil {
 				p.next, u.changed = r.Offset+1, true
 			}
@@ -270,7 +289,8 @@ func (u *update) readPartition(ctx context.Context, number int, end int64) error
 		if err = cmp.Or(err, full); err != nil || page.End(from) == from { // on Kafka, an open transaction holds reads up
 			return err
 		}
-		p.next, u.changed = page.End(from), true
+		p.skipTo(page.End(from))
+		u.changed = true
 	}
 	return nil
 }
