@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -156,7 +157,7 @@ func (s *Service) blocked(ctx context.Context, w *worker) (openapi.Finding, bool
 		return openapi.Finding{
 			Code:     status.CodePushBlocked,
 			Sentence: fmt.Sprintf("The push %s of %s is paused, because the store was restored from a backup.", consumer, topic),
-			Advice:   fmt.Sprintf("If this server replaces the original, run oncelog push resume %s %s. What was sent since the backup is sent again.", topic, consumer),
+			Advice:   fmt.Sprintf("If this server replaces the original, run %s. What was sent since the backup is sent again.", status.Command("push resume", "", topic, consumer)),
 		}, true
 	}
 	if because == "" { // whoever has paused it knows
@@ -173,7 +174,7 @@ func (s *Service) blocked(ctx context.Context, w *worker) (openapi.Finding, bool
 	return openapi.Finding{
 		Code: status.CodePushBlocked, Since: formatTime(stalled.since), Times: stalled.times,
 		Sentence: fmt.Sprintf("The push %s cannot read or commit in %s: %s.", consumer, topic, stalled.detail),
-		Advice:   "It keeps trying, and goes on by itself when the cause is mended.",
+		Advice:   "It keeps trying, and goes on by itself when the cause is fixed.",
 	}, true
 }
 
@@ -181,7 +182,7 @@ func (s *Service) blocked(ctx context.Context, w *worker) (openapi.Finding, bool
 func (s *Service) failing(ctx context.Context, w *worker) (f openapi.Finding, is bool) {
 	setting := s.loaded.push(pushID{w.name.TopicID, w.name.Consumer})
 	oldest, blocked := w.longestFailing()
-	if setting == nil || setting.target == nil || !blocked && w.Limit() >= setting.target.Concurrency {
+	if setting == nil || setting.target == nil || !blocked && w.Limit() >= setting.target.Concurrency && !w.oftenRefused() {
 		return f, false
 	}
 	c := w.Condition()
@@ -197,6 +198,18 @@ func (s *Service) failing(ctx context.Context, w *worker) (f openapi.Finding, is
 		f.Since, f.Times, f.Partition, f.Offset = formatTime(oldest.Since), int64(oldest.Times), &oldest.Last.Partition, &oldest.Offset
 	}
 	return f, true
+}
+
+// oftenRefused reports whether the target has answered more than one in twenty of the last attempts with 429 or 503. Fewer
+// do not slow a push down.
+func (w *worker) oftenRefused() bool {
+	attempts, refused := w.attempts.list(), 0
+	for i := range attempts {
+		if code := attempts[i].Status; code != nil && (*code == http.StatusTooManyRequests || *code == http.StatusServiceUnavailable) {
+			refused++
+		}
+	}
+	return 20*refused > len(attempts)
 }
 
 // longestFailing returns the lowest failing record of the partition that has been blocked longest. If none is blocked,

@@ -121,7 +121,7 @@ func TestAdvisedRateIsNearThatOfALimiter(t *testing.T) {
 				w.appendKeyed(0, customers(3000, 300)...)
 				w.push(sixteen)
 				w.after(30 * time.Second)
-				f := w.ExplainPush(t.Context(), "t", "c")
+				f := w.finds("push-blocked")[0]
 				w.Close()
 				_, flag, _ := strings.Cut(f.Advice, "t c --rate ")
 				var advised int

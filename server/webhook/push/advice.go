@@ -1,6 +1,10 @@
 package push
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/oncelog/oncelog/server/internal/status"
+)
 
 // Advice says what the failure holds up, and what to do about it. It mentions a dead-letter topic only if the last
 // attempt has counted, because other failures, such as a 503, never make a dead letter.
@@ -32,9 +36,9 @@ func (f *Failure) remedy() string {
 	case f.Last.unanswered == causeClosed && f.around.giveUpAt > 0 && f.counted >= f.around.giveUpAt:
 		return "Closed connections make no more dead letters until the target answers. Get the target working again; " + resume + f.seek()
 	case counts && f.around.giveUpAt > 0:
-		return fmt.Sprintf("Mend the target; %s After %d such failures, the record becomes a dead letter.", resume, f.around.giveUpAt) + f.seek()
+		return fmt.Sprintf("Fix the target; %s After %d such failures, the record becomes a dead letter.", resume, f.around.giveUpAt) + f.seek()
 	case counts:
-		return "Mend the target, or give the push a dead-letter topic, which takes such records." + f.seek()
+		return "Fix the target, or give the push a dead-letter topic, which takes such records." + f.seek()
 	case f.Last.mayBeSingledOut() && f.around.concurrent:
 		return "The target has accepted nothing since the record failed, and until it does, the push gives nothing up. " +
 			"Check the URL and the secrets; " + resume + f.seek()
@@ -50,6 +54,6 @@ func (f *Failure) seek() string {
 	if f.around.behindOpen {
 		return ""
 	}
-	return fmt.Sprintf(" To skip the record, run oncelog consumers seek %s %s --partition %d --to %d.",
-		f.around.name.Topic, f.around.name.Consumer, f.Last.Partition, f.Offset+1)
+	flags := fmt.Sprintf("--partition %d --to %d", f.Last.Partition, f.Offset+1)
+	return fmt.Sprintf(" To skip the record, run %s.", status.Command("consumers seek", flags, f.around.name.Topic, f.around.name.Consumer))
 }

@@ -21,9 +21,9 @@ type Push struct {
 	Takes        time.Duration
 	LastAccepted time.Time // zero: it has accepted nothing since the server started
 	LastFailure  Failure
-	LastOverload Failure // the last one that has lowered Limit
+	LastOverload Failure // the last one that has slowed the push down
 
-	Overloaded bool // the target's refusals have lowered Limit lately
+	Overloaded bool // the target's refusals have slowed the push down lately
 	AtRate     bool // records wait only for Rate
 	Starved    bool // places are free, but all waiting records are behind others of their keys
 	Braked     bool
@@ -78,7 +78,7 @@ type Verdict struct {
 	Reason, Advice string
 }
 
-// Diagnose returns the cause that has to be mended first.
+// Diagnose returns the cause that has to be fixed first.
 func (p *Push) Diagnose() Verdict {
 	switch {
 	case p.Record != nil && p.Record.LetterRefused:

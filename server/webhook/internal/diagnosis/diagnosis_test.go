@@ -41,6 +41,7 @@ func TestDiagnose(t *testing.T) {
 		says, omits string // texts, separated by |
 	}{
 		{"one customer", failing(404, true), nil, openapi.CauseKeysFail, `"cus_7" (40 waiting)|only later records|--dead-letter-topic|` + skip, ""},
+		{"a name with a hyphen", failing(404, true), changes{func(p *Push) { p.Consumer = "-c" }}, openapi.CauseKeysFail, "--to 8 -- t -c.|resume -- t -c ", ""},
 		{"one customer, with letters", failing(404, true), changes{letters}, openapi.CauseKeysFail, "after 8 such failures", "seek"},
 		{"one customer's 429 makes no letter", failing(429, false), changes{letters}, openapi.CauseKeysFail, "never puts a record aside|" + skip, ""},
 		{"a seek would skip an open record", failing(404, true), changes{func(p *Push) { p.Record.BehindOpen = true }}, openapi.CauseKeysFail, "", "seek"},

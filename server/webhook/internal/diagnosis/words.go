@@ -30,19 +30,19 @@ func (p *Push) targetFails() Verdict {
 			counted(p.MaxAttempts, "time"), p.command("push pause"))))
 }
 
-// overloaded advises the target's own limit first. What it accepts now can be far less: a limiter that allows no bursts
-// refuses requests that follow each other closely, and the push then rests.
+// overloaded advises the target's own limit first. What it accepts now is less than that, because the push slows down
+// after each refusal.
 func (p *Push) overloaded(last Failure) Verdict {
 	reason, start := "Its target is overloaded or limits the rate, and accepts nothing at the moment.", ""
 	if p.Accepts > 0 {
 		words, flag := pace(p.Accepts)
 		reason = fmt.Sprintf("Its target is overloaded or limits the rate: at the moment it accepts about %s.", words)
-		start = fmt.Sprintf("If you do not know it, start with %s --rate %s, and raise that while nothing is refused.", p.command("push update"), flag)
+		start = fmt.Sprintf("If you do not know it, start with %s, and raise that while nothing is refused.", p.command("push update", "--rate", flag))
 	}
 	return verdict(openapi.CauseTargetOverloaded, nil,
 		sentences(reason, when(last.Result != "", fmt.Sprintf("It last turned a request away at %s: %s.", codec.FormatTime(last.At), last.Result))),
-		"The push retries what the target turns away.",
-		when(p.Limit < p.Concurrency, fmt.Sprintf("It has slowed down, and sends %d at a time instead of %d.", p.Limit, p.Concurrency)),
+		"The push has slowed down, and retries what the target turns away.",
+		when(p.Limit < p.Concurrency, fmt.Sprintf("It sends %d at a time instead of %d.", p.Limit, p.Concurrency)),
 		"Give the push the target's limit as its --rate, so that it spaces its requests evenly.", start, "A higher --concurrency will not help.")
 }
 
@@ -96,21 +96,21 @@ func (p *Push) letterRefused() Verdict {
 // remedy says what to do about a record that fails. It mentions skipping only if no dead letter will come.
 func (p *Push) remedy() string {
 	r := p.Record
-	mend := fmt.Sprintf("Mend the target, and run %s to retry at once.", p.command("push resume"))
+	fix := fmt.Sprintf("Fix the target, and run %s to retry at once.", p.command("push resume"))
 	failures := counted(p.MaxAttempts, "such failure")
 	switch {
 	case r.WillGiveUp && r.Last.Counts:
-		return sentences(mend, fmt.Sprintf("Otherwise the record becomes a dead letter after %s, and you can resend it later.", failures))
+		return sentences(fix, fmt.Sprintf("Otherwise the record becomes a dead letter after %s, and you can resend it later.", failures))
 	case r.WillGiveUp:
-		return sentences(mend, fmt.Sprintf("The push puts the record aside only after %s with other records accepted in between.", failures))
+		return sentences(fix, fmt.Sprintf("The push puts the record aside only after %s with other records accepted in between.", failures))
 	}
 	letters := "The push never puts a record aside for such a failure."
 	if p.MaxAttempts == 0 {
-		letters = when(r.Last.Counts, fmt.Sprintf("Or let the push put such records aside in a dead-letter topic, with %s --dead-letter-topic TOPIC.", p.command("push update")))
+		letters = when(r.Last.Counts, fmt.Sprintf("Or let the push put such records aside in a dead-letter topic, with %s.", p.command("push update", "--dead-letter-topic TOPIC")))
 	}
-	return sentences(mend, letters, when(!r.BehindOpen, fmt.Sprintf(
-		"As a last resort, skip the record with %s --partition %d --to %d. That leaves no copy to resend later.",
-		p.command("consumers seek"), r.Partition, r.Offset+1)))
+	return sentences(fix, letters, when(!r.BehindOpen, fmt.Sprintf(
+		"As a last resort, skip the record with %s. That leaves no copy to resend later.",
+		p.command("consumers seek", fmt.Sprintf("--partition %d --to %d", r.Partition, r.Offset+1)))))
 }
 
 func (p *Push) keyBusy(keys []Key) Verdict {
@@ -127,11 +127,11 @@ func (p *Push) slow() Verdict {
 	advice := fmt.Sprintf("The push sends %d at a time, the highest --concurrency. Make the target answer sooner.", p.Concurrency)
 	switch {
 	case p.serial():
-		advice = fmt.Sprintf("The push sends one at a time in each partition. If the records have different keys, run %s --concurrency 16. "+
-			"Records with the same key then still arrive in order.", p.command("push update"))
+		advice = fmt.Sprintf("The push sends one at a time in each partition. If the records have different keys, run %s. "+
+			"Records with the same key then still arrive in order.", p.command("push update", "--concurrency 16"))
 	case p.Concurrency < maxConcurrency:
-		advice = fmt.Sprintf("The push sends at most %d at a time. If the target can take more, run %s --concurrency %d.",
-			p.Concurrency, p.command("push update"), min(2*p.Concurrency, maxConcurrency))
+		advice = fmt.Sprintf("The push sends at most %d at a time. If the target can take more, run %s.",
+			p.Concurrency, p.command("push update", "--concurrency", strconv.Itoa(min(2*p.Concurrency, maxConcurrency))))
 	}
 	return Verdict{Advice: sentences(p.pace(), advice)}
 }
@@ -140,8 +140,8 @@ func (p *Push) pace() string {
 	return when(p.Takes > 0, fmt.Sprintf("The target takes about %s ms for each record.", status.Grouped(max(1, int64(p.Takes/time.Millisecond)))))
 }
 
-func (p *Push) command(name string) string {
-	return fmt.Sprintf("oncelog %s %s %s", name, p.Topic, p.Consumer)
+func (p *Push) command(name string, flags ...string) string {
+	return status.Command(name, strings.Join(flags, " "), p.Topic, p.Consumer)
 }
 
 func (r *Record) describe() string {
