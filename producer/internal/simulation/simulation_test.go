@@ -1,0 +1,66 @@
+package simulation
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"testing"
+	"testing/synctest"
+
+	"github.com/oncelog/oncelog/store/storetest"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 0, "run only this seed, or with -seeds begin at it")
+	seedCount = flag.Uint64("seeds", 0, "how many seeds to run")
+	showCalls = flag.Bool("calls", false, "list every request and every call of a handler among the steps")
+)
+
+func TestMain(m *testing.M) {
+	storetest.InMemory()
+	slog.SetDefault(slog.New(slog.DiscardHandler)) // workers log each failure of a handler
+	debug.SetGCPercent(400)                        // the heap is small, so it would be collected all the time
+	m.Run()
+}
+
+func TestSimulation(t *testing.T) {
+	warmUpCodecs(t)
+	count := testrun.Size[uint64](40, 600)
+	if *firstSeed != 0 {
+		count = 1
+	}
+	for i := range cmp.Or(*seedCount, count) {
+		seed := max(*firstSeed, 1) + i
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			t.Parallel()
+			simulate(t, seed)
+		})
+	}
+}
+
+func simulate(t *testing.T, seed uint64) {
+	r := &report{}
+	defer func() {
+		if p := recover(); p != nil { // synctest panics if goroutines outlive the run
+			t.Error(p)
+		}
+		r.print(t, seed)
+	}()
+	synctest.Test(t, func(t *testing.T) {
+		d := newDice(seed)
+		w := newWorld(t, r, d.fork())
+		defer w.close()
+		w.open()
+
+		w.storm(d.fork())
+		w.settle()
+
+		pick(d, trials...)(w, d.fork())
+		w.settle()
+
+		w.check()
+	})
+}
