@@ -151,6 +151,9 @@ type TransactionCommit struct {
 	// Later offsets that are processed too, as ascending, inclusive ranges. With them, a transaction that appends need
 	// not move the position, but none of them may be done or passed yet.
 	Done string `json:"done,omitzero" example:"5-7,9"`
+	// The cursor of your furthest read in the partition, or else that of the claim. The commit fails with consumer-fenced
+	// if the store has lost the records before it. Needs the capability commit-within.
+	Within string `json:"within,omitzero"`
 }
 
 // TransactionResponse is the answer to a transaction.

@@ -49,7 +49,8 @@ type ConsumerClaim struct {
 	// The offsets from the committed position on that are processed, as ascending, inclusive ranges; absent if there
 	// are none. Skip them if you read on by offset.
 	Done string `json:"done,omitzero" example:"5-7,9"`
-	// Names the topic and its history as they are now. If you read on by offset, send it as the parameter within.
+	// Names the topic and its history as they are now. If you read on by offset, send it as the parameter within, and from
+	// then on the Next-Cursor of your furthest read.
 	Cursor string `json:"cursor,omitzero"`
 }
 
@@ -69,6 +70,9 @@ type CommitRequest struct {
 	// together may be maxDoneRanges ranges (see GET /limits), all below nextOffset + 1,000,000. Needs generation, and
 	// excludes rewind.
 	Done string `json:"done,omitzero"`
+	// The cursor of your furthest read in the partition, or else that of the claim. The commit fails with consumer-fenced
+	// if the store has lost the records before it. Needs the capability commit-within.
+	Within string `json:"within,omitzero"`
 }
 
 // ConsumerPosition is a consumer's position in a partition.

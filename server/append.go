@@ -48,7 +48,7 @@ func (s *Server) appendBatch(x *request.Exchange, r *http.Request, st store.Engi
 		return err
 	}
 	u.Principal, u.Appends[0].Partition = x.Caller.Name, x.Partition
-	ctx, preferred := r.Context(), noHold(r)
+	ctx, preferred := r.Context(), prefers(r, "wait", "0")
 	done, may := x.Meter.Hold()
 	defer done()
 	if preferred || !may || s.requests.Bodies.Scarce() {
@@ -146,11 +146,11 @@ func appendBody(p store.Partition, a *store.Ack) openapi.AppendResponse {
 	}
 }
 
-// noHold reports whether the request has the preference wait=0 (RFC 7240).
-func noHold(r *http.Request) bool {
+// prefers reports whether the request has a preference with a value, which may be empty (RFC 7240).
+func prefers(r *http.Request, name, value string) bool {
 	return slices.ContainsFunc(elements(r.Header["Prefer"]), func(preference string) bool {
-		name, value, _ := strings.Cut(preference, "=")
-		value, _, _ = strings.Cut(value, ";")
-		return strings.EqualFold(strings.TrimSpace(name), "wait") && strings.Trim(value, ` "`) == "0"
+		preference, _, _ = strings.Cut(preference, ";")
+		n, v, _ := strings.Cut(preference, "=")
+		return strings.EqualFold(strings.TrimSpace(n), name) && strings.Trim(v, ` "`) == value
 	})
 }

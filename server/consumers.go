@@ -141,6 +141,15 @@ func (s *Server) commitPosition(x *request.Exchange, r *http.Request, st store.E
 	if err := s.mayCommit(r.Context(), x.Caller, st, &u); err != nil {
 		return err
 	}
+	if body.Within != "" {
+		within, err := codec.ParseCursor("/within", body.Within)
+		if err == nil {
+			err = s.checkWithin(r.Context(), st, &u, []*codec.Cursor{within})
+		}
+		if err != nil {
+			return err
+		}
+	}
 	if _, err := s.commit(r.Context(), x, st, u); err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ func (s *Server) eraseRecords(x *request.Exchange, r *http.Request, st store.Eng
 		return err
 	}
 	if body.Cursor != nil {
-		if e.TopicID, err = topicOfCursor(ctx, st, x.Partition, *body.Cursor); err != nil {
+		if e.TopicID, err = s.topicOfCursor(ctx, st, x.Partition, *body.Cursor); err != nil {
 			return err
 		}
 	}
@@ -76,9 +76,12 @@ func parseOffsets(list jsontext.Value) (offsets []int64, err error) {
 
 // topicOfCursor checks a cursor as a read does, and returns the id of its topic. Its position may have been trimmed
 // since, which changes nothing about the offsets that were found before it.
-func topicOfCursor(ctx context.Context, st store.Engine, p store.Partition, cursor string) (string, error) {
+func (s *Server) topicOfCursor(ctx context.Context, st store.Engine, p store.Partition, cursor string) (string, error) {
 	q := readRequest{partition: p}
 	if err := q.continueAt("/cursor", cursor); err != nil {
+		return "", err
+	}
+	if err := s.checkRollback(ctx, st, p.Topic, q.from.of); err != nil {
 		return "", err
 	}
 	b, err := st.Bounds(ctx, p)

@@ -18,6 +18,7 @@ import (
 
 // @Summary		Allocate a producer id
 // @Description	Allocates a new producer id. No id is ever allocated twice. Its epoch starts at 0, and its sequence starts at 0 in every partition.
+// @Description	Ids need 64 bits. A new store counts from 0. With the header Prefer: random-id it issues a large id instead, which a server that starts again with an empty directory will not issue to another producer.
 // @Success		201	{object}	openapi.ProducerID	"The id and its first epoch"
 // @Header			201	{string}	Location			"Path of the producer"
 // @Failure	default	{object}	openapi.Problem	"producers-exhausted"
@@ -26,12 +27,20 @@ func (s *Server) allocateProducer(x *request.Exchange, r *http.Request, st store
 	if err := x.Meter.Producer(); err != nil {
 		return err
 	}
-	id, err := st.InitProducer(r.Context(), x.Caller.Name)
+	id, err := st.InitProducer(withIDPreference(r), x.Caller.Name)
 	if err != nil {
 		return err
 	}
 	x.SetLocation("/producers/" + decimal(id.ID))
 	return x.JSON(http.StatusCreated, openapi.ProducerID{PID: id.ID, Epoch: id.Epoch})
+}
+
+// withIDPreference returns the context of a request that may get a new producer id.
+func withIDPreference(r *http.Request) context.Context {
+	if prefers(r, "random-id", "") {
+		return store.RandomID(r.Context())
+	}
+	return r.Context()
 }
 
 // @Summary		List producers
@@ -238,7 +247,7 @@ func (s *Server) claimProducer(x *request.Exchange, r *http.Request, st store.En
 	if err != nil {
 		return err
 	}
-	p, created, err := names.ClaimName(r.Context(), name, x.Caller.Name)
+	p, created, err := names.ClaimName(withIDPreference(r), name, x.Caller.Name)
 	if err != nil {
 		return err
 	}

@@ -58,13 +58,13 @@ func (q *readRequest) writer(to codec.Sink) *codec.Writer {
 // @Description	Reads records from an offset on, as a JSON list, as NDJSON (one record per line), or as an event stream. Each value is returned in the form in which it was stored. The value of a raw body is returned as valueText if it is UTF-8 and its media type is text/*, application/json, another +json type or application/x-www-form-urlencoded, and as valueBase64 otherwise; JSON after a byte order mark is returned as value.
 // @Description	An event stream follows the partition until the topic is closed, and then sends an event named end; limit and maxBytes do not apply. The id of an event is the position after its record, so a client that reconnects with Last-Event-ID continues with the next record.
 // @Description	The media type application/vnd.oncelog.batch is the fastest: it returns the stored batches without decoding them (docs/BATCH.md, section Reading). This answer contains only whole batches, so it may begin before offset and may exceed limit.
-// @Description	All answers except event streams have the headers Next-Offset, High-Watermark and Earliest-Offset, with the same meaning as the members of the JSON list. To continue, send the header Next-Cursor back as cursor: unlike an offset, it is refused if the topic was created again or a restore has undone the records before it.
+// @Description	All answers except event streams have the headers Next-Offset, High-Watermark and Earliest-Offset, with the same meaning as the members of the JSON list. To continue, send the header Next-Cursor back as cursor: unlike an offset, it is refused if the topic was created again or the store has gone back to a time before its records.
 // @Description	Under a stream prefix, a read or event stream with waitMs and without cursor or Last-Event-ID also waits for a missing topic. It then begins at the first record, unless offset names another by number.
 // @Produce		json,application/x-ndjson,text/event-stream,application/vnd.oncelog.batch
 // @Param			offset			query		int					false	"An offset; -N for N records before the end; or earliest or latest. Default: earliest"	minimum(-9007199254740991)	maximum(9007199254740991)	format(int64)
 // @Param			from			query		string				false	"Instead of offset: earliest, latest, -N, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says"	example(2026-01-02T03:04:05Z)
 // @Param			cursor			query		string				false	"Instead of offset: the header Next-Cursor of the previous answer"
-// @Param			within			query		string				false	"With offset: the cursor of a claim or of any read. The read then fails with position-lost if the topic has been created again since, or a restore has undone records before the offset"
+// @Param			within			query		string				false	"With offset: the cursor of your furthest read, or else of the claim. The read then fails with position-lost if the topic has been created again since, or the store has lost records that you have read"
 // @Param			key				query		string				false	"Only records with this key. One request searches only a part of the partition, so the list may be empty: continue at nextOffset until it reaches highWatermark"
 // @Param			where			query		[]string			false	"PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match. As with key, the list may be empty"	collectionFormat(multi)
 // @Param			contains		query		string				false	"Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms. As with key, the list may be empty"	minlength(1)	maxlength(1024)
@@ -94,6 +94,12 @@ func (s *Server) readRecords(x *request.Exchange, r *http.Request, st store.Engi
 	q, err := parseRead(x, r)
 	if err == nil {
 		err = s.awaitTopic(x, r, st, &q)
+	}
+	if err == nil && q.media == codec.MediaEventStream {
+		err = resumeFrom(r, &q)
+	}
+	if err == nil {
+		err = s.checkRollback(r.Context(), st, q.partition.Topic, q.from.of)
 	}
 	if err != nil {
 		return err

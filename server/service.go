@@ -45,10 +45,19 @@ func (s *Server) limits(x *request.Exchange, r *http.Request, st store.Engine) e
 		ReorderWaitMs:     s.options.ReorderWait.Milliseconds(),
 		ProducerWindow:    sequence.Window,
 		MaxSequence:       sequence.Max,
-		Capabilities:      append(store.Capabilities(st), "search", "search-spellings", "export", "key-from", "handled"), // the server adds these to every engine
+		Capabilities:      capabilities(st),
 		StreamPrefixes:    s.options.StreamPrefixes,
 		BucketKeepMs:      bucketKeep,
 	})
+}
+
+// capabilities lists those of the engine, and those that the server adds.
+func capabilities(st store.Engine) []string {
+	all := append(store.Capabilities(st), "search", "search-spellings", "export", "key-from", "handled")
+	if _, clustered := store.As[store.Clustered](st); clustered {
+		return all // a worker's next commit may reach an older gateway, which would refuse the member within
+	}
+	return append(all, "commit-within")
 }
 
 // @Summary		Show the version

@@ -82,9 +82,6 @@ func (s *Server) beginStream(x *request.Exchange, q readRequest) (w *codec.Write
 // follow streams the records of a partition, each as an event, and then the new ones as they become
 // durable.
 func (s *Server) follow(x *request.Exchange, r *http.Request, st store.Engine, q readRequest) error {
-	if err := resumeFrom(r, &q); err != nil {
-		return err
-	}
 	q.limit, q.maxBytes, q.wait, q.uncut = followRecords, followBytes, 0, true
 	var p codec.Part
 	return s.stream(x, r, st, q, func(ctx context.Context) (err error) {

@@ -20,6 +20,11 @@ func (s *Server) export(x *request.Exchange, r *http.Request, st store.Engine, m
 	if err != nil {
 		return err
 	}
+	for _, c := range []*codec.Cursor{q.cursor, q.until} {
+		if err := s.checkRollback(r.Context(), st, q.partition.Topic, c); err != nil {
+			return withoutBounds(err)
+		}
+	}
 	ctx, done := s.untilDrain(r.Context())
 	defer done()
 	x.NeverIdle()
@@ -90,10 +95,12 @@ func (e *exporter) findRange(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if e.q.until == nil {
-		return nil
+	if e.q.until != nil {
+		return e.checkUntil(t.Partitions)
 	}
-	return e.checkUntil(t.Partitions)
+	b, err := e.st.Bounds(ctx, store.Partition{Topic: t.Name}) // only now, when all offsets are known
+	e.end.LastArrivalMs = b.LastArrivalMs
+	return err
 }
 
 // endOf returns the offset before which the export of a partition ends.

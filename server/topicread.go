@@ -44,6 +44,9 @@ func (s *Server) readTopic(x *request.Exchange, r *http.Request, st store.Engine
 	if err == nil && at == nil {
 		err = s.awaitTopic(x, r, st, &q)
 	}
+	if err == nil {
+		err = withoutBounds(s.checkRollback(r.Context(), st, q.partition.Topic, at))
+	}
 	if err != nil {
 		return err
 	}
@@ -209,6 +212,7 @@ func (s *Server) roundRobinRead(ctx context.Context, x *request.Exchange, st sto
 			return a, err
 		}
 		a.Next.Partition, a.Next.Offsets[number] = number, p.End
+		a.Next.LastArrivalMs = max(a.Next.LastArrivalMs, p.Stored.Bounds.LastArrivalMs)
 		a.End = a.End && p.End >= p.Stored.Bounds.HighWatermark
 		seenClosed = seenClosed || p.Stored.Bounds.Closed
 		if p.End == p.From {
@@ -271,6 +275,7 @@ func pendingPartitions(ctx context.Context, st store.Engine, t *store.Topic, at 
 		}
 		trimmed = trimmed || offset < b.Earliest
 		next.History, next.Offsets[number] = b.History, max(offset, b.Earliest)
+		next.LastArrivalMs = b.LastArrivalMs
 		if next.Offsets[number] < b.HighWatermark {
 			with = append(with, number)
 		}

@@ -25,12 +25,15 @@ import (
 // @Failure	default	{object}	openapi.Problem	"idempotence-required, unknown-topic, unknown-partition, unknown-producer-id, unknown-consumer, out-of-order-sequence, sequence-overlap, producer-fenced, producer-expired, topic-deleting, topic-closed, consumer-fenced, consumer-pushed, offset-behind, offset-mismatch, offset-out-of-range, invalid-argument, sequence-reused, key-reused, overloaded, commit-timeout"
 // @Router			/transactions [post]
 func (s *Server) transact(x *request.Exchange, r *http.Request, st store.Engine) error {
-	u, err := decodeTransaction(x, r) //nolint:contextcheck // it uses the request's context
+	u, within, err := decodeTransaction(x, r) //nolint:contextcheck // it uses the request's context
 	if err != nil {
 		return err
 	}
 	if err := s.mayCommit(r.Context(), x.Caller, st, &u); err != nil {
 		return err
+	}
+	if err := s.checkWithin(r.Context(), st, &u, within); err != nil {
+		return pointAtOnly(&u, err)
 	}
 	if err := s.webhooks().NoteDeadLetter(r.Context(), &u); err != nil {
 		return err
@@ -95,13 +98,13 @@ func keepsDone(st store.Engine) bool {
 	return ok && slices.Contains(units.UnitParts(), "done")
 }
 
-func decodeTransaction(x *request.Exchange, r *http.Request) (u store.Unit, err error) {
+func decodeTransaction(x *request.Exchange, r *http.Request) (u store.Unit, within []*codec.Cursor, err error) {
 	if err := checkMediaType(r, false); err != nil {
-		return u, err
+		return u, nil, err
 	}
 	err = x.Decode(func(body []byte) (err error) {
-		u, err = codec.Transaction(body, func() (*store.Key, error) { return intake.HeaderKey(r.Header) })
+		u, within, err = codec.Transaction(body, func() (*store.Key, error) { return intake.HeaderKey(r.Header) })
 		return err
 	})
-	return u, err
+	return u, within, err
 }

@@ -80,6 +80,10 @@ type Bounds struct {
 	Holes bool
 	// Closed says that the topic is closed, so HighWatermark is final.
 	Closed bool
+	// LastArrivalMs is the arrival time of the newest record that the topic has had in any partition, and OpenedMs the
+	// time on the same clock at which the engine was opened. With them, a server notices that its disk has gone back in
+	// time. Both count from 1970, and are 0 if the engine does not say.
+	LastArrivalMs, OpenedMs int64
 }
 
 // EndsAt reports whether a reader that has come to an offset has all records that the partition will ever have.

@@ -1,12 +1,9 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -117,7 +114,7 @@ func copyBackup(ctx context.Context, std *stdio, client *producer.Client, w io.W
 }
 
 type restoreCmd struct {
-	File string `arg:"" help:"The backup, - for standard input, or a store in a bucket: s3://bucket/prefix, gs://bucket/prefix or az://container/prefix."`
+	File string `arg:"" help:"The backup, - for standard input, a data directory, or a store in a bucket: s3://bucket/prefix, gs://bucket/prefix or az://container/prefix."`
 	Dir  string `arg:"" help:"The data directory to create. It may exist if there is no store in it."`
 
 	Damaged bool `help:"Restore the backup although some of it is damaged. Reads of damaged records fail; the rest works."`
@@ -129,30 +126,32 @@ type restoreCmd struct {
 func (restoreCmd) Help() string {
 	return `Creates a data directory from a backup, or from the store file of a stopped server. If there is a FILE.sha256, the checksum must match. The data is checked like with oncelog check, and a damaged backup is restored only with --damaged. A backup of an earlier release is upgraded. An existing store in DIR is never touched.
 
+From a data directory, such as a snapshot of a running server's disk, it also takes the journal, the access tokens and the secret key. It leaves that directory unchanged.
+
 From a bucket, it restores the store as it was at --at, with its access tokens. It only reads the bucket, so the servers can keep running. The new directory does not belong to that bucket: serve it without --bucket, or upload it to a new prefix with oncelog bucket init --from.
 
 The restored store lacks everything that happened after the backup. Newer records are missing, so have webhook senders redeliver them. Records that you erased since then have come back, so erase them again with oncelog erase. All pushes are paused until you run oncelog push resume. Producers that have sent more since then are told where to continue.
 
 Run this as the user of the server, or as root if DIR exists and belongs to that user.
 
-Exit codes: 0 restored; 1 failed; 2 bad flags; 3 the backup is damaged, with one line for each problem, or the bucket has a gap or damage; 5 there is no store at the prefix.`
+Exit codes: 0 restored; 1 failed; 2 bad flags; 3 the backup is damaged, with one line for each problem, or the bucket has a gap or damage; 4 a server is using the directory to restore from; 5 there is no store at the prefix.`
 }
 
 func (c *restoreCmd) Run(ctx context.Context, std *stdio) error {
 	if c.inBucket() {
 		return c.fromBucket(ctx, std)
 	}
-	from, sum, err := c.open(std)
-	if err != nil {
+	var from restoreSource
+	defer from.close()
+	if err := from.open(std, c.File); err != nil {
 		return err
 	}
-	defer from.Close()
 	dir, err := host.AsOwner(c.Dir)
 	if err != nil {
 		return err
 	}
 	bar := newProgress(std, "restoring", 0)
-	report, err := importer.Restore(ctx, dir, from, bolt.RestoreOptions{SHA256: sum, Damaged: c.Damaged, Progress: bar.set})
+	report, err := importer.Restore(ctx, dir, from.store, bolt.RestoreOptions{SHA256: from.sha256, Journal: from.journal, Damaged: c.Damaged, Progress: bar.set})
 	bar.end()
 	if err != nil {
 		err = fmt.Errorf("restore %s: %w", c.File, err)
@@ -166,6 +165,9 @@ func (c *restoreCmd) Run(ctx context.Context, std *stdio) error {
 	}
 	if n := len(report.Problems); n > 0 && !c.Damaged {
 		return &exitError{exitDamaged, fmt.Errorf("%s: %s found, nothing was restored; --damaged restores the rest", c.File, counted(n, "problem", "problems"))}
+	}
+	if err := from.copySecrets(std, dir); err != nil {
+		return err
 	}
 	return c.done(std, dir)
 }
@@ -191,30 +193,4 @@ func remindAfterRestore(std *stdio, wentBack bool) error {
 	}
 	_, err := fmt.Fprintln(std.err, "oncelog: all pushes are paused until you run oncelog push resume; the steps after a restore are at "+manualURL+"recovery.md")
 	return err
-}
-
-// open opens the backup and reads its digest, which is nil if there is none.
-func (c *restoreCmd) open(std *stdio) (io.ReadCloser, *[sha256.Size]byte, error) {
-	if c.File == "-" {
-		return io.NopCloser(bufio.NewReader(std.in)), nil, nil
-	}
-	f, err := host.OpenInside(c.File)
-	if err != nil {
-		return nil, nil, err
-	}
-	digest, err := host.OpenInside(c.File + digestSuffix)
-	if errors.Is(err, fs.ErrNotExist) {
-		return f, nil, nil
-	}
-	var sum [sha256.Size]byte
-	if err == nil {
-		defer digest.Close() //nolint:errcheck // it was only read
-		if _, err = io.ReadFull(hex.NewDecoder(digest), sum[:]); err != nil {
-			err = fmt.Errorf("it does not begin with a SHA-256: %w", err)
-		}
-	}
-	if err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("%s%s: %w", c.File, digestSuffix, err), f.Close())
-	}
-	return f, &sum, nil
 }

@@ -118,6 +118,13 @@ groups:
           summary: "{{ $labels.instance }}: different webhooks have the same event id, so all but the first are dropped."
           description: The status page names the topic. Run oncelog source update with another --idempotency-key-from, then have the sender resend the events.
 
+      - alert: OncelogRolledBack
+        expr: oncelog_findings_open{code="rolled-back"} > 0
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }}: the server was started on an older copy of its data."
+          description: Newer records are missing, and erased ones are back. Follow the steps under "After a restore" in docs/recovery.md.
+
       - alert: OncelogWebhookOutage
         expr: oncelog_findings_open{code="hook-outage"} > 0
         labels: {severity: ticket}

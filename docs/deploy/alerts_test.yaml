@@ -281,6 +281,7 @@ tests:
       - {series: 'oncelog_build_info{instance="a"}', values: '1x30'}
       - {series: 'oncelog_findings_open{instance="a",code="hook-id-reused"}', values: '0 1x4 0x24'}
       - {series: 'oncelog_findings_open{instance="a",code="hook-outage"}', values: '0 1x4 0x24'}
+      - {series: 'oncelog_findings_open{instance="a",code="rolled-back"}', values: '0 1x4 0x24'}
       - {series: 'oncelog_findings_open{instance="a",code="consumer-stuck"}', values: '0 1x4 0x24'}
       - {series: 'oncelog_findings_open{instance="a",code="append-by-get"}', values: '0 1x4 0x24'}
     promql_expr_test:
@@ -289,6 +290,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="OncelogEventIDsReused"}', value: 1}
           - {labels: '{alertname="OncelogWebhookOutage"}', value: 1}
+          - {labels: '{alertname="OncelogRolledBack"}', value: 1}
           - {labels: '{alertname="OncelogConsumerStuck"}', value: 1}
           - {labels: '{alertname="OncelogAppendByGET"}', value: 1}
       - {eval_time: 10m, expr: *firing, exp_samples: []}

@@ -119,6 +119,7 @@ func (s *Store) applyEvent(p *partition, e *event) {
 		s.ids.abandon(p.producers.cut.Below)
 	}
 	p.active().grow(e)
+	p.topic.lastAt = max(p.topic.lastAt, p.active().LastAt)
 	s.recordBytes += e.length
 	s.backlog.appended(p, e.length)
 	p.recent = append(p.recent, *e)
@@ -214,6 +215,7 @@ func (s *Store) applyTopic(name string, value []byte) error {
 	}
 	if t != nil {
 		changed.partitions, changed.consumers, changed.waiting = slices.Clip(t.partitions), t.consumers, t.waiting
+		changed.lastAt = t.lastAt
 		for _, p := range t.partitions {
 			s.totals.add(p, -1)
 			p.topic = changed // whose limits may differ
@@ -260,6 +262,7 @@ func (p *partition) applySegment(base int64, value []byte) error {
 		p.segments = p.segments[:n-1]
 	}
 	p.segments = append(p.segments, seg)
+	p.topic.lastAt = max(p.topic.lastAt, seg.LastAt)
 	return nil
 }
 

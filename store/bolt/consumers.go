@@ -226,7 +226,7 @@ func (s *Store) checkPosition(g *group, u *store.Unit, c *store.PositionCommit) 
 		}
 	}
 	at := row.progress()
-	if err := at.Check(u, c, p.bounds(s.history), s.MaxDoneRanges()); err != nil {
+	if err := at.Check(u, c, s.boundsOf(p), s.MaxDoneRanges()); err != nil {
 		return err
 	}
 	full := s.roomForPositions(of.owner, "more ranges in done")

@@ -206,7 +206,7 @@ func (s *Store) conditions(g *group, r *request) error {
 			continue
 		}
 		if next := g.next(p); *want != next {
-			b := p.bounds(s.history)
+			b := s.boundsOf(p)
 			b.HighWatermark = next
 			return r.unit.Fault("appends", i, store.OffsetMismatch(*want, b))
 		}

@@ -34,7 +34,7 @@ func (s *Store) erase(ctx context.Context, e *store.Erasure) (int, error) {
 	err := s.control(ctx, func(g *group) error {
 		p, err := s.inService(e.Partition)
 		if err == nil {
-			err = e.Check(p.bounds(s.history))
+			err = e.Check(s.boundsOf(p))
 		}
 		if err == nil && len(e.Offsets) > 0 && p.writersUnread(e.Offsets[len(e.Offsets)-1]+1) {
 			err = errWritersUnread

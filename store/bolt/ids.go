@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"maps"
+	"math/rand/v2"
 	"sort"
 	"sync/atomic"
 
@@ -16,8 +17,9 @@ import (
 // is issued (KIP-730). So an id costs no write, and each start skips the rest of the open blocks. mu of
 // the store guards it.
 type ids struct {
-	blocks []*block // by their ids, without a gap
-	open   map[string]*block
+	blocks  []*block // by their ids, without a gap
+	open    map[string]*block
+	skipped bool // this run has skipped ids, so the open blocks lie at a random place
 }
 
 // block is a range of ids of one owner.
@@ -34,7 +36,7 @@ type ownerRow struct {
 
 // Owners of ids that nobody may use. No principal has such a name.
 const (
-	nobody  = "\x00"        // skipped by a restore
+	nobody  = "\x00"        // skipped by a restore, or after a start
 	unknown = "\x00unknown" // the row of the block is damaged
 )
 
@@ -46,13 +48,19 @@ func (a *ids) apply(key, value []byte) error {
 	}
 	b.next.Store(b.start)
 	a.blocks = append(a.blocks, b)
-	a.open[b.Owner] = b
+	if b.Owner == nobody {
+		a.skipped = true
+		clear(a.open)
+	} else {
+		a.open[b.Owner] = b
+	}
 	return nil
 }
 
 // recovered is called after a start has loaded all rows. The file does not say which ids of a block were
 // issued, so it counts all as issued.
 func (a *ids) recovered() {
+	a.skipped = false
 	for _, b := range a.blocks {
 		b.next.Store(b.End)
 	}
@@ -93,14 +101,16 @@ func (s *Store) InitProducer(ctx context.Context, owner string) (store.ProducerI
 	return store.ProducerID{ID: id}, err
 }
 
-// newID returns an id that was never issued before.
+// newID returns an id that was never issued before, not even in a time that the disk has forgotten. Otherwise two
+// producers would share an id, and the equal records of one would pass for the other's retries.
 func (s *Store) newID(ctx context.Context, owner string) (int64, error) {
+	random := s.mayHaveGoneBack || store.WantsRandomID(ctx)
 	for {
 		if err := s.usable(); err != nil {
 			return 0, err
 		}
 		s.mu.RLock()
-		b := s.ids.open[owner]
+		b := s.ids.blockOf(owner, random)
 		s.mu.RUnlock()
 		if b != nil {
 			if id := b.next.Add(1) - 1; id < b.End {
@@ -108,10 +118,10 @@ func (s *Store) newID(ctx context.Context, owner string) (int64, error) {
 			}
 		}
 		err := s.control(ctx, func(g *group) error {
-			if b := s.ids.open[owner]; b != nil && b.next.Load() < b.End {
+			if b := s.ids.blockOf(owner, random); b != nil && b.next.Load() < b.End {
 				return nil // another call was faster
 			}
-			return s.ids.reserve(g, owner)
+			return s.ids.reserve(g, owner, random)
 		})
 		if err != nil {
 			return 0, err
@@ -119,11 +129,27 @@ func (s *Store) newID(ctx context.Context, owner string) (int64, error) {
 	}
 }
 
-// reserve creates a block for an owner.
-func (a *ids) reserve(g *group, owner string) error {
-	start := a.mark()
+// blockOf returns the open block of an owner, or nil. With random, it must lie behind this run's skip.
+func (a *ids) blockOf(owner string, random bool) *block {
+	if random && !a.skipped {
+		return nil
+	}
+	return a.open[owner]
+}
+
+// reserve creates a block for an owner. With random, it first skips a random number of blocks, once in each run.
+// There are ids for over a million such runs.
+func (a *ids) reserve(g *group, owner string, random bool) error {
+	mark := a.mark()
+	start := mark
+	if random && !a.skipped {
+		start += (1<<20 + rand.Int64N(1<<23)) * store.ProducerBlockSize
+	}
 	if start > sequence.Max {
 		return store.Errorf(store.CodeProducersExhausted, "all producer ids have been issued")
+	}
+	if start > mark {
+		g.put(row.InOwners, row.UIDKey(uint64(mark)), ownerRow{End: start, Owner: nobody})
 	}
 	g.put(row.InOwners, row.UIDKey(uint64(start)), ownerRow{End: min(start+store.ProducerBlockSize, sequence.Max+1), Owner: owner})
 	return nil

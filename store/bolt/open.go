@@ -47,12 +47,13 @@ var (
 // Open opens the data directory dir, or creates it, and recovers from whatever ended its last use. It
 // upgrades a store of an older format.
 func Open(dir string, o Options) (*Store, error) {
-	start := time.Now()
+	start, existed := time.Now(), vacant(dir) != nil
 	s, err := open(dir, o, o.Replica == nil, func(_ *Store, meta *metaRow) error { return meta.mayLead(o.Replica) })
 	if err != nil {
 		return nil, err
 	}
 	s.committing = true
+	s.openedAt, s.mayHaveGoneBack = s.clock.Now(), existed && o.Replica == nil
 	go s.run()
 	s.upkeep.Go(s.keepTidy)
 	s.upkeep.Go(s.maintain)

@@ -17,6 +17,7 @@ type topic struct {
 	partitions []*partition
 	consumers  map[string]*consumer // nil until there is one
 	waiting    waiters              // those who wait for records in several partitions
+	lastAt     int64                // arrival of the newest batch in any partition
 }
 
 // waiters are the channels of those who wait for records. A message means that they should look again.
@@ -117,8 +118,13 @@ func (p *partition) bytes() (n int64) {
 	return n
 }
 
-func (p *partition) bounds(history uint32) store.Bounds {
-	return store.Bounds{Earliest: p.earliest, HighWatermark: p.next(), TopicID: p.topic.ID, History: history, Ended: p.ended, Holes: p.erased.NextHole(p.earliest) < p.next(), Closed: p.topic.closed()}
+// boundsOf describes the ends of a partition. The caller holds mu or is the committer.
+func (s *Store) boundsOf(p *partition) store.Bounds {
+	return store.Bounds{
+		Earliest: p.earliest, HighWatermark: p.next(), TopicID: p.topic.ID, History: s.history, Ended: p.ended,
+		Holes: p.erased.NextHole(p.earliest) < p.next(), Closed: p.topic.closed(),
+		LastArrivalMs: p.topic.lastAt, OpenedMs: s.openedAt,
+	}
 }
 
 // wake wakes everyone who waits for the partition.

@@ -143,7 +143,7 @@ func (s *Store) walk(name store.Partition, offset int64) (*walk, error) {
 		return nil, err
 	}
 	defer s.mu.RUnlock()
-	w := &walk{s: s, p: p, offset: offset, bounds: p.bounds(s.history), recent: p.recent, removed: p.removed(), next: offset}
+	w := &walk{s: s, p: p, offset: offset, bounds: s.boundsOf(p), recent: p.recent, removed: p.removed(), next: offset}
 	if p.damaged != nil && offset >= w.bounds.HighWatermark {
 		return nil, p.damaged
 	}
@@ -278,7 +278,7 @@ func (w *walk) damaged(err error) error {
 	if w.p.gone {
 		return store.UnknownTopic(w.p.name.Topic)
 	}
-	if err := w.p.bounds(w.s.history).Check(w.offset); err != nil {
+	if err := w.s.boundsOf(w.p).Check(w.offset); err != nil {
 		return err
 	}
 	return damageIn(w.p, err)

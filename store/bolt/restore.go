@@ -36,6 +36,9 @@ type RestoreOptions struct {
 	Progress func(done, total int64)
 	// Convert, if it is not nil, may replace the received file before it is read as a store.
 	Convert func(ctx context.Context, path string) error
+	// Journal has the [journal.Files] that lay beside the copy, by name. With them, the copy may be the file of a store
+	// that was not closed.
+	Journal map[string]io.Reader
 }
 
 // mostSkipped is above all that skipped returns.
@@ -45,7 +48,8 @@ const mostSkipped = 1<<32 + 1<<38
 // generations of leases, and versions of topics. The old store may have issued more ids after the copy was
 // made. If the new one issued them again, two producers would share an id, and each would take the other's
 // batches for its own. Nobody issues four billion ids between two backups. The random part is for others that
-// are restored from the same copy. There are enough ids for 60,000 restores, each of a backup of the last one.
+// are restored from the same copy, and for the ids behind the old store's own skips. There are enough ids for 60,000
+// restores, each of a backup of the last one.
 func skipped() int64 { return 1<<32 + rand.Int64N(1<<38) }
 
 // Restore creates a data directory from a copy made by [Store.Backup], or from the file of a store that
@@ -77,6 +81,11 @@ func Restore(ctx context.Context, dir string, from io.Reader, o RestoreOptions) 
 	}
 	if o.Convert != nil {
 		if err := o.Convert(ctx, path); err != nil {
+			return nil, err
+		}
+	}
+	if len(o.Journal) > 0 {
+		if err := applyJournal(ctx, work, o.Journal); err != nil {
 			return nil, err
 		}
 	}
@@ -192,7 +201,7 @@ func adopt(db *bbolt.DB) error {
 	case err != nil:
 		return err
 	case old.Open:
-		return fmt.Errorf("%w: this file was copied from a server that was running or had been killed, so it lacks the newest records, which are in the journal; use oncelog backup, or stop the server normally before you copy the file", ErrApart)
+		return fmt.Errorf("%w: this file was copied from a server that was running or had been killed, so it lacks the newest records, which are in the journal; restore the whole directory, with its files journal.*", ErrApart)
 	}
 	return db.Update(func(tx *bbolt.Tx) error {
 		if err := upgradeFile(tx); err != nil {

@@ -16,7 +16,7 @@ func (s *Store) Trim(ctx context.Context, name store.Partition, before int64) (i
 		if err != nil {
 			return err
 		}
-		if b := p.bounds(s.history); before > b.HighWatermark {
+		if b := s.boundsOf(p); before > b.HighWatermark {
 			return b.Check(before)
 		}
 		if before > p.earliest && p.writersUnread(before) {

@@ -82,6 +82,10 @@ type fixed struct {
 	journal  *journal.Journal
 	clock    *clock.Clock
 	history  uint32
+	openedAt int64 // on the clock above
+	// mayHaveGoneBack means that the directory could be an old snapshot: this run has not created it, and no bucket
+	// has brought it up to date.
+	mayHaveGoneBack bool
 	// committing means that there is a committer. A follower has none.
 	committing bool
 
@@ -227,7 +231,7 @@ func (s *Store) Bounds(_ context.Context, p store.Partition) (store.Bounds, erro
 		return store.Bounds{}, err
 	}
 	defer s.mu.RUnlock()
-	return pt.bounds(s.history), nil
+	return s.boundsOf(pt), nil
 }
 
 // Wait returns when one of some partitions has grown; see [store.Engine].

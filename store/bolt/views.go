@@ -21,7 +21,7 @@ func (s *Store) Partition(ctx context.Context, name store.Partition) (store.Part
 		return store.PartitionInfo{}, err
 	}
 	defer s.mu.RUnlock()
-	out := store.PartitionInfo{Partition: p.name, Bounds: p.bounds(s.history), Producers: p.producers.live.Len()}
+	out := store.PartitionInfo{Partition: p.name, Bounds: s.boundsOf(p), Producers: p.producers.live.Len()}
 	if p.damaged != nil {
 		out.Damage = p.damaged.Detail
 	}

@@ -141,6 +141,7 @@ func (w *Writer) PartitionEvents(p *Part) (*Cursor, error) {
 		w.behind = NewCursor(&p.Stored.Bounds, p.Partition, p.From)
 		w.position("from " + strconv.FormatInt(p.From, 10)) // for a client that reconnects before the first record
 	}
+	w.behind.LastArrivalMs = p.Stored.Bounds.LastArrivalMs
 	err := w.Records(p)
 	w.behind.Offsets[0] = p.End
 	return &w.behind, err

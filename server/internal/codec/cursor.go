@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"hash/fnv"
+	"iter"
 
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/store"
@@ -19,14 +20,23 @@ type Cursor struct {
 	Partition int     // the one to read next, or the only one
 	Offsets   []int64 // of the next record in each partition, or in the only one
 	Beyond    []int64 // the same for partitions that another server of a cluster knows, and this one not yet
+	// LastArrivalMs is a time after which no record before the offsets has arrived; 0: unknown. Take it from bounds that
+	// are no older than the offsets. Otherwise an append in between makes a good cursor look lost.
+	LastArrivalMs int64
 }
 
-// cursorVersion is the first byte of a cursor. It keeps a cursor from consisting only of digits.
-const cursorVersion = 1
+// The first byte of a cursor is its version, which also keeps it from consisting only of digits.
+const (
+	untimedCursor = 1 // gateways make only these, so older gateways can read all of theirs
+	timedCursor   = 2 // has LastArrivalMs after the partition
+)
+
+// maxCursorBytes is more than any cursor has. One in a body could otherwise take many times its size in memory.
+const maxCursorBytes = 12 * store.MaxPartitions
 
 // NewCursor returns a cursor in the topic and the history of b.
 func NewCursor(b *store.Bounds, partition int, offsets ...int64) Cursor {
-	return Cursor{topic: topicHash(b.TopicID), History: b.History, Partition: partition, Offsets: offsets}
+	return Cursor{topic: topicHash(b.TopicID), History: b.History, Partition: partition, Offsets: offsets, LastArrivalMs: b.LastArrivalMs}
 }
 
 func topicHash(id string) uint64 {
@@ -41,10 +51,14 @@ func (c *Cursor) String() string { return string(c.append(nil)) }
 // append appends what String returns.
 func (c *Cursor) append(to []byte) []byte {
 	var memory [64]byte
-	b := append(memory[:0], cursorVersion)
+	b := append(memory[:0], untimedCursor)
 	b = binary.BigEndian.AppendUint64(b, c.topic)
 	b = binary.BigEndian.AppendUint32(b, c.History)
 	b = binary.AppendUvarint(b, uint64(c.Partition))
+	if c.LastArrivalMs > 0 {
+		b[0] = timedCursor
+		b = binary.AppendUvarint(b, uint64(c.LastArrivalMs))
+	}
 	for _, offsets := range [][]int64{c.Offsets, c.Beyond} {
 		for _, offset := range offsets {
 			b = binary.AppendUvarint(b, uint64(offset))
@@ -58,8 +72,11 @@ func (c *Cursor) append(to []byte) []byte {
 func ParseCursor(at, text string) (*Cursor, error) {
 	const fixed, sum = 1 + 8 + 4, 4
 	foreign := problem.Malformed(at, "is not what a read has given, or not the whole of it")
+	if len(text) > maxCursorBytes {
+		return nil, foreign
+	}
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
-	if err != nil || len(b) < fixed+sum || b[0] != cursorVersion {
+	if err != nil || len(b) < fixed+sum || b[0] != untimedCursor && b[0] != timedCursor {
 		return nil, foreign
 	}
 	b, crc := b[:len(b)-sum], binary.BigEndian.Uint32(b[len(b)-sum:])
@@ -68,6 +85,7 @@ func ParseCursor(at, text string) (*Cursor, error) {
 		return nil, foreign
 	}
 	c := &Cursor{topic: binary.BigEndian.Uint64(b[1:]), History: binary.BigEndian.Uint32(b[9:]), Partition: int(partition)}
+	timed := b[0] == timedCursor
 	for b = b[fixed+n:]; len(b) > 0; b = b[n:] {
 		var offset uint64
 		if offset, n = binary.Uvarint(b); n <= 0 || offset > sequence.Max {
@@ -75,7 +93,27 @@ func ParseCursor(at, text string) (*Cursor, error) {
 		}
 		c.Offsets = append(c.Offsets, int64(offset))
 	}
+	if timed {
+		if len(c.Offsets) == 0 || c.Offsets[0] == 0 {
+			return nil, foreign
+		}
+		c.LastArrivalMs, c.Offsets = c.Offsets[0], c.Offsets[1:]
+	}
 	return c, nil
+}
+
+// Positions yields each partition that the cursor has an offset for, with that offset.
+func (c *Cursor) Positions() iter.Seq2[int, int64] {
+	return func(yield func(int, int64) bool) {
+		for number, offset := range c.Offsets {
+			if len(c.Offsets) == 1 {
+				number = c.Partition
+			}
+			if !yield(number, offset) {
+				return
+			}
+		}
+	}
 }
 
 // Offset returns the position in a partition. In one that was added after the cursor was made, that is 0.

@@ -11,7 +11,8 @@ import (
 )
 
 // Transaction decodes the body of a transaction. It calls key for the idempotency key if there are appends.
-func Transaction(body []byte, key func() (*store.Key, error)) (store.Unit, error) {
+// It also returns the cursor in within of each commit, or nil.
+func Transaction(body []byte, key func() (*store.Key, error)) (store.Unit, []*Cursor, error) {
 	d := newDecoder(body)
 	defer d.release()
 	t := transaction{decoder: d, pid: -1, epoch: -1}
@@ -22,7 +23,7 @@ func Transaction(body []byte, key func() (*store.Key, error)) (store.Unit, error
 	if err == nil {
 		err = t.identify()
 	}
-	return t.unit, err
+	return t.unit, t.within, err
 }
 
 // transaction decodes the body of a transaction.
@@ -31,6 +32,7 @@ type transaction struct {
 	unit       store.Unit
 	pid, epoch int64
 	parts      []Identity // one for each append
+	within     []*Cursor  // one for each commit
 }
 
 func (t *transaction) decode() error {
@@ -88,7 +90,7 @@ func (t *transaction) commit() error {
 	}
 	var partition int64
 	var c store.PositionCommit
-	var done string
+	var done, within string
 	d := t.decoder
 	_, err := d.object([]member{
 		{name: "topic", to: &c.Partition.Topic, required: true},
@@ -97,6 +99,7 @@ func (t *transaction) commit() error {
 		{name: "nextOffset", to: &c.NextOffset, required: true},
 		{name: "generation", to: &c.Generation, required: true},
 		{name: "done", to: &done},
+		{name: "within", to: &within},
 	})
 	if err != nil {
 		return err
@@ -107,8 +110,14 @@ func (t *transaction) commit() error {
 	if c.Done, err = offsets.ParseAtMost(done, offsets.MaxStoredRanges); err != nil {
 		d.limiter.refuse(d.at("/done"), err.Error())
 	}
+	var cursor *Cursor
+	if within != "" {
+		if cursor, err = ParseCursor(d.at("/within"), within); err != nil {
+			return err
+		}
+	}
 	c.Partition.Number = int(partition)
-	t.unit.Positions = append(t.unit.Positions, c)
+	t.unit.Positions, t.within = append(t.unit.Positions, c), append(t.within, cursor)
 	return nil
 }
 

@@ -26,6 +26,7 @@ const (
 	CodeWriterSilent   = "writer-silent"
 	CodeTookOver       = "took-over"
 	CodeRestored       = "restored"
+	CodeRolledBack     = "rolled-back"
 )
 
 // codeUse says which files outside of Go mention a code.
@@ -65,4 +66,5 @@ var codes = map[string]codeUse{
 	CodeWriterSilent:   {tag: true},
 	CodeTookOver:       {tag: true},
 	CodeRestored:       {tag: true, headline: true},
+	CodeRolledBack:     {tag: true, headline: true, alert: true},
 }

@@ -68,3 +68,15 @@ func restoredAt(st store.Engine) (time.Time, error) {
 		after = page[len(page)-1].Name
 	}
 }
+
+// NoteRollback records that a client's cursor has shown a store that went back in time without a restore.
+func (m *Monitor) NoteRollback() {
+	m.Note(Incident{
+		Code: CodeRolledBack, Urgent: restoreUrgent,
+		Sentence: func(string, int64) string {
+			return "A client has read records that the store no longer has, so the server was started on an older copy of its data, such as a snapshot of its disk."
+		},
+		Advice: "Newer records are missing, erased records and revoked tokens are back, and pushes have not been paused. " +
+			`The steps to take are under "After a restore" in docs/recovery.md.`,
+	})
+}

@@ -14,7 +14,7 @@ export const words = {
   "out-of-order-sequence": "gap", "producer-fenced": "fenced", "sequence-reused": "reused", "sequence-overlap": "overlap", "producer-expired": "expired",
   "hook-refused": "webhook", "push-blocked": "push", "push-trimmed": "push", "secret-key": "secret key",
   "dead-letters": "dead letters", "consumer-stuck": "consumer", "hook-id-reused": "webhook", "hook-outage": "outage",
-  "append-by-get": "sender", "took-over": "takeover", "writer-silent": "writer", restored: "restore",
+  "append-by-get": "sender", "took-over": "takeover", "writer-silent": "writer", restored: "restore", "rolled-back": "rollback",
   "push-behind": "push", "consumer-behind": "consumer", "workers-stopped": "consumer",
 };
 
@@ -26,7 +26,7 @@ export const headlines = {
   "hook-id-reused": "An event id was reused.", "hook-outage": "Webhooks may have been missed.",
   "append-by-get": "A sender's records are not being stored.", restored: "The store was restored from a backup.",
   "push-behind": "A push is behind.", "consumer-behind": "A consumer is behind.", "workers-stopped": "A consumer has no worker.",
-  "bucket-locked": "The bucket cannot delete.",
+  "bucket-locked": "The bucket cannot delete.", "rolled-back": "The store has gone back in time.",
 };
 
 /** The verdicts for what holds a push up, by the cause of its finding. */

@@ -40,3 +40,8 @@ func tryLock(dir string, how int) (*os.File, error) {
 	}
 	return f, nil
 }
+
+// KeepServersOut keeps servers from opening a store's file until f is closed. It returns false if one has it open already.
+func KeepServersOut(f *os.File) bool {
+	return !errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
+}

@@ -1,0 +1,106 @@
+package server
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/store"
+)
+
+// A server that starts on a snapshot of its disk cannot know that it has gone back in time, and gives the lost offsets to
+// new records. A reader that went on from its old offset would skip those. But arrival times never go back, so no record
+// before a good cursor has arrived after the time in that cursor.
+
+// checkRollback fails with position-lost if the store has lost records before a client's cursor, which may be nil. A store
+// goes back only between two runs, so once for each request is enough. It leaves a cursor of another topic, and one
+// that a restore has undone, to [codec.Cursor.Lost].
+func (s *Server) checkRollback(ctx context.Context, st store.Engine, topic string, c *codec.Cursor) error {
+	if c == nil || c.LastArrivalMs == 0 {
+		return nil
+	}
+	for number, offset := range c.Positions() {
+		if offset == 0 {
+			continue
+		}
+		p := store.Partition{Topic: topic, Number: number}
+		b, err := st.Bounds(store.Peek(ctx), p)
+		var lost bool
+		switch {
+		case isGone(err):
+			return nil // the request itself will say so
+		case err != nil:
+			return err
+		case c.Lost(&b, offset) != nil:
+			return nil
+		case offset > b.HighWatermark:
+			lost = true
+		case c.LastArrivalMs > b.OpenedMs, c.LastArrivalMs == b.LastArrivalMs:
+			return nil // this run has made the cursor, or the topic is as it was then, so ordinary reads end here
+		default:
+			if lost, err = arrivedAfter(ctx, st, p, offset-1, c.LastArrivalMs); err != nil {
+				return err
+			}
+		}
+		if lost {
+			return s.rolledBack(ctx, st, b)
+		}
+	}
+	return nil
+}
+
+func isGone(err error) bool {
+	return store.CodeOf(err) == store.CodeUnknownTopic || store.CodeOf(err) == store.CodeUnknownPartition
+}
+
+// arrivedAfter reports whether a record is known to have arrived after a time. An erased record still has the time of its
+// batch. A trimmed or damaged one has none, and must not stop the readers behind it.
+func arrivedAfter(ctx context.Context, st store.Engine, p store.Partition, offset, ms int64) (bool, error) {
+	partitions, ok := store.As[store.Partitions](st)
+	if !ok {
+		return false, nil
+	}
+	headers, err := partitions.Headers(ctx, p, offset, 1)
+	if code := store.CodeOf(err); code == store.CodeRecordsTrimmed || code == store.CodeRecordsDamaged {
+		return false, nil
+	}
+	return len(headers) > 0 && headers[0].AppendedAt.UnixMilli() > ms, err
+}
+
+// rolledBack tells the operator that a cursor has shown a rollback, and returns the error for its client.
+func (s *Server) rolledBack(ctx context.Context, st store.Engine, b store.Bounds) error {
+	if err := store.Confirm(ctx, st); err != nil { // a writer that has been replaced lacks the newest records too
+		return err
+	}
+	s.monitor.NoteRollback()
+	return &store.Error{
+		Code: store.CodePositionLost, Bounds: &b,
+		Detail: "the server was started on an older copy of its data, which did not have the records before this position",
+	}
+}
+
+// checkWithin fences a worker whose records the store no longer has. Its lease may have survived a rollback, and its commit
+// would then pass new records that nobody has handled. cursors has one for each position of the unit, or nil.
+func (s *Server) checkWithin(ctx context.Context, st store.Engine, u *store.Unit, cursors []*codec.Cursor) error {
+	for i, c := range cursors {
+		if c == nil {
+			continue
+		}
+		p := u.Positions[i].Partition
+		b, err := st.Bounds(store.Peek(ctx), p)
+		if isGone(err) {
+			continue // the engine refuses the commit, or recognises its retry
+		}
+		if err == nil {
+			err = s.checkRollback(ctx, st, p.Topic, c)
+		}
+		if store.CodeOf(err) == store.CodePositionLost || err == nil && c.Lost(&b, u.Positions[i].NextOffset) != nil {
+			fenced := store.Errorf(store.CodeConsumerFenced, "the store no longer has the records that were read up to the cursor in within; claim again")
+			return cmp.Or(store.Confirm(ctx, st), u.Fault("commits", i, fenced))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,42 @@
+package bolt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+
+	"github.com/oncelog/oncelog/store/journal"
+)
+
+// applyJournal moves the newest changes from the copy of a journal into the file in dir, as a start and a normal stop
+// would. It leaves no journal behind.
+func applyJournal(ctx context.Context, dir string, files map[string]io.Reader) error {
+	for _, name := range journal.Files {
+		if from := files[name]; from != nil {
+			if err := receive(ctx, filepath.Join(dir, name), from, nil); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+		}
+	}
+	s, err := open(dir, Options{}, false, func(s *Store, meta *metaRow) error {
+		if meta.Attachment != nil && !meta.Open { // see Leave
+			return s.dropJournal(meta)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if err = s.failed(); err == nil {
+		err = s.flush()
+	}
+	if err == nil {
+		err = s.mark(false)
+	}
+	if errors.Is(err, journal.ErrDamaged) {
+		err = fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return errors.Join(err, s.closeFiles(), removeJournal(dir))
+}
