@@ -312,17 +312,17 @@ def fill_record_keys(s: Server) -> list[Json]:
 
 
 def fill_done(s: Server, target: Target) -> list[Json]:
-    """Adds a worker with 500 ranges of done offsets and a dead letter among them, and a paused concurrent push."""
+    """Adds a worker with 600 ranges of done offsets and a dead letter among them, and a paused concurrent push."""
     for name in "scattered", "scattered-failed":
         s.do(request("PUT", f"/topics/{name}", {"partitions": 1, **LASTING}))
-    s.do(request("POST", partition("scattered") + "/batches", {"records": [{"value": n} for n in range(1002)]}))
+    s.do(request("POST", partition("scattered") + "/batches", {"records": [{"value": n} for n in range(1204)]}))
     worker, wide = "/topics/scattered/consumers/worker", "/topics/scattered-failed/consumers/wide"
     s.do(request("PUT", wide + "/push", {"url": f"http://{target.address}/wide", "concurrency": 16}))
     s.do(request("PATCH", wide + "/push", {"paused": True}))
     time.sleep(1)  # until its worker has stopped
     claim = s.do(request("POST", worker + "/claim", {"member": "w1", "limit": 1}))["claims"][0]
     position = {"nextOffset": 2, "generation": claim["generation"]}
-    s.do(request("PUT", worker + "/partitions/0", position | {"done": ",".join(map(str, range(5, 1002, 2)))}))
+    s.do(request("PUT", worker + "/partitions/0", position | {"done": ",".join(map(str, range(5, 1204, 2)))}))
     headers = [{"name": "oncelog-origin", "value": "scattered/0/3"}, {"name": "oncelog-error", "value": "KeyError"}]
     letter = {"topic": "scattered-failed", "partition": 0, "records": [{"value": 3, "headers": headers}]}
     commit = position | {"topic": "scattered", "consumer": "worker", "partition": 0, "done": "3"}
@@ -331,6 +331,25 @@ def fill_done(s: Server, target: Target) -> list[Json]:
     paths = [worker, worker + "/dead-letters", wide + "/push"]
     paths += [f"/topics/scattered/story?partition=0&offset={offset}" for offset in (1, 3, 4, 5)]
     return [giving_up, *(request("GET", p) for p in paths)]
+
+
+def fill_past(s: Server, target: Target) -> list[Json]:
+    """Adds a scheduled consumer that has skipped a record, a push with a rate and a former filter, and a cursor."""
+    s.do(request("PUT", "/topics/past", {"partitions": 1, **LASTING}))
+    records = [{"value": {"type": kind}} for kind in ("paid", "other", "paid", "paid")]
+    s.do(request("POST", partition("past") + "/batches", {"records": records}))
+    nightly, slow = "/topics/past/consumers/nightly", "/topics/past/consumers/slow"
+    for position, handled in (1, True), (2, False), (3, True):
+        s.do(request("PUT", nightly + "/partitions/0", {"nextOffset": position, "handled": handled}))
+    s.do(request("PATCH", nightly, {"scheduled": True}))
+    settings = {"url": f"http://{target.address}/slow", "rate": 20, "filter": {"body:/type": ["paid"]}}
+    s.do(request("PUT", slow + "/push", settings))
+    wait_for("the push with a rate", lambda: s.do(request("GET", slow))["lag"] == 0)
+    s.do(request("PATCH", slow + "/push", {"filter": None, "paused": True}))
+    cursor = s.do(request("GET", "/topics/past/records?limit=2"))["cursor"]
+    paths = [nightly, slow + "/push", f"{partition('past')}/records?cursor={cursor}"]
+    paths += [f"/topics/past/story?partition=0&offset={offset}" for offset in range(4)]
+    return [request("GET", p) for p in paths]
 
 
 def fill_removals(s: Server) -> list[Json]:
@@ -505,7 +524,7 @@ def make(binary: Path, writer: Path, kind: str, work: Path) -> Path:
     try:
         webhooks = fill_webhooks(s, target)  # its requests go last, because they resume a push
         writes = fill_keys(s) + fill_record_keys(s) + fill_removals(s) + fill_erased_letter(s, target)
-        writes += fill_done(s, target)
+        writes += fill_done(s, target) + fill_past(s, target)
         writes += fill_packs(s)  # it runs the last round of tidying
         writes += fill(s) + fill_erasures(s) + fill_endings(s) + fill_streams(s) + webhooks
         if is_backup:
