@@ -110,7 +110,9 @@ func (u *user) contents() []any {
 	out := []any{topics, err}
 	add := func(v any, err error) { out = append(out, v, fmt.Sprint(err)) }
 	for _, p := range u.parts {
-		add(u.Partition(ctx, p))
+		info, err := u.Partition(ctx, p)
+		info.OpenedMs = 0 // each run has its own
+		add(info, err)
 		add(batches(u.Store, p))
 		add(u.PartitionProducers(ctx, p, -1, 1000))
 		add(u.Consumer(ctx, p.Topic, "c"))
