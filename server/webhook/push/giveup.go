@@ -1,7 +1,7 @@
 package push
 
 import (
-	"context"
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -23,7 +23,7 @@ const (
 
 // letter is a record that is due to become a dead letter. It is delayed in the window meanwhile, so its key waits.
 type letter struct {
-	topic   string
+	topic   string // "": the record is only skipped, through a [skippingLog]
 	record  *Record
 	release func()
 	last    Attempt
@@ -60,7 +60,11 @@ func (l *lane) storeLetters() {
 	l.w.mu.Unlock()
 	for len(due) > 0 {
 		batch := due[:l.batchSize(due)]
-		l.bury(batch)
+		if log, ok := l.w.o.Log.(skippingLog); ok && batch[0].topic == "" {
+			l.skip(log, batch[0])
+		} else {
+			l.bury(batch)
+		}
 		due = due[len(batch):]
 		l.update(func() { l.due = append([]*letter(nil), l.due[len(batch):]...) })
 		for _, d := range batch {
@@ -90,27 +94,61 @@ func (l *lane) batchSize(due []*letter) int {
 // An engine takes letters only with a commit whose offsets are all new, so each record gets one. The progress therefore
 // goes first, in a commit of its own: if an earlier commit of it had lost its answer, the letters would be refused.
 func (l *lane) bury(batch []*letter) {
-	var err error
 	if l.progress() != l.committed || l.doubtful() {
-		err = l.commit()
-	}
-	if err == nil {
-		err = l.writeLetters(batch)
-		if len(batch) > 1 && l.held.Err() == nil && concernsOneLetter(err) {
-			for i := range batch {
-				l.settleLetters(batch[i:i+1], l.writeLetters(batch[i:i+1]))
-			}
+		if err := l.commit(); err != nil {
+			l.settleLetters(batch, err)
 			return
 		}
 	}
-	l.settleLetters(batch, err)
+	missing, err := l.tryLetters(batch)
+	for len(batch) > 1 && len(missing) > 0 && l.held.Err() == nil && (err == nil || concernsOneLetter(err)) {
+		var refused []*letter
+		refused, err = l.tryLetters(missing[:1])
+		l.settleLetters(refused, err)
+		missing = missing[1:]
+	}
+	l.settleLetters(missing, cmp.Or(err, l.held.Err()))
+}
+
+// tryLetters writes some letters in one transaction. It finishes the records that have a letter then, and returns the
+// other letters with the transaction's error.
+//
+// An error does not tell which are stored. A transaction can land after its timeout, and its records then fail again
+// together with others. The engine refuses that second transaction, in which only some records have a letter.
+func (l *lane) tryLetters(batch []*letter) (missing []*letter, err error) {
+	var stored progress
+	if err = l.writeLetters(batch); err != nil {
+		stored = l.checkLease()
+	}
+	for i, d := range batch {
+		if err == nil || stored.has(d.record.Offset) {
+			l.settleLetters(batch[i:i+1], nil)
+		} else {
+			missing = append(missing, d)
+		}
+	}
+	return missing, err
+}
+
+// skip moves the position past a record without counting it as handled, which ends the lease. A seek is not fenced, so
+// a commit first shows that the lane still has the partition.
+func (l *lane) skip(log skippingLog, d *letter) {
+	ctx, cancel := l.w.callContext()
+	defer cancel()
+	if l.commit() == nil && log.Skip(ctx, l.Lease, d.record.Offset) == nil {
+		l.lose() // first, or the next record would start, and be sent again under the next lease
+		l.update(func() { l.giveUp(&d.last) })
+		return
+	}
+	l.doubt() // the seek may have landed
+	l.update(func() { l.retryInstead(&d.last) })
 }
 
 // concernsOneLetter reports whether a transaction may have been refused for only some of its letters, such as one whose
-// record has just been erased.
+// record has just been erased, or has a letter already.
 func concernsOneLetter(err error) bool {
 	code := store.CodeOf(err)
-	return code == store.CodeConsumerFenced || code == store.CodeTooLarge || code == store.CodeInvalidArgument
+	return code == store.CodeConsumerFenced || code == store.CodeOffsetBehind || code == store.CodeTooLarge || code == store.CodeInvalidArgument
 }
 
 // writeLetters commits letters together with their records.
@@ -131,10 +169,7 @@ func (l *lane) writeLetters(batch []*letter) error {
 	if len(batch) > 1 { // another set of letters must not be taken for a retry either
 		letters[0].IdempotencyKey += fmt.Sprintf(".%.8x", sha256.Sum256(with.done.Append(nil)))
 	}
-	if err := l.write(with, letters); err != nil && !l.isDone(first.Offset) {
-		return err
-	}
-	return nil
+	return l.write(with, letters)
 }
 
 // settleLetters finishes the records of some letters, or else notes why they were not stored.
@@ -148,9 +183,6 @@ func (l *lane) settleLetters(batch []*letter, refusal error) {
 			l.giveUp(a)
 			continue
 		}
-		if a.unanswered == causeClosed {
-			w.gaveUpOnClosed = false
-		}
 		a.Error = letterRefused + string(store.CodeOf(refusal))
 		if e, ok := errors.AsType[*store.Error](refusal); ok {
 			a.Error += ": " + e.Detail
@@ -158,27 +190,17 @@ func (l *lane) settleLetters(batch []*letter, refusal error) {
 		if f := w.failureAt(l.Partition, a.Offset); f != nil {
 			f.noteResult(a)
 		}
-		// The letter of a record that has just been erased is refused too, and a new page shows that at once. If the
-		// record is still there, beginRequest makes it wait for its retry.
-		l.pages.clear()
-		l.wakeAt(a.Offset, time.Now())
+		l.retryInstead(a)
 	}
 }
 
-// isDone finds out whether a dead letter was stored although its commit has failed, as when only the answer is lost.
-// The error cannot tell, nor whether the lease is lost: the letter of an erased record is refused as fenced too.
-func (l *lane) isDone(offset int64) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
-	defer cancel()
-	positions, err := l.w.o.Log.Positions(ctx)
-	if err != nil || l.Partition >= len(positions) {
-		l.doubt()
-		return false
+// retryInstead takes a record back that could not be given up. The caller holds Worker.mu.
+func (l *lane) retryInstead(last *Attempt) {
+	if last.unanswered == causeClosed {
+		l.w.gaveUpOnClosed = false
 	}
-	p := &positions[l.Partition]
-	if p.Generation != 0 && p.Generation != l.Generation {
-		l.lose()
-		return false
-	}
-	return p.Next > offset || p.Done.Contains(offset)
+	// The letter of a record that has just been erased is refused too, and a new page shows that at once. If the
+	// record is still there, beginRequest makes it wait for its retry.
+	l.pages.clear()
+	l.wakeAt(last.Offset, time.Now())
 }

@@ -17,8 +17,8 @@ const (
 	claimsFirstFor = 2 * time.Second
 	// renewEvery is the longest time between two commits.
 	renewEvery = 4 * time.Second
-	// trustFor is how long after a commit has begun its lease is relied on.
-	trustFor = LeaseTime / 3
+	// trustFor is how long after a commit has begun its lease is relied on. The other half is for the requests under way.
+	trustFor = LeaseTime / 2
 )
 
 // progress is the first offset that is not done, and the later ones that are.
@@ -26,6 +26,9 @@ type progress struct {
 	next int64
 	done offsets.Set
 }
+
+// has reports whether an offset is done.
+func (p progress) has(offset int64) bool { return offset < p.next || p.done.Contains(offset) }
 
 // lease is the part of a lane that keeps its partition claimed, and commits the progress in it.
 type lease struct {
@@ -84,25 +87,51 @@ func (l *lane) progress() progress {
 func (l *lane) startCommitter() (stop func()) {
 	ctx, cancel := context.WithCancel(l.held)
 	var running sync.WaitGroup
-	running.Go(func() {
-		for l.awaitCommit(ctx) {
-			_ = l.commit() //nolint:contextcheck // it must also work after ctx has ended; a failure makes the lease doubtful
-		}
-	})
+	running.Go(func() { l.keepCommitting(ctx) })
 	return func() {
 		cancel()
 		running.Wait()
 	}
 }
 
+// keepCommitting is the committer. The engine writes all ranges for each commit, and appends to other topics would wait for
+// that. So with many ranges it commits only to renew the lease, and after other progress just looks out for a seek.
+//
+//nolint:contextcheck // a call must outlast ctx
+func (l *lane) keepCommitting(ctx context.Context) {
+	for renewAt := time.Now().Add(renewEvery); l.awaitCommit(ctx, renewAt); {
+		if l.committed.done.Len() > offsets.MaxRanges && !l.doubtful() && time.Now().Before(renewAt) {
+			l.checkLease()
+			continue
+		}
+		_ = l.commit() // a failure makes the lease doubtful
+		renewAt = time.Now().Add(renewEvery)
+	}
+}
+
+// checkLease asks the log whether the lane still has its lease, and returns the stored progress if so. An error of a commit
+// cannot always tell, because the letter of an erased record is refused as fenced too.
+func (l *lane) checkLease() (stored progress) {
+	ctx, cancel := l.w.callContext()
+	defer cancel()
+	positions, err := l.w.o.Log.Positions(ctx)
+	if err != nil || l.Partition >= len(positions) {
+		l.doubt()
+		return progress{}
+	}
+	p := &positions[l.Partition]
+	if p.Generation != 0 && p.Generation != l.Generation {
+		l.lose()
+		return progress{}
+	}
+	return progress{p.Next, p.Done}
+}
+
 // awaitCommit waits until the next commit is due, and stores dead letters meanwhile. It returns false when ctx ends.
-func (l *lane) awaitCommit(ctx context.Context) bool {
-	due, moved := time.Now().Add(renewEvery), l.moved
-	switch {
-	case l.doubtful():
+func (l *lane) awaitCommit(ctx context.Context, renewAt time.Time) bool {
+	due, moved := renewAt, l.moved
+	if l.doubtful() {
 		due, moved = time.Now().Add(afterError), nil
-	case l.committed.done.Len() > offsets.MaxRanges:
-		moved = nil // the engine writes all ranges for each commit, and appends to other topics would wait for that
 	}
 	latest := due
 	for ctx.Err() == nil && time.Now().Before(due) {
@@ -165,7 +194,7 @@ func refusesRanges(err error) bool {
 
 // write makes one call to the log. Only a [bulkLog] takes several letters.
 func (l *lane) write(p progress, letters []DeadLetter) error {
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+	ctx, cancel := l.w.callContext()
 	defer cancel()
 	if log, ok := l.w.o.Log.(bulkLog); ok && len(letters) > 1 {
 		return log.CommitLetters(ctx, l.Lease, p.next, p.done, letters)

@@ -45,6 +45,12 @@ type bulkLog interface {
 	CommitLetters(ctx context.Context, l store.Lease, next int64, done offsets.Set, letters []DeadLetter) error
 }
 
+// skippingLog is a [Log] that can tell a record that [Target.Skip] has passed from a delivered one.
+type skippingLog interface {
+	// Skip seeks past the record at the position, which ends the lease.
+	Skip(ctx context.Context, l store.Lease, offset int64) error
+}
+
 // Position is where a consumer is in a partition.
 type Position struct {
 	Next     int64 // committed

@@ -229,10 +229,11 @@ func (l *lane) endRequest(t task, r *Record, a *Attempt, release func()) (become
 
 	l.window.Fail(t.offset)
 	f := w.addFailure(t.stint.plan, r, a)
+	_, logSkips := w.o.Log.(skippingLog)
 	switch {
 	case !l.givesUp(target, f, a):
 		l.wakeAt(t.offset, a.RetryAt)
-	case target.Skip:
+	case target.Skip && !(logSkips && l.inOrder):
 		l.giveUp(a)
 	default:
 		l.due = append(l.due, &letter{topic: target.DeadLetterTopic, record: r, release: release, last: *a})

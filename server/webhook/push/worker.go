@@ -14,11 +14,12 @@ import (
 const LeaseTime = 30 * time.Second
 
 const (
-	claimWait   = time.Minute     // before a worker looks at the positions again
-	pausedLook  = 5 * time.Second // the same while it is paused
-	keepAlive   = time.Hour       // between the claims of a paused worker, without which Kafka forgets the consumer
-	callTimeout = 5 * time.Second // of calls to the log that do not wait for records
-	afterError  = time.Second     // before such a call is tried again
+	claimWait   = time.Minute      // before a worker looks at the positions again
+	pausedLook  = 5 * time.Second  // the same while it is paused
+	keepAlive   = time.Hour        // between the claims of a paused worker, without which Kafka forgets the consumer
+	callTimeout = trustFor         // of calls to the log that do not wait for records; a commit is of use until then
+	afterError  = time.Second      // before such a call is tried again
+	closeTime   = 10 * time.Second // for all calls of a closed worker together, after its grace
 )
 
 // Options configure a [Worker].
@@ -46,6 +47,8 @@ type Worker struct {
 	o       Options
 	sending context.Context //nolint:containedctx // outlives calls: it ends the requests under way
 	abort   context.CancelFunc
+	calling context.Context //nolint:containedctx // the same for the calls to the log
+	hangUp  context.CancelFunc
 	done    chan struct{} // closed when the worker and all its lanes have ended
 	running sync.WaitGroup
 	started time.Time
@@ -81,6 +84,7 @@ func Start(o Options, t *Target) *Worker {
 		limit: limit{most: 1, tenths: 10},
 	}
 	w.sending, w.abort = context.WithCancel(context.Background())
+	w.calling, w.hangUp = context.WithCancel(context.Background())
 	w.alarm, w.history.since = w.newAlarm(w.schedule), w.started
 	w.replace(t)
 	go w.run()
@@ -123,7 +127,7 @@ func (w *Worker) current() (p *plan, closed bool) {
 }
 
 // Close pauses the worker for good, and aborts the requests that are still under way after grace. The channel is
-// closed when the worker has committed and given its leases back.
+// closed when the worker has committed and given its leases back, or has tried to for ten more seconds.
 func (w *Worker) Close(grace time.Duration) <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -132,6 +136,7 @@ func (w *Worker) Close(grace time.Duration) <-chan struct{} {
 		w.replace(nil)
 		w.plan.end()
 		time.AfterFunc(grace, w.abort)
+		time.AfterFunc(grace+closeTime, w.hangUp)
 	}
 	return w.done
 }
@@ -268,8 +273,13 @@ func (w *Worker) snapshot() map[int]bool {
 	return own
 }
 
+// callContext returns the context for a call to the log that must go on after a pause or the end of a lease.
+func (w *Worker) callContext() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(w.calling, callTimeout)
+}
+
 func (w *Worker) release(member string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+	ctx, cancel := w.callContext()
 	defer cancel()
 	err := w.o.Log.Release(ctx, member)
 	if err != nil {
