@@ -23,6 +23,9 @@ const (
 var rateForm = regexp.MustCompile(`^([1-9]\d{0,2}(?:[,_ ]\d{3})+|\d*\.?\d+(?:e[-+]?\d+)?) ?(?:r|reqs?|requests?)? ?` +
 	`(?:(?:/|p|per |an? |every ) ?(\d*\.?\d+)? ?([a-z]+))?$`)
 
+// ambiguousPoint matches a number such as 5.000, which is five to some people and five thousand to others.
+var ambiguousPoint = regexp.MustCompile(`(?:^|\D)([1-9]\d{0,2})\.(\d{3})(?:\D|$)`)
+
 // rateUnits are the times that a rate may be given for.
 var rateUnits = map[string]time.Duration{
 	"s": time.Second, "sec": time.Second, "secs": time.Second, "second": time.Second, "seconds": time.Second,
@@ -41,6 +44,9 @@ func (r *rate) UnmarshalText(text []byte) error {
 	count, seconds, ok := splitRate(given)
 	if !ok {
 		return fmt.Errorf("%q is not a rate; write requests a second, such as 20 or 0.5, or name the time, such as 100/m, 5000/h or 30/10s", text)
+	}
+	if parts := ambiguousPoint.FindStringSubmatch(given); parts != nil {
+		return fmt.Errorf("%q is ambiguous; write %s%s if the point separates thousands, or %[2]s.%[3]s0 if it is a decimal point", text, parts[1], parts[2])
 	}
 	perSecond := rate(count / seconds)
 	if count != 0 && (perSecond < minRate || perSecond > maxRate) {
@@ -76,5 +82,9 @@ func (r rate) String() string {
 			return strconv.FormatFloat(whole, 'f', 0, 64) + "/" + unit
 		}
 	}
-	return strconv.FormatFloat(float64(r), 'f', -1, 64) + "/s"
+	count := strconv.FormatFloat(float64(r), 'f', -1, 64)
+	if ambiguousPoint.MatchString(count) {
+		count += "0" // so that it can be typed again
+	}
+	return count + "/s"
 }
