@@ -53,8 +53,9 @@ type Control struct {
 	now     func() time.Time
 	state   atomic.Pointer[state]
 
-	signer    atomic.Pointer[TicketSigner] // nil: tickets end with the process
-	ticketKey [32]byte                     // signs those
+	signer         atomic.Pointer[TicketSigner] // nil: tickets end with the process
+	ticketKey      [32]byte                     // signs those
+	warnOfNoSigner sync.Once
 
 	// mu guards the fields below and allows one reload at a time.
 	mu     sync.Mutex

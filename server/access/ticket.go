@@ -79,6 +79,10 @@ func (c *Control) signLasting(ctx context.Context, caller *Caller, message []byt
 	signer := c.signer.Load()
 	switch {
 	case signer == nil:
+		c.warnOfNoSigner.Do(func() {
+			c.log.WarnContext(ctx, "tickets work only on this server, and only until it stops; "+
+				"to make them last, start all servers of this store with the same --secret-key-file")
+		})
 		return nil, store.Errorf(store.CodeUnsupported, "the tickets of this server end when it stops, so they last an hour at most; "+
 			"for longer ones, start all servers of this store with the same --secret-key-file")
 	case caller.ungranted():
