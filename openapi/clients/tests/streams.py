@@ -205,6 +205,17 @@ def check_failed_piece():
     answer.shows("one ", "gone")
 
 
+def check_failed_model():
+    answer = Answer()
+    answer.model.sendall(b"'one '\n1 / 0\n")
+    answer.shows("one ", "failed")
+    answer.reload()
+    answer.shows("one ", "failed")
+    until("the backend's error", lambda: "ZeroDivisionError" in Path("backend.log").read_text())
+    assert "closedAt" not in admin.get(answer.topic).json()
+    Path("backend.log").write_text("")
+
+
 def check_crashes(server, backend):
     answer = Answer()
     answer.write("Each ", "of ")
@@ -289,6 +300,8 @@ with ExitStack() as ends:
     as_written.shows("Each of these words arrives once. ", "done")
 
     abandoned.shows("Half ", "interrupted")
+    # It may be the connection that has died, so the page opens another one.
+    until("a new stream", lambda: abandoned.evaluate("1") and sum(abandoned.topic in s for s in browser.streams) > 1)
     admin.post(f"{abandoned.topic}/records", content="more", headers={"Content-Type": "text/plain"}).raise_for_status()
     abandoned.shows("Half more", "writing")
     admin.delete(abandoned.topic).raise_for_status()
@@ -301,6 +314,7 @@ with ExitStack() as ends:
     assert slow.evaluate("said.join()") == "done"
     assert Path("backend.log").read_text() == ""
 
+    check_failed_model()
     check_failed_piece()
     check_crashes(server, backend)
 print("docs/streams.md: the example works")
