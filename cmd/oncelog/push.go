@@ -9,6 +9,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/advice"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 )
@@ -130,13 +131,13 @@ func warnOfNoOrder(ctx context.Context, std *stdio, client *producer.Client, p *
 	}
 	if source, err := client.Source(ctx, p.Topic); err == nil && source.KeyFrom == "" {
 		fmt.Fprintf(std.err, "oncelog: the source of %s has no --key-from, so each event has its own record key, and with --concurrency no order remains; "+
-			"to keep each customer's events in order, run oncelog source update %[1]s --key-from PLACE\n", p.Topic)
+			"to keep each customer's events in order, run %s\n", p.Topic, advice.Command("source update", "--key-from PLACE", p.Topic))
 	}
 }
 
 func remindOfPause(std *stdio, p *openapi.Push) {
 	if p.Paused {
-		fmt.Fprintf(std.err, "oncelog: the push is paused; to start it, run oncelog push resume %s %s\n", p.Topic, p.Consumer)
+		fmt.Fprintf(std.err, "oncelog: the push is paused; to start it, run %s\n", advice.Command("push resume", "", p.Topic, p.Consumer))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/advice"
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
@@ -95,7 +96,8 @@ func (c *consumersSeekCmd) meansReplay() bool {
 func (c *consumersSeekCmd) printChoices(std *stdio, seeks []partitionSeek) {
 	offer := func(s partitionSeek) {
 		fmt.Fprintf(std.err, "  This %s:\n", seekEffect(s.skips(), s.repeats()))
-		fmt.Fprintf(std.err, "    oncelog consumers seek %s %s --partition %d --to %d%s\n", shellWord(c.Topic), shellWord(c.Consumer), s.partition, s.to, c.urlFlag())
+		flags := fmt.Sprintf("--partition %d --to %d%s", s.partition, s.to, c.urlFlag())
+		fmt.Fprintf(std.err, "    %s\n", advice.Command("consumers seek", flags, c.Topic, c.Consumer))
 	}
 	var others []partitionSeek
 	for _, s := range seeks {

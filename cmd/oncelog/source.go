@@ -9,6 +9,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/advice"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/server/webhook"
@@ -114,7 +115,8 @@ func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, command *kong.Contex
 	const githubBytes = 25 << 20
 	if c.Preset == "github" && source.MaxBytes < githubBytes {
 		fmt.Fprintf(std.err, "oncelog: GitHub sends up to 25 MB and never retries by itself, but this source takes only %s; "+
-			"start the server with --max-body-bytes 32MiB, and run oncelog topic update %s --max-batch-bytes 32MiB\n", byteSize(source.MaxBytes), c.Topic)
+			"start the server with --max-body-bytes 32MiB, and run %s\n",
+			byteSize(source.MaxBytes), advice.Command("topic update", "--max-batch-bytes 32MiB", c.Topic))
 	}
 	return writeItems(std, c.output, []openapi.Source{source}, sourceColumns)
 }

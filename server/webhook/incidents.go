@@ -59,7 +59,7 @@ func refusedBySource(topic, detail string) status.Incident {
 		Sentence: func(named string, times int64) string {
 			return fmt.Sprintf("%s refused for %s: %s.", counted(times, "webhook was", "webhooks were"), orSeveral(named), detail)
 		},
-		Advice: fmt.Sprintf("oncelog source show %s lists the reasons. Fix the cause, and then have the sender resend the events, because not every sender retries by itself.", topic),
+		Advice: status.Command("source show", "", topic) + " lists the reasons. Fix the cause, and then have the sender resend the events, because not every sender retries by itself.",
 	}
 }
 

@@ -261,9 +261,9 @@ func (c *watchedConsumer) finding(snapshot *letters.Snapshot, pushed bool) *open
 		then := fmt.Sprintf("and retry the letters with the lines that the status page shows for this consumer. "+
 			"Do not simply run the handler on %s, which may have the letters of other consumers too", dead)
 		if pushed {
-			then = fmt.Sprintf("and run oncelog push resend %s %s --all", topic, consumer)
+			then = "and run " + status.Command("push resend", "--all", topic, consumer)
 		}
-		f.Advice = fmt.Sprintf("oncelog dead-letters list %s %s shows why. Mend the handler, %s.", topic, consumer, then)
+		f.Advice = fmt.Sprintf("%s shows why. Fix the handler, %s.", status.Command("dead-letters list", "", topic, consumer), then)
 		if incomplete {
 			f.Sentence += fmt.Sprintf(" There may be more, because not all of %s has been read.", dead)
 		}

@@ -118,7 +118,7 @@ func (m missed) finding(level string, topics []string) openapi.Finding {
 		Code: status.CodeHookOutage, Level: level, Since: formatMillis(m.from),
 		Sentence: fmt.Sprintf("Webhooks for %s may have been turned away %s, because no server was ready.", names, when),
 		Advice: "Have the senders redeliver that period: not all do by themselves. Events that have arrived are not stored again. " +
-			"oncelog source show " + topics[0] + " lists the outages.",
+			status.Command("source show", "", topics[0]) + " lists the outages.",
 	}
 	if len(topics) == 1 {
 		f.Topic = topics[0]

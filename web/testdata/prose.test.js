@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { localTimes, splitAdvice } from "../static/status/prose.js";
+import { commandLine, localTimes, splitAdvice } from "../static/status/prose.js";
 
 process.env.TZ = "Asia/Kolkata";
 const utc = "2026-01-02T03:04:05.678Z";
@@ -24,6 +24,18 @@ test("commands and flags are code", () => {
     ["Add ", "--concurrency 16", ", or run ", "oncelog consumers seek t c --partition 0 --to 8", "."]);
   assert.deepEqual(splitAdvice("Run oncelog push update t c --rate 30/m, or oncelog consumers update t c --scheduled.", { topic: "t", consumer: "c" }),
     ["Run ", "oncelog push update t c --rate 30/m", ", or ", "oncelog consumers update t c --scheduled", "."]);
+});
+
+test("a command is whole if a name begins with a hyphen", () => {
+  assert.equal(commandLine("push resend", "--all", "t", "-c"), "oncelog push resend --all -- t -c");
+  for (const [topic, consumer] of [["t", "c"], ["t", "-night"], ["--all", "c"], ["--", "--"]]) {
+    for (const line of [
+      commandLine("push resume", "", topic, consumer), commandLine("source show", "", topic),
+      commandLine("consumers seek", "--partition 0 --to 8", topic, consumer),
+    ]) {
+      assert.deepEqual(splitAdvice(`Run ${line} now.`, { topic, consumer }), ["Run ", line, " now."]);
+    }
+  }
 });
 
 test("a stranger's text is never code", () => {

@@ -2,6 +2,7 @@
 
 import { get, Problem, path, query, token } from "./api.js";
 import { h, replace } from "./dom.js";
+import { commandLine } from "./prose.js";
 import { story } from "./story.js";
 import { failure } from "./view.js";
 
@@ -77,7 +78,7 @@ async function positionOf(topic, name, signal) {
 function unknownNote(topic) {
   return h("p", { class: "muted small unknown-key" }, token() === "" ? "The server remembers no such event id or idempotency key." : [
     "The server remembers no such event id, and no such idempotency key under your token's name. To look up the key of another sender, an admin can run ",
-    h("code", null, `oncelog story ${topic} --idempotency-key KEY --owner NAME`), ".",
+    h("code", null, commandLine("story", "--idempotency-key KEY --owner NAME", topic)), ".",
   ]);
 }
 

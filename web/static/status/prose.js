@@ -25,9 +25,24 @@ export function localTimes(sentence) {
  * @returns {RegExp}
  */
 function commandPattern({ topic = "", consumer = "" }) {
-  const commands = "source show [\\w.-]+|(?:consumers|dead-letters|push|source|token|topic) [a-z]+|check|compact";
+  const commands = "source show (?:-- )?[\\w.-]+|(?:consumers|dead-letters|push|source|token|topic) [a-z]+|check|compact";
+  const flags = "(?: --all| --scheduled| --scope [a-z]+| --dead-letter-topic TOPIC|(?: --[a-z]+ \\d+(?:/m)?)+)?";
   const names = `${topic} ${consumer}`.replace(/[^\w -]/g, "\\$&");
-  return new RegExp(`(\\boncelog (?:${commands})${consumer === "" ? "" : `(?: ${names})?`}(?: --all| --scheduled| --scope [a-z]+| --dead-letter-topic TOPIC|(?: --[a-z]+ \\d+(?:/m)?)+)?|(?<=[ (])--[a-z][a-z-]+(?: \\d+\\b)?)`);
+  const rest = consumer === "" ? flags : `(?:${flags} -- ${names}|(?: ${names})?${flags})`; // both forms of commandLine
+  return new RegExp(`(\\boncelog (?:${commands})${rest}|(?<=[ (])--[a-z][a-z-]+(?: \\d+\\b)?)`);
+}
+
+/**
+ * Returns a command line as the server writes it. A name that begins with a hyphen would be taken for a flag, so the
+ * names then come last, after "--".
+ * @param {string} subcommand
+ * @param {string} flags may be empty
+ * @param {...string} names of topics and consumers
+ * @returns {string}
+ */
+export function commandLine(subcommand, flags, ...names) {
+  const rest = names.some((name) => name.startsWith("-")) ? [flags, "--", ...names] : [...names, flags];
+  return ["oncelog", subcommand, ...rest].filter(Boolean).join(" ");
 }
 
 // The commands that run as they stand. The advice only names the others, such as oncelog push set.
@@ -42,9 +57,10 @@ const complete = new RegExp(`^oncelog (${[
  * @param {{topic?: string, consumer?: string}} finding
  * @returns {HTMLElement}
  */
-function command(named, { topic, consumer }) {
-  const text = named === "oncelog push resume" && consumer !== undefined ? `${named} ${topic} ${consumer}` : named;
-  return h("span", { class: "inline-command" }, h("code", null, text), complete.test(text) && copy(text));
+function command(named, { topic = "", consumer }) {
+  const text = named === "oncelog push resume" && consumer !== undefined ? commandLine("push resume", "", topic, consumer) : named;
+  const namesFirst = text.replace(/^(oncelog \S+ \S+)(.*?) --( .*)/, "$1$3$2");
+  return h("span", { class: "inline-command" }, h("code", null, text), complete.test(namesFirst) && copy(text));
 }
 
 /**

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/advice"
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
@@ -125,6 +126,6 @@ func (c *Copier) checkTopics(ctx context.Context, p *Partition) error {
 
 // unknownStart returns the error for a partition in which the command cannot know where to go on.
 func (c *Copier) unknownStart(p *Partition, why string) error {
-	return fmt.Errorf("%s; to copy everything, delete the topic in %s; to begin at a certain record, run: "+
-		"oncelog consumers seek %s %s --partition %d --to OFFSET --url %s", why, c.To, p.Topic, p.Consumer, p.Number, c.From)
+	seek := advice.Command("consumers seek", fmt.Sprintf("--partition %d --to OFFSET --url %s", p.Number, c.From), p.Topic, p.Consumer)
+	return fmt.Errorf("%s; to copy everything, delete the topic in %s; to begin at a certain record, run: %s", why, c.To, seek)
 }
