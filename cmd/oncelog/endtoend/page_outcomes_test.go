@@ -23,7 +23,7 @@ func TestPageShowsWhatAConsumerHasNotFinished(t *testing.T) {
 	p := openPage(t, g)
 	const marks = `[...document.querySelectorAll(".record-mark")].map((e) => e.dataset.offset + e.textContent).sort().join()`
 	p.visit("#/topics/orders?q=key%3Dcus_7", "orders – oncelog")
-	p.until(marks + ` === "0,1billing: waiting,3billing: waiting"`)
+	p.until(marks + ` === "0billing: handled,1billing: waiting,3billing: waiting"`)
 	p.looksRight("unfinished")
 
 	eval[string](p, `location.hash = "#/story/orders/0/3"`)
@@ -41,7 +41,7 @@ func TestPageShowsWhatAConsumerHasNotFinished(t *testing.T) {
 	p.until(`!document.querySelector("dialog")`)
 
 	p.visit("#/topics/orders?q=key%3Dcus_7", "orders – oncelog")
-	p.until(marks + ` === "0,1billing: skipped,3billing: waiting"`)
+	p.until(marks + ` === "0billing: handled,1billing: skipped,3billing: waiting"`)
 	eval[string](p, `location.hash = "#/story/orders/0/2"`)
 	p.untilText(`[data-consumer="billing"] .tag.good`, "handled")
 }

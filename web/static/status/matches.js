@@ -22,9 +22,10 @@ const matchesAtOnce = 100; // then the search pauses, or a common word would fil
  * @param {string} topic
  * @param {string | undefined} partition undefined: all of them
  * @param {Selection} selection
+ * @param {() => void} listed is called when the list may have new rows
  * @returns {Part}
  */
-export function matches(topic, partition, selection) {
+export function matches(topic, partition, selection, listed) {
   /** @type {Match[]} */
   const found = [];
   /** @type {Stretch[] | undefined} */
@@ -78,6 +79,7 @@ export function matches(topic, partition, selection) {
         while (stretch.next < stretch.end && found.length < wanted) {
           found.push(...await readOn(topic, stretch, selection, wanted - found.length, signal));
           show();
+          listed();
         }
       }
     } catch (error) {

@@ -52,7 +52,7 @@ export function recordPanel(topic, partition, refresh) {
     searching = mistake === undefined && selection !== null;
     shown?.close();
     if (mistake === undefined) {
-      shown = selection === null ? newest(topic, partition) : matches(topic, partition, selection);
+      shown = selection === null ? newest(topic, partition) : matches(topic, partition, selection, marks.checkNew);
       replace(understood, selection && [describeSearch(selection), !isTextOnly(selection) && textInstead()]);
     } else {
       shown = undefined;

@@ -148,7 +148,7 @@ export function story(topic, position, name, changed) {
  * @param {boolean} erased
  * @returns {{word: string, tone: string, sentence: string}}
  */
-function describe(reader, erased) {
+export function describe(reader, erased) {
   const { state, push, filtered, attempt, letter } = reader;
   const delivered = attempt !== null && accepted(attempt);
   const last = attempt === null ? "" : ` ${delivered ? "Delivered" : "Last attempt"} on ${dateTime(attempt.at)} (${outcome(attempt)}).`;
@@ -162,7 +162,7 @@ function describe(reader, erased) {
     case "waiting":
       return says("", filtered ? "The push will skip it, because of its filter." : `The ${push ? "push" : "consumer"} has yet to pass it.`);
     case "unknown":
-      return says("", erased ? `The record was erased, and no delivery is known.${last}` : "The server has not read all dead letters, so it cannot tell.");
+      return says("", erased ? `The record was erased, and no delivery is known.${last}` : "The server cannot tell. It may not have read all dead letters, or this record's letter may be gone.");
     case "resent":
       return says("good", givenUp + (last || " The target has accepted it since."));
     case "dismissed":
@@ -198,6 +198,6 @@ function passed({ outcome: how }, last) {
  * @param {Reader} reader
  * @returns {string}
  */
-export function word({ state, outcome: how }) {
+function word({ state, outcome: how }) {
   return (state === "passed" ? how ?? state : state).replace("-", " ");
 }
