@@ -102,7 +102,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: signed webhooks were refused."
-          description: The status page names the topic, and oncelog source show lists the reasons. Mend the cause, then have the sender resend the events. GitHub never does so by itself.
+          description: The status page names the topic, and oncelog source show lists the reasons. Fix the cause, then have the sender resend the events. GitHub never does so by itself.
 
       - alert: OncelogSourceLocked
         expr: oncelog_findings_open{code="secret-key"} > 0
@@ -146,14 +146,14 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: the consumer {{ $labels.consumer }} of {{ $labels.topic }} has {{ $value }} open dead letters."
-          description: oncelog dead-letters list shows them, with the handler's answers. Mend the handler and run oncelog push resend --all, or dismiss them.
+          description: oncelog dead-letters list shows them, with the handler's answers. Fix the handler and run oncelog push resend --all, or dismiss them.
 
       - alert: OncelogConsumerStuck
         expr: oncelog_findings_open{code="consumer-stuck"} > 0
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: the workers of a consumer take a partition, but get no further in it."
-          description: The status page names the consumer and the record. Mend the handler, or give its workers a dead-letter topic.
+          description: The status page names the consumer and the record. Fix the handler, or give its workers a dead-letter topic.
 
       - alert: OncelogConsumerBehind
         # resets counts how often it fell. If it never does, nobody commits, perhaps in a topic with few records.
@@ -176,6 +176,17 @@ groups:
           summary: "{{ $labels.instance }}: a record of {{ $labels.topic }} has waited {{ $value | humanizeDuration }} for the consumer {{ $labels.consumer }}."
           description: The overview of the status page says why, and whether the consumer is catching up. Mark the consumer of a nightly job with oncelog consumers update --scheduled.
 
+      - alert: OncelogDeliveryStopped
+        # The oldest record has stayed the same, so its age has grown with the clock, and the lag has never fallen.
+        expr: >-
+          oncelog_consumer_oldest_waiting_seconds > 1800 and delta(oncelog_consumer_oldest_waiting_seconds[15m]) > 870
+          unless on (instance, topic, consumer) (resets(oncelog_consumer_lag_records[15m]) > 0 or oncelog_consumer_scheduled)
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }}: delivery of {{ $labels.topic }} to {{ $labels.consumer }} stands still. Its oldest record has waited {{ $value | humanizeDuration }}."
+          description: oncelog findings and the status page say why, such as a target that is down, a paused push or workers that are gone. Retention does not wait for a consumer.
+
       - alert: OncelogTrouble
         expr: max_over_time(oncelog_findings{level="trouble"}[1m]) > 0
         for: 5m
@@ -185,8 +196,9 @@ groups:
           description: Open the page. It says what is wrong and what to do.
 
       - alert: OncelogServerErrors
+        # /findings?check=true answers 503 for any finding, even a single dead letter.
         expr: >-
-          sum by (instance) (rate(oncelog_http_requests_total{code=~"5.."}[5m]))
+          sum by (instance) (rate(oncelog_http_requests_total{code=~"5..",route!="/findings"}[5m]))
           > 0.01 * sum by (instance) (rate(oncelog_http_requests_total[5m]))
           unless on (instance) max_over_time(oncelog_bucket_role{role="standby"}[5m]) == 1
         for: 5m

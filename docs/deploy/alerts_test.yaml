@@ -245,7 +245,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'oncelog_build_info{instance="a"}', values: '1x60'}
-      - {series: 'oncelog_consumer_oldest_waiting_seconds{instance="a",topic="t",consumer="slow"}', values: '0+60x49 0x10'}
+      - {series: 'oncelog_consumer_oldest_waiting_seconds{instance="a",topic="t",consumer="slow"}', values: '0+55x49 0x10'}
       - {series: 'oncelog_consumer_oldest_waiting_seconds{instance="a",topic="t",consumer="rewound"}', values: '0x36 90000x3 0x20'}
       - {series: 'oncelog_consumer_oldest_waiting_seconds{instance="a",topic="t",consumer="nightly"}', values: '0+60x60'}
       - {series: 'oncelog_consumer_scheduled{instance="a",topic="t",consumer="nightly"}', values: '1x60'}
@@ -256,6 +256,40 @@ tests:
         exp_samples:
           - {labels: '{alertname="OncelogRecordsWaiting", consumer="slow"}', value: 1}
       - {eval_time: 55m, expr: *firing, exp_samples: []}
+
+  - name: delivery stands still for two consumers, while one is slow, one works through an import, and one is scheduled
+    interval: 1m
+    input_series:
+      - {series: 'oncelog_build_info{instance="a"}', values: '1x60'}
+      - {series: 'oncelog_consumer_oldest_waiting_seconds{instance="a",topic="t",consumer="busy"}', values: '0+60x49 0x10'}
+      - {series: 'oncelog_consumer_lag_records{instance="a",topic="t",consumer="busy"}', values: '1+50x49 0x10'}
+      - {series: 'oncelog_consumer_oldest_waiting_seconds{instance="a",topic="t",consumer="quiet"}', values: '0+60x49 0x10'}
+      - {series: 'oncelog_consumer_lag_records{instance="a",topic="t",consumer="quiet"}', values: '1x49 0x10'}
+      - {series: 'oncelog_consumer_oldest_waiting_seconds{instance="a",topic="t",consumer="slow"}', values: '1800+30x60'}
+      - {series: 'oncelog_consumer_lag_records{instance="a",topic="t",consumer="slow"}', values: '1+50x60'}
+      - {series: 'oncelog_consumer_oldest_waiting_seconds{instance="a",topic="t",consumer="import"}', values: '0+60x60'}
+      - {series: 'oncelog_consumer_lag_records{instance="a",topic="t",consumer="import"}', values: '9000-100x60'}
+      - {series: 'oncelog_consumer_oldest_waiting_seconds{instance="a",topic="t",consumer="nightly"}', values: '0+60x60'}
+      - {series: 'oncelog_consumer_lag_records{instance="a",topic="t",consumer="nightly"}', values: '1+50x60'}
+      - {series: 'oncelog_consumer_scheduled{instance="a",topic="t",consumer="nightly"}', values: '1x60'}
+    promql_expr_test:
+      - eval_time: 30m
+        expr: &paging count by (alertname, consumer) (ALERTS{alertstate="firing",severity="page"})
+        exp_samples: []
+      - eval_time: 37m
+        expr: *paging
+        exp_samples:
+          - {labels: '{alertname="OncelogDeliveryStopped", consumer="busy"}', value: 1}
+          - {labels: '{alertname="OncelogDeliveryStopped", consumer="quiet"}', value: 1}
+      - {eval_time: 55m, expr: *paging, exp_samples: []}
+
+  - name: an uptime monitor gets 503 for a finding
+    interval: 1m
+    input_series:
+      - {series: 'oncelog_build_info{instance="a"}', values: '1x20'}
+      - {series: 'oncelog_http_requests_total{instance="a",route="/findings",code="503"}', values: '0+1x20'}
+    promql_expr_test:
+      - {eval_time: 15m, expr: *firing, exp_samples: []}
 
   - name: webhooks are refused for their signature on a, for the secret key on b, and while the disk of c is full
     interval: 1m
