@@ -12,7 +12,7 @@ type Delivery struct {
 	// At most eight of those that are behind: first those with a finding, then the active ones, and each group by
 	// its oldest waiting record.
 	Furthest []ConsumerDelivery `json:"furthest" validate:"required"`
-	// How many findings about pushes and consumers the status leaves out, because it lists only the newest 50; absent if none.
+	// How many findings about pushes and consumers the status leaves out, because it lists only 50; absent if none.
 	UnlistedFindings int `json:"unlistedFindings,omitzero" example:"12"`
 }
 
@@ -60,6 +60,6 @@ type ConsumerDelivery struct {
 
 // UpdateConsumerRequest changes a consumer.
 type UpdateConsumerRequest struct {
-	// Whether its workers run only now and then, so that records may wait for them without a finding.
+	// Whether its workers or its push run only now and then, so that records may wait for them without a finding.
 	Scheduled bool `json:"scheduled" example:"true"`
 }

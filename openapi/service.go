@@ -149,8 +149,8 @@ type Finding struct {
 	Level string `json:"level" validate:"required" enums:"trouble,attention,over" example:"attention"`
 	// A problem code, or disk-low, store-sparse, commits-slow, producers-many, strangers, append-by-get, consumer-stuck,
 	// consumer-behind, workers-stopped, dead-letters, hook-refused, hook-id-reused, hook-outage, push-behind,
-	// push-blocked, push-trimmed, secret-key, bucket-outage, bucket-base, bucket-locked, writer-silent, took-over or
-	// restored, rolled-back.
+	// push-blocked, push-left-paused, push-trimmed, secret-key, bucket-outage, bucket-base, bucket-locked, writer-silent,
+	// took-over, restored or rolled-back.
 	Code string `json:"code" validate:"required" example:"out-of-order-sequence"`
 	// What holds a push up, for push-blocked and push-behind: the target fails for all records, it is overloaded or limits
 	// the rate, some keys fail, one key has most of the waiting records, or the window is full. Absent for other causes.

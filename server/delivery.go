@@ -29,7 +29,7 @@ func (s *Server) newMonitor() monitor {
 }
 
 // @Summary		Mark a consumer as scheduled
-// @Description	Records that have waited for --stuck-after while no worker asks for them are a finding, unless their consumer is marked as scheduled. Mark the consumer of a program that runs only now and then, such as a nightly job. The mark ends with the consumer.
+// @Description	Records that have waited for --stuck-after while no worker asks for them, or while their push is paused, are a finding, unless their consumer is marked as scheduled. Mark the consumer of a program that runs only now and then, such as a nightly job. The mark ends with the consumer.
 // @Param			body		body		openapi.UpdateConsumerRequest	true	"The mark"
 // @Success		200			{object}	openapi.Consumer		"The consumer"
 // @Failure	default	{object}	openapi.Problem	"unknown-consumer, storage-full, overloaded, commit-timeout"

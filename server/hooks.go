@@ -17,15 +17,36 @@ func isHook(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/hooks
 
 type hooksOnlyKey struct{}
 
-// onlyHooks refuses all other paths on a socket that is only for webhooks; see [ListenOptions].
+// onHooksPort reports whether a request has come through a socket that is only for webhooks; see [ListenOptions].
+func onHooksPort(r *http.Request) bool { return r.Context().Value(hooksOnlyKey{}) != nil }
+
+// onlyHooks refuses all other paths on such a socket, except for /readyz: a proxy whose health check fails passes on
+// no webhook.
 func onlyHooks(next http.Handler) http.Handler {
 	return request.Handler(func(x *request.Exchange, r *http.Request) error {
-		if !isHook(r) && r.Context().Value(hooksOnlyKey{}) != nil {
-			return problem.New(problem.CodeNotFound, "this port serves only /hooks/{topic}")
+		if !isHook(r) && r.URL.Path != "/readyz" && onHooksPort(r) {
+			return problem.New(problem.CodeNotFound, "this port serves only /hooks/{topic} and /readyz")
 		}
 		next.ServeHTTP(x, r)
 		return nil
 	})
+}
+
+// orBareReadyz answers /readyz on the socket for webhooks with nothing but a status. That socket is public, and the
+// usual answer names the gateway and its cluster, or says what is wrong.
+func (s *Server) orBareReadyz(readyz request.Handler) request.Handler {
+	return func(x *request.Exchange, r *http.Request) error {
+		if !onHooksPort(r) {
+			return readyz(x, r)
+		}
+		status := http.StatusOK
+		if _, err := s.state(); err != nil {
+			status = http.StatusServiceUnavailable
+		}
+		x.Header()["Cache-Control"] = request.NoStore
+		x.WriteHeader(status)
+		return nil
+	}
 }
 
 // hook adapts a handler of /hooks/. It finds the topic's source, and records each refusal: the sender may never

@@ -28,7 +28,8 @@ type ListenOptions struct {
 	MaxConnections int
 	// DrainTimeout is how long requests in progress, also those of pushes, may take after the context has ended. 0: 30 s.
 	DrainTimeout time.Duration
-	// HooksOnly serves nothing but /hooks/, so that a tunnel or a proxy does not expose the rest of the API.
+	// HooksOnly serves nothing but /hooks/ and the status of /readyz, so that a tunnel or a proxy does not
+	// expose the rest of the API.
 	HooksOnly bool
 }
 

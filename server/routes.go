@@ -247,9 +247,10 @@ func (s *Server) serviceTable() []route {
 		{"GET /limits", anybody, s.api(s.limits)},
 		{"GET /version", anybody, s.version},
 		{"GET /livez", open, s.livez},
-		{"GET /readyz", open, s.readyz},
+		{"GET /readyz", open, s.orBareReadyz(s.readyz)},
 		// These reveal names and totals of all topics.
 		{"GET /metrics", rule{Scopes: access.Consume, About: request.AllTopics, Query: true}, s.exposeMetrics},
+		{"GET /findings", rule{Scopes: access.Consume, About: request.AllTopics, Query: true, Light: true}, s.listFindings},
 		{"GET /events", rule{Scopes: access.Consume, About: request.AllTopics, Stream: true, Query: true, NewWork: true}, s.events},
 	}
 	for _, path := range []string{

@@ -37,6 +37,7 @@ var routeAccess = map[string]string{
 	"POST /tickets": "any",
 	"GET /topics":   "any",
 	"GET /metrics":  "consume all",
+	"GET /findings": "consume all",
 	"GET /events":   "consume all",
 
 	"POST /producers":              "produce some",

@@ -41,12 +41,13 @@ type cli struct {
 	Producers producersCmd `cmd:"" group:"state" help:"Show what the server knows of producers, and expire them."`
 	Snapshots snapshotsCmd `cmd:"" group:"state" help:"List, take and check snapshots. A snapshot is a stored copy of what a partition knows about its producers."`
 
-	Token  tokenCmd  `cmd:"" group:"running" help:"Make, list and revoke tokens of a server."`
-	Health healthCmd `cmd:"" group:"running" help:"Ask a server whether it takes appends."`
-	Backup backupCmd `cmd:"" group:"running" help:"Copy the store of a running server to a file."`
-	Verify verifyCmd `cmd:"" group:"running" help:"Check the stored records of a running server, over the network."`
-	Tidy   tidyCmd   `cmd:"" group:"running" help:"Remove deleted records from the disk of a running server now."`
-	Bench  benchCmd  `cmd:"" group:"running" help:"Measure how fast a server is."`
+	Token    tokenCmd    `cmd:"" group:"running" help:"Make, list and revoke tokens of a server."`
+	Health   healthCmd   `cmd:"" group:"running" help:"Ask a server whether it takes appends."`
+	Findings findingsCmd `cmd:"" group:"running" help:"Ask a server what needs attention, such as a push that fails."`
+	Backup   backupCmd   `cmd:"" group:"running" help:"Copy the store of a running server to a file."`
+	Verify   verifyCmd   `cmd:"" group:"running" help:"Check the stored records of a running server, over the network."`
+	Tidy     tidyCmd     `cmd:"" group:"running" help:"Remove deleted records from the disk of a running server now."`
+	Bench    benchCmd    `cmd:"" group:"running" help:"Measure how fast a server is."`
 
 	Restore restoreCmd `cmd:"" group:"stopped" help:"Make a data directory from a backup, or from a store in a bucket."`
 	Check   checkCmd   `cmd:"" group:"stopped" help:"Check the data directory of a stopped server, including the pages of its file."`
@@ -198,7 +199,9 @@ type healthCmd struct {
 }
 
 func (healthCmd) Help() string {
-	return `Exit codes: 0 the server accepts appends; 1 it does not, and the message says why.`
+	return `To learn whether it also delivers them, use oncelog findings.
+
+Exit codes: 0 the server accepts appends; 1 it does not, and the message says why.`
 }
 
 func (c *healthCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {

@@ -26,6 +26,8 @@ const (
 	exitDamaged = 3 // problems were found
 	exitInUse   = 4 // another process has the directory open
 	exitMissing = 5 // there is no store in the directory
+
+	exitAttention = 3 // oncelog findings: one needs attention
 )
 
 // exitError is a failure with its own exit code.

@@ -72,17 +72,19 @@ func TestProxyRefusesPathsOutsideThePrefix(t *testing.T) {
 	}
 }
 
-// GitHub never retries, so each webhook that is refused during a restart is lost.
+// GitHub never retries, so each webhook that is refused during a restart is lost. Caddy gets the port for webhooks,
+// as docs/webhooks.md demands.
 func TestCaddyRefusesNoWebhookDuringARestart(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	needProxy(t, "caddy")
 	advice := regexp.MustCompile("Start the server with `([^`]*)`").FindStringSubmatch(testkit.Pages(t)["proxy"])[1]
-	g := newGateway(t, strings.Fields(advice)...)
+	hooks := ownAddress(t)
+	g := newGateway(t, append(strings.Fields(advice), "--hooks-listen", hooks)...)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", fileWith(t, "secret"))
 	// So that a slow machine changes nothing, Caddy asks more often and holds requests for longer.
-	proxy := runProxyRecipe(t, "caddy", 0, "127.0.0.1:8080", g.listen,
+	proxy := runProxyRecipe(t, "caddy", 0, "127.0.0.1:8080", hooks,
 		"health_interval 1s", "health_interval 100ms", "lb_try_duration 30s", "lb_try_duration 2m")
 
 	var sent strings.Builder

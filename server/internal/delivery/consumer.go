@@ -74,8 +74,8 @@ func (w *Watcher) Export(e status.Exporter) {
 		labels := []string{"topic", c.Topic, "consumer", c.Name}
 		e.Gauge("consumer_lag_records", "Records that a consumer has not committed yet.", lagOf(c), labels...)
 		if _, scheduled := w.roster.entry(id); scheduled {
-			if push, _ := w.config.Push(peek, c.Topic, c.Name); push == nil { // a push is always expected to deliver
-				e.Gauge("consumer_scheduled", "1 for a consumer that is marked as scheduled and has no push; absent for others.", 1, labels...)
+			if push, _ := w.config.Push(peek, c.Topic, c.Name); push == nil || push.Paused { // a running push is always expected to deliver
+				e.Gauge("consumer_scheduled", "1 for a consumer that is marked as scheduled and has no running push; absent for others.", 1, labels...)
 			}
 		}
 		began := time.Now()

@@ -25,8 +25,11 @@ func (s *standing) findings(c *store.Consumer, l *look) []openapi.Finding {
 	stuck := s.stuck(c, l)
 	overdue := !s.overdueSince.IsZero()
 	away := s.push == nil && !s.held && l.now.Sub(latest(s.active, s.began)) >= min(longestSilence, l.period)
+	paused := s.push != nil && s.push.Paused
 	switch {
-	case s.push != nil && s.push.Paused, away && s.scheduled:
+	case paused && overdue && !s.scheduled:
+		return []openapi.Finding{s.leftPaused()}
+	case paused, away && s.scheduled:
 		return nil
 	case away && overdue:
 		return []openapi.Finding{s.stopped()}
@@ -61,6 +64,18 @@ func (s *standing) pushBehind() openapi.Finding {
 	return f
 }
 
+// command returns a command line about the consumer.
+func (s *standing) command(name, flags string) string {
+	return status.Command(name, flags, s.id.topic, s.id.name)
+}
+
+func (s *standing) leftPaused() openapi.Finding {
+	f := s.finding(status.CodePushLeftPaused, "The push %s of %s is paused: %s")
+	f.Advice = fmt.Sprintf("When its target is ready, run %s. Retention does not wait for a push. If you pause it regularly, run %s. "+
+		"Its pauses then raise no finding.", s.command("push resume", ""), s.command("consumers update", "--scheduled"))
+	return f
+}
+
 func (s *standing) stopped() openapi.Finding {
 	f := s.finding(status.CodeWorkersStopped, "No worker of the consumer %s asks for records of %s: %s")
 	f.Since = codec.FormatTime(cmp.Or(s.seen, s.oldest))
@@ -68,8 +83,7 @@ func (s *standing) stopped() openapi.Finding {
 		f.Advice = fmt.Sprintf("The last one was seen at %s. ", f.Since)
 	}
 	f.Advice += fmt.Sprintf("Start a worker: it goes on where the last one stopped. If the consumer runs only now and then, as a nightly job does, "+
-		"run oncelog consumers update %[1]s %[2]s --scheduled. If it is no longer needed, oncelog consumers delete %[1]s %[2]s forgets its position.",
-		s.id.topic, s.id.name)
+		"run %s. If it is no longer needed, %s forgets its position.", s.command("consumers update", "--scheduled"), s.command("consumers delete", ""))
 	return f
 }
 

@@ -59,7 +59,7 @@ func (w *Watcher) look(ctx context.Context, st store.Engine) {
 		}
 	})
 	slices.SortStableFunc(l.findings, func(a, b openapi.Finding) int { return cmp.Compare(b.Since, a.Since) })
-	w.result.Store(&lookResult{findings: l.findings, delivery: openapi.Delivery{
+	w.result.Store(&lookResult{ended: time.Now(), findings: l.findings, delivery: openapi.Delivery{
 		Consumers: len(l.found), Behind: len(l.behind), Complete: failed == nil && unlisted == nil, Furthest: l.furthest(),
 	}})
 	for _, id := range slices.Collect(maps.Keys(l.due))[:min(len(l.due), maxWrites)] { // in random order, so that each gets its turn

@@ -22,6 +22,8 @@ const (
 	// While somebody watches, the next look follows after watchedPause, or after restraint times the duration of the last.
 	watchedPause = 2 * time.Second
 	restraint    = 50
+	// slowLook is how long a look may take before the result of the previous one is out of date.
+	slowLook = time.Minute
 	// maxFindings limits the findings about pushes and consumers that are held up.
 	maxFindings = 50
 )
@@ -70,6 +72,7 @@ type Watcher struct {
 type consumerName struct{ topic, name string }
 
 type lookResult struct {
+	ended    time.Time
 	delivery openapi.Delivery
 	findings []openapi.Finding
 }
@@ -113,7 +116,7 @@ func (w *Watcher) tick() {
 // Report adds the findings of the last look to the others, and returns the figures about delivery.
 //
 // A push that the others call blocked gets no second finding. Of all findings about pushes and consumers that are held
-// up, only the newest are listed: a worker that has just died must not hide behind forgotten consumers.
+// up, only the worst and the newest are listed: a worker that has just died must not hide behind forgotten consumers.
 func (w *Watcher) Report(others []openapi.Finding) status.Report {
 	var out status.Report
 	var held []openapi.Finding
@@ -133,15 +136,36 @@ func (w *Watcher) Report(others []openapi.Finding) status.Report {
 			}
 		}
 	}
-	slices.SortStableFunc(held, func(a, b openapi.Finding) int { return cmp.Compare(b.Since, a.Since) })
+	sortForListing(held)
 	listed := min(len(held), maxFindings)
 	out.Findings, out.Unlisted = append(out.Findings, held[:listed]...), held[listed:]
-	if last != nil && (last.delivery.Consumers > 0 || !last.delivery.Complete) {
-		// While the store does not answer, a look can take minutes, and the one before must not pass for the present.
-		_, err := w.config.State()
+	if last == nil {
+		return out
+	}
+	complete := last.delivery.Complete && w.isCurrent(last)
+	if complete {
+		out.LookedAt = last.ended
+	}
+	if last.delivery.Consumers > 0 || !last.delivery.Complete {
 		out.Delivery = new(last.delivery)
-		out.Delivery.Complete = last.delivery.Complete && problem.CodeOf(err) != store.CodeNotReady
-		out.Delivery.UnlistedFindings = len(out.Unlisted)
+		out.Delivery.Complete, out.Delivery.UnlistedFindings = complete, len(out.Unlisted)
 	}
 	return out
+}
+
+// sortForListing puts the worst finding first, because it may become the headline, and then the others from new to old.
+func sortForListing(held []openapi.Finding) {
+	slices.SortStableFunc(held, func(a, b openapi.Finding) int { return cmp.Compare(b.Since, a.Since) })
+	if len(held) > 0 {
+		worst := slices.MinFunc(held, status.WorstFirst)
+		copy(held[1:], held[:slices.Index(held, worst)])
+		held[0] = worst
+	}
+}
+
+// isCurrent reports whether a result still holds. While the store does not answer, a look can take minutes, and the one
+// before must not pass for the present.
+func (w *Watcher) isCurrent(last *lookResult) bool {
+	_, err := w.config.State()
+	return problem.CodeOf(err) != store.CodeNotReady && time.Since(last.ended) < w.config.StuckAfter/looksPerPeriod+slowLook
 }

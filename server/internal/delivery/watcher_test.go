@@ -39,3 +39,13 @@ func TestNewestFindingsAreListed(t *testing.T) {
 		t.Errorf("first is %+v", r.Findings[0])
 	}
 }
+
+func TestOldOutageIsListedAmongManyNewerFindings(t *testing.T) {
+	t.Parallel()
+	outage := openapi.Finding{Level: status.LevelAttention, Code: status.CodePushBlocked, Cause: openapi.CauseTargetFails, Consumer: "shop", Since: "2025"}
+	behind := openapi.Finding{Level: status.LevelAttention, Code: status.CodeConsumerBehind, Since: "2026"}
+	r := watcherWith(slices.Repeat([]openapi.Finding{behind}, maxFindings)...).Report([]openapi.Finding{outage})
+	if r.Findings[0] != outage || !slices.Equal(r.Unlisted, []openapi.Finding{behind}) {
+		t.Errorf("first is %+v, and not listed are %+v", r.Findings[0], r.Unlisted)
+	}
+}

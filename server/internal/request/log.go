@@ -120,6 +120,8 @@ func logLevel(status int, code, route string) slog.Level {
 	switch {
 	case code == string(store.CodeOverloaded), code == string(store.CodeNotReady), code == string(store.CodeDraining):
 		return slog.LevelWarn
+	case status == http.StatusServiceUnavailable && code == "": // /readyz on the port for webhooks
+		return slog.LevelWarn
 	case status >= http.StatusInternalServerError:
 		return slog.LevelError
 	case status == statusClientGone:

@@ -18,6 +18,7 @@ const (
 	CodeHookOutage     = "hook-outage"
 	CodePushBehind     = "push-behind"
 	CodePushBlocked    = "push-blocked"
+	CodePushLeftPaused = "push-left-paused"
 	CodePushTrimmed    = "push-trimmed"
 	CodeSecretKey      = "secret-key"
 	CodeBucketOutage   = "bucket-outage"
@@ -29,8 +30,9 @@ const (
 	CodeRolledBack     = "rolled-back"
 )
 
-// codeUse says which files outside of Go mention a code.
+// codeUse says how bad the findings of a code are, and which files outside of Go mention it.
 type codeUse struct {
+	harm harm
 	// tag: the status page has a short name for it, in words of overview.js.
 	tag bool
 	// headline: the status page has a verdict for it, in headlines of overview.js. A finding with Times needs one,
@@ -43,28 +45,29 @@ type codeUse struct {
 // codes is the table of all codes above. To add a finding, add its code here: the tests in codes_test.go then name
 // what the status page, the alerts and the description of the API still lack.
 var codes = map[string]codeUse{
-	CodeDiskLow:        {},
-	CodeStoreSparse:    {},
-	CodeCommitsSlow:    {},
-	CodeProducersMany:  {},
-	CodeStrangers:      {tag: true},
-	CodeAppendByGET:    {tag: true, headline: true, alert: true},
-	CodeConsumerStuck:  {tag: true, headline: true, alert: true},
-	CodeConsumerBehind: {tag: true, headline: true},
-	CodeWorkersStopped: {tag: true, headline: true},
-	CodeDeadLetters:    {tag: true, headline: true},
-	CodeHookRefused:    {tag: true, headline: true},
-	CodeHookIDReused:   {tag: true, headline: true, alert: true},
-	CodeHookOutage:     {tag: true, headline: true, alert: true},
-	CodePushBehind:     {tag: true, headline: true},
-	CodePushBlocked:    {tag: true, headline: true, alert: true},
-	CodePushTrimmed:    {tag: true, headline: true},
-	CodeSecretKey:      {tag: true, headline: true, alert: true},
-	CodeBucketOutage:   {},
-	CodeBucketBase:     {},
-	CodeBucketLocked:   {headline: true, alert: true},
-	CodeWriterSilent:   {tag: true},
-	CodeTookOver:       {tag: true},
-	CodeRestored:       {tag: true, headline: true},
-	CodeRolledBack:     {tag: true, headline: true, alert: true},
+	CodeDiskLow:        {harm: harmLoss},
+	CodeStoreSparse:    {harm: harmUpkeep},
+	CodeCommitsSlow:    {harm: harmDelay},
+	CodeProducersMany:  {harm: harmUpkeep},
+	CodeStrangers:      {harm: harmUpkeep, tag: true},
+	CodeAppendByGET:    {harm: harmLoss, tag: true, headline: true, alert: true},
+	CodeConsumerStuck:  {harm: harmHalt, tag: true, headline: true, alert: true},
+	CodeConsumerBehind: {harm: harmDelay, tag: true, headline: true},
+	CodeWorkersStopped: {harm: harmHalt, tag: true, headline: true},
+	CodeDeadLetters:    {harm: harmSetAside, tag: true, headline: true},
+	CodeHookRefused:    {harm: harmLoss, tag: true, headline: true},
+	CodeHookIDReused:   {harm: harmLoss, tag: true, headline: true, alert: true},
+	CodeHookOutage:     {harm: harmLoss, tag: true, headline: true, alert: true},
+	CodePushBehind:     {harm: harmDelay, tag: true, headline: true},
+	CodePushBlocked:    {harm: harmHalt, tag: true, headline: true, alert: true},
+	CodePushLeftPaused: {harm: harmHalt, tag: true, headline: true},
+	CodePushTrimmed:    {harm: harmLoss, tag: true, headline: true},
+	CodeSecretKey:      {harm: harmOutage, tag: true, headline: true, alert: true},
+	CodeBucketOutage:   {harm: harmServer},
+	CodeBucketBase:     {harm: harmUpkeep},
+	CodeBucketLocked:   {harm: harmUpkeep, headline: true, alert: true},
+	CodeWriterSilent:   {harm: harmServer, tag: true},
+	CodeTookOver:       {harm: harmLoss, tag: true},
+	CodeRestored:       {harm: harmLoss, tag: true, headline: true},
+	CodeRolledBack:     {harm: harmLoss, tag: true, headline: true, alert: true},
 }

@@ -33,9 +33,7 @@ const (
 // includes those in more.
 func diagnose(st store.Engine, unready error, f *figures, p99 time.Duration, now time.Time, more []openapi.Finding) openapi.ServerStatus {
 	findings := slices.Concat(serviceFinding(unready), resourceFindings(f, p99, unready == nil), more)
-	slices.SortStableFunc(findings, func(a, b openapi.Finding) int {
-		return cmp.Compare(severity(b.Level), severity(a.Level))
-	})
+	slices.SortStableFunc(findings, WorstFirst)
 	out := openapi.ServerStatus{Level: LevelOK}
 	switch {
 	case len(findings) > 0 && findings[0].Level != LevelOver:
@@ -60,11 +58,6 @@ func diagnose(st store.Engine, unready error, f *figures, p99 time.Duration, now
 // are routine, and a restore has a verdict of its own.
 func wasTrouble(f openapi.Finding) bool {
 	return f.Code != CodeStrangers && f.Code != CodeTookOver && f.Code != CodeRestored
-}
-
-// severity orders the levels of findings.
-func severity(level string) int {
-	return slices.Index([]string{LevelOver, LevelAttention, LevelTrouble}, level)
 }
 
 // allWell describes a server without problems.

@@ -38,6 +38,7 @@ type Report struct {
 	Findings []openapi.Finding
 	Unlisted []openapi.Finding // there is no room for these in the status, but the metrics count them
 	Delivery *openapi.Delivery
+	LookedAt time.Time // when the last look at the consumers ended; zero unless it has seen them all
 }
 
 // Part is a part of the server with findings, totals or metrics of its own. Each function may be nil. They are also
@@ -64,13 +65,13 @@ type Monitor struct {
 	refused   refusedAppends
 	backedUp  atomic.Int64 // Unix time of the last backup
 
-	mu       sync.Mutex
-	last     int64             // number of the newest event, from 1
-	events   [Kept][]byte      // the event with number n is at n % Kept
-	status   []byte            // the newest status, as an event
-	findings []openapi.Finding // of the newest status, with the unlisted ones
-	changed  chan struct{}     // closed with each event
-	ended    bool              // there will be no more events
+	mu      sync.Mutex
+	last    int64         // number of the newest event, from 1
+	events  [Kept][]byte  // the event with number n is at n % Kept
+	status  []byte        // the newest status, as an event
+	sampled sampled       // the newest status, before it was encoded
+	changed chan struct{} // closed with each event
+	ended   bool          // there will be no more events
 
 	taking  sync.Mutex // guards before and restore, and ended as well
 	before  figures    // of the last event

@@ -10,6 +10,7 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/store"
 )
 
 const (
@@ -38,9 +39,9 @@ func (m *Monitor) Take() (more bool) {
 		return false
 	}
 	more = m.config.Draining.Err() == nil
-	e, status, unlisted := m.sample()
+	e, found := m.sample()
 	data, err := json.Marshal(&e)
-	now, failed := json.Marshal(&status)
+	now, failed := json.Marshal(&found.ServerStatus)
 	if err != nil || failed != nil {
 		return more // no member of them can fail
 	}
@@ -48,7 +49,7 @@ func (m *Monitor) Take() (more bool) {
 	defer m.mu.Unlock()
 	m.last++
 	m.events[m.last%Kept] = fmt.Appendf(nil, "id: %s-%d\ndata: %s\n\n", m.instance, m.last, data)
-	m.status, m.findings = fmt.Appendf(nil, "event: status\ndata: %s\n\n", now), slices.Concat(status.Findings, unlisted)
+	m.status, m.sampled = fmt.Appendf(nil, "event: status\ndata: %s\n\n", now), found
 	close(m.changed)
 	m.changed, m.ended = make(chan struct{}), !more
 	return more
@@ -89,8 +90,8 @@ func (m *Monitor) From(lastEventID []string, history int64) int64 {
 	return max(m.last-history, 0)
 }
 
-// sample returns the current numbers and status of the server, and the findings that have no room in that.
-func (m *Monitor) sample() (openapi.ServerEvent, openapi.ServerStatus, []openapi.Finding) {
+// sample returns the current numbers and status of the server.
+func (m *Monitor) sample() (openapi.ServerEvent, sampled) {
 	now, f := m.config.Now(), m.before
 	st, err := m.config.State()
 	if st != nil {
@@ -118,17 +119,18 @@ func (m *Monitor) sample() (openapi.ServerEvent, openapi.ServerStatus, []openapi
 	m.before = f
 	report := m.config.Delivery(m.askParts(now, &e.Totals))
 	more := slices.Concat(report.Findings, m.restore.findings(st, now))
-	var status openapi.ServerStatus
+	found := sampled{unlisted: report.Unlisted, at: time.Now(), lookedAt: report.LookedAt}
 	if m.config.Replica == nil {
-		status = diagnose(st, err, &f, p99, now, more)
+		found.ServerStatus = diagnose(st, err, &f, p99, now, more)
 	} else {
 		r := m.config.Replica.ReplicaStatus()
 		e.Bucket = secondCopy(&r)
-		status = diagnose(st, unexplained(&r, err), &f, p99, now, slices.Concat(bucketFindings(&r), more, takeoverFindings(&r, now)))
-		tellRole(&status, &r, now)
+		found.ServerStatus = diagnose(st, unexplained(&r, err), &f, p99, now, slices.Concat(bucketFindings(&r), more, takeoverFindings(&r, now)))
+		found.standby = r.Role == store.RoleStandby
+		tellRole(&found.ServerStatus, &r, now)
 	}
-	status.Delivery = report.Delivery
-	return e, status, report.Unlisted
+	found.Delivery = report.Delivery
+	return e, found
 }
 
 // askParts returns the findings that do not follow from the engine's figures, and lets the parts fill in their totals.
@@ -156,10 +158,8 @@ func (m *Monitor) openByCode() map[string]int64 {
 			open[code] = 0
 		}
 	}
-	for i := range m.findings {
-		if f := &m.findings[i]; f.Level != LevelOver {
-			open[f.Code]++
-		}
+	for _, f := range m.sampled.open() {
+		open[f.Code]++
 	}
 	return open
 }
@@ -168,8 +168,8 @@ func (m *Monitor) openByCode() map[string]int64 {
 func (m *Monitor) count(level string) (n int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for i := range m.findings {
-		if m.findings[i].Level == level {
+	for _, f := range slices.Concat(m.sampled.Findings, m.sampled.unlisted) {
+		if f.Level == level {
 			n++
 		}
 	}

@@ -85,11 +85,11 @@ function verdictOn(open, says) {
   return says.level === "ok" ? says : { level: "ok", sentence: "Nothing new needs attention.", advice: "The refused appends have been marked as seen." };
 }
 
-// Returns the server's own verdict, with a headline if it is about webhooks or consumers.
-function shortened(says) {
-  const first = says.findings.find((f) => f.sentence === says.sentence);
+// Returns the verdict of the worst finding that nobody has marked as seen, with a headline if it is about webhooks or consumers.
+function shortened(says, open) {
+  const first = says.findings.find((f) => aboutServer(f) || open.includes(f));
   const sentence = causes[first?.cause] ?? headlines[first?.code];
-  return sentence === undefined ? says : { level: says.level, sentence, advice: "The list below has the details, and says what to do." };
+  return sentence === undefined ? first ?? says : { level: says.level, sentence, advice: "The list below has the details, and says what to do." };
 }
 
 function show() {
@@ -103,7 +103,7 @@ function show() {
   }
   const open = attention(says);
   const who = new Set(open.map((f) => f.pid ?? `to ${f.topic}`)).size; // producers, and topics with refusals
-  const { level, sentence, advice } = says.findings.length === 0 || says.findings.some((f) => aboutServer(f) && f.level !== "over") ? shortened(says) : verdictOn(open, says);
+  const { level, sentence, advice } = says.findings.length === 0 || says.findings.some((f) => aboutServer(f) && f.level !== "over") ? shortened(says, open) : verdictOn(open, says);
   setAttribute(verdict, "data-level", level);
   setText(document.getElementById("sentence"), localTimes(sentence));
   setAttribute(document.getElementById("sentence"), "href", document.body.dataset.view !== "overview" && `${root}/#/`);

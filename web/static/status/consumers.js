@@ -44,7 +44,7 @@ function standing(c, status) {
   const found = (code) => openFindings(status, c.topic, c.name).find((f) => f.code === code);
   const open = found("dead-letters");
   const text = [
-    found("push-blocked") && "blocked", found("consumer-stuck") && "stuck", found("workers-stopped") && "no worker",
+    found("push-blocked") && "blocked", found("consumer-stuck") && "stuck", found("workers-stopped") && "no worker", found("push-left-paused") && "paused",
     (found("push-behind") || found("consumer-behind")) && "behind", open && (open.times ? counted(open.times, "dead letter") : "dead letters"),
   ].filter(Boolean).join(", ");
   return text ? { text, tone: "wait" } : c.finished || c.scheduled ? { text: c.finished ? "finished" : "scheduled", tone: "" } : null;
@@ -172,10 +172,10 @@ export function consumer(topic, name) {
       pushed = about.push === true;
       overall.set({ Lag: count(about.lag), "Longest wait": waited(about), "Read by": readBy(about) });
       finished.hidden = !about.finished;
-      schedule.hidden = pushed;
+      schedule.hidden = pushed && !about.scheduled;
       mark.hidden = about.scheduled === true;
       unmark.hidden = !mark.hidden;
-      setText(expectation, about.scheduled ? "It is marked as scheduled, so records may wait for it without a finding."
+      setText(expectation, about.scheduled ? `It is marked as scheduled, so records may wait ${pushed ? "during a pause" : "for it"} without a finding.`
         : "Records that wait long for a worker are a finding. Does it run only now and then?");
       setAttribute(list.element, "data-readonly", !admin);
       list.show(about.partitions);

@@ -53,7 +53,7 @@ export function letters(topic, consumer, refresh) {
   // Says where the letters are, and how to retry them.
   function explain(/** @type {string} */ deadLetterTopic) {
     const advice = pushed ? ["Resend sends a record again, under its original id."] : [
-      "That topic may have the letters of other consumers too, so do not simply run the worker on it. Mend the handler and run the lines below, " +
+      "That topic may have the letters of other consumers too, so do not simply run the worker on it. Fix the handler and run the lines below, " +
       "which retry and dismiss only this consumer's open letters. They skip letters whose value was omitted, or whose record is not at its offset. In them, ",
       h("code", null, "handle"), " is your handler, and ", h("code", null, "log"), " a client with the scope admin.",
     ];

@@ -15,7 +15,7 @@ export const words = {
   "hook-refused": "webhook", "push-blocked": "push", "push-trimmed": "push", "secret-key": "secret key",
   "dead-letters": "dead letters", "consumer-stuck": "consumer", "hook-id-reused": "webhook", "hook-outage": "outage",
   "append-by-get": "sender", "took-over": "takeover", "writer-silent": "writer", restored: "restore", "rolled-back": "rollback",
-  "push-behind": "push", "consumer-behind": "consumer", "workers-stopped": "consumer",
+  "push-behind": "push", "push-left-paused": "push", "consumer-behind": "consumer", "workers-stopped": "consumer",
 };
 
 /** The verdicts for findings about webhooks and consumers, by code. Their own sentences are too long for one, and stay in the list. */
@@ -26,7 +26,8 @@ export const headlines = {
   "hook-id-reused": "An event id was reused.", "hook-outage": "Webhooks may have been missed.",
   "append-by-get": "A sender's records are not being stored.", restored: "The store was restored from a backup.",
   "push-behind": "A push is behind.", "consumer-behind": "A consumer is behind.", "workers-stopped": "A consumer has no worker.",
-  "bucket-locked": "The bucket cannot delete.", "rolled-back": "The store has gone back in time.",
+  "bucket-locked": "The bucket cannot delete.", "push-left-paused": "Records wait for a paused push.",
+  "rolled-back": "The store has gone back in time.",
 };
 
 /** The verdicts for what holds a push up, by the cause of its finding. */

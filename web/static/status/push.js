@@ -161,7 +161,8 @@ export function obstacleNote(topic) {
 function obstacles(now, findings) {
   const others = findings.filter((f) => f.partition === undefined).map((f) => ({ id: f.code, text: f.sentence, finding: f }));
   if (now.paused) {
-    return now.pausedBecause === "restored" ? others : [{ id: "paused", text: "It is paused. Records wait, but retention does not." }, ...others];
+    const explained = now.pausedBecause === "restored" || findings.some((f) => f.code === "push-left-paused");
+    return explained ? others : [{ id: "paused", text: "It is paused. Records wait, but retention does not." }, ...others];
   }
   const target = findings.find((f) => aboutTarget(f) && f.partition !== undefined);
   if (target !== undefined) { // naming a record would blame its customer

@@ -1,0 +1,135 @@
+package server_test
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/memory"
+)
+
+// checkFindings fails the test unless an uptime monitor gets a status, and both it and the list have some words.
+func checkFindings(t *testing.T, s *server.Server, status int, words string) openapi.FindingList {
+	t.Helper()
+	if a := send(s, http.MethodGet, "/findings?check=true", ""); a.Code != status || !strings.Contains(a.Body.String(), words) {
+		t.Errorf("the check gets %d %s, want %d and %q", a.Code, a.Body, status, words)
+	}
+	if a := send(s, http.MethodHead, "/findings?check=true", ""); a.Code != status {
+		t.Errorf("HEAD gets %d, want %d", a.Code, status)
+	}
+	a := send(s, http.MethodGet, "/findings", "")
+	if a.Code != http.StatusOK || !strings.Contains(a.Body.String(), words) {
+		t.Fatalf("the list is %d %s, want %q", a.Code, a.Body, words)
+	}
+	return decode[openapi.FindingList](t, a.Body.String())
+}
+
+func TestFindingsFitTheirDescription(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	e.get("/findings?check=yes").problem("malformed-request")
+	e.get("/findings").is(200)
+	newEnvWithoutStore(t).get("/findings?check=true").problem("not-ready")
+}
+
+func TestRecordsBehindAPauseAreAFinding(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+		const push, paused = "/topics/t/consumers/c/push", "1 finding needs attention: push-left-paused in t"
+		send(s, http.MethodPut, push, `{"url":"http://127.0.0.1:1"}`) // it is paused before there is anything to send
+		if a := send(s, http.MethodPatch, push, `{"paused":true}`); a.Code != http.StatusOK {
+			t.Fatal(a.Code, a.Body)
+		}
+		staysCalm(t, s, 2*stuckAfter)
+		arrive(t, s, 3)
+		staysCalm(t, s, stuckAfter-2*time.Second)
+		time.Sleep(stuckAfter)
+		says(t, diagnosis(t, s), "attention", "The push c of t is paused: 3 records wait")
+		checkFindings(t, s, 503, paused)
+
+		setScheduled(t, s, "c", true)
+		checkFindings(t, s, 200, "no finding needs attention")
+		if metrics := send(s, http.MethodGet, "/metrics", "").Body.String(); !strings.Contains(metrics, "\noncelog_consumer_scheduled{") {
+			t.Error("the metrics lack the mark, so an alert would page somebody")
+		}
+		setScheduled(t, s, "c", false)
+		checkFindings(t, s, 503, paused)
+	}, withStuckAfter, withWebhooks)
+}
+
+func TestFindingsDoNotWaitForTheNextRegularLook(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+		checkFindings(t, s, 200, `"findings":[]`)
+		work(t, s, "c", time.Second, 0, 0)
+		arrive(t, s, 1)
+		time.Sleep(7 * time.Minute)
+		checkFindings(t, s, 503, "workers-stopped")
+		work(t, s, "c", time.Second, 0, 0)
+		time.Sleep(6 * time.Second)
+		checkFindings(t, s, 200, "no finding")
+	})
+}
+
+// A producer's trouble does not change the level of the server, but the page shows that it needs attention.
+func TestFindingsCountProducers(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+		pid := newPID(t, s)
+		appendTo(t, s, 0, pid, 0, 0, 1, http.StatusOK)
+		appendTo(t, s, 0, pid, 0, farAhead, 1, http.StatusConflict)
+		time.Sleep(time.Second)
+		checkFindings(t, s, 503, "out-of-order-sequence")
+		appendTo(t, s, 0, pid, 0, 1, 1, http.StatusOK)
+		time.Sleep(time.Second)
+		checkFindings(t, s, 200, `"level":"over"`)
+	})
+}
+
+// unlistableStore cannot list its consumers while it fails or hangs.
+type unlistableStore struct {
+	*memory.Store
+	fails, hangs atomic.Bool
+}
+
+func (u *unlistableStore) Consumers(ctx context.Context, topic string) ([]string, error) {
+	for u.hangs.Load() {
+		time.Sleep(time.Second)
+	}
+	if u.fails.Load() {
+		return nil, store.Errorf(store.CodeOverloaded, "not now")
+	}
+	return u.Store.Consumers(ctx, topic)
+}
+
+func TestFindingsSayThatTheServerCouldNotLook(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, first *server.Server, st *memory.Store) {
+		work(t, first, "c", time.Second, 0, 0)
+		s, err := server.New(server.Options{StuckAfter: stuckAfter})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Drain()
+		checkFindings(t, s, 503, "not-ready")
+		engine := &unlistableStore{Store: st}
+		s.Serve(engine)
+		checkFindings(t, s, 200, "no finding")
+		for _, fault := range []*atomic.Bool{&engine.fails, &engine.hangs} {
+			fault.Store(true)
+			time.Sleep(2 * time.Minute)
+			if list := checkFindings(t, s, 503, "could not look"); list.Complete || list.Open != 0 {
+				t.Errorf("%+v", list)
+			}
+			fault.Store(false)
+			time.Sleep(stuckAfter)
+			checkFindings(t, s, 200, "no finding")
+		}
+	})
+}

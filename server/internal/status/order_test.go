@@ -1,0 +1,32 @@
+package status
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+func TestWorstFindingGetsTheHeadline(t *testing.T) {
+	t.Parallel()
+	want := []openapi.Finding{
+		{Level: LevelTrouble, Code: "storage-full"},
+		{Level: LevelAttention, Code: "draining"},
+		{Level: LevelAttention, Code: CodePushBlocked, Cause: openapi.CauseTargetFails},
+		{Level: LevelAttention, Code: CodePushLeftPaused},
+		{Level: LevelAttention, Code: "unknown-topic", Times: 1},
+		{Level: LevelAttention, Code: CodePushBlocked, Cause: openapi.CauseKeysFail},
+		{Level: LevelAttention, Code: CodeDeadLetters, Times: 1},
+		{Level: LevelAttention, Code: CodeStoreSparse},
+		{Level: LevelOver, Code: CodeHookOutage},
+	}
+	want[0].Sentence = "The worst."
+	reversed := slices.Clone(want)
+	slices.Reverse(reversed)
+	var f figures
+	f.DiskFree = -1
+	if got := diagnose(nil, nil, &f, 0, time.Now(), reversed); got.Sentence != "The worst." || !slices.Equal(got.Findings, want) {
+		t.Errorf("%+v", got)
+	}
+}
