@@ -185,6 +185,6 @@ func TestPageTellsOfARestore(t *testing.T) {
 	p.untilText("#zone", "Asia/")
 	local := eval[string](p, fmt.Sprintf(`new Date(Date.parse(%q) + 5.5 * 3600_000).toISOString()`, topic.RestoredAt))
 	p.says("restored from a backup at " + strings.Replace(local[:19], "T", " ", 1) + ".")
-	p.says(`"After a restore" in docs/recovery.md`)
+	p.untilText(`a[href$="recovery.md#after-a-restore"]`, `"After a restore" in docs/recovery.md`)
 	p.looksRight("restored")
 }
