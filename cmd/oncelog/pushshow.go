@@ -14,7 +14,7 @@ import (
 type pushShowCmd struct{ pushName }
 
 func (pushShowCmd) Help() string {
-	return `LIMIT is how much of its CONCURRENCY the push uses now; it is lower while the target is overloaded. OLDEST_WAITING is how long ago the oldest record arrived that the push has yet to deliver. In each partition, DONE_AHEAD counts the records after NEXT_OFFSET that are done already, and FAILING those that are being retried. FAILURES, RETRY_AT and the last failure are those of the failing record with the lowest offset.`
+	return `LIMIT is how much of its CONCURRENCY the push uses now; it is lower after timeouts. OLDEST_WAITING is how long ago the oldest record arrived that the push has yet to deliver. In each partition, DONE_AHEAD counts the records after NEXT_OFFSET that are done already, and FAILING those that are being retried. FAILURES, RETRY_AT and the last failure are those of the failing record with the lowest offset.`
 }
 
 // shownPush is a push with the age of its consumer's oldest waiting record.

@@ -38,6 +38,15 @@ type positionRow struct {
 
 	Done position.Stored `json:"done,omitzero"`
 	Past position.Past   `json:"past,omitzero"`
+
+	doneCount int64 // the offsets in Done; applyPosition sets it
+}
+
+// lag is [position.Position.Lag] for a row that has been applied, without a walk through its ranges. The answer to each
+// commit describes the whole consumer, which may have 10,000 ranges in every partition.
+func (r *positionRow) lag(p *partition) int64 {
+	from := max(r.Next, p.earliest)
+	return p.next() - from - (r.doneCount - r.Done.Below(from).Count())
 }
 
 // setBytes returns the size of the row's sets of offsets.
@@ -98,6 +107,7 @@ func (s *Store) applyPosition(key, value []byte) error {
 	if err := row.Decode(value, &now); err != nil {
 		return err
 	}
+	now.doneCount = now.Done.Count()
 	c := t.consumers[name]
 	if c == nil {
 		c = &consumer{name: name, freed: make(chan struct{}), line: make(chan struct{}, 1)}
@@ -294,7 +304,7 @@ func (s *Store) describe(t *topic, c *consumer, now int64) store.Consumer {
 	for i, p := range t.partitions {
 		row := c.position(i)
 		at := store.ConsumerPosition{
-			Partition: i, NextOffset: row.Next, Done: row.Done.Set, Lag: row.progress().Lag(p.earliest, p.next()), Generation: row.Generation,
+			Partition: i, NextOffset: row.Next, Done: row.Done.Set, Lag: row.lag(p), Generation: row.Generation,
 			Past: row.Past.Shown(),
 		}
 		if row.CommittedAt > 0 {
