@@ -197,7 +197,7 @@ func (c *Control) Close() {
 // CodeForbidden. If withTicket is set, a ticket in the query is accepted too, and removed
 // from r.
 func (c *Control) Authenticate(r *http.Request, withTicket bool) (*Caller, error) {
-	if withTicket && strings.Contains(r.URL.RawQuery, ticketParam) {
+	if withTicket && strings.Contains(r.URL.RawQuery, "ticket") {
 		if ticket, ok := takeTicket(r); ok {
 			return c.redeem(r, ticket)
 		}

@@ -172,6 +172,9 @@ func (c *Control) verifyTicket(message, signature []byte) bool {
 func takeTicket(r *http.Request) (text string, ok bool) {
 	rest := make([]string, 0, 4)
 	for part := range strings.SplitSeq(r.URL.RawQuery, "&") {
+		if part == ticketParam || part+"=" == ticketParam { // generated Ruby clients send an empty ticket if they have none
+			continue
+		}
 		value, is := strings.CutPrefix(part, ticketParam)
 		if !is {
 			rest = append(rest, part)
