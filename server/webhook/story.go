@@ -25,6 +25,8 @@ type StoryRequest struct {
 	MaySee func(*store.Consumer) bool
 	// Answers says whether the answers of targets are shown.
 	Answers bool
+	// Brief leaves out which record this one waits behind, because finding that can take many reads.
+	Brief bool
 }
 
 // story is what all consumers' parts of a story share.
@@ -75,7 +77,9 @@ func (s *Service) Story(ctx context.Context, in *StoryRequest) (openapi.Story, e
 	for i := range consumers {
 		out.Consumers = append(out.Consumers, s.consumerStory(ctx, &st, &consumers[i]))
 	}
-	s.nameBlockers(ctx, in, &st, consumers, out.Consumers)
+	if !in.Brief {
+		s.nameBlockers(ctx, in, &st, consumers, out.Consumers)
+	}
 	return out, nil
 }
 
