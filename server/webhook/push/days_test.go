@@ -76,6 +76,19 @@ func oneProcess(takes time.Duration) answerer {
 	}
 }
 
+// lastFirst is like oneProcess, but gets the first 16 requests in reverse order.
+func lastFirst(takes time.Duration) answerer {
+	process, left := oneProcess(takes), 16
+	return func(now time.Duration, r *arrival) (int, time.Duration) {
+		status, took := process(now, r)
+		if left > 0 {
+			took = time.Duration(left) * takes
+			left--
+		}
+		return status, took
+	}
+}
+
 // instances refuses a request while all of them are busy.
 func instances(n, status int) answerer {
 	free := make([]time.Duration, n)
@@ -191,6 +204,7 @@ func daysOfTargets(r *rand.Rand) []day {
 			mended: time.Hour, p99: 1100 * second, letters: [2]int{0, 40},
 		},
 		{name: "one process", records: series(200, 200, 0, none), target: oneProcess(1500 * ms), length: time.Hour, longest: 360 * second},
+		{name: "one process, in another order", records: series(60, 60, 0, none), target: lastFirst(3600 * ms), length: time.Hour, longest: 330 * second},
 		{name: "two instances", records: series(1000, 1000, 0, none), target: instances(2, 429), length: 1500 * second, longest: 130 * second, refusals: 300},
 		{name: "at the target's rate", records: series(5000, 300, 0, none), target: eachSecond(usual), rate: 20, length: 2000 * second, longest: 251 * second, refusals: 1},
 	}

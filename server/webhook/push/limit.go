@@ -28,6 +28,9 @@ const (
 	// crowdedAfter is how many first attempts must be refused in a row to undo that. A target that is always full
 	// refuses every retry too, and the push would otherwise never slow down again.
 	crowdedAfter = 5
+	// Requests that begin within sameBurst reach the target in any order. So if it has accepted the last of them, it may
+	// still be too slow for all the others.
+	sameBurst = 250 * time.Millisecond
 	// timerSlack is how late a timer may fire. At a high rate, the limit makes up for that much.
 	timerSlack = 2 * time.Millisecond
 	// onTime is how long reading a record may take without disturbing the spacing of requests.
@@ -54,6 +57,7 @@ type limit struct {
 	refusedFirst int           // first attempts in a row; see crowdedAfter
 
 	nextStart, restUntil, lastSent, lastAccepted time.Time
+	acceptedBegan                                time.Time // the latest start of an accepted request
 
 	// Requests are numbered, to tell whether the target refuses one record or all of them.
 	newest   int64
@@ -127,12 +131,14 @@ func (l *limit) send(now, taken time.Time) (request int64, ok bool) {
 // learn takes in the result of an attempt, and reports whether it shows that the target is overloaded. past has the
 // record's earlier failures, and is nil for a first attempt.
 func (l *limit) learn(now time.Time, a *Attempt, past *failure) (overloaded bool) {
+	began := now.Add(-a.Duration)
 	if past == nil {
 		l.countFirst(a)
 	}
 	switch {
 	case a.Delivered():
 		l.accepted, l.lastAccepted = max(l.accepted, a.request), now
+		l.acceptedBegan = later(l.acceptedBegan, began)
 		l.narrowGap()
 		if a.Duration < l.quick {
 			l.tenths = min(10*l.most, l.tenths+1)
@@ -150,7 +156,7 @@ func (l *limit) learn(now time.Time, a *Attempt, past *failure) (overloaded bool
 			l.restUntil = later(l.restUntil, now.Add(min(a.retryAfter, longestRest)))
 		}
 		return l.follows
-	case l.follows && a.timedOut && l.accepted < a.request:
+	case l.follows && a.timedOut && l.acceptedBegan.Sub(began) < sameBurst: // otherwise only this record hangs
 		if l.places() < 2 {
 			l.restUntil = later(l.restUntil, now.Add(shortestRest))
 		}
