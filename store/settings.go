@@ -20,6 +20,13 @@ type Settings interface {
 	Settings(ctx context.Context) (all []Setting, changed <-chan struct{}, err error)
 }
 
+// SharedSettings is for engines whose [Settings] several servers change, so that no lock in one server protects them.
+type SharedSettings interface {
+	// SwapSetting is PutSetting on the condition that the setting exists, and still has the value old. If it does not,
+	// nothing changes, and this engine lists the newer state when the call returns.
+	SwapSetting(ctx context.Context, s Setting, old []byte) (swapped bool, err error)
+}
+
 // SettingsFeed is for engines that can tell which of their [Settings] have changed, so that following them costs the
 // same however many there are. Callers use [SettingsSince], which works with every engine that has settings.
 type SettingsFeed interface {

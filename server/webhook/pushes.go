@@ -168,6 +168,9 @@ func (s *Service) PutPush(ctx context.Context, topic, consumer string, in *opena
 	if err = cmp.Or(err, ctx.Err()); err == nil { // a claim that is cut off reports no error
 		err = s.settings.PutSetting(ctx, setting)
 	}
+	if err == nil {
+		s.endRetired(ctx, &t, consumer)
+	}
 	s.syncNow(ctx)
 	return created, err
 }
@@ -256,6 +259,7 @@ func (s *Service) DeletePush(ctx context.Context, topic, consumer string) error 
 	}
 	if err == nil {
 		_ = s.remove(ctx, &t, pausePrefix+consumer) // without its push it means nothing, and a new push replaces it
+		s.endRetired(ctx, &t, consumer)
 	}
 	unlock()
 	if err != nil {

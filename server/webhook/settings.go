@@ -81,6 +81,33 @@ func (s *Service) lock(ctx context.Context, topic, name string) (unlock func(), 
 	return pass.Leave, err
 }
 
+// errOutdated means that another gateway has changed or deleted a setting since it was read.
+var errOutdated = errors.New("the setting has changed")
+
+// replace stores a setting that was derived from its old value. The caller holds its lock. That lock does not stop other
+// gateways, so replace fails with errOutdated instead of undoing their change.
+func (s *Service) replace(ctx context.Context, setting store.Setting, old []byte) error {
+	shared, ok := s.settings.(store.SharedSettings)
+	if !ok || len(old) == 0 {
+		return s.settings.PutSetting(ctx, setting)
+	}
+	swapped, err := shared.SwapSetting(ctx, setting, old)
+	if err == nil && !swapped {
+		return errOutdated
+	}
+	return err
+}
+
+// retryOutdated repeats a function that reads a setting and replaces it, until no other gateway has come in between.
+func retryOutdated(ctx context.Context, change func() error) error {
+	for ctx.Err() == nil {
+		if err := change(); !errors.Is(err, errOutdated) {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
 // remove deletes a setting.
 func (s *Service) remove(ctx context.Context, t *store.Topic, name string) error {
 	return s.settings.PutSetting(ctx, store.Setting{Topic: t.Name, TopicID: t.ID, Name: name})

@@ -166,10 +166,7 @@ func (s *Service) PutSource(ctx context.Context, topic string, in *openapi.Sourc
 
 // storeSource checks all settings of a source, and stores them. The caller holds their lock.
 func (s *Service) storeSource(ctx context.Context, t *store.Topic, in *openapi.SourceRequest) error {
-	if err := cmp.Or(CheckSource(in), s.checkSplitting(&in.SourceSettings)); err != nil {
-		return err
-	}
-	setting, err := s.o.Key.pack(t, sourceName, shownSource{in.SourceSettings, len(in.Secrets)}, in.Secrets)
+	setting, err := s.packSource(t, in)
 	if err != nil {
 		return err
 	}
@@ -178,6 +175,14 @@ func (s *Service) storeSource(ctx context.Context, t *store.Topic, in *openapi.S
 	}
 	s.writeAlive(ctx, true)
 	return nil
+}
+
+// packSource checks all settings of a source, and returns the setting that stores them.
+func (s *Service) packSource(t *store.Topic, in *openapi.SourceRequest) (store.Setting, error) {
+	if err := cmp.Or(CheckSource(in), s.checkSplitting(&in.SourceSettings)); err != nil {
+		return store.Setting{}, err
+	}
+	return s.o.Key.pack(t, sourceName, shownSource{in.SourceSettings, len(in.Secrets)}, in.Secrets)
 }
 
 // DescribeSource returns what may be shown of a topic's source.
