@@ -1,4 +1,4 @@
-"""Plays the scenarios of scenarios.py side by side, each with a server of its own. The script `run` calls it."""
+"""Plays the scenarios side by side, each with a server of its own. The script `run` calls it."""
 
 import argparse
 import asyncio
@@ -10,11 +10,13 @@ import time
 import traceback
 from pathlib import Path
 
-from scenarios import SCENARIOS
+import outages  # noqa: F401 (it adds its scenarios)
+from scenarios import SCENARIOS, WORKERS
 from stage import PATIENCE, Stage
 
 HERE = Path(__file__).resolve().parent
 KINDS = ["go", "python", "asyncio", "typescript", "push"]
+SLOW = "/slow"  # ends the name of a scenario that is played on a slow stage
 
 
 def command(kind, folder):
@@ -34,11 +36,12 @@ async def play(name, stage, jobs):
         began = time.monotonic()
         try:
             await stage.start_server()
-            await asyncio.wait_for(SCENARIOS[name][0](stage), 6 * PATIENCE)
+            await asyncio.wait_for(SCENARIOS[name.removesuffix(SLOW)].play(stage), 6 * PATIENCE)
             stage.check()
         except Exception as error:
-            lines = [at.lineno for at in traceback.extract_tb(error.__traceback__) if "scenarios.py" in at.filename]
-            story = f"{error!r} at scenarios.py, lines {lines}\n{stage.describe()}".replace("\n", "\n        ")
+            frames = [(Path(at.filename).name, at.lineno) for at in traceback.extract_tb(error.__traceback__)]
+            places = [f"{file}:{line}" for file, line in frames if file in ("scenarios.py", "outages.py")]
+            story = f"{error!r} at {', '.join(places)}\n{stage.describe()}".replace("\n", "\n        ")
             print(f"FAIL  {stage.kind} {name}\n        {story}", flush=True)
             return False
         print(f"ok    {stage.kind} {name} ({time.monotonic() - began:.0f} s)", flush=True)
@@ -47,26 +50,32 @@ async def play(name, stage, jobs):
 
 async def play_all(plays, commands, given):
     jobs = asyncio.Semaphore(given.jobs)
-    return await asyncio.gather(*(play(name, Stage(kind, commands[kind], given.kafka), jobs) for name, kind in plays))
+    stages = [(name, Stage(kind, commands[kind], given.kafka, name.endswith(SLOW))) for name, kind in plays]
+    return await asyncio.gather(*(play(name, stage, jobs) for name, stage in stages))
+
+
+def all_plays(given):
+    """Yields names and kinds. The longest scenarios are at the end of the list, so it begins there."""
+    for name, scenario in reversed(SCENARIOS.items()):
+        if scenario.on_gateway or not given.kafka:
+            yield from ((name, kind) for kind in scenario.kinds)
+        if not given.kafka and (scenario.slow == "always" or (given.all and scenario.slow != "never")):
+            yield from ((name + SLOW, kind) for kind in WORKERS)
 
 
 def main():
     parser = argparse.ArgumentParser(prog="run")
     parser.add_argument("words", nargs="*", help=f"any of {', '.join(KINDS)}, and parts of the names of scenarios")
     parser.add_argument("--kafka", metavar="BROKERS", help="use gateways in front of these brokers")
-    parser.add_argument("--jobs", type=int, default=12, help="how many scenarios run at once")
+    parser.add_argument("--all", action="store_true", help="play all scenarios through the slow line, not just some")
+    parser.add_argument("--jobs", type=int, default=16, help="how many scenarios run at once")
     parser.add_argument("--list", action="store_true", help="only print the scenarios")
     given = parser.parse_args()
     kinds = [word for word in given.words if word in KINDS] or KINDS
     parts = [word for word in given.words if word not in KINDS] or [""]
     if given.kafka:  # every gateway on these brokers would take part in a push, and asyncio sends nothing of its own
         kinds = [kind for kind in kinds if kind not in ("push", "asyncio")]
-    plays = [
-        (name, kind)
-        for name, (_, applies_to, on_gateway) in reversed(SCENARIOS.items())  # the longest are at the end of the list
-        for kind in applies_to
-        if kind in kinds and any(part in name for part in parts) and (on_gateway or not given.kafka)
-    ]
+    plays = [(name, kind) for name, kind in all_plays(given) if kind in kinds and any(part in name for part in parts)]
     if unknown := [part for part in parts if not any(part in name for name, _ in plays)]:
         parser.error(f'no scenario for {", ".join(kinds)} has "{unknown[0]}" in its name')
     if given.list:

@@ -9,20 +9,24 @@ import itertools
 import random
 import signal
 import time
-from collections import Counter, defaultdict
+from collections import Counter, defaultdict, namedtuple
 
 from stage import Refusal
 
+Scenario = namedtuple("Scenario", "play kinds on_gateway slow")
 SCENARIOS = {}
 WORKERS = ["go", "python", "typescript"]
 TURN = 10  # seconds after which a worker may return a busy partition
 
 
-def scenario(*also, gateway=True):
-    """`also` adds "push" or "asyncio". `gateway` is False if Kafka lacks something, or is too slow for a lease."""
+def scenario(*also, gateway=True, slow="with --all"):
+    """`also` adds "push" or "asyncio". `gateway` is False if Kafka lacks something, or is too slow for a lease.
+
+    `slow` says when the three workers also play it on a slow stage: "always", "with --all" or "never".
+    """
 
     def add(function):
-        SCENARIOS[function.__name__] = function, [*WORKERS, *also], gateway
+        SCENARIOS[function.__name__] = Scenario(function, [*WORKERS, *also], gateway, slow)
 
     return add
 
@@ -70,7 +74,7 @@ def numbered(name, count):
 # Places and order
 
 
-@scenario("push", "asyncio")
+@scenario("push", "asyncio", slow="always")
 async def all_places_are_used_across_partitions(s):
     await s.create(partitions=3)
     records = [record for p in range(3) for record in await s.append([None, "a", None, "b"], p)]
@@ -82,7 +86,7 @@ async def all_places_are_used_across_partitions(s):
     once_and_in_order(s, records)
 
 
-@scenario("asyncio")
+@scenario("asyncio", slow="always")
 async def random_keys_failures_holes_and_lost_answers(s):
     chance = random.Random(1)
     await s.create()
@@ -99,7 +103,7 @@ async def random_keys_failures_holes_and_lost_answers(s):
             raise Refusal
 
     answers = itertools.count(1)
-    lossy = await s.line(lambda data: None if data.startswith(b"HTTP/") and next(answers) % 7 == 0 else data)
+    lossy = s.line(change=lambda data: None if data.startswith(b"HTTP/") and next(answers) % 7 == 0 else data)
     await s.start(handle, lossy, dead_letter_topic=s.dead, max_attempts=2, retry_delay=0.01)
     await s.reaches("450")
     once_and_in_order(s, set(records) - erased - bad)
@@ -112,7 +116,7 @@ async def random_keys_failures_holes_and_lost_answers(s):
 async def full_window_passes_no_record(s):
     await s.create()
     records = await s.append([*"ab" * 300, "last"])
-    await s.start(handler := Handler(held="ab"), await s.line(small_window))
+    await s.start(handler := Handler(held="ab"), s.line(change=small_window))
     await s.begins(records[:2])
     await asyncio.sleep(1)
     same((sorted(s.begun()), await s.positions()), (records[:2], ["0"]))
@@ -209,7 +213,7 @@ async def full_window_sheds_a_hopeless_key(s):
     await s.create()
     records = await s.append(key for n in range(515) for key in ("bad", n % 50))
     options = {"dead_letter_topic": s.dead, "max_attempts": 8, "retry_delay": 0.05}
-    await s.start(Handler(failing=["bad"]), await s.line(small_window), **options)
+    await s.start(Handler(failing=["bad"]), s.line(change=small_window), **options)
     await s.does(records[1::2])
     once_and_in_order(s, records[1::2])
     letters = [letter["record"] for letter in await s.letters(10)]
@@ -253,7 +257,7 @@ async def failing_record_in_a_backlog_starves_no_partition(s):
     await s.does([record for p in range(1, 6) for record in await s.append("a", p)])
 
 
-@scenario("push", "asyncio")
+@scenario("push", "asyncio", slow="always")
 async def serial_failure_holds_up_only_its_partition(s):
     await s.create(partitions=2)
     bad, behind = await s.append(["bad", "a"])
@@ -269,7 +273,7 @@ async def serial_failure_holds_up_only_its_partition(s):
 # Dead letters, and records that go
 
 
-@scenario("asyncio")
+@scenario("asyncio", slow="always")
 async def serial_worker_makes_a_letter_and_goes_on(s):
     await s.create()
     first, bad, last = await s.append(["a", "bad", "b"])
@@ -335,7 +339,7 @@ async def serial_record_erased_after_a_failure_is_not_tried_again(s):
     await erased_records(s, concurrency=1, attempts=2)
 
 
-@scenario(gateway=False)
+@scenario(gateway=False, slow="always")
 async def records_that_go_while_they_wait_are_skipped_and_reported(s):
     await s.create()
     records = await s.append("a" * 700)
@@ -390,7 +394,7 @@ async def stop_behind_a_failing_key_repeats_nothing(s):
     same(s.done()[len(records) // 2 :][:21], records[:41:2])
 
 
-@scenario()
+@scenario(slow="always")
 async def serial_crash_repeats_at_most_max_records(s):
     """The program has the same name after the crash, so it does not wait for its old lease."""
     await s.create()
@@ -472,7 +476,7 @@ async def topic_that_is_created_anew_begins_at_its_start(s):
     same(begun, new[: len(begun)])
 
 
-@scenario(gateway=False)
+@scenario(gateway=False, slow="never")
 async def lone_worker_keeps_its_work_through_an_outage(s):
     """The server stands still for longer than the lease. The worker must not take the partition from itself."""
     await s.create()
@@ -510,7 +514,7 @@ async def second_program_gets_a_share_of_a_busy_topic(s):
     once_and_in_order(s, records)
 
 
-@scenario()
+@scenario(slow="always")
 async def serial_worker_in_a_slow_call_leaves_other_partitions_to_others(s):
     """Its handler was quick before, so it may have claimed all of them."""
     await s.create(partitions=4)

@@ -15,6 +15,7 @@ import json
 import os
 import random
 import re
+import shutil
 import signal
 import socket
 import tempfile
@@ -25,8 +26,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from uuid import uuid4
 
+from line import Line
+
 # Seconds for what takes a few. A scenario is built so that a wrong worker would take much longer, or for ever.
 PATIENCE = float(os.environ.get("ONCELOG_TEST_PATIENCE", 120))
+SLOW_WRITE = 0.3  # seconds
 
 # Scenarios use Python's names of the options, and seconds. These are the names and units of the others.
 MILLISECONDS, NANOSECONDS = 10**3, 10**9
@@ -83,6 +87,8 @@ class Program:
             stage.faults.append(f"two calls with the key {key} were under way at once")
         if len(self.under_way) >= self.places:
             stage.faults.append(f"more than {self.places} calls were under way at once")
+        if stage.slow and not stage.calls:
+            stage.background(stage.restart_server(downtime=1))
         stage.calls.append(call)
         self.under_way.add(call)
         return call
@@ -162,9 +168,12 @@ class Push(Program):
 
 
 class Stage(contextlib.AsyncExitStack):
-    def __init__(self, kind, command, brokers):
+    """If it is `slow`, all workers have a slow line, and the server restarts when the first call begins."""
+
+    def __init__(self, kind, command, brokers, slow):
         super().__init__()
-        self.kind, self.command, self.brokers = kind, command, brokers
+        self.kind, self.command, self.brokers, self.slow = kind, command, brokers, slow
+        self.server_in_use = asyncio.Lock()  # keeps a restart apart from the scenario's own requests
         self.folder = Path(self.enter_context(tempfile.TemporaryDirectory()))
         self.topic = f"work-{uuid4().hex}"  # gateways share their brokers
         self.dead, self.path = f"{self.topic}-dead", f"/topics/{self.topic}"
@@ -206,19 +215,9 @@ class Stage(contextlib.AsyncExitStack):
         self.callback(listener.close)
         return f"http://127.0.0.1:{listener.sockets[0].getsockname()[1]}"
 
-    async def line(self, change):
-        """Returns the URL of a proxy. `change` gets each piece of an answer, and may return None to disconnect."""
-
-        async def copy(reader, writer, change):
-            with contextlib.closing(writer), contextlib.suppress(OSError):
-                while (data := await reader.read(1 << 16)) and (data := change(data)):
-                    writer.write(data)
-
-        async def serve(requests, client):
-            answers, server = await asyncio.open_connection("127.0.0.1", self.port)
-            await asyncio.gather(copy(requests, server, bytes), copy(answers, client, change))
-
-        return await self.listen(serve)
+    def line(self, **faults):
+        """Returns a line to the server, for `start`."""
+        return Line(self.port, **{"delay": SLOW_WRITE if self.slow else 0, **faults})
 
     # The server
 
@@ -234,8 +233,30 @@ class Stage(contextlib.AsyncExitStack):
         self.port = int(file.read_text().rpartition(":")[2])
 
     async def kill_server(self):
-        self.server.kill()
-        await self.server.wait()
+        async with self.server_in_use:
+            self.server.kill()
+            await self.server.wait()
+
+    async def restart_server(self, downtime):
+        """Stops the server cleanly, as an upgrade does."""
+        async with self.server_in_use:
+            self.server.terminate()
+            await self.server.wait()
+            await asyncio.sleep(downtime)
+            await self.start_server()
+
+    async def take_snapshot(self):
+        """Copies the disk of the running server."""
+        self.server.send_signal(signal.SIGSTOP)
+        await asyncio.to_thread(os.waitid, os.P_PID, self.server.pid, os.WSTOPPED)
+        await asyncio.to_thread(shutil.copytree, self.folder / "data", self.folder / "snapshot", dirs_exist_ok=True)
+        self.server.send_signal(signal.SIGCONT)
+
+    async def roll_back(self):
+        """Starts the server on the snapshot. The files keep their inodes, so it cannot tell that they are copies."""
+        await self.kill_server()
+        await asyncio.to_thread(shutil.copytree, self.folder / "snapshot", self.folder / "data", dirs_exist_ok=True)
+        await self.start_server()
 
     async def ask(self, method, path, body=None):
         """Repeats a request while the server cannot take it. The consumer's description is empty until it exists."""
@@ -244,10 +265,11 @@ class Stage(contextlib.AsyncExitStack):
         if path.endswith("/batches"):
             head += f"Idempotency-Key: {uuid4().hex}\r\n"
         for _ in range(int(PATIENCE * 2)):
-            reader, writer = await asyncio.open_connection("127.0.0.1", self.port)
-            with contextlib.closing(writer):
-                writer.write(f"{head}Content-Length: {len(content)}\r\n\r\n".encode() + content)
-                headers, _, text = (await reader.read()).partition(b"\r\n\r\n")
+            async with self.server_in_use:
+                reader, writer = await asyncio.open_connection("127.0.0.1", self.port)
+                with contextlib.closing(writer):
+                    writer.write(f"{head}Content-Length: {len(content)}\r\n\r\n".encode() + content)
+                    headers, _, text = (await reader.read()).partition(b"\r\n\r\n")
             status, answer = int(headers.split()[1]), json.loads(text or "{}")
             # A busy broker may not yet know the topic that it has just created.
             too_early = self.brokers and answer.get("code") == "unknown-topic"
@@ -308,11 +330,14 @@ class Stage(contextlib.AsyncExitStack):
 
     # Programs and their calls
 
-    async def start(self, handler, url=None, **options):
+    async def start(self, handler, line=None, **options):
         """Starts a worker or a push. Go's worker retries only if it is given one of the options for that."""
         options = {"concurrency": 16, "retry_delay": 1, **options}
         program = (Push if self.kind == "push" else Worker)(self, handler, options["concurrency"])
-        await program.start(url or f"http://127.0.0.1:{self.port}", spelled(self.kind, options))
+        if self.slow and not line:
+            line = self.line()
+        url = await self.listen(line.serve) if line else f"http://127.0.0.1:{self.port}"
+        await program.start(url, spelled(self.kind, options))
         return program
 
     def begun(self):

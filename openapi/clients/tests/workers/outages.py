@@ -1,0 +1,179 @@
+"""What every worker must do when its server is slow, is down, restarts, or has gone back in time.
+
+These scenarios set up their own faults, so they are not played through the slow line again. A lease or a delay of an
+hour stands for "never": a worker that waits for it fails the scenario, however slow the machine is.
+"""
+
+import asyncio
+import functools
+import itertools
+import json
+import signal
+
+from scenarios import Handler, once_and_in_order, same, scenario
+
+HOUR = 3600
+IDLE_TIME = 5  # seconds without records after which a worker returns its partitions
+
+
+def serial_and_concurrent(*also):
+    """Adds a scenario twice. It gets the concurrency as its second argument."""
+
+    def add(function):
+        for prefix, concurrency in ("serial_", 1), ("", 8):
+            play = functools.partial(function, concurrency=concurrency)
+            play.__name__ = prefix + function.__name__
+            scenario(*also, gateway=False, slow="never")(play)
+
+    return add
+
+
+async def one_in_each(s, partitions, key="a"):
+    return [record for p in partitions for record in await s.append([key], p)]
+
+
+async def settle(s, partitions):
+    """Lets a worker catch up a few times, after which it probably holds all of these partitions."""
+    for _ in range(3):
+        await s.does(await one_in_each(s, partitions))
+    await s.catches_up()
+
+
+# Stops
+
+
+async def worker_with_a_failing_record(s, line, concurrency):
+    """Returns a worker that holds a partition, and has to renew its lease every second."""
+    await s.create()
+    worker = await s.start(Handler(failing=["bad"]), line, concurrency=concurrency, lease=3, retry_delay=HOUR)
+    await s.begins(await s.append(["a", "bad"]))
+    return worker
+
+
+@serial_and_concurrent()
+async def stop_returns_while_the_server_is_down(s, concurrency):
+    worker = await worker_with_a_failing_record(s, None, concurrency)
+    await s.kill_server()
+    await asyncio.sleep(2)
+    worker.signal(signal.SIGTERM)
+    await s.until("the worker ends", worker.reading.done)
+
+
+@serial_and_concurrent()
+async def stop_returns_while_the_server_is_silent(s, concurrency):
+    worker = await worker_with_a_failing_record(s, line := s.line(), concurrency)
+    with line.stalled():
+        await asyncio.sleep(2)
+        worker.signal(signal.SIGTERM)
+        await s.until("the worker ends", worker.reading.done)
+
+
+# A disk that goes back in time
+
+
+@serial_and_concurrent()
+async def rollback_skips_no_new_record(s, concurrency):
+    """The worker's lease is in the snapshot, but its last records are not, and new ones get their offsets.
+
+    The first time, the worker waits for more records. The second time, it has yet to commit the lost one.
+    """
+    await s.create()
+    await s.start(handler := Handler(held=["held"]), line := s.line(), concurrency=concurrency, lease=9)
+    for key in "committed", "held":
+        await settle(s, [0])
+        await s.take_snapshot()
+        await s.begins(await s.append([key]))
+        if key == "committed":
+            await s.catches_up()
+        with line.stalled():
+            await s.roll_back()
+            new = await s.append([f"after-{key}"] * 3)
+            if key == "held":
+                handler.release()
+        await s.catches_up()
+        same(list(dict.fromkeys(call.record for call in s.calls if call.key == f"after-{key}")), new)
+
+
+# Leases that the worker itself has left behind
+
+
+@serial_and_concurrent()
+async def restart_leaves_no_partition_to_its_lease(s, concurrency):
+    """During the second restart, the worker becomes idle and cannot return its partitions."""
+    await s.create(partitions=6)
+    await s.start(Handler(), concurrency=concurrency, lease=HOUR)
+    for downtime in 1, IDLE_TIME + 2:
+        await settle(s, range(6))
+        by_holder = sorted(await s.partitions(), key=lambda partition: partition["holder"] or "")
+        await s.restart_server(downtime)
+        # A claim frees what its member held. The last name comes first here, as a worker would use it last.
+        for partition in reversed(by_holder):
+            await s.does(await s.append("a", partition["partition"]))
+    await s.catches_up()
+    once_and_in_order(s, s.keys)
+
+
+@serial_and_concurrent()
+async def lost_releases_leave_no_partition_to_its_lease(s, concurrency):
+    members = set()
+
+    def is_first_release(body):
+        claim = json.loads(body or "{}")
+        if claim.get("maxPartitions") != 0 or claim["member"] in members:
+            return False
+        members.add(claim["member"])
+        return True
+
+    async def holds_nothing():
+        return not await s.holders()
+
+    await s.create(partitions=4)
+    await s.start(Handler(), s.line(loses=is_first_release), concurrency=concurrency, lease=HOUR)
+    await settle(s, range(4))
+    await s.until("the idle worker holds nothing", holds_nothing)
+
+
+# Slow writes
+
+
+@serial_and_concurrent()
+async def writes_that_take_a_third_of_the_lease_block_no_partition(s, concurrency):
+    await s.create(partitions=2)
+    await s.start(Handler(), s.line(delay=1.2), concurrency=concurrency, lease=3)
+    await s.does(await one_in_each(s, range(2)))
+    await asyncio.sleep(IDLE_TIME - 1)  # one renewal follows another
+    await s.does(await one_in_each(s, range(2)))
+    await s.reaches("2", "2")
+
+
+@scenario(gateway=False, slow="never")
+async def serial_worker_claims_beside_a_failing_record_and_steady_traffic(s):
+    async def keep_busy():
+        for p in itertools.cycle([1, 2, 3]):
+            await s.append("a", p)
+            await asyncio.sleep(0.08)
+
+    await s.create(partitions=7)
+    await s.start(Handler(failing=["bad"]), s.line(delay=0.3), concurrency=1, retry_delay=HOUR)
+    await settle(s, range(4))
+    s.background(keep_busy())
+    await s.begins(await s.append(["bad"]))
+    await asyncio.sleep(IDLE_TIME + 1)  # the claim that was waiting has ended
+    await s.does(await one_in_each(s, [4, 5, 6]))
+
+
+@scenario(gateway=False, slow="never")
+async def serial_retries_that_are_slow_starve_no_partition(s):
+    """One of the two failing records is always due, and each attempt outlasts the pages that wait."""
+    slow, quick = Handler(takes=4.5, failing=["bad"]), Handler()
+
+    async def handle(call):
+        await (slow if call.key == "bad" else quick)(call)
+
+    await s.create(partitions=3)
+    await s.start(handle, s.line(delay=0.2), concurrency=1, retry_delay=0.001)
+    await s.begins(await one_in_each(s, [0, 1], "bad"))
+    [healthy] = await s.append("a", 2)
+    before = len(s.calls)
+    await s.until("it has had its turn", lambda: s.attempts[healthy] or len(s.calls) > before + 6)
+    assert s.attempts[healthy], "seven retries have come before the healthy record"
