@@ -1,5 +1,5 @@
 // The records that `send` has taken and that have no outcome yet: how much they hold, and who waits for them.
-import { invalid, OncelogError } from "./errors.js";
+import { hasCode, invalid, OncelogError } from "./errors.js";
 import { onExit } from "./process.js";
 /** About what a record holds besides its text, so that tiny records are bounded too. */
 const overheadBytes = 256;
@@ -17,6 +17,8 @@ export class Backlog {
     #taken = 0;
     /** The first error since the last flush. */
     #unreported;
+    /** The first error of each topic since it was last settled. */
+    #firstErrors = new Map();
     #ticker;
     #ticks = 0;
     #unlisten = () => { };
@@ -51,7 +53,7 @@ export class Backlog {
     }
     reject(sent, error) {
         sent.reject(error);
-        this.report(error);
+        this.report(sent.record.topic, error);
         for (const watch of this.#watches) {
             if (!covers(watch, sent))
                 continue;
@@ -62,12 +64,24 @@ export class Backlog {
         }
         this.#remove(sent);
     }
-    /** Notes an error for the next flush. */
-    report(error) {
+    /** Notes an error for the next flush, and for whoever closes the topic. */
+    report(topic, error) {
         this.#unreported ??= { error };
+        if (hasCode(error, "topic-closed"))
+            this.#firstErrors.delete(topic);
+        else if (!this.#firstErrors.has(topic))
+            this.#firstErrors.set(topic, error);
+    }
+    /** Waits for the records that were sent to a topic so far. Returns their errors, after the topic's first since the last call. */
+    async settle(topic) {
+        const errors = await this.#watch(topic);
+        if (this.#firstErrors.has(topic))
+            errors.unshift(this.#firstErrors.get(topic));
+        this.#firstErrors.delete(topic);
+        return errors;
     }
     /** Waits for the records that were sent so far, to one topic or to all, and returns their errors. */
-    settle(topic) {
+    #watch(topic) {
         const left = topic === undefined ? this.#count() : (this.#counts.get(topic) ?? 0);
         const errors = [];
         return new Promise((resolve) => {
@@ -79,7 +93,7 @@ export class Backlog {
     }
     /** Waits for all records that were sent so far. Throws the first error since the last flush. */
     async flush() {
-        const errors = await this.settle();
+        const errors = await this.#watch();
         if (this.#unreported)
             errors.unshift(this.#unreported.error); // a flush at the same time may have taken it
         this.#unreported = undefined;

@@ -1,11 +1,11 @@
 // A worker's commits, and the renewal of its leases. Each commit is a write to the disk or the bucket, so one covers all
 // partitions that have something to say.
+import { onAbort } from "./abort.js";
 import { Bell } from "./bell.js";
-import { blamesContent, hasAnyCode, hasCode, OncelogError } from "./errors.js";
+import { blamesContent, hasAnyCode, hasCode, isTooLargeAfterLoss, OncelogError } from "./errors.js";
+import { lastRequestMs } from "./leases.js";
 import { changedSince, covers, formatRanges, parseRanges } from "./ranges.js";
 import { pause } from "./server.js";
-/** For how many milliseconds a worker that stops tries to commit what it has done. */
-const lastCommitMs = 5_000;
 const renewal = (lease) => ({ lease, nextOffset: lease.position, done: [] });
 export class Commits {
     #of;
@@ -28,7 +28,8 @@ export class Commits {
             return;
         const riders = this.#olderThan(1 / 6).filter((lease) => !moves.some((move) => move.lease === lease));
         const all = [...moves, ...riders.map(renewal)];
-        if (all.length > 1 && (await this.#insist((signal) => this.#sendTogether(all, signal))) === true) {
+        const together = all.length > 1 && (await this.#insist((signal) => this.#sendTogether(all, signal)));
+        if (together === true) {
             for (const move of moves)
                 confirm(move);
             return;
@@ -38,7 +39,7 @@ export class Commits {
             if (result.status === "rejected")
                 throw result.reason;
     }
-    /** Stores records with their commits, all or nothing. Returns an error that a new claim would mend, and throws any other. */
+    /** Stores records with their commits, all or nothing. Returns an error that a new claim would fix, and throws any other. */
     async transact(parts) {
         for (const { lease, records } of parts)
             for (const record of records)
@@ -46,6 +47,8 @@ export class Commits {
         const [records, commits] = [parts.flatMap((part) => part.records), parts.map((part) => this.#describe(part))];
         const sentAt = performance.now();
         const answer = await this.#insist((signal) => this.#of.writer.transact(records, { deadline: Infinity, commits, signal }));
+        if (isTooLargeAfterLoss(answer) && (await this.#isUncommitted(parts)))
+            throw Object.assign(answer, { outcome: "not-applied" });
         if (answer instanceof Error)
             return answer;
         for (const { lease, nextOffset } of parts) {
@@ -63,6 +66,11 @@ export class Commits {
             return offset < found.nextOffset || covers(parseRanges(found.done), offset);
         await this.#leases.refused(lease, generation, answer instanceof Error ? answer : new Error("another claim or a seek has ended the lease"));
         return false;
+    }
+    /** Asks the server whether a transaction is missing. It is all or nothing, so one of its offsets shows that. */
+    async #isUncommitted(parts) {
+        const { lease, nextOffset, done } = parts.find(({ records }) => records.length > 0);
+        return !(await this.isDone(lease, done[0]?.[0] ?? nextOffset - 1)) && !lease.lost;
     }
     async #commitAlone(move) {
         const { lease } = move;
@@ -135,22 +143,27 @@ export class Commits {
         return true;
     }
     async #put(move, deadline, signal) {
-        const { partition, nextOffset, generation, done } = this.#describe(move);
-        const request = { member: "nextOffset", deadline, body: JSON.stringify({ nextOffset, done, generation }), signal };
+        const { partition, nextOffset, generation, done, within } = this.#describe(move);
+        const request = { member: "nextOffset", deadline, body: JSON.stringify({ nextOffset, done, generation, within }), signal };
         const sentAt = performance.now();
         await this.#of.server.call("PUT", `${this.#leases.url}/partitions/${partition}`, request);
         this.#leases.renewed(move.lease, sentAt);
     }
     /** A commit adds its ranges, so it needs only those that the server has not confirmed. */
     #describe({ lease, nextOffset, done }) {
-        const { topic, consumer } = this.#of;
+        const { topic, consumer, commitsWithin } = this.#of;
+        const { partition, generation, cursor } = lease;
+        const within = commitsWithin && cursor ? { within: cursor.text } : {};
         const ranges = formatRanges(changedSince(done, lease.saved?.done));
-        return { topic, consumer, partition: lease.partition, generation: lease.generation, nextOffset, ...(ranges ? { done: ranges } : {}) };
+        return { topic, consumer, partition, generation, nextOffset, ...within, ...(ranges ? { done: ranges } : {}) };
     }
-    /** Runs a request that goes on for a while after the worker has stopped. Returns an error that a new claim would mend. */
+    /** Runs a request that goes on for a while after the worker has stopped. Returns an error that a new claim would fix. */
     async #insist(request) {
         const overdue = new AbortController();
-        const timer = setInterval(() => this.#of.stop.aborted && overdue.abort(new Error("the last commit got no answer")), lastCommitMs);
+        let timer;
+        const unlisten = onAbort(this.#of.stop, () => {
+            timer = setTimeout(() => overdue.abort(new Error("the last commit got no answer")), lastRequestMs);
+        });
         try {
             return await request(overdue.signal);
         }
@@ -160,7 +173,8 @@ export class Commits {
             return error;
         }
         finally {
-            clearInterval(timer);
+            unlisten();
+            clearTimeout(timer);
         }
     }
 }
@@ -168,10 +182,12 @@ function confirm({ lease, nextOffset, done }) {
     lease.position = nextOffset;
     lease.saved = { nextOffset, done };
 }
-/** Tells whether a commit has failed in a way that a new claim mends. */
+/** Tells whether a commit has failed in a way that a new claim fixes. */
 function mayGoOn(error) {
     if (!(error instanceof OncelogError))
         return false;
+    if (isTooLargeAfterLoss(error))
+        return true;
     const refused = !error.retryable && (error.outcome === "not-applied" || error.code === "foreign-answer");
     return !refused || hasAnyCode(error, ["consumer-fenced", "unknown-consumer", "offset-behind"]);
 }

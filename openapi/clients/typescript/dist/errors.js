@@ -35,6 +35,11 @@ export const hasAnyCode = (error, codes) => codes.some((code) => hasCode(error, 
 export const isRefusal = (error) => error instanceof OncelogError && error.outcome === "not-applied";
 /** Tells whether records were refused as malformed or too large, so that others may be taken. */
 export const blamesContent = (error) => error instanceof OncelogError && [400, 413, 422].includes(error.status);
+/**
+ * Tells whether a request was refused as too large after an attempt without an answer. That attempt was as large, so it can
+ * be stored only if a limit has been lowered since. A look at the server settles it.
+ */
+export const isTooLargeAfterLoss = (error) => error instanceof OncelogError && error.status === 413 && error.outcome === "unknown";
 /** Returns an error for input that cannot be sent, with the code that the server would give. */
 export function invalid(detail) {
     return Object.assign(new TypeError(detail), { code: "malformed-request", outcome: "not-applied", retryable: false });

@@ -13,14 +13,17 @@ export const keepMs = 5_000;
 export const busyMs = 250;
 /** Each kept partition needs a connection, and browsers open only six. */
 export const maxKept = isProcess ? 64 : 2;
-/** For how many milliseconds a worker tries to give a partition back. */
-const leaveMs = 2_000;
+/** For how many milliseconds a worker that stops waits for the answer to its last commit, and then to its releases. */
+export const lastRequestMs = 5_000;
 /** How much later than a fenced commit the answer of the claim that has fenced it may come. */
 const adoptionMs = 1_000;
 /** A partition that a member holds. */
 export class Lease {
     partition;
-    /** Ties reads to the topic of the claim. Servers before 0.8 give none, so their partitions are not kept. */
+    /**
+     * The cursor of the furthest read. Reads and commits carry it, so that the server refuses them if those records are gone,
+     * and others have their offsets. Servers before 0.8 give none, so their partitions are not kept.
+     */
     cursor;
     member = "";
     generation = 0;
@@ -40,7 +43,7 @@ export class Lease {
     onChange = () => { };
     constructor(member, claim) {
         this.partition = claim.partition;
-        this.cursor = claim.cursor;
+        this.cursor = claim.cursor ? { text: claim.cursor, offset: claim.nextOffset } : undefined;
         this.adopt(member, claim);
     }
     adopt(member, claim) {
@@ -71,14 +74,15 @@ export class Leases {
     /** Members whose claim is under way. */
     #claiming = new Set();
     #from;
-    /** An earlier run of the program may have had the same name, and its leases have not been looked for yet. */
-    #mayInherit;
+    /** The server may have leases under the worker's name that it does not know of: from an earlier run, or from before an outage. */
+    #mayHaveStrays;
+    #closed = new AbortController();
     constructor(of, name) {
         this.#of = of;
         this.#name = name;
         this.url = path("topics", of.topic, "consumers", of.consumer);
         this.#from = of.claim.from;
-        this.#mayInherit = of.options.member !== undefined;
+        this.#mayHaveStrays = of.options.member !== undefined;
     }
     /** Gives back all partitions. No claim may be under way. */
     async close() {
@@ -86,13 +90,15 @@ export class Leases {
             this.giveBack(lease);
         for (const member of this.#spare)
             this.#release(member);
+        const timer = setTimeout(() => this.#closed.abort(), lastRequestMs);
         await Promise.all(this.#releasing.values());
+        clearTimeout(timer);
     }
     /** Waits for a partition with records. Returns nothing if there is no new one in time, or the worker stops. */
     async claim(limit, waitMs) {
         const { stop } = this.#of;
-        if (this.#mayInherit)
-            await this.#inheritMembers();
+        if (this.#mayHaveStrays)
+            await this.#findStrays();
         // If a lease has run out, the claim could take its partition from this very worker.
         const unlisten = onAbort(stop, () => this.#bell.ring());
         await this.#bell.until(() => stop.aborted || ![...this.held].some((lease) => this.isOverdue(lease)));
@@ -132,6 +138,8 @@ export class Leases {
         else
             this.#spare.add(lease.member);
         this.#bell.ring();
+        if (lease.lost)
+            this.#mayHaveStrays = true; // a rollback also brings back leases that were released
         if (lease.lost && uncommitted)
             this.#of.onLeaseLost(lease.partition, lease.lost);
     }
@@ -160,9 +168,12 @@ export class Leases {
     async positions(deadline, signal) {
         return (await this.#of.server.call("GET", this.url, { member: "partitions", deadline, signal })).partitions;
     }
+    #membersInUse() {
+        return new Set([...Array.from(this.held, ({ member }) => member), ...this.#releasing.keys(), ...this.#claiming]);
+    }
     /** Returns the name for the next claim, which releases what it holds. All other spare members are released here. */
     #freeMember() {
-        const taken = new Set([...Array.from(this.held, ({ member }) => member), ...this.#releasing.keys(), ...this.#claiming]);
+        const taken = this.#membersInUse();
         let n = 0;
         while (taken.has(`${this.#name}.${n}`))
             n++;
@@ -178,9 +189,14 @@ export class Leases {
         // moved, so only the first claim may count from there.
         const fromEnd = this.#from === "latest" || this.#from.startsWith("-");
         const later = fromEnd ? new Date().toISOString() : this.#from;
-        const body = JSON.stringify({ ...claim, from: this.#from, member, limit, waitMs: fromEnd ? 0 : waitMs });
-        const request = { member: "claims", deadline: Infinity, body, signal: stop };
-        const { claims, finished } = await server.call("POST", `${this.url}/claim`, request);
+        const url = `${this.url}/claim`;
+        const settings = { ...claim, from: this.#from, member, limit };
+        const request = (waitMs) => ({ member: "claims", deadline: Infinity, body: JSON.stringify({ ...settings, waitMs }), signal: stop });
+        const first = await server.attempt("POST", url, request(fromEnd ? 0 : waitMs));
+        // A retry does not wait for records, because those may be in partitions that the worker could not release during the outage.
+        const { claims, finished } = await server.call("POST", url, request(0), first);
+        if ("error" in first)
+            this.#mayHaveStrays = true;
         this.#from = later;
         if (finished)
             halt();
@@ -201,23 +217,26 @@ export class Leases {
             this.#of.onTrimmed(claim.partition, claim.trimmed);
         return lease;
     }
-    /** Finds the members under which an earlier run holds partitions. Otherwise those would wait until their leases run out. */
-    async #inheritMembers() {
-        this.#mayInherit = false;
-        const positions = await this.positions(0, this.#of.stop).catch(() => []); // the claim says what is wrong
+    /** Finds the members that hold partitions unknown to the worker. Otherwise those would wait until their leases run out. */
+    async #findStrays() {
+        this.#mayHaveStrays = false;
+        const positions = await this.positions(Infinity, this.#of.stop).catch(() => []); // the claim says what is wrong
+        const inUse = this.#membersInUse();
         for (const { holder } of positions) {
-            if (holder?.match(/^(.*)\.\d+$/)?.[1] === this.#name)
+            if (holder?.match(/^(.*)\.\d+$/)?.[1] === this.#name && !inUse.has(holder))
                 this.#spare.add(holder);
         }
     }
-    /** Gives back what a member holds, in the background. If that fails, the lease runs out. */
+    /** Gives back what a member holds, in the background. If that fails, it is tried again with the next claim. */
     #release(member) {
         const { server, claim, halt } = this.#of;
         const body = JSON.stringify({ member, maxPartitions: 0, from: this.#from, untilClosed: claim.untilClosed });
-        const request = { member: "claims", deadline: 0, body, signal: AbortSignal.timeout(leaveMs) };
+        const request = { member: "claims", deadline: 0, body, signal: this.#closed.signal };
         const released = server.attempt("POST", `${this.url}/claim`, request).then((attempt) => {
             this.#releasing.delete(member);
-            if ("answer" in attempt && attempt.answer.finished)
+            if ("error" in attempt)
+                this.#spare.add(member);
+            else if (attempt.answer.finished)
                 halt(); // the claim that waits would learn that seconds later
         });
         this.#spare.delete(member);

@@ -1,25 +1,31 @@
 // The records of a held partition, read by offset. None is kept for long, because it may be erased while it waits.
-import { hasCode } from "./errors.js";
+import { hasAnyCode, hasCode } from "./errors.js";
 import { search } from "./ranges.js";
 import { recordsPath } from "./reader.js";
 import { pause } from "./server.js";
 /** A handler gets no record that was read longer ago. */
-export const maxAgeMs = 1_000;
+const maxAgeMs = 1_000;
 export const pageRecords = 1_000;
 /** How many records are read for a start, unless the starts go through the partition in order. */
 const fewRecords = 16;
 const maxPages = 16;
+export const isStale = ({ at }) => performance.now() - at > maxAgeMs;
+/** Tells whether the offsets that the worker knows are no longer those of the topic: it was deleted, created again or rolled back. */
+export const isTopicChange = (error) => hasAnyCode(error, ["position-lost", "unknown-topic", "unknown-partition", "offset-out-of-range"]);
 export const pageOf = (lease, { records, nextOffset }) => ({
     from: lease.position,
     nextOffset,
     records,
     at: performance.now(),
 });
-export async function readPage({ server, topic, claim }, lease, read) {
+/** Reads a page, and moves the lease's cursor along. If the topic has changed, it throws, and the lease is lost. */
+export async function readPage(of, lease, read) {
+    const { server, topic, claim } = of;
+    const within = lease.cursor;
     const { from, limit, waitMs = 0, deadline = Infinity, signal } = read;
     const query = new URLSearchParams({ offset: String(from), limit: String(limit), waitMs: String(waitMs) });
-    if (lease.cursor)
-        query.set("within", lease.cursor);
+    if (within)
+        query.set("within", within.text);
     if (claim.untilClosed)
         query.set("untilClosed", "true");
     if (claim.values)
@@ -27,12 +33,20 @@ export async function readPage({ server, topic, claim }, lease, read) {
     try {
         const url = `${recordsPath(topic, lease.partition)}?${query}`;
         const list = await server.call("GET", url, { member: "records", deadline, signal });
-        const { records, nextOffset, highWatermark, closed = false } = list;
+        const { records, nextOffset, highWatermark, cursor, closed = false } = list;
+        if (cursor && lease.cursor && nextOffset > lease.cursor.offset) {
+            // Another read has moved the cursor meanwhile. To replace that one unchecked would hide a rollback between the two answers.
+            if (lease.cursor !== within)
+                return readPage(of, lease, read);
+            lease.cursor = { text: cursor, offset: nextOffset };
+        }
         if (waitMs > 0 && nextOffset <= from && !closed)
             await pause(100, signal); // a server that is shutting down answers at once
         return { from, nextOffset, records, at: performance.now(), atEnd: nextOffset >= highWatermark || nextOffset <= from, closed };
     }
     catch (error) {
+        if (isTopicChange(error))
+            lease.lose(error);
         if (!hasCode(error, "records-trimmed"))
             throw error;
         return { from, nextOffset: error.problem?.earliestOffset ?? from + 1, records: [], at: performance.now(), trimmed: true };

@@ -1,10 +1,9 @@
 // A partition that is held with a concurrency above 1: reading ahead, and the attempts of its records.
 import { onAbort } from "./abort.js";
 import { Bell } from "./bell.js";
-import { hasAnyCode } from "./errors.js";
 import { countFailure } from "./failures.js";
 import { claimWaitMs } from "./leases.js";
-import { indexOf, Pages, pageOf, pageRecords } from "./pages.js";
+import { indexOf, isTopicChange, Pages, pageOf, pageRecords } from "./pages.js";
 import { parseRanges } from "./ranges.js";
 import { decode } from "./record.js";
 import { pause } from "./server.js";
@@ -13,8 +12,6 @@ import { Window } from "./window.js";
 const brakeMs = 1_000;
 /** The pause after a page of up to 1 MiB that was read only to find new records, which makes 16 MiB a second. */
 const waryMs = 64;
-/** After these, the offsets in the window are no longer those of the topic: it was deleted, created again or restored. */
-const topicChanges = ["position-lost", "unknown-topic", "unknown-partition", "offset-out-of-range"];
 export class Partition {
     lease;
     window;
@@ -25,7 +22,6 @@ export class Partition {
     /** It starts nothing more, and is given back when its calls have ended. */
     draining = false;
     #holder;
-    #maxRecords;
     #bell = new Bell();
     /** Aborted when the worker stops, the lease is lost, or the partition is given back. */
     #leaving = new AbortController();
@@ -45,7 +41,6 @@ export class Partition {
     constructor(holder, lease, claim, oldCalls) {
         const { of } = holder;
         this.#holder = holder;
-        this.#maxRecords = of.options.maxRecords ?? 1_000;
         this.lease = lease;
         this.window = new Window(lease.position, parseRanges(claim.done), of.maxDoneRanges ?? 500);
         this.pages = new Pages(of, lease, this.#leaving.signal);
@@ -96,7 +91,7 @@ export class Partition {
     }
     /** Starts an attempt if a record is ready for one. */
     start(mayRetry) {
-        while (this.active && this.unsaved < this.#maxRecords && this.window.canTake(mayRetry) && !this.#waitsForBrake()) {
+        while (this.active && this.unsaved < this.#holder.of.maxRecords && this.window.canTake(mayRetry) && !this.#waitsForBrake()) {
             const taken = this.window.take(mayRetry);
             const id = taken.key ?? -1 - taken.offset;
             const oldCall = this.#oldCalls.get(id);
@@ -157,7 +152,7 @@ export class Partition {
             this.#lastStart = -Infinity; // that was no attempt
         }
         this.window.finish(offset, record !== undefined);
-        if (this.unsaved >= this.#maxRecords / 2)
+        if (this.unsaved >= of.maxRecords / 2)
             saver.hurry(this); // before the bound holds up any record
         else
             saver.soon(this);
@@ -257,9 +252,7 @@ export class Partition {
     #failWith(error) {
         if (this.leaving && error === this.#leaving.signal.reason)
             return; // a read that is no longer needed
-        if (hasAnyCode(error, topicChanges))
-            this.lease.lose(error);
-        else
-            this.#holder.of.fail(error);
+        if (!isTopicChange(error))
+            this.#holder.of.fail(error); // a change has only ended the lease
     }
 }

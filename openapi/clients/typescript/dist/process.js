@@ -22,10 +22,13 @@ function interrupted() {
     if (!node)
         return;
     swallowed = node.listenerCount("SIGINT") === 1;
-    const ignoreEcho = () => { };
-    node.on("SIGINT", ignoreEcho);
+    // A program with a listener of its own may remove that, and raise the signal again in order to end. That is no echo.
+    if (swallowed) {
+        const ignoreEcho = () => { };
+        node.on("SIGINT", ignoreEcho);
+        later(echoMs, () => node.off("SIGINT", ignoreEcho)); // then a second Ctrl-C ends the program at once
+    }
     node.off("SIGINT", interrupted);
-    later(echoMs, () => node.off("SIGINT", ignoreEcho)); // then a second Ctrl-C ends the program at once
     for (const stop of workers)
         stop();
 }

@@ -37,7 +37,7 @@ export class Producer {
             // Later records must not get its sequence.
             if (this.#counted || (this.#ids.name && hasCode(error, "blocked")))
                 this.#failure ??= error;
-            this.#backlog.report(error);
+            this.#backlog.report(topic, error);
             return Promise.reject(error);
         }
         const earlier = this.#unrouted.get(topic);
@@ -50,7 +50,7 @@ export class Producer {
             void this.#routeLater(topic, [sent]);
         return sent.outcome;
     }
-    /** Waits for the records that were sent to a topic so far, and returns their errors. */
+    /** Waits for the records that were sent to a topic so far. Returns errors if any has failed since the last call. */
     settle(topic) {
         return this.#backlog.settle(topic);
     }

@@ -4,6 +4,7 @@ import { connect } from "./connect.js";
 import { invalid, OncelogError } from "./errors.js";
 import { exchange, unanswered } from "./exchange.js";
 import { parse } from "./json.js";
+import { Uplink } from "./uplink.js";
 export function path(...parts) {
     const wrong = parts.find((part) => part === "" || part === "." || part === ".."); // the request would go to another path
     if (wrong !== undefined)
@@ -29,6 +30,8 @@ const blamesARecord = ({ problem }) => problem?.errors?.some(({ pointer }) => po
 const gap = "out-of-order-sequence";
 /** Sends requests, with retries. */
 export class Server {
+    uplink;
+    #giveUpAfter;
     #url;
     #headers = { "Content-Type": "application/json" };
     #options;
@@ -40,10 +43,12 @@ export class Server {
         if (authorization)
             this.#headers["Authorization"] = authorization;
         this.#options = options;
+        this.#giveUpAfter = options.giveUpAfter ?? 120_000;
+        this.uplink = new Uplink(this.#giveUpAfter);
     }
     /** In the time of performance.now, which nobody can set. */
     deadline() {
-        return performance.now() + (this.#options.giveUpAfter ?? 120_000);
+        return performance.now() + this.#giveUpAfter;
     }
     get failing() {
         return this.#retrying > 0;
@@ -51,10 +56,13 @@ export class Server {
     /** Sends a request once. */
     async attempt(method, path, request) {
         let retryAfterMs = 0;
-        try {
+        const send = async () => {
             const { answer, text } = await this.#fetch(method, path, request);
             retryAfterMs = 1000 * (Number(answer.headers.get("Retry-After")) || 0);
-            return { answer: read(answer, text, request.member) };
+            return read(answer, text, request.member);
+        };
+        try {
+            return { answer: await (request.upload ? this.uplink.carry(request.body ?? "", request.signal, send) : send()) };
         }
         catch (error) {
             return { error, retryAfterMs };
@@ -92,13 +100,16 @@ export class Server {
                 this.#retrying--;
         }
     }
-    async #fetch(method, path, { body, idempotencyKey, signal, waitMs = 0 }) {
+    async #fetch(method, path, { body, idempotencyKey, prefer, signal, waitMs = 0 }) {
         const send = this.#options.fetch ?? globalThis.fetch;
         if (typeof send !== "function")
             throw new TypeError("there is no function fetch here; pass one as the client's option fetch");
-        // The quotes keep spaces at its ends.
-        const headers = idempotencyKey === undefined ? this.#headers : { ...this.#headers, "Idempotency-Key": `"${idempotencyKey}"` };
-        const extraMs = waitMs + (body?.length ?? 0) / 100; // a large body may go at 100 kB/s
+        const headers = { ...this.#headers };
+        if (idempotencyKey !== undefined)
+            headers["Idempotency-Key"] = `"${idempotencyKey}"`; // the quotes keep spaces at its ends
+        if (prefer !== undefined)
+            headers["Prefer"] = prefer;
+        const extraMs = waitMs + (body?.length ?? 0) / 20; // a large body may go at 20 kB/s
         try {
             return await exchange(send, this.#url + path, body === undefined ? { method, headers } : { method, headers, body }, { extraMs, signal });
         }
@@ -128,6 +139,10 @@ function read({ ok, status, type, url, headers }, text, member) {
             return (cursor ? { ...body, cursor } : body);
         if (!ok && "outcome" in body)
             throw new OncelogError(body, status, body);
+    }
+    if (status === 413) {
+        const detail = `${address} answered 413, but not in oncelog's format; the request is too large for a proxy in front of the server`;
+        throw new OncelogError({ code: "foreign-answer", detail, outcome: "not-applied", retryable: false }, status);
     }
     const detail = `${address} answered ${status}, but not in oncelog's format; check the URL, and any proxy in front of the server`;
     const retryable = ok || status >= 500 || [408, 425, 429].includes(status);

@@ -2,63 +2,82 @@
 import { hasCode } from "./errors.js";
 import { askLimits } from "./limits.js";
 import { path } from "./server.js";
-/** How long, in milliseconds, a topic counts as missing. Somebody may create it with another number of partitions. */
-const forecastAge = 1_000;
+/** For how long a topic counts as missing. Somebody may create it with another number of partitions. */
+const forecastMs = 1_000;
+/** After this time, it looks whether a topic has got more partitions. */
+const refreshMs = 300_000;
 const defaultBatchBytes = 1 << 20;
-/** Asks the server once for each topic that exists and is open. */
+/** Remembers the topics that are open. */
 export class Topics {
     #server;
     #known = new Map();
+    #asking = new Map();
     constructor(server) {
         this.#server = server;
     }
-    /** Describes a topic, or what its first append will create. Callers share one promise, which keeps them in order. */
-    get(topic) {
-        const known = this.#valid(topic);
+    /**
+     * Describes a topic, or what its first append will create. Callers share one promise, which keeps them in order. A caller
+     * with a signal asks alone, so that it can stop while the server is down.
+     */
+    get(topic, signal) {
+        const shared = signal ? undefined : this.#asking.get(topic);
+        if (shared)
+            return shared;
+        const known = this.peek(topic);
         if (known)
-            return known.shape;
-        const entry = {
-            validUntil: Infinity,
-            shape: this.#ask(topic, () => {
-                entry.validUntil = performance.now() + forecastAge;
-            }),
-        };
-        const drop = () => this.#known.delete(topic);
-        entry.shape.then((shape) => {
-            if (shape.closedAt)
-                drop();
-            else
-                entry.answer = shape;
-        }, drop);
-        this.#known.set(topic, entry);
-        return entry.shape;
+            return Promise.resolve(known);
+        if (signal)
+            return this.#learn(topic, signal);
+        const asking = this.#learn(topic);
+        const end = () => this.#asking.delete(topic);
+        this.#asking.set(topic, asking);
+        asking.then(end, end);
+        return asking;
     }
     /** Returns what `get` would resolve to, if that is known already. */
     peek(topic) {
-        return this.#valid(topic)?.answer;
-    }
-    #valid(topic) {
-        const known = this.#known.get(topic);
-        return known && (known.validUntil === Infinity || performance.now() < known.validUntil) ? known : undefined;
+        const entry = this.#known.get(topic);
+        if (!entry)
+            return undefined;
+        const ageMs = performance.now() - entry.askedAt;
+        if (entry.isForecast && ageMs > forecastMs)
+            return undefined;
+        if (ageMs > refreshMs)
+            void this.#refresh(topic, entry);
+        return entry.shape;
     }
     /** Makes the next call of `get` ask again. Those that are waiting get their answer first. */
     async forget(topic) {
-        await this.#known.get(topic)?.shape.catch(() => { });
+        await this.#asking.get(topic)?.catch(() => { });
         this.#known.delete(topic);
     }
-    async #ask(topic, onForecast) {
+    /** No record waits for this, or fails with it: partitions are only ever added, so the old number still works. */
+    async #refresh(topic, entry) {
+        entry.askedAt = performance.now();
+        const attempt = await this.#server.attempt("GET", path("topics", topic), { member: "partitions", deadline: 0 });
+        if ("answer" in attempt)
+            entry.shape = { ...entry.shape, partitions: attempt.answer.partitions };
+    }
+    async #learn(topic, signal) {
+        this.#known.delete(topic);
+        const { shape, isForecast } = await this.#ask(topic, signal);
+        if (!shape.closedAt)
+            this.#known.set(topic, { shape, isForecast, askedAt: performance.now() });
+        return shape;
+    }
+    async #ask(topic, signal) {
         const deadline = this.#server.deadline();
         try {
-            return await this.#server.call("GET", path("topics", topic), { member: "partitions", deadline });
+            const shape = await this.#server.call("GET", path("topics", topic), { member: "partitions", deadline, signal });
+            return { shape, isForecast: false };
         }
         catch (error) {
             if (!hasCode(error, "unknown-topic"))
                 throw error;
-            const partitions = (await askLimits(this.#server, deadline)).newPartitions(topic);
+            const partitions = (await askLimits(this.#server, deadline, signal)).newPartitions(topic);
             if (partitions === 0)
                 throw error;
-            onForecast();
-            return { partitions, maxBatchBytes: defaultBatchBytes };
+            return { shape: { partitions, maxBatchBytes: defaultBatchBytes }, isForecast: true };
         }
     }
 }

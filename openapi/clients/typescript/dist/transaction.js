@@ -37,7 +37,7 @@ export class Writer {
         const key = await sendableKey(idempotencyKey);
         const { partitions } = await this.#topics.get(record.topic);
         const chosen = route(record, partitions, () => partitionOf(key, partitions));
-        const { partition, baseOffset, duplicate } = await this.#server.call("POST", path("topics", record.topic, "partitions", chosen, "batches"), { member: "baseOffset", deadline, body: `{"records":[${record.json}]}`, idempotencyKey: byteString(key) });
+        const { partition, baseOffset, duplicate } = await this.#server.call("POST", path("topics", record.topic, "partitions", chosen, "batches"), { member: "baseOffset", deadline, upload: true, body: `{"records":[${record.json}]}`, idempotencyKey: byteString(key) });
         return { partition, offset: baseOffset, duplicate };
     }
     async appendEach(topic, values, options) {
@@ -50,7 +50,7 @@ export class Writer {
             query.set("partition", String(options.partition));
         if (options.missingKey !== undefined)
             query.set("missingKey", options.missingKey);
-        const request = { member: "duplicates", deadline: this.#server.deadline(), body: `[${[...values].map(stringify).join()}]` };
+        const request = { member: "duplicates", deadline: this.#server.deadline(), upload: true, body: `[${[...values].map(stringify).join()}]` };
         if (options.keyFrom !== undefined) {
             query.set("keyFrom", options.keyFrom.replace(/^\//, "body:/"));
             // An older server would ignore the parameter, and store the records without their record keys.
@@ -73,7 +73,7 @@ export class Writer {
         const home = partitionOf(key, 2 ** 31);
         const batches = new Map(); // by their topic and partition as JSON
         for (const [i, record] of records.entries()) {
-            const { partitions } = await this.#topics.get(record.topic);
+            const { partitions } = await this.#topics.get(record.topic, signal);
             const place = `"topic":${JSON.stringify(record.topic)},"partition":${route(record, partitions, () => record.home ?? home)}`;
             const batch = batches.get(place) ?? { indexes: [], records: [] };
             batches.set(place, batch);
@@ -82,7 +82,7 @@ export class Writer {
         }
         const appends = Array.from(batches, ([place, batch]) => `{${place},"records":[${batch.records.join()}]}`);
         const body = `{"appends":[${appends.join()}],"commits":${JSON.stringify(commits)}}`;
-        const request = { member: "appends", deadline, body, idempotencyKey: byteString(key), signal };
+        const request = { member: "appends", deadline, upload: true, body, idempotencyKey: byteString(key), signal };
         const { appends: stored, duplicate } = await this.#server.call("POST", "/transactions", request);
         const acks = [];
         const sent = [...batches.values()];

@@ -25,6 +25,7 @@ export async function runWorkers(target, handle, options) {
         ...target,
         handle,
         options,
+        maxRecords: options.maxRecords ?? 1_000,
         claim: { from: startText(options.from), ttlMs: leaseMs, ...(options.raw || deadLetterTopic ? { values: "both" } : {}) },
         stop: halt.signal,
         halt: () => halt.abort(),
@@ -75,6 +76,7 @@ async function prepare(of, transforms) {
             limits.require("done", "concurrency", "0.7");
         if (limits.closesTopics)
             claim.untilClosed = true;
+        of.commitsWithin = limits.commitsWithin;
         of.maxDoneRanges = limits.maxDoneRanges;
         await warnOfIdleWorkers(of, transforms);
     }

@@ -1,5 +1,5 @@
 // The records that `send` has taken and that have no outcome yet: how much they hold, and who waits for them.
-import { invalid, OncelogError } from "./errors.js";
+import { hasCode, invalid, OncelogError } from "./errors.js";
 import { onExit } from "./process.js";
 import type { Ack, Outgoing } from "./record.js";
 import type { Server } from "./server.js";
@@ -43,6 +43,8 @@ export class Backlog {
   #taken = 0;
   /** The first error since the last flush. */
   #unreported: { error: unknown } | undefined;
+  /** The first error of each topic since it was last settled. */
+  readonly #firstErrors = new Map<string, unknown>();
   #ticker: ReturnType<typeof setInterval> | undefined;
   #ticks = 0;
   #unlisten = () => {};
@@ -78,7 +80,7 @@ export class Backlog {
 
   reject(sent: Sent, error: unknown): void {
     sent.reject(error);
-    this.report(error);
+    this.report(sent.record.topic, error);
     for (const watch of this.#watches) {
       if (!covers(watch, sent)) continue;
       watch.errors.push(error);
@@ -88,13 +90,23 @@ export class Backlog {
     this.#remove(sent);
   }
 
-  /** Notes an error for the next flush. */
-  report(error: unknown): void {
+  /** Notes an error for the next flush, and for whoever closes the topic. */
+  report(topic: string, error: unknown): void {
     this.#unreported ??= { error };
+    if (hasCode(error, "topic-closed")) this.#firstErrors.delete(topic);
+    else if (!this.#firstErrors.has(topic)) this.#firstErrors.set(topic, error);
+  }
+
+  /** Waits for the records that were sent to a topic so far. Returns their errors, after the topic's first since the last call. */
+  async settle(topic: string): Promise<unknown[]> {
+    const errors = await this.#watch(topic);
+    if (this.#firstErrors.has(topic)) errors.unshift(this.#firstErrors.get(topic));
+    this.#firstErrors.delete(topic);
+    return errors;
   }
 
   /** Waits for the records that were sent so far, to one topic or to all, and returns their errors. */
-  settle(topic?: string): Promise<unknown[]> {
+  #watch(topic?: string): Promise<unknown[]> {
     const left = topic === undefined ? this.#count() : (this.#counts.get(topic) ?? 0);
     const errors: unknown[] = [];
     return new Promise((resolve) => {
@@ -105,7 +117,7 @@ export class Backlog {
 
   /** Waits for all records that were sent so far. Throws the first error since the last flush. */
   async flush(): Promise<void> {
-    const errors = await this.settle();
+    const errors = await this.#watch();
     if (this.#unreported) errors.unshift(this.#unreported.error); // a flush at the same time may have taken it
     this.#unreported = undefined;
     if (errors.length > 0) throw errors[0];

@@ -1,8 +1,9 @@
 // A worker's commits, and the renewal of its leases. Each commit is a write to the disk or the bucket, so one covers all
 // partitions that have something to say.
+import { onAbort } from "./abort.js";
 import { Bell } from "./bell.js";
-import { blamesContent, hasAnyCode, hasCode, OncelogError } from "./errors.js";
-import type { Lease, Leases } from "./leases.js";
+import { blamesContent, hasAnyCode, hasCode, isTooLargeAfterLoss, OncelogError } from "./errors.js";
+import { type Lease, type Leases, lastRequestMs } from "./leases.js";
 import { changedSince, covers, formatRanges, type Progress, parseRanges } from "./ranges.js";
 import type { Outgoing } from "./record.js";
 import { pause, type Schemas } from "./server.js";
@@ -17,9 +18,6 @@ export interface Move extends Progress {
 export interface Part extends Move {
   records: Outgoing[];
 }
-
-/** For how many milliseconds a worker that stops tries to commit what it has done. */
-const lastCommitMs = 5_000;
 
 const renewal = (lease: Lease): Move => ({ lease, nextOffset: lease.position, done: [] });
 
@@ -46,7 +44,8 @@ export class Commits {
     if (moves.length === 0) return;
     const riders = this.#olderThan(1 / 6).filter((lease) => !moves.some((move) => move.lease === lease));
     const all = [...moves, ...riders.map(renewal)];
-    if (all.length > 1 && (await this.#insist((signal) => this.#sendTogether(all, signal))) === true) {
+    const together = all.length > 1 && (await this.#insist((signal) => this.#sendTogether(all, signal)));
+    if (together === true) {
       for (const move of moves) confirm(move);
       return;
     }
@@ -54,12 +53,13 @@ export class Commits {
     for (const result of alone) if (result.status === "rejected") throw result.reason;
   }
 
-  /** Stores records with their commits, all or nothing. Returns an error that a new claim would mend, and throws any other. */
+  /** Stores records with their commits, all or nothing. Returns an error that a new claim would fix, and throws any other. */
   async transact(parts: Part[]): Promise<Error | undefined> {
     for (const { lease, records } of parts) for (const record of records) record.home = lease.partition;
     const [records, commits] = [parts.flatMap((part) => part.records), parts.map((part) => this.#describe(part))];
     const sentAt = performance.now();
     const answer = await this.#insist((signal) => this.#of.writer.transact(records, { deadline: Infinity, commits, signal }));
+    if (isTooLargeAfterLoss(answer) && (await this.#isUncommitted(parts))) throw Object.assign(answer, { outcome: "not-applied" });
     if (answer instanceof Error) return answer;
     for (const { lease, nextOffset } of parts) {
       lease.position = nextOffset;
@@ -76,6 +76,12 @@ export class Commits {
     if (found?.generation === generation) return offset < found.nextOffset || covers(parseRanges(found.done), offset);
     await this.#leases.refused(lease, generation, answer instanceof Error ? answer : new Error("another claim or a seek has ended the lease"));
     return false;
+  }
+
+  /** Asks the server whether a transaction is missing. It is all or nothing, so one of its offsets shows that. */
+  async #isUncommitted(parts: Part[]): Promise<boolean> {
+    const { lease, nextOffset, done } = parts.find(({ records }) => records.length > 0) as Part;
+    return !(await this.isDone(lease, done[0]?.[0] ?? nextOffset - 1)) && !lease.lost;
   }
 
   async #commitAlone(move: Move): Promise<void> {
@@ -145,8 +151,8 @@ export class Commits {
   }
 
   async #put(move: Move, deadline: number, signal: AbortSignal): Promise<void> {
-    const { partition, nextOffset, generation, done } = this.#describe(move);
-    const request = { member: "nextOffset", deadline, body: JSON.stringify({ nextOffset, done, generation }), signal };
+    const { partition, nextOffset, generation, done, within } = this.#describe(move);
+    const request = { member: "nextOffset", deadline, body: JSON.stringify({ nextOffset, done, generation, within }), signal };
     const sentAt = performance.now();
     await this.#of.server.call("PUT", `${this.#leases.url}/partitions/${partition}`, request);
     this.#leases.renewed(move.lease, sentAt);
@@ -154,22 +160,28 @@ export class Commits {
 
   /** A commit adds its ranges, so it needs only those that the server has not confirmed. */
   #describe({ lease, nextOffset, done }: Move): Schemas["TransactionCommit"] {
-    const { topic, consumer } = this.#of;
+    const { topic, consumer, commitsWithin } = this.#of;
+    const { partition, generation, cursor } = lease;
+    const within = commitsWithin && cursor ? { within: cursor.text } : {};
     const ranges = formatRanges(changedSince(done, lease.saved?.done));
-    return { topic, consumer, partition: lease.partition, generation: lease.generation, nextOffset, ...(ranges ? { done: ranges } : {}) };
+    return { topic, consumer, partition, generation, nextOffset, ...within, ...(ranges ? { done: ranges } : {}) };
   }
 
-  /** Runs a request that goes on for a while after the worker has stopped. Returns an error that a new claim would mend. */
+  /** Runs a request that goes on for a while after the worker has stopped. Returns an error that a new claim would fix. */
   async #insist<T>(request: (signal: AbortSignal) => Promise<T>): Promise<T | Error> {
     const overdue = new AbortController();
-    const timer = setInterval(() => this.#of.stop.aborted && overdue.abort(new Error("the last commit got no answer")), lastCommitMs);
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const unlisten = onAbort(this.#of.stop, () => {
+      timer = setTimeout(() => overdue.abort(new Error("the last commit got no answer")), lastRequestMs);
+    });
     try {
       return await request(overdue.signal);
     } catch (error) {
       if (!overdue.signal.aborted && !mayGoOn(error)) throw error;
       return error as Error;
     } finally {
-      clearInterval(timer);
+      unlisten();
+      clearTimeout(timer);
     }
   }
 }
@@ -179,9 +191,10 @@ function confirm({ lease, nextOffset, done }: Move): void {
   lease.saved = { nextOffset, done };
 }
 
-/** Tells whether a commit has failed in a way that a new claim mends. */
+/** Tells whether a commit has failed in a way that a new claim fixes. */
 function mayGoOn(error: unknown): boolean {
   if (!(error instanceof OncelogError)) return false;
+  if (isTooLargeAfterLoss(error)) return true;
   const refused = !error.retryable && (error.outcome === "not-applied" || error.code === "foreign-answer");
   return !refused || hasAnyCode(error, ["consumer-fenced", "unknown-consumer", "offset-behind"]);
 }

@@ -49,6 +49,12 @@ export const isRefusal = (error: unknown): error is OncelogError => error instan
 /** Tells whether records were refused as malformed or too large, so that others may be taken. */
 export const blamesContent = (error: unknown): boolean => error instanceof OncelogError && [400, 413, 422].includes(error.status);
 
+/**
+ * Tells whether a request was refused as too large after an attempt without an answer. That attempt was as large, so it can
+ * be stored only if a limit has been lowered since. A look at the server settles it.
+ */
+export const isTooLargeAfterLoss = (error: unknown): boolean => error instanceof OncelogError && error.status === 413 && error.outcome === "unknown";
+
 /** Returns an error for input that cannot be sent, with the code that the server would give. */
 export function invalid(detail: string): TypeError {
   return Object.assign(new TypeError(detail), { code: "malformed-request", outcome: "not-applied", retryable: false });

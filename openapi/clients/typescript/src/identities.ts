@@ -90,7 +90,8 @@ export class Identities {
 
   #claimed(): Promise<Claim> {
     if (!this.#claim) {
-      const request = { member: "pid", deadline: this.#server.deadline() };
+      // A server that starts on an empty disk would otherwise issue ids again that running programs still use.
+      const request = { member: "pid", deadline: this.#server.deadline(), prefer: "random-id" };
       this.#claim =
         this.name === undefined ? this.#server.call("POST", "/producers", request) : this.#server.call("PUT", path("producers", this.name), request);
       this.#claim.catch(() => {

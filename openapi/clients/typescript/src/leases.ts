@@ -17,16 +17,19 @@ export const busyMs = 250;
 /** Each kept partition needs a connection, and browsers open only six. */
 export const maxKept = isProcess ? 64 : 2;
 
-/** For how many milliseconds a worker tries to give a partition back. */
-const leaveMs = 2_000;
+/** For how many milliseconds a worker that stops waits for the answer to its last commit, and then to its releases. */
+export const lastRequestMs = 5_000;
 /** How much later than a fenced commit the answer of the claim that has fenced it may come. */
 const adoptionMs = 1_000;
 
 /** A partition that a member holds. */
 export class Lease {
   readonly partition: number;
-  /** Ties reads to the topic of the claim. Servers before 0.8 give none, so their partitions are not kept. */
-  readonly cursor: string | undefined;
+  /**
+   * The cursor of the furthest read. Reads and commits carry it, so that the server refuses them if those records are gone,
+   * and others have their offsets. Servers before 0.8 give none, so their partitions are not kept.
+   */
+  cursor: { text: string; offset: number } | undefined;
   member = "";
   generation = 0;
   /** The offset that was committed last, or else the first of the claim. */
@@ -46,7 +49,7 @@ export class Lease {
 
   constructor(member: string, claim: Schemas["ConsumerClaim"]) {
     this.partition = claim.partition;
-    this.cursor = claim.cursor;
+    this.cursor = claim.cursor ? { text: claim.cursor, offset: claim.nextOffset } : undefined;
     this.adopt(member, claim);
   }
 
@@ -81,28 +84,31 @@ export class Leases {
   /** Members whose claim is under way. */
   readonly #claiming = new Set<string>();
   #from: string;
-  /** An earlier run of the program may have had the same name, and its leases have not been looked for yet. */
-  #mayInherit: boolean;
+  /** The server may have leases under the worker's name that it does not know of: from an earlier run, or from before an outage. */
+  #mayHaveStrays: boolean;
+  readonly #closed = new AbortController();
 
   constructor(of: Subscription, name: string) {
     this.#of = of;
     this.#name = name;
     this.url = path("topics", of.topic, "consumers", of.consumer);
     this.#from = of.claim.from;
-    this.#mayInherit = of.options.member !== undefined;
+    this.#mayHaveStrays = of.options.member !== undefined;
   }
 
   /** Gives back all partitions. No claim may be under way. */
   async close(): Promise<void> {
     for (const lease of this.held) this.giveBack(lease);
     for (const member of this.#spare) this.#release(member);
+    const timer = setTimeout(() => this.#closed.abort(), lastRequestMs);
     await Promise.all(this.#releasing.values());
+    clearTimeout(timer);
   }
 
   /** Waits for a partition with records. Returns nothing if there is no new one in time, or the worker stops. */
   async claim(limit: number, waitMs: number): Promise<{ lease: Lease; claim: Schemas["ConsumerClaim"] } | undefined> {
     const { stop } = this.#of;
-    if (this.#mayInherit) await this.#inheritMembers();
+    if (this.#mayHaveStrays) await this.#findStrays();
     // If a lease has run out, the claim could take its partition from this very worker.
     const unlisten = onAbort(stop, () => this.#bell.ring());
     await this.#bell.until(() => stop.aborted || ![...this.held].some((lease) => this.isOverdue(lease)));
@@ -136,6 +142,7 @@ export class Leases {
     if (this.#claiming.size > 0) this.#release(lease.member);
     else this.#spare.add(lease.member);
     this.#bell.ring();
+    if (lease.lost) this.#mayHaveStrays = true; // a rollback also brings back leases that were released
     if (lease.lost && uncommitted) this.#of.onLeaseLost(lease.partition, lease.lost);
   }
 
@@ -168,9 +175,13 @@ export class Leases {
     return (await this.#of.server.call<Schemas["Consumer"]>("GET", this.url, { member: "partitions", deadline, signal })).partitions;
   }
 
+  #membersInUse(): Set<string> {
+    return new Set([...Array.from(this.held, ({ member }) => member), ...this.#releasing.keys(), ...this.#claiming]);
+  }
+
   /** Returns the name for the next claim, which releases what it holds. All other spare members are released here. */
   #freeMember(): string {
-    const taken = new Set([...Array.from(this.held, ({ member }) => member), ...this.#releasing.keys(), ...this.#claiming]);
+    const taken = this.#membersInUse();
     let n = 0;
     while (taken.has(`${this.#name}.${n}`)) n++;
     const [member = `${this.#name}.${n}`] = this.#spare;
@@ -185,9 +196,13 @@ export class Leases {
     // moved, so only the first claim may count from there.
     const fromEnd = this.#from === "latest" || this.#from.startsWith("-");
     const later = fromEnd ? new Date().toISOString() : this.#from;
-    const body = JSON.stringify({ ...claim, from: this.#from, member, limit, waitMs: fromEnd ? 0 : waitMs });
-    const request = { member: "claims", deadline: Infinity, body, signal: stop };
-    const { claims, finished } = await server.call<Schemas["ClaimResponse"]>("POST", `${this.url}/claim`, request);
+    const url = `${this.url}/claim`;
+    const settings = { ...claim, from: this.#from, member, limit };
+    const request = (waitMs: number) => ({ member: "claims", deadline: Infinity, body: JSON.stringify({ ...settings, waitMs }), signal: stop });
+    const first = await server.attempt<Schemas["ClaimResponse"]>("POST", url, request(fromEnd ? 0 : waitMs));
+    // A retry does not wait for records, because those may be in partitions that the worker could not release during the outage.
+    const { claims, finished } = await server.call("POST", url, request(0), first);
+    if ("error" in first) this.#mayHaveStrays = true;
     this.#from = later;
     if (finished) halt();
     return claims[0];
@@ -208,23 +223,25 @@ export class Leases {
     return lease;
   }
 
-  /** Finds the members under which an earlier run holds partitions. Otherwise those would wait until their leases run out. */
-  async #inheritMembers(): Promise<void> {
-    this.#mayInherit = false;
-    const positions = await this.positions(0, this.#of.stop).catch(() => []); // the claim says what is wrong
+  /** Finds the members that hold partitions unknown to the worker. Otherwise those would wait until their leases run out. */
+  async #findStrays(): Promise<void> {
+    this.#mayHaveStrays = false;
+    const positions = await this.positions(Infinity, this.#of.stop).catch(() => []); // the claim says what is wrong
+    const inUse = this.#membersInUse();
     for (const { holder } of positions) {
-      if (holder?.match(/^(.*)\.\d+$/)?.[1] === this.#name) this.#spare.add(holder);
+      if (holder?.match(/^(.*)\.\d+$/)?.[1] === this.#name && !inUse.has(holder)) this.#spare.add(holder);
     }
   }
 
-  /** Gives back what a member holds, in the background. If that fails, the lease runs out. */
+  /** Gives back what a member holds, in the background. If that fails, it is tried again with the next claim. */
   #release(member: string): void {
     const { server, claim, halt } = this.#of;
     const body = JSON.stringify({ member, maxPartitions: 0, from: this.#from, untilClosed: claim.untilClosed });
-    const request = { member: "claims", deadline: 0, body, signal: AbortSignal.timeout(leaveMs) };
+    const request = { member: "claims", deadline: 0, body, signal: this.#closed.signal };
     const released = server.attempt<Schemas["ClaimResponse"]>("POST", `${this.url}/claim`, request).then((attempt) => {
       this.#releasing.delete(member);
-      if ("answer" in attempt && attempt.answer.finished) halt(); // the claim that waits would learn that seconds later
+      if ("error" in attempt) this.#spare.add(member);
+      else if (attempt.answer.finished) halt(); // the claim that waits would learn that seconds later
     });
     this.#spare.delete(member);
     this.#releasing.set(member, released);

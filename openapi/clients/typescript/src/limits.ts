@@ -4,6 +4,7 @@ import type { Schemas, Server } from "./server.js";
 
 export interface Limits {
   closesTopics: boolean;
+  commitsWithin: boolean;
   maxDoneRanges: number | undefined;
   isStream(topic: string): boolean;
   /** Throws "unsupported" unless the server has the capability that a feature needs. */
@@ -18,6 +19,7 @@ export async function askLimits(server: Server, deadline: number, signal?: Abort
   const capabilities = new Set<string>(answer.capabilities);
   return {
     closesTopics: capabilities.has("streams"),
+    commitsWithin: capabilities.has("commit-within"),
     maxDoneRanges: answer.maxDoneRanges,
     isStream,
     require(capability, feature, release = "0.5") {

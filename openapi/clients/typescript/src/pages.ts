@@ -1,5 +1,5 @@
 // The records of a held partition, read by offset. None is kept for long, because it may be erased while it waits.
-import { hasCode, type OncelogError } from "./errors.js";
+import { hasAnyCode, hasCode, type OncelogError } from "./errors.js";
 import type { Lease } from "./leases.js";
 import { search } from "./ranges.js";
 import { recordsPath } from "./reader.js";
@@ -25,11 +25,17 @@ export interface Page {
 }
 
 /** A handler gets no record that was read longer ago. */
-export const maxAgeMs = 1_000;
+const maxAgeMs = 1_000;
 export const pageRecords = 1_000;
 /** How many records are read for a start, unless the starts go through the partition in order. */
 const fewRecords = 16;
 const maxPages = 16;
+
+export const isStale = ({ at }: Page): boolean => performance.now() - at > maxAgeMs;
+
+/** Tells whether the offsets that the worker knows are no longer those of the topic: it was deleted, created again or rolled back. */
+export const isTopicChange = (error: unknown): boolean =>
+  hasAnyCode(error, ["position-lost", "unknown-topic", "unknown-partition", "offset-out-of-range"]);
 
 export const pageOf = (lease: Lease, { records, nextOffset }: Schemas["ConsumerClaim"]): Page => ({
   from: lease.position,
@@ -47,19 +53,28 @@ interface Read {
   signal: AbortSignal;
 }
 
-export async function readPage({ server, topic, claim }: Subscription, lease: Lease, read: Read): Promise<Page> {
+/** Reads a page, and moves the lease's cursor along. If the topic has changed, it throws, and the lease is lost. */
+export async function readPage(of: Subscription, lease: Lease, read: Read): Promise<Page> {
+  const { server, topic, claim } = of;
+  const within = lease.cursor;
   const { from, limit, waitMs = 0, deadline = Infinity, signal } = read;
   const query = new URLSearchParams({ offset: String(from), limit: String(limit), waitMs: String(waitMs) });
-  if (lease.cursor) query.set("within", lease.cursor);
+  if (within) query.set("within", within.text);
   if (claim.untilClosed) query.set("untilClosed", "true");
   if (claim.values) query.set("values", claim.values);
   try {
     const url = `${recordsPath(topic, lease.partition)}?${query}`;
-    const list = await server.call<Schemas["RecordList"]>("GET", url, { member: "records", deadline, signal });
-    const { records, nextOffset, highWatermark, closed = false } = list;
+    const list = await server.call<Schemas["RecordList"] & { cursor?: string }>("GET", url, { member: "records", deadline, signal });
+    const { records, nextOffset, highWatermark, cursor, closed = false } = list;
+    if (cursor && lease.cursor && nextOffset > lease.cursor.offset) {
+      // Another read has moved the cursor meanwhile. To replace that one unchecked would hide a rollback between the two answers.
+      if (lease.cursor !== within) return readPage(of, lease, read);
+      lease.cursor = { text: cursor, offset: nextOffset };
+    }
     if (waitMs > 0 && nextOffset <= from && !closed) await pause(100, signal); // a server that is shutting down answers at once
     return { from, nextOffset, records, at: performance.now(), atEnd: nextOffset >= highWatermark || nextOffset <= from, closed };
   } catch (error) {
+    if (isTopicChange(error)) lease.lose(error as Error);
     if (!hasCode(error, "records-trimmed")) throw error;
     return { from, nextOffset: (error as OncelogError).problem?.earliestOffset ?? from + 1, records: [], at: performance.now(), trimmed: true };
   }

@@ -1,10 +1,9 @@
 // A partition that is held with a concurrency above 1: reading ahead, and the attempts of its records.
 import { onAbort } from "./abort.js";
 import { Bell } from "./bell.js";
-import { hasAnyCode } from "./errors.js";
 import { countFailure } from "./failures.js";
 import { claimWaitMs, type Lease, type Leases } from "./leases.js";
-import { indexOf, type Page, Pages, pageOf, pageRecords } from "./pages.js";
+import { indexOf, isTopicChange, type Page, Pages, pageOf, pageRecords } from "./pages.js";
 import { parseRanges } from "./ranges.js";
 import { decode, type Outgoing } from "./record.js";
 import type { Saved, Saver } from "./saver.js";
@@ -36,8 +35,6 @@ export interface Call {
 const brakeMs = 1_000;
 /** The pause after a page of up to 1 MiB that was read only to find new records, which makes 16 MiB a second. */
 const waryMs = 64;
-/** After these, the offsets in the window are no longer those of the topic: it was deleted, created again or restored. */
-const topicChanges = ["position-lost", "unknown-topic", "unknown-partition", "offset-out-of-range"];
 
 export class Partition implements Saved {
   readonly lease: Lease;
@@ -49,7 +46,6 @@ export class Partition implements Saved {
   /** It starts nothing more, and is given back when its calls have ended. */
   draining = false;
   readonly #holder: Holder;
-  readonly #maxRecords: number;
   readonly #bell = new Bell();
   /** Aborted when the worker stops, the lease is lost, or the partition is given back. */
   readonly #leaving = new AbortController();
@@ -70,7 +66,6 @@ export class Partition implements Saved {
   constructor(holder: Holder, lease: Lease, claim: Schemas["ConsumerClaim"], oldCalls: Call[]) {
     const { of } = holder;
     this.#holder = holder;
-    this.#maxRecords = of.options.maxRecords ?? 1_000;
     this.lease = lease;
     this.window = new Window(lease.position, parseRanges(claim.done), of.maxDoneRanges ?? 500);
     this.pages = new Pages(of, lease, this.#leaving.signal);
@@ -125,7 +120,7 @@ export class Partition implements Saved {
 
   /** Starts an attempt if a record is ready for one. */
   start(mayRetry: boolean): Call | undefined {
-    while (this.active && this.unsaved < this.#maxRecords && this.window.canTake(mayRetry) && !this.#waitsForBrake()) {
+    while (this.active && this.unsaved < this.#holder.of.maxRecords && this.window.canTake(mayRetry) && !this.#waitsForBrake()) {
       const taken = this.window.take(mayRetry) as Taken;
       const id = taken.key ?? -1 - taken.offset;
       const oldCall = this.#oldCalls.get(id);
@@ -185,7 +180,7 @@ export class Partition implements Saved {
       this.#lastStart = -Infinity; // that was no attempt
     }
     this.window.finish(offset, record !== undefined);
-    if (this.unsaved >= this.#maxRecords / 2) saver.hurry(this); // before the bound holds up any record
+    if (this.unsaved >= of.maxRecords / 2) saver.hurry(this); // before the bound holds up any record
     else saver.soon(this);
   }
 
@@ -280,7 +275,6 @@ export class Partition implements Saved {
 
   #failWith(error: unknown): void {
     if (this.leaving && error === this.#leaving.signal.reason) return; // a read that is no longer needed
-    if (hasAnyCode(error, topicChanges)) this.lease.lose(error as Error);
-    else this.#holder.of.fail(error);
+    if (!isTopicChange(error)) this.#holder.of.fail(error); // a change has only ended the lease
   }
 }

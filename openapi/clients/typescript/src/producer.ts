@@ -41,7 +41,7 @@ export class Producer {
     } catch (error) {
       // Later records must not get its sequence.
       if (this.#counted || (this.#ids.name && hasCode(error, "blocked"))) this.#failure ??= error;
-      this.#backlog.report(error);
+      this.#backlog.report(topic, error);
       return Promise.reject(error);
     }
     const earlier = this.#unrouted.get(topic);
@@ -52,7 +52,7 @@ export class Producer {
     return sent.outcome;
   }
 
-  /** Waits for the records that were sent to a topic so far, and returns their errors. */
+  /** Waits for the records that were sent to a topic so far. Returns errors if any has failed since the last call. */
   settle(topic: string): Promise<unknown[]> {
     return this.#backlog.settle(topic);
   }

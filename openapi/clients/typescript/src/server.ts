@@ -5,6 +5,7 @@ import { connect } from "./connect.js";
 import { invalid, OncelogError, type Problem } from "./errors.js";
 import { exchange, unanswered } from "./exchange.js";
 import { parse } from "./json.js";
+import { Uplink } from "./uplink.js";
 
 export type Schemas = components["schemas"];
 
@@ -50,6 +51,10 @@ export interface Request {
   member: string | null;
   deadline: number;
   body?: string | undefined;
+  /** The body has records, so it may have to wait for room on the line. */
+  upload?: boolean;
+  /** The value of the header Prefer. */
+  prefer?: string;
   /** With one character for each byte. */
   idempotencyKey?: string;
   signal?: AbortSignal | undefined;
@@ -62,6 +67,8 @@ export type Attempt<T> = { answer: T } | { error: unknown; retryAfterMs: number 
 
 /** Sends requests, with retries. */
 export class Server {
+  readonly uplink: Uplink;
+  readonly #giveUpAfter: number;
   readonly #url: string;
   readonly #headers: Record<string, string> = { "Content-Type": "application/json" };
   readonly #options: ServerOptions;
@@ -73,11 +80,13 @@ export class Server {
     this.#url = base;
     if (authorization) this.#headers["Authorization"] = authorization;
     this.#options = options;
+    this.#giveUpAfter = options.giveUpAfter ?? 120_000;
+    this.uplink = new Uplink(this.#giveUpAfter);
   }
 
   /** In the time of performance.now, which nobody can set. */
   deadline(): number {
-    return performance.now() + (this.#options.giveUpAfter ?? 120_000);
+    return performance.now() + this.#giveUpAfter;
   }
 
   get failing(): boolean {
@@ -87,10 +96,13 @@ export class Server {
   /** Sends a request once. */
   async attempt<T>(method: string, path: string, request: Request): Promise<Attempt<T>> {
     let retryAfterMs = 0;
-    try {
+    const send = async () => {
       const { answer, text } = await this.#fetch(method, path, request);
       retryAfterMs = 1000 * (Number(answer.headers.get("Retry-After")) || 0);
-      return { answer: read<T>(answer, text, request.member) };
+      return read<T>(answer, text, request.member);
+    };
+    try {
+      return { answer: await (request.upload ? this.uplink.carry(request.body ?? "", request.signal, send) : send()) };
     } catch (error) {
       return { error, retryAfterMs };
     }
@@ -124,12 +136,13 @@ export class Server {
     }
   }
 
-  async #fetch(method: string, path: string, { body, idempotencyKey, signal, waitMs = 0 }: Request): Promise<{ answer: Response; text: string }> {
+  async #fetch(method: string, path: string, { body, idempotencyKey, prefer, signal, waitMs = 0 }: Request): Promise<{ answer: Response; text: string }> {
     const send = this.#options.fetch ?? globalThis.fetch;
     if (typeof send !== "function") throw new TypeError("there is no function fetch here; pass one as the client's option fetch");
-    // The quotes keep spaces at its ends.
-    const headers = idempotencyKey === undefined ? this.#headers : { ...this.#headers, "Idempotency-Key": `"${idempotencyKey}"` };
-    const extraMs = waitMs + (body?.length ?? 0) / 100; // a large body may go at 100 kB/s
+    const headers = { ...this.#headers };
+    if (idempotencyKey !== undefined) headers["Idempotency-Key"] = `"${idempotencyKey}"`; // the quotes keep spaces at its ends
+    if (prefer !== undefined) headers["Prefer"] = prefer;
+    const extraMs = waitMs + (body?.length ?? 0) / 20; // a large body may go at 20 kB/s
     try {
       return await exchange(send, this.#url + path, body === undefined ? { method, headers } : { method, headers, body }, { extraMs, signal });
     } catch (error) {
@@ -156,6 +169,10 @@ function read<T>({ ok, status, type, url, headers }: Response, text: string, mem
     const cursor = headers.get("Next-Cursor");
     if (ok && member !== null && member in body) return (cursor ? { ...body, cursor } : body) as T;
     if (!ok && "outcome" in body) throw new OncelogError(body as Problem, status, body as Problem);
+  }
+  if (status === 413) {
+    const detail = `${address} answered 413, but not in oncelog's format; the request is too large for a proxy in front of the server`;
+    throw new OncelogError({ code: "foreign-answer", detail, outcome: "not-applied", retryable: false }, status);
   }
   const detail = `${address} answered ${status}, but not in oncelog's format; check the URL, and any proxy in front of the server`;
   const retryable = ok || status >= 500 || [408, 425, 429].includes(status);

@@ -10,70 +10,85 @@ export interface Shape {
 }
 
 interface Entry {
-  shape: Promise<Shape>;
-  /** What `shape` has resolved to. */
-  answer?: Shape;
-  validUntil: number;
+  shape: Shape;
+  /** The topic is missing, and the shape is what its first append will create. */
+  isForecast: boolean;
+  askedAt: number;
 }
 
-/** How long, in milliseconds, a topic counts as missing. Somebody may create it with another number of partitions. */
-const forecastAge = 1_000;
+/** For how long a topic counts as missing. Somebody may create it with another number of partitions. */
+const forecastMs = 1_000;
+/** After this time, it looks whether a topic has got more partitions. */
+const refreshMs = 300_000;
 const defaultBatchBytes = 1 << 20;
 
-/** Asks the server once for each topic that exists and is open. */
+/** Remembers the topics that are open. */
 export class Topics {
   readonly #server: Server;
   readonly #known = new Map<string, Entry>();
+  readonly #asking = new Map<string, Promise<Shape>>();
 
   constructor(server: Server) {
     this.#server = server;
   }
 
-  /** Describes a topic, or what its first append will create. Callers share one promise, which keeps them in order. */
-  get(topic: string): Promise<Shape> {
-    const known = this.#valid(topic);
-    if (known) return known.shape;
-    const entry: Entry = {
-      validUntil: Infinity,
-      shape: this.#ask(topic, () => {
-        entry.validUntil = performance.now() + forecastAge;
-      }),
-    };
-    const drop = () => this.#known.delete(topic);
-    entry.shape.then((shape) => {
-      if (shape.closedAt) drop();
-      else entry.answer = shape;
-    }, drop);
-    this.#known.set(topic, entry);
-    return entry.shape;
+  /**
+   * Describes a topic, or what its first append will create. Callers share one promise, which keeps them in order. A caller
+   * with a signal asks alone, so that it can stop while the server is down.
+   */
+  get(topic: string, signal?: AbortSignal): Promise<Shape> {
+    const shared = signal ? undefined : this.#asking.get(topic);
+    if (shared) return shared;
+    const known = this.peek(topic);
+    if (known) return Promise.resolve(known);
+    if (signal) return this.#learn(topic, signal);
+    const asking = this.#learn(topic);
+    const end = () => this.#asking.delete(topic);
+    this.#asking.set(topic, asking);
+    asking.then(end, end);
+    return asking;
   }
 
   /** Returns what `get` would resolve to, if that is known already. */
   peek(topic: string): Shape | undefined {
-    return this.#valid(topic)?.answer;
-  }
-
-  #valid(topic: string): Entry | undefined {
-    const known = this.#known.get(topic);
-    return known && (known.validUntil === Infinity || performance.now() < known.validUntil) ? known : undefined;
+    const entry = this.#known.get(topic);
+    if (!entry) return undefined;
+    const ageMs = performance.now() - entry.askedAt;
+    if (entry.isForecast && ageMs > forecastMs) return undefined;
+    if (ageMs > refreshMs) void this.#refresh(topic, entry);
+    return entry.shape;
   }
 
   /** Makes the next call of `get` ask again. Those that are waiting get their answer first. */
   async forget(topic: string): Promise<void> {
-    await this.#known.get(topic)?.shape.catch(() => {});
+    await this.#asking.get(topic)?.catch(() => {});
     this.#known.delete(topic);
   }
 
-  async #ask(topic: string, onForecast: () => void): Promise<Shape> {
+  /** No record waits for this, or fails with it: partitions are only ever added, so the old number still works. */
+  async #refresh(topic: string, entry: Entry): Promise<void> {
+    entry.askedAt = performance.now();
+    const attempt = await this.#server.attempt<Schemas["Topic"]>("GET", path("topics", topic), { member: "partitions", deadline: 0 });
+    if ("answer" in attempt) entry.shape = { ...entry.shape, partitions: attempt.answer.partitions };
+  }
+
+  async #learn(topic: string, signal?: AbortSignal): Promise<Shape> {
+    this.#known.delete(topic);
+    const { shape, isForecast } = await this.#ask(topic, signal);
+    if (!shape.closedAt) this.#known.set(topic, { shape, isForecast, askedAt: performance.now() });
+    return shape;
+  }
+
+  async #ask(topic: string, signal: AbortSignal | undefined): Promise<Omit<Entry, "askedAt">> {
     const deadline = this.#server.deadline();
     try {
-      return await this.#server.call<Schemas["Topic"]>("GET", path("topics", topic), { member: "partitions", deadline });
+      const shape = await this.#server.call<Schemas["Topic"]>("GET", path("topics", topic), { member: "partitions", deadline, signal });
+      return { shape, isForecast: false };
     } catch (error) {
       if (!hasCode(error, "unknown-topic")) throw error;
-      const partitions = (await askLimits(this.#server, deadline)).newPartitions(topic);
+      const partitions = (await askLimits(this.#server, deadline, signal)).newPartitions(topic);
       if (partitions === 0) throw error;
-      onForecast();
-      return { partitions, maxBatchBytes: defaultBatchBytes };
+      return { shape: { partitions, maxBatchBytes: defaultBatchBytes }, isForecast: true };
     }
   }
 }

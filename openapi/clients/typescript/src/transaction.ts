@@ -86,7 +86,7 @@ export class Writer {
     const { partition, baseOffset, duplicate } = await this.#server.call<Schemas["AppendResponse"]>(
       "POST",
       path("topics", record.topic, "partitions", chosen, "batches"),
-      { member: "baseOffset", deadline, body: `{"records":[${record.json}]}`, idempotencyKey: byteString(key) },
+      { member: "baseOffset", deadline, upload: true, body: `{"records":[${record.json}]}`, idempotencyKey: byteString(key) },
     );
     return { partition, offset: baseOffset, duplicate };
   }
@@ -97,7 +97,7 @@ export class Writer {
     if (options.key !== undefined) query.set("key", options.key);
     if (options.partition !== undefined) query.set("partition", String(options.partition));
     if (options.missingKey !== undefined) query.set("missingKey", options.missingKey);
-    const request = { member: "duplicates", deadline: this.#server.deadline(), body: `[${[...values].map(stringify).join()}]` };
+    const request = { member: "duplicates", deadline: this.#server.deadline(), upload: true, body: `[${[...values].map(stringify).join()}]` };
     if (options.keyFrom !== undefined) {
       query.set("keyFrom", options.keyFrom.replace(/^\//, "body:/"));
       // An older server would ignore the parameter, and store the records without their record keys.
@@ -119,7 +119,7 @@ export class Writer {
     const home = partitionOf(key, 2 ** 31);
     const batches = new Map<string, { indexes: number[]; records: string[] }>(); // by their topic and partition as JSON
     for (const [i, record] of records.entries()) {
-      const { partitions } = await this.#topics.get(record.topic);
+      const { partitions } = await this.#topics.get(record.topic, signal);
       const place = `"topic":${JSON.stringify(record.topic)},"partition":${route(record, partitions, () => record.home ?? home)}`;
       const batch = batches.get(place) ?? { indexes: [], records: [] };
       batches.set(place, batch);
@@ -128,7 +128,7 @@ export class Writer {
     }
     const appends = Array.from(batches, ([place, batch]) => `{${place},"records":[${batch.records.join()}]}`);
     const body = `{"appends":[${appends.join()}],"commits":${JSON.stringify(commits)}}`;
-    const request = { member: "appends", deadline, body, idempotencyKey: byteString(key), signal };
+    const request = { member: "appends", deadline, upload: true, body, idempotencyKey: byteString(key), signal };
     const { appends: stored, duplicate } = await this.#server.call<Schemas["TransactionResponse"]>("POST", "/transactions", request);
     const acks: Ack[] = [];
     const sent = [...batches.values()];

@@ -31,6 +31,7 @@ export async function runWorkers(
     ...target,
     handle,
     options,
+    maxRecords: options.maxRecords ?? 1_000,
     claim: { from: startText(options.from), ttlMs: leaseMs, ...(options.raw || deadLetterTopic ? { values: "both" } : {}) },
     stop: halt.signal,
     halt: () => halt.abort(),
@@ -77,6 +78,7 @@ async function prepare(of: Subscription, transforms: boolean): Promise<void> {
     const limits = await askLimits(server, Infinity, stop);
     if (concurrency > 1) limits.require("done", "concurrency", "0.7");
     if (limits.closesTopics) claim.untilClosed = true;
+    of.commitsWithin = limits.commitsWithin;
     of.maxDoneRanges = limits.maxDoneRanges;
     await warnOfIdleWorkers(of, transforms);
   } catch (error) {

@@ -13,6 +13,7 @@ export class Server {
   url = "";
   #process: ChildProcess | undefined;
   readonly #folder = mkdtempSync(join(tmpdir(), "oncelog-"));
+  readonly data = join(this.#folder, "data");
   readonly #flags: string[];
 
   constructor(...flags: string[]) {
@@ -21,7 +22,7 @@ export class Server {
 
   /** Creates a token. Call it before `start`. */
   token(scope: string): string {
-    const args = ["token", "create", "--data", join(this.#folder, "data"), "--scope", scope];
+    const args = ["token", "create", "--data", this.data, "--scope", scope];
     return execFileSync(process.env["ONCELOG_BINARY"] ?? "oncelog", args, { encoding: "utf8", stdio: "pipe" }).trim();
   }
 
@@ -29,7 +30,7 @@ export class Server {
     const file = join(this.#folder, "url");
     rmSync(file, { force: true });
     const listen = this.url ? new URL(this.url).host : "127.0.0.1:0";
-    const args = ["serve", "--data", join(this.#folder, "data"), "--listen", listen, "--listen-file", file, ...this.#flags];
+    const args = ["serve", "--data", this.data, "--listen", listen, "--listen-file", file, ...this.#flags];
     this.#process = spawn(process.env["ONCELOG_BINARY"] ?? "oncelog", args, { stdio: "ignore" });
     while (!existsSync(file) || !(this.url = readFileSync(file, "utf8").trim())) {
       if (this.#process.exitCode !== null) throw new Error("the server has ended");

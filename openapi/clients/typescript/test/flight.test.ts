@@ -164,7 +164,7 @@ describe("batches in flight", { concurrency: true, timeout: 120_000 }, () => {
       const offsets = new Map(records.map(({ value, offset }) => [Number(value), offset]));
       for (const [n, result] of results.entries()) {
         if (!(result instanceof Error)) assert.ok(offsets.has(n) && [null, offsets.get(n)].includes(result.offset), `record ${n}`);
-        else if (result.outcome === "unknown") assert.ok(impatient || result.code === "too-large", `record ${n}: ${result.message}`);
+        else if (result.outcome === "unknown") assert.ok(impatient, `record ${n}: ${result.message}`);
         else assert.ok((impatient || isBad(n)) && !offsets.has(n), `record ${n}: ${result.message}`);
       }
       assert.ok(offsets.size > 0);

@@ -52,6 +52,13 @@ export function stoppable() {
   return { signal: controller.signal, stop: () => controller.abort(), onError: () => {} };
 }
 
+/** Stops the client's clock, so that no load on the machine makes a handler look slow, or a worker look idle. */
+export function stopClock(t: TestContext): { now: number } {
+  const clock = { now: performance.now() };
+  t.mock.method(performance, "now", () => clock.now);
+  return clock;
+}
+
 /** A server for all tests of a file. */
 export function harness(...flags: string[]) {
   const server = new Server(...flags);

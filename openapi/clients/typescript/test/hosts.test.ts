@@ -162,7 +162,10 @@ test("a Ctrl-C that a parent passes on is not a second one, but a later one is",
     const code = `await new Client(url).work("${name}", "c", async () => {
       const sleep = (ms) => new Promise((wake) => setTimeout(wake, ms));
       console.log("begun");
-      process.once("SIGINT", () => setTimeout(() => process.kill(process.pid, "SIGINT"), ${delay}));
+      const [listener] = process.listeners("SIGINT");
+      process.kill(process.pid, "SIGINT");
+      while (process.listeners("SIGINT").includes(listener)) await sleep(1);
+      ${delay ? `await sleep(${delay});` : ""}
       process.kill(process.pid, "SIGINT");
       await sleep(${300 + 10 * delay});
       console.log("ended");
@@ -183,6 +186,7 @@ test("Ctrl-C leaves a program with a listener or a signal alone, and ends a loop
     }, ${options});`;
   const programs = [
     [`process.once("SIGINT", () => setTimeout(console.log, 2000, "clean")); ${work("once")}`, [0, null, "listeners 2\nclean\n"]],
+    [`process.once("SIGINT", () => process.kill(process.pid, "SIGINT")); setInterval(() => {}, 1000); ${work("again")}`, [null, "SIGINT", "listeners 2\n"]],
     [work("signal", "{ signal: new AbortController().signal }"), [null, "SIGINT", "listeners 0\n"]],
     [`for (;;) ${work("loop")}`, [null, "SIGINT", "listeners 1\n"]],
   ] as const;

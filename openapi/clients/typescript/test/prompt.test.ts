@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, type components, type StoredRecord } from "oncelog";
-import { all, gate, harness, quiet, stoppable, until, upTo } from "./harness.js";
+import { all, gate, harness, quiet, stopClock, stoppable, until, upTo } from "./harness.js";
 
 const { server, client, topic } = harness();
 
@@ -16,13 +16,6 @@ const sendToAll = (name: string, value: (partition: number) => unknown) =>
   client().transaction((tx) => {
     for (const partition of upTo(4)) tx.send(name, value(partition), { partition });
   });
-
-/** Stops the workers' clock, so that no load on the machine makes a handler look slow, or a worker look idle. */
-function stopClock(t: { mock: typeof test.mock }): { now: number } {
-  const clock = { now: performance.now() };
-  t.mock.method(performance, "now", () => clock.now);
-  return clock;
-}
 
 for (const concurrency of [1, 16]) {
   test(`with concurrency ${concurrency}, a worker that keeps up claims each partition once, and holds none when it is idle`, { timeout: 120_000 }, async (t) => {

@@ -51,6 +51,19 @@ test("a failed record keeps its topic open", async () => {
   assert.equal((await log.describeTopic(name)).closedAt, undefined);
 });
 
+test("a record that has failed earlier keeps only its own topic open, until the second call", async () => {
+  const log = client();
+  for (const [value, code] of [["x".repeat(200), "too-large"], [Number.NaN, "malformed-request"]] as const) {
+    const name = await topic(code, [], { maxBatchBytes: 100 });
+    await assert.rejects(log.send(name, value), { code });
+    await log.send(name, "later");
+    await log.closeTopic(await topic(`beside-${code}`));
+    await assert.rejects(log.closeTopic(name), { code });
+    assert.equal((await log.describeTopic(name)).closedAt, undefined);
+    assert.ok((await log.closeTopic(name)).closedAt);
+  }
+});
+
 test("a name is used again after a deletion, and a place outlasts the end", async () => {
   const named = new Client(server.url, { producer: "importer" });
   for (const log of [client(), named]) {

@@ -43,8 +43,8 @@ export declare class Admin {
     }): Promise<Schemas["Topic"][]>;
     /**
      * Waits for the records that were sent to a topic, and then closes it for good. Its followers and workers return at
-     * the end. If one of those records fails, it throws that error and leaves the topic open, or readers would take it
-     * for complete.
+     * the end. If one of those records has failed, it throws that error and leaves the topic open, or readers would take
+     * it for complete. Calling it again closes the topic all the same.
      */
     closeTopic(topic: string): Promise<Schemas["Topic"]>;
     /** Deletes a topic with its records and consumers. */

@@ -152,6 +152,7 @@ export interface paths {
         /**
          * Allocate a producer id
          * @description Allocates a new producer id. No id is ever allocated twice. Its epoch starts at 0, and its sequence starts at 0 in every partition.
+         *     Ids need 64 bits. A new store counts from 0. With the header Prefer: random-id it issues a large id instead, which a server that starts again with an empty directory will not issue to another producer.
          *
          *     Scope: `produce`.
          */
@@ -904,7 +905,7 @@ export interface paths {
          * @description Reads records from an offset on, as a JSON list, as NDJSON (one record per line), or as an event stream. Each value is returned in the form in which it was stored. The value of a raw body is returned as valueText if it is UTF-8 and its media type is text/*, application/json, another +json type or application/x-www-form-urlencoded, and as valueBase64 otherwise; JSON after a byte order mark is returned as value.
          *     An event stream follows the partition until the topic is closed, and then sends an event named end; limit and maxBytes do not apply. The id of an event is the position after its record, so a client that reconnects with Last-Event-ID continues with the next record.
          *     The media type application/vnd.oncelog.batch is the fastest: it returns the stored batches without decoding them (docs/BATCH.md, section Reading). This answer contains only whole batches, so it may begin before offset and may exceed limit.
-         *     All answers except event streams have the headers Next-Offset, High-Watermark and Earliest-Offset, with the same meaning as the members of the JSON list. To continue, send the header Next-Cursor back as cursor: unlike an offset, it is refused if the topic was created again or a restore has undone the records before it.
+         *     All answers except event streams have the headers Next-Offset, High-Watermark and Earliest-Offset, with the same meaning as the members of the JSON list. To continue, send the header Next-Cursor back as cursor: unlike an offset, it is refused if the topic was created again or the store has gone back to a time before its records.
          *     Under a stream prefix, a read or event stream with waitMs and without cursor or Last-Event-ID also waits for a missing topic. It then begins at the first record, unless offset names another by number.
          *
          *     Scope: `consume`.
@@ -1447,6 +1448,8 @@ export interface components {
              * @default false
              */
             rewind: boolean;
+            /** @description The cursor of your furthest read in the partition, or else that of the claim. The commit fails with consumer-fenced if the store has lost the records before it. Needs the capability commit-within. */
+            within?: string;
         };
         /** @description Consumer is a consumer of a topic with its positions. */
         Consumer: {
@@ -1514,7 +1517,7 @@ export interface components {
         };
         /** @description ConsumerClaim is a partition that a member has leased, with records to process. */
         ConsumerClaim: {
-            /** @description Names the topic and its history as they are now. If you read on by offset, send it as the parameter within. */
+            /** @description Names the topic and its history as they are now. If you read on by offset, send it as the parameter within, and from then on the Next-cursor of your furthest read. */
             cursor?: string;
             /**
              * @description The offsets from the committed position on that are processed, as ascending, inclusive ranges; absent if there are none. Skip them if you read on by offset.
@@ -2029,7 +2032,7 @@ export interface components {
              */
             bucketKeepMs?: number;
             /**
-             * @description The optional features that the server and its storage engine support: keys, record-keys, key-lookup, names, conditions, transactions, consumers, done, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, dead-letters, streams, search, search-spellings, export, key-from, handled.
+             * @description The optional features that the server and its storage engine support: keys, record-keys, key-lookup, names, conditions, transactions, consumers, done, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, dead-letters, streams, search, search-spellings, export, key-from, handled, commit-within.
              * @example [
              *       "roll",
              *       "snapshots",
@@ -4103,6 +4106,8 @@ export interface components {
              * @example orders
              */
             topic: string;
+            /** @description The cursor of your furthest read in the partition, or else that of the claim. The commit fails with consumer-fenced if the store has lost the records before it. Needs the capability commit-within. */
+            within?: string;
         };
         /** @description TransactionRequest is a set of appends and commits that are applied atomically. */
         TransactionRequest: {
@@ -9423,7 +9428,7 @@ export interface operations {
                 from?: string;
                 /** @description Instead of offset: the header Next-Cursor of the previous answer */
                 cursor?: string;
-                /** @description With offset: the cursor of a claim or of any read. The read then fails with position-lost if the topic has been created again since, or a restore has undone records before the offset */
+                /** @description With offset: the cursor of your furthest read, or else of the claim. The read then fails with position-lost if the topic has been created again since, or the store has lost records that you have read */
                 within?: string;
                 /** @description Only records with this key. One request searches only a part of the partition, so the list may be empty: continue at nextOffset until it reaches highWatermark */
                 key?: string;

@@ -20,10 +20,10 @@ export declare class Backlog {
     add(record: Outgoing): Sent;
     resolve(sent: Sent, ack: Ack): void;
     reject(sent: Sent, error: unknown): void;
-    /** Notes an error for the next flush. */
-    report(error: unknown): void;
-    /** Waits for the records that were sent so far, to one topic or to all, and returns their errors. */
-    settle(topic?: string): Promise<unknown[]>;
+    /** Notes an error for the next flush, and for whoever closes the topic. */
+    report(topic: string, error: unknown): void;
+    /** Waits for the records that were sent to a topic so far. Returns their errors, after the topic's first since the last call. */
+    settle(topic: string): Promise<unknown[]>;
     /** Waits for all records that were sent so far. Throws the first error since the last flush. */
     flush(): Promise<void>;
 }

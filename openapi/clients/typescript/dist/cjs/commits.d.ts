@@ -1,4 +1,4 @@
-import type { Lease, Leases } from "./leases.js";
+import { type Lease, type Leases } from "./leases.js";
 import { type Progress } from "./ranges.js";
 import type { Outgoing } from "./record.js";
 import type { Subscription } from "./subscription.js";
@@ -17,7 +17,7 @@ export declare class Commits {
     close(): Promise<void>;
     /** Commits progress, and renews other leases with it. Afterwards, each lease has `saved` its move, or is `lost`. */
     commit(moves: Move[]): Promise<void>;
-    /** Stores records with their commits, all or nothing. Returns an error that a new claim would mend, and throws any other. */
+    /** Stores records with their commits, all or nothing. Returns an error that a new claim would fix, and throws any other. */
     transact(parts: Part[]): Promise<Error | undefined>;
     /** Asks the server whether an offset is done. If the lease has ended, it is lost afterwards. */
     isDone(lease: Lease, offset: number): Promise<boolean>;

@@ -26,6 +26,11 @@ export declare const hasAnyCode: (error: unknown, codes: string[]) => boolean;
 export declare const isRefusal: (error: unknown) => error is OncelogError;
 /** Tells whether records were refused as malformed or too large, so that others may be taken. */
 export declare const blamesContent: (error: unknown) => boolean;
+/**
+ * Tells whether a request was refused as too large after an attempt without an answer. That attempt was as large, so it can
+ * be stored only if a limit has been lowered since. A look at the server settles it.
+ */
+export declare const isTooLargeAfterLoss: (error: unknown) => boolean;
 /** Returns an error for input that cannot be sent, with the code that the server would give. */
 export declare function invalid(detail: string): TypeError;
 /** Returns the error for a record of a named producer that comes after one that has failed. */

@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.blamesContent = exports.isRefusal = exports.hasAnyCode = exports.hasCode = exports.OncelogError = void 0;
+exports.isTooLargeAfterLoss = exports.blamesContent = exports.isRefusal = exports.hasAnyCode = exports.hasCode = exports.OncelogError = void 0;
 exports.invalid = invalid;
 exports.stopped = stopped;
 /** A program may load the package twice, with import and with require. The errors of both copies have this mark. */
@@ -45,6 +45,12 @@ exports.isRefusal = isRefusal;
 /** Tells whether records were refused as malformed or too large, so that others may be taken. */
 const blamesContent = (error) => error instanceof OncelogError && [400, 413, 422].includes(error.status);
 exports.blamesContent = blamesContent;
+/**
+ * Tells whether a request was refused as too large after an attempt without an answer. That attempt was as large, so it can
+ * be stored only if a limit has been lowered since. A look at the server settles it.
+ */
+const isTooLargeAfterLoss = (error) => error instanceof OncelogError && error.status === 413 && error.outcome === "unknown";
+exports.isTooLargeAfterLoss = isTooLargeAfterLoss;
 /** Returns an error for input that cannot be sent, with the code that the server would give. */
 function invalid(detail) {
     return Object.assign(new TypeError(detail), { code: "malformed-request", outcome: "not-applied", retryable: false });

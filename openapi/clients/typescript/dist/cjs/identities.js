@@ -67,7 +67,8 @@ class Identities {
     }
     #claimed() {
         if (!this.#claim) {
-            const request = { member: "pid", deadline: this.#server.deadline() };
+            // A server that starts on an empty disk would otherwise issue ids again that running programs still use.
+            const request = { member: "pid", deadline: this.#server.deadline(), prefer: "random-id" };
             this.#claim =
                 this.name === undefined ? this.#server.call("POST", "/producers", request) : this.#server.call("PUT", (0, server_js_1.path)("producers", this.name), request);
             this.#claim.catch(() => {

@@ -6,7 +6,7 @@ const identities_js_1 = require("./identities.js");
 const server_js_1 = require("./server.js");
 const maxInFlight = 5;
 const maxBatch = 1_000;
-const maxBatchChars = 512 << 10;
+const maxBatchChars = 256 << 10;
 /** Kafka has no higher epoch. */
 const maxEpoch = 32_766;
 /** These refusals mean that a copy of the program has used the producer id. */
@@ -23,7 +23,7 @@ class Lane {
     /** Ends when all records have an outcome. */
     work;
     #shared;
-    /** No batch is too large for the topic: if it were refused after a lost answer, its outcome would be unknown. */
+    /** Only a batch of a single record can be too large for the topic. */
     #maxChars;
     /** The records that are in no batch yet, and their length. */
     #waiting = [];
@@ -85,6 +85,9 @@ class Lane {
         while (this.#waiting.length >= maxBatch || this.#waitingChars > this.#maxChars) {
             if (flight.length === 0 || flight.length >= maxInFlight || flight.some(({ first }) => !first || first.failed))
                 return;
+            // On a thin line, a batch could arrive long before the one ahead of it, be refused, and have to be sent again.
+            if (!this.#shared.server.uplink.canSpare(Math.min(this.#waitingChars, this.#maxChars)))
+                return;
             if (!this.#shared.ids.isOwn(this.#identity))
                 return;
             const batch = this.#take();
@@ -97,7 +100,7 @@ class Lane {
         const baseSeq = ahead.reduce((seq, batch) => seq + batch.records.length, this.#nextSeq);
         const json = records.map(({ record }) => record.json).join();
         const body = `{"pid":${this.#identity?.pid},"epoch":${this.#identity?.epoch},"baseSeq":${baseSeq},"records":[${json}]}`;
-        const request = { member: "nextSeq", deadline: 0, body };
+        const request = { member: "nextSeq", deadline: 0, upload: true, body };
         const first = { request, attempt: this.#shared.server.attempt("POST", this.#url, request), early: ahead.length > 0, failed: false };
         first.attempt.then((attempt) => {
             first.failed = "error" in attempt;
@@ -150,7 +153,7 @@ class Lane {
         for (const sent of records)
             this.#shared.backlog.reject(sent, error);
     }
-    /** Goes on after the oldest batch has failed, in a way that sending it again cannot mend. */
+    /** Goes on after the oldest batch has failed, in a way that sending it again cannot fix. */
     async #recover(oldest, error) {
         const { records } = oldest;
         if (error instanceof errors_js_1.OncelogError) {
@@ -164,6 +167,8 @@ class Lane {
             // If a proxy has repeated an early request, one copy may have been refused, and the other stored when its turn came.
             if (oldest.first?.early && error.retryable && !numbersLost.includes(code))
                 error.outcome = "unknown";
+            if ((0, errors_js_1.isTooLargeAfterLoss)(error) && (await this.#isOldestMissing()))
+                error.outcome = "not-applied";
         }
         if (!isBadContent(error) || records.length === 1)
             return this.#abandon(oldest, error);
@@ -171,24 +176,28 @@ class Lane {
         const half = records.length >> 1;
         this.#flight.splice(0, 1, { records: records.slice(0, half) }, { records: records.slice(half) });
     }
+    /** Asks the server whether the lane's sequence still ends before the oldest batch. Returns false if it cannot tell. */
+    async #isOldestMissing() {
+        if (!this.#identity)
+            return false;
+        const { server } = this.#shared;
+        const { pid, epoch } = this.#identity;
+        const url = (0, server_js_1.path)("topics", this.topic, "partitions", this.partition, "producers", pid);
+        try {
+            const stored = await server.call("GET", url, { member: "lastSeq", deadline: server.deadline() });
+            return stored.epoch < epoch || (stored.epoch === epoch && stored.lastSeq < this.#nextSeq);
+        }
+        catch (error) {
+            return (0, errors_js_1.hasAnyCode)(error, ["unknown-producer-id", "unknown-topic"]); // it would have been the first batch
+        }
+    }
     /** Leaves the numbers of the oldest batch unused. It fails, unless a new id can help. */
     async #abandon(oldest, error) {
-        const { ids } = this.#shared;
-        const sentAhead = this.#flight.some((batch) => batch !== oldest && batch.first);
         const ended = await this.#endStranded(error);
-        for (const batch of this.#flight)
-            batch.first = undefined;
         this.#closed = (0, errors_js_1.hasCode)(error, "topic-closed");
-        const lost = (0, errors_js_1.hasAnyCode)(error, numbersLost);
-        if (ids.name !== undefined)
-            this.#failure ??= error; // later records must not get its sequence
-        else if ((0, errors_js_1.hasAnyCode)(error, collisions))
-            ids.noteCopy();
-        else if (lost || (0, errors_js_1.hasCode)(error, "forbidden"))
-            this.#giveUpId();
-        else if (sentAhead || !(isBadContent(error) || (this.#closed && (0, errors_js_1.isRefusal)(error))))
-            this.#fence();
-        this.#renumbered = lost && (0, errors_js_1.isRefusal)(error) && !this.#failure && ended.length === 0 && !this.#renumbered;
+        this.#endSequence(error);
+        const mayRenumber = !this.#failure && !this.#renumbered && ended.length === 0;
+        this.#renumbered = mayRenumber && blamesNumbers(error);
         if (this.#renumbered)
             return;
         this.#flight.shift();
@@ -199,6 +208,20 @@ class Lane {
             else
                 this.#reject(batch, undecided(error));
         }
+    }
+    /** Makes sure that no later batch gets the numbers of one that has failed with `error`. */
+    #endSequence(error) {
+        const { ids } = this.#shared;
+        for (const batch of this.#flight)
+            batch.first = undefined;
+        if (ids.name !== undefined)
+            this.#failure ??= error; // a name has only one sequence
+        else if ((0, errors_js_1.hasAnyCode)(error, collisions))
+            ids.noteCopy();
+        else if ((0, errors_js_1.hasAnyCode)(error, [...numbersLost, "forbidden"]))
+            this.#giveUpId();
+        else
+            this.#fence();
     }
     /**
      * Waits for the answers to the batches behind the oldest, which has failed with `error`. If one of them may be stored,
@@ -249,7 +272,8 @@ async function gather(waiting) {
         quiet = waiting.length > before ? 0 : quiet + 1;
     }
 }
-const isBadContent = (error) => (0, errors_js_1.isRefusal)(error) && (0, errors_js_1.blamesContent)(error) && !(0, errors_js_1.hasAnyCode)(error, numbersLost);
+const blamesNumbers = (error) => (0, errors_js_1.isRefusal)(error) && (0, errors_js_1.hasAnyCode)(error, numbersLost);
+const isBadContent = (error) => (0, errors_js_1.isRefusal)(error) && (0, errors_js_1.blamesContent)(error) && !blamesNumbers(error);
 function closed(topic) {
     return new errors_js_1.OncelogError({ code: "topic-closed", detail: `the topic ${topic} is closed`, outcome: "not-applied", retryable: false }, 409);
 }

@@ -11,11 +11,19 @@ export declare const keepMs = 5000;
 export declare const busyMs = 250;
 /** Each kept partition needs a connection, and browsers open only six. */
 export declare const maxKept: number;
+/** For how many milliseconds a worker that stops waits for the answer to its last commit, and then to its releases. */
+export declare const lastRequestMs = 5000;
 /** A partition that a member holds. */
 export declare class Lease {
     readonly partition: number;
-    /** Ties reads to the topic of the claim. Servers before 0.8 give none, so their partitions are not kept. */
-    readonly cursor: string | undefined;
+    /**
+     * The cursor of the furthest read. Reads and commits carry it, so that the server refuses them if those records are gone,
+     * and others have their offsets. Servers before 0.8 give none, so their partitions are not kept.
+     */
+    cursor: {
+        text: string;
+        offset: number;
+    } | undefined;
     member: string;
     generation: number;
     /** The offset that was committed last, or else the first of the claim. */

@@ -1,6 +1,7 @@
 import type { Server } from "./server.js";
 export interface Limits {
     closesTopics: boolean;
+    commitsWithin: boolean;
     maxDoneRanges: number | undefined;
     isStream(topic: string): boolean;
     /** Throws "unsupported" unless the server has the capability that a feature needs. */

@@ -17,9 +17,10 @@ export interface Page {
     /** Retention has deleted all of its offsets. */
     trimmed?: boolean;
 }
-/** A handler gets no record that was read longer ago. */
-export declare const maxAgeMs = 1000;
 export declare const pageRecords = 1000;
+export declare const isStale: ({ at }: Page) => boolean;
+/** Tells whether the offsets that the worker knows are no longer those of the topic: it was deleted, created again or rolled back. */
+export declare const isTopicChange: (error: unknown) => boolean;
 export declare const pageOf: (lease: Lease, { records, nextOffset }: Schemas["ConsumerClaim"]) => Page;
 interface Read {
     from: number;
@@ -29,7 +30,8 @@ interface Read {
     deadline?: number;
     signal: AbortSignal;
 }
-export declare function readPage({ server, topic, claim }: Subscription, lease: Lease, read: Read): Promise<Page>;
+/** Reads a page, and moves the lease's cursor along. If the topic has changed, it throws, and the lease is lost. */
+export declare function readPage(of: Subscription, lease: Lease, read: Read): Promise<Page>;
 /** Returns the index of a page's first record from an offset on. */
 export declare const indexOf: ({ records }: Page, offset: number) => number;
 /** The pages of a window. */

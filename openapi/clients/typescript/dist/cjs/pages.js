@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Pages = exports.indexOf = exports.pageOf = exports.pageRecords = exports.maxAgeMs = void 0;
+exports.Pages = exports.indexOf = exports.pageOf = exports.isTopicChange = exports.isStale = exports.pageRecords = void 0;
 exports.readPage = readPage;
 // The records of a held partition, read by offset. None is kept for long, because it may be erased while it waits.
 const errors_js_1 = require("./errors.js");
@@ -8,11 +8,16 @@ const ranges_js_1 = require("./ranges.js");
 const reader_js_1 = require("./reader.js");
 const server_js_1 = require("./server.js");
 /** A handler gets no record that was read longer ago. */
-exports.maxAgeMs = 1_000;
+const maxAgeMs = 1_000;
 exports.pageRecords = 1_000;
 /** How many records are read for a start, unless the starts go through the partition in order. */
 const fewRecords = 16;
 const maxPages = 16;
+const isStale = ({ at }) => performance.now() - at > maxAgeMs;
+exports.isStale = isStale;
+/** Tells whether the offsets that the worker knows are no longer those of the topic: it was deleted, created again or rolled back. */
+const isTopicChange = (error) => (0, errors_js_1.hasAnyCode)(error, ["position-lost", "unknown-topic", "unknown-partition", "offset-out-of-range"]);
+exports.isTopicChange = isTopicChange;
 const pageOf = (lease, { records, nextOffset }) => ({
     from: lease.position,
     nextOffset,
@@ -20,11 +25,14 @@ const pageOf = (lease, { records, nextOffset }) => ({
     at: performance.now(),
 });
 exports.pageOf = pageOf;
-async function readPage({ server, topic, claim }, lease, read) {
+/** Reads a page, and moves the lease's cursor along. If the topic has changed, it throws, and the lease is lost. */
+async function readPage(of, lease, read) {
+    const { server, topic, claim } = of;
+    const within = lease.cursor;
     const { from, limit, waitMs = 0, deadline = Infinity, signal } = read;
     const query = new URLSearchParams({ offset: String(from), limit: String(limit), waitMs: String(waitMs) });
-    if (lease.cursor)
-        query.set("within", lease.cursor);
+    if (within)
+        query.set("within", within.text);
     if (claim.untilClosed)
         query.set("untilClosed", "true");
     if (claim.values)
@@ -32,12 +40,20 @@ async function readPage({ server, topic, claim }, lease, read) {
     try {
         const url = `${(0, reader_js_1.recordsPath)(topic, lease.partition)}?${query}`;
         const list = await server.call("GET", url, { member: "records", deadline, signal });
-        const { records, nextOffset, highWatermark, closed = false } = list;
+        const { records, nextOffset, highWatermark, cursor, closed = false } = list;
+        if (cursor && lease.cursor && nextOffset > lease.cursor.offset) {
+            // Another read has moved the cursor meanwhile. To replace that one unchecked would hide a rollback between the two answers.
+            if (lease.cursor !== within)
+                return readPage(of, lease, read);
+            lease.cursor = { text: cursor, offset: nextOffset };
+        }
         if (waitMs > 0 && nextOffset <= from && !closed)
             await (0, server_js_1.pause)(100, signal); // a server that is shutting down answers at once
         return { from, nextOffset, records, at: performance.now(), atEnd: nextOffset >= highWatermark || nextOffset <= from, closed };
     }
     catch (error) {
+        if ((0, exports.isTopicChange)(error))
+            lease.lose(error);
         if (!(0, errors_js_1.hasCode)(error, "records-trimmed"))
             throw error;
         return { from, nextOffset: error.problem?.earliestOffset ?? from + 1, records: [], at: performance.now(), trimmed: true };
@@ -68,7 +84,7 @@ class Pages {
         return page;
     }
     dropOld() {
-        const oldest = performance.now() - exports.maxAgeMs;
+        const oldest = performance.now() - maxAgeMs;
         while ((this.#kept.at(-1)?.at ?? Infinity) < oldest)
             this.#kept.pop();
     }
@@ -84,7 +100,7 @@ class Pages {
             page = await this.#load(offset, newest ? Math.max(this.earliest, offset + 1 - fewRecords) : offset);
         // A page that ends before the offset says nothing about the record: it may come from a gateway that is behind.
         while (offset >= this.earliest && !(page && offset < page.nextOffset))
-            page = await this.#load(offset, offset, exports.maxAgeMs);
+            page = await this.#load(offset, offset, maxAgeMs);
         const record = page?.records[(0, exports.indexOf)(page, offset)];
         return record?.offset === offset ? record : undefined;
     }

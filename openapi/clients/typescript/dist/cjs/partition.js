@@ -4,7 +4,6 @@ exports.Partition = void 0;
 // A partition that is held with a concurrency above 1: reading ahead, and the attempts of its records.
 const abort_js_1 = require("./abort.js");
 const bell_js_1 = require("./bell.js");
-const errors_js_1 = require("./errors.js");
 const failures_js_1 = require("./failures.js");
 const leases_js_1 = require("./leases.js");
 const pages_js_1 = require("./pages.js");
@@ -16,8 +15,6 @@ const window_js_1 = require("./window.js");
 const brakeMs = 1_000;
 /** The pause after a page of up to 1 MiB that was read only to find new records, which makes 16 MiB a second. */
 const waryMs = 64;
-/** After these, the offsets in the window are no longer those of the topic: it was deleted, created again or restored. */
-const topicChanges = ["position-lost", "unknown-topic", "unknown-partition", "offset-out-of-range"];
 class Partition {
     lease;
     window;
@@ -28,7 +25,6 @@ class Partition {
     /** It starts nothing more, and is given back when its calls have ended. */
     draining = false;
     #holder;
-    #maxRecords;
     #bell = new bell_js_1.Bell();
     /** Aborted when the worker stops, the lease is lost, or the partition is given back. */
     #leaving = new AbortController();
@@ -48,7 +44,6 @@ class Partition {
     constructor(holder, lease, claim, oldCalls) {
         const { of } = holder;
         this.#holder = holder;
-        this.#maxRecords = of.options.maxRecords ?? 1_000;
         this.lease = lease;
         this.window = new window_js_1.Window(lease.position, (0, ranges_js_1.parseRanges)(claim.done), of.maxDoneRanges ?? 500);
         this.pages = new pages_js_1.Pages(of, lease, this.#leaving.signal);
@@ -99,7 +94,7 @@ class Partition {
     }
     /** Starts an attempt if a record is ready for one. */
     start(mayRetry) {
-        while (this.active && this.unsaved < this.#maxRecords && this.window.canTake(mayRetry) && !this.#waitsForBrake()) {
+        while (this.active && this.unsaved < this.#holder.of.maxRecords && this.window.canTake(mayRetry) && !this.#waitsForBrake()) {
             const taken = this.window.take(mayRetry);
             const id = taken.key ?? -1 - taken.offset;
             const oldCall = this.#oldCalls.get(id);
@@ -160,7 +155,7 @@ class Partition {
             this.#lastStart = -Infinity; // that was no attempt
         }
         this.window.finish(offset, record !== undefined);
-        if (this.unsaved >= this.#maxRecords / 2)
+        if (this.unsaved >= of.maxRecords / 2)
             saver.hurry(this); // before the bound holds up any record
         else
             saver.soon(this);
@@ -260,10 +255,8 @@ class Partition {
     #failWith(error) {
         if (this.leaving && error === this.#leaving.signal.reason)
             return; // a read that is no longer needed
-        if ((0, errors_js_1.hasAnyCode)(error, topicChanges))
-            this.lease.lose(error);
-        else
-            this.#holder.of.fail(error);
+        if (!(0, pages_js_1.isTopicChange)(error))
+            this.#holder.of.fail(error); // a change has only ended the lease
     }
 }
 exports.Partition = Partition;

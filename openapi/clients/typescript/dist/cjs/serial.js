@@ -3,113 +3,70 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.SerialWorker = void 0;
 // The loop of a worker that handles one record at a time, in the order of its partition.
 //
-// Pages come from claims, and from reads that wait in the partitions which the worker keeps. A round handles the pages
-// that have come, and ends with one commit for all of them.
+// It claims, runs a round with the pages that have come, and makes the retries that are due, always in turn, so that
+// none of the three can starve another. A round ends with one commit for all of its pages.
 const abort_js_1 = require("./abort.js");
 const bell_js_1 = require("./bell.js");
 const commits_js_1 = require("./commits.js");
-const errors_js_1 = require("./errors.js");
 const failures_js_1 = require("./failures.js");
+const inbox_js_1 = require("./inbox.js");
 const leases_js_1 = require("./leases.js");
 const pages_js_1 = require("./pages.js");
 const record_js_1 = require("./record.js");
+const results_js_1 = require("./results.js");
 /** A round ends after so much time, or so many results. Then its work is committed, and other partitions get their turn. */
 const roundMs = 1_000;
 const roundChars = 256 << 10;
-/** A commit that takes this long goes to a bucket or a cluster. */
-const slowCommitMs = 20;
 class SerialWorker {
     #of;
     #leases;
     #commits;
+    #inbox;
     #bell = new bell_js_1.Bell();
-    #maxRecords;
-    #queue = [];
     /** The turns whose first record has failed, each with the time of its next attempt. */
     #failing = new Map();
-    /** The partitions that have caught up. Aborting ends the read that waits there. */
-    #kept = new Map();
-    #claiming;
-    /** How many records to fetch at once. */
-    #limit;
-    #lastRecordAt = 0;
-    #commitMs = 0;
     constructor(of, name) {
         this.#of = of;
         this.#leases = new leases_js_1.Leases(of, name);
         this.#commits = new commits_js_1.Commits(of, this.#leases);
-        this.#maxRecords = this.#limit = of.options.maxRecords ?? 1_000;
+        this.#inbox = new inbox_js_1.Inbox(of, this.#leases, this.#bell);
     }
     async run() {
         const unlisten = (0, abort_js_1.onAbort)(this.#of.stop, () => this.#bell.ring());
         await this.#workOn().catch(this.#of.fail);
         unlisten();
-        this.#giveBackWaiting();
-        await this.#claiming;
+        this.#inbox.giveBackAll();
+        await this.#bell.until(() => !this.#inbox.isClaiming);
         await this.#commits.close();
         await this.#leases.close();
     }
     async #workOn() {
-        const { stop } = this.#of;
-        while (!stop.aborted) {
-            // A new claim ends when a retry is due. Waiting for it keeps slow retries from starving the other partitions.
-            const patienceMs = this.#claim() ? Infinity : this.#msToRetry();
-            await this.#bell.until(() => stop.aborted || this.#queue.length > 0 || !this.#claiming, patienceMs);
-            await this.#round(() => this.#nextQueued());
+        while (!this.#of.stop.aborted) {
+            await this.#awaitWork();
+            await this.#inbox.refresh();
+            await this.#round(() => {
+                const next = this.#inbox.take();
+                return next && { ...next, results: [], failures: 0 };
+            });
+            const end = performance.now() + roundMs;
             for (const [turn, retryAt] of [...this.#failing]) {
                 if (turn.lease.lost || retryAt <= performance.now())
                     await this.#retry(turn);
+                if (performance.now() > end)
+                    break;
             }
         }
     }
-    /** Begins a claim in the background, unless one is under way or work is waiting. Returns whether it has. */
-    #claim() {
-        if (this.#claiming || this.#queue.length > 0)
-            return false;
-        this.#claiming = this.#claimWhileKeepingUp()
-            .catch(this.#of.fail)
-            .then(() => {
-            this.#claiming = undefined;
-            this.#bell.ring();
-        });
-        return true;
-    }
-    /**
-     * A worker that keeps partitions is not busy. So after a partition with only a few records, it claims the next at once.
-     * Where writes are slow, a second series of claims runs beside the first, or 16 partitions would take seconds.
-     */
-    async #claimWhileKeepingUp(isSecond = false) {
-        let second;
-        for (let again = true; again;) {
-            const limit = this.#limit;
-            const got = await this.#leases.claim(limit, Math.round(Math.min(leases_js_1.claimWaitMs, this.#msToRetry())));
-            if (!got)
-                break;
-            const atEnd = got.claim.records.length < limit && !got.claim.done;
-            this.#enqueue(got.lease, { ...(0, pages_js_1.pageOf)(got.lease, got.claim), atEnd });
-            again = atEnd && this.#kept.size > 0 && this.#failing.size === 0 && this.#leases.held.size < leases_js_1.maxKept;
-            this.#bell.ring();
-            if (again && !isSecond && this.#commitMs > slowCommitMs)
-                second ??= this.#claimWhileKeepingUp(true).catch(this.#of.fail);
-        }
-        await second;
-    }
-    #msToRetry() {
-        return Math.max(0, Math.min(...this.#failing.values()) - performance.now());
-    }
-    #enqueue(lease, page) {
-        this.#lastRecordAt = page.at;
-        this.#queue.push({ lease, page, results: [], failures: 0 });
-    }
-    /** Returns the next page, but none whose records may have been erased since, or may belong to another worker. */
-    #nextQueued() {
-        for (let turn = this.#queue.shift(); turn; turn = this.#queue.shift()) {
-            const { lease, page } = turn;
-            if (!lease.lost && !this.#leases.isOverdue(lease) && performance.now() - page.at < pages_js_1.maxAgeMs)
-                return turn;
-            this.#leases.drop(lease);
-        }
-        return undefined;
+    /** Makes sure that a claim is under way, and waits for a page, the end of the claim, or the time of the next retry. */
+    async #awaitWork() {
+        const inbox = this.#inbox;
+        const hasNews = () => this.#of.stop.aborted || inbox.hasPages || !inbox.isClaiming;
+        const msToRetry = Math.max(0, Math.min(...this.#failing.values()) - performance.now());
+        if (inbox.isClaiming)
+            return this.#bell.until(hasNews, msToRetry);
+        // A retry waits for the answer to a new claim. A partition that came during a slow retry would be given back each time.
+        void inbox.claim(Math.round(Math.min(leases_js_1.claimWaitMs, msToRetry)));
+        return this.#bell.until(hasNews);
     }
     /** Tries a failed record again, unless it has been erased: no handler or dead letter may get it then. */
     async #retry(turn) {
@@ -125,41 +82,37 @@ class SerialWorker {
     /** Handles the pages that `next` returns, and commits them. */
     async #round(next) {
         const began = performance.now();
-        const turns = await this.#handle(next);
-        if (turns.length === 0)
-            return;
+        const busy = setInterval(() => this.#inbox.giveBackAll(), leases_js_1.busyMs);
+        const turns = await this.#handle(next).finally(() => clearInterval(busy));
         const quick = performance.now() - began < leases_js_1.busyMs;
         if (!quick)
-            this.#giveBackWaiting(); // a handler that never awaits has kept the timer from doing so
-        const keeps = ({ lease, page, results, failure }) => quick && !failure && !lease.lost && lease.cursor && page.atEnd && !page.closed && results.length === page.records.length;
-        // No partition has to be released, so the next claim need not wait for the commit.
-        if (turns.every(keeps) && this.#failing.size === 0)
-            this.#claim();
-        const storing = performance.now();
-        await this.#store(turns);
-        this.#commitMs = performance.now() - storing;
+            this.#inbox.giveBackAll(); // a handler that never awaits has kept the timer from doing so
+        await (0, results_js_1.commitRound)(this.#commits, turns, this.#of.options.deadLetterTopic !== undefined);
         for (const turn of turns) {
             const { lease, page, failure } = turn;
-            if (failure && !lease.lost && (await this.#retryLater(turn, failure.error)))
-                continue;
-            if (keeps(turn) && this.#kept.size < leases_js_1.maxKept / (this.#of.options.workers ?? 1))
-                void this.#keep(lease, page.nextOffset);
-            else
+            const hasCaughtUp = page.records.length === 0 && page.atEnd && !page.closed;
+            if (lease.lost)
                 this.#leases.drop(lease, page.records.length > 0);
+            else if (failure)
+                await this.#retryLaterOrGiveUp(turn, failure.error);
+            else if (quick && hasCaughtUp)
+                void this.#inbox.keep(lease, page.nextOffset);
+            else
+                this.#leases.drop(lease);
         }
     }
     async #handle(next) {
-        const { handle, stop, options } = this.#of;
+        const { handle, stop, options, maxRecords } = this.#of;
         const end = performance.now() + roundMs;
         const turns = [];
         let [count, chars] = [0, 0];
-        const isOver = () => count > 0 && (count >= this.#maxRecords || chars > roundChars || performance.now() > end);
-        const busy = setInterval(() => this.#giveBackWaiting(), leases_js_1.busyMs);
-        for (let turn = next(); turn; turn = isOver() || stop.aborted ? undefined : next()) {
+        const isFull = () => count >= maxRecords || chars > roundChars || performance.now() > end;
+        const isOver = () => stop.aborted || (count > 0 && isFull());
+        for (let turn = next(); turn; turn = isOver() ? undefined : next()) {
             const { lease, page, results } = turn;
             turns.push(turn);
             for (const record of page.records) {
-                if (lease.lost || stop.aborted || isOver())
+                if (lease.lost || isOver())
                     break;
                 try {
                     const sent = await handle((0, record_js_1.decode)(lease.partition, record, options.raw));
@@ -174,125 +127,25 @@ class SerialWorker {
                 }
             }
             // A slow handler should not fetch records that it will not get to.
-            this.#limit = Math.min(this.#maxRecords, 2 * (results.length === page.records.length ? this.#limit : Math.max(count, 1)));
+            const managed = results.length === page.records.length ? this.#inbox.limit : Math.max(count, 1);
+            this.#inbox.limit = Math.min(maxRecords, 2 * managed);
         }
-        clearInterval(busy);
         return turns;
     }
-    /** Commits a round with one request. If the server refuses that, it finds out which partition is to blame. */
-    async #store(all) {
-        const turns = all.filter(({ lease, page, results }) => !lease.lost && (results.length > 0 || page.records.length === 0));
-        if (turns.length > 1) {
-            try {
-                const failure = await this.#commit(turns.map((turn) => [turn, turn.results]));
-                if (!failure)
-                    return;
-                // If it may yet be stored, smaller transactions could store the same results again.
-                if (!(0, errors_js_1.isRefusal)(failure))
-                    for (const { lease } of turns)
-                        lease.lose(failure);
-            }
-            catch (error) {
-                if (!(0, errors_js_1.isRefusal)(error))
-                    throw error;
-            }
-        }
-        for (const turn of turns)
-            turn.failure = (await this.#storeAlone(turn, turn.results)) ?? turn.failure;
-    }
-    /**
-     * Commits records with their results, in parts if the server refuses the whole. If it refuses the results of a single
-     * record, that is a failed attempt where dead letters are kept, and it is returned. Otherwise no retry could help, and
-     * it is thrown.
-     */
-    async #storeAlone(turn, results) {
-        if (turn.lease.lost)
-            return undefined;
-        try {
-            const failure = await this.#commit([[turn, results]]);
-            if (failure)
-                turn.lease.lose(failure); // the next claim shows what is committed, and fences attempts that are still under way
-            return undefined;
-        }
-        catch (error) {
-            const half = results.length >> 1;
-            if (half > 0)
-                return (await this.#storeAlone(turn, results.slice(0, half))) ?? this.#storeAlone(turn, results.slice(half));
-            const badResult = results.flat().length > 0 && (0, errors_js_1.blamesContent)(error);
-            if (badResult && this.#of.options.deadLetterTopic)
-                return { error };
-            throw error;
-        }
-    }
-    /** Commits the first records of pages, one for each list of results. Returns the error of a transaction that has failed. */
-    async #commit(shares) {
-        const parts = shares.map(([{ lease, page }, results]) => {
-            return { lease, nextOffset: page.records[results.length]?.offset ?? page.nextOffset, done: [], records: results.flat() };
-        });
-        if (parts.some(({ records }) => records.length > 0)) {
-            const failure = await this.#commits.transact(parts);
-            if (failure)
-                return failure;
-        }
-        else
-            await this.#commits.commit(parts);
-        for (const [turn, results] of shares) {
-            if (turn.lease.lost)
-                continue;
-            turn.page.records = turn.page.records.slice(results.length);
-            turn.results = [];
-            turn.failures = 0;
-        }
-        return undefined;
-    }
-    /** Counts a failure at the first record. Returns false if the record has become a dead letter instead. */
-    async #retryLater(turn, error) {
-        const { lease, page } = turn;
+    /** Counts a failure of a turn's first record. */
+    async #retryLaterOrGiveUp({ lease, page, failures }, error) {
         const [record] = page.records;
         if (!record)
-            return false;
-        const failures = turn.failures + 1;
-        const { delayMs, letters } = (0, failures_js_1.countFailure)(this.#of, { partition: lease.partition, record, attempt: failures, error });
-        Object.assign(page, { records: [record], nextOffset: record.offset + 1, atEnd: false });
-        if (!letters) {
-            this.#failing.set({ lease, page, results: [], failures }, performance.now() + delayMs);
-            return true;
+            return this.#leases.drop(lease);
+        const alone = { ...page, records: [record], nextOffset: record.offset + 1, atEnd: false };
+        const turn = { lease, page: alone, results: [], failures: failures + 1 };
+        const { delayMs, letters } = (0, failures_js_1.countFailure)(this.#of, { partition: lease.partition, record, attempt: turn.failures, error });
+        if (letters) {
+            await (0, failures_js_1.storeLetter)(letters, (letter) => (0, results_js_1.commitInHalves)(this.#commits, { ...turn, results: [letter] }, 1));
+            this.#leases.drop(lease, alone.records.length > 0);
         }
-        const failure = await (0, failures_js_1.storeLetter)(letters, (letter) => this.#commit([[turn, [letter]]]));
-        if (failure)
-            lease.lose(failure);
-        return false;
-    }
-    /** Waits for the next records of a partition that has caught up. */
-    async #keep(lease, from) {
-        const ended = new AbortController();
-        const { signal } = ended;
-        this.#kept.set(lease, ended);
-        lease.onChange = () => lease.lost && ended.abort();
-        let page;
-        try {
-            while (!page || (page.nextOffset <= from && !page.closed)) {
-                const waitMs = Math.round(this.#lastRecordAt + leases_js_1.keepMs - performance.now());
-                if (waitMs <= 0)
-                    break;
-                page = await (0, pages_js_1.readPage)(this.#of, lease, { from, limit: this.#limit, waitMs, deadline: 0, signal });
-            }
-        }
-        catch { } // the next claim shows what is wrong, or waits until the server is back
-        this.#kept.delete(lease);
-        if (signal.aborted || !page || page.trimmed || page.nextOffset <= from)
-            return this.#leases.giveBack(lease);
-        this.#enqueue(lease, page);
-        this.#bell.ring();
-    }
-    /** Lets other workers have the partitions that this one is too busy for. */
-    #giveBackWaiting() {
-        for (const [lease, ended] of this.#kept) {
-            ended.abort();
-            this.#leases.giveBack(lease);
-        }
-        for (const { lease } of this.#queue.splice(0))
-            this.#leases.giveBack(lease);
+        else
+            this.#failing.set(turn, performance.now() + delayMs);
     }
 }
 exports.SerialWorker = SerialWorker;

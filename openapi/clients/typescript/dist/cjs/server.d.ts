@@ -1,5 +1,6 @@
 import type { components } from "./api.js";
 import { OncelogError } from "./errors.js";
+import { Uplink } from "./uplink.js";
 export type Schemas = components["schemas"];
 export interface ServerOptions {
     /** The token, or the bytes of a file that holds it. */
@@ -19,6 +20,10 @@ export interface Request {
     member: string | null;
     deadline: number;
     body?: string | undefined;
+    /** The body has records, so it may have to wait for room on the line. */
+    upload?: boolean;
+    /** The value of the header Prefer. */
+    prefer?: string;
     /** With one character for each byte. */
     idempotencyKey?: string;
     signal?: AbortSignal | undefined;
@@ -35,6 +40,7 @@ export type Attempt<T> = {
 /** Sends requests, with retries. */
 export declare class Server {
     #private;
+    readonly uplink: Uplink;
     constructor(url: string, options: ServerOptions);
     /** In the time of performance.now, which nobody can set. */
     deadline(): number;

@@ -9,6 +9,7 @@ const connect_js_1 = require("./connect.js");
 const errors_js_1 = require("./errors.js");
 const exchange_js_1 = require("./exchange.js");
 const json_js_1 = require("./json.js");
+const uplink_js_1 = require("./uplink.js");
 function path(...parts) {
     const wrong = parts.find((part) => part === "" || part === "." || part === ".."); // the request would go to another path
     if (wrong !== undefined)
@@ -34,6 +35,8 @@ const blamesARecord = ({ problem }) => problem?.errors?.some(({ pointer }) => po
 const gap = "out-of-order-sequence";
 /** Sends requests, with retries. */
 class Server {
+    uplink;
+    #giveUpAfter;
     #url;
     #headers = { "Content-Type": "application/json" };
     #options;
@@ -45,10 +48,12 @@ class Server {
         if (authorization)
             this.#headers["Authorization"] = authorization;
         this.#options = options;
+        this.#giveUpAfter = options.giveUpAfter ?? 120_000;
+        this.uplink = new uplink_js_1.Uplink(this.#giveUpAfter);
     }
     /** In the time of performance.now, which nobody can set. */
     deadline() {
-        return performance.now() + (this.#options.giveUpAfter ?? 120_000);
+        return performance.now() + this.#giveUpAfter;
     }
     get failing() {
         return this.#retrying > 0;
@@ -56,10 +61,13 @@ class Server {
     /** Sends a request once. */
     async attempt(method, path, request) {
         let retryAfterMs = 0;
-        try {
+        const send = async () => {
             const { answer, text } = await this.#fetch(method, path, request);
             retryAfterMs = 1000 * (Number(answer.headers.get("Retry-After")) || 0);
-            return { answer: read(answer, text, request.member) };
+            return read(answer, text, request.member);
+        };
+        try {
+            return { answer: await (request.upload ? this.uplink.carry(request.body ?? "", request.signal, send) : send()) };
         }
         catch (error) {
             return { error, retryAfterMs };
@@ -97,13 +105,16 @@ class Server {
                 this.#retrying--;
         }
     }
-    async #fetch(method, path, { body, idempotencyKey, signal, waitMs = 0 }) {
+    async #fetch(method, path, { body, idempotencyKey, prefer, signal, waitMs = 0 }) {
         const send = this.#options.fetch ?? globalThis.fetch;
         if (typeof send !== "function")
             throw new TypeError("there is no function fetch here; pass one as the client's option fetch");
-        // The quotes keep spaces at its ends.
-        const headers = idempotencyKey === undefined ? this.#headers : { ...this.#headers, "Idempotency-Key": `"${idempotencyKey}"` };
-        const extraMs = waitMs + (body?.length ?? 0) / 100; // a large body may go at 100 kB/s
+        const headers = { ...this.#headers };
+        if (idempotencyKey !== undefined)
+            headers["Idempotency-Key"] = `"${idempotencyKey}"`; // the quotes keep spaces at its ends
+        if (prefer !== undefined)
+            headers["Prefer"] = prefer;
+        const extraMs = waitMs + (body?.length ?? 0) / 20; // a large body may go at 20 kB/s
         try {
             return await (0, exchange_js_1.exchange)(send, this.#url + path, body === undefined ? { method, headers } : { method, headers, body }, { extraMs, signal });
         }
@@ -134,6 +145,10 @@ function read({ ok, status, type, url, headers }, text, member) {
             return (cursor ? { ...body, cursor } : body);
         if (!ok && "outcome" in body)
             throw new errors_js_1.OncelogError(body, status, body);
+    }
+    if (status === 413) {
+        const detail = `${address} answered 413, but not in oncelog's format; the request is too large for a proxy in front of the server`;
+        throw new errors_js_1.OncelogError({ code: "foreign-answer", detail, outcome: "not-applied", retryable: false }, status);
     }
     const detail = `${address} answered ${status}, but not in oncelog's format; check the URL, and any proxy in front of the server`;
     const retryable = ok || status >= 500 || [408, 425, 429].includes(status);

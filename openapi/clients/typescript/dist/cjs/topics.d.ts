@@ -4,12 +4,15 @@ export interface Shape {
     maxBatchBytes: number;
     closedAt?: string;
 }
-/** Asks the server once for each topic that exists and is open. */
+/** Remembers the topics that are open. */
 export declare class Topics {
     #private;
     constructor(server: Server);
-    /** Describes a topic, or what its first append will create. Callers share one promise, which keeps them in order. */
-    get(topic: string): Promise<Shape>;
+    /**
+     * Describes a topic, or what its first append will create. Callers share one promise, which keeps them in order. A caller
+     * with a signal asks alone, so that it can stop while the server is down.
+     */
+    get(topic: string, signal?: AbortSignal): Promise<Shape>;
     /** Returns what `get` would resolve to, if that is known already. */
     peek(topic: string): Shape | undefined;
     /** Makes the next call of `get` ask again. Those that are waiting get their answer first. */

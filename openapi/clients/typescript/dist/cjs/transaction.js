@@ -42,7 +42,7 @@ class Writer {
         const key = await sendableKey(idempotencyKey);
         const { partitions } = await this.#topics.get(record.topic);
         const chosen = (0, record_js_1.route)(record, partitions, () => (0, record_js_1.partitionOf)(key, partitions));
-        const { partition, baseOffset, duplicate } = await this.#server.call("POST", (0, server_js_1.path)("topics", record.topic, "partitions", chosen, "batches"), { member: "baseOffset", deadline, body: `{"records":[${record.json}]}`, idempotencyKey: (0, record_js_1.byteString)(key) });
+        const { partition, baseOffset, duplicate } = await this.#server.call("POST", (0, server_js_1.path)("topics", record.topic, "partitions", chosen, "batches"), { member: "baseOffset", deadline, upload: true, body: `{"records":[${record.json}]}`, idempotencyKey: (0, record_js_1.byteString)(key) });
         return { partition, offset: baseOffset, duplicate };
     }
     async appendEach(topic, values, options) {
@@ -55,7 +55,7 @@ class Writer {
             query.set("partition", String(options.partition));
         if (options.missingKey !== undefined)
             query.set("missingKey", options.missingKey);
-        const request = { member: "duplicates", deadline: this.#server.deadline(), body: `[${[...values].map(json_js_1.stringify).join()}]` };
+        const request = { member: "duplicates", deadline: this.#server.deadline(), upload: true, body: `[${[...values].map(json_js_1.stringify).join()}]` };
         if (options.keyFrom !== undefined) {
             query.set("keyFrom", options.keyFrom.replace(/^\//, "body:/"));
             // An older server would ignore the parameter, and store the records without their record keys.
@@ -78,7 +78,7 @@ class Writer {
         const home = (0, record_js_1.partitionOf)(key, 2 ** 31);
         const batches = new Map(); // by their topic and partition as JSON
         for (const [i, record] of records.entries()) {
-            const { partitions } = await this.#topics.get(record.topic);
+            const { partitions } = await this.#topics.get(record.topic, signal);
             const place = `"topic":${JSON.stringify(record.topic)},"partition":${(0, record_js_1.route)(record, partitions, () => record.home ?? home)}`;
             const batch = batches.get(place) ?? { indexes: [], records: [] };
             batches.set(place, batch);
@@ -87,7 +87,7 @@ class Writer {
         }
         const appends = Array.from(batches, ([place, batch]) => `{${place},"records":[${batch.records.join()}]}`);
         const body = `{"appends":[${appends.join()}],"commits":${JSON.stringify(commits)}}`;
-        const request = { member: "appends", deadline, body, idempotencyKey: (0, record_js_1.byteString)(key), signal };
+        const request = { member: "appends", deadline, upload: true, body, idempotencyKey: (0, record_js_1.byteString)(key), signal };
         const { appends: stored, duplicate } = await this.#server.call("POST", "/transactions", request);
         const acks = [];
         const sent = [...batches.values()];

@@ -28,6 +28,7 @@ async function runWorkers(target, handle, options) {
         ...target,
         handle,
         options,
+        maxRecords: options.maxRecords ?? 1_000,
         claim: { from: (0, reader_js_1.startText)(options.from), ttlMs: leaseMs, ...(options.raw || deadLetterTopic ? { values: "both" } : {}) },
         stop: halt.signal,
         halt: () => halt.abort(),
@@ -78,6 +79,7 @@ async function prepare(of, transforms) {
             limits.require("done", "concurrency", "0.7");
         if (limits.closesTopics)
             claim.untilClosed = true;
+        of.commitsWithin = limits.commitsWithin;
         of.maxDoneRanges = limits.maxDoneRanges;
         await warnOfIdleWorkers(of, transforms);
     }

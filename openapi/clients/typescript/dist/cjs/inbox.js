@@ -1,0 +1,126 @@
+"use strict";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Inbox = void 0;
+const leases_js_1 = require("./leases.js");
+const pages_js_1 = require("./pages.js");
+/** Where writes are slow, claiming 16 partitions one after the other would take seconds. */
+const maxClaims = 2;
+class Inbox {
+    /** How many records to fetch at once. */
+    limit;
+    #of;
+    #leases;
+    /** It rings when a page has come, or a claim has ended. */
+    #bell;
+    /** Oldest first. */
+    #pages = new Map();
+    /** The partitions that have caught up. Aborting ends the read that waits there. */
+    #kept = new Map();
+    #claims = 0;
+    #lastPageAt = 0;
+    /** The worker has kept a partition, and has not been busy since. */
+    #keepsUp = false;
+    constructor(of, leases, bell) {
+        this.#of = of;
+        this.#leases = leases;
+        this.#bell = bell;
+        this.limit = of.maxRecords;
+    }
+    get hasPages() {
+        return this.#pages.size > 0;
+    }
+    get isClaiming() {
+        return this.#claims > 0;
+    }
+    /** Claims a partition. If that has only a few records and the worker keeps up, it goes on to claim more. */
+    async claim(waitMs) {
+        const { limit } = this;
+        this.#claims++;
+        const got = await this.#leases.claim(limit, waitMs).catch(this.#of.fail);
+        this.#claims--;
+        if (!got)
+            return this.#bell.ring();
+        const atEnd = got.claim.records.length < limit && !got.claim.done;
+        this.#add(got.lease, { ...(0, pages_js_1.pageOf)(got.lease, got.claim), atEnd });
+        const wantsMore = atEnd && this.#keepsUp && this.#leases.held.size < this.#maxKept;
+        while (wantsMore && this.#claims < maxClaims)
+            void this.claim(waitMs);
+    }
+    /**
+     * Reads the pages again that have waited for so long that records may have been erased. If their partitions were given
+     * back instead, those whose pages always come during a slow commit would never be handled.
+     */
+    async refresh() {
+        const stale = [...this.#pages].filter(([, page]) => (0, pages_js_1.isStale)(page));
+        await Promise.all(stale.map(([lease, page]) => this.#readAgain(lease, page)));
+    }
+    /** Removes and returns the first page that is fresh, and whose partition cannot have gone to another worker. */
+    take() {
+        for (const [lease, page] of this.#pages) {
+            if ((0, pages_js_1.isStale)(page))
+                continue;
+            this.#pages.delete(lease);
+            if (!lease.lost && !this.#leases.isOverdue(lease))
+                return { lease, page };
+            this.#leases.drop(lease);
+        }
+        return undefined;
+    }
+    /** Waits for the next records of a partition that has caught up, unless the worker keeps enough of those. */
+    async keep(lease, from) {
+        if (!lease.cursor || this.#kept.size >= this.#maxKept)
+            return this.#leases.drop(lease);
+        const ended = new AbortController();
+        this.#keepsUp = true;
+        this.#kept.set(lease, ended);
+        lease.onChange = () => lease.lost && ended.abort();
+        const page = await this.#awaitPage(lease, from, ended.signal).catch(() => { }); // the next claim shows what is wrong
+        this.#kept.delete(lease);
+        if (page && !page.trimmed && !ended.signal.aborted)
+            this.#add(lease, page);
+        else
+            this.#leases.giveBack(lease);
+    }
+    /** Lets other workers have the partitions that this one is too busy for. */
+    giveBackAll() {
+        this.#keepsUp = false;
+        for (const ended of this.#kept.values())
+            ended.abort();
+        for (const lease of [...this.#kept.keys(), ...this.#pages.keys()])
+            this.#leases.giveBack(lease);
+        this.#pages.clear();
+    }
+    get #maxKept() {
+        return leases_js_1.maxKept / (this.#of.options.workers ?? 1);
+    }
+    #add(lease, page) {
+        this.#lastPageAt = page.at;
+        this.#pages.set(lease, page);
+        this.#bell.ring();
+    }
+    /** Returns nothing if the topic is closed, or the worker has become idle. */
+    async #awaitPage(lease, from, signal) {
+        for (;;) {
+            const waitMs = Math.round(this.#lastPageAt + leases_js_1.keepMs - performance.now());
+            if (waitMs <= 0)
+                return undefined;
+            const page = await (0, pages_js_1.readPage)(this.#of, lease, { from, limit: this.limit, waitMs, deadline: 0, signal });
+            if (page.nextOffset > from)
+                return page;
+            if (page.closed)
+                return undefined;
+        }
+    }
+    async #readAgain(lease, { from, nextOffset, records, atEnd }) {
+        const limit = atEnd ? this.limit : Math.max(1, records.length);
+        const page = await (0, pages_js_1.readPage)(this.#of, lease, { from, limit, deadline: 0, signal: this.#of.stop }).catch(() => { });
+        if (!page || page.trimmed) {
+            this.#pages.delete(lease);
+            return this.#leases.drop(lease); // the next claim shows what is wrong
+        }
+        // A claim's page ends where offsets begin that are done already, and a read knows nothing of those.
+        const end = Math.min(nextOffset, page.nextOffset);
+        this.#pages.set(lease, atEnd ? page : { from, nextOffset: end, records: page.records.filter(({ offset }) => offset < end), at: page.at });
+    }
+}
+exports.Inbox = Inbox;
