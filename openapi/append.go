@@ -4,14 +4,15 @@ import "encoding/json"
 
 // AppendRequest is one batch, which is appended atomically.
 type AppendRequest struct {
-	// The producer id, from POST /producers. Send all of PID, Epoch and BaseSeq, or none;
+	// The producer id, from POST /producers or PUT /producers/{producer}. Send all of PID, Epoch and BaseSeq, or none;
 	// without them, a retry may store the batch twice.
 	PID *int64 `json:"pid,omitzero" validate:"omitnil,min=0,max=9007199254740991" example:"0"`
-	// The producer's epoch. It starts at 0. Use a higher one after a restart if you do not
-	// know which batches were stored.
+	// The producer's epoch. It starts at 0. A plain producer may choose a higher one to start
+	// counting again; a named producer uses the one that its claim has returned.
 	Epoch *int64 `json:"epoch,omitzero" validate:"omitnil,min=0,max=9007199254740991" example:"0"`
 	// The sequence of the first record. Sequences number the producer's records in this
-	// partition, starting at 0 in each epoch.
+	// partition. A plain producer starts at 0 in each epoch. A named producer keeps counting
+	// across epochs, from the nextSeq that its claim has returned.
 	BaseSeq *int64 `json:"baseSeq,omitzero" validate:"omitnil,min=0,max=9007199254740991" example:"0"`
 	// Append only if this is the partition's next offset. This needs PID, Epoch and BaseSeq, or
 	// an Idempotency-Key.

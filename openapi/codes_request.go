@@ -45,7 +45,7 @@ func requestProblems() []ProblemType {
 		{
 			Code: "too-large", Status: 413, Title: "The body, batch or record is too large", Outcome: NotApplied,
 			Meaning: "One of three limits was exceeded: the size of the decompressed body (the server's `--max-body-bytes`); the size of the batch's keys, values and headers (the topic's `maxBatchBytes`); " +
-				"or 65,536 records in a batch. `limit` is the limit, in bytes or records, and `actual` is what you sent, " +
+				"or 65,536 records in a batch. A body with the settings of a source or a push has at most 1 MiB. `limit` is the limit, in bytes or records, and `actual` is what you sent, " +
 				"or how much of the body the server had read when it stopped.",
 			Do: "Send smaller batches. This batch was not stored, so you may split it; the first part keeps its `baseSeq`. " +
 				"Never split a batch if you do not know whether it was stored.\n" +

@@ -81,7 +81,7 @@ func sequenceProblems() []ProblemType {
 			Code: "out-of-order-sequence", Status: 409, Title: "The batch is ahead of its predecessors", Retryable: true, Outcome: NotApplied,
 			Meaning: "Earlier records of this producer are missing: the partition expects sequence `expectedSeq`, but the batch starts at `receivedSeq`, which is `gap` further on. " +
 				"If the server stored the batch now, the missing records could never be stored.\n" +
-				"A producer's first batch in a partition must start at 0, and so must the first batch of each epoch. `lastSeq` and `currentEpoch` are null if the producer is new to the partition.",
+				"A producer's first batch in a partition must start at 0, and so must the first batch of each epoch, unless the producer has a name. `lastSeq` and `currentEpoch` are null if the producer is new to the partition.",
 			Do: "Send the missing records, starting at `expectedSeq`, and then this batch again.\n" +
 				"- If you send several requests at the same time, one may have overtaken another. Wait for the answers to the earlier ones. The server also waits for them, for the time set with `--reorder-wait`.\n" +
 				"- If no earlier request is in progress, a batch was given up or never sent, and its records are not stored.\n" +
@@ -99,6 +99,7 @@ func sequenceProblems() []ProblemType {
 				"- The batch was built again for the retry, for example with a new timestamp. Keep the bytes of the first attempt and send those.\n" +
 				"- Two processes use the same `pid`. Each needs its own.\n" +
 				"- A process was restarted and counts from 0 again with its old id. It must use a new id, or a higher epoch.\n" +
+				"- A named producer counts from 0 again after a claim. It must continue at the claim's `nextSeq`.\n" +
 				"If the records of this batch are new, send them with new sequences.",
 			Example: Problem{
 				Instance: atAppend, Detail: "sequences 0 to 2 are stored at offset 0 with another payload; never use a sequence twice",
@@ -107,10 +108,11 @@ func sequenceProblems() []ProblemType {
 		},
 		{
 			Code: "sequence-overlap", Status: 409, Title: "The batch overlaps stored batches", Outcome: NotApplied,
-			Meaning: "Some sequences of this batch are already stored, but not as this batch: since its first attempt, it was split, merged with another one, or shifted. " +
+			Meaning: "Some sequences of this batch are already stored, but not as this batch. The server has not compared the records, so those of this batch may all be new. " +
 				"`receivedSeq` is the first sequence of the batch, `expectedSeq` the next new one.",
-			Do: "A retry must have the same records and the same `baseSeq` as the first attempt. " +
-				"If you no longer have the original batch, drop the records before `expectedSeq`, which are stored, and send the others from there on.",
+			Do: "Find out whether the stored sequences belong to these records:\n" +
+				"- If the producer has started at 0 again after a restart or a claim, and these records are new, send all of them with `expectedSeq` as `baseSeq`. A named producer keeps counting across epochs.\n" +
+				"- If this is a retry that was split or merged, send the batches as they were in the first attempt. Drop the records before `expectedSeq` only if you have sent those very records with those sequences.",
 			Example: Problem{
 				Instance: atAppend, Detail: "sequences 2 to 4 cover stored ones without being a stored batch; the next new one is 3",
 				ExpectedSeq: new(int64(3)), ReceivedSeq: new(int64(2)),
@@ -124,13 +126,14 @@ func producerProblems() []ProblemType {
 	return []ProblemType{
 		{
 			Code: "producer-fenced", Status: 409, Title: "A newer epoch has replaced this one", Outcome: NotApplied,
-			Meaning: "The partition has a batch of this producer with a higher epoch, `currentEpoch`: another instance of the producer has replaced this one.\n" +
+			Meaning: "Another instance of the producer, with the epoch `currentEpoch`, has replaced this one: it has claimed the name, or has stored a batch in this partition.\n" +
 				"`outcome` says what happened to this batch:\n" +
 				"- `applied`: it was stored before, at `originalOffset`.\n" +
 				"- `not-applied`: it was not stored, and never will be.\n" +
 				"- `unknown`: it is so old that the server cannot tell.",
-			Do: "If another instance is using this `pid`, stop this one. " +
-				"If this one should continue, use an epoch above `currentEpoch` and start at sequence 0. This fences the other instance.",
+			Do: "Stop this instance. If it should replace the other one instead:\n" +
+				"- A named producer claims its name again, and continues at the claim's `nextSeq`, not at 0.\n" +
+				"- A plain producer uses an epoch above `currentEpoch`, and starts at sequence 0.",
 			Example: Problem{Instance: atAppend, Detail: "epoch 0 has been replaced by epoch 1", CurrentEpoch: NullOr(new(int64(1)))},
 		},
 		{
@@ -148,9 +151,9 @@ func producerProblems() []ProblemType {
 		},
 		{
 			Code: "unknown-producer-id", Status: 404, Title: "The producer id is unknown", Outcome: NotApplied,
-			Meaning: "For an append: this server has never issued the id. It may be from another server, or the server was restored from a backup.\n" +
+			Meaning: "For an append: this server has never issued the id. It may be from another server, or the server was restored from a backup or started on an older copy of its disk.\n" +
 				"For a request about a producer in a partition: the producer has no state there. If its state has expired, `expiredAt`, `lastEpoch` and `lastSeq` are present.",
-			Do:      "Get an id with `POST /producers`, and start with epoch 0 and sequence 0. Never invent an id.",
+			Do:      "Get an id with `POST /producers`, and start with epoch 0 and sequence 0. A named producer claims its name again, and continues at the claim's `nextSeq`. Never invent an id.",
 			Example: about(atAppend, "there is no producer id 99; POST /producers issues one"),
 		},
 		{
@@ -188,10 +191,12 @@ func unitProblems() []ProblemType {
 			Code: "key-reused", Status: 422, Title: "The idempotency key was used for another payload", Outcome: NotApplied,
 			Meaning: "You have already stored other records with this key, at `originalOffset` of `partition`. " +
 				"The server refuses the request because, if it treated it as a retry, the new records would be lost. For a transaction, this can also mean that only a part of it was stored before.",
-			Do: "Use a new key for each new request, and send exactly the same payload when you retry one; do not set a new timestamp. The JSON may be formatted differently, except in a transaction. " +
+			Do: "If these are new records, use a new key. If this was a retry, do not: the first attempt is stored, and a new key would store it twice.\n" +
+				"A retry must have exactly the same payload; only JSON may be formatted differently, except in a transaction. " +
+				"So do not set a new timestamp, and build a multipart form only once, because `curl -F` and most libraries choose a new boundary each time. " +
 				"If you cannot control the payload, for example with webhooks, use `idempotencyKeyFrom`, which does not compare payloads.",
 			Example: Problem{
-				Instance: atRecords, Detail: `the key was used for another payload, which is at offset 17 of topic "orders" partition 0; use a new key for each request`,
+				Instance: atRecords, Detail: `the key was used for another payload, which is at offset 17 of topic "orders" partition 0; a retry must repeat the same bytes`,
 				Partition: new(0), OriginalOffset: new(int64(17)),
 			},
 		},
@@ -204,7 +209,7 @@ func unitProblems() []ProblemType {
 		},
 		{
 			Code: "position-lost", Status: 410, Title: "The position belongs to records that no longer exist", Outcome: NotApplied,
-			Meaning: "The cursor or event id belongs to a topic that has since been deleted, or to records that were lost when the server was restored from a backup. " +
+			Meaning: "The cursor or event id belongs to a topic that has since been deleted, or to records that were lost when the server was restored from a backup or started on an older copy of its disk. " +
 				"There may now be other records at the same offsets.",
 			Do: "Decide where to continue: at the start (`from=earliest`), at a time (`from=2026-01-02T03:04:05Z`), or at the end (`from=latest`). " +
 				"For a single partition, `earliestOffset` and `nextOffset` show which records exist now.",
@@ -228,6 +233,7 @@ func consumerProblems() []ProblemType {
 		{
 			Code: "consumer-fenced", Status: 409, Title: "The partition was claimed again", Outcome: NotApplied,
 			Meaning: "A later claim has replaced the one with this `generation`. Either the lease expired and another worker claimed the partition, or the same member claimed again, or somebody set the position explicitly. " +
+				"You also get this answer if the records that you have read are lost, because the server was started on an older copy of its disk. " +
 				"`nextOffset` is the committed position, where the next worker starts. If an earlier attempt of this commit got no answer, it may have been applied: `outcome` is only about this attempt.",
 			Do: "Discard your results for the records from `nextOffset` on, which will be processed again, and claim again. The records before it are committed, by an earlier attempt of yours or by another worker. To store each result exactly once, commit in a transaction. " +
 				"If this happens often, the work takes longer than `ttlMs`: claim fewer records at a time, ask for a longer lease, or renew the lease by committing the same position again.",

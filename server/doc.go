@@ -42,7 +42,9 @@ package server
 //	@description
 //	@description	**If an earlier batch is missing**, you get a 409 `out-of-order-sequence`. Send the missing records, starting at `expectedSeq`, and then the batch again.
 //	@description
-//	@description	**Epochs** are for a producer that does not know after a restart which batch it sent last. It continues with the same id, an epoch that is one higher, and sequences from 0. Batches with the old epoch are then refused with `producer-fenced`, so an old process that is still running cannot write any more. A producer that gets a new id at each start needs no epochs.
+//	@description	**To continue after a crash, claim a name** with `PUT /producers/{producer}`. The answer has an id, a new epoch, and the `nextSeq` of each partition that the name has written to. A name keeps counting across epochs, so `nextSeq` says how many of your records are stored. In all partitions, batches of older epochs are then refused with `producer-fenced`.
+//	@description
+//	@description	**A plain producer**, which has no name, needs a higher epoch only after `producer-expired`, or to use its id again after a restart. It starts at sequence 0 in each epoch. A partition refuses the old epoch only once it has stored a batch of the new one.
 //	@description
 //	@description	Every error is a problem (RFC 9457) with a `code`; `/problems` has a page for each code. A successful append means that the records are on disk. Integers are at most 2^53 − 1.
 //	@accept			json

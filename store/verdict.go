@@ -87,6 +87,9 @@ func Refusal(s *sequence.State, v sequence.Verdict, a sequence.Attempt) *Error {
 		e.Code = CodeInternal
 		e.Err = fmt.Errorf("verdict %v is no refusal", v.Kind)
 	}
+	if a.Named && (v.Kind == sequence.Reused || v.Kind == sequence.Overlap) {
+		e.Detail += fmt.Sprintf("; a named producer does not start at 0 in a new epoch, so if these records are new, send all of them from sequence %d", s.NextSeq())
+	}
 	return e
 }
 

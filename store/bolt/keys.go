@@ -109,7 +109,7 @@ func (s *Store) answerRetry(r *request, entries []*keyindex.Entry) error {
 			at := store.Position{Partition: s.partitions[e.Ranges[0].UID].name, Offset: e.Ranges[0].Offset}
 			return r.unit.Fault("appends", i, &store.Error{
 				Code: store.CodeKeyReused, Original: &at,
-				Detail: fmt.Sprintf("the key was used for another payload, which is at offset %d of topic %q partition %d; use a new key for each request", at.Offset, at.Partition.Topic, at.Partition.Number),
+				Detail: fmt.Sprintf("the key was used for another payload, which is at offset %d of topic %q partition %d", at.Offset, at.Partition.Topic, at.Partition.Number),
 			})
 		}
 		r.acks[i] = s.ackOf(e, n)
