@@ -46,7 +46,7 @@ type PutTopicRequest struct {
 }
 
 // UpdateTopicRequest is a merge patch (RFC 7396): absent members stay as they are, and null
-// resets a member to its default. The number of partitions can only grow.
+// resets a member to its default, unless the body has the member clear. The number of partitions can only grow.
 type UpdateTopicRequest struct {
 	// The new number of partitions, which cannot be lower than the current one.
 	Partitions *int `json:"partitions,omitzero" minimum:"1" maximum:"1024" example:"2"`

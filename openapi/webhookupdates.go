@@ -1,6 +1,7 @@
 package openapi
 
-// UpdatePushRequest changes some settings of a push. An absent member keeps its setting, and null clears it.
+// UpdatePushRequest changes some settings of a push. An absent member keeps its setting. null clears it, unless
+// the body has the member clear.
 type UpdatePushRequest struct {
 	// Where to post each record. With another scheme, host or port, each stored header must be given again or cleared.
 	// A token with topic prefixes must then also give or clear the secrets.
@@ -13,7 +14,7 @@ type UpdatePushRequest struct {
 	Headers map[string]*string `json:"headers,omitzero"`
 	// The headers of the record to send along. The list replaces the stored one.
 	ForwardHeaders []string `json:"forwardHeaders,omitzero"`
-	// The places of the filter to set, and with null those to remove. Other places stay.
+	// The places of the filter to set, and with null those to remove. Other places stay. Header names match in any letter case.
 	Filter map[string]*[]string `json:"filter,omitzero"`
 	// How long to wait for an answer, in milliseconds.
 	TimeoutMs *int64 `json:"timeoutMs,omitzero" validate:"omitnil,min=1000,max=300000"`
@@ -27,15 +28,16 @@ type UpdatePushRequest struct {
 	Concurrency *int `json:"concurrency,omitzero" validate:"omitnil,min=1,max=64" example:"16"`
 	// The most requests that start in a second, from 0.001 to 10,000; 0 for no limit.
 	Rate *float64 `json:"rate,omitzero" validate:"omitnil,min=0,max=10000"`
-	// true: start no more requests. false: go on at once, even where a retry is waiting.
+	// true: start no more requests. false: go on at once, even where a retry is waiting. It cannot be cleared.
 	Paused *bool `json:"paused,omitzero"`
 }
 
-// UpdateSourceRequest changes some settings of a source. An absent member keeps its setting, and null clears it.
+// UpdateSourceRequest changes some settings of a source. An absent member keeps its setting. null clears it, unless
+// the body has the member clear.
 type UpdateSourceRequest struct {
 	// The sender, which decides how the signature and the event id are found.
 	Preset *string `json:"preset,omitzero" enums:"standard,stripe,github,shopify,slack,twilio,hmac,token"`
-	// The secret that the sender signs with, or two while you change it.
+	// The secret that the sender signs with, or two while you change it. It cannot be cleared.
 	Secrets []string `json:"secrets,omitzero" binding:"min=1,max=2"`
 	// Where the event id is.
 	IdempotencyKeyFrom *string `json:"idempotencyKeyFrom,omitzero"`

@@ -37,29 +37,52 @@ func newValidate() *validator.Validate {
 // bodyRules say what a JSON body may contain.
 type bodyRules struct {
 	required []string // members that must be there
-	optional bool     // an empty body stands for {}
+	settings bool     // it has at most maxSettingsBytes
 	patch    bool     // a merge patch is accepted as well
 }
 
 // decode reads the JSON body of r into dst, a pointer to a struct, and validates it. It returns the names of the
 // members that are null.
 func (s *Server) decode(x *request.Exchange, r *http.Request, dst any, rules bodyRules) (nulls []string, err error) {
+	if rules.settings {
+		x.AllowAtMost(maxSettingsBytes)
+	}
 	err = x.Decode(func(body []byte) (err error) {
-		if body, err = codec.JSONText(body); err != nil || len(body) == 0 && rules.optional {
-			return err
+		if body, err = codec.JSONText(body); err == nil {
+			nulls, err = s.unmarshal(r, body, dst, rules)
 		}
-		if err := checkMediaType(r, rules.patch); err != nil {
-			return err
-		}
-		if len(body) == 0 && len(rules.required) > 0 {
-			return problem.Malformed("", `is empty; expected {"`+strings.Join(rules.required, `": …, "`)+`": …}`)
-		}
-		if nulls, err = codec.Unmarshal(body, dst, rules.required); err != nil {
-			return err
-		}
-		return validationProblem(s.validate.StructCtx(r.Context(), dst))
+		return err
 	})
 	return nulls, err
+}
+
+// decodeOptional is decode for a body that may be left out. It reports whether there was one.
+func (s *Server) decodeOptional(x *request.Exchange, r *http.Request, dst any) (given bool, err error) {
+	err = x.Decode(func(body []byte) (err error) {
+		if body, err = codec.JSONText(body); err != nil || isNoBody(body) {
+			return err
+		}
+		given = true
+		_, err = s.unmarshal(r, body, dst, bodyRules{})
+		return err
+	})
+	return given, err
+}
+
+// isNoBody reports whether a body is empty or null. Generated Go and Rust clients send null if their user gives no body.
+func isNoBody(body []byte) bool { return len(body) == 0 || string(bytes.TrimSpace(body)) == "null" }
+
+func (s *Server) unmarshal(r *http.Request, body []byte, dst any, rules bodyRules) (nulls []string, err error) {
+	if err := checkMediaType(r, rules.patch); err != nil {
+		return nil, err
+	}
+	if len(body) == 0 && len(rules.required) > 0 {
+		return nil, problem.Malformed("", `is empty; expected {"`+strings.Join(rules.required, `": …, "`)+`": …}`)
+	}
+	if nulls, err = codec.Unmarshal(body, dst, rules.required); err != nil {
+		return nil, err
+	}
+	return nulls, validationProblem(s.validate.StructCtx(r.Context(), dst))
 }
 
 // withoutBody refuses a body with members before it calls a handler that would ignore the body. Otherwise a request
@@ -71,7 +94,7 @@ func withoutBody(h request.Handler) request.Handler {
 			return h(x, r)
 		}
 		err := x.Decode(func(body []byte) (err error) {
-			if body, err = codec.JSONText(body); err != nil || len(body) == 0 || string(bytes.TrimSpace(body)) == "null" {
+			if body, err = codec.JSONText(body); err != nil || isNoBody(body) {
 				return err
 			}
 			if _, err = codec.Unmarshal(body, &struct{}{}, nil); err == nil {

@@ -70,5 +70,5 @@ func TestTopicTotals(t *testing.T) {
 			t.Errorf("%q: totals that nobody asked for", query)
 		}
 	}
-	e.get("/topics?totals=1").problem("malformed-request")
+	e.get("/topics?totals=yes").problem("malformed-request")
 }

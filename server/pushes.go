@@ -21,7 +21,7 @@ import (
 // @Router			/topics/{topic}/consumers/{consumer}/push [put]
 func (s *Server) putPush(x *request.Exchange, r *http.Request, st store.Engine, _ store.Settings) error {
 	var body openapi.PushRequest
-	if _, err := s.decode(x, r, &body, bodyRules{required: []string{"url"}}); err != nil {
+	if _, err := s.decode(x, r, &body, bodyRules{required: []string{"url"}, settings: true}); err != nil {
 		return err
 	}
 	from, ok := parseStart(body.From, body.From != "")
@@ -65,21 +65,24 @@ func (s *Server) writePush(x *request.Exchange, r *http.Request, status int) err
 
 // @Summary		Change, pause or resume a push
 // @Tags			webhooks
-// @Description	Changes the push with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default.
+// @Description	Changes the push with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default. If the body has the member `clear`, only the settings that it lists are reset.
 // @Description	After a pause, requests under way finish, and no new one starts. Resuming also ends all waits for retries, even if the push was not paused.
-// @Accept			json,application/merge-patch+json
+// @Description	The media type may also be application/merge-patch+json.
 // @Param			body	body		openapi.UpdatePushRequest	true	"The change"
 // @Success		200		{object}	openapi.Push				"The push"
 // @Failure	default	{object}	openapi.Problem	"unknown-push, invalid-argument, target-refused, topic-deleting, overloaded, commit-timeout"
 // @Router			/topics/{topic}/consumers/{consumer}/push [patch]
 func (s *Server) pausePush(x *request.Exchange, r *http.Request, _ store.Engine, _ store.Settings) error {
 	// The operation has its id from this function, and generated clients depend on that id.
-	var body openapi.UpdatePushRequest
-	cleared, err := s.decodeChange(x, r, &body, "url", "paused")
+	var body struct {
+		openapi.UpdatePushRequest
+		clearList
+	}
+	cleared, err := s.decodeWebhookChange(x, r, &body, "url", "paused")
 	if err != nil {
 		return err
 	}
-	if err := s.webhooks().UpdatePush(r.Context(), x.Partition.Topic, request.PathParam(r, "consumer"), &body, cleared, x.Caller); err != nil {
+	if err := s.webhooks().UpdatePush(r.Context(), x.Partition.Topic, request.PathParam(r, "consumer"), &body.UpdatePushRequest, cleared, x.Caller); err != nil {
 		return err
 	}
 	return s.writePush(x, r, http.StatusOK)

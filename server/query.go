@@ -126,13 +126,16 @@ func (q *query) integer(name string, def, low, high int64) int64 {
 	return n
 }
 
-// boolean takes true or false; if it is absent, false.
+// boolean takes true or false, or 1 or 0 as generated PHP clients send them; if it is absent, false.
 func (q *query) boolean(name string) bool {
 	v, ok := q.text(name)
-	if ok && v != "true" && v != "false" {
+	if v == "true" || v == "1" {
+		return true
+	}
+	if ok && v != "false" && v != "0" {
 		q.fault(name, "must be true or false")
 	}
-	return v == "true"
+	return false
 }
 
 // done returns a malformed-request problem with all errors, or nil.

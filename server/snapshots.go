@@ -22,7 +22,7 @@ import (
 // @Router			/snapshots [post]
 func (s *Server) takeSnapshots(x *request.Exchange, r *http.Request, _ store.Engine, snapshots store.Snapshots) error {
 	var body openapi.SnapshotRequest
-	if _, err := s.decode(x, r, &body, bodyRules{optional: true}); err != nil {
+	if _, err := s.decodeOptional(x, r, &body); err != nil {
 		return err
 	}
 	f, err := snapshotFilter(body.Topic, body.Partition, "/topic")

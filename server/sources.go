@@ -3,12 +3,9 @@ package server
 import (
 	"context"
 	"net/http"
-	"reflect"
-	"slices"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
-	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/request"
 	"github.com/oncelog/oncelog/server/internal/status"
 	"github.com/oncelog/oncelog/server/webhook"
@@ -61,7 +58,7 @@ func putStatus(created bool) int {
 // @Router			/topics/{topic}/source [put]
 func (s *Server) putSource(x *request.Exchange, r *http.Request, _ store.Engine, _ store.Settings) error {
 	var body openapi.SourceRequest
-	if _, err := s.decode(x, r, &body, bodyRules{required: []string{"preset", "secrets"}}); err != nil {
+	if _, err := s.decode(x, r, &body, bodyRules{required: []string{"preset", "secrets"}, settings: true}); err != nil {
 		return err
 	}
 	created, err := s.webhooks().PutSource(r.Context(), x.Partition.Topic, &body)
@@ -73,39 +70,25 @@ func (s *Server) putSource(x *request.Exchange, r *http.Request, _ store.Engine,
 
 // @Summary		Change a topic's source
 // @Tags			webhooks
-// @Description	Changes the source with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default.
-// @Accept			json,application/merge-patch+json
+// @Description	Changes the source with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default. If the body has the member `clear`, only the settings that it lists are reset.
+// @Description	The media type may also be application/merge-patch+json.
 // @Param			body	body		openapi.UpdateSourceRequest	true	"The change"
 // @Success		200		{object}	openapi.Source				"The source after the change"
 // @Failure	default	{object}	openapi.Problem	"unknown-source, invalid-argument, topic-deleting, overloaded, commit-timeout"
 // @Router			/topics/{topic}/source [patch]
 func (s *Server) updateSource(x *request.Exchange, r *http.Request, _ store.Engine, _ store.Settings) error {
-	var body openapi.UpdateSourceRequest
-	cleared, err := s.decodeChange(x, r, &body, "preset", "secrets")
+	var body struct {
+		openapi.UpdateSourceRequest
+		clearList
+	}
+	cleared, err := s.decodeWebhookChange(x, r, &body, "preset", "secrets")
 	if err != nil {
 		return err
 	}
-	if err := s.webhooks().UpdateSource(r.Context(), x.Partition.Topic, &body, cleared); err != nil {
+	if err := s.webhooks().UpdateSource(r.Context(), x.Partition.Topic, &body.UpdateSourceRequest, cleared); err != nil {
 		return err
 	}
 	return s.writeSource(x, r, http.StatusOK)
-}
-
-// decodeChange reads the merge patch of a source or a push into dst, and returns the members that it clears. It must
-// change something, and must not clear the members that are needed.
-func (s *Server) decodeChange(x *request.Exchange, r *http.Request, dst any, needed ...string) (cleared []string, err error) {
-	if cleared, err = s.decode(x, r, dst, bodyRules{patch: true}); err != nil {
-		return nil, err
-	}
-	for _, name := range needed {
-		if slices.Contains(cleared, name) {
-			return nil, problem.Malformed("/"+name, "must not be null")
-		}
-	}
-	if len(cleared) == 0 && reflect.ValueOf(dst).Elem().IsZero() {
-		return nil, problem.Malformed("", "changes nothing; give the members to set, and null for those to clear")
-	}
-	return cleared, nil
 }
 
 // @Summary		Describe a topic's source

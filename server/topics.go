@@ -160,10 +160,10 @@ func (s *Server) describeTopic(x *request.Exchange, r *http.Request, st store.En
 // @Router			/topics/{topic} [put]
 func (s *Server) putTopic(x *request.Exchange, r *http.Request, st store.Engine, topics store.Topics) error {
 	var body openapi.PutTopicRequest
-	if _, err := s.decode(x, r, &body, bodyRules{optional: true}); err != nil {
+	hasSettings, err := s.decodeOptional(x, r, &body)
+	if err != nil {
 		return err
 	}
-	anySettings := !x.HadBody()
 	name := x.Partition.Topic
 	if !store.ValidTopicName(name) {
 		return problem.Invalid("topic", topicNameRule)
@@ -204,14 +204,14 @@ func (s *Server) putTopic(x *request.Exchange, r *http.Request, st store.Engine,
 	if err := checkConditions(r, &t); err != nil {
 		return err
 	}
-	if !anySettings && (t.Partitions != partitions || t.Config != config) {
+	if hasSettings && (t.Partitions != partitions || t.Config != config) {
 		return store.Errorf(store.CodeTopicExists, "topic %s exists with %s; change it with PATCH or oncelog topic update", name, difference(&t, partitions, config))
 	}
 	return writeTopic(x, http.StatusOK, &t)
 }
 
 // @Summary		Change a topic
-// @Description	Changes the configuration with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default. The number of partitions can only grow.
+// @Description	Changes the configuration with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default. If the body has the member `clear`, only the settings that it lists are reset. The number of partitions can only grow.
 // @Accept			json,application/merge-patch+json
 // @Param			If-Match	header		string						false	"Make the change only if the topic has this ETag"
 // @Param			body		body		openapi.UpdateTopicRequest	true	"The change"
@@ -220,8 +220,11 @@ func (s *Server) putTopic(x *request.Exchange, r *http.Request, st store.Engine,
 // @Failure	default	{object}	openapi.Problem	"unknown-topic, topic-deleting, version-mismatch, invalid-argument"
 // @Router			/topics/{topic} [patch]
 func (s *Server) updateTopic(x *request.Exchange, r *http.Request, st store.Engine, topics store.Topics) error {
-	var body openapi.UpdateTopicRequest
-	nulls, err := s.decode(x, r, &body, bodyRules{patch: true})
+	var body struct {
+		openapi.UpdateTopicRequest
+		clearList
+	}
+	cleared, err := s.decodeChange(x, r, &body)
 	if err != nil {
 		return err
 	}
@@ -233,7 +236,7 @@ func (s *Server) updateTopic(x *request.Exchange, r *http.Request, st store.Engi
 	t, err := topics.UpdateTopic(r.Context(), x.Partition.Topic, func(t store.Topic) (store.Topic, error) {
 		changed, err := t, checkConditions(r, &t)
 		if err == nil {
-			changed.Partitions, changed.Config, err = merge(t.Partitions, t.Config, s.defaultsFor(st, t.Name), body, nulls)
+			changed.Partitions, changed.Config, err = merge(t.Partitions, t.Config, s.defaultsFor(st, t.Name), body.UpdateTopicRequest, cleared)
 		}
 		if err == nil {
 			err = durable.CheckLabel(&t, changed.Config.Label)

@@ -30,7 +30,7 @@ func olderSchema(_ string, r *openapi3.SchemaRef) error {
 	nameWords(s)
 	s.Not, s.DependentRequired, s.DependentSchemas = nil, nil, nil
 	if s.Type.Is("object") && s.AdditionalProperties.Has == nil {
-		// This is the default, but generated Java clients refuse unknown members without it.
+		// It is a map. Programs rely on its generated type, whose values can be anything.
 		s.AdditionalProperties.Has = new(true)
 	}
 	return nil

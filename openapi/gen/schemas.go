@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"maps"
 	"math"
 	"path"
 	"regexp"
@@ -45,13 +44,7 @@ func fixSchemas(doc *openapi3.T, root string) error {
 	if err := describeSchemas(all, root); err != nil {
 		return err
 	}
-	allowClearing(all["UpdateTopicRequest"])
-	allowClearing(all["UpdateSourceRequest"], "preset", "secrets")
-	allowClearing(all["UpdatePushRequest"], "url", "paused")
-	for _, name := range []string{"headers", "filter"} {
-		allowClearing(all["UpdatePushRequest"].Value.Properties[name])
-	}
-	all["UpdateSourceRequest"].Value.MinProps, all["UpdatePushRequest"].Value.MinProps = 1, 1
+	fixChanges(all)
 	if err := doc.WalkParameters(fixParameter); err != nil {
 		return err
 	}
@@ -63,28 +56,6 @@ func fixSchemas(doc *openapi3.T, root string) error {
 	}
 	keepPauseRequest(doc)
 	return nameEnums(doc)
-}
-
-// allowClearing lets the members of a merge patch be null, except those that are needed.
-func allowClearing(patch *openapi3.SchemaRef, needed ...string) {
-	members := maps.Clone(patch.Value.Properties)
-	if other := patch.Value.AdditionalProperties.Schema; other != nil {
-		members = openapi3.Schemas{"": other}
-	}
-	for name, p := range members {
-		if !slices.Contains(needed, name) {
-			p.Value.Type = &openapi3.Types{p.Value.Type.Slice()[0], "null"}
-		}
-	}
-}
-
-// keepPauseRequest gives the change of a push a second name, because programs use the generated type of that name.
-func keepPauseRequest(doc *openapi3.T) {
-	pause := *doc.Components.Schemas["UpdatePushRequest"].Value
-	pause.Description = "PausePushRequest is the older name of UpdatePushRequest."
-	doc.Components.Schemas["PausePushRequest"] = &openapi3.SchemaRef{Value: &pause}
-	content := doc.Paths.Value("/topics/{topic}/consumers/{consumer}/push").Patch.RequestBody.Value.Content
-	content["application/json"] = &openapi3.MediaType{Schema: schemaRef(doc, "PausePushRequest")}
 }
 
 // fixSchema adds what swag leaves out: the range and the format of integers, and null in enums.
@@ -141,7 +112,6 @@ func patchSchemas(all openapi3.Schemas) error {
 		{"BatchHeader", "crc", hex32},
 		{"Snapshot", "crc", hex32},
 		{"SnapshotDetail", "crc", hex32},
-		{"Problem", "type", "^.*/problems/[a-z-]+$"}, // generators take a leading slash for a delimiter
 		{"AppendRecord", "value", ""},
 		{"StoredRecord", "value", ""},
 		{"TopicRecord", "value", ""},
@@ -210,7 +180,7 @@ func nameEnums(doc *openapi3.T) error {
 	all := doc.Components.Schemas
 	codes := &openapi3.Schema{
 		Type:        &openapi3.Types{"string"},
-		Description: "ProblemCode says what went wrong. The list is complete; /problems explains each code.",
+		Description: "ProblemCode says what went wrong. The list is complete, and later releases add nothing to it; /problems explains each code.",
 	}
 	for _, p := range openapi.ProblemTypes() {
 		codes.Enum = append(codes.Enum, p.Code)
@@ -243,11 +213,11 @@ func nameEnums(doc *openapi3.T) error {
 }
 
 // limitSchemas removes the schemas that no body refers to: those of events, which were only needed
-// for the examples. It also forbids unknown members in request bodies, as the server does. Schemas
-// that are also used in responses still allow them, so that old clients accept members that a newer
-// server adds.
+// for the examples. It also forbids unknown members in request bodies, as the server does, and
+// allows them in responses.
 func limitSchemas(doc *openapi3.T) {
-	sent, received := map[string]bool{}, map[string]bool{}
+	sent := map[string]bool{"UpdatePushRequest": true} // programs use its generated type; see keepPauseRequest
+	received := map[string]bool{}
 	for _, item := range doc.Paths.Map() {
 		for _, op := range item.Operations() {
 			if op.RequestBody != nil {
@@ -261,12 +231,22 @@ func limitSchemas(doc *openapi3.T) {
 	for name, s := range doc.Components.Schemas {
 		switch {
 		case received[name]:
+			_ = s.WalkSubtree(allowUnknownMembers)
 		case !sent[name]:
 			delete(doc.Components.Schemas, name)
 		case s.Value.Type.Is("object"):
 			s.Value.AdditionalProperties = openapi3.AdditionalProperties{Has: new(false)}
 		}
 	}
+}
+
+// allowUnknownMembers states the default. Without it, generated Go and Java clients refuse an answer
+// with a member that a newer server has added.
+func allowUnknownMembers(_ string, r *openapi3.SchemaRef) error {
+	if s := r.Value; s.Type.Includes("object") && s.AdditionalProperties.Schema == nil {
+		s.AdditionalProperties.Has = new(true)
+	}
+	return nil
 }
 
 // reach adds the names of all schemas that a body uses.

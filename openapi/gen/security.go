@@ -6,6 +6,10 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
+// ticketScheme is the document's name for the server's scheme "ticket". For that name, ogen would generate a
+// type that clashes with the schema Ticket.
+const ticketScheme = "streamTicket"
+
 // securitySchemes returns the ways to authenticate. Swagger 2.0 has no bearer tokens.
 func securitySchemes() openapi3.SecuritySchemes {
 	return openapi3.SecuritySchemes{
@@ -19,7 +23,7 @@ func securitySchemes() openapi3.SecuritySchemes {
 			Type: "http", Scheme: "basic",
 			Description: "The same token as the password, with any user name.",
 		}},
-		"ticket": {Value: &openapi3.SecurityScheme{
+		ticketScheme: {Value: &openapi3.SecurityScheme{
 			Type: "apiKey", In: "query", Name: "ticket",
 			Description: "A ticket from POST /tickets, valid for one event stream.",
 		}},
@@ -37,6 +41,9 @@ func secure(op *openapi3.Operation, schemes, scopes []string) {
 		*op.Security = openapi3.SecurityRequirements{{}}
 	}
 	for _, name := range schemes {
+		if name == "ticket" {
+			name = ticketScheme
+		}
 		*op.Security = append(*op.Security, openapi3.SecurityRequirement{name: {}})
 	}
 	if len(scopes) == 0 {

@@ -333,6 +333,9 @@ func TestRequestsAreClosed(t *testing.T) {
 		if s.Value.Type.Is("object") && closed != request {
 			t.Errorf("%s: closed is %t", name, closed)
 		}
+		if s.Value.Type.Is("object") && s.Value.AdditionalProperties.Has == nil {
+			t.Errorf("%s: clients in Go will refuse members that are added later", name)
+		}
 	}
 }
 

@@ -109,6 +109,11 @@ func (s *Service) changedPush(p *pushSetting, change *openapi.UpdatePushRequest,
 	for given := range change.Headers {
 		maps.DeleteFunc(in.Headers, func(name, _ string) bool { return strings.EqualFold(name, given) })
 	}
+	for given := range change.Filter {
+		if strings.HasPrefix(given, "header:") { // two spellings of one header would both have to match
+			maps.DeleteFunc(in.Filter, func(place string, _ []string) bool { return strings.EqualFold(place, given) })
+		}
+	}
 	kept := keptSecrets{headers: slices.Sorted(maps.Keys(in.Headers)), signing: len(in.Secrets) > 0 && change.Secrets == nil}
 	in.Headers, in.Filter = mergeMembers(in.Headers, change.Headers), mergeMembers(in.Filter, change.Filter)
 	return &in, kept, nil

@@ -34,6 +34,7 @@ type body struct {
 	held          holding
 	arrival       *arrival // nil unless the body is unverified
 	limit         int64    // bytes after decompression
+	fixed         bool     // no setting raises the limit
 	besides       int64    // bytes of memory for decompression
 	left          int64    // bytes that a handler may still read, before decompression
 	taken         int64    // bytes that have been read, or what they unpack to if that is more
@@ -184,7 +185,7 @@ func (x *Exchange) readBody(ctx context.Context, buf []byte) ([]byte, error) {
 		return buf, err
 	}
 	if coding == "" && r.ContentLength > in.limit {
-		return buf, tooLarge(in.limit, r.ContentLength)
+		return buf, in.tooLarge(in.limit, r.ContentLength)
 	}
 	in.left = in.limit + codingOverhead
 	coded, limit := buf, in.limit
@@ -219,8 +220,12 @@ func (x *Exchange) readBody(ctx context.Context, buf []byte) ([]byte, error) {
 // AllowMore raises the limit for this request's body by n bytes. Call it before Decode.
 func (x *Exchange) AllowMore(n int64) { x.body.limit += n }
 
-// HadBody reports whether Decode has found any bytes.
-func (x *Exchange) HadBody() bool { return x.body.taken > 0 }
+// AllowAtMost lowers the limit for this request's body to n bytes. Call it before Decode.
+func (x *Exchange) AllowAtMost(n int64) {
+	if n <= x.body.limit {
+		x.body.limit, x.body.fixed = n, true
+	}
+}
 
 // CountAtLeast makes the request count as at least n bytes for the caller's quota.
 func (x *Exchange) CountAtLeast(n int) { x.body.taken = max(x.body.taken, int64(n)) }
@@ -229,7 +234,7 @@ func (x *Exchange) CountAtLeast(n int) { x.body.taken = max(x.body.taken, int64(
 // in the problem what makes it so large.
 func (x *Exchange) Expand(ctx context.Context, n int64, why string) error {
 	if limit := x.pipeline.config.MaxBodyBytes; n > limit {
-		p := tooLarge(limit, n)
+		p := x.body.tooLarge(limit, n)
 		p.Detail = why + ", " + p.Detail
 		return p
 	}
@@ -280,7 +285,7 @@ func (b *body) explain(ctx context.Context, coding string, err error) error {
 	}
 	switch {
 	case errors.Is(err, errOverLimit), errors.Is(b.err, errOverLimit):
-		return tooLarge(b.limit, b.limit+1) // that much at least
+		return b.tooLarge(b.limit, b.limit+1) // that much at least
 	case errors.Is(b.err, io.ErrUnexpectedEOF):
 		return problem.Malformed("", "the body ended before the length that was announced")
 	case errors.Is(b.err, os.ErrDeadlineExceeded):
@@ -309,11 +314,10 @@ func unreadable(detail string, err error) *problem.Error {
 	return p
 }
 
-func tooLarge(limit, actual int64) *problem.Error {
-	return &problem.Error{
-		Code: store.CodeTooLarge,
-		Detail: fmt.Sprintf("the body is longer than the %d bytes that are allowed, decoded; "+
-			"raise the server's --max-body-bytes, and the topic's maxBatchBytes for larger records", limit),
-		Limit: limit, Actual: actual,
+func (b *body) tooLarge(limit, actual int64) *problem.Error {
+	detail := fmt.Sprintf("the body is longer than the %d bytes that are allowed, decoded", limit)
+	if !b.fixed {
+		detail += "; raise the server's --max-body-bytes, and the topic's maxBatchBytes for larger records"
 	}
+	return &problem.Error{Code: store.CodeTooLarge, Detail: detail, Limit: limit, Actual: actual}
 }

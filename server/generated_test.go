@@ -1,0 +1,181 @@
+package server_test
+
+import (
+	"encoding/json"
+	"maps"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/openapi/spec"
+)
+
+// withUnsetMembers returns a body as the least careful of the generated clients write it: with null, false or [] for
+// the members that their user has not set.
+func withUnsetMembers(t *testing.T, schema string, set map[string]any) string {
+	t.Helper()
+	type member struct {
+		Type     string
+		Nullable bool
+	}
+	var doc struct {
+		Components struct {
+			Schemas map[string]struct{ Properties map[string]member }
+		}
+	}
+	if err := json.Unmarshal(spec.JSON30(), &doc); err != nil {
+		t.Fatal(err)
+	}
+	body := map[string]any{}
+	for name, m := range doc.Components.Schemas[schema].Properties {
+		switch {
+		case m.Nullable:
+			body[name] = nil
+		case m.Type == "boolean":
+			body[name] = false
+		case m.Type == "array":
+			body[name] = []any{}
+		}
+	}
+	if len(body) == 0 {
+		t.Fatalf("%s has no members", schema)
+	}
+	maps.Copy(body, set)
+	text, err := json.Marshal(body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// newSettingsEnv returns a server where the topic t, its source and its paused push all have settings to lose.
+func newSettingsEnv(t *testing.T) *env {
+	t.Helper()
+	url, _ := signedTarget(t)
+	e := newBoltEnv(t, withWebhooks)
+	t.Cleanup(e.server.Drain)
+	e.json("PUT", "/topics/t", `{"partitions":2,"retentionMs":86400000,"requireIdempotence":true}`).is(201)
+	e.json("PUT", "/topics/t/source", `{"preset":"stripe","secrets":["`+hookSecret+`"],"keepHeaders":["X-A"]}`).is(201)
+	e.json("PUT", updatedPush, `{"url":"`+url+`","secrets":["`+hookSecret+`"],"rate":5,"headers":{"X-Shop":"s"},
+		"filter":{"header:X-Event":["paid"],"body:/Type":["a"]}}`).is(201)
+	e.json("PATCH", updatedPush, `{"paused":true}`).is(200)
+	return e
+}
+
+func TestUnsetMembersChangeNothing(t *testing.T) {
+	t.Parallel()
+	e := newSettingsEnv(t)
+	for _, c := range []struct{ path, schema, member, value string }{
+		{"/topics/t", "UpdateTopicRequest", "label", "new"},
+		{"/topics/t/source", "UpdateSourceRequest", "keyFrom", "body:/id"},
+		{updatedPush, "PausePushRequest", "preset", "stripe"},
+	} {
+		want := as[map[string]any](e.get(c.path).is(200))
+		want[c.member] = c.value
+		got := as[map[string]any](e.json("PATCH", c.path, withUnsetMembers(t, c.schema, map[string]any{c.member: c.value})).is(200))
+		for _, progress := range []string{"version", "partitions", "limit"} {
+			delete(got, progress)
+			delete(want, progress)
+		}
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %v\nwant %v", c.path, got, want)
+		}
+	}
+}
+
+func TestClearResetsOnlyWhatItLists(t *testing.T) {
+	t.Parallel()
+	e := newSettingsEnv(t)
+	want := settingsOf(as[openapi.Push](e.get(updatedPush).is(200)))
+	e.json("PATCH", updatedPush, `{"clear":["filter","secret"]}`).is(422).mentions("did you mean")
+	e.json("PATCH", updatedPush, `{"clear":["url"]}`).is(422).mentions("url cannot be cleared")
+	e.json("PATCH", updatedPush, `{"clear":["rate"],"rate":1}`).is(422).mentions("both set and cleared")
+	e.json("PATCH", updatedPush, `{"clear":[],"filter":null}`).is(400).mentions("changes nothing")
+	e.json("PATCH", "/topics/t/source", `{"clear":["secrets"]}`).is(422).mentions("secrets cannot be cleared")
+
+	want.Rate, want.HeaderNames = 0, []string{"X-New"}
+	push := as[openapi.Push](e.json("PATCH", updatedPush, `{"clear":["rate","headers"],"headers":{"X-New":"n"},"secrets":null}`).is(200))
+	if got := settingsOf(push); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v\nwant %+v", got, want)
+	}
+	if got := as[openapi.Source](e.json("PATCH", "/topics/t/source", `{"clear":["keepHeaders"]}`).is(200)); len(got.KeepHeaders) > 0 {
+		t.Errorf("the source keeps %v", got.KeepHeaders)
+	}
+	topic := as[openapi.Topic](e.json("PATCH", "/topics/t", `{"clear":["retentionMs"],"requireIdempotence":null}`).is(200))
+	if topic.RetentionMs != -1 || !topic.RequireIdempotence {
+		t.Errorf("the topic has %+v", topic.TopicSettings)
+	}
+}
+
+func TestFilterUpdateIgnoresTheCaseOfHeaders(t *testing.T) {
+	t.Parallel()
+	e := newSettingsEnv(t)
+	for _, step := range []struct {
+		change string
+		want   map[string][]string
+	}{
+		{`{"header:x-event":["sent"],"body:/type":null}`, map[string][]string{"header:x-event": {"sent"}, "body:/Type": {"a"}}},
+		{`{"header:X-EVENT":null}`, map[string][]string{"body:/Type": {"a"}}},
+	} {
+		if got := as[openapi.Push](e.json("PATCH", updatedPush, `{"filter":`+step.change+`}`).is(200)).Filter; !reflect.DeepEqual(got, &step.want) {
+			t.Errorf("after %s, the filter is %v", step.change, got)
+		}
+	}
+}
+
+func TestHugeSettingsAreRefused(t *testing.T) {
+	t.Parallel()
+	e := newSettingsEnv(t)
+	huge := `{"secrets":[` + strings.Repeat(`"a",`, 1<<18) + `"a"]}`
+	for _, path := range []string{updatedPush, "/topics/t/source"} {
+		for _, method := range []string{"PUT", "PATCH"} {
+			if p := e.json(method, path, huge).problem("too-large"); *p.Limit != 1<<20 || strings.Contains(p.Detail, "raise") {
+				t.Errorf("%s %s: %s", method, path, p.Detail)
+			}
+		}
+	}
+}
+
+func TestSpellingsOfGeneratedClients(t *testing.T) {
+	t.Parallel()
+	e := newSettingsEnv(t).unchecked()
+	e.json("PUT", "/topics/new", "null\n").is(201)
+	e.json("PUT", "/topics/t", "null").is(200) // like no body, it accepts any settings
+	e.json("PUT", "/topics/t", "{}").problem("topic-exists")
+	if got := as[openapi.SnapshotList](e.json("POST", "/snapshots", "null")); len(got.Items) != 3 {
+		t.Errorf("%d snapshots of 3 partitions", len(got.Items))
+	}
+	for text, want := range map[string]bool{"1": true, "0": false} {
+		if got := as[openapi.TopicList](e.get("/topics?totals=" + text).is(200)).Items[0].Totals != nil; got != want {
+			t.Errorf("totals=%s counts as %t", text, got)
+		}
+	}
+	e.do("PATCH", updatedPush, `{"rate":1}`, "Content-Type: application/merge-patch+json").is(200)
+	e.do("PATCH", "/topics/t/source", `{"keepHeaders":null}`, "Content-Type: application/merge-patch+json").is(200)
+}
+
+func TestEmptyTicketCountsAsAbsent(t *testing.T) {
+	t.Parallel()
+	e := newLockedEnv(t)
+	e.topic("t")
+	for _, query := range []string{"?ticket=", "?ticket", "?ticket=&limit=1"} {
+		e.unchecked().get("/topics/t/records"+query, e.root).is(200)
+		e.unchecked().get("/topics/t/records" + query).problem("unauthenticated")
+	}
+}
+
+func TestRefusalsAdviseNeitherLossNorDuplicates(t *testing.T) {
+	t.Parallel()
+	e := newBoltEnv(t)
+	e.topic("t")
+	const batches = "/topics/t/partitions/0/batches"
+	e.do("PUT", "/producers/importer", "")
+	e.json("POST", batches, `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":1}]}`).is(200)
+	e.do("PUT", "/producers/importer", "")
+	e.json("POST", batches, `{"pid":0,"epoch":1,"baseSeq":0,"records":[{"value":2}]}`).is(422).mentions("all of them from sequence 1")
+	e.json("POST", batches, `{"pid":0,"epoch":1,"baseSeq":0,"records":[{"value":2},{"value":3}]}`).is(409).mentions("all of them from sequence 1")
+
+	e.do("POST", "/topics/t/records", "--a--", "Idempotency-Key: k", "Content-Type: multipart/form-data; boundary=a").is(200)
+	e.do("POST", "/topics/t/records", "--b--", "Idempotency-Key: k", "Content-Type: multipart/form-data; boundary=b").is(422).mentions("new boundary")
+}
