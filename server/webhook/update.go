@@ -16,6 +16,10 @@ import (
 
 // UpdateSource changes the settings that change has, and resets those that cleared names as in JSON.
 func (s *Service) UpdateSource(ctx context.Context, topic string, change *openapi.UpdateSourceRequest, cleared []string) error {
+	return retryOutdated(ctx, func() error { return s.changeSource(ctx, topic, change, cleared) })
+}
+
+func (s *Service) changeSource(ctx context.Context, topic string, change *openapi.UpdateSourceRequest, cleared []string) error {
 	unlock, err := s.lockLatest(ctx, topic, sourceName)
 	if err != nil {
 		return err
@@ -32,7 +36,15 @@ func (s *Service) UpdateSource(ctx context.Context, topic string, change *openap
 	if err := merge(&in, change, cleared); err != nil {
 		return err
 	}
-	return s.storeSource(ctx, &t, &in)
+	setting, err := s.packSource(&t, &in)
+	if err != nil {
+		return err
+	}
+	if err := s.replace(ctx, setting, src.stored.Value); err != nil {
+		return err
+	}
+	s.writeAlive(ctx, true)
+	return nil
 }
 
 // UpdatePush changes the settings that change has, and resets those that cleared names as in JSON. The caller has
@@ -40,7 +52,7 @@ func (s *Service) UpdateSource(ctx context.Context, topic string, change *openap
 func (s *Service) UpdatePush(ctx context.Context, topic, consumer string, change *openapi.UpdatePushRequest, cleared []string, by *access.Caller) error {
 	// A pause alone needs no key and no usable target, so that a push that is broken can always be stopped.
 	if onlyPause := len(cleared) == 0 && reflect.DeepEqual(*change, openapi.UpdatePushRequest{Paused: change.Paused}); !onlyPause {
-		if err := s.changePush(ctx, topic, consumer, change, cleared, by); err != nil {
+		if err := retryOutdated(ctx, func() error { return s.changePush(ctx, topic, consumer, change, cleared, by) }); err != nil {
 			return err
 		}
 	}
@@ -92,7 +104,11 @@ func (s *Service) changePush(ctx context.Context, topic, consumer string, change
 			return err
 		}
 	}
-	return s.settings.PutSetting(ctx, setting)
+	if err := s.replace(ctx, setting, p.stored.Value); err != nil {
+		return err
+	}
+	s.endRetired(ctx, &t, consumer)
+	return nil
 }
 
 // changedPush returns all settings of a push as a change would leave them.
