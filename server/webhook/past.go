@@ -81,8 +81,12 @@ func (v *view) value(id settingID) []byte {
 	return v.stored[id].Value
 }
 
-func (v *view) formerPushes(id pushID) (former formerPushes) {
-	if value := v.value(settingID{id.topicID, formerPrefix + id.consumer}); value != nil && json.Unmarshal(value, &former) != nil {
+func (v *view) formerPushes(id pushID) formerPushes {
+	return parseFormer(v.value(settingID{id.topicID, formerPrefix + id.consumer}))
+}
+
+func parseFormer(value []byte) (former formerPushes) {
+	if value != nil && json.Unmarshal(value, &former) != nil {
 		return formerPushes{ForgottenUntil: time.Now().UnixMilli()}
 	}
 	return former
@@ -95,23 +99,32 @@ func (s *Service) changeFormer(ctx context.Context, t *store.Topic, consumer str
 		return err
 	}
 	defer unlock()
-	v, err := s.view(ctx)
-	if err != nil {
-		return err
-	}
-	former := v.formerPushes(pushID{t.ID, consumer})
-	if !change(v, &former) {
-		return nil
-	}
-	for {
-		value, err := json.Marshal(former)
+	return retryOutdated(ctx, func() error {
+		v, err := s.view(ctx)
 		if err != nil {
 			return err
 		}
-		if len(former.Pushes) <= maxFormerPushes && len(value) <= maxFormerBytes {
-			return s.settings.PutSetting(ctx, store.Setting{Topic: t.Name, TopicID: t.ID, Name: formerPrefix + consumer, Value: value})
+		setting := store.Setting{Topic: t.Name, TopicID: t.ID, Name: formerPrefix + consumer}
+		stored := v.value(idOf(&setting))
+		former := parseFormer(stored)
+		if !change(v, &former) {
+			return nil
 		}
-		former.forgetOldest(1)
+		if setting.Value, err = former.encode(); err != nil {
+			return err
+		}
+		return s.replace(ctx, setting, stored)
+	})
+}
+
+// encode returns the value of the setting. It forgets the pushes that do not fit.
+func (f *formerPushes) encode() ([]byte, error) {
+	for {
+		value, err := json.Marshal(f)
+		if err != nil || len(f.Pushes) <= maxFormerPushes && len(value) <= maxFormerBytes {
+			return value, err
+		}
+		f.forgetOldest(1)
 	}
 }
 
@@ -123,7 +136,7 @@ func (s *Service) retirePush(ctx context.Context, t *store.Topic, consumer strin
 		id := pushID{t.ID, consumer}
 		if p := v.push(id); p != nil {
 			old = rulesOf(&p.shown.Settings)
-			old.Until = time.Now().UnixMilli()
+			old.Until = time.Now().Add(pendingFor).UnixMilli()
 		} else if next != nil {
 			old = pushRules{Until: time.Now().UnixMilli(), Filter: next.Filter, DeadLetterTopic: v.deadLetterTopic(id)}
 		}

@@ -90,6 +90,41 @@ func TestPushGoesOnWhileWritesTakeAThirdOfTheLease(t *testing.T) {
 	})
 }
 
+// slowSettings takes a minute to store a push.
+type slowSettings struct{ *engine }
+
+func (e slowSettings) PutSetting(ctx context.Context, s store.Setting) error {
+	if s.Name == "push/c" {
+		time.Sleep(time.Minute)
+	}
+	return e.engine.PutSetting(ctx, s)
+}
+
+func TestOldFilterCountsUntilTheChangeTakesEffect(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*world){
+		"set": func(w *world) { w.push(sixteen) },
+		"update": func(w *world) {
+			w.must(w.UpdatePush(w.t.Context(), "t", "c", &openapi.UpdatePushRequest{}, []string{"filter"}, nil))
+		},
+		"delete": func(w *world) { w.must(w.DeletePush(w.t.Context(), "t", "c")); w.push(sixteen) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				w.push(openapi.PushRequest{Filter: onlyKeys("a")})
+				w.Close()
+				w.Service = webhook.Start(slowSettings{w.engine}, w.options)
+				time.AfterFunc(30*time.Second, func() { w.appendOfKeys("b0") })
+				change(w)
+				w.after(time.Millisecond)
+				w.appendOfKeys("b1")
+				w.outcomes("unknown delivered")
+				w.sent("b1")
+			})
+		})
+	}
+}
+
 func TestSeekStopsAPushWithManyRanges(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		var commits atomic.Int32
