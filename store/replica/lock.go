@@ -25,6 +25,8 @@ func (r *remote) probeNew(ctx context.Context) error {
 		return fmt.Errorf("%w; erased records could not leave the bucket, so remove that protection, or use another bucket", locked)
 	case errors.Is(locked, bucket.ErrDenied):
 		r.log.WarnContext(ctx, "without the permission s3:GetBucketObjectLockConfiguration, it is unknown whether Object Lock would keep erased records in the bucket")
+	case locked != nil:
+		r.log.WarnContext(ctx, "it is unknown whether Object Lock would keep erased records in the bucket", slog.Any("error", locked))
 	}
 	return nil
 }

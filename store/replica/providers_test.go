@@ -37,7 +37,9 @@ func mockGoogle(t *testing.T, refuse func(*http.Request) (status int, reason, me
 		case r.Method == http.MethodPost || r.Method == http.MethodPut:
 			if objects.Create(ctx, query.Get("name"), body) != nil {
 				fail(412, "conditionNotMet", "At least one of the pre-conditions you specified did not hold.")
+				return
 			}
+			fmt.Fprintf(w, `{"name":%q,"size":"%d"}`, query.Get("name"), len(body))
 		case r.Method == http.MethodDelete:
 			_ = objects.Delete(ctx, strings.TrimPrefix(r.URL.Path, "/storage/v1/b/logs/o/"))
 		case isDownload:
@@ -47,6 +49,7 @@ func mockGoogle(t *testing.T, refuse func(*http.Request) (status int, reason, me
 				return
 			}
 			w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
+			w.Header().Set("X-Goog-Generation", "1")
 			_, _ = io.Copy(w, content)
 		case query.Has("alt"):
 			http.Redirect(w, r, "/download"+r.URL.String(), http.StatusFound)
@@ -56,7 +59,7 @@ func mockGoogle(t *testing.T, refuse func(*http.Request) (status int, reason, me
 			for _, e := range found {
 				items = append(items, map[string]string{"name": e.Name, "size": strconv.FormatInt(e.Size, 10)})
 			}
-			_ = json.NewEncoder(w).Encode(map[string]any{"items": items})
+			_ = json.NewEncoder(w).Encode(map[string]any{"kind": "storage#objects", "items": items})
 		}
 	}))
 	t.Cleanup(server.Close)

@@ -49,11 +49,19 @@ func (a *azureContainer) blob(name string) *blockblob.Client {
 
 // Create implements [Bucket].
 func (a *azureContainer) Create(ctx context.Context, name string, content []byte) error {
-	_, err := a.blob(name).Upload(ctx, streaming.NopCloser(bytes.NewReader(content)), &blockblob.UploadOptions{
+	made, err := a.blob(name).Upload(ctx, streaming.NopCloser(bytes.NewReader(content)), &blockblob.UploadOptions{
 		AccessConditions:        &blob.AccessConditions{ModifiedAccessConditions: &blob.ModifiedAccessConditions{IfNoneMatch: new(azcore.ETagAny)}},
 		TransactionalValidation: blob.TransferValidationTypeMD5(md5Of(content)),
 	})
-	return ofCreate(a.translate(err))
+	return ofCreate(a.written(made.ETag, err))
+}
+
+// written returns the result of a write. The SDK has checked only that its status is 201.
+func (a *azureContainer) written(tag *azcore.ETag, err error) error {
+	if err == nil && tag == nil {
+		return foreignAnswer(providerAzure, 201)
+	}
+	return a.translate(err)
 }
 
 // Upload implements [Bucket]. It retries each request a few times.
@@ -76,25 +84,35 @@ func (a *azureContainer) Upload(ctx context.Context, name string, content io.Rea
 		return err
 	}
 	return persist(ctx, completeStall, func(ctx context.Context) error {
-		_, err := to.CommitBlockList(ctx, ids, nil) // a repeat finds the blocks among the committed ones
-		return a.translate(err)
+		made, err := to.CommitBlockList(ctx, ids, nil) // a repeat finds the blocks among the committed ones
+		return a.written(made.ETag, err)
 	})
+}
+
+// download opens a part of a blob, or all of it for the zero range.
+func (a *azureContainer) download(ctx context.Context, name string, part blob.HTTPRange) (blob.DownloadStreamResponse, error) {
+	answer, err := a.blob(name).DownloadStream(ctx, &blob.DownloadStreamOptions{Range: part})
+	if err == nil && (answer.ETag == nil || isWebPage(valueOr(answer.ContentType, ""))) {
+		answer.Body.Close()
+		return answer, foreignAnswer(providerAzure, 200)
+	}
+	return answer, a.translate(err)
 }
 
 // Get implements [Bucket].
 func (a *azureContainer) Get(ctx context.Context, name string) (io.ReadCloser, int64, error) {
-	answer, err := a.blob(name).DownloadStream(ctx, nil)
+	answer, err := a.download(ctx, name, blob.HTTPRange{})
 	if err != nil {
-		return nil, 0, a.translate(err)
+		return nil, 0, err
 	}
 	return answer.Body, valueOr(answer.ContentLength, -1), nil
 }
 
 // GetRange is like [S3.GetRange].
 func (a *azureContainer) GetRange(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
-	answer, err := a.blob(name).DownloadStream(ctx, &blob.DownloadStreamOptions{Range: blob.HTTPRange{Offset: offset, Count: length}})
+	answer, err := a.download(ctx, name, blob.HTTPRange{Offset: offset, Count: length})
 	if err != nil {
-		return nil, a.translate(err)
+		return nil, err
 	}
 	return fromOffset(answer.Body, offset, answer.ContentRange != nil)
 }
@@ -172,7 +190,7 @@ func (a *azureContainer) translate(err error) error {
 	}
 	switch {
 	case code == "":
-		return fmt.Errorf("the endpoint answered with status %d, and not as Azure Blob Storage does", status)
+		return foreignAnswer(providerAzure, status)
 	case status == 409 && code == bloberror.BlobAlreadyExists, status == 412 && code == bloberror.ConditionNotMet:
 		return ErrExists
 	case status == 404 && code == bloberror.BlobNotFound:

@@ -10,7 +10,8 @@ import (
 )
 
 // Bucket is a prefix in an object store. Names are relative to it. Reads and lists must show every write that has
-// ended. A write that fails may still take effect, even later. All methods are safe for concurrent use.
+// ended. A write that fails may still take effect, even later. A call succeeds only if the object store itself has
+// confirmed it. All methods are safe for concurrent use.
 type Bucket interface {
 	// Create stores an object unless the name is taken, and then fails with [ErrExists]. It does not retry.
 	Create(ctx context.Context, name string, content []byte) error

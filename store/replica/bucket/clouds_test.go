@@ -196,7 +196,7 @@ func TestListsGoOnAfterEmptyPages(t *testing.T) {
 	t.Parallel()
 	pages := [][]string{{}, {"0", "1"}, {}, {"2"}, {"3", "4"}, {"5"}}
 	for scheme, api := range map[string]struct{ from, token, item, between, page string }{
-		"gs": {"startOffset", "pageToken", `{"name":"a/b/log/%s","size":"7"}`, ",", `{"items":[%s],"nextPageToken":"%s"}`},
+		"gs": {"startOffset", "pageToken", `{"name":"a/b/log/%s","size":"7"}`, ",", `{"kind":"storage#objects","items":[%s],"nextPageToken":"%s"}`},
 		"az": {
 			"startFrom", "marker", "<Blob><Name>a/b/log/%s</Name><Properties><Content-Length>7</Content-Length></Properties></Blob>", "",
 			"<EnumerationResults><Blobs>%s</Blobs><NextMarker>%s</NextMarker></EnumerationResults>",
@@ -228,7 +228,10 @@ func TestListsGoOnAfterEmptyPages(t *testing.T) {
 func TestRangeIsRightEvenIfACloudIgnoresIt(t *testing.T) {
 	t.Parallel()
 	for _, scheme := range []string{"gs", "az"} {
-		b := cloud(t, scheme, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "0123456789") })
+		b := cloud(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Etag", `"1"`)
+			fmt.Fprint(w, "0123456789")
+		})
 		content, err := b.(rangeGetter).GetRange(t.Context(), "base/1", 7, 3)
 		want(t, err, nil)
 		if got, _ := io.ReadAll(content); string(got) != "789" {
@@ -249,6 +252,7 @@ func TestAzureTakesASASAsPeopleTypeIt(t *testing.T) {
 			r.Header.Get("If-None-Match") != "*" || r.Header.Get("Content-Md5") == "" {
 			t.Errorf("%s %v", r.URL, r.Header)
 		}
+		w.Header().Set("Etag", `"1"`)
 		w.WriteHeader(http.StatusCreated)
 	})
 	for _, typed := range []string{

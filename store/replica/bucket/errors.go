@@ -21,6 +21,9 @@ var (
 	deniedCodes  = []string{"InvalidToken", "InvalidTokenId", "InvalidSecurity"}
 )
 
+// unusableKeyCode matches the errors of KMS that last until somebody acts. The others, such as throttling, pass.
+var unusableKeyCode = regexp.MustCompile(`^KMS\.(KMS)?(Disabled|InvalidState|NotFound|InvalidKeyUsage|IncorrectKey|InvalidArn|AccessDenied)`)
+
 // objectLockText matches what Amazon and MinIO say of an object under Object Lock. Their codes do not tell.
 var objectLockText = regexp.MustCompile(`(?i)^ObjectLocked|protected by object lock|WORM protected`)
 
@@ -45,7 +48,7 @@ func (s *S3) translate(err error) error {
 	case fromS3 && objectLockText.MatchString(code+answer.Message):
 		return locked(text)
 	case !fromS3:
-		return fmt.Errorf("the endpoint answered with status %d, and not as S3 does", status)
+		return foreignAnswer(providerS3, status)
 	case code == minio.NoSuchKey:
 		return ErrMissing
 	case code == minio.NoSuchBucket:
@@ -54,6 +57,8 @@ func (s *S3) translate(err error) error {
 		return fmt.Errorf("%w with %s; check --bucket-region and --bucket-endpoint", ErrRefused, text)
 	case code == "InvalidObjectState":
 		return fmt.Errorf("%w with %s; the object has been archived: restore it, and remove the lifecycle rule", ErrRefused, text)
+	case unusableKeyCode.MatchString(code):
+		return fmt.Errorf("%w with %s; check the state and the policy of the bucket's KMS key", ErrRefused, text)
 	case code == "RequestTimeTooSkewed":
 		return fmt.Errorf("%w with %s; check this machine's clock", ErrRefused, text)
 	case slices.Contains(expiredCodes, code):

@@ -97,21 +97,19 @@ func (g *googleStorage) do(ctx context.Context, r *googleRequest) (*http.Respons
 	return nil, g.failure(r, answer, token)
 }
 
-// call is do for a request whose answer has nothing of interest.
-func (g *googleStorage) call(ctx context.Context, r *googleRequest) error {
-	answer, err := g.do(ctx, r)
-	if err != nil {
-		return err
-	}
-	defer answer.Body.Close()
-	readShort(answer) // so that the connection can be used again
-	return nil
+// googleObject describes an object, in a list or as the proof of a write.
+type googleObject struct {
+	Name    string
+	Size    int64  `json:",string"`
+	MD5Hash []byte // Google may leave it out for an encrypted object
 }
 
-// readShort returns as much of a short answer as arrives.
-func readShort(answer *http.Response) []byte {
-	body, _ := io.ReadAll(io.LimitReader(answer.Body, 64<<10))
-	return body
+// readMade returns the object that a write has made. It fails unless the answer describes one with that name.
+func (g *googleStorage) readMade(answer *http.Response, name string) (made googleObject, err error) {
+	if json.Unmarshal(readShort(answer), &made) != nil || made.Name != g.prefix+name {
+		return made, foreignAnswer(providerGoogle, answer.StatusCode)
+	}
+	return made, nil
 }
 
 // failure gives an answer its meaning.
@@ -143,7 +141,7 @@ func (g *googleStorage) failure(r *googleRequest, answer *http.Response, token s
 	case (status == 404 || status == 410) && r.query.Has(uploadID):
 		return fmt.Errorf("%w (%s)", errUploadGone, text)
 	case !inJSON && !inText:
-		return fmt.Errorf("the endpoint answered with status %d, and not as Google Cloud Storage does", status)
+		return foreignAnswer(providerGoogle, status)
 	case status == 412:
 		return fmt.Errorf("%w (%s)", ErrRefused, text)
 	case status == 403 && googleLockText.MatchString(reason+" "+message):
@@ -176,19 +174,37 @@ const ifGenerationMatch = "ifGenerationMatch"
 
 // Create implements [Bucket].
 func (g *googleStorage) Create(ctx context.Context, name string, content []byte) error {
-	return ofCreate(g.call(ctx, &googleRequest{
+	sum := md5Of(content)
+	answer, err := g.do(ctx, &googleRequest{
 		method: http.MethodPost, path: "/upload" + g.objectsPath(), body: content, notFound: ErrNoBucket,
 		query: url.Values{"uploadType": {"media"}, "name": {g.prefix + name}, ifGenerationMatch: {"0"}},
 		header: http.Header{
 			"Content-Type": {binaryType},
-			"X-Goog-Hash":  {"md5=" + base64.StdEncoding.EncodeToString(md5Of(content))},
+			"X-Goog-Hash":  {"md5=" + base64.StdEncoding.EncodeToString(sum)},
 		},
-	}))
+	})
+	if err != nil {
+		return ofCreate(err)
+	}
+	defer answer.Body.Close()
+	made, err := g.readMade(answer, name)
+	if err == nil && (made.Size != int64(len(content)) || len(made.MD5Hash) > 0 && !bytes.Equal(made.MD5Hash, sum)) {
+		return errors.New("the endpoint has confirmed other content than it was sent")
+	}
+	return err
 }
 
 // download uses the path for which Google documents no redirect. The client follows none.
 func (g *googleStorage) download(ctx context.Context, name string, header http.Header) (*http.Response, error) {
-	return g.do(ctx, &googleRequest{method: http.MethodGet, path: "/download" + g.objectPath(name), query: url.Values{"alt": {"media"}}, header: header})
+	answer, err := g.do(ctx, &googleRequest{method: http.MethodGet, path: "/download" + g.objectPath(name), query: url.Values{"alt": {"media"}}, header: header})
+	if err != nil {
+		return nil, err
+	}
+	if h := answer.Header; cmp.Or(h.Get("X-Goog-Generation"), h.Get("Etag")) == "" || isWebPage(h.Get("Content-Type")) {
+		answer.Body.Close()
+		return nil, foreignAnswer(providerGoogle, answer.StatusCode)
+	}
+	return answer, nil
 }
 
 // Get implements [Bucket].
@@ -214,7 +230,7 @@ func (g *googleStorage) List(ctx context.Context, prefix, after string, limit in
 	return g.listPages(prefix, after, limit, func(q pageQuery) ([]Entry, string, error) {
 		query := url.Values{
 			"prefix": {q.prefix}, "startOffset": {q.from}, "pageToken": {q.token}, "maxResults": {strconv.Itoa(q.most)},
-			"fields": {"nextPageToken,items(name,size)"},
+			"fields": {"kind,nextPageToken,items(name,size)"},
 		}
 		maps.DeleteFunc(query, func(_ string, values []string) bool { return values[0] == "" })
 		answer, err := g.do(ctx, &googleRequest{method: http.MethodGet, path: g.objectsPath(), query: query, notFound: ErrNoBucket})
@@ -224,17 +240,18 @@ func (g *googleStorage) List(ctx context.Context, prefix, after string, limit in
 		defer answer.Body.Close()
 		var page struct {
 			NextPageToken string
-			Items         []struct {
-				Name string
-				Size int64 `json:",string"`
-			}
+			Kind          string
+			Items         []googleObject
 		}
 		if err := json.NewDecoder(answer.Body).Decode(&page); err != nil {
 			return nil, "", fmt.Errorf("read a list of objects: %w", err)
 		}
+		if page.Kind != "storage#objects" {
+			return nil, "", foreignAnswer(providerGoogle, answer.StatusCode)
+		}
 		entries := make([]Entry, len(page.Items))
 		for i, item := range page.Items {
-			entries[i] = Entry(item)
+			entries[i] = Entry{item.Name, item.Size}
 		}
 		return entries, page.NextPageToken, nil
 	})
@@ -242,9 +259,21 @@ func (g *googleStorage) List(ctx context.Context, prefix, after string, limit in
 
 // Delete implements [Bucket].
 func (g *googleStorage) Delete(ctx context.Context, name string) error {
-	err := g.call(ctx, &googleRequest{method: http.MethodDelete, path: g.objectPath(name), notFound: ErrMissing})
+	answer, err := g.do(ctx, &googleRequest{method: http.MethodDelete, path: g.objectPath(name), notFound: ErrMissing})
 	if errors.Is(err, ErrMissing) {
 		return nil
+	}
+	if err != nil {
+		return err
+	}
+	readShort(answer) // so that the connection can be used again
+	if answer.Body.Close(); answer.StatusCode == http.StatusNoContent {
+		return nil
+	}
+	// An emulator answers 200, but so may a proxy, and erased records would then stay.
+	found, err := g.List(ctx, name, "", 1)
+	if len(found) > 0 && found[0].Name == name {
+		return foreignAnswer(providerGoogle, answer.StatusCode)
 	}
 	return err
 }

@@ -56,7 +56,8 @@ func TestGoogleKeyAsPeopleSaveIt(t *testing.T) {
 	t.Parallel()
 	var issued atomic.Int64
 	key := serviceAccount(t, numberedTokens(&issued, 3600))
-	endpoint := stub(t, func(_ http.ResponseWriter, r *http.Request) {
+	endpoint := stub(t, func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, `{"name":"log/1","size":"4"}`)
 		if r.URL.String() != "/upload/storage/v1/b/logs/o?ifGenerationMatch=0&name=log%2F1&uploadType=media" ||
 			r.Header.Get("Authorization") != fmt.Sprint("Bearer ", issued.Load()) {
 			t.Errorf("%s %v", r.URL, r.Header)
@@ -100,7 +101,9 @@ func TestGoogleTokensAreRenewed(t *testing.T) {
 			endpoint := stub(t, func(w http.ResponseWriter, r *http.Request) {
 				if renewed.Store(r.Header.Get("Authorization") != "Bearer 1"); !renewed.Load() && c.refuse {
 					googleError(401, "authError", "Invalid Credentials")(w, r)
+					return
 				}
+				fmt.Fprint(w, `{"name":"log/1","size":"4"}`)
 			})
 			key := fileWith(t, serviceAccount(t, numberedTokens(&issued, c.seconds)))
 			b := open(t, "gs://logs", bucket.Options{Endpoint: endpoint, CredentialsFile: key}, nil)
@@ -167,7 +170,7 @@ func (u *resumable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusPermanentRedirect)
 		return
 	}
-	fmt.Fprintf(w, `{"size":"%d"}`, size)
+	fmt.Fprintf(w, `{"name":"a/b/base/1","size":"%d"}`, size)
 }
 
 func TestGoogleUploadGoesOnWhereGoogleIs(t *testing.T) {
@@ -196,7 +199,8 @@ func TestGoogleUploadThatFails(t *testing.T) {
 		"EOF":                  func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
 		"status 410":           googleError(410, "gone", "The upload "+secret+" is gone."),
 		"does not get past":    plainError(308, ""),
-		"8 bytes instead of 4": plainError(200, `{"size":"8"}`),
+		"8 bytes instead of 4": plainError(200, `{"name":"a/b/base/1","size":"8"}`),
+		"not as Google":        plainError(200, "{}"),
 	} {
 		var deleted atomic.Bool
 		b := cloud(t, "gs", func(w http.ResponseWriter, r *http.Request) {
@@ -207,6 +211,7 @@ func TestGoogleUploadThatFails(t *testing.T) {
 				answer(w, r)
 			case http.MethodDelete:
 				deleted.Store(true)
+				w.WriteHeader(http.StatusNoContent)
 			}
 		})
 		if tells(t, b.Upload(t.Context(), "base/1", strings.NewReader("base"), 4), says); deleted.Load() != strings.HasPrefix(says, "8") {

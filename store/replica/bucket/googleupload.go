@@ -3,7 +3,6 @@ package bucket
 import (
 	"context"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -31,25 +30,9 @@ type googleUpload struct {
 	done    bool
 }
 
-// errUploadGone means that Google has dropped an upload with all its parts. No retry brings it back.
-var errUploadGone = errors.New("the upload is gone")
-
-// uploadAttempts is how often an upload is begun.
-const uploadAttempts = 3
-
 // Upload implements [Bucket]. It retries each request a few times, and begins a new upload if Google drops one.
 func (g *googleStorage) Upload(ctx context.Context, name string, content io.Reader, size int64) error {
-	for attempt := 1; ; attempt++ {
-		limited := &io.LimitedReader{R: content, N: size}
-		err := g.uploadOnce(ctx, name, limited, size)
-		seeker, rewinds := content.(io.Seeker)
-		if !errors.Is(err, errUploadGone) || !rewinds || attempt == uploadAttempts {
-			return err
-		}
-		if _, failed := seeker.Seek(limited.N-size, io.SeekCurrent); failed != nil {
-			return errors.Join(err, failed)
-		}
-	}
+	return restartIfGone(content, size, func(content io.Reader) error { return g.uploadOnce(ctx, name, content, size) })
 }
 
 func (g *googleStorage) uploadOnce(ctx context.Context, name string, content io.Reader, size int64) error {
@@ -145,11 +128,11 @@ func (u *googleUpload) advance(answer *http.Response, end int64) error {
 // finish checks the object that the upload has made. One of another size is deleted, because a server would take it for the
 // newest base. An emulator makes such an object when a part is repeated.
 func (u *googleUpload) finish(ctx context.Context, answer *http.Response, last bool) error {
-	var made struct {
-		Size int64 `json:",string"`
+	made, err := u.bucket.readMade(answer, u.object.Name)
+	if err != nil {
+		return err
 	}
-	made.Size = u.object.Size // unless the answer says otherwise
-	if json.Unmarshal(readShort(answer), &made) == nil && made.Size != u.object.Size {
+	if made.Size != u.object.Size {
 		wrong := fmt.Errorf("the upload has made an object of %d bytes instead of %d", made.Size, u.object.Size)
 		return errors.Join(wrong, u.bucket.Delete(ctx, u.object.Name))
 	}

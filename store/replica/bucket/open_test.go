@@ -147,3 +147,22 @@ func TestTransportReportsProgress(t *testing.T) {
 		}
 	})
 }
+
+func TestUnknownRegionDoesNotGoToAnother(t *testing.T) {
+	t.Parallel()
+	keys := map[string]string{"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret"}
+	for _, c := range []struct{ name, region, endpoint, refusal string }{
+		{"logs", "eusc-de-east-1", "", "--bucket-endpoint"},
+		{"logs", "cn-new-9", "https://s3.amazonaws.com", "--bucket-endpoint"},
+		{"our.logs", "xx-new-9", "", "without dots"},
+		{"our.logs", "", "https://s3.xx-new-9.amazonaws.com", "without dots"},
+		{"our.logs", "eusc-de-east-1", "https://s3.eusc-de-east-1.amazonaws.eu", ""},
+		{"our.logs", "eu-west-1", "", ""},
+		{"logs", "us-gov-west-1", "", ""},
+	} {
+		_, err := OpenS3("s3://"+c.name, S3Options{Region: c.region, Endpoint: c.endpoint, Getenv: func(name string) string { return keys[name] }})
+		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

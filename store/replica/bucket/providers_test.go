@@ -36,6 +36,8 @@ func TestErrorsNameTheirCause(t *testing.T) {
 		{403, "RequestTimeTooSkewed", "clock", bucket.ErrRefused},
 		{301, "PermanentRedirect", "give --bucket-region eu-west-3", bucket.ErrRefused},
 		{400, "AuthorizationHeaderMalformed", "give --bucket-region eu-west-3", bucket.ErrRefused},
+		{400, "KMS.DisabledException", "KMS key", bucket.ErrRefused},
+		{400, "KMS.KMSInvalidStateException", "KMS key", bucket.ErrRefused},
 		{501, "NotImplemented", "it cannot be used", bucket.ErrRefused},
 	} {
 		b := serve(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, _ *http.Request) {
@@ -73,6 +75,7 @@ func TestUploadsAsStoresDemandThem(t *testing.T) {
 		b := serve(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
 			sum := md5.Sum(body)
+			w.Header().Set("Etag", `"1"`)
 			switch {
 			case r.Method == http.MethodPut && r.Header.Get("Content-MD5") != base64.StdEncoding.EncodeToString(sum[:]):
 				refuse(w, 403, "MissingContentMD5")
@@ -103,6 +106,7 @@ func TestRangeIsRightEvenIfItIsIgnored(t *testing.T) {
 			if ignored {
 				r.Header.Del("Range")
 			}
+			w.Header().Set("Etag", `"1"`)
 			http.ServeContent(w, r, "", time.Now(), strings.NewReader("0123456789"))
 		})
 		content, err := b.GetRange(t.Context(), "base/1", 7, 3)
@@ -120,6 +124,7 @@ func TestCredentialsFileIsReadAgain(t *testing.T) {
 	save := func(text string) { want(t, os.WriteFile(file, []byte(text), 0o600), nil) }
 	save("[default]\naws_access_key_id = old\naws_secret_access_key = 1\n")
 	b := serve(t, bucket.S3Options{CredentialsFile: file, Getenv: keys}, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Etag", `"1"`)
 		if !strings.Contains(r.Header.Get("Authorization"), "=new/") {
 			refuse(w, 400, "ExpiredToken")
 		}
@@ -154,10 +159,31 @@ func TestObjectLockIsFound(t *testing.T) {
 	err := check(configured("<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>30</Days></DefaultRetention></Rule>"))
 	want(t, err, bucket.ErrLocked)
 	tells(t, err, "its period in days is 30")
+	want(t, check(configured("<Rule><DefaultRetention><DefaultEventHold><Years>1</Years></DefaultEventHold></DefaultRetention></Rule>")), bucket.ErrLocked)
 	want(t, check(configured("")), nil) // it retains only the objects that ask for it
 	want(t, check(func(w http.ResponseWriter, _ *http.Request) { refuse(w, 404, "ObjectLockConfigurationNotFoundError") }), nil)
 	want(t, check(func(w http.ResponseWriter, _ *http.Request) { refuse(w, 403, "AccessDenied") }), bucket.ErrDenied)
 
 	const denied = "<Error><Code>AccessDenied</Code><Message>Access Denied because object protected by object lock.</Message></Error>"
 	want(t, serve(t, bucket.S3Options{Getenv: keys}, plainError(403, denied)).Delete(t.Context(), "log/1"), bucket.ErrLocked)
+}
+
+func TestUploadThatS3DropsIsBegunAnew(t *testing.T) {
+	t.Parallel()
+	for code, status := range map[string]int{"ConditionalRequestConflict": 409, "NoSuchUpload": 404} {
+		var uploads atomic.Int64
+		b := serve(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, r *http.Request) {
+			switch body, _ := io.ReadAll(r.Body); {
+			case r.URL.Query().Has("uploads"):
+				fmt.Fprintf(w, "<InitiateMultipartUploadResult><UploadId>%d</UploadId></InitiateMultipartUploadResult>", uploads.Add(1))
+			case string(body) == "base":
+				w.Header().Set("Etag", `"1"`)
+			case r.URL.Query().Get("uploadId") == "2":
+				fmt.Fprint(w, "<CompleteMultipartUploadResult><Bucket>logs</Bucket></CompleteMultipartUploadResult>")
+			default:
+				refuse(w, status, code)
+			}
+		})
+		want(t, b.Upload(t.Context(), "base/1", strings.NewReader("base"), 4), nil)
+	}
 }

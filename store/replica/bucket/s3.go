@@ -49,8 +49,12 @@ func checksum(content []byte) string {
 // contentMD5 is the header Content-MD5, without which a bucket with Object Lock refuses an upload.
 func contentMD5(content []byte) string { return base64.StdEncoding.EncodeToString(md5Of(content)) }
 
-// Upload implements [Bucket]. It retries each request a few times.
+// Upload implements [Bucket]. It retries each request a few times, and begins a new upload if S3 drops one.
 func (s *S3) Upload(ctx context.Context, name string, content io.Reader, size int64) error {
+	return restartIfGone(content, size, func(content io.Reader) error { return s.uploadOnce(ctx, name, content, size) })
+}
+
+func (s *S3) uploadOnce(ctx context.Context, name string, content io.Reader, size int64) error {
 	key := s.prefix + name
 	var id string
 	err := s.persist(ctx, partStall, func(ctx context.Context) (err error) {
@@ -105,7 +109,14 @@ func (s *S3) uploadParts(ctx context.Context, name, id string, content io.Reader
 }
 
 func (s *S3) persist(ctx context.Context, limit time.Duration, request func(context.Context) error) error {
-	return persist(ctx, limit, func(ctx context.Context) error { return s.translate(request(ctx)) })
+	return persist(ctx, limit, func(ctx context.Context) error {
+		err := request(ctx)
+		// After a conflict, Amazon refuses every further attempt to complete the same upload.
+		if code := minio.ToErrorResponse(err).Code; code == minio.NoSuchUpload || code == "ConditionalRequestConflict" {
+			return fmt.Errorf("%w (%w)", errUploadGone, s.translate(err))
+		}
+		return s.translate(err)
+	})
 }
 
 // Get implements [Bucket].
@@ -160,8 +171,10 @@ func (s *S3) CheckUnlocked(ctx context.Context) error {
 		return nil
 	case err != nil:
 		return s.translate(err)
-	case mode == nil || length == nil:
+	case mode == nil: // there is no rule
 		return nil
+	case length == nil:
+		return locked("Object Lock has a rule for each new object, such as a default event hold")
 	}
 	return locked(brief(fmt.Sprintf("Object Lock retains each object; its mode is %s, and its period in %s is %d", *mode, strings.ToLower(string(*unit)), *length)))
 }

@@ -99,6 +99,7 @@ func TestAnswers(t *testing.T) {
 		{412, said("PreconditionFailed"), bucket.ErrExists},
 		{409, said("ConditionalRequestConflict"), nil},
 		{403, said("SignatureDoesNotMatch"), bucket.ErrRefused},
+		{400, said("KMS.ThrottlingException"), nil},
 		{503, said("SlowDown"), nil},
 	} {
 		b := serve(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, _ *http.Request) {

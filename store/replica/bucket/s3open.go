@@ -2,10 +2,12 @@ package bucket
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -43,7 +45,7 @@ func OpenS3(address string, o S3Options) (*S3, error) {
 		return nil, err
 	}
 	options := &minio.Options{
-		Creds: credentials.New(s.keys), Region: s.region, Secure: endpoint.Scheme == "https", Transport: transport,
+		Creds: credentials.New(s.keys), Region: s.region, Secure: endpoint.Scheme == "https", Transport: s3Proofs{transport},
 		BucketLookup: minio.BucketLookupPath,
 		MaxRetries:   1, // attempts; the caller has to know about each
 	}
@@ -53,11 +55,44 @@ func OpenS3(address string, o S3Options) (*S3, error) {
 	case given == "":
 		options.BucketLookup = minio.BucketLookupAuto // the host, unless the name has dots, which no certificate covers
 	}
-	if s.core, err = minio.NewCore(endpoint.Host, options); err != nil {
+	if err := s.checkAmazonHost(endpoint.Host, given != "", *options); err != nil {
+		return nil, err
+	}
+	if s.core, err = s.newClient(endpoint.Host, given != "", options); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// newClient returns a client for a host. given says that the user has chosen the host.
+func (s *S3) newClient(host string, given bool, options *minio.Options) (*minio.Core, error) {
+	core, err := minio.NewCore(host, options)
+	if err != nil {
 		return nil, fmt.Errorf("the bucket's endpoint: %w", err)
 	}
-	s.pinAmazonHost(endpoint.Host, given != "")
-	return s, nil
+	s.pinAmazonHost(core, host, given)
+	return core, nil
+}
+
+// checkAmazonHost fails if the client would send another region's records to us-east-1, as it does when its table lacks
+// the region. Only a signed URL reveals the client's choice. Signing with fixed keys sends no request.
+func (s *S3) checkAmazonHost(host string, given bool, options minio.Options) error { //nolint:gocritic // it changes its copy
+	const fallback = ".us-east-1.amazonaws.com"
+	if s.region == "us-east-1" || strings.HasSuffix(host, fallback) {
+		return nil
+	}
+	options.Creds = credentials.NewStaticV4("unused", "unused", "")
+	core, err := s.newClient(host, given, &options)
+	if err != nil {
+		return err
+	}
+	switch signed, err := core.PresignedGetObject(context.Background(), s.bucket, "unused", time.Minute, nil); {
+	case err != nil || !strings.HasSuffix(signed.Host, fallback):
+		return err
+	case strings.Contains(s.bucket, ".") && (host != amazonHost || ordinaryRegion.MatchString(s.region)):
+		return fmt.Errorf("in the region %.64q, oncelog cannot reach a bucket with dots in its name; check --bucket-region, or use a name without dots", s.region)
+	}
+	return fmt.Errorf("oncelog does not know Amazon's host for the region %.64q; check --bucket-region, or give the region's address with --bucket-endpoint", s.region)
 }
 
 // ordinaryRegion matches Amazon's regions that are neither for a government nor sovereign. All but China's are at
@@ -67,8 +102,8 @@ var ordinaryRegion = regexp.MustCompile(`^[a-z]{2}-[a-z]+-\d+$`)
 // pinAmazonHost keeps the client from replacing a host at Amazon with one from its own table. That would be a dual-stack
 // name, which the private DNS of a VPC may not cover, or that of us-east-1 for a region which the table lacks. For other
 // object stores it does nothing.
-func (s *S3) pinAmazonHost(host string, given bool) {
-	s.core.SetS3EnableDualstack(!given || strings.Contains(host, ".dualstack."))
+func (s *S3) pinAmazonHost(core *minio.Core, host string, given bool) {
+	core.SetS3EnableDualstack(!given || strings.Contains(host, ".dualstack."))
 	switch {
 	case host != amazonHost:
 	case !ordinaryRegion.MatchString(s.region) || strings.HasPrefix(s.region, "cn-"):
@@ -81,6 +116,6 @@ func (s *S3) pinAmazonHost(host string, given bool) {
 	// This is the client's only way to set the host, and changes nothing else. It refuses names with dots, which are left to
 	// the table.
 	if !strings.Contains(s.bucket, ".") {
-		s.core.SetS3TransferAccelerate(host)
+		core.SetS3TransferAccelerate(host)
 	}
 }

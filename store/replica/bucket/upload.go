@@ -52,6 +52,27 @@ func (c cut) send(ctx context.Context, content io.Reader, put func(ctx context.C
 	return cmp.Or(sending.Wait(), ctx.Err())
 }
 
+// errUploadGone means that the object store has dropped an upload with all its parts. No retry brings it back.
+var errUploadGone = errors.New("the upload is gone")
+
+// uploadAttempts is how often an upload is begun.
+const uploadAttempts = 3
+
+// restartIfGone calls upload, and again after errUploadGone if the content can be rewound.
+func restartIfGone(content io.Reader, size int64, upload func(io.Reader) error) error {
+	for attempt := 1; ; attempt++ {
+		limited := &io.LimitedReader{R: content, N: size}
+		err := upload(limited)
+		seeker, rewinds := content.(io.Seeker)
+		if !errors.Is(err, errUploadGone) || !rewinds || attempt == uploadAttempts {
+			return err
+		}
+		if _, failed := seeker.Seek(limited.N-size, io.SeekCurrent); failed != nil {
+			return errors.Join(err, failed)
+		}
+	}
+}
+
 // persist repeats a request of an upload, so that one failure does not waste all the others.
 func persist(ctx context.Context, limit time.Duration, request func(context.Context) error) error {
 	for attempt := 1; ; attempt++ {
