@@ -4,11 +4,15 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"os"
 	"time"
+
+	"go.etcd.io/bbolt"
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
+	"github.com/oncelog/oncelog/store/journal"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -23,9 +27,46 @@ type Follower struct {
 	saved time.Duration // the steady clock when the last checkpoint began
 }
 
+// JournalGroups returns the groups that an attached directory has only in its journal, as far as that is intact. No
+// process may have the directory open. It changes nothing, and fails like [Attached].
+func JournalGroups(dir string) (groups []Group, err error) {
+	db, _, err := openAttached(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, db.Close()) }()
+	meta, err := readMeta(db)
+	if err != nil || !meta.Open {
+		return nil, err
+	}
+	var saved uint64
+	err = boltfile.Read(func() error {
+		return db.View(func(tx *bbolt.Tx) error {
+			_, err := row.Read(row.InMeta.Of(tx), keyGroup, &saved)
+			return err
+		})
+	})
+	if err != nil {
+		return nil, openError(dir, err)
+	}
+	j, err := journal.View(dir, journal.ID(meta.Journal))
+	if err == nil {
+		defer j.Close() //nolint:errcheck // it was only read
+		_, err = j.Replay(saved, func(number uint64, payload []byte) error {
+			// The journal lacks a group's arrival time. With 0, the records' own times count, as in a recovery.
+			groups = append(groups, Group{Number: number, Payload: append([]byte{0}, payload...)})
+			return nil
+		})
+	}
+	if errors.Is(err, journal.ErrDamaged) || errors.Is(err, journal.ErrForeign) || errors.Is(err, os.ErrNotExist) {
+		err = nil
+	}
+	return groups, err
+}
+
 // OpenFollower opens an attached directory and deletes its journal, which may have groups that never reached the log.
-// So check first that the log has the place that [Attached] returns. It fails with [ErrNotAttached], and with
-// [ErrDamaged] if anything in the directory is out of service.
+// So check first that the log has the place that [Attached] returns, and the [JournalGroups] that clients have seen.
+// It fails with [ErrNotAttached], and with [ErrDamaged] if anything in the directory is out of service.
 func OpenFollower(dir string, o Options) (*Follower, error) {
 	o.Replica = nil
 	var at Attachment

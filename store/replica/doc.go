@@ -11,5 +11,5 @@
 // is the one that the old writer needs, and fences are never deleted (server.go). The writer copies groups in rounds
 // (rounds.go), and its [Gate] holds each result until a round has made it safe (gate.go). Now and then it uploads a base
 // (newbase.go) and deletes what no restore needs any more (cleanup.go). In case the bucket breaks its promise, the writer
-// also reads its slots back (verify.go).
+// also reads its slots back (verify.go), and after a kill it keeps its journal until the log has all of it (journal.go).
 package replica

@@ -38,6 +38,8 @@ type follower struct {
 // errUntil means that the next object is from after the time to restore.
 var errUntil = errors.New("the time has been reached")
 
+var errBrokenChain = errors.New("this object does not follow from the one before it")
+
 // identify finds out which store the bucket has. It fails with [ErrNoStore].
 func (f *follower) identify(ctx context.Context) error {
 	o, err := f.read(ctx, 0, anySize)
@@ -86,11 +88,9 @@ func (f *follower) attachment() (*bolt.Attachment, error) {
 	return &at, err
 }
 
-// open opens the directory, or loads a base if the directory is empty. Opening deletes the journal, which may have changes
-// that never reached the bucket. So open first checks that the bucket has the very slot at which the main file ends: the
-// bucket then continues this directory's history, and has every change of the journal that a client has seen. Without
-// that check, a bucket that has lost its newest slots would make us delete the last copy of acknowledged records. If the
-// check fails, only a newer base may replace the directory.
+// open opens the directory, or loads a base if the directory is empty. Opening deletes the journal. So open first checks
+// that the bucket has the very slot at which the main file ends, and then that it has what the journal adds. If a check
+// fails, only a newer base may replace the directory.
 func (f *follower) open(ctx context.Context, at *bolt.Attachment) error {
 	if at == nil {
 		return f.load(ctx)
@@ -101,6 +101,10 @@ func (f *follower) open(ctx context.Context, at *bolt.Attachment) error {
 	}
 	if err != nil {
 		return f.skip(ctx, at.Place.Slot+1, missingIsDamage(at.Place.Slot, err))
+	}
+	f.last = o
+	if err := f.secureJournal(ctx, at); err != nil || f.loaded {
+		return err
 	}
 	return f.resume(o)
 }
@@ -259,7 +263,7 @@ func (f *follower) replay(ctx context.Context, step func()) error {
 		case next.err != nil:
 			return next.err
 		case next.Previous != f.last.hash:
-			return damaged(next.Slot, errors.New("this object does not follow from the one before it"))
+			return damaged(next.Slot, errBrokenChain)
 		case !f.until.IsZero() && next.time().After(f.until):
 			return errUntil
 		}
@@ -282,10 +286,19 @@ const (
 	skipped                // the slot was cleaned up, and a later base has been loaded
 )
 
-// survey finds out why the next slot was missing. It fails with [ErrDamaged] for a gap. The order matters: a later
-// object proves a gap only if the slot is missing after it was seen, and no base has replaced the slot by then.
+// survey finds out why the next slot was missing. It fails with [ErrDamaged] for a gap that no base has replaced.
 func (f *follower) survey(ctx context.Context) (outlook, error) {
 	slot := f.last.Slot + 1
+	seen, err := f.whyMissing(ctx, slot)
+	if err != nil {
+		return skipped, f.skip(ctx, slot, err)
+	}
+	return seen, nil
+}
+
+// whyMissing fails with [ErrDamaged] if a missing slot is not the end of the log. The order matters: a later object
+// proves that only if the slot is missing after that object was seen.
+func (f *follower) whyMissing(ctx context.Context, slot uint64) (outlook, error) {
 	later, err := f.list(ctx, logPrefix, slotName(slot), 1)
 	if err != nil {
 		return 0, err
@@ -306,7 +319,7 @@ func (f *follower) survey(ctx context.Context) (outlook, error) {
 	if all[len(all)-1].slot < slot && len(later) == 0 {
 		return atEnd, nil
 	}
-	return skipped, f.skip(ctx, slot, damaged(slot, errors.New("this object is missing, although later ones exist")))
+	return 0, damaged(slot, errors.New("this object is missing, although later ones exist"))
 }
 
 // reachEnd follows the log to an end that it had during the call, and reports its progress.

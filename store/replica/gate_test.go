@@ -310,7 +310,9 @@ func TestFrozenBucketBoundsMemoryAndLetsCloseReturn(t *testing.T) {
 		if err := n.Close(); err == nil || time.Since(start) > outageAfter+time.Second {
 			t.Errorf("Close has returned %v after %s", err, time.Since(start))
 		}
-		wantValues(t, w.lead(in(n.dir)), "a")
+		if now, err := w.lead(in(n.dir)).Bounds(t.Context(), events); err != nil || now.HighWatermark < bounds.HighWatermark {
+			t.Errorf("a restart has %d of the journal's %d records, %v", now.HighWatermark, bounds.HighWatermark, err)
+		}
 	})
 }
 

@@ -25,7 +25,7 @@ const (
 	overdueAfter          = 20 * time.Second
 	overdueBytesPerSecond = 4 << 20
 
-	// listBasesEvery is how often the writer makes sure that the newest base is still there.
+	// listBasesEvery is how often the writer makes sure that the newest base and the slots after it are still there.
 	listBasesEvery = time.Hour
 )
 
@@ -73,10 +73,15 @@ func (u *upkeep) findNewestBase(ctx context.Context) error {
 		var o *object
 		o, err = u.read(ctx, b.slot, anySize)
 		if err = missingIsDamage(b.slot, err); err == nil {
+			err = u.checkNoGap(ctx, b.slot, u.lastObject().Slot)
+		}
+		if err == nil {
 			newest = newestBase{b.size, o.head, o.format}
 		}
 	}
-	if err != nil && !errors.Is(err, ErrDamaged) { // a new base mends that
+	if errors.Is(err, ErrDamaged) {
+		u.log.ErrorContext(ctx, "the store cannot be restored from the bucket until this server has uploaded a new base", slog.Any("error", err))
+	} else if err != nil {
 		return err
 	}
 	u.update(func() { u.newest = &newest })

@@ -85,6 +85,9 @@ func startRounds(ctx context.Context, to *remote, fence *object, by author, grou
 	go func() {
 		defer close(r.ended)
 		r.stop(r.run())
+		if errors.Is(context.Cause(r.life), errLost) {
+			r.exposeGap(ctx)
+		}
 	}()
 	return r
 }
@@ -229,14 +232,19 @@ func (r *rounds) round(k kind) error {
 	return nil
 }
 
-// takeGroups returns the waiting groups that fit into a slot, and at least one if there are any. The caller holds mu.
-func (r *rounds) takeGroups() []bolt.Group {
-	n := 0
-	for size := 0; n < len(r.waiting); n++ {
-		if size += len(r.waiting[n].Payload); size > r.slotBytes && n > 0 {
+// fitting returns how many groups fit into a slot of some size, and at least one if there are any.
+func fitting(groups []bolt.Group, slotBytes int) (n int) {
+	for size := 0; n < len(groups); n++ {
+		if size += len(groups[n].Payload); size > slotBytes && n > 0 {
 			break
 		}
 	}
+	return n
+}
+
+// takeGroups returns the waiting groups that fit into a slot. The caller holds mu.
+func (r *rounds) takeGroups() []bolt.Group {
+	n := fitting(r.waiting, r.slotBytes)
 	groups := r.waiting[:n]
 	r.waiting, r.sendingSince = slices.Clone(r.waiting[n:]), r.waitingSince
 	if len(r.waiting) == 0 {

@@ -105,13 +105,14 @@ func TestTakeoverFromABusyWriter(t *testing.T) {
 	})
 }
 
-func TestRestartDropsWhatWasNotCopied(t *testing.T) {
+func TestRestartCopiesWhatWasInDoubt(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, w *world) {
 		n := w.writer()
 		n.add("a")
 		n.freeze()
-		n.beginAdd("lost")
+		wantCode(t, n.beginAdd("in doubt").result(), store.CodeCommitTimeout)
+		wantCode(t, n.beginAdd("refused").result(), store.CodeNotReady)
 		time.Sleep(time.Minute) // a checkpoint is due
 		n.kill()
 		start := time.Now()
@@ -120,8 +121,8 @@ func TestRestartDropsWhatWasNotCopied(t *testing.T) {
 			t.Errorf("it has waited %s for itself", time.Since(start))
 		}
 		n.add("b")
-		wantValues(t, n, "a", "b")
-		wantValues(t, w.lead(), "a", "b")
+		wantValues(t, n, "a", "in doubt", "b")
+		wantValues(t, w.lead(), "a", "in doubt", "b")
 	})
 }
 

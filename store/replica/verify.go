@@ -16,19 +16,21 @@ import (
 // A bucket can pass the probe and still let two conditional writes win: a MinIO that gets a second pool later does. Both
 // servers then take the slot for theirs, and would go on acknowledging records that no restore finds. So a writer reads
 // the head of each of its slots back a moment later, and its fence again and again. Nothing waits for that, so it limits
-// the loss and does not prevent it.
+// the loss and does not prevent it. The same goes for a bucket that confirms a write and then loses the object.
 
 const (
 	maxUnverified  = 1000 // slots beyond that are not read back
 	verifiesAtOnce = 8
 )
 
+var errLost = errors.New("the bucket has confirmed this object, and no longer has it; keep this server's data directory, which has all records")
+
 func bothWon(slot uint64) error {
 	return fmt.Errorf("the bucket is unsafe: it has let two servers write slot %d, and may lack acknowledged records; "+
 		"stop all servers and keep their directories, because %w", slot, bucket.ErrUnsafe)
 }
 
-// keepVerifying ends the rounds if a slot that they have written has another server's object.
+// keepVerifying ends the rounds if a slot that they have written is missing, or has another server's object.
 func (u *upkeep) keepVerifying(ctx context.Context) {
 	fence, fenceVerified := u.Server.last.head, time.Time{}
 	// Each slot waits for one turn, so that a write that has won beside it has arrived.
@@ -40,7 +42,7 @@ func (u *upkeep) keepVerifying(ctx context.Context) {
 		verifying.SetLimit(verifiesAtOnce)
 		for i := range due {
 			verifying.Go(func() error {
-				if err := u.verifyWritten(ctx, &due[i]); errors.Is(err, bucket.ErrUnsafe) {
+				if err := u.verifyWritten(ctx, &due[i]); errors.Is(err, bucket.ErrUnsafe) || errors.Is(err, ErrDamaged) {
 					u.rounds.stop(err)
 				}
 				return nil // the rounds report an outage
@@ -53,21 +55,49 @@ func (u *upkeep) keepVerifying(ctx context.Context) {
 	}
 }
 
-// verifyWritten fails with [bucket.ErrUnsafe] if a slot that this server has written has another object.
+// verifyWritten fails with [bucket.ErrUnsafe] if a slot that this server has written has another object, and with
+// [ErrDamaged] if it has none.
 func (r *remote) verifyWritten(ctx context.Context, written *head) error {
 	found, err := r.readHead(ctx, written.Slot)
-	switch {
-	case errors.Is(err, bucket.ErrMissing): // cleaned up
-		return nil
-	case err != nil || found == *written:
+	missing := errors.Is(err, bucket.ErrMissing)
+	if !missing && (err != nil || found == *written) {
 		return err
 	}
-	// A late write can fill a slot that was cleaned up. Then a base lies beyond it, and nobody reads it any more.
-	all, err := r.bases(ctx)
-	if err != nil || all[len(all)-1].slot > written.Slot {
+	// The slot may have been cleaned up, and a late write may have filled it again. Then a base lies beyond it, and nobody
+	// reads it any more.
+	switch all, err := r.bases(ctx); {
+	case err != nil || all[len(all)-1].slot > written.Slot:
 		return err
+	case missing:
+		return damaged(written.Slot, errLost)
 	}
 	return bothWon(written.Slot)
+}
+
+// exposeGap adds an empty slot after the rounds have ended because one was lost. If the lost slot was the last, a standby
+// would otherwise take it for the end of the log, and go on without its records.
+func (r *rounds) exposeGap(ctx context.Context) {
+	next, content := r.last.next(kindData, r.author, nil)
+	_ = r.remote.create(ctx, attemptTime, slotName(next.Slot), content) // the loss is reported in any case
+}
+
+// checkNoGap fails with [ErrDamaged] unless the log has all slots after one, up to last.
+func (r *remote) checkNoGap(ctx context.Context, slot, last uint64) error {
+	for after := slotName(slot); slot < last; {
+		page, err := r.list(ctx, logPrefix, after, pageSize)
+		if err != nil {
+			return err
+		}
+		for _, e := range page {
+			if after = e.Name; after == slotName(slot+1) {
+				slot++
+			}
+		}
+		if slot < last && (len(page) < pageSize || after > slotName(slot+1)) {
+			return missingIsDamage(slot+1, bucket.ErrMissing)
+		}
+	}
+	return nil
 }
 
 // readHead fetches only the head of a slot's object, and does not check it. It is zero if the object is too short.
