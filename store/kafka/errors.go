@@ -52,6 +52,11 @@ func transient(err error) bool {
 	return !ok || e.Retriable || e == kerr.ConcurrentTransactions
 }
 
+// noSuchTopic reports whether a broker has said that it does not know a topic.
+func noSuchTopic(err error) bool {
+	return errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID)
+}
+
 // maybeStored reports whether a batch may be stored although the request has failed.
 func maybeStored(err error) bool {
 	e, _ := errors.AsType[*kerr.Error](err)

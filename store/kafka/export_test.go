@@ -104,3 +104,8 @@ func (s *Store) FillLookUps(principal string) (release func()) {
 func (s *Store) FillLargeAnswers(principal, name string) (release func()) {
 	return fill(s.largeAnswers, principal, strconv.Itoa(int(s.topics.cached(name, time.Time{}).leaders[0].broker)), largeAnswersEach)
 }
+
+// OpenVia is Open with other connections.
+func OpenVia(ctx context.Context, o Options, dial func(ctx context.Context, network, address string) (net.Conn, error)) (*Store, error) {
+	return open(ctx, &o, kgo.Dialer(dial))
+}

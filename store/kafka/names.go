@@ -11,6 +11,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/sequence"
 )
@@ -44,7 +46,6 @@ const (
 	deletionBits = 16
 
 	namePrefix = "oncelog-name-"
-	nameTopic  = "__consumer_offsets" // for the metadata that belong to no partition, because it always exists
 )
 
 func isNamed(id int64) bool { return id/namedMarker == 1 }
@@ -59,7 +60,7 @@ func nameGroup(id int64) string { return fmt.Sprintf("%s%x", namePrefix, id>>del
 // loadName returns the named producer in the group of an id.
 func (s *Store) loadName(ctx context.Context, id int64) (n name, err error) {
 	offsets, err := s.offsets(ctx, nameGroup(id), "")
-	if home, ok := offsets.Lookup(nameTopic, 0); ok && err == nil {
+	if home, ok := offsets.Lookup(homeTopic(offsets), 0); ok && err == nil {
 		err = json.Unmarshal([]byte(home.Metadata), &n)
 	}
 	if err == nil && (n.ID == 0 || n.Deleted) {
@@ -67,7 +68,7 @@ func (s *Store) loadName(ctx context.Context, id int64) (n name, err error) {
 	}
 	n.states = map[store.Partition]sequence.State{}
 	for _, o := range offsets.Sorted() {
-		if err != nil || o.Topic == nameTopic {
+		if err != nil || o.Topic == offsetsTopic || o.Topic == settingsTopic {
 			continue
 		}
 		var at place
@@ -118,8 +119,7 @@ func (t *transaction) saveName(ctx context.Context, n *name, changed ...store.Pa
 	if now := time.Now().UnixMilli(); len(changed) == 0 || now-n.SavedAt > saveAgain.Milliseconds() {
 		n.SavedAt, changed = now, slices.Collect(maps.Keys(n.states))
 	}
-	// The name itself must expire last: a new producer with its id would take over the states that are left.
-	offsets := []groupOffset{{of: store.Partition{Topic: nameTopic}, metadata: n}}
+	var offsets []groupOffset
 	for _, p := range changed {
 		of, err := t.find(ctx, p, time.Minute)
 		if err != nil {
@@ -132,7 +132,31 @@ func (t *transaction) saveName(ctx context.Context, n *name, changed ...store.Pa
 		}
 		offsets = append(offsets, groupOffset{of: p, metadata: place{n.ID, of.ID, encoded}})
 	}
-	return t.save(ctx, t.id, offsets...)
+	// The name itself must expire last: a new producer with its id would take over the states that are left.
+	return t.saveAtHome(ctx, n, offsets)
+}
+
+// homeTopic returns the topic under whose first partition a group has the name itself. Kafka takes offsets only for topics
+// that exist, and deletes them with the topic. So that is offsetsTopic, or settingsTopic where offsetsTopic is hidden.
+func homeTopic(offsets kadm.OffsetResponses) string {
+	if _, ok := offsets.Lookup(settingsTopic, 0); ok {
+		return settingsTopic
+	}
+	return offsetsTopic
+}
+
+// saveAtHome saves a name that the transaction has read, together with some of its states.
+func (t *transaction) saveAtHome(ctx context.Context, n *name, states []groupOffset) error {
+	home := groupOffset{of: store.Partition{Topic: homeTopic(t.read[0].offsets)}, metadata: n}
+	err := t.save(ctx, t.id, append(states, home)...)
+	if noSuchTopic(err) && noSuchTopic(t.save(ctx, t.id, home)) { // and not the topic of a state
+		if _, err := t.ensureSettingsTopic(ownUse(ctx)); err != nil {
+			return err
+		}
+		home.of.Topic = settingsTopic
+		return t.save(ctx, t.id, append(states, home)...)
+	}
+	return err
 }
 
 // ClaimName raises the epoch of a named producer.

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"reflect"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,6 +21,9 @@ import (
 // A broker that is cut off from the others goes on answering for its groups, with their old offsets. It only cannot
 // write. So what a transaction has read counts only once a broker that has written for it says the same; see verify.
 // Other reads rely on a vote; see stillCoordinator.
+
+// offsetsTopic is Kafka's own topic for offsets. It always exists, but Confluent Cloud hides it from its customers.
+const offsetsTopic = "__consumer_offsets"
 
 // view is what a broker has said about the offsets of a group: those in a topic, or in all for "".
 type view struct {
@@ -138,8 +143,8 @@ func (t *transaction) verify(ctx context.Context) error {
 // is not stored, so it must not rest on old offsets either.
 func (t *transaction) verifyRefusal(ctx context.Context) error {
 	for _, v := range t.read {
-		err := t.save(ctx, v.group, groupOffset{of: store.Partition{Topic: nameTopic}})
-		if err != nil && !transient(err) && !wasAborted(err) {
+		err := t.saveAnything(ctx, v.group)
+		if noSuchTopic(err) || err != nil && !transient(err) && !wasAborted(err) {
 			return nil // it may not write there, so it cannot find out more
 		}
 		if err != nil {
@@ -147,4 +152,21 @@ func (t *transaction) verifyRefusal(ctx context.Context) error {
 		}
 	}
 	return t.verify(ctx)
+}
+
+// saveAnything saves an offset that will be aborted, under the first topic that the broker knows.
+func (t *transaction) saveAnything(ctx context.Context, group string) (err error) {
+	topics := []string{offsetsTopic}
+	for _, v := range t.read {
+		topics = slices.AppendSeq(topics, maps.Keys(v.offsets))
+		if v.topic != "" {
+			topics = append(topics, v.topic)
+		}
+	}
+	for _, topic := range append(topics, settingsTopic) {
+		if err = t.save(ctx, group, groupOffset{of: store.Partition{Topic: topic}}); !noSuchTopic(err) {
+			break
+		}
+	}
+	return err
 }

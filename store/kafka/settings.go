@@ -30,12 +30,14 @@ var topicSettings = []struct {
 }{
 	{"retention.ms", "/retentionMs", 7 * dayMs, func(c *store.Config) *int64 { return &c.RetentionMs }},
 	{"retention.bytes", "/retentionBytes", store.Keep, func(c *store.Config) *int64 { return &c.RetentionBytes }},
-	{"segment.bytes", "/segmentBytes", 1 << 30, func(c *store.Config) *int64 { return &c.SegmentBytes }},
-	{"segment.ms", "/segmentMs", 7 * dayMs, func(c *store.Config) *int64 { return &c.SegmentMs }},
+	{segmentBytes, "/segmentBytes", 1 << 30, func(c *store.Config) *int64 { return &c.SegmentBytes }},
+	{segmentMs, "/segmentMs", 7 * dayMs, func(c *store.Config) *int64 { return &c.SegmentMs }},
 	{"max.message.bytes", "/maxBatchBytes", 1<<20 + 12, func(c *store.Config) *int64 { return &c.MaxBatchBytes }},
 }
 
 const (
+	segmentBytes   = "segment.bytes"
+	segmentMs      = "segment.ms"
 	timestampType  = "message.timestamp.type"
 	cleanupPolicy  = "cleanup.policy"
 	minInSync      = "min.insync.replicas"

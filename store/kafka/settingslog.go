@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"log/slog"
 	"maps"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/store"
-	"github.com/oncelog/oncelog/store/batch"
 	"github.com/oncelog/oncelog/store/internal/settingtable"
 )
 
@@ -34,6 +32,14 @@ type entry struct {
 	Value   []byte `json:"value"`
 }
 
+// revision is the value of a setting, with the offset of its record.
+type revision struct {
+	value  []byte
+	offset int64
+}
+
+func recordKey(s *store.Setting) string { return s.TopicID + "/" + s.Name }
+
 // settingsLog is what this server has read of the settings topic.
 type settingsLog struct {
 	mu       sync.Mutex // held while reading
@@ -43,6 +49,7 @@ type settingsLog struct {
 	// unlisted is what the table lacks, by record key. With restarted, it replaces all that the table has.
 	unlisted  map[string]store.Setting
 	restarted bool
+	latest    map[string]revision // of the settings that exist, by record key
 
 	table settingtable.Table // changed only at the end of the topic, so old values never come back
 }
@@ -84,87 +91,6 @@ func (s *Store) SettingsSince(ctx context.Context, version uint64) (store.Settin
 	}
 	defer s.leave()
 	return s.settings.table.SettingsSince(ctx, version)
-}
-
-// PutSetting replaces or deletes a setting.
-func (s *Store) PutSetting(ctx context.Context, setting store.Setting) error {
-	if err := store.CheckSetting(&setting); err != nil {
-		return err
-	}
-	t, err := s.topic(ctx, setting.Topic, 0)
-	if err != nil {
-		return err
-	}
-	if t.ID != setting.TopicID {
-		return store.UnknownTopic(setting.Topic)
-	}
-	ctx = ownUse(ctx)
-	if err := s.prepareSettings(ctx); err != nil {
-		return err
-	}
-	if err := stillMay(store.Behalf(ctx)); err != nil { // it may have waited long
-		return err
-	}
-	return s.writeSettings(ctx, setting)
-}
-
-// prepareSettings creates the topic if it is missing. It fails if settings would not last there, or could not be read.
-func (s *Store) prepareSettings(ctx context.Context) error {
-	t, err := s.topic(ctx, settingsTopic, 0)
-	if store.CodeOf(err) == store.CodeUnknownTopic {
-		values := map[string]*string{cleanupPolicy: new("compact"), "segment.bytes": new("4194304")} // only closed segments are compacted
-		if err = s.create(ctx, settingsTopic, 1, values); err == nil || store.CodeOf(err) == store.CodeTopicExists {
-			if _, err = s.awaitTopic(ctx, settingsTopic, 1); err == nil {
-				t, err = s.topic(ctx, settingsTopic, time.Second)
-			}
-		}
-	}
-	if err != nil {
-		return err
-	}
-	if t.unread == nil && !t.compacted {
-		return store.Errorf(store.CodeUnsupported, "the topic %s holds all sources and pushes, and Kafka would delete them in time; set its %s to compact", settingsTopic, cleanupPolicy)
-	}
-	return s.readSettings(ctx, 0)
-}
-
-// writeSettings stores settings, and returns when this server lists them.
-func (s *Store) writeSettings(ctx context.Context, settings ...store.Setting) (err error) {
-	var b batch.Builder
-	for _, of := range settings {
-		r := batch.Record{Key: []byte(of.TopicID + "/" + of.Name), KeyForm: batch.FormText, ValueForm: batch.FormJSON, Timestamp: batch.NoTimestamp}
-		if len(of.Value) > 0 {
-			if r.Value, err = json.Marshal(entry(of)); err != nil {
-				return err
-			}
-		}
-		b.Add(&r)
-	}
-	acks, err := s.Commit(ctx, store.Unit{
-		Key:     &store.Key{Text: rand.Text(), AnyPayload: true}, // so that it can be sent to the next leader, too
-		Appends: []store.Append{{Partition: store.Partition{Topic: settingsTopic}, Batch: b.Encode()}},
-	})
-	if err != nil {
-		return err
-	}
-	return outcome(s.readSettings(ctx, acks[0].LastOffset+1), true)
-}
-
-// dropSettings deletes the settings of a topic that was deleted. Those that stay do no harm: no topic gets its id again.
-func (s *Store) dropSettings(ctx context.Context, topicID string) {
-	ctx, cancel := context.WithTimeout(ownUse(ctx), pingTimeout)
-	defer cancel()
-	s.followSettings(ctx)
-	gone := s.settings.table.OfTopic(topicID)
-	for i := range gone {
-		gone[i].Value = nil
-	}
-	if len(gone) == 0 {
-		return
-	}
-	if err := s.writeSettings(ctx, gone...); err != nil {
-		s.log.WarnContext(ctx, "the settings of a deleted topic stay in "+settingsTopic, slog.Any("error", err))
-	}
 }
 
 // followSettings looks for changes by other servers. If it fails, the list stays as it is until the next time.
@@ -219,7 +145,7 @@ func (l *settingsLog) catchUp(ctx context.Context, s *Store, upTo int64) error {
 		}
 		for _, r := range got.records {
 			if r.Offset >= l.next { // the first batch can begin earlier
-				l.apply(string(r.Key), r.Value)
+				l.apply(string(r.Key), r.Value, r.Offset)
 			}
 		}
 		stuck := got.next == l.next
@@ -233,7 +159,7 @@ func (l *settingsLog) catchUp(ctx context.Context, s *Store, upTo int64) error {
 }
 
 // apply takes in a record. One that is no setting counts as a tombstone.
-func (l *settingsLog) apply(key string, value []byte) {
+func (l *settingsLog) apply(key string, value []byte, offset int64) {
 	var e entry
 	if json.Unmarshal(value, &e) != nil || key != e.TopicID+"/"+e.Name {
 		topicID, name, _ := strings.Cut(key, "/")
@@ -243,11 +169,23 @@ func (l *settingsLog) apply(key string, value []byte) {
 		l.unlisted = map[string]store.Setting{}
 	}
 	l.unlisted[key] = store.Setting(e)
+	if delete(l.latest, key); len(e.Value) > 0 {
+		l.latest[key] = revision{e.Value, offset}
+	}
+}
+
+// revisionOf returns the last revision of a setting that has been read.
+func (l *settingsLog) revisionOf(s *store.Setting) (r revision, exists bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	r, exists = l.latest[recordKey(s)]
+	return r, exists
 }
 
 // reset forgets what was read, so that the topic with an id is read from its start.
 func (l *settingsLog) reset(topicID string) {
 	l.topicID, l.next, l.unlisted, l.restarted = topicID, 0, nil, true
+	l.latest = map[string]revision{}
 }
 
 // publish brings the table up to date with what was read.

@@ -35,6 +35,7 @@ var _ interface {
 	store.Names
 	store.Consumers
 	store.Settings
+	store.SharedSettings
 } = (*Store)(nil)
 
 // Options are the settings of the connection to a cluster.
@@ -92,13 +93,16 @@ type Store struct {
 }
 
 // Open connects to a cluster. If too few brokers answer, it tries again until ctx ends.
-func Open(ctx context.Context, o Options) (*Store, error) {
-	options := []kgo.Opt{
-		kgo.SeedBrokers(o.Brokers...), kgo.ClientID("oncelog"), kgo.MetadataMaxAge(30 * time.Second),
+func Open(ctx context.Context, o Options) (*Store, error) { return open(ctx, &o) }
+
+// open is Open with more options for its clients.
+func open(ctx context.Context, o *Options, options ...kgo.Opt) (*Store, error) {
+	options = append(options,
+		kgo.SeedBrokers(o.Brokers...), kgo.ClientID("oncelog"), kgo.MetadataMaxAge(30*time.Second),
 		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.DisableIdempotentWrite(), kgo.DisableClientMetrics(),
 		kgo.RetryBackoffFn(func(int) time.Duration { return maxPause }),
-		kgo.BrokerMaxReadBytes(1 << 30), // DescribeProducers returns each idempotency key, with 37 bytes
-	}
+		kgo.BrokerMaxReadBytes(1<<30), // DescribeProducers returns each idempotency key, with 37 bytes
+	)
 	if o.TLS != nil {
 		options = append(options, kgo.DialTLSConfig(o.TLS))
 	}

@@ -206,51 +206,6 @@ func (s *Store) Topics(ctx context.Context, after string, limit int) (out []stor
 	return out, err
 }
 
-// maxReplicas is the replication factor of new topics, if there are enough brokers. An append is
-// then acknowledged when two brokers have it, so one broker may be down.
-const maxReplicas = 3
-
-// CreateTopic creates a topic.
-func (s *Store) CreateTopic(ctx context.Context, name string, partitions int, c store.Config) (store.Topic, error) {
-	if err := store.CheckTopic(partitions, c); err != nil {
-		return store.Topic{}, err
-	}
-	if err := cmp.Or(store.CheckName("/name", name), checkNotReserved(name), checkNoStream(&c), s.checkSettings(&c), stillMay(store.Behalf(ctx))); err != nil {
-		return store.Topic{}, err
-	}
-	values := map[string]*string{timestampType: new("CreateTime")}
-	for _, of := range topicSettings {
-		values[of.name] = new(strconv.FormatInt(*of.member(&c), 10))
-	}
-	if err := s.create(ctx, name, partitions, values); err != nil {
-		return store.Topic{}, err
-	}
-	return s.awaitTopic(ctx, name, partitions)
-}
-
-// checkNoStream refuses the settings that only engines with [store.Streams] have.
-func checkNoStream(c *store.Config) error {
-	switch {
-	case c.ExpireAfterMs != 0:
-		return store.Errorf(store.CodeUnsupported, "the topics of a Kafka cluster cannot expire; expireAfterMs must be 0")
-	case c.Label != "":
-		return store.Errorf(store.CodeUnsupported, "the topics of a Kafka cluster cannot have a label")
-	}
-	return nil
-}
-
-// create asks the cluster for a topic with as many replicas as possible, up to maxReplicas.
-func (s *Store) create(ctx context.Context, name string, partitions int, values map[string]*string) error {
-	values[minInSync] = new("2")
-	for replicas := int16(maxReplicas); ; replicas-- { // a broker that is down counts
-		created, err := s.admin.CreateTopic(context.WithoutCancel(ctx), int32(partitions), replicas, values, name)
-		if !errors.Is(err, kerr.InvalidReplicationFactor) || replicas == 1 {
-			return refused(onTopic("Create", name).explain(err), created.ErrMessage)
-		}
-		delete(values, minInSync)
-	}
-}
-
 // UpdateTopic changes a topic. If two servers do this at the same time, both can succeed.
 func (s *Store) UpdateTopic(ctx context.Context, name string, change func(store.Topic) (store.Topic, error)) (store.Topic, error) {
 	t, err := s.topic(ctx, name, 0)
@@ -277,17 +232,17 @@ func (s *Store) UpdateTopic(ctx context.Context, name string, change func(store.
 		done, err := s.admin.AlterTopicConfigs(context.WithoutCancel(ctx), changes, name)
 		altered, missing := done.On(name, nil)
 		if err = cmp.Or(err, missing, altered.Err); err != nil {
-			return store.Topic{}, refused(onTopic("AlterConfigs", name).explain(err), altered.ErrMessage)
+			return store.Topic{}, outcome(refused(onTopic("AlterConfigs", name).explain(err), altered.ErrMessage), maybeStored(err))
 		}
 	}
 	if want.Partitions > t.Partitions {
 		done, err := s.admin.UpdatePartitions(context.WithoutCancel(ctx), want.Partitions, name)
 		if err = cmp.Or(err, done.Error()); err != nil {
-			return store.Topic{}, refused(onTopic("Alter", name).explain(err), "")
+			return store.Topic{}, outcome(refused(onTopic("Alter", name).explain(err), ""), maybeStored(err) || len(changes) > 0)
 		}
 		defer time.Sleep(time.Second) // until other servers know the new partitions; see Topic
 	}
-	return s.awaitTopic(ctx, name, want.Partitions)
+	return s.awaitChange(ctx, name, want.Partitions)
 }
 
 // DeleteTopic deletes a topic.
@@ -300,18 +255,28 @@ func (s *Store) DeleteTopic(ctx context.Context, name string) error {
 		return err
 	}
 	if _, err := s.admin.DeleteTopic(context.WithoutCancel(ctx), name); err != nil {
-		return refused(onTopic("Delete", name).explain(err), "")
+		return outcome(refused(onTopic("Delete", name).explain(err), ""), maybeStored(err))
 	}
 	s.dropSettings(ctx, t.ID)
 	_, err = s.awaitTopic(ctx, name, 0)
 	if store.CodeOf(err) == store.CodeUnknownTopic {
 		return nil
 	}
-	return err
+	return outcome(err, true)
 }
 
-// awaitTopic waits until all brokers know the partitions of a topic, because clients can use another
-// server next. It returns the topic.
+// awaitChange is awaitTopic after the controller has accepted a topic or a change. A busy broker may hear of that late,
+// so no error may claim that nothing has happened.
+func (s *Store) awaitChange(ctx context.Context, name string, partitions int) (store.Topic, error) {
+	t, err := s.awaitTopic(ctx, name, partitions)
+	if store.CodeOf(err) == store.CodeUnknownTopic || err == nil && t.Partitions < partitions {
+		return store.Topic{}, unconfirmed(nil)
+	}
+	return t, outcome(err, true)
+}
+
+// awaitTopic waits until all brokers know at least so many partitions of a topic, or none for 0, because clients can use
+// another server next. It returns the topic.
 func (s *Store) awaitTopic(ctx context.Context, name string, partitions int) (store.Topic, error) {
 	ctx = context.WithoutCancel(ctx) // see shared
 	brokers, err := s.admin.ListBrokers(ctx)
@@ -329,7 +294,7 @@ func (s *Store) awaitTopic(ctx context.Context, name string, partitions int) (st
 				return err
 			}
 			known := slices.DeleteFunc(resp.Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 })
-			if len(known) != partitions {
+			if len(known) < partitions || partitions == 0 && len(known) > 0 {
 				return kerr.LeaderNotAvailable
 			}
 			return nil

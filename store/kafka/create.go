@@ -1,0 +1,95 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/oncelog/oncelog/store"
+)
+
+// maxReplicas is the replication factor of new topics, if there are enough brokers. An append is
+// then acknowledged when two brokers have it, so one broker may be down.
+const maxReplicas = 3
+
+// CreateTopic creates a topic.
+func (s *Store) CreateTopic(ctx context.Context, name string, partitions int, c store.Config) (store.Topic, error) {
+	if err := store.CheckTopic(partitions, c); err != nil {
+		return store.Topic{}, err
+	}
+	if err := cmp.Or(store.CheckName("/name", name), checkNotReserved(name), checkNoStream(&c), s.checkSettings(&c), stillMay(store.Behalf(ctx))); err != nil {
+		return store.Topic{}, err
+	}
+	values := map[string]*string{timestampType: new("CreateTime")}
+	var dispensable []string
+	for _, of := range topicSettings {
+		value := *of.member(&c)
+		values[of.name] = new(strconv.FormatInt(value, 10))
+		if (of.name == segmentBytes || of.name == segmentMs) && value == *of.member(&s.defaults) {
+			dispensable = append(dispensable, of.name)
+		}
+	}
+	err := s.create(ctx, name, partitions, values, dispensable)
+	if s.isBeingCreated(ctx, name, err) {
+		return store.Topic{}, unconfirmed(nil)
+	}
+	if err != nil {
+		return store.Topic{}, err
+	}
+	return s.awaitChange(ctx, name, partitions)
+}
+
+// isBeingCreated reports whether the controller has refused a topic as existing, although the brokers do not know it yet.
+// That happens to the retry of a request that has timed out. A name that collides with another gets the same error.
+func (s *Store) isBeingCreated(ctx context.Context, name string, refusal error) bool {
+	if e, _ := errors.AsType[*store.Error](refusal); e == nil || e.Code != store.CodeTopicExists || strings.Contains(e.Err.Error(), " collides ") {
+		return false
+	}
+	_, err := s.topic(ctx, name, 0)
+	if store.CodeOf(err) == store.CodeUnknownTopic {
+		_, err = s.awaitTopic(ctx, name, 1)
+	}
+	return store.CodeOf(err) == store.CodeUnknownTopic
+}
+
+// checkNoStream refuses the settings that only engines with [store.Streams] have.
+func checkNoStream(c *store.Config) error {
+	switch {
+	case c.ExpireAfterMs != 0:
+		return store.Errorf(store.CodeUnsupported, "the topics of a Kafka cluster cannot expire; expireAfterMs must be 0")
+	case c.Label != "":
+		return store.Errorf(store.CodeUnsupported, "the topics of a Kafka cluster cannot have a label")
+	}
+	return nil
+}
+
+// create asks the cluster for a topic with as many replicas as possible, up to maxReplicas. Managed services forbid or
+// limit some settings, and tell that only by refusing them. So after a refusal, it leaves out the dispensable ones, one by one.
+func (s *Store) create(ctx context.Context, name string, partitions int, values map[string]*string, dispensable []string) error {
+	values[minInSync] = new("2")
+	for replicas := int16(maxReplicas); ; { // a broker that is down counts
+		created, err := s.admin.CreateTopic(context.WithoutCancel(ctx), int32(partitions), replicas, values, name)
+		badSetting := errors.Is(err, kerr.PolicyViolation) || errors.Is(err, kerr.InvalidConfig) || errors.Is(err, kerr.InvalidRequest)
+		named := func(setting string) bool { return strings.Contains(created.ErrMessage, setting) }
+		switch {
+		case errors.Is(err, kerr.InvalidReplicationFactor) && replicas > 1:
+			replicas--
+			delete(values, minInSync)
+		case badSetting && len(dispensable) > 0:
+			i := max(0, slices.IndexFunc(dispensable, named))
+			delete(values, dispensable[i])
+			dispensable = slices.Delete(dispensable, i, i+1)
+		case badSetting && named(minInSync) && values[minInSync] != nil:
+			s.log.WarnContext(ctx, "the cluster does not let a topic set "+minInSync+"; make sure that its own value is at least 2", slog.String("topic", name))
+			delete(values, minInSync)
+		default:
+			return outcome(refused(onTopic("Create", name).explain(err), created.ErrMessage), maybeStored(err))
+		}
+	}
+}

@@ -1,0 +1,164 @@
+package kafka
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+// Kafka has no conditional append, but it stores only one batch for each idempotency key. So every change of a setting
+// takes its key from the offset of the record that it replaces. Of two servers that replace the same record, only one
+// succeeds, and the other reads the new value. Unlike a transaction, that needs no further rights.
+
+// PutSetting replaces or deletes a setting.
+func (s *Store) PutSetting(ctx context.Context, setting store.Setting) error {
+	_, err := s.putSettingIf(ctx, &setting, func([]byte) bool { return true })
+	return err
+}
+
+// SwapSetting implements [store.SharedSettings].
+func (s *Store) SwapSetting(ctx context.Context, setting store.Setting, old []byte) (bool, error) {
+	return s.putSettingIf(ctx, &setting, func(value []byte) bool { return value != nil && bytes.Equal(value, old) })
+}
+
+// maxOvertaken is how often other servers may come first before a change of a setting gives up.
+const maxOvertaken = 100
+
+// putSettingIf stores a setting if its present value, which is nil if there is none, meets a condition.
+func (s *Store) putSettingIf(ctx context.Context, setting *store.Setting, condition func([]byte) bool) (stored bool, err error) {
+	if err := store.CheckSetting(setting); err != nil {
+		return false, err
+	}
+	t, err := s.topic(ctx, setting.Topic, 0)
+	if err != nil {
+		return false, err
+	}
+	if t.ID != setting.TopicID {
+		return false, store.UnknownTopic(setting.Topic)
+	}
+	ctx = ownUse(ctx)
+	if err := s.prepareSettings(ctx); err != nil {
+		return false, err
+	}
+	for range maxOvertaken {
+		if err := stillMay(store.Behalf(ctx)); err != nil { // it may have waited long
+			return false, err
+		}
+		old, exists := s.settings.revisionOf(setting)
+		if !condition(old.value) {
+			return false, nil
+		}
+		key := rand.Text()
+		if exists {
+			key = fmt.Sprint(recordKey(setting), " after ", old.offset)
+		}
+		offset, err := s.writeSettings(ctx, key, *setting)
+		if err != nil || !exists {
+			return err == nil, err
+		}
+		if stored, err = s.isAt(ctx, setting, offset); stored || err != nil {
+			return stored, outcome(err, true)
+		}
+	}
+	return false, store.Errorf(store.CodeOverloaded, "other gateways keep changing the same setting")
+}
+
+// isAt reports whether the record at an offset has a setting's value. The broker's answer cannot tell whose record it has
+// stored, because a retry of this server is a duplicate too.
+func (s *Store) isAt(ctx context.Context, setting *store.Setting, offset int64) (bool, error) {
+	if now, exists := s.settings.revisionOf(setting); exists && now.offset == offset {
+		return bytes.Equal(now.value, setting.Value), nil
+	}
+	value, err := recordValue(setting)
+	if err != nil {
+		return false, err
+	}
+	got, err := s.fetch(ctx, store.Partition{Topic: settingsTopic}, offset, 1)
+	return slices.ContainsFunc(got.records, func(r *kgo.Record) bool { return r.Offset == offset && bytes.Equal(r.Value, value) }), err
+}
+
+// recordValue returns nil, a tombstone, for a setting that is deleted.
+func recordValue(setting *store.Setting) ([]byte, error) {
+	if len(setting.Value) == 0 {
+		return nil, nil
+	}
+	return json.Marshal(entry(*setting))
+}
+
+// prepareSettings fails if settings would not last in their topic, or could not be read.
+func (s *Store) prepareSettings(ctx context.Context) error {
+	t, err := s.ensureSettingsTopic(ctx)
+	if err != nil {
+		return err
+	}
+	if t.unread == nil && !t.compacted {
+		return store.Errorf(store.CodeUnsupported, "the topic %s holds all sources and pushes, and Kafka would delete them in time; set its %s to compact", settingsTopic, cleanupPolicy)
+	}
+	return s.readSettings(ctx, 0)
+}
+
+// ensureSettingsTopic creates the topic if it is missing.
+func (s *Store) ensureSettingsTopic(ctx context.Context) (*topic, error) {
+	t, err := s.topic(ctx, settingsTopic, 0)
+	if store.CodeOf(err) != store.CodeUnknownTopic {
+		return t, err
+	}
+	values := map[string]*string{cleanupPolicy: new("compact"), segmentBytes: new("4194304")} // only closed segments are compacted
+	if err = s.create(ctx, settingsTopic, 1, values, []string{segmentBytes}); err == nil || store.CodeOf(err) == store.CodeTopicExists {
+		if _, err = s.awaitTopic(ctx, settingsTopic, 1); err == nil {
+			t, err = s.topic(ctx, settingsTopic, time.Second)
+		}
+	}
+	if store.CodeOf(err) == store.CodeUnknownTopic {
+		return nil, store.Errorf(store.CodeNotReady, "the cluster is still creating the topic %s", settingsTopic)
+	}
+	return t, err
+}
+
+// writeSettings stores settings, unless the idempotency key has been used. It returns the offset of the batch with that
+// key, when this server has read it.
+func (s *Store) writeSettings(ctx context.Context, key string, settings ...store.Setting) (offset int64, err error) {
+	var b batch.Builder
+	for _, of := range settings {
+		r := batch.Record{Key: []byte(recordKey(&of)), KeyForm: batch.FormText, ValueForm: batch.FormJSON, Timestamp: batch.NoTimestamp}
+		if r.Value, err = recordValue(&of); err != nil {
+			return 0, err
+		}
+		b.Add(&r)
+	}
+	acks, err := s.Commit(ctx, store.Unit{
+		Key:     &store.Key{Text: key, AnyPayload: true},
+		Appends: []store.Append{{Partition: store.Partition{Topic: settingsTopic}, Batch: b.Encode()}},
+	})
+	if err != nil {
+		return 0, err
+	}
+	return acks[0].BaseOffset, outcome(s.readSettings(ctx, acks[0].LastOffset+1), true)
+}
+
+// dropSettings deletes the settings of a topic that was deleted. Those that stay do no harm: no topic gets its id again.
+func (s *Store) dropSettings(ctx context.Context, topicID string) {
+	ctx, cancel := context.WithTimeout(ownUse(ctx), pingTimeout)
+	defer cancel()
+	s.followSettings(ctx)
+	gone := s.settings.table.OfTopic(topicID)
+	for i := range gone {
+		gone[i].Value = nil
+	}
+	if len(gone) == 0 {
+		return
+	}
+	if _, err := s.writeSettings(ctx, rand.Text(), gone...); err != nil {
+		s.log.WarnContext(ctx, "the settings of a deleted topic stay in "+settingsTopic, slog.Any("error", err))
+	}
+}
