@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -203,6 +204,10 @@ func (s *Server) putTopic(x *request.Exchange, r *http.Request, st store.Engine,
 	}
 	if err := checkConditions(r, &t); err != nil {
 		return err
+	}
+	if _, clustered := store.As[store.Clustered](st); clustered { // a managed cluster may have refused our defaults
+		config.SegmentBytes = *cmp.Or(body.SegmentBytes, &t.Config.SegmentBytes)
+		config.SegmentMs = *cmp.Or(body.SegmentMs, &t.Config.SegmentMs)
 	}
 	if hasSettings && (t.Partitions != partitions || t.Config != config) {
 		return store.Errorf(store.CodeTopicExists, "topic %s exists with %s; change it with PATCH or oncelog topic update", name, difference(&t, partitions, config))
