@@ -22,15 +22,19 @@ import (
 // @Param			owner			query		string			false	"Whose idempotency key it is, if not yours; needs the scope admin"
 // @Param			partition		query		int				false	"The record's partition"	minimum(0)	maximum(1023)	example(0)
 // @Param			offset			query		int				false	"The record's offset"		minimum(0)	example(0)
+// @Param			brief			query		bool			false	"Leave out the member behind, which can take long to find"	default(false)
 // @Success		200				{object}	openapi.Story	"The story"
 // @Failure	default	{object}	openapi.Problem	"unknown-key, unknown-partition, offset-out-of-range, records-damaged, overloaded"
 // @Router			/topics/{topic}/story [get]
 func (s *Server) tellStory(x *request.Exchange, r *http.Request, st store.Engine, _ store.Consumers) error {
 	ctx := r.Context()
-	in, err := findStoryRecord(ctx, x, st, r.URL.RawQuery)
+	q := parseQuery(r.URL.RawQuery)
+	brief := q.boolean("brief")
+	in, err := findStoryRecord(ctx, x, st, &q)
 	if err != nil {
 		return err
 	}
+	in.Brief = brief
 	in.Read = func(read store.Read) (store.Records, error) { return x.ReadRecords(ctx, st, read, false) }
 	in.MaySee = func(c *store.Consumer) bool { return maySee(x.Caller, c) }
 	in.Answers = x.Caller.MayTopic(access.Admin, x.Partition.Topic) == nil
@@ -43,8 +47,8 @@ func (s *Server) tellStory(x *request.Exchange, r *http.Request, st store.Engine
 }
 
 // findStoryRecord returns where the record is that a query names.
-func findStoryRecord(ctx context.Context, x *request.Exchange, st store.Engine, rawQuery string) (webhook.StoryRequest, error) {
-	q, topic := parseQuery(rawQuery), x.Partition.Topic
+func findStoryRecord(ctx context.Context, x *request.Exchange, st store.Engine, q *query) (webhook.StoryRequest, error) {
+	topic := x.Partition.Topic
 	eventID, byEvent := q.text("eventId")
 	key, byKey := q.text("idempotencyKey")
 	owner, hasOwner := q.text("owner")

@@ -155,7 +155,7 @@ func TestPageShowsAnOutageBesideADeadLetterAndThenAPause(t *testing.T) {
 
 	// The states must come without the view's regular loads, which can be 15 seconds apart.
 	eval[int](p, `{ const real = setTimeout; window.setTimeout = (f, ms) => (ms < 2000 ? real(f, ms) : 0); 0 }`)
-	eval[string](p, `location.hash = "#/topics/payments?q=invoice"`)
+	eval[string](p, `location.hash = "#/topics/payments?q=key%3Dcus_*"`)
 	p.until(`[...document.querySelectorAll(".record-mark")].map((e) => e.textContent.replace("-shop: ", "")).join() ===
 		"delivered,delivered,dismissed,dead letter" + ",waiting".repeat(50)`)
 	p.looksRight("search-states")

@@ -1,6 +1,7 @@
 package endtoend
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -19,6 +20,10 @@ func TestPageShowsWhatAConsumerHasNotFinished(t *testing.T) {
 	must(t, err)
 	_, err = g.client.CommitPosition(t.Context(), "orders", "billing", 0, openapi.CommitRequest{NextOffset: 1, Generation: &claims[0].Generation, Done: "2,4"})
 	must(t, err)
+
+	if story := fetchText(g.url + "/topics/orders/story?partition=0&offset=3&brief=true"); !strings.Contains(story, "waiting") || strings.Contains(story, "behind") {
+		t.Errorf("a brief story is %s", story)
+	}
 
 	p := openPage(t, g)
 	const marks = `[...document.querySelectorAll(".record-mark")].map((e) => e.dataset.offset + e.textContent).sort().join()`

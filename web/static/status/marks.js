@@ -55,7 +55,7 @@ export function letterMarks(topic, list) {
   async function check(/** @type {HTMLElement} */ mark, /** @type {string} */ counts, /** @type {boolean} */ searching, /** @type {AbortSignal} */ signal) {
     const { partition, offset } = mark.dataset;
     /** @type {components["schemas"]["Story"]} */
-    const story = await get(path`/topics/${topic}/story` + query({ partition, offset }), signal);
+    const story = await get(path`/topics/${topic}/story` + query({ partition, offset, brief: true }), signal);
     const { consumers } = story;
     unmarked.hidden = open.every((f) => consumers.some((c) => c.name === f.consumer)) || await isAdmin(topic, signal);
     if (!searching) {
