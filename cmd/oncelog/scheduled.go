@@ -11,7 +11,7 @@ import (
 
 type consumersUpdateCmd struct {
 	consumerName
-	Scheduled *bool `required:"" negatable:"" help:"Its workers run only now and then, as a nightly job does, so records that wait for them are no finding."`
+	Scheduled *bool `required:"" negatable:"" help:"Its workers or its push run only now and then, as a nightly job does, so records that wait for them are no finding."`
 	remote
 }
 

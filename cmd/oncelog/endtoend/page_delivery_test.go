@@ -150,6 +150,8 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 	}
 	g.oncelog("push", "pause", "payments", "shop")
 	p.untilText(deliveryRow("payments", "shop"), "paused")
+	p.untilText("#sentence", "Records wait for a paused push.")
+	g.oncelog("consumers", "update", "payments", "shop", "--scheduled")
 	p.untilText(`[data-level="ok"] #sentence`, "Nothing lost")
 }
 
