@@ -168,7 +168,7 @@ class PromptTest(Case):
         begun, serial, log, run = set(), [], self.intercepted(note), Serial.run
         with (
             mock.patch.object(Serial, "run", lambda loop: serial.append(loop) or run(loop)),
-            mock.patch("oncelog._serial.MAX_PAGE_AGE", 50),
+            mock.patch("oncelog._lease.MAX_PAGE_AGE", 50),
             ThreadPoolExecutor(1) as pool,
         ):
             self.addCleanup(self.stop.set)
@@ -232,7 +232,8 @@ class OptionTest(Case):
         self.log.close_topic(topic)
         log = self.intercepted(lambda request, pass_on: bodies.append(request.content) or pass_on())
         log.work(topic, "c", lambda _: None, concurrency=1)
-        self.assertIn({"nextOffset": 2, "generation": mock.ANY}, [json.loads(body) for body in bodies if body])
+        commit = {"nextOffset": 2, "generation": mock.ANY, "within": mock.ANY}
+        self.assertIn(commit, [json.loads(body) for body in bodies if body])
 
     def test_more_workers_than_partitions(self):
         topic = self.log.close_topic(self.topic(partitions=2))["name"]

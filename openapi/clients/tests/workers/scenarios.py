@@ -394,7 +394,7 @@ async def stop_behind_a_failing_key_repeats_nothing(s):
     same(s.done()[len(records) // 2 :][:21], records[:41:2])
 
 
-@scenario(slow="always")
+@scenario()
 async def serial_crash_repeats_at_most_max_records(s):
     """The program has the same name after the crash, so it does not wait for its old lease."""
     await s.create()

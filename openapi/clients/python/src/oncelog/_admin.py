@@ -58,8 +58,9 @@ class Admin(ABC):
         """Flushes the records of a topic, and then closes it for good. Its followers and workers return at the end.
 
         If a record has failed, it raises that error and leaves the topic open, or readers would take it for complete.
+        A second call then closes it.
         """
-        self._producer.flush(topic)
+        self._producer.flush_to_close(topic)
         with self._producer.ending(topic):
             return self._call("POST", path("topics", topic, "close"), "partitions")
 

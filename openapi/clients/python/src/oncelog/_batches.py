@@ -22,7 +22,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from ._outcome import Outcome
-from ._record import JSON, Ack
+from ._record import Ack
 from ._server import GAP, Error, Server, blames_content, path
 from ._threads import Pool
 from ._topics import Topics
@@ -30,6 +30,8 @@ from ._topics import Topics
 _USED_BY_A_COPY = ("sequence-reused", "sequence-overlap")
 # The server has forgotten the producer's numbers, or a copy of this program has used them.
 _NEEDS_NEW_ID = (GAP, "unknown-producer-id", "producer-expired", "producer-fenced", *_USED_BY_A_COPY)
+# A server that has lost its disk would otherwise count from 0 again, and give our id to another program.
+_RANDOM_ID = {"Prefer": "random-id"}
 _MAX_IN_FLIGHT = 5  # batches of a partition; the server remembers the offsets of that many
 _MAX_AHEAD = 256  # requests that are sent ahead of time, in all partitions together
 _MAX_EPOCHS = 1_000  # of one id; Kafka has room for few
@@ -94,6 +96,13 @@ class _Flight:
     ahead: Future[Any] | None = None  # the attempt that was made in another thread
     overtook: bool = False  # that attempt has arrived before its predecessor, and was refused
     renumbered: bool = False
+    is_half: bool = False  # of a batch that was refused
+
+    def size(self) -> int:
+        return sum([len(outcome.record.json) for outcome in self.batch])
+
+    def was_sent(self) -> bool:
+        return bool(self.ahead) or self.is_half
 
     def has_failed(self) -> bool:
         return bool(self.ahead and self.ahead.done() and self.ahead.exception())
@@ -138,7 +147,7 @@ class Batches:
             raise stopped(lane.failure)
         if lane.producer and not self._is_spent(lane.producer):
             return True
-        if any(flight.ahead for flight in flights):
+        if any(map(_Flight.was_sent, flights)):
             return False
         if self._topics.get(lane.topic).closed:  # the server could take the numbers of a new lane for a retry
             raise Error("topic-closed", f"the topic {lane.topic} is closed", "not-applied", status=409)
@@ -148,8 +157,7 @@ class Batches:
         return True
 
     def _send_ahead(self, lane: Lane, flights: deque[_Flight], next_full: Callable[[], list[Outcome]]) -> None:
-        """Adds flights, unless one has to be sent again: the server would refuse all that follow it."""
-        while len(flights) < _MAX_IN_FLIGHT and not any(map(_Flight.has_failed, flights)) and (batch := next_full()):
+        while self._may_add_flight(flights) and (batch := next_full()):
             flights.append(_Flight(batch))
             sequence = lane.place.next_seq
             for flight in flights:
@@ -157,6 +165,13 @@ class Batches:
                     request = self._request(lane, sequence, flight.batch)
                     flight.ahead = self._requests.run(partial(copy_context().run, request))
                 sequence += len(flight.batch)
+
+    def _may_add_flight(self, flights: deque[_Flight]) -> bool:
+        """If a flight has to be sent again, the server would refuse all that follow it. A thin line gains nothing."""
+        if len(flights) >= _MAX_IN_FLIGHT or any(map(_Flight.has_failed, flights)):
+            return False
+        unsent = sum(flight.size() for flight in flights if not flight.ahead)
+        return self._server.uplink.has_room(unsent + flights[-1].size())
 
     def _attempt(self, lane: Lane, oldest: _Flight) -> Any:
         ahead, oldest.ahead = oldest.ahead, None
@@ -176,25 +191,24 @@ class Batches:
         records = b",".join([outcome.record.json for outcome in batch])
         body = b'{"pid":%d,"epoch":%d,"baseSeq":%d,"records":[%b]}' % (*number, records)
         url = path("topics", lane.topic, "partitions", lane.partition, "batches")
-        return partial(self._server.attempt, "POST", url, "nextSeq", content=body, headers={"Content-Type": JSON})
+        return self._server.queue_post(url, "nextSeq", body)
 
     def _after_failure(self, lane: Lane, flights: deque[_Flight], error: Error) -> Verdicts:
         """Splits, renumbers or fails the oldest flight, and decides what that means for the others."""
         oldest = flights.popleft()
-        if oldest.overtook and error.retryable and error.code != GAP:
-            error.outcome = "unknown"  # a proxy may have repeated that attempt after the predecessor
+        error.outcome = self._outcome_of(lane, oldest, error)
         refused, lane.closed = error.outcome == "not-applied", error.code == "topic-closed"
         if refused and blames_content(error) and (half := len(oldest.batch) // 2):  # only a bad record is to fail
-            flights.extendleft([_Flight(oldest.batch[half:]), _Flight(oldest.batch[:half])])
+            flights.extendleft(_Flight(part, is_half=True) for part in (oldest.batch[half:], oldest.batch[:half]))
             return
         if error.code in _USED_BY_A_COPY and lane.producer:
             lane.producer.retire()
         doomed: list[Outcome] = []
-        if any(flight.ahead for flight in flights) and not _leaves_a_gap(error):
+        if any(map(_Flight.was_sent, flights)) and not _leaves_a_gap(error):
             doomed = [outcome for flight in flights for outcome in flight.batch]
             flights.clear()
         for flight in flights:
-            flight.ahead = None
+            flight.ahead, flight.is_half = None, False
         if self._name:
             lane.failure = lane.failure or error  # later records must not get its sequence
         else:
@@ -207,6 +221,26 @@ class Batches:
             shared = copy.copy(error)
             shared.outcome = "not-applied" if refused and error.code not in _USED_BY_A_COPY else "unknown"
             yield doomed, shared
+
+    def _outcome_of(self, lane: Lane, oldest: _Flight, error: Error) -> str:
+        if oldest.overtook and error.retryable and error.code != GAP:
+            return "unknown"  # a proxy may have repeated that attempt after the predecessor
+        if oldest.is_half and error.code in _USED_BY_A_COPY:
+            return "unknown"  # a late request with the whole batch may have got through after all
+        if error.outcome == "unknown" and error.problem.get("status") == 413 and self._is_oldest_missing(lane):
+            return "not-applied"  # or one lost request would make all records behind an oversized one fail
+        return error.outcome
+
+    def _is_oldest_missing(self, lane: Lane) -> bool:
+        """Asks the server whether the lane's numbers still end before its oldest flight. In doubt, returns False."""
+        if not lane.producer:
+            return True
+        url = path("topics", lane.topic, "partitions", lane.partition, "producers", lane.producer.answer["pid"])
+        try:
+            stored = self._server.call("GET", url, "lastSeq", self._server.deadline())
+        except Exception as raised:
+            return lane.place.next_seq == 0 and as_verdict(raised).code in ("unknown-producer-id", "unknown-topic")
+        return (stored["epoch"], stored["lastSeq"]) < (lane.epoch, lane.place.next_seq)
 
     def place(self, topic: str, partition: int) -> Place:
         """Returns where the named producer is in a partition for which it has no lane."""
@@ -223,7 +257,8 @@ class Batches:
             producer = self._producer  # another worker may remove it meanwhile
             if not producer or self._is_spent(producer):
                 method, url = ("PUT", path("producers", self._name)) if self._name else ("POST", "/producers")
-                producer = self._producer = _Identity(self._server.call(method, url, "pid", self._server.deadline()))
+                answer = self._server.call(method, url, "pid", self._server.deadline(), headers=_RANDOM_ID)
+                producer = self._producer = _Identity(answer)
             return producer
 
     def _is_spent(self, producer: _Identity) -> bool:

@@ -24,7 +24,6 @@ from ._server import Error, pause
 from ._threads import Pool
 from ._window import Progress
 
-_LAST_COMMIT_TIME = 5.0  # seconds for which a worker that stops tries to commit what it has done
 _ADOPTION_WAIT = 1.0  # seconds
 _RENEW_AT, _RIDE_ALONG_AT = 1 / 3, 1 / 6  # parts of a lease
 _MAX_LETTERS, _MAX_LETTER_BYTES = 100, 256 << 10  # in one transaction
@@ -37,70 +36,83 @@ class Commits:
         self._job, self._server, self._held, self._claiming = job, job.server, held, claiming
         self._lock = threading.RLock()
         self._requests = Pool("oncelog-worker", _MAX_LETTER_REQUESTS)
-        self._stopped_at = math.inf
+        self._last_took = 0.0  # seconds; the last attempt at a commit or a renewal
 
     def commit(self, progress: Mapping[Lease, Progress]) -> None:
         """Commits the progress of leases. If one is fenced, it sets that lease's `lost`."""
-        with self._lock:
-            progress = {lease: reached for lease, reached in progress.items() if not lease.lost}
-            if not progress or self._commit_together({**self._renewals(_RIDE_ALONG_AT), **progress}):
-                return
-            for lease, reached in progress.items():
-                self._commit_alone(lease, reached)
-            with suppress(Error):  # a lease among these that is lost would spoil each later request too
-                self._renew_each()
-
-    def renew(self, blocking: bool) -> None:
-        """Tries once to renew the leases, if one of them needs it. Raises if the server does not answer."""
-        if not self._renewals(_RENEW_AT) or not self._lock.acquire(blocking):
+        if not progress:
             return
-        try:
-            if self._renewals(_RENEW_AT) and not self._commit_together(self._renewals(_RIDE_ALONG_AT)):
-                self._renew_each()
-        finally:
-            self._lock.release()
+        with self._lock:
+            try:
+                self._server.retry(lambda: self._try({**self._renewals(), **progress}), math.inf, self._job.is_late)
+            except Error as error:
+                for lease in progress:
+                    _lose_or_raise(lease, error)
 
-    def _renew_each(self) -> None:
-        for lease, reached in self._renewals(_RIDE_ALONG_AT).items():
-            self._commit_alone(lease, reached, is_renewal=True)
+    def renew(self) -> None:
+        """Tries once to renew the leases, if one of them needs it and no commit is under way."""
+        if self._renewals(_RENEW_AT) and self._lock.acquire(blocking=False):
+            try:
+                self._try(self._renewals())
+            finally:
+                self._lock.release()
 
-    def _renewals(self, age: float) -> dict[Lease, Progress]:
+    def renew_overdue(self) -> None:
+        """Tries once to renew the leases, if one of them may have run out."""
+        if any(lease.is_overdue() for lease in list(self._held)):
+            with self._lock:
+                self._try(self._renewals())
+
+    def _renewals(self, age: float = _RIDE_ALONG_AT) -> dict[Lease, Progress]:
         return {lease: Progress(lease.position) for lease in list(self._held) if not lease.lost and lease.age() > age}
 
-    def _commit_together(self, progress: Mapping[Lease, Progress]) -> bool:
-        if len(progress) < 2:
-            return False
-        began, timeout = time.monotonic(), next(iter(progress)).ttl * _RENEW_AT
-        commits = [self._in_transaction(lease, reached) for lease, reached in progress.items()]
+    def _try(self, progress: Mapping[Lease, Progress]) -> None:
+        """Makes one attempt at a commit, and deals with a refusal. Raises if the server does not answer."""
+        if not (progress := {lease: reached for lease, reached in progress.items() if not lease.lost}):
+            return
+        lease, reached = next(iter(progress.items()))
+        generation = lease.generation
         try:
-            self._server.attempt("POST", "/transactions", "appends", json={"commits": commits}, timeout=timeout)
-        except Error:
-            return False
-        for lease, reached in progress.items():
-            _confirm(lease, reached, began)
-        return True
-
-    def _commit_alone(self, lease: Lease, reached: Progress, is_renewal: bool = False) -> None:
-        began, generation, url = time.monotonic(), lease.generation, f"{self._job.url}/partitions/{lease.partition}"
-        deadline, more = (0, {"timeout": lease.ttl * _RENEW_AT}) if is_renewal else (math.inf, {})
-        try:
-            self._server.call("PUT", url, "nextOffset", deadline, self._is_late, json=_body(lease, reached), **more)
+            self._send(progress)
         except Error as error:
-            if reached.done and error.code == "invalid-argument":  # the server has no room for the ranges
-                self._commit_alone(lease, Progress(reached.position))
-            elif error.code in _FENCED and self._is_adopted(lease, generation):
-                self._commit_alone(lease, reached, is_renewal)
-            elif is_renewal and error.retryable:
+            if error.retryable:
                 raise
-            elif is_renewal or error.code in REPLACED:
+            if len(progress) > 1:
+                for one in progress:
+                    self._try({one: progress[one]})
+            elif reached.done and error.code == "invalid-argument":  # the server has no room for the ranges
+                self._try({lease: Progress(reached.position)})
+            elif self._is_adopted(lease, generation, error):
+                self._try(progress)
+            elif reached == Progress(lease.position) or error.code in REPLACED:
                 lease.lost = lease.lost or error  # the next claim reports what is wrong
             else:
                 _lose_or_raise(lease, error)
-        else:
+
+    def _send(self, progress: Mapping[Lease, Progress]) -> None:
+        for lease, reached in progress.items():
+            lease.sent = max(lease.sent, reached.position)
+        # A request that is lost must not use up the lease, but a server that is always slow must get its time.
+        usual = self._server.http.timeout.read or math.inf
+        timeout = min(self._job.options.lease * _RENEW_AT + 2 * self._last_took, usual)
+        began = time.monotonic()
+        try:
+            if len(progress) > 1:
+                commits = [self._in_transaction(*part) for part in progress.items()]
+                self._server.attempt("POST", "/transactions", "appends", json={"commits": commits}, timeout=timeout)
+            else:
+                [(lease, reached)] = progress.items()
+                url = f"{self._job.url}/partitions/{lease.partition}"
+                self._server.attempt("PUT", url, "nextOffset", json=self._body(lease, reached), timeout=timeout)
+        finally:
+            self._last_took = time.monotonic() - began
+        for lease, reached in progress.items():
             _confirm(lease, reached, began)
 
-    def _is_adopted(self, lease: Lease, generation: int) -> bool:
+    def _is_adopted(self, lease: Lease, generation: int, refusal: Error) -> bool:
         """After an outage, the worker's own waiting claim may have fenced the commit. It then adopts the lease."""
+        if refusal.code not in _FENCED:
+            return False
         if lease.is_overdue():
             pause(_ADOPTION_WAIT, lambda: not self._claiming.is_set())
         return lease.generation != generation and not lease.lost
@@ -113,12 +125,15 @@ class Commits:
         """
         with self._lock:
             began = time.monotonic()
+            # `sent` stays as it is: if a claim finds that the position has moved, these results may be stored already.
             parts = [(self._in_transaction(lease, Progress(at)), records) for lease, (at, records) in results.items()]
             try:
-                self._job.writer.commit(parts, self._is_late)
+                self._job.writer.commit(parts, self._job.is_late)
             except Error as error:
                 if len(results) > 1 and _is_refusal(error):
                     return False
+                if len(results) == 1 and self._is_adopted(next(iter(results)), parts[0][0]["generation"], error):
+                    return self.commit_results(results)
                 for lease in results:
                     _lose_or_raise(lease, error)
             else:
@@ -159,12 +174,12 @@ class Commits:
 
     def _send_letters(self, lease: Lease, letters: Mapping[int, Outgoing]) -> None:
         reached = Progress(lease.position, tuple((offset, offset) for offset in sorted(letters)))
-        self._job.writer.commit([(self._in_transaction(lease, reached), list(letters.values()))], self._is_late)
+        self._job.writer.commit([(self._in_transaction(lease, reached), list(letters.values()))], self._job.is_late)
 
     def _is_done(self, lease: Lease, offset: int, refusal: Error) -> bool:
         """Finds out what has become of a letter. "Fenced" is also the answer if its record has been erased."""
         try:
-            consumer = self._server.call("GET", self._job.url, "partitions", math.inf, self._is_late)
+            consumer = self._server.call("GET", self._job.url, "partitions", math.inf, self._job.is_late)
         except Error as error:
             _lose_or_raise(lease, error)
             return False
@@ -177,21 +192,16 @@ class Commits:
 
     def _in_transaction(self, lease: Lease, reached: Progress) -> dict[str, Any]:
         whose = {"topic": self._job.topic, "consumer": self._job.consumer, "partition": lease.partition}
-        return {**whose, **_body(lease, reached)}
+        return {**whose, **self._body(lease, reached)}
 
-    def _is_late(self) -> bool:
-        if self._job.stopped():
-            self._stopped_at = min(self._stopped_at, time.monotonic())
-        return time.monotonic() > self._stopped_at + _LAST_COMMIT_TIME
-
-
-def _body(lease: Lease, reached: Progress) -> dict[str, Any]:
-    """The server adds a commit's ranges to those that it has, so only the new ones are sent."""
-    lease.sent = max(lease.sent, reached.position)
-    body: dict[str, Any] = {"nextOffset": reached.position, "generation": lease.generation}
-    if done := ranges_text(one for one in reached.done if one not in lease.confirmed):
-        body["done"] = done
-    return body
+    def _body(self, lease: Lease, reached: Progress) -> dict[str, Any]:
+        """The server adds a commit's ranges to those that it has, so only the new ones are sent."""
+        body: dict[str, Any] = {"nextOffset": reached.position, "generation": lease.generation}
+        if done := ranges_text(one for one in reached.done if one not in lease.confirmed):
+            body["done"] = done
+        if self._job.takes_within and lease.cursor:
+            body["within"] = lease.cursor
+        return body
 
 
 def _confirm(lease: Lease, reached: Progress, began: float) -> None:
@@ -213,7 +223,9 @@ def _groups(letters: list[Letter], most: int) -> Iterator[list[Letter]]:
 
 
 def _is_refusal(error: Error) -> bool:
-    return not error.retryable and (error.outcome == "not-applied" or error.code == "foreign-answer")
+    """A 413 after a lost request does not count. That request may still land, and repeat the results of a part."""
+    is_blocked = error.code == "foreign-answer" and error.problem["status"] != 413
+    return not error.retryable and (error.outcome == "not-applied" or is_blocked)
 
 
 def _may_be_fenced(error: Error) -> bool:

@@ -19,24 +19,21 @@ from statistics import median
 from typing import TypeVar
 
 from ._claims import BUSY_AFTER, KEEP_TIME, MAX_KEPT, WAIT_MS, Claims
-from ._job import Job, Turn
+from ._job import TICK, Job, Turn
 from ._lease import Lease, Page, Stored
 from ._letters import Letter
 from ._record import key_of
 from ._share import Share
-from ._threads import Pool
 from ._window import may_retry
 
 _T = TypeVar("_T")
 
-_TICK = 0.05  # seconds between two looks at the clock and at `stop`
 _TURN_TIME = 10.0  # seconds after which other partitions, and other programs, get their turn
 _MIN_DRAIN = 1.0  # seconds
 _COMMIT_PAUSE = 0.1  # seconds from the end of a commit to the next, in which claims get their turn on Kafka
 _BUSY_CLAIM_WAIT_MS = 1_000  # a longer claim could bring a partition when no place is free any more
 _TIMED_CALLS = 32
 _MAX_PAGE = 1_000  # records
-_MAX_REQUESTS = 1_024
 
 _Slot = tuple[int, str | bytes | int]  # a partition, and a record key or else an offset
 
@@ -56,7 +53,6 @@ class Dispatcher:
         self._calls: dict[_Slot, _Call] = {}  # also those whose lease is lost
         self._durations: deque[float] = deque([0], maxlen=_TIMED_CALLS)
         self._inbox: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
-        self._requests = Pool("oncelog-worker", _MAX_REQUESTS)
         self._page = min(job.options.max_records, _MAX_PAGE)
         self._claiming, self._claimed_at, self._claim_had_work = False, 0.0, False
         self._committing: list[Share] = []
@@ -66,10 +62,10 @@ class Dispatcher:
         self._error: BaseException | None = None
 
     def run(self) -> None:
-        while self._shares or self._calls or self._claiming or not self._claims.is_over():
+        while not self._job.halted or self._calls or ((self._shares or self._claiming) and not self._job.is_late()):
             self._step()
             with suppress(queue.Empty):
-                self._take(self._inbox.get(timeout=_TICK))
+                self._take(self._inbox.get(timeout=TICK))
                 for _ in range(self._inbox.qsize()):
                     self._take(self._inbox.get())
         if self._error:
@@ -86,8 +82,8 @@ class Dispatcher:
         future.add_done_callback(lambda _: self._inbox.put(partial(then, future)))
 
     def _step(self) -> None:
-        if self._job.stopped():
-            self._job.halted = True  # for good, even if the program clears its event
+        if self._claims.is_over():
+            self._job.halted = True
         for share in list(self._shares):
             share.tick()
             self._consider_leaving(share)
@@ -104,7 +100,7 @@ class Dispatcher:
     def _consider_leaving(self, share: Share) -> None:
         """Decides whether a partition is to be given back, and does that once its calls are committed."""
         now = time.monotonic()
-        if share.lease.lost or self._job.halted or self._claims.finished:
+        if share.lease.lost or self._job.halted:
             share.leaving_since = now
             share.unread.clear()
         elif share.is_idle():
@@ -169,7 +165,7 @@ class Dispatcher:
         if has_place or wants_more or time.monotonic() > self._claimed_at + _TURN_TIME:
             wait_ms = 0 if not has_place else _BUSY_CLAIM_WAIT_MS if self._calls else WAIT_MS
             self._claiming = True
-            self._when_done(self._requests.run(partial(self._claims.claim, self._page, wait_ms)), claimed)
+            self._when_done(self._job.start(partial(self._claims.claim, self._page, wait_ms)), claimed)
 
     def _read(self, share: Share, has_place: bool) -> None:
         def read_on(future: Future[Page | None]) -> None:
@@ -183,7 +179,7 @@ class Dispatcher:
                 share.read_again(wanted.start, page)
 
         def start(offset: int, limit: int, wait_ms: int) -> Future[Page | None]:
-            return self._requests.run(partial(self._claims.read, share.lease, offset, limit, wait_ms))
+            return self._job.start(partial(self._claims.read, share.lease, offset, limit, wait_ms))
 
         if limit := share.next_read(self._places, has_place, self._page):
             share.reading_on = True
@@ -247,7 +243,7 @@ class Dispatcher:
         self._committing = [share for share in shares if share.lease in progress or share.lease in due]
         if self._committing:
             commit = partial(self._claims.commits.commit_letters, progress, due)
-            self._when_done(self._requests.run(commit), partial(self._committed, due))
+            self._when_done(self._job.start(commit), partial(self._committed, due))
 
     def _committed(self, due: dict[Lease, list[Letter]], future: Future[set[Letter]]) -> None:
         shares, self._committing, self._commit_at = self._committing, [], time.monotonic() + _COMMIT_PAUSE

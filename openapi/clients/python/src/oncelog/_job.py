@@ -7,13 +7,13 @@ import random
 import time
 from asyncio import CancelledError
 from collections.abc import Callable, Coroutine
-from concurrent.futures import Future
+from concurrent.futures import Future, wait
 from contextlib import suppress
 from contextvars import Context, copy_context
 from dataclasses import dataclass, field
 from functools import partial
 from inspect import isawaitable
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeVar
 
 from ._lease import Lease, Page, Stored
 from ._letters import Letter, dead_letters
@@ -24,10 +24,15 @@ from ._server import Server, invalid, path
 from ._threads import Pool
 from ._transaction import Transaction, Writer
 
+_T = TypeVar("_T")
+
 # The calls end after so many seconds, or bytes of results. Then they are committed, and other partitions get a turn.
 TURN_TIME, TURN_BYTES = 1.0, 256 << 10
 _MAX_DELAY = 60.0  # seconds between two attempts, unless retry_delay is longer
 MAX_CONCURRENCY = 256
+TICK = 0.05  # seconds between two looks at the clock and at `stop`
+_STOP_TIME = 8.0  # seconds for which a job that has stopped waits for the server; Docker kills a program after ten
+_MAX_REQUESTS = 1 << 16  # in effect no limit: a commit must never queue behind reads that wait for records
 
 
 class Flag(Protocol):
@@ -97,15 +102,37 @@ class Job:
     halted: bool = False
     max_ranges: int = 500  # that the server stores with a position
     takes_several_letters: bool = False  # the server lists them even if they come in one transaction
+    takes_within: bool = False  # the server checks the cursor of a commit
     context: Context = field(default_factory=copy_context)  # the caller's; each thread and task gets a copy
+    _requests: Pool = field(default_factory=lambda: Pool("oncelog-worker", _MAX_REQUESTS))
     _handlers: Pool = field(default_factory=lambda: Pool("oncelog-handler", MAX_CONCURRENCY))
+    _stopped_at: float = math.inf
+    _last_call: float = -math.inf  # when it ended
 
     @property
     def url(self) -> str:
         return path("topics", self.topic, "consumers", self.consumer)
 
     def stopped(self) -> bool:
-        return self.halted or (self.options.stop is not None and self.options.stop.is_set())
+        """A job stops for good, even if the program clears its event again."""
+        if self.halted or (self.options.stop is not None and self.options.stop.is_set()):
+            self._stopped_at = min(self._stopped_at, time.monotonic())
+        return self._stopped_at < math.inf
+
+    def is_late(self) -> bool:
+        """Tells whether the job has stopped, and has waited long enough for the server since its last call."""
+        return self.stopped() and time.monotonic() > max(self._stopped_at, self._last_call) + _STOP_TIME
+
+    def start(self, requests: Callable[[], _T]) -> Future[_T]:
+        """Makes requests in another thread. They cannot be cancelled, so a stop must be able to leave them behind."""
+        return self._requests.run(partial(self.context.copy().run, requests))
+
+    def wait(self, *requests: Future[Any] | None) -> bool:
+        """Waits for requests to end. Returns False if the job becomes late first."""
+        while wait([one for one in requests if one], TICK).not_done:
+            if self.is_late():
+                return False
+        return True
 
     def call(self, turn: Turn, end: float) -> None:
         """Hands a page's records to the handler, until one fails or the time `end` has come."""
@@ -142,6 +169,7 @@ class Job:
                 return
             finally:
                 results = tx._end() if tx else []
+                self._last_call = time.monotonic()
             if returned is not None and not self.on_loop and isawaitable(returned):
                 raise TypeError("the handler is async, so use AsyncClient instead of Client")  # its record is not done
             if results:

@@ -22,10 +22,11 @@ class Lease:
     partition: int
     generation: int
     ttl: float  # seconds
-    cursor: str | None  # ties reads to the claim's topic; servers before 0.8 have none
+    cursor: str | None  # of the furthest read, by which the server notices lost records; before 0.8 it gave none
+    read_to: int  # the end of that read
     done: str  # the later offsets that were done when it was claimed
     position: int  # the last that the server has confirmed
-    sent: int  # the last position that was sent, which the server may have as well
+    sent: int  # the last position that was sent without results, which the server may have as well
     confirmed: frozenset[Range] = frozenset()  # the ranges of the last commit
     renewed: float = field(default_factory=lambda: time.monotonic())  # when that commit was sent
     lost: BaseException | None = None  # why another worker has the partition, or may have it
@@ -49,6 +50,9 @@ class Page:
     closed: bool = False  # nor will it ever have more
     earliest: int | None = None  # instead of records: retention has deleted all before this offset
     arrived: float = field(default_factory=lambda: time.monotonic())
+
+    def is_fresh(self) -> bool:
+        return time.monotonic() < self.arrived + MAX_PAGE_AGE
 
     def position(self, done: int) -> int:
         """Returns the offset to commit when so many of the records are done."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import logging
 import math
 import threading
@@ -38,7 +39,7 @@ _is_worker = ContextVar("oncelog_is_worker", default=False)
 
 @dataclass(eq=False)
 class _Intake(Lane):
-    """The records of a topic whose partitions the server has not told yet."""
+    """The records of a topic whose partitions the server has not told yet, or not for a long time."""
 
     began: float = field(default_factory=lambda: time.monotonic())
     in_send: set[Outcome] = field(default_factory=set)  # their `send` has not returned, and can raise a refusal
@@ -62,6 +63,7 @@ class Producer:
         self._draining: list[int] = []  # the threads that are in `drain`
         self._unsettled: dict[Outcome, str] = {}  # with their topics
         self._failed: dict[str, Error] = {}  # the first error of each topic since the last flush
+        self._incomplete: dict[str, Error] = {}  # the same since the last attempt to close the topic
         self._workers = Pool("oncelog", _MAX_PARTITIONS)  # one for each busy lane
         self._lookups = threading.Semaphore(_MAX_LOOKUPS)
         self._has_sent = False
@@ -147,7 +149,7 @@ class Producer:
         intake = self._intakes.get(topic) or _Intake(topic, -1, _MAX_BATCH_BYTES)
         self._queue(intake, outcome)
         self._intakes[topic] = intake
-        if not outcome.waiter and not self._topics.would_create(topic):
+        if not outcome.waiter and topic not in self._lanes and not self._topics.would_create(topic):
             intake.in_send.add(outcome)
         return intake
 
@@ -185,6 +187,16 @@ class Producer:
             errors += [outcome.verdict for outcome in outcomes if isinstance(outcome.verdict, Error)]
         if errors:
             raise errors[0]
+
+    def flush_to_close(self, topic: str) -> None:
+        """Like `flush`, but also raises an error that has gone to another caller, such as the record's own task."""
+        try:
+            self.flush(topic)
+        except Error:
+            self._incomplete.pop(topic, None)
+            raise
+        if error := self._incomplete.pop(topic, None):
+            raise error
 
     def _outcomes(self, topic: str | None) -> list[Outcome]:
         return [outcome for outcome, its_topic in self._unsettled.copy().items() if topic in (None, its_topic)]
@@ -237,6 +249,7 @@ class Producer:
             before = [(lane, lane.place) for lane in self._lanes.get(topic, {}).values()]
         yield
         self._topics.forget(topic)
+        self._incomplete.pop(topic, None)
         with self._lock:
             if all(outcome.verdict for outcome in self._outcomes(topic)):
                 for lane, place in before:
@@ -351,11 +364,15 @@ class Producer:
                 _report_failure(lane.topic, unnoticed, verdicts)
 
     def _note_failure(self, lane: Lane, batch: list[Outcome], error: Error) -> int:
-        """Keeps an error for `flush`. Returns the number of records whose failure has to be logged."""
+        """Keeps an error for `flush` and `close_topic`. Returns how many failures have to be logged."""
         if isinstance(lane, _Intake):
             for outcome in lane.in_send.intersection(batch):
                 outcome.awaited = outcome.handed_over = True
                 lane.in_send.remove(outcome)
+        if error.code in ("topic-closed", "unknown-topic"):  # then there is nothing to keep open
+            self._incomplete.pop(lane.topic, None)
+        else:
+            self._incomplete.setdefault(lane.topic, copy.copy(error))  # the copy never gets a traceback
         raised_by_send = all(outcome.handed_over for outcome in batch)
         if not raised_by_send:
             self._failed.setdefault(lane.topic, error)

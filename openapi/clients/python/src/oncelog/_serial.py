@@ -3,6 +3,9 @@
 It works in rounds: it calls the handler for the pages that have arrived, and commits them all with one request. A
 partition that has caught up is kept, and a thread waits there for its next page. A partition with a backlog is given
 back after each round, and so are all while the handler is slow, so that other programs get their share.
+
+Pages wait in one queue, whether they come from a claim, a kept partition or a retry, so none can starve the others.
+The thread that calls the handler makes no request itself.
 """
 
 from __future__ import annotations
@@ -12,23 +15,19 @@ import queue
 import threading
 import time
 from collections import deque
-from concurrent.futures import Future, wait
+from collections.abc import Callable
+from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
 from ._claims import BUSY_AFTER, KEEP_TIME, MAX_KEPT, WAIT_MS, Claims
-from ._job import TURN_BYTES, TURN_TIME, Job, Turn
-from ._lease import MAX_PAGE_AGE, Lease, Page
+from ._job import TICK, TURN_BYTES, TURN_TIME, Job, Turn
+from ._lease import Lease, Page
 from ._letters import store_first_fit
 from ._record import Outgoing
 from ._server import Error, blames_content
-from ._threads import Pool
 from ._window import Progress
-
-_TICK = 0.05  # seconds between two looks at `stop`
-_LAST_CLAIM_WAIT = 2.0  # seconds for which a worker that stops waits for the end of its claim
-_MAX_REQUESTS = 1_024  # the reads of partitions that were given back go on for a while
 
 
 @dataclass
@@ -43,8 +42,9 @@ class _Retry:
 class Serial:
     def __init__(self, job: Job, claims: Claims) -> None:
         self._job, self._claims = job, claims
-        self._requests = Pool("oncelog-worker", _MAX_REQUESTS)
-        self._claiming: Future[None] | None = None  # in the background
+        self._claiming: Future[None] | None = None
+        self._claim_ends = 0.0  # when the server stops waiting for a partition
+        self._requests: list[Future[None]] = []  # the last that the loop has waited for
         self._retries: dict[Lease, _Retry] = {}
         self._limit = job.options.max_records  # of the next page
         self._wakeups: queue.SimpleQueue[None] = queue.SimpleQueue()
@@ -58,57 +58,60 @@ class Serial:
     def run(self) -> None:
         try:
             while not self._claims.is_over():
-                for retry in list(self._retries.values()):
-                    if retry.page.lease.lost or retry.due <= time.monotonic():
-                        self._skip_erased(retry.page)
-                        self._take_round(retry.page)
                 if self._claiming and self._claiming.done():
                     self._claiming.result()
-                self._claim()
-                if page := self._next_page(self._job.options.max_records):
-                    self._take_round(page)
-                elif self._claiming:
+                    self._claiming = None
+                self._queue_retries()
+                if self._pages:
+                    self._take_round()
+                else:
+                    self._claim()
                     with suppress(queue.Empty):
-                        self._wakeups.get(timeout=min(_TICK, self._until_retry()))
+                        self._wakeups.get(timeout=TICK)
         finally:
             self._job.halted = True
-            if self._claiming:
-                wait([self._claiming], _LAST_CLAIM_WAIT)
+            self._job.wait(*self._requests, self._claiming)
 
-    def _until_retry(self) -> float:
-        return max(0, min([WAIT_MS / 1000, *(retry.due - time.monotonic() for retry in self._retries.values())]))
+    def _wait_for(self, *requests: Callable[[], None]) -> None:
+        self._requests = [self._job.start(one) for one in requests]
+        if self._job.wait(*self._requests):
+            for one in self._requests:
+                one.result()
 
-    def _is_claiming(self) -> bool:
-        """Is also True if a claim has failed. The loop raises its error between two rounds."""
-        if self._claiming and self._claiming.done() and not self._claiming.exception():
-            self._claiming = None
-        return self._claiming is not None
-
-    def _claim(self, in_background: bool = False) -> None:
-        """Claims, unless a backlog waits for the handler. If no page can come from elsewhere, this thread waits."""
+    def _queue_retries(self) -> None:
+        """Retries and claims take turns. Otherwise slow retries would leave no time for any other partition."""
+        now = time.monotonic()
         with self._lock:
-            if self._is_claiming() or self._claims.is_over() or not all(page.is_last for page in self._pages):
-                return
-            in_background = in_background or bool(self._kept or self._pages)
-        if in_background:
-            self._claiming = self._requests.run(self._claim_while_quick)
+            is_claim_due = self._claiming and self._claim_ends <= now
+            if not is_claim_due and not any(map(self._is_retry, self._pages)):
+                self._pages += [one.page for lease, one in self._retries.items() if lease.lost or one.due <= now]
+
+    def _is_retry(self, page: Page) -> bool:
+        return page.lease in self._retries
+
+    def _may_claim(self) -> bool:
+        """A worker claims unless a backlog or a retry waits for its handler."""
+        with self._lock:
+            return not self._claiming and not self._claims.is_over() and all(page.is_last for page in self._pages)
+
+    def _claim(self) -> None:
+        if self._may_claim():
+            self._claim_ends = min([time.monotonic() + WAIT_MS / 1000, *(one.due for one in self._retries.values())])
+            self._claiming = self._job.start(self._claim_while_quick)
             self._claiming.add_done_callback(lambda _: self._wakeups.put(None))
-        else:
-            self._queue_claim(round(self._until_retry() * 1000))
 
     def _claim_while_quick(self) -> None:
         """Gathers the partitions that are nearly caught up, without waiting for a round's commit after each."""
-        while (page := self._queue_claim(WAIT_MS)) and page.is_last:
-            self._wakeups.put(None)
-            is_quick = self._was_quick and time.monotonic() < self._calling_since + BUSY_AFTER
-            if not is_quick or not self._claims.may_keep(page.lease) or len(self._claims.held) >= MAX_KEPT:
-                return
-
-    def _queue_claim(self, wait_ms: int) -> Page | None:
-        if page := self._claims.claim(self._limit, wait_ms):
+        while page := self._claims.claim(self._limit, max(0, math.ceil((self._claim_ends - time.monotonic()) * 1000))):
             with self._lock:
                 self._pages.append(page)
-        return page
+            is_quick = self._was_quick and time.monotonic() < min(self._calling_since + BUSY_AFTER, self._claim_ends)
+            if not is_quick or not self._may_keep(page) or len(self._claims.held) >= MAX_KEPT:
+                return
+            self._wakeups.put(None)
+
+    def _may_keep(self, page: Page) -> bool:
+        return page.is_last and not page.closed and self._claims.may_keep(page.lease)
 
     def _watch(self, lease: Lease, offset: int) -> None:
         """Waits for the next page of a kept partition, or gives it back once the worker has been idle for long."""
@@ -132,58 +135,83 @@ class Serial:
         """Gives back the partitions that a slow call keeps waiting."""
         with self._lock:
             if time.monotonic() > self._calling_since + BUSY_AFTER:
-                for lease in (*self._kept, *(page.lease for page in self._pages)):
+                for lease in self._kept.union(page.lease for page in self._pages).difference(self._retries):
                     self._claims.give_back(lease)
                 self._kept.clear()
-                self._pages.clear()
+                self._pages = deque(filter(self._is_retry, self._pages))
 
-    def _next_page(self, room: int) -> Page | None:
-        """Takes the oldest page, if it has at most `room` records."""
-        with self._lock:
-            while self._pages and len(self._pages[0].records) <= room:
-                page = self._pages.popleft()
-                is_fresh = time.monotonic() < page.arrived + MAX_PAGE_AGE and not page.lease.is_overdue()
-                if is_fresh and not page.lease.lost:
-                    return page
-                self._claims.give_back(page.lease)
-        return None
+    def _renew(self) -> None:
+        """Finds out whether overdue leases are still this worker's, before the handler gets their records."""
+        with suppress(Error):  # the job has stopped
+            self._job.server.retry(self._claims.commits.renew_overdue, math.inf, self._job.stopped)
 
-    def _take_round(self, first: Page) -> None:
-        """Handles pages and commits them. Then it keeps each partition, gives it back, or retries its record later."""
+    def _read_again(self, page: Page) -> None:
+        """No handler or dead letter may get a record that has been erased while its page waited."""
+        now = self._claims.read(page.lease, page.position(0), max(len(page.records), 1), 0)
+        if now and now.earliest is None:
+            page.records = [record for record in now.records if record["offset"] < page.end]
+            page.end, page.arrived = min(page.end, now.end), now.arrived
+        elif not self._is_retry(page):  # the next claim reports trimmed records; one that has failed keeps its attempts
+            self._claims.give_back(page.lease)
+
+    def _take_round(self) -> None:
+        if any(page.lease.is_overdue() for page in self._pages.copy()):
+            self._wait_for(self._renew)
+        self._wait_for(*(partial(self._read_again, page) for page in self._pages.copy() if not page.is_fresh()))
+        if not self._pages[0].is_fresh():  # it has waited for the reads of the others
+            self._wait_for(partial(self._read_again, self._pages[0]))
         turns: list[Turn] = []
-        began = self._calling_since = time.monotonic()
         try:
-            self._call(first, turns, began)
+            self._call(turns)
         except BaseException:  # such as Ctrl-C: what is done is done
             self._job.halted = True
-            self._store([Turn(turn.page, turn.results[:]) for turn in turns])
+            self._wait_for(partial(self._store, [Turn(turn.page, turn.results[:]) for turn in turns]))
             raise
-        finally:
-            self._calling_since, self._last_round = math.inf, time.monotonic()
-        self._was_quick = self._last_round < began + BUSY_AFTER
-        kept = [turn for turn in turns if self._was_quick and self._has_caught_up(turn)]
-        if len(kept) == len(turns):  # the next partition need not wait for this commit
-            self._claim(in_background=True)
-        for turn in turns:  # a slow handler should not fetch records that it will not get to
-            done, is_whole = len(turn.results), len(turn.results) == len(turn.page.records)
-            self._limit = min(self._job.options.max_records, 2 * (self._limit if is_whole else max(done, 1)))
-        self._store(turns)
-        for turn in turns:
-            self._end_turn(turn, turn in kept)
+        self._wait_for(partial(self._end_round, turns))
 
-    def _call(self, page: Page | None, turns: list[Turn], began: float) -> None:
+    def _call(self, turns: list[Turn]) -> None:
+        """Hands the oldest page to the handler, and the next ones that fit into the same commit."""
         room, size = self._job.options.max_records, 0
-        while page:
-            turns.append(turn := Turn(page))
-            self._job.call(turn, began + TURN_TIME)
-            room, size = room - len(turn.results), size + turn.size
-            is_full = size > TURN_BYTES or time.monotonic() > began + BUSY_AFTER or self._job.stopped()
-            page = None if is_full else self._next_page(room)
+        with self._lock:
+            page: Page | None = self._pages.popleft()
+            began = self._calling_since = time.monotonic()
+        try:
+            while page:
+                turns.append(turn := Turn(page))
+                self._job.call(turn, began + TURN_TIME)
+                room, size = room - len(turn.results), size + turn.size
+                is_full = size > TURN_BYTES or time.monotonic() > began + BUSY_AFTER or self._job.stopped()
+                page = None if is_full else self._next_page(room)
+        finally:
+            with self._lock:
+                self._calling_since, self._last_round = math.inf, time.monotonic()
+        self._was_quick = self._last_round < began + BUSY_AFTER
 
-    def _has_caught_up(self, turn: Turn) -> bool:
-        page = turn.page
-        is_done = page.is_last and not page.closed and len(turn.results) == len(page.records)
-        return is_done and self._claims.may_keep(page.lease)
+    def _next_page(self, room: int) -> Page | None:
+        """A retry joins no round: it may be slow again, and would hold up the commit of the others."""
+        with self._lock:
+            page = self._pages[0] if self._pages else None
+            fits = page and len(page.records) <= room and page.is_fresh() and not self._is_retry(page)
+            return self._pages.popleft() if fits else None
+
+    def _end_round(self, turns: list[Turn]) -> None:
+        """Commits the turns. Then it keeps each partition, gives it back, or retries its record later."""
+        kept = []
+        for turn in turns:
+            if len(turn.results) == len(turn.page.records):
+                self._limit = min(self._job.options.max_records, 2 * self._limit)
+                if self._was_quick and self._may_keep(turn.page):
+                    kept.append(turn)
+            elif turn.results:  # a slow handler should not fetch records that it will not get to
+                self._limit = min(self._job.options.max_records, 2 * len(turn.results))
+        if kept == turns:  # the next partition need not wait for this commit
+            self._claim()
+        self._store(turns)
+        leaving = [turn.page for turn in turns if not self._hold_on(turn, turn in kept)]
+        with self._lock:
+            for page in leaving:
+                self._claims.give_back(page.lease, bool(page.records), claim_follows=self._may_claim())
+            self._claim()
 
     def _store(self, turns: list[Turn]) -> None:
         """Commits what is done, with its results, and removes those records from their pages."""
@@ -227,23 +255,24 @@ class Serial:
         if not page.lease.lost:
             page.records = page.records[done:]
 
-    def _end_turn(self, turn: Turn, may_keep: bool) -> None:
+    def _hold_on(self, turn: Turn, may_keep: bool) -> bool:
+        """Lets a partition wait for a retry or its next page. Returns False if it is to be given back instead."""
         page, lease, failure = turn.page, turn.page.lease, self._job.failure_of(turn)
         earlier = self._retries.pop(lease, None)
         if failure and not lease.lost:
-            if self._retry_later(page, failure, 1 + (earlier.failures if earlier else 0)):
-                return
-        elif may_keep and not lease.lost and len(self._kept) < MAX_KEPT:
-            with self._lock:
-                self._kept.add(lease)
-            self._requests.run(partial(self._watch, lease, page.end))
-            return
-        self._claims.give_back(lease, bool(page.records), claim_follows=not self._is_claiming())
+            return self._retry_later(page, failure, 1 + (earlier.failures if earlier else 0))
+        if lease.lost or not may_keep or len(self._kept) >= MAX_KEPT:
+            return False
+        with self._lock:
+            self._kept.add(lease)
+        self._job.start(partial(self._watch, lease, page.end))
+        return True
 
     def _retry_later(self, page: Page, failure: BaseException, attempt: int) -> bool:
         """Counts a failure at the first record. Returns False if the record has become a dead letter instead."""
         record = page.records[0]
         page.records, page.end, page.is_last = [record], record["offset"] + 1, False
+        page.arrived = -math.inf  # so it is read again before each attempt
         delay = self._job.count_failure(page.lease, record, attempt, failure)
         if delay is None:
             letter = self._job.letter(page.lease, record, failure)
@@ -251,14 +280,6 @@ class Serial:
             return False
         self._retries[page.lease] = _Retry(page, attempt, time.monotonic() + delay)
         return True
-
-    def _skip_erased(self, page: Page) -> None:
-        """Forgets a record that waits for a retry if it has been erased: no handler or dead letter may get it."""
-        offset = page.position(0)
-        with suppress(Error):  # then the record is tried as usual
-            now = self._claims.read(page.lease, offset, 1, 0, deadline=0)
-            if now and now.end > offset and all(record["offset"] != offset for record in now.records):
-                page.records = []
 
 
 def _flat(results: list[list[Outgoing]]) -> list[Outgoing]:

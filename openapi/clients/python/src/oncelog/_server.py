@@ -19,6 +19,7 @@ import httpx
 
 from ._logs import report, requesting
 from ._process import process_id, request_of
+from ._uplink import Uplink
 
 Stopped = Callable[[], bool]  #: tells whether the caller has lost interest
 
@@ -64,7 +65,7 @@ GAP = "out-of-order-sequence"
 
 
 def _is_tls_mismatch(error: BaseException | None) -> bool:
-    """No retry mends a certificate that is not trusted, or https to an http port. A handshake that is cut may pass."""
+    """No retry fixes a certificate that is not trusted, or https to an http port. A handshake that is cut may pass."""
     while error and not isinstance(error, ssl.SSLError):
         error = error.__cause__ or error.__context__
     return isinstance(error, ssl.SSLError) and error.errno == ssl.SSL_ERROR_SSL and "EOF" not in str(error)
@@ -121,6 +122,7 @@ class Server:
     def __init__(self, http: httpx.Client, give_up_after: float) -> None:
         self.http, self._give_up_after = http, give_up_after
         self._process = process_id()
+        self.uplink = Uplink(patience=max(give_up_after, http.timeout.read or give_up_after))
 
     def deadline(self) -> float:
         return time.monotonic() + self._give_up_after
@@ -135,10 +137,28 @@ class Server:
         self, url: str, member: str, body: bytes, deadline: float, key: bytes | None = None, stop: Stopped | None = None
     ) -> Any:
         """Posts encoded JSON, with an idempotency key from `sendable_key` if there is one."""
+        return self.retry(lambda: self.queue_post(url, member, body, key)(), deadline, stop)
+
+    def queue_post(self, url: str, member: str, body: bytes, key: bytes | None = None) -> Callable[[], Any]:
+        """Takes a place in the uplink's queue. Returns a function that makes one attempt, and must be called once."""
         headers = {b"Content-Type": b"application/json"}
         if key is not None:
             headers[b"Idempotency-Key"] = b'"%b"' % key  # the quotes keep spaces at its ends
-        return self.call("POST", url, member, deadline, stop, content=body, headers=headers)
+
+        def send() -> Any:
+            arrived = False
+            try:
+                if not self.uplink.wait(upload):
+                    detail = f"no answer from {self.http.base_url} to the requests before this one"
+                    raise Error("unreachable", detail, "not-applied", True)
+                answer = self.attempt("POST", url, member, content=body, headers=headers)
+                arrived = True
+                return answer
+            finally:
+                self.uplink.leave(upload, arrived)
+
+        upload = self.uplink.join(len(body))
+        return send
 
     def call(
         self, method: str, url: str, member: str | None, deadline: float, stop: Stopped | None = None, **request: Any
@@ -195,4 +215,5 @@ class Server:
         address = answer.url.copy_with(query=None)  # the query may have a text that was searched for
         detail = f"{address} answered {answer.status_code} {answer.reason_phrase}, but not in oncelog's format"
         detail += "; check the URL, and any proxy in front of the server"
-        raise Error("foreign-answer", detail, "unknown", passing, **known)
+        outcome = "not-applied" if answer.status_code == 413 else "unknown"  # a proxy does not pass such a body on
+        raise Error("foreign-answer", detail, outcome, passing, **known)

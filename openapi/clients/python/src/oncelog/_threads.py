@@ -92,10 +92,13 @@ class Pool:
     def is_idle(self) -> bool:
         return not self._unfinished or self._runtime != runtime_id()
 
+    def unfinished(self) -> list[Future[Any]]:
+        return list(self._unfinished)
+
     def wait(self, timeout: float | None = None) -> None:
         """Waits for the calls that were submitted so far."""
         if not self.is_idle():
-            wait(list(self._unfinished), timeout)
+            wait(self.unfinished(), timeout)
 
     def _serve(self, idle_time: float) -> None:
         while True:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import math
 import time
 from typing import NamedTuple
 
 from ._limits import Limits
 from ._server import Error, Server, Stopped, path
 
+_MAX_AGE = 300.0  # seconds; somebody may add partitions
 _FORECAST_AGE = 1.0  # seconds; somebody may create the topic with another number of partitions
 _DEFAULT_BATCH_BYTES = 1 << 20
 
@@ -16,12 +16,12 @@ _DEFAULT_BATCH_BYTES = 1 << 20
 class Shape(NamedTuple):
     partitions: int
     max_batch_bytes: int
-    valid_until: float = math.inf
+    valid_until: float
     closed: bool = False
 
 
 class Topics:
-    """Asks the server once for each topic that exists and is open."""
+    """Asks the server every few minutes about each open topic that is in use."""
 
     def __init__(self, server: Server) -> None:
         self._server = server
@@ -60,4 +60,5 @@ class Topics:
             if not partitions:
                 raise
             return Shape(partitions, _DEFAULT_BATCH_BYTES, time.monotonic() + _FORECAST_AGE)
-        return Shape(about["partitions"], about["maxBatchBytes"], closed=bool(about.get("closedAt")))
+        valid_until = time.monotonic() + _MAX_AGE
+        return Shape(about["partitions"], about["maxBatchBytes"], valid_until, closed=bool(about.get("closedAt")))

@@ -22,10 +22,19 @@ from ._threads import Pool, settle, start_thread
 
 def run(job: Job) -> None:
     """Works until the job is stopped, has done all of a closed topic, or something fails for good."""
-    options = job.options
-    options.check(job.topic, job.transactional)
+    job.options.check(job.topic, job.transactional)
     try:
-        claim = _prepare(job)
+        _run(job)
+    finally:
+        job.halted = True  # ends the retries of requests that Ctrl-C has left behind
+
+
+def _run(job: Job) -> None:
+    options = job.options
+    if not job.wait(preparing := job.start(partial(_prepare, job))):
+        return
+    try:
+        claim = preparing.result()
     except Error as error:
         if error.retryable:  # then it was stopped while it waited for the server
             return
@@ -61,6 +70,7 @@ def _prepare(job: Job) -> dict[str, Any]:
         claim["untilClosed"] = True
     if limits.max_done_ranges:  # both came with 0.8
         job.max_ranges, job.takes_several_letters = limits.max_done_ranges, True
+    job.takes_within = "commit-within" in limits.capabilities
     if options.concurrency > 1:
         limits.require("done", "concurrency", since="0.7")
     if options.workers > 1:
