@@ -20,7 +20,7 @@ build_typescript() {
   rm -rf -- "$dir/node_modules" "$dir/dist" "$dir/out"
   ln -s "$(npm_packages "$clients/typescript")/node_modules" "$dir/node_modules"
   cd "$dir" || return
-  npx openapi-typescript "$1" -o src/api.ts
+  node types.js "$1"
   node compile.js
 }
 

@@ -14,10 +14,10 @@ export const bytes = (text: string) => new TextEncoder().encode(text);
 export const checkout = process.env.ONCELOG_CHECKOUT ?? "../../..";
 export const projectFile = (name: string) => readFileSync(join(checkout, name), "utf8");
 
-/** Waits until the condition holds, and fails if that takes a minute. */
+/** Waits until the condition holds, and fails if that takes a minute, even after `stopClock`. */
 export async function until(condition: () => unknown): Promise<void> {
-  for (const end = performance.now() + 60_000; !(await condition()); await sleep(10)) {
-    if (performance.now() > end) throw new Error(`still not ${condition}`);
+  for (const end = process.uptime() + 60; !(await condition()); await sleep(10)) {
+    if (process.uptime() > end) throw new Error(`still not ${condition}`);
   }
 }
 

@@ -17,6 +17,12 @@ const moduleFlags = (code: string) => ["--input-type=module", "-e", `import { Cl
 const isBatch = (url: unknown) => String(url).endsWith("/batches");
 const mustNotRetry = { onRetry: assert.ifError };
 
+test("the types of answers refuse a misspelt member", async () => {
+  const created = await client().createTopic("typed");
+  // @ts-expect-error: the member is called "partitions"
+  assert.deepEqual([created.partitions, created.partitons], [1, undefined]);
+});
+
 test("the package has the version of the changelog", () => {
   const [, release] = /^## (\d+\.\d+)/m.exec(projectFile("docs/CHANGELOG.md")) ?? [];
   for (const file of ["package.json", "package-lock.json"]) {
