@@ -1,3 +1,4 @@
+import com.fasterxml.jackson.databind.ObjectMapper;
 import java.time.OffsetDateTime;
 import java.util.List;
 import java.util.Map;
@@ -5,11 +6,15 @@ import oncelog.*;
 
 /** The script that every generated client runs, here with what openapi-generator makes. */
 public final class Script {
+    private static final ObjectMapper MAPPER = ApiClient.createDefaultObjectMapper();
+    private static final String VALUE = "{\"a\":null,\"order\":17,\"id\":9007199254740993}";
+
     private final String topic;
     private final TopicsApi topics;
     private final ProducersApi producers;
     private final RecordsApi records;
     private final SnapshotsApi snapshots;
+    private final WebhooksApi webhooks;
 
     private Script(ApiClient client, String topic) {
         this.topic = topic;
@@ -17,15 +22,16 @@ public final class Script {
         producers = new ProducersApi(client);
         records = new RecordsApi(client);
         snapshots = new SnapshotsApi(client);
+        webhooks = new WebhooksApi(client);
     }
 
     public static void main(String[] args) throws Exception {
-        ApiClient client = new ApiClient().setBasePath(args[0]);
-        Script script = new Script(client, args[1]);
-        Problem stranger = problem(() -> script.topics.createTopic(new CreateTopicRequest().name(args[1])));
+        ApiClient client = new ApiClient();
+        client.updateBaseUri(args[0]);
+        Problem stranger = problem(() -> new TopicsApi(client).createTopic(new CreateTopicRequest().name(args[1])));
         equal("code", stranger.getCode(), ProblemCode.UNAUTHENTICATED);
-        client.setBearerToken(args[2]);
-        script.run();
+        client.setRequestInterceptor(request -> request.header("Authorization", "Bearer " + args[2]));
+        new Script(client, args[1]).run();
         System.out.println("java: all steps done");
     }
 
@@ -44,24 +50,24 @@ public final class Script {
         try {
             call.run();
         } catch (ApiException e) {
-            return Problem.fromJson(e.getResponseBody());
+            return MAPPER.readValue(e.getResponseBody(), Problem.class);
         }
         throw new AssertionError("a problem was expected");
     }
 
     private AppendResponse append(AppendRequest batch) throws ApiException {
-        return records.appendBatch(topic, 0, batch, null, null, null, null, null, null, null, null, null, null, null, "wait=0");
+        return records.appendBatch(RecordsApi.APIAppendBatchRequest.newBuilder().topic(topic).partition(0).appendRequest(batch).build());
     }
 
     private void run() throws Exception {
         Topic created = topics.createTopic(new CreateTopicRequest().name(topic).partitions(1));
         equal("name", created.getName(), topic);
 
-        ProducerID producer = producers.allocateProducer();
+        ProducerID producer = producers.allocateProducer(Map.of("Prefer", "random-id"));
 
         AppendRequest batch = new AppendRequest()
                 .pid(producer.getPid()).epoch(producer.getEpoch()).baseSeq(0L)
-                .addRecordsItem(new AppendRecord().key("a").value(Map.of("n", 1))
+                .addRecordsItem(new AppendRecord().key("a").value(MAPPER.readValue(VALUE, Map.class))
                         .addHeadersItem(new Header().name("trace").value("1")))
                 .addRecordsItem(new AppendRecord().valueText("two").timestamp(OffsetDateTime.now()));
         AppendResponse first = append(batch);
@@ -78,9 +84,9 @@ public final class Script {
         equal("retryable", gap.getRetryable(), true);
         equal("expectedSeq", gap.getExpectedSeq(), 2L);
 
-        RecordList read = records.readRecords(topic, 0, 0L, null, null, null, null, null, null, 10, null, null, null, null, null, null);
+        RecordList read = records.readRecords(RecordsApi.APIReadRecordsRequest.newBuilder().topic(topic).partition(0).offset(0L).build());
         equal("highWatermark", read.getHighWatermark(), 2L);
-        equal("value", read.getRecords().get(0).getValue(), Map.of("n", 1.0));
+        equal("value", new ObjectMapper().writeValueAsString(read.getRecords().get(0).getValue()), VALUE);
         equal("headers", read.getRecords().get(0).getHeaders(), List.of(new Header().name("trace").value("1")));
         equal("valueText", read.getRecords().get(1).getValueText(), "two");
 
@@ -95,6 +101,10 @@ public final class Script {
         SnapshotVerification verified = snapshots.verifySnapshot(topic, 0, snapshot.getOffset());
         equal("match", verified.getMatch(), true);
         equal("differences", verified.getDifferences(), List.of());
+
+        webhooks.putSource(topic, new SourceRequest().preset(SourceRequest.PresetEnum.GITHUB).addSecretsItem("secret").addKeepHeadersItem("x-shop"));
+        Source source = webhooks.updateSource(topic, new UpdateSourceRequest().keyFrom("body:/id"));
+        equal("keepHeaders", source.getKeepHeaders(), List.of("x-shop"));
 
         topics.deleteTopic(topic, null);
         equal("code", problem(() -> topics.describeTopic(topic, null)).getCode(), ProblemCode.UNKNOWN_TOPIC);
