@@ -33,7 +33,9 @@ var guides = map[string]guide{
 }
 
 // ranElsewhere are the pages whose examples need more than a server, and have tests of their own.
-var ranElsewhere = map[string]bool{"bucket": true, "databases": true, "dead-letters": true, "move": true, "streams": true, "tutorial": true}
+var ranElsewhere = map[string]bool{
+	"bucket": true, "databases": true, "dead-letters": true, "move": true, "producers": true, "sdks": true, "streams": true, "tutorial": true,
+}
 
 var shellBlock = regexp.MustCompile("(?ms)^```sh\n(.*?)^```$")
 

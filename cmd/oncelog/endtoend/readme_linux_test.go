@@ -178,7 +178,7 @@ func (r *reader) run(commands string, env ...string) string {
 		r.t.Fatalf("%v:\n%s\n%.2000s", err, commands, out)
 	}
 	// The reader stays in one shell.
-	r.variables += strings.Join(regexp.MustCompile(`(?ms)^(\w+=\S+|\w+\(\) \{\n.*?^\})\n`).FindAllString(commands, -1), "")
+	r.variables += strings.Join(regexp.MustCompile(`(?ms)^(\w+=\S+|\w+\(\) \{\n.*?^\}|\w+\(\) \{ [^\n]*)\n`).FindAllString(commands, -1), "")
 	return string(out)
 }
 
@@ -230,6 +230,12 @@ func (r *reader) serve(commands string) {
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
+	r.directCurl()
+}
+
+// directCurl makes curl find localhost:8080 at r.url.
+func (r *reader) directCurl() {
+	r.t.Helper()
 	curl := "silent\nshow-error\nconnect-to = localhost:8080:" + strings.TrimPrefix(r.url, "http://") + "\n"
 	if err := os.WriteFile(filepath.Join(r.dir, ".curlrc"), []byte(curl), 0o600); err != nil {
 		r.t.Fatal(err)
@@ -240,7 +246,11 @@ func (r *reader) serve(commands string) {
 func (r *reader) prove(text string) {
 	r.t.Helper()
 	for _, step := range strings.Split(text, "$ ")[1:] {
-		command, want, _ := strings.Cut(step, "\n{")
+		command, want, answered := strings.Cut(step, "\n{")
+		if !answered {
+			r.run(command)
+			continue
+		}
 		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta("{"+strings.TrimSpace(want)), "…", ".*") + "\\s*$"
 		if out := r.run(command); !regexp.MustCompile(pattern).MatchString(out) {
 			r.t.Errorf("%s\nwrites %s\nnot    {%s", command, out, want)

@@ -1,0 +1,30 @@
+package endtoend
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
+)
+
+// TestProducersGuide: the guide's commands get the answers that it shows, even if the server is killed after each one.
+func TestProducersGuide(t *testing.T) {
+	t.Parallel()
+	page := testkit.Pages(t)["producers"]
+	r, g := newReader(t), newGateway(t)
+	r.url = g.url
+	r.directCurl()
+	r.run(shellBlock.FindStringSubmatch(page)[1])
+	for _, step := range regexp.MustCompile(`(?m)^\$ .*\n.*\n`).FindAllString(page, -1) {
+		r.prove(step)
+		g.restart(true)
+	}
+	if got := strings.Join(strings.Fields(g.oncelog("consume", "scans")), " "); got != `"a" "b" "c" "d"` {
+		t.Errorf("the topic has %s", got)
+	}
+
+	example := regexp.MustCompile("Of (\\d+) partitions, `(\\w+)` gets (\\d+)").FindStringSubmatch(page)
+	g.oncelog("topic", "create", "spread", "--partitions", example[1])
+	r.prove("$ curl 'localhost:8080/topics/spread/records?key=" + example[2] + "' -d 1\n" + `{…"partition":` + example[3] + ",…}")
+}
