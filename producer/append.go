@@ -26,8 +26,9 @@ const headerKey = "Idempotency-Key"
 
 // Append appends one batch in JSON form, as a whole or not at all. With PID, Epoch and BaseSeq the same
 // request may be sent as often as one likes; without them each one that arrives is stored.
-func (c *Client) Append(ctx context.Context, topic string, partition int, r openapi.AppendRequest) (openapi.AppendResponse, error) {
-	return send[openapi.AppendResponse](ctx, c, http.MethodPost, partitionPath(topic, partition, "batches"), r)
+func (c *Client) Append(ctx context.Context, topic string, partition int, r openapi.AppendRequest) (out openapi.AppendResponse, err error) {
+	err = c.upload(ctx, call{method: http.MethodPost, path: partitionPath(topic, partition, "batches"), json: r}, &out)
+	return out, err
 }
 
 // AppendBatch appends one batch in the binary form of package store/batch. A nil s makes it a plain
@@ -68,7 +69,7 @@ func (c *Client) appendBatch(ctx context.Context, topic string, partition int, r
 		}
 		return nil
 	}
-	_, err = c.do(ctx, r, &a)
+	err = c.upload(ctx, r, &a)
 	return a, err
 }
 
@@ -91,16 +92,27 @@ func (c *Client) Transaction(ctx context.Context, key string, t openapi.Transact
 	if key != "" {
 		r.header = http.Header{headerKey: {key}}
 	}
-	_, err = c.do(ctx, r, &out)
+	if len(t.Appends) > 0 {
+		err = c.upload(ctx, r, &out)
+	} else { // it renews leases, so it must not wait behind records
+		_, err = c.do(ctx, r, &out)
+	}
 	return out, err
 }
 
 // Tx collects what [Producer.Transact] commits. It is for one goroutine.
 type Tx struct {
-	ctx     context.Context //nolint:containedctx // that of Transact, during the call
-	p       *Producer
-	request openapi.TransactionRequest
-	appends map[place]int // index of the partition's append
+	ctx context.Context //nolint:containedctx // that of Transact, during the call
+	p   *Producer
+
+	// Both lists only grow, so package consumer can take back what a failed call has sent by restoring a copy of the Tx.
+	records []placedRecord
+	commits []openapi.TransactionCommit
+}
+
+type placedRecord struct {
+	place
+	record openapi.AppendRecord
 }
 
 // Send adds a record. It fails if the record cannot be stored or its topic is unknown.
@@ -113,20 +125,28 @@ func (tx *Tx) Send(r Record) error {
 	if e != nil {
 		return e
 	}
-	i, ok := tx.appends[at]
-	if !ok {
-		i = len(tx.request.Appends)
-		tx.appends[at] = i
-		tx.request.Appends = append(tx.request.Appends, openapi.TransactionAppend{Topic: at.topic, Partition: int64(at.partition)})
-	}
-	a := &tx.request.Appends[i]
-	a.Records = append(a.Records, toWire(&rec))
+	tx.records = append(tx.records, placedRecord{at, toWire(&rec)})
 	return nil
+}
+
+// request returns the transaction, with one append for each partition.
+func (tx *Tx) request() openapi.TransactionRequest {
+	q, index := openapi.TransactionRequest{Commits: tx.commits}, map[place]int{}
+	for _, r := range tx.records {
+		i, ok := index[r.place]
+		if !ok {
+			i = len(q.Appends)
+			index[r.place] = i
+			q.Appends = append(q.Appends, openapi.TransactionAppend{Topic: r.topic, Partition: int64(r.partition)})
+		}
+		q.Appends[i].Records = append(q.Appends[i].Records, r.record)
+	}
+	return q
 }
 
 // Commit adds the position of a consumer. Package consumer does this by itself.
 func (tx *Tx) Commit(c openapi.TransactionCommit) {
-	tx.request.Commits = append(tx.request.Commits, c)
+	tx.commits = append(tx.commits, c)
 }
 
 // Transact calls f, which collects records, and then stores them all or none. If f returns an
@@ -136,11 +156,11 @@ func (tx *Tx) Commit(c openapi.TransactionCommit) {
 // timeout ends. Records of [Producer.Send] are not part of the transaction, and may be stored
 // before or after it.
 func (p *Producer) Transact(ctx context.Context, f func(*Tx) error) error {
-	tx := &Tx{ctx: ctx, p: p, appends: map[place]int{}}
+	tx := &Tx{ctx: ctx, p: p}
 	if err := f(tx); err != nil {
 		return err
 	}
-	if len(tx.request.Appends)+len(tx.request.Commits) == 0 {
+	if len(tx.records)+len(tx.commits) == 0 {
 		return nil
 	}
 	if e := p.refusing(); e != nil {
@@ -148,12 +168,15 @@ func (p *Producer) Transact(ctx context.Context, f func(*Tx) error) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, p.cfg.deliveryTimeout, CodeDeliveryTimeout)
 	defer cancel()
-	key, maybe := "", false
-	if len(tx.request.Appends) > 0 {
+	request, key, maybe := tx.request(), "", false
+	if len(tx.records) > 0 {
 		key = rand.Text()
 	}
 	err := retry(ctx, p.cfg.backoff, func() error {
-		_, err := p.client.Transaction(ctx, key, tx.request)
+		_, err := p.client.Transaction(ctx, key, request)
+		if e := asError(err); judge(e) == splittable {
+			e.Outcome = openapi.NotApplied // also if a proxy says so
+		}
 		maybe = maybe || OutcomeOf(err) == openapi.Unknown
 		return err
 	})

@@ -20,6 +20,8 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer/internal/uplink"
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
@@ -34,6 +36,7 @@ type Client struct {
 	caFile    string          // of a transport made here
 	header    http.Header
 	timeout   time.Duration
+	uplink    *uplink.Line
 	token     func(context.Context) (string, error)
 	zstd      *zstd.Encoder // of appended batches, nil: as they are
 
@@ -70,7 +73,7 @@ func NewClient(rawURL string, opts ...ClientOption) (*Client, error) {
 	case c.timeout < 0:
 		return nil, errors.New("producer: a request timeout must not be negative; 0 switches it off")
 	}
-	c.base = strings.TrimRight(u.String(), "/")
+	c.base, c.uplink = strings.TrimRight(u.String(), "/"), uplink.New(c.timeout)
 	if c.http.Transport == nil {
 		if err := c.trustCAFile(); err != nil {
 			return nil, err
@@ -99,6 +102,15 @@ type call struct {
 	extra  time.Duration // on top of the timeout, for long polls
 	fits   func() error  // nil, or says what is wrong with the decoded answer
 	id     string        // of the request in the server's log; set when it is sent
+	late   *time.Timer   // ends the request; nil: no timeout
+}
+
+// encode makes the body of a request in JSON, unless that has been done.
+func (r *call) encode() (err error) {
+	if r.json != nil && r.body == nil {
+		r.body, err = json.Marshal(r.json)
+	}
+	return err
 }
 
 // path joins segments to an escaped path.
@@ -122,12 +134,11 @@ type answer struct {
 
 // do sends r and decodes a 2xx answer into out, unless out is nil. Every failure is an [*Error].
 func (c *Client) do(ctx context.Context, r call, out any) (answer, error) {
-	var late *time.Timer
 	if c.timeout > 0 {
 		limited, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
-		late = time.AfterFunc(c.timeout+r.extra, func() { cancel(CodeRequestTimeout) })
-		defer late.Stop()
+		r.late = time.AfterFunc(c.timeout+r.extra, func() { cancel(CodeRequestTimeout) })
+		defer r.late.Stop()
 		ctx = limited
 	}
 	resp, err := c.open(ctx, &r)
@@ -135,7 +146,7 @@ func (c *Client) do(ctx context.Context, r call, out any) (answer, error) {
 		return answer{}, err
 	}
 	defer resp.Body.Close()
-	body := arriving{resp.Body, late, c.timeout}
+	body := moving{resp.Body, r.late, c.timeout}
 	switch out := out.(type) { // the whole body is read, so that the connection can be used again
 	case nil:
 		_, err = io.Copy(io.Discard, body)
@@ -158,18 +169,38 @@ func (c *Client) do(ctx context.Context, r call, out any) (answer, error) {
 	return answer{status: resp.StatusCode, header: resp.Header}, nil
 }
 
-// arriving is the body of an answer. Each part of it gives the next one the whole timeout: over a slow line, a reader
-// would otherwise ask for the same records for ever.
-type arriving struct {
+// upload is do for a request with records. It first waits for its turn on the line.
+func (c *Client) upload(ctx context.Context, r call, out any) error {
+	if err := r.encode(); err != nil {
+		return r.unsent(err)
+	}
+	leave, err := c.uplink.Enter(ctx, len(r.body))
+	if err != nil {
+		e := r.failed(ctx, Error{Code: CodeRequestTimeout, Err: err})
+		e.Outcome = openapi.NotApplied
+		return e
+	}
+	_, err = c.do(ctx, r, out)
+	leave(err == nil)
+	return err
+}
+
+// largeBody is the size from which sending a body counts as progress. net/http sends smaller ones with fewer writes if they
+// are not wrapped.
+const largeBody = 32 << 10
+
+// moving is the body of a request or an answer. Each part of it gives the next one the whole timeout: over a slow line, the
+// same records would otherwise be sent again for ever.
+type moving struct {
 	io.Reader
 	late    *time.Timer // nil: no timeout
 	timeout time.Duration
 }
 
-func (a arriving) Read(b []byte) (int, error) {
-	n, err := a.Reader.Read(b)
-	if n > 0 && a.late != nil {
-		a.late.Reset(a.timeout)
+func (m moving) Read(b []byte) (int, error) {
+	n, err := m.Reader.Read(b)
+	if n > 0 && m.late != nil {
+		m.late.Reset(m.timeout)
 	}
 	return n, err
 }
@@ -205,15 +236,15 @@ func (c *Client) request(ctx context.Context, r *call) (*http.Request, error) {
 	if len(r.query) > 0 {
 		u += "?" + r.query.Encode()
 	}
-	if r.json != nil {
-		var err error
-		if r.body, err = json.Marshal(r.json); err != nil {
-			return nil, err
-		}
+	if err := r.encode(); err != nil {
+		return nil, err
 	}
 	req, err := http.NewRequestWithContext(ctx, r.method, u, bytes.NewReader(r.body))
 	if err != nil {
 		return nil, err
+	}
+	if len(r.body) >= largeBody {
+		req.Body = io.NopCloser(moving{req.Body, r.late, c.timeout})
 	}
 	maps.Copy(req.Header, c.header)
 	req.Header.Set("Accept", "application/json, application/problem+json")
@@ -261,8 +292,9 @@ func WithHTTPClient(h *http.Client) ClientOption {
 // WithTLSConfig sets certificates and the like for https URLs.
 func WithTLSConfig(t *tls.Config) ClientOption { return func(c *Client) { c.tls = t } }
 
-// WithRequestTimeout bounds how long each request may take until the answer begins, and then how long the answer may
-// pause; 0 means no bound. A long poll has its waiting time on top. Default: 30 s.
+// WithRequestTimeout bounds how long a request may make no progress, while it is sent, waits, or gets its answer; 0 means no
+// bound. A long poll has its waiting time on top. On a thin line, appends take turns, and the time of each begins with its
+// turn. Default: 30 s.
 func WithRequestTimeout(d time.Duration) ClientOption { return func(c *Client) { c.timeout = d } }
 
 // WithHeader adds a header field to every request.

@@ -69,7 +69,7 @@ func (c *Client) AppendEach(ctx context.Context, topic string, e EachRequest) (o
 		}
 		return nil
 	}
-	_, err = c.do(ctx, r, &out)
+	err = c.upload(ctx, r, &out)
 	return out, err
 }
 

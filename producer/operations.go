@@ -152,17 +152,24 @@ func (c *Client) Roll(ctx context.Context, topic string, partition int) (openapi
 	return send[openapi.Partition](ctx, c, http.MethodPost, partitionPath(topic, partition, "roll"), nil)
 }
 
+// askForID makes a request that may issue a producer id, and asks for a random one. A server that has lost its disk would
+// otherwise issue the same id again, and take the records of one program for the retries of another.
+func askForID[T any](ctx context.Context, c *Client, method, path string) (out T, err error) {
+	_, err = c.do(ctx, call{method: method, path: path, header: http.Header{"Prefer": {"random-id"}}}, &out)
+	return out, err
+}
+
 // AllocateProducer returns a producer id that nobody has had before, with epoch 0. A lost answer costs
 // nothing but an id.
 func (c *Client) AllocateProducer(ctx context.Context) (openapi.ProducerID, error) {
-	return send[openapi.ProducerID](ctx, c, http.MethodPost, path("producers"), nil)
+	return askForID[openapi.ProducerID](ctx, c, http.MethodPost, path("producers"))
 }
 
 // ClaimProducer claims a named producer: its answer gives the epoch that may write from now on, and
 // where the producer stands in each partition. Whoever held the name is fenced. If the answer is lost,
 // claim again.
 func (c *Client) ClaimProducer(ctx context.Context, name string) (openapi.Producer, error) {
-	return send[openapi.Producer](ctx, c, http.MethodPut, path("producers", name), nil)
+	return askForID[openapi.Producer](ctx, c, http.MethodPut, path("producers", name))
 }
 
 // DeleteProducer forgets a named producer. The name then starts anew.

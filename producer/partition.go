@@ -29,8 +29,7 @@ type partition struct {
 
 	unchecked bool // see maySend
 
-	failure atomic.Pointer[Error] // of a record, until CloseTopic has reported it
-	retired atomic.Bool           // the producer has forgotten the topic; set under mu
+	retired atomic.Bool // the producer has forgotten the topic; set under mu
 
 	mu       sync.Mutex  // guards what follows
 	queue    []*outBatch // to be sent for the first time, oldest first
@@ -318,7 +317,7 @@ func (w *partition) finish(b *outBatch, r result) {
 		}
 	}
 	if r.err != nil {
-		w.failure.CompareAndSwap(nil, r.err)
+		w.p.noteFailure(w.topic, r.err)
 		if w.p.cfg.name != "" {
 			w.p.cancel(r.err)
 		}

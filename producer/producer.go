@@ -22,6 +22,7 @@ type Producer struct {
 	asking *semaphore.Weighted // look-ups of topics at a time
 	ids    identities
 	counts counts
+	failed sync.Map // by topic: the first error of a record, until CloseTopic has reported it
 
 	ctx     context.Context         //nolint:containedctx // the producer's own lifetime
 	cancel  context.CancelCauseFunc // stops everything, for the reason given

@@ -146,7 +146,8 @@ func (l *sequenced) foundStored(b *outBatch, s openapi.PartitionProducer) {
 func (l *sequenced) notFound(b *outBatch, now time.Time) {
 	followed := slices.ContainsFunc(l.batches, func(o *outBatch) bool { return o != b && !o.reported && o.mayBeStored() })
 	switch {
-	case b.refusal != nil && b.refusal.Code == CodeTooLarge && !b.reported && l.split(b, b.refusal):
+	case judge(b.refusal) == splittable:
+		l.tooLarge(b)
 	case b.refusal != nil:
 		l.undecidable(b)
 	case followed:
@@ -154,6 +155,18 @@ func (l *sequenced) notFound(b *outBatch, now time.Time) {
 	default:
 		b.state = hole
 	}
+}
+
+// tooLarge splits or ends a batch that was refused for its size after an earlier request had been lost. That request
+// is just as large, so nothing can be stored behind it, and the batches that follow may get new sequences.
+func (l *sequenced) tooLarge(b *outBatch) {
+	if !b.reported && l.split(b, b.refusal) {
+		return
+	}
+	own := *b.refusal
+	own.Outcome = openapi.Unknown
+	l.fail(b, &own)
+	b.state = hole
 }
 
 // undecidable ends a batch that was refused after the answer to an earlier request had been lost, and

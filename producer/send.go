@@ -36,7 +36,11 @@ func (p *Producer) SendFunc(ctx context.Context, r Record, done func(Ack, error)
 // send fails only for records that were not taken.
 func (p *Producer) send(ctx context.Context, r *Record, done func(Ack, error)) (f Future, err *Error) {
 	defer func() {
-		if err != nil && p.cfg.name != "" {
+		if err == nil {
+			return
+		}
+		p.noteFailure(r.Topic, err)
+		if p.cfg.name != "" {
 			err = p.missing(r.Topic, err)
 		}
 	}()

@@ -97,17 +97,11 @@ func (c *Client) withUntilClosed(untilClosed *bool, request func() error) error 
 // If one of the topic's records has failed, it returns that error and leaves the topic open, because followers
 // would take what is stored for the whole stream. Calling it again closes the topic all the same.
 func (p *Producer) CloseTopic(ctx context.Context, name string) error {
-	senders := p.sendersOf(name)
-	if err := flush(ctx, senders); err != nil {
+	if err := flush(ctx, p.sendersOf(name)); err != nil {
 		return err
 	}
-	var failure error
-	for _, w := range senders {
-		if e := w.failure.Swap(nil); e != nil {
-			failure = e
-		}
-	}
-	if failure != nil {
+	noted, _ := p.failed.LoadAndDelete(name)
+	if failure, ok := noted.(*Error); ok {
 		return failure
 	}
 	return retry(ctx, p.cfg.backoff, func() error {
@@ -115,6 +109,9 @@ func (p *Producer) CloseTopic(ctx context.Context, name string) error {
 		return err
 	})
 }
+
+// noteFailure remembers for CloseTopic that a record has failed, or that Send has not taken it.
+func (p *Producer) noteFailure(topic string, err *Error) { p.failed.LoadOrStore(topic, err) }
 
 // isNewStream reports whether a topic is under a stream prefix and has not been looked up yet. Send does not wait for
 // such a topic, or one goroutine could begin only a few streams a second. The caller holds mu.
@@ -182,6 +179,7 @@ func (p *Producer) forget(topic string, closed bool, idle map[*partition]int64) 
 	maps.DeleteFunc(p.starts, func(at place, _ start) bool { return at.topic == topic && p.partitions[at] == nil })
 	delete(p.topics, topic)
 	delete(p.sources, topic)
+	p.failed.Delete(topic)
 	p.hasClosed = p.hasClosed || closed
 }
 
