@@ -17,19 +17,16 @@ const (
 	// maxBytes limits the records of a claim or a read. If many workers share a slow line, their leases would otherwise end
 	// before the records have arrived.
 	maxBytes = 256 << 10
-	// releaseTime is how long a worker tries to give a partition back.
+	// releaseTime is how long a worker waits for the answer to a release, unless writes are slower.
 	releaseTime = 2 * time.Second
 )
-
-// errOverdue ends the retries of a claim. After an outage, it would otherwise take the worker's own partitions from it.
-var errOverdue = errors.New("consumer: a lease must be renewed first")
 
 // claims is the part of a worker that gets partitions and gives them back. A claim releases what its member holds, so each
 // lease has a member name of its own.
 type claims struct {
 	claiming int             // under way
-	claimed  bool            // one has succeeded
-	lastGain time.Time       // when one last brought a partition
+	gained   bool            // the last one has brought a partition
+	server   *abilities      // nil until one has succeeded
 	from     string          // where the consumer begins if a claim has to create it
 	members  map[string]bool // the names that are in use or spent
 	spent    []string        // the names that may hold a partition which is to be given back
@@ -51,13 +48,14 @@ func (w *worker) nextMember() (member string) {
 	return member
 }
 
-// gaining reports whether writes are slow, and claims keep bringing partitions.
-func (w *worker) gaining() bool { return w.slowInARow > 0 && !w.reached(w.lastGain.Add(2*w.lastTook)) }
-
-// claimIfWanted starts a claim unless one is under way. A worker that is gaining has two: with one, the round trip between
-// them would make each miss a write of the bucket.
+// claimIfWanted starts a claim unless one is under way. While slow claims keep bringing partitions, there are two: with
+// one, the round trip between them would make each miss a write of the bucket.
 func (w *worker) claimIfWanted() {
-	if w.claiming > 1 || w.claiming == 1 && !w.gaining() || w.stopped() || w.anyOverdue() {
+	most := 1
+	if w.gained && w.writeTime >= slowCommit {
+		most = 2
+	}
+	if w.claiming >= most || w.stopped() || w.anyLease(w.overdue) {
 		return
 	}
 	limit, waits := w.style.wantsClaim()
@@ -66,7 +64,7 @@ func (w *worker) claimIfWanted() {
 	}
 	// If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end has
 	// moved, so only the first claim may count from there.
-	from, first := w.from, !w.claimed
+	from, server := w.from, w.server
 	q := openapi.ClaimRequest{
 		Member: w.nextMember(), From: from, UntilClosed: true,
 		Limit: &limit, TTLMs: new(w.Lease.Milliseconds()), MaxBytes: new(maxBytes),
@@ -82,38 +80,50 @@ func (w *worker) claimIfWanted() {
 	}
 	w.claiming++
 	w.spawn(func() func() {
-		got, err := w.claimWithRetries(q, first)
-		return func() {
-			if w.claiming--; err == nil {
-				w.from, w.claimed = from, true
+		var got []producer.Claim
+		overdue := false
+		err := w.Retry(w.starting, func() (err error) {
+			w.update(func() { overdue = w.anyLease(w.overdue) })
+			switch {
+			case overdue: // after an outage, the claim would take the worker's own partitions from it
+			case server == nil:
+				got, server, err = w.firstClaim(&q)
+			default:
+				got, err = w.claim(q)
 			}
-			w.receiveClaim(q.Member, got, err)
+			return err
+		})
+		return func() {
+			w.claiming--
+			if w.gained = len(got) > 0; err == nil {
+				w.from, w.server = from, server
+			}
+			if overdue {
+				w.spent = append(w.spent, q.Member)
+			} else {
+				w.receiveClaim(q.Member, got, err)
+			}
 		}
 	})
 }
 
-// claimWithRetries claims. The first claim of a worker also waits for a missing topic.
-func (w *worker) claimWithRetries(q openapi.ClaimRequest, first bool) (got []producer.Claim, err error) {
-	gaveUp := false
-	err = w.Retry(w.starting, func() (err error) {
-		w.mu.Lock()
-		gaveUp = w.anyOverdue()
-		w.mu.Unlock()
-		if gaveUp {
-			return nil
-		}
-		if got, err = w.claim(q); first && errors.Is(err, producer.CodeUnknownTopic) {
-			q.From = producer.Earliest // all its records come after this worker's start
-			if _, err = w.client.AwaitTopic(w.starting, w.Topic); err == nil {
-				got, err = w.claim(q)
-			}
-		}
-		return err
-	})
-	if gaveUp {
-		return nil, errOverdue
+// firstClaim also asks what the server can do, and waits for a missing topic.
+func (w *worker) firstClaim(q *openapi.ClaimRequest) ([]producer.Claim, *abilities, error) {
+	server, err := w.askAbilities(w.starting)
+	if err != nil {
+		return nil, nil, err
 	}
-	return got, err
+	got, err := w.claim(*q)
+	if errors.Is(err, producer.CodeUnknownTopic) {
+		q.From = producer.Earliest // all its records come after this worker's start
+		if _, err = w.client.AwaitTopic(w.starting, w.Topic); err == nil {
+			got, err = w.claim(*q)
+		}
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return got, server, nil
 }
 
 // claim makes one request. When the worker stops, it first tells the server and then hangs up. The
@@ -124,7 +134,7 @@ func (w *worker) claim(q openapi.ClaimRequest) (got []producer.Claim, err error)
 	left := make(chan struct{})
 	stop := context.AfterFunc(w.starting, func() {
 		defer close(left)
-		_ = w.release(w.starting, q.Member, q.From) // it is tried once more, as a spent name
+		_ = w.release(w.writing, q.Member, q.From, releaseTime) // it is tried once more, as a spent name
 		hangUp()
 	})
 	defer func() {
@@ -152,7 +162,7 @@ func (w *worker) receiveClaim(member string, got []producer.Claim, err error) {
 		}
 	}
 	w.spent = append(w.spent, member)
-	if !w.stopped() && !errors.Is(err, errOverdue) {
+	if !w.stopped() {
 		w.fail(&w.err, err)
 	}
 }
@@ -163,7 +173,7 @@ func (w *worker) hold(member string, c *producer.Claim) error {
 	if err != nil {
 		return fmt.Errorf("partition %d: the claim's done: %w", c.Partition, err)
 	}
-	first := &page{from: c.NextOffset, next: c.NextOffset, records: c.Stored, arrived: time.Now()}
+	first := &page{from: c.NextOffset, next: c.NextOffset, records: c.Stored, arrived: w.now}
 	if len(c.Stored) > 0 { // or they were trimmed or erased
 		first.from = c.Stored[0].Offset
 	}
@@ -171,12 +181,12 @@ func (w *worker) hold(member string, c *producer.Claim) error {
 	isNew := l == nil || !w.adopt(l, first.from)
 	if isNew {
 		l = w.newLease(c.Partition)
-		l.cursor, l.trimmed = c.Cursor, c.Trimmed
+		l.cursor, l.readTo, l.trimmed = c.Cursor, c.NextOffset, c.Trimmed
 		w.reportTrimmed(l)
 	}
 	l.member, l.generation, l.renewed = member, c.Generation, first.arrived
 	l.confirm(progress{first.from, done.From(first.from)})
-	if w.lastWork, w.lastGain = first.arrived, first.arrived; len(c.Stored) == 0 {
+	if w.lastWork = w.now; len(c.Stored) == 0 {
 		l.touch() // or the same claim would come again and again
 	}
 	if isNew {
@@ -205,9 +215,9 @@ func (w *worker) adopt(l *lease, first int64) bool {
 // releaseSpent gives back what the spent names hold, so that others need not wait for those leases to end.
 func (w *worker) releaseSpent() {
 	for _, member := range w.spent {
-		from := w.from
+		from, timeout := w.from, max(releaseTime, 2*w.writeTime)
 		w.spawn(func() func() {
-			err := w.release(w.starting, member, from)
+			err := w.release(w.writing, member, from, timeout)
 			if retryable(err) {
 				sleep(w.starting, releaseTime)
 			}
@@ -226,10 +236,10 @@ func (w *worker) releaseSpent() {
 	w.spent = nil
 }
 
-// release gives back what a member holds, even if ctx has ended. It fails with [producer.CodeTopicClosed] if the consumer
+// release gives back what a member holds. It fails with [producer.CodeTopicClosed] if the consumer
 // has committed all of a closed topic.
-func (j *job) release(ctx context.Context, member, from string) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
+func (j *job) release(ctx context.Context, member, from string, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	_, err := j.client.Claim(ctx, j.Topic, j.Name, openapi.ClaimRequest{Member: member, MaxPartitions: new(0), From: from, UntilClosed: true})
 	return err

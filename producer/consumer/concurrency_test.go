@@ -144,7 +144,7 @@ func (v *virtual) rewriting(old, replacement string) {
 	}
 	v.serve = func(r *http.Request) (*http.Response, error) {
 		r = r.Clone(r.Context())
-		r.Body = rewritten(r.Body)
+		r.Body, r.GetBody, r.ContentLength = rewritten(r.Body), nil, 0
 		resp, err := serve(r)
 		if err == nil {
 			resp.Body = rewritten(resp.Body)
@@ -172,7 +172,7 @@ func TestRefusedRangesLeaveThePosition(t *testing.T) {
 func TestRefusedCommitEndsConcurrentWork(t *testing.T) {
 	withVirtual(t, 1, func(t *testing.T, v *virtual) {
 		v.send(0, keys(1000, 10)...)
-		v.rewriting(`"generation":1}`, `"generation":0}`)
+		v.rewriting(`"generation":1,"within"`, `"generation":0,"within"`)
 		err := <-v.start(consumer.Consumer{Concurrency: 2}, taking(time.Second)).ended
 		if err == nil || !strings.Contains(err.Error(), "may come again") || len(v.calls) > 10 {
 			t.Errorf("%v after %d calls", err, len(v.calls))
@@ -234,7 +234,7 @@ func TestManyRangesAreCommittedRarelyAndOnce(t *testing.T) {
 			v.send(0, "1")
 			time.Sleep(200 * time.Millisecond)
 		}
-		if commits.Load() != 5 || longest.Load() > 100 {
+		if commits.Load() != 5 || longest.Load() > 200 {
 			t.Errorf("%d commits in 20 s, of up to %d bytes", commits.Load(), longest.Load())
 		}
 		if _ = w.stop(); v.position(0).Lag != 700 {

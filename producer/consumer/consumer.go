@@ -99,7 +99,8 @@ var errFinished = errors.New("consumer: finished")
 // Run calls handle with records of one partition at a time, and commits them when it returns
 // nil. It stops when handle or the commit fails, with that error, or when ctx ends. The context of
 // handle also ends when the partition is lost to another worker. Run returns nil when the topic is
-// closed and all of it is committed. It waits for a missing topic as [producer.Client.AwaitTopic] does.
+// closed and all of it is committed. It waits for a missing topic as [producer.Client.AwaitTopic] does. Once it is
+// stopped and its calls have ended, it waits at most ten seconds for the server.
 //
 // With Concurrency, the first error stops new calls. Run then waits for the calls under way, commits those that have
 // returned nil, and returns that error. With retries, such as a DeadLetterTopic, no error of handle stops it.
@@ -109,22 +110,26 @@ func (c Consumer) Run(ctx context.Context, client *producer.Client, handle func(
 	}
 	return c.run(ctx, client, func(w *worker) error {
 		if c.Concurrency > 1 {
-			return runPool(w, handle)
+			return w.run(newPool(w, handle))
 		}
-		return runSerial(w, func(s *serial, p *piece) { s.handle(p, handle) })
+		s := newSerial(w)
+		s.do = func(p *piece) { s.handle(p, handle) }
+		return w.run(s)
 	})
 }
 
 // Transact is like Run for handlers whose results are records. What they send by tx is stored in
 // one transaction with the commit: each record read has its results stored exactly once, and for
-// each partition read they are stored in order. Several calls may share a transaction; see MaxRecords. If one of
-// them fails, or the results are too many for one transaction, handle is called again with fewer records.
+// each partition read they are stored in order. Several calls may share a transaction; see MaxRecords. What a failed
+// call has sent is dropped. If the results are too many for one transaction, handle is called again with fewer records.
 func (c Consumer) Transact(ctx context.Context, p *producer.Producer, handle func(ctx context.Context, tx *producer.Tx, records []producer.Stored) error) error {
 	if err := c.check(true); err != nil {
 		return err
 	}
 	return c.run(ctx, p.Client(), func(w *worker) error {
-		return runSerial(w, func(s *serial, first *piece) { transactor{s, p, handle}.begin(first) })
+		s := newSerial(w)
+		s.do, s.transacts = transactor{s, p, handle}.transact, true
+		return w.run(s)
 	})
 }
 
@@ -152,7 +157,6 @@ type job struct {
 
 	retries          bool // an error of the handler does not end the run
 	letterPartitions int  // of DeadLetterTopic
-	maxDoneRanges    int  // of the server, with Concurrency; 0 if it does not say
 }
 
 // run starts the workers, and waits for them.
@@ -195,10 +199,7 @@ func (c Consumer) newJob(ctx context.Context, client *producer.Client) *job {
 
 // prepare asks the server what the settings need. named says that an earlier run may have had the same Member.
 func (j *job) prepare(ctx context.Context, named bool) (err error) {
-	if j.Concurrency > 1 {
-		err = j.Retry(ctx, func() error { return j.askLimits(ctx) })
-	}
-	if err == nil && j.DeadLetterTopic != "" {
+	if j.DeadLetterTopic != "" {
 		err = j.Retry(ctx, func() error { return j.checkLetterTopic(ctx) })
 	}
 	if err == nil && named {
@@ -207,16 +208,24 @@ func (j *job) prepare(ctx context.Context, named bool) (err error) {
 	return err
 }
 
-func (j *job) askLimits(ctx context.Context) error {
+// abilities is what a worker needs to know of its server.
+type abilities struct {
+	commitWithin  bool // a commit may have a cursor; older servers refuse that
+	maxDoneRanges int  // 0 if it does not say
+}
+
+func (j *job) askAbilities(ctx context.Context) (*abilities, error) {
 	limits, err := j.client.Limits(ctx)
-	if err == nil && !slices.Contains(limits.Capabilities, "done") {
-		return &producer.Error{
+	switch {
+	case retryable(err), err != nil && j.Concurrency > 1: // a serial worker also runs behind a proxy that hides this route
+		return nil, err
+	case j.Concurrency > 1 && !slices.Contains(limits.Capabilities, "done"):
+		return nil, &producer.Error{
 			Code: producer.CodeUnsupported, Outcome: openapi.NotApplied,
 			Detail: "the server lacks the capability done, which Concurrency needs; it needs release 0.7 or later",
 		}
 	}
-	j.maxDoneRanges = int(limits.MaxDoneRanges)
-	return err
+	return &abilities{slices.Contains(limits.Capabilities, "commit-within"), int(limits.MaxDoneRanges)}, nil
 }
 
 // releaseEarlierRun releases what is held under this run's names. An earlier run may have held a partition under a name
@@ -231,7 +240,7 @@ func (j *job) releaseEarlierRun(ctx context.Context) error {
 	for _, member := range now.Holders {
 		if ours.MatchString(member) {
 			releases.Go(func() error {
-				if err := j.release(ctx, member, j.From); retryable(err) {
+				if err := j.release(ctx, member, j.From, j.Lease); retryable(err) {
 					return err
 				}
 				return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -14,30 +15,32 @@ import (
 func TestFencedCommitIsReported(t *testing.T) {
 	for _, how := range []string{"Run", "Transact"} {
 		t.Run(how, func(t *testing.T) {
-			p := serve(t)
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			var reported error
-			c := consumer.Consumer{Topic: "in", Name: "c", Fenced: func(_ int, err error) { reported = err; cancel() }}
-			loseClaim := func(ctx context.Context, _ []producer.Stored) error {
-				_, err := p.Client().Claim(ctx, "in", "c", openapi.ClaimRequest{Member: "m-0", MaxPartitions: new(0)})
-				if err == nil {
-					_, err = p.Client().Claim(ctx, "in", "c", openapi.ClaimRequest{Member: "other", MaxPartitions: new(4)})
+			synctest.Test(t, func(t *testing.T) {
+				p := serve(t)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				var reported error
+				c := consumer.Consumer{Topic: "in", Name: "c", Fenced: func(_ int, err error) { reported = err; cancel() }}
+				loseClaim := func(ctx context.Context, _ []producer.Stored) error {
+					_, err := p.Client().Claim(ctx, "in", "c", openapi.ClaimRequest{Member: "m-0", MaxPartitions: new(0)})
+					if err == nil {
+						_, err = p.Client().Claim(ctx, "in", "c", openapi.ClaimRequest{Member: "other", MaxPartitions: new(4)})
+					}
+					return err
 				}
-				return err
-			}
-			c.Member = "m"
-			var err error
-			if how == "Run" {
-				err = c.Run(ctx, p.Client(), loseClaim)
-			} else {
-				err = c.Transact(ctx, p, func(ctx context.Context, _ *producer.Tx, records []producer.Stored) error {
-					return loseClaim(ctx, records)
-				})
-			}
-			if !errors.Is(err, context.Canceled) || !errors.Is(reported, producer.CodeConsumerFenced) {
-				t.Errorf("it ended with %v, and reported %v", err, reported)
-			}
+				c.Member = "m"
+				var err error
+				if how == "Run" {
+					err = c.Run(ctx, p.Client(), loseClaim)
+				} else {
+					err = c.Transact(ctx, p, func(ctx context.Context, _ *producer.Tx, records []producer.Stored) error {
+						return loseClaim(ctx, records)
+					})
+				}
+				if !errors.Is(err, context.Canceled) || !errors.Is(reported, producer.CodeConsumerFenced) {
+					t.Errorf("it ended with %v, and reported %v", err, reported)
+				}
+			})
 		})
 	}
 }

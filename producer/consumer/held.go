@@ -46,7 +46,6 @@ type held struct {
 	fewer     int           // the most letters in the next transaction, if the last one was refused
 
 	turnBegan, drainBegan time.Time
-	rival                 bool // a partition had records and no holder
 }
 
 type taken struct {
@@ -59,6 +58,8 @@ type span struct{ from, records int64 }
 
 // idle reports whether no record is open, and none is left to read.
 func (h *held) idle() bool { return h.window.Len() == 0 && h.window.Next() >= h.end }
+
+func (h *held) draining() bool { return !h.drainBegan.IsZero() }
 
 // readsPastRun reports whether no untried record is ready, but one may be further on.
 func (h *held) readsPastRun() bool {
@@ -112,7 +113,7 @@ func (h *held) readOn() {
 	switch {
 	case h.readsOn, h.lease.returning, h.window.Room() == 0, atEnd && h.closed:
 		return
-	case h.window.CanTake(false) && (!h.window.Wary() || !h.pool.reached(h.lastReadOn.Add(readAheadPause))):
+	case h.window.CanTake(false) && (!h.window.Wary() || h.pool.since(h.lastReadOn) < readAheadPause):
 		return
 	}
 	q := producer.Read{Limit: pageRecords, MaxBytes: maxBytes}
@@ -139,8 +140,9 @@ func (h *held) receive(p *page) {
 func (h *held) takePlace() bool {
 	p := h.pool
 	mayRetry := window.MayRetry(p.retrying, p.Concurrency)
-	if !h.window.CanTake(mayRetry) || !p.mayStart(h.lease) || !h.drainBegan.IsZero() || len(h.letters) >= maxLetters ||
-		h.window.Braked() && !p.reached(h.lastStart.Add(brakeTime)) {
+	braked := h.window.Braked() && p.since(h.lastStart) < brakeTime
+	paused := braked || h.draining() || len(h.letters) >= maxLetters
+	if paused || !h.window.CanTake(mayRetry) || !p.mayStart(h.lease) {
 		return false
 	}
 	offset, retry, _ := h.window.Take(mayRetry)
@@ -247,7 +249,7 @@ func (h *held) finish(r *producer.Stored, err error) {
 			return
 		}
 		if len(h.letters) == 0 {
-			h.lease.awaited = true
+			h.lease.awaited = h.lease.dirty
 		}
 		h.letters = append(h.letters, p.newLetter(h.lease, r, err))
 		h.lease.calls++
@@ -262,11 +264,11 @@ func (h *held) wakeAfter(offset int64, delay time.Duration) {
 // ranges have room for the letters' offsets.
 func (h *held) storeLetters() {
 	p, l := h.pool, h.lease
-	if len(h.letters) == 0 || l.committing || l.awaited && l.dirty || l.doubted {
+	if len(h.letters) == 0 || l.committing || l.awaited || l.doubted {
 		return
 	}
 	most := maxLetters
-	if p.maxDoneRanges == 0 { // an older server would not list letters that share a transaction
+	if p.server.maxDoneRanges == 0 { // an older server would not list letters that share a transaction
 		most = 1
 	} else if h.fewer > 0 {
 		most = h.fewer

@@ -18,7 +18,8 @@ type lease struct {
 	partition  int
 	member     string
 	generation int64
-	cursor     string // of the claim; "" before release 0.8
+	cursor     string // of the furthest read, by which the server callbacks that it has lost those records; "" before release 0.8
+	readTo     int64  // the offset of cursor
 
 	calling context.Context // that of the handler, which also ends with the lease
 	reading context.Context // which ends with the lease, or when the worker stops
@@ -37,6 +38,7 @@ type lease struct {
 	dirtySince  time.Time
 	awaited     bool      // something waits for the next commit
 	committing  bool      // a lease has one commit at a time, so that its position never goes back
+	saving      bool      // that commit has progress, and is not a mere renewal
 	transacting bool      // a transaction is moving the position, which a renewal may then find ahead of its own
 	doubted     bool      // a commit was fenced while the lease was overdue; see worker.adopt
 	notBefore   time.Time // of the next commit
@@ -64,11 +66,11 @@ func (l *lease) touch() {
 }
 
 // overdue reports whether renewals have failed for so long that another worker may have the partition soon.
-func (w *worker) overdue(l *lease) bool { return time.Since(l.renewed) > w.Lease*2/3 }
+func (w *worker) overdue(l *lease) bool { return w.since(l.renewed) > w.Lease*2/3 }
 
-func (w *worker) anyOverdue() bool {
+func (w *worker) anyLease(is func(*lease) bool) bool {
 	for _, l := range w.leases {
-		if w.overdue(l) {
+		if is(l) {
 			return true
 		}
 	}
@@ -83,7 +85,7 @@ func (w *worker) mayStart(l *lease) bool {
 // lose ends a lease that the server no longer honours, and says so if work is lost with it.
 func (w *worker) lose(l *lease, err error) {
 	if !l.ended && (l.calls > 0 || l.progress() != l.stored) {
-		w.notices = append(w.notices, func() { w.Fenced(l.partition, err) })
+		w.callbacks = append(w.callbacks, func() { w.Fenced(l.partition, err) })
 	}
 	w.end(l, err)
 }
@@ -102,7 +104,7 @@ func (w *worker) end(l *lease, cause error) {
 
 func (w *worker) reportTrimmed(l *lease) {
 	if n := l.trimmed; n > 0 {
-		w.notices = append(w.notices, func() { w.Trimmed(l.partition, n) })
+		w.callbacks = append(w.callbacks, func() { w.Trimmed(l.partition, n) })
 	}
 	l.trimmed = 0
 }

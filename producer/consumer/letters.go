@@ -42,7 +42,7 @@ func (w *worker) interrupted(l *lease, err error) bool {
 
 // countFailure logs a failed attempt. It returns the delay before the next one, and whether there should be none.
 func (w *worker) countFailure(l *lease, offset int64, attempt int, err error) (delay time.Duration, last bool) {
-	w.notices = append(w.notices, func() {
+	w.callbacks = append(w.callbacks, func() {
 		slog.Default().WarnContext(w.calling, "oncelog: the handler has failed",
 			slog.String("record", w.origin(l, offset)), slog.String("consumer", w.Name), slog.Int("attempt", attempt), slog.Any("error", err))
 	})
@@ -127,8 +127,8 @@ func (w *worker) storeLetters(letters []letter, c openapi.TransactionCommit) (er
 			}
 			q.Appends[i].Records = append(q.Appends[i].Records, l.forms[form])
 		}
-		err = w.settle(func(ctx context.Context) error {
-			_, err := w.client.Transaction(ctx, key, q)
+		err = w.Retry(w.writing, func() error {
+			_, err := w.client.Transaction(w.writing, key, q)
 			return err
 		})
 		if len(letters) > 1 || !blamesContent(err) {
@@ -145,8 +145,8 @@ func (w *worker) failAtLetter(l *lease, offset int64, err error) {
 	}
 }
 
-// blamesContent reports whether a transaction was refused as malformed or too large, so that another one may be taken.
+// blamesContent reports whether the server or a proxy has refused a transaction as malformed or too large.
 func blamesContent(err error) bool {
 	e, ok := errors.AsType[*producer.Error](err)
-	return ok && (e.Code == producer.CodeTooLarge || e.Code == producer.CodeInvalidArgument || e.Status == http.StatusBadRequest)
+	return ok && (e.Code == producer.CodeInvalidArgument || e.Status == http.StatusBadRequest || e.Status == http.StatusRequestEntityTooLarge)
 }

@@ -27,9 +27,10 @@ type page struct {
 	from, next int64
 	records    []producer.Stored
 	arrived    time.Time
-	trimmed    bool  // all of it
-	end        int64 // of the partition; 0 if the answer did not say
-	closed     bool  // the topic ends at next
+	cursor     string // at next; "" if the answer had none
+	trimmed    bool   // all of it
+	end        int64  // of the partition; 0 if the answer did not say
+	closed     bool   // the topic ends at next
 }
 
 // since returns the page's records from an offset on.
@@ -106,7 +107,12 @@ func (w *worker) read(l *lease, from int64, q producer.Read, receive func(*page)
 				w.lose(l, err)
 			case err != nil:
 				w.fail(&w.err, fmt.Errorf("partition %d: %w", l.partition, err))
+			case p.next > l.readTo && q.Within != l.cursor:
+				w.read(l, from, q, receive) // another read has got further meanwhile, and the server may have lost its records since
 			default:
+				if p.next > l.readTo && p.cursor != "" && l.cursor != "" {
+					l.cursor, l.readTo = p.cursor, p.next
+				}
 				if len(p.records) > 0 {
 					w.lastWork = p.arrived
 				}
@@ -123,7 +129,7 @@ func (w *worker) readPage(l *lease, from int64, q producer.Read) (*page, error) 
 	}
 	p := &page{
 		from: from, next: list.NextOffset, records: make([]producer.Stored, len(list.Records)),
-		arrived: time.Now(), end: list.HighWatermark, closed: list.Closed,
+		arrived: time.Now(), end: list.HighWatermark, closed: list.Closed, cursor: list.Cursor,
 	}
 	for i := 0; i < len(list.Records) && err == nil; i++ {
 		p.records[i], err = producer.ParseRecord(w.Topic, l.partition, new(list.Records[i])) // a copy, which a handler may keep

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/offsets"
 	"github.com/oncelog/oncelog/store/window"
@@ -36,12 +35,7 @@ type pool struct {
 	running   map[callKey][]func()
 	durations []time.Duration // of the last calls
 
-	// calls go to goroutines that last, because growing a new one's stack takes longer than all else in a quick call.
-	calls   chan func()
-	callers int
-
 	lastClaim time.Time
-	gained    bool // the last claim has brought a partition
 }
 
 // callKey is what two calls at once must not share: a partition's record key, or the offset of a record without one.
@@ -58,15 +52,15 @@ func keyOf(partition int, r *producer.Stored) callKey {
 	return callKey{partition: partition, key: string(r.Key), offset: -1}
 }
 
-func runPool(w *worker, handle handler) error {
-	p := &pool{worker: w, handle: handle, free: w.Concurrency, running: map[callKey][]func(){}, calls: make(chan func(), w.Concurrency)}
-	defer close(p.calls)
-	return w.run(p, func() {})
+func newPool(w *worker, handle handler) *pool {
+	return &pool{worker: w, handle: handle, free: w.Concurrency, running: map[callKey][]func(){}}
 }
+
+func (p *pool) inCall() bool { return len(p.running) > 0 }
 
 func (p *pool) take(l *lease, first *page) {
 	h := &held{
-		pool: p, lease: l, window: window.OfRuns(first.from, l.stored.done, cmp.Or(p.maxDoneRanges, offsets.MaxRanges)),
+		pool: p, lease: l, window: window.OfRuns(first.from, l.stored.done, cmp.Or(p.server.maxDoneRanges, offsets.MaxRanges)),
 		end: math.MaxInt64, began: map[int64]time.Time{}, failures: map[int64]int{}, turnBegan: first.arrived,
 	}
 	l.progress = func() progress {
@@ -74,7 +68,7 @@ func (p *pool) take(l *lease, first *page) {
 		return progress{next, done}
 	}
 	h.pages.add(first)
-	p.held, p.gained = append(p.held, h), true
+	p.held = append(p.held, h)
 }
 
 func (p *pool) advance() {
@@ -92,7 +86,7 @@ func (p *pool) advance() {
 			passed = -1
 		}
 	}
-	busy, idle := p.free == 0 && p.reached(p.lastFree.Add(busyTime)), 0
+	busy, idle := p.since(p.lastFree) >= busyTime, 0
 	for _, h := range p.held {
 		switch h.storeLetters(); {
 		case h.lease.returning:
@@ -100,7 +94,7 @@ func (p *pool) advance() {
 			idle++
 			h.turnBegan, h.drainBegan = p.now, time.Time{}
 			h.lease.returning = h.closed || busy || !p.keeps(h.lease, idle)
-		default:
+		case p.since(h.turnBegan) >= poolTurn:
 			p.shareOut(h)
 		}
 		h.readOn()
@@ -118,38 +112,29 @@ func (p *pool) wantsClaim() (limit int, waits bool) {
 	}
 	few := working < p.Concurrency
 	free := p.free > 0 && (few || !reading)
-	if !free && !(p.gained && few) && !p.reached(p.lastClaim.Add(poolTurn)) {
+	if !free && !(p.gained && few) && p.since(p.lastClaim) < poolTurn {
 		return 0, false
 	}
-	p.lastClaim, p.gained = p.now, false
+	p.lastClaim = p.now
 	return pageRecords, free
 }
 
 // shareOut returns a partition that has had its turn, if there is other work. For that it drains: it starts nothing more, and
 // waits for its calls. That stalls all its keys, so a drain is short, and does not begin while a slow call is under way.
 func (p *pool) shareOut(h *held) {
-	draining := !h.drainBegan.IsZero()
-	if !draining && !p.reached(h.turnBegan.Add(poolTurn)) {
-		return
-	}
 	// The next holder would count attempts anew, and would have to read past the same run again.
 	stays := len(h.failures) > 0 || h.readsPastRun()
-	otherWork := h.rival || slices.ContainsFunc(p.held, func(o *held) bool {
-		return o != h && !o.idle() && o.drainBegan.IsZero() && !o.lease.returning
+	otherWork := slices.ContainsFunc(p.held, func(o *held) bool {
+		return o != h && !o.idle() && !o.draining() && !o.lease.returning
 	})
 	switch {
-	case !draining && stays:
-	case !draining && !otherWork:
-		p.lookForRival(h)
-	case !draining && h.hasCallOlderThan(p.drainTime()):
-	case draining && (stays || !otherWork || p.reached(h.drainBegan.Add(p.drainTime()))):
-		h.turnBegan, h.drainBegan, h.rival = p.now, time.Time{}, false
-		p.wake = p.now // to start its records
+	case h.draining() && (stays || !otherWork || p.since(h.drainBegan) >= p.drainTime()):
+		h.turnBegan, h.drainBegan = p.now, time.Time{}
+	case stays, !otherWork:
 	case h.lease.calls == 0:
 		h.lease.returning = true
-	case !draining:
+	case !h.draining() && !h.hasCallOlderThan(p.drainTime()):
 		h.drainBegan = p.now
-		p.reached(p.now.Add(p.drainTime()))
 	}
 }
 
@@ -161,19 +146,6 @@ func (p *pool) drainTime() time.Duration {
 	return max(2*slices.Sorted(slices.Values(p.durations))[len(p.durations)/2], shortestDrain)
 }
 
-// lookForRival asks whether a partition has records and no holder. If not, or after an error, h gets another turn.
-func (p *pool) lookForRival(h *held) {
-	h.turnBegan = p.now
-	p.spawn(func() func() {
-		now, _ := p.client.Consumer(h.lease.reading, p.Topic, p.Name)
-		return func() {
-			if slices.ContainsFunc(now.Partitions, func(at openapi.ConsumerPosition) bool { return at.Lag > 0 && at.Holder == nil }) {
-				h.rival, h.turnBegan = true, time.Time{}
-			}
-		}
-	})
-}
-
 // call calls the handler with a record that has a place.
 func (p *pool) call(ctx context.Context, key callKey, r *producer.Stored, ended func(error)) {
 	const remembered = 32
@@ -182,15 +154,8 @@ func (p *pool) call(ctx context.Context, key callKey, r *producer.Stored, ended 
 		one = copied(one) // a retry and a dead letter need it as it is
 	}
 	p.running[key] = nil
-	if p.helpers++; p.callers < len(p.running) {
-		p.callers++
-		go func() {
-			for call := range p.calls {
-				call()
-			}
-		}()
-	}
-	p.calls <- func() {
+	p.helpers++
+	go func() {
 		err := errExited
 		defer p.update(func() {
 			p.helpers--
@@ -205,5 +170,5 @@ func (p *pool) call(ctx context.Context, key callKey, r *producer.Stored, ended 
 			ended(err)
 		})
 		err = p.handle(ctx, one)
-	}
+	}()
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strconv"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/producer/consumer"
+	"github.com/oncelog/oncelog/producer/internal/served"
 	"github.com/oncelog/oncelog/server"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/memory"
@@ -43,24 +43,10 @@ func withVirtual(t *testing.T, partitions int, f func(t *testing.T, v *virtual))
 		st := memory.Open(memory.Options{})
 		_, errTopic := st.CreateTopic(t.Context(), "in", partitions, store.DefaultConfig())
 		_, errOut := st.CreateTopic(t.Context(), "out", 2, store.DefaultConfig())
-		s, errServer := server.New(server.Options{})
-		v := &virtual{t: t, busyKeys: map[string]bool{}, serve: func(r *http.Request) (resp *http.Response, err error) {
-			defer func() {
-				if r.Context().Err() != nil {
-					_ = recover() // the server aborts the answer to a client that has left
-					resp, err = nil, r.Context().Err()
-				}
-			}()
-			in, out := httptest.NewRequestWithContext(r.Context(), r.Method, r.URL.RequestURI(), r.Body), httptest.NewRecorder()
-			in.Header = r.Header
-			s.ServeHTTP(out, in)
-			return out.Result(), nil
-		}}
+		v := &virtual{t: t, busyKeys: map[string]bool{}, serve: served.InBubble(t, st, server.Options{}).RoundTrip}
 		var err error
-		v.Client, err = producer.NewClient("http://oncelog.test", producer.WithTransport(v))
-		v.must(errors.Join(errTopic, errOut, errServer, err))
-		s.Serve(st)
-		defer s.Drain()
+		v.Client, err = producer.NewClient(served.BubbleURL, producer.WithTransport(v))
+		v.must(errors.Join(errTopic, errOut, err))
 		f(t, v)
 	})
 }
@@ -152,7 +138,7 @@ func (v *virtual) start(c consumer.Consumer, handle func(context.Context, produc
 
 // startTransact is like start. Before it calls handle, it sends the record's partition and offset to the topic "out".
 func (v *virtual) startTransact(c consumer.Consumer, handle func(context.Context, producer.Stored) error) running {
-	p, err := producer.New("http://oncelog.test", producer.WithTransport(v))
+	p, err := producer.New(served.BubbleURL, producer.WithTransport(v))
 	v.must(err)
 	ctx, cancel := context.WithTimeout(v.t.Context(), time.Hour)
 	r := running{cancel, make(chan error, 1)}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,9 +16,13 @@ import (
 // partitions in one request.
 //
 // One mutex guards all of a worker. Whatever waits, such as a request or a call of the handler, does so without it, and then
-// takes its result in through worker.update. Each update ends with worker.step, which starts what has become possible.
+// takes its result in through worker.update. Each update ends with worker.step, which starts what has become possible. While
+// the worker holds a partition, it also steps at every tick, so a rule about time needs no timer of its own.
 
 const (
+	tickTime = 50 * time.Millisecond
+	// stopTime is how long a stopped worker waits for the server after its last call has ended.
+	stopTime = 10 * time.Second
 	// longPoll is how late an idle worker may notice that its topic was closed, which does not end a claim's wait.
 	longPoll = 5 * time.Second
 	// keepTime is how long after its last record a worker keeps idle partitions. It counts for the whole worker: if it
@@ -40,6 +45,8 @@ type style interface {
 	advance()
 	// wantsClaim returns the most records of a claim that should begin now, or 0, and whether it should wait for them.
 	wantsClaim() (limit int, waits bool)
+	// inCall reports whether the handler is running.
+	inCall() bool
 }
 
 // worker holds partitions under one name, and commits the progress in them.
@@ -49,23 +56,26 @@ type worker struct {
 	style style
 
 	// After an error of its own, the worker ends only starting, so that the other calls can finish.
-	starting context.Context // nothing new begins after it
-	calling  context.Context // that of the handler
-	stop     context.CancelFunc
+	starting     context.Context    // nothing new begins after it
+	calling      context.Context    // that of the handler
+	writing      context.Context    // that of commits, letters and releases, which ends stopTime later
+	stop, hangUp context.CancelFunc // of starting and of writing
 
-	mu      sync.Mutex
-	changed sync.Cond // wakes the goroutine in await
-	notices []func()  // calls of Trimmed and Fenced, which await makes
-	helpers int       // goroutines under way
-	now     time.Time // of the current step
-	wake    time.Time // of the next step, if nothing happens before
-	alarm   *time.Timer
-	alarmAt time.Time
+	mu        sync.Mutex
+	changed   sync.Cond // wakes the goroutine in run
+	callbacks []func()  // calls of the program's code that run makes, one at a time: Trimmed, Fenced and a serial handler
+	helpers   int       // goroutines under way
+	now       time.Time // of the current update
+	ticking   bool      // a tick is to come
+	leaving   bool      // stopTime has begun
 
 	leases   map[int]*lease // by partition
 	lastWork time.Time      // when a record last arrived or started
 	claims
-	commits
+
+	commits   int           // requests under way
+	writeTime time.Duration // of the last commit
+	distant   bool          // the last two commits were slow
 
 	// The run ends with the first of these that is set.
 	handlerErr, commitErr, err error
@@ -75,48 +85,38 @@ func (j *job) newWorker(ctx context.Context, name string) *worker {
 	w := &worker{job: j, name: name, calling: ctx, leases: map[int]*lease{}, claims: newClaims(j.From)}
 	w.changed.L = &w.mu
 	w.starting, w.stop = context.WithCancel(ctx)
+	w.writing, w.hangUp = context.WithCancel(context.WithoutCancel(ctx))
 	return w
 }
 
-// run works in a style until the worker has stopped and given everything back. It calls body with the mutex held.
-func (w *worker) run(s style, body func()) error {
+// run works in a style until the worker has stopped and given everything back.
+func (w *worker) run(s style) error {
+	defer w.hangUp()
 	defer w.stop()
-	w.style = s
-	tick := func() { w.update(func() {}) }
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.alarm = time.AfterFunc(time.Hour, tick)
-	defer w.alarm.Stop()
-	context.AfterFunc(w.starting, tick)
-	w.step()
-	body()
-	w.await(func() bool { return false })
+	w.update(func() { w.style = s })
+	context.AfterFunc(w.starting, w.tick)
+	for callback := w.nextCallback(); callback != nil; callback = w.nextCallback() {
+		callback()
+	}
 	return cmp.Or(w.handlerErr, w.commitErr, w.err)
 }
 
-// await passes on notices until ready returns true, or the worker has ended. It reports whether it was ready.
-func (w *worker) await(ready func() bool) bool {
-	for {
-		switch {
-		case len(w.notices) > 0:
-			notice := w.notices[0]
-			w.notices = w.notices[1:]
-			w.unlocked(notice)
-		case ready():
-			return true
-		case w.ended():
-			return false
-		default:
-			w.changed.Wait()
+// nextCallback waits for a callback. It returns nil when the worker has ended.
+func (w *worker) nextCallback() (callback func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for len(w.callbacks) == 0 {
+		if w.ended() {
+			return nil
 		}
+		w.changed.Wait()
 	}
+	callback = w.callbacks[0]
+	w.callbacks = slices.Delete(w.callbacks, 0, 1)
+	return callback
 }
 
-func (w *worker) unlocked(f func()) {
-	w.mu.Unlock()
-	defer w.mu.Lock()
-	f()
-}
+func (w *worker) since(t time.Time) time.Duration { return w.now.Sub(t) }
 
 func (w *worker) stopped() bool { return w.starting.Err() != nil }
 
@@ -134,9 +134,12 @@ func (w *worker) fail(place *error, err error) {
 func (w *worker) update(change func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.now = time.Now()
 	change()
 	w.step()
 }
+
+func (w *worker) tick() { w.update(func() {}) }
 
 // spawn calls wait in a new goroutine, and makes the change that it returns.
 func (w *worker) spawn(wait func() (change func())) {
@@ -152,43 +155,36 @@ func (w *worker) spawn(wait func() (change func())) {
 }
 
 func (w *worker) step() {
-	w.now, w.wake = time.Now(), time.Time{}
 	for _, l := range w.leases {
 		l.returning = l.returning || w.stopped()
 	}
 	w.style.advance()
-	w.commitIfDue()
 	for _, l := range w.leases {
-		if l.returning && l.calls == 0 && !l.dirty && !l.committing {
+		// A mere renewal is not waited for: while the server is slow or down, one is always under way.
+		if l.returning && l.calls == 0 && !l.dirty && !l.saving {
 			w.end(l, nil)
 		}
 	}
+	w.commitIfDue()
 	w.claimIfWanted()
 	w.releaseSpent()
-	if !w.wake.IsZero() && (w.wake.Before(w.alarmAt) || !w.now.Before(w.alarmAt)) { // an alarm that is too early only causes a step
-		w.alarmAt = w.wake
-		w.alarm.Reset(w.wake.Sub(w.now))
+	if w.stopped() && !w.style.inCall() && !w.leaving {
+		w.leaving = true
+		time.AfterFunc(stopTime, w.hangUp)
 	}
-	if len(w.notices) > 0 || w.ended() {
+	if len(w.leases) > 0 && !w.ticking {
+		w.ticking = true
+		time.AfterFunc(tickTime, func() { w.update(func() { w.ticking = false }) })
+	}
+	if len(w.callbacks) > 0 || w.ended() {
 		w.changed.Signal()
 	}
-}
-
-// reached reports whether a time has come. If not, there will be a step at that time.
-func (w *worker) reached(t time.Time) bool {
-	if !w.now.Before(t) {
-		return true
-	}
-	if w.wake.IsZero() || t.Before(w.wake) {
-		w.wake = t
-	}
-	return false
 }
 
 // keeps reports whether the worker keeps an idle partition, which is its nth one. A server that gives no cursor could
 // not say if the topic is replaced in the meantime.
 func (w *worker) keeps(l *lease, n int) bool {
-	return l.cursor != "" && n <= maxKept && !w.reached(w.lastWork.Add(keepTime))
+	return l.cursor != "" && n <= maxKept && w.since(w.lastWork) < keepTime
 }
 
 // sleep waits for d, or until ctx ends.
