@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/remotelog"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/server/webhook/push"
@@ -19,6 +21,9 @@ import (
 	"github.com/oncelog/oncelog/store/fair"
 	"github.com/oncelog/oncelog/store/textfile"
 )
+
+// forwardMember begins the names under which the command holds partitions.
+const forwardMember = "forward"
 
 type forwardCmd struct {
 	Topic    string `arg:"" help:"The topic."`
@@ -130,12 +135,16 @@ func forward(ctx context.Context, log *remotelog.Log, sender *push.Client, targe
 			fail(fatal)
 		}
 	}
-	const member = "forward" // always the same, so that a restart takes over the leases at once
-	isOwn := func(holder string) bool { return holder == member || strings.HasPrefix(holder, member+"-") }
+	// A claim ends the leases of its member, so two commands with one name would take them from each other all the time.
+	member := forwardMember + "." + rand.Text()[:8]
+	isOwn := func(holder string) bool { return strings.HasPrefix(holder, member) }
 	for running.Err() == nil {
 		err := createScheduled(running, log.Client, log.Topic, log.Consumer, log.From) // nobody forwards all day
 		if err == nil {
 			err = log.Join(running, member)
+		}
+		if err == nil {
+			err = takeOver(running, log)
 		}
 		if onError(err); err == nil {
 			break
@@ -152,6 +161,21 @@ func forward(ctx context.Context, log *remotelog.Log, sender *push.Client, targe
 		<-w.Close(time.Second)
 	}
 	return context.Cause(running)
+}
+
+// takeOver ends the leases of earlier commands, so that a restart after a kill goes on at once. A command that is still
+// running claims again, and from then on the two share the partitions.
+func takeOver(ctx context.Context, log *remotelog.Log) error {
+	positions, err := log.Positions(ctx)
+	if err != nil {
+		return err
+	}
+	return fanout.Each(ctx, positions, func(p push.Position) error {
+		if strings.HasPrefix(p.Holder, forwardMember+".") || strings.HasPrefix(p.Holder, forwardMember+"-") { // the second before release 0.9
+			return log.Release(ctx, p.Holder)
+		}
+		return nil
+	})
 }
 
 // ownConsumerName returns a name that differs between people and between computers.

@@ -114,7 +114,7 @@ func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 
 // importNumbered stores all lines through a producer. most is the topic's largest batch.
 func (c *produceCmd) importNumbered(ctx context.Context, std *stdio, most int) error {
-	d, err := c.newDelivery() //nolint:contextcheck // it bounds itself
+	d, err := c.newDelivery(most) //nolint:contextcheck // it bounds itself
 	if err != nil {
 		return err
 	}

@@ -27,11 +27,21 @@ type delivery struct {
 	unknown atomic.Int64 // they may be stored
 	bytes   atomic.Int64 // of stored records
 	batches atomic.Int64
+
+	// These are for keepPace.
+	sentBytes  int64
+	leastAhead int64 // bytes that may always be without an outcome
+	timeAhead  time.Duration
+	began      time.Time
 }
 
-func (c *produceCmd) newDelivery() (*delivery, error) {
+// newDelivery starts a delivery to a topic whose largest batch has maxBatchBytes.
+func (c *produceCmd) newDelivery(maxBatchBytes int) (*delivery, error) {
 	const most = 30 * time.Second
-	d := &delivery{named: c.Name != ""}
+	d := &delivery{named: c.Name != "", leastAhead: 1 << 20, timeAhead: c.GiveUpAfter / 4, began: time.Now()}
+	if d.named { // its first batch may repeat one of an earlier run, and leaves only when it is complete
+		d.leastAhead = max(d.leastAhead, int64(maxBatchBytes))
+	}
 	d.ctx, d.fail = context.WithCancelCause(context.Background())
 	options := []producer.Option{
 		producer.WithBatchBytes(c.batchBytes()),
@@ -53,13 +63,14 @@ func (c *produceCmd) newDelivery() (*delivery, error) {
 	return d, err
 }
 
-// send sends a record, unless one has failed. It blocks while the producer's buffer is full.
+// send sends a record, unless one has failed. It blocks while the server is far behind.
 func (d *delivery) send(r producer.Record) {
-	if d.ctx.Err() != nil {
+	if d.keepPace(); d.ctx.Err() != nil {
 		return
 	}
 	d.read++
 	size := int64(len(r.Key) + len(r.Value))
+	d.sentBytes += size
 	d.producer.SendFunc(d.ctx, r, func(ack producer.Ack, err error) {
 		if err != nil {
 			if producer.OutcomeOf(err) != openapi.NotApplied {
@@ -74,6 +85,21 @@ func (d *delivery) send(r producer.Record) {
 			d.again.Add(1)
 		}
 	})
+}
+
+// keepPace waits until the records without an outcome can be stored within timeAhead, at the speed so far. A record's time
+// also runs in the producer's buffer, so on a thin line that never fails, the last ones of a full buffer would be given up.
+func (d *delivery) keepPace() {
+	for ; d.ctx.Err() == nil; pause(d.ctx, 5*time.Millisecond) {
+		stored := d.bytes.Load()
+		excess := d.sentBytes - stored - d.leastAhead
+		if excess <= 0 {
+			return
+		}
+		if speed := float64(stored) / time.Since(d.began).Seconds(); float64(excess) <= speed*d.timeAhead.Seconds() {
+			return
+		}
+	}
 }
 
 // hurry sends the records that linger, unless earlier ones are still under way. It does not wait for them.

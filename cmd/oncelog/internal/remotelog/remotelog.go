@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -23,6 +24,8 @@ import (
 const (
 	// longPoll is how long the server is asked to wait for records.
 	longPoll = 10 * time.Second
+	// pageBytes limits a read, so that it arrives within the worker's timeout also over a thin line.
+	pageBytes = 256 << 10
 	// awaitedFor is how long the page that has ended a wait may answer a read. With the time for which the worker keeps a
 	// page, an erased record is sent for at most a second, as by other workers.
 	awaitedFor = 750 * time.Millisecond
@@ -37,7 +40,8 @@ type Log struct {
 	// OnFenced is told of each commit that is refused because the lease has ended.
 	OnFenced func(partition int, err error)
 
-	restoredAt string // of the topic
+	restoredAt   string // of the topic
+	commitWithin bool   // the server takes a cursor in a commit
 
 	mu     sync.Mutex
 	leases map[int]lease // the newest of each partition
@@ -45,7 +49,8 @@ type Log struct {
 
 // lease is what the reads under a claim need.
 type lease struct {
-	cursor  string // of the claim; "" before release 0.8
+	cursor  string // of the furthest read, by which the server notices that it has lost those records; "" before release 0.8
+	readTo  int64  // the offset of cursor
 	checked bool   // the claim was for the topic that Join has found
 	end     int64  // of the partition at the last read; 0 if that has failed
 
@@ -72,7 +77,11 @@ var ErrReplaced = errors.New("the topic has been created again, or restored from
 // Join finds the topic's id, and creates the consumer if it is new. Call it before a worker uses the log.
 func (l *Log) Join(ctx context.Context, member string) error {
 	began := time.Now()
-	var err error
+	limits, err := l.Client.Limits(ctx)
+	if err != nil {
+		return coded(err)
+	}
+	l.commitWithin = slices.Contains(limits.Capabilities, "commit-within")
 	if l.TopicID, l.restoredAt, err = l.identify(ctx); err != nil {
 		return err
 	}
@@ -124,7 +133,7 @@ func (l *Log) Claim(ctx context.Context, member string) ([]store.Lease, error) {
 			return nil, err // the next claim releases the lease
 		}
 	}
-	l.withLease(c.Partition, func(held *lease) { *held = lease{cursor: c.Cursor} })
+	l.withLease(c.Partition, func(held *lease) { *held = lease{cursor: c.Cursor, readTo: c.NextOffset} })
 	granted := store.Lease{Partition: c.Partition, Generation: c.Generation, NextOffset: c.NextOffset, Trimmed: c.Trimmed}
 	if granted.Done, err = offsets.Parse(c.Done); err != nil {
 		return nil, err
@@ -201,6 +210,9 @@ func (l *Log) readChecked(ctx context.Context, partition int, q producer.Read) (
 	l.withLease(partition, func(held *lease) {
 		if held.end = 0; err == nil && held.cursor == before.cursor {
 			held.checked, held.end = true, list.HighWatermark
+			if held.cursor != "" && list.Cursor != "" && list.NextOffset > held.readTo {
+				held.cursor, held.readTo = list.Cursor, list.NextOffset
+			}
 		}
 	})
 	return list, err
@@ -209,7 +221,7 @@ func (l *Log) readChecked(ctx context.Context, partition int, q producer.Read) (
 // read reads batches as they are stored: only they have both the exact bytes of each value, and the form that decides its
 // Content-Type.
 func (l *Log) read(ctx context.Context, partition int, offset int64, wait time.Duration) (page store.Records, err error) {
-	list, err := l.readChecked(ctx, partition, producer.Read{Offset: strconv.FormatInt(offset, 10), Wait: wait})
+	list, err := l.readChecked(ctx, partition, producer.Read{Offset: strconv.FormatInt(offset, 10), Wait: wait, MaxBytes: pageBytes})
 	if err != nil {
 		return page, err
 	}
@@ -244,9 +256,21 @@ func (l *Log) Commit(ctx context.Context, granted store.Lease, next int64, d *pu
 	if d != nil {
 		return store.Errorf(store.CodeUnsupported, "only a server stores dead letters")
 	}
-	_, err := l.Client.CommitPosition(ctx, l.Topic, l.Consumer, granted.Partition, openapi.CommitRequest{NextOffset: next, Generation: &granted.Generation})
+	return l.commit(ctx, granted.Partition, openapi.CommitRequest{NextOffset: next, Generation: &granted.Generation})
+}
+
+// Skip moves the position past a record by a seek, so that its story says skipped and not handled. That ends the lease.
+func (l *Log) Skip(ctx context.Context, granted store.Lease, offset int64) error {
+	return l.commit(ctx, granted.Partition, openapi.CommitRequest{NextOffset: offset + 1})
+}
+
+func (l *Log) commit(ctx context.Context, partition int, q openapi.CommitRequest) error {
+	if l.commitWithin {
+		l.withLease(partition, func(held *lease) { q.Within = held.cursor })
+	}
+	_, err := l.Client.CommitPosition(ctx, l.Topic, l.Consumer, partition, q)
 	if errors.Is(err, producer.CodeConsumerFenced) || errors.Is(err, producer.CodeOffsetBehind) || errors.Is(err, producer.CodeUnknownConsumer) {
-		l.OnFenced(granted.Partition, err)
+		l.OnFenced(partition, err)
 	}
 	return coded(err)
 }
