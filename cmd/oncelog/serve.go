@@ -262,6 +262,9 @@ func (c *serveCmd) stop(ctx context.Context, log *slog.Logger, handler *server.S
 	time.Sleep(c.DrainDelay)
 	failure := drain()
 	if err := st.Close(); err != nil {
+		if c.Bucket != "" {
+			err = bucketFailure(err)
+		}
 		return errors.Join(failure, fmt.Errorf("close the store: %w", err))
 	}
 	log.InfoContext(ctx, "stopped", slog.Duration("duration", time.Since(start)))
