@@ -30,7 +30,7 @@ EXPORTS = ("exportCSV", "exportCSVGzip", "exportNDJSON", "exportNDJSONGzip")
 # producer, and a transaction must not have the same partition twice.
 RULES_IN_WORDS = (
     "appendBatch", "appendOneRecord", "transact", "readRecords", "readTopic",
-    "describeKey", "describeProducer", "commitPosition", "describeEvent",
+    "describeKey", "describeProducer", "commitPosition", "describeEvent", "updateSource", "pausePush",
     *EXPORTS,
 )
 
@@ -66,6 +66,11 @@ def has_null(value):
     return isinstance(value, list) and any(has_null(v) for v in value)
 
 
+def has_digit_for_boolean(case):
+    parameters = case.operation.definition.raw.get("parameters", [])
+    return any(p["schema"].get("type") == "boolean" and str(case.query.get(p["name"])) in ("0", "1") for p in parameters)
+
+
 def together(query, *names):
     """Removes these query parameters unless all of them are present."""
     if not all(name in query for name in names):
@@ -86,7 +91,7 @@ def before_call(context, case, kwargs):
         query["waitMs"] = min(query["waitMs"], 20)  # a long poll is as right when it is short
     if isinstance(case.body, dict) and isinstance(case.body.get("waitMs"), (int, float)):
         case.body["waitMs"] = min(case.body["waitMs"], 20)
-    ends_topic = operation in ("deleteTopic", "closeTopic") or str(query.get("close")).lower() == "true"
+    ends_topic = operation in ("deleteTopic", "closeTopic") or str(query.get("close")).lower() in ("true", "1")
     if ends_topic and case.path_parameters.get("topic") == "seed":
         case.path_parameters["topic"] = "orders"  # the other calls need it
     life = case.body.get("expireAfterMs") if isinstance(case.body, dict) else None
@@ -178,12 +183,16 @@ def filter_failure(context, failure, case, response):
         return False  # Last-Event-ID is for event streams, and nobody looks at it elsewhere
     if "idempotencyKeyFrom" in case.query and wrong_only_in(case, "query"):
         return False  # it makes the server ignore the parameters that a sender adds
+    if wrong_only_in(case, "query") and has_digit_for_boolean(case):
+        return False  # generated PHP clients send 0 and 1
     if wrong_only_in(case, "body"):
         if has_null(case.body):
             return False  # null is the same as leaving an optional member out
         if operation in ("appendBatch", "takeSnapshots", "putTopic") and not (response.request.body or b"").strip():
             # Blanks count as no bytes. No bytes are a value as good as others, and a body that may be left out.
             return False
+        if operation in ("takeSnapshots", "putTopic") and case.body is None:
+            return False  # null is the same as leaving an optional body out
         if operation == "appendOneRecord":
             return False  # any body is a value
         if operation == "appendBatch" and response.request.headers.get("Content-Type") not in FORMS:
