@@ -61,16 +61,24 @@ func (w *world) checkProducer() {
 	for _, rec := range w.records {
 		offset := int64(slices.Index(w.log[rec.partition], rec))
 		switch {
+		case rec.undone:
 		case rec.err == nil && offset < 0:
 			w.failf("%v was confirmed, but is not stored", rec)
 		case rec.err == nil && rec.ack.Offset >= 0 && rec.ack.Offset != offset:
 			w.failf("%v was confirmed with offset %d, but is stored at %d", rec, rec.ack.Offset, offset)
 		case producer.OutcomeOf(rec.err) == openapi.NotApplied && offset >= 0:
 			w.failf("%v is stored, although the producer said: %v", rec, rec.err)
-		case rec.err != nil && rec.nature != oversized && !errors.Is(rec.err, producer.CodeDeliveryTimeout):
+		case rec.err != nil && !rec.mayFail():
 			w.failf("%v has failed through no fault of its own: %v", rec, rec.err)
 		}
 	}
+}
+
+// mayFail reports whether the producer has had cause for the record's error. After a lost answer, a server that has gone
+// back cannot say whether it has stored a batch.
+func (r *record) mayFail() bool {
+	return r.nature == oversized || errors.Is(r.err, producer.CodeDeliveryTimeout) ||
+		r.afterRollback && errors.Is(r.err, producer.CodeUndecided)
 }
 
 // checkEndings expects each record to be handled, in exactly one letter, or skipped for a cause that the test has made.

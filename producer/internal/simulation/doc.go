@@ -11,12 +11,13 @@
 //
 // # A run
 //
-// A seed chooses the settings (settings_test.go) and the steps of a run, which has three parts:
+// A seed chooses the settings (settings_test.go) and the steps of a run, which has these parts:
 //
 //  1. The storm (storm_test.go) mixes records with faults, restarts, and what an operator does. Nothing has to move
 //     meanwhile, but once it is over, all work must be done within a stated time.
 //  2. A trial (trials_test.go) is one hardship that does not end, such as slow writes. Work must go on in spite of it.
-//  3. The checks (checks_test.go) compare what is stored with what the producer, the handlers and the target have seen.
+//  3. With some seeds, the server goes back to an earlier copy of its directory (rollback_test.go).
+//  4. The checks (checks_test.go) compare what is stored with what the producer, the handlers and the target have seen.
 //
 // # Running it
 //

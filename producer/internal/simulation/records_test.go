@@ -27,11 +27,13 @@ type record struct {
 	nature                   nature
 
 	// What the producer has said:
-	answered bool
-	ack      producer.Ack
-	err      error
+	answered      bool
+	ack           producer.Ack
+	err           error
+	afterRollback bool
 
 	removed bool // by a trim or an erasure
+	undone  bool // by a rollback; a retry may have stored it again
 }
 
 func (r *record) String() string {

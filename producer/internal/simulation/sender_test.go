@@ -23,7 +23,7 @@ func (w *world) startSender() {
 			case r := <-w.outbox:
 				p.SendFunc(w.ctx, r.toSend(), func(ack producer.Ack, err error) {
 					w.callf("producer: %v has offset %d: %v", r.record, ack.Offset, err)
-					w.locked(func() { r.answered, r.ack, r.err = true, ack, err })
+					w.locked(func() { r.answered, r.ack, r.err, r.afterRollback = true, ack, err, w.rolledBack })
 				})
 				time.Sleep(r.pause)
 			case <-w.ctx.Done():

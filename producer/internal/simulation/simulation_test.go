@@ -61,6 +61,10 @@ func simulate(t *testing.T, seed uint64) {
 		pick(d, trials...)(w, d.fork())
 		w.settle()
 
+		if d.percent(30) {
+			w.rollBack(d.fork())
+			w.settle()
+		}
 		w.check()
 	})
 }

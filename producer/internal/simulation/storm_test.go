@@ -72,14 +72,16 @@ func (w *world) disturb(d dice, place string, lease time.Duration, kind faultKin
 // stallAmidLetters stalls writes for longer than the push waits for one, while dead letters keep becoming due. The other
 // steps rarely bring those two together.
 func (w *world) stallAmidLetters(d dice) {
-	const count, pause = 32, 250 * time.Millisecond
+	const count = 32
+	lasts := push.LeaseTime/time.Duration(pick(d, 6, 2, 2)) + d.upTo(3*time.Second)
+	pause := (lasts + 2*time.Second) / count
 	partition := d.IntN(w.Partitions)
 	w.stepf("the producer sends %d records to partition %d, %v apart, mostly poison", count, partition, pause)
 	for key := range count {
 		w.send(&record{nature: pick(d, good, poison, poison, poison), partition: partition, key: key, size: 10}, pause)
 	}
 	time.Sleep(d.upTo(2 * time.Second))
-	w.inject(fault{kind: stall, place: pick(d, atDisk, atLetters, atLetters)}, 5*time.Second+d.upTo(3*time.Second))
+	w.inject(fault{kind: stall, place: pick(d, atDisk, atLetters, atLetters)}, lasts)
 }
 
 // toggleProgram stops or kills a program with workers, or starts it again.

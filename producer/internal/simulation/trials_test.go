@@ -3,6 +3,8 @@ package simulation
 import (
 	"fmt"
 	"time"
+
+	"github.com/oncelog/oncelog/server/webhook/push"
 )
 
 // trials are hardships that last until their promise is kept or broken. A fault of the storm ends by itself, so it cannot
@@ -14,16 +16,17 @@ var trials = []step{
 	(*world).stopDuringOutage,
 }
 
-// workWithSlowWrites expects all work to be done although each write takes about a third of the workers' lease.
+// workWithSlowWrites expects all work to be done although each write takes about a third of a lease.
 func (w *world) workWithSlowWrites(d dice) {
-	delay := w.Lease * time.Duration(pick(d, 20, 34, 40)) / 100
+	percent := time.Duration(pick(d, 20, 34, 40))
+	delay, pushDelay := w.Lease*percent/100, pick(d, w.Lease, push.LeaseTime)*percent/100
 	w.inject(fault{kind: slowWrites, place: atNetwork, delay: delay}, never)
-	w.inject(fault{kind: slowWrites, place: pushName, delay: d.upTo(4 * time.Second)}, never)
+	w.inject(fault{kind: slowWrites, place: pushName, delay: pushDelay}, never)
 	for range 3 { // the later records meet leases that have had to be renewed
 		w.sendGood(2*w.Partitions, 10)
 		time.Sleep(d.upTo(w.Lease))
 	}
-	w.await(recoveryTime+40*delay, "of slow writes", w.workLeft)
+	w.await(recoveryTime+40*max(delay, pushDelay), "of slow writes", w.workLeft)
 }
 
 // workOnThinLine expects the producer to store all records over a line on which one batch takes a third of the request

@@ -13,7 +13,7 @@ import (
 const resultsEach = 2
 
 // workerStopTime is how long Run and Transact may take to return after their context has ended, whatever the server does.
-func (w *world) workerStopTime() time.Duration { return 2*w.Lease + 10*time.Second }
+const workerStopTime = 11 * time.Second
 
 // program runs workers of one consumer. It can be stopped and started again.
 type program struct {
@@ -59,8 +59,8 @@ func (p *program) stop() {
 	p.cancel()
 	p.cancel = nil
 	w.stopping.Go(func() {
-		if !endsWithin(w.workerStopTime(), ended) {
-			w.failf("%s has not returned within %v of its stop", p.member, w.workerStopTime())
+		if !endsWithin(workerStopTime, ended) {
+			w.failf("%s has not returned within %v of its stop", p.member, workerStopTime)
 		}
 	})
 }

@@ -39,11 +39,12 @@ type world struct {
 
 	// mu guards the rest, and all that changes in records and readers. Nobody waits while holding it: the clock of a
 	// bubble stands still while a goroutine waits for a mutex.
-	mu       sync.Mutex
-	records  []*record     // by id, which is the order of their sends
-	log      [][]*record   // by partition and offset, including what was trimmed or erased; see readLog
-	events   int           // numbers the starts and ends of calls, many of which have the same time
-	stuckFor time.Duration // how long a call with a stuck record takes to fail; 0: it succeeds
+	mu         sync.Mutex
+	records    []*record     // by id, which is the order of their sends
+	log        [][]*record   // by partition and offset, including what was trimmed or erased; see readLog
+	events     int           // numbers the starts and ends of calls, many of which have the same time
+	stuckFor   time.Duration // how long a call with a stuck record takes to fail; 0: it succeeds
+	rolledBack bool
 }
 
 func newWorld(t *testing.T, r *report, d dice) *world {

@@ -1,0 +1,116 @@
+package simulation
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+)
+
+// rollBack restarts the server on an earlier copy of its directory, while the producer and the workers go on. The records
+// since the copy are gone, but no new one may be lost or skipped.
+func (w *world) rollBack(d dice) {
+	w.sendBurst(d)
+	time.Sleep(d.upTo(3 * time.Second))
+	w.readLog()
+	w.stepf("the data directory is copied")
+	copied, logThen, positionsThen := w.copyDirectory(), slices.Clone(w.log), w.workerPositions()
+
+	for range 3 {
+		time.Sleep(d.upTo(time.Second))
+		pick(d, w.sendBurst, w.sendBurst, w.disturbNetwork, w.toggleProgram)(d.fork())
+	}
+	time.Sleep(d.upTo(2 * time.Second))
+	w.readLog()
+	w.excuseUndoneCommits(logThen, positionsThen)
+	w.killServer()
+	undone := w.noteRollback(logThen)
+	w.stepf("the copy takes the directory's place, which undoes %d records", undone)
+	w.dir = copied
+	time.Sleep(d.upTo(time.Second))
+
+	// A worker that comes back early finds its offsets out of range. One that comes back late finds other records there.
+	for _, name := range []string{serialName, poolName, transformName} {
+		w.inject(fault{kind: lostRequests, place: name, percent: 100, symptom: reset}, d.upTo(4*time.Second))
+	}
+	w.startServer()
+	w.sendGood(undone+5*w.Partitions, 10)
+	time.Sleep(4 * time.Second)
+}
+
+func (w *world) workerPositions() map[*reader][]position {
+	all := map[*reader][]position{}
+	for _, p := range w.programs {
+		all[p.reader] = w.positions(p.reader)
+	}
+	return all
+}
+
+// excuseUndoneCommits allows for a known limit. The results and letters that were stored after the copy are gone. If the
+// copy has a worker's lease and all records that it has read, the worker notices nothing, and does not store them again.
+func (w *world) excuseUndoneCommits(logThen [][]*record, then map[*reader][]position) {
+	now := w.workerPositions()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for r := range now {
+		for p, records := range logThen {
+			for offset, rec := range records {
+				if now[r][p].isDone(offset) && !then[r][p].isDone(offset) {
+					r.history(rec).excused = true
+				}
+			}
+		}
+	}
+}
+
+// noteRollback goes back to an earlier log, and returns how many records that removes.
+func (w *world) noteRollback(earlier [][]*record) (undone int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for p := range w.log {
+		for _, rec := range w.log[p][len(earlier[p]):] {
+			rec.undone = true
+			undone++
+		}
+	}
+	w.log, w.rolledBack = earlier, true
+	return undone
+}
+
+// copyDirectory copies the files of the running server. All its goroutines must be waiting, so that the copy is of one
+// moment, like the snapshot of a disk.
+func (w *world) copyDirectory() (dir string) {
+	dir = w.t.TempDir()
+	files, err := os.ReadDir(w.dir)
+	w.must(err)
+	for _, f := range files {
+		w.copyFile(filepath.Join(w.dir, f.Name()), filepath.Join(dir, f.Name()))
+	}
+	return dir
+}
+
+// copyFile leaves holes for zeros, which make up nearly all of the main file's 64 MiB.
+func (w *world) copyFile(from, to string) {
+	in, err := os.Open(from)
+	w.must(err)
+	defer in.Close()
+	out, err := os.Create(to)
+	w.must(err)
+	defer out.Close()
+	block, zeros := make([]byte, 64<<10), make([]byte, 64<<10)
+	for at := int64(0); ; {
+		n, err := in.Read(block)
+		if errors.Is(err, io.EOF) {
+			w.must(out.Truncate(at))
+			return
+		}
+		if err == nil && !bytes.Equal(block[:n], zeros[:n]) {
+			_, err = out.WriteAt(block[:n], at)
+		}
+		w.must(err)
+		at += int64(n)
+	}
+}
