@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 import json
+import signal
 import threading
 import time
 import unittest
@@ -222,6 +223,22 @@ class SlowServerTest(Case):
             with self.subTest(silent=silent, concurrency=concurrency), mock.patch("oncelog._job._STOP_TIME", 0.1):
                 self.intercepted(change).work(topic, f"c{n}", lambda _: None, concurrency=concurrency, stop=stop)
                 self.assertEqual(answered, [])
+
+    def test_stop_by_a_signal_that_does_not_wake_the_main_thread(self):
+        """The system may give a signal to any thread, but Python runs its handler only in the main one."""
+        topic = self.topic(partitions=2, values=[0])
+        self.addCleanup(signal.signal, signal.SIGUSR1, signal.getsignal(signal.SIGUSR1))
+
+        def handle(_):
+            time.sleep(0.2)  # until the main thread waits
+            signal.pthread_kill(threading.get_ident(), signal.SIGUSR1)
+
+        for option in "concurrency", "workers":
+            signalled = threading.Event()
+            signal.signal(signal.SIGUSR1, lambda *_, signalled=signalled: signalled.set())
+            stop = mock.Mock(is_set=lambda signalled=signalled: signalled.is_set() or self.stop.is_set())
+            self.log.work(topic, option, handle, stop=stop, **{option: 2})
+            self.assertFalse(self.stop.is_set(), "only the watchdog has stopped the worker")
 
     def test_transform_gets_on_when_commits_take_longer_than_the_lease(self):
         """The worker's own waiting claim takes the partition before the commit arrives."""

@@ -51,11 +51,16 @@ async def handle_in_task(record):
     await asyncio.wrap_future(begin(record))
 
 
+async def work_in_loop():
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)  # a plain handler may not wake the loop
+    await AsyncClient(url).work(topic, "c", handle_in_task, stop=stop, **json.loads(options))
+
+
 logging.getLogger("oncelog").addFilter(report)
 signal.signal(signal.SIGTERM, lambda *_: stop.set())
 threading.Thread(target=read_outcomes, daemon=True).start()
 say("ready")
 if "--asyncio" in sys.argv:
-    asyncio.run(AsyncClient(url).work(topic, "c", handle_in_task, stop=stop, **json.loads(options)))
+    asyncio.run(work_in_loop())
 else:
     Client(url).work(topic, "c", lambda record: begin(record).result(), stop=stop, **json.loads(options))

@@ -10,7 +10,7 @@ from uuid import uuid4
 
 from ._claims import Claims
 from ._concurrent import Dispatcher
-from ._job import Job
+from ._job import TICK, Job
 from ._letters import check_dead_letter_topic
 from ._limits import Limits
 from ._logs import logger
@@ -49,12 +49,18 @@ def _run(job: Job) -> None:
         names = [f"{name}-{n}" for n in range(options.workers)]
         running = [pool.submit(partial(job.context.copy().run, _work, job, one, claim)) for one in names]
         pool.stand_in()
-        wait(running, return_when=FIRST_COMPLETED)
+        _wait_for_first(running)
     finally:
         job.halted = True
         pool.wait()
     for worker in running:
         worker.result()
+
+
+def _wait_for_first(workers: list[Future[None]]) -> None:
+    """Wakes now and then. A main thread that sleeps can miss a signal, whose handler would then never set `stop`."""
+    while not wait(workers, TICK, FIRST_COMPLETED).done:
+        pass
 
 
 def _prepare(job: Job) -> dict[str, Any]:
@@ -102,7 +108,7 @@ def _work_concurrently(job: Job, name: str, claim: dict[str, Any]) -> None:
         if not start_thread("oncelog-worker", partial(settle, ended, Dispatcher(job, claims).run)):
             raise RuntimeError("concurrency needs threads, but Python cannot start one")
         try:
-            wait([ended])
+            _wait_for_first([ended])
         finally:
             job.halted = True
             wait([ended])
