@@ -85,9 +85,7 @@ func startRounds(ctx context.Context, to *remote, fence *object, by author, grou
 	go func() {
 		defer close(r.ended)
 		r.stop(r.run())
-		if errors.Is(context.Cause(r.life), errLost) {
-			r.exposeGap(ctx)
-		}
+		r.exposeGap()
 	}()
 	return r
 }

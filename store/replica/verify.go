@@ -74,9 +74,13 @@ func (r *remote) verifyWritten(ctx context.Context, written *head) error {
 	return bothWon(written.Slot)
 }
 
-// exposeGap adds an empty slot after the rounds have ended because one was lost. If the lost slot was the last, a standby
+// exposeGap adds an empty slot if the rounds have ended because one was lost. If the lost slot was the last, a standby
 // would otherwise take it for the end of the log, and go on without its records.
-func (r *rounds) exposeGap(ctx context.Context) {
+func (r *rounds) exposeGap() {
+	if !errors.Is(context.Cause(r.life), errLost) {
+		return
+	}
+	ctx := context.WithoutCancel(r.life)
 	next, content := r.last.next(kindData, r.author, nil)
 	_ = r.remote.create(ctx, attemptTime, slotName(next.Slot), content) // the loss is reported in any case
 }

@@ -76,7 +76,7 @@ func (s *S3) newClient(host string, given bool, options *minio.Options) (*minio.
 
 // checkAmazonHost fails if the client would send another region's records to us-east-1, as it does when its table lacks
 // the region. Only a signed URL reveals the client's choice. Signing with fixed keys sends no request.
-func (s *S3) checkAmazonHost(host string, given bool, options minio.Options) error { //nolint:gocritic // it changes its copy
+func (s *S3) checkAmazonHost(host string, given bool, options minio.Options) error {
 	const fallback = ".us-east-1.amazonaws.com"
 	if s.region == "us-east-1" || strings.HasSuffix(host, fallback) {
 		return nil
