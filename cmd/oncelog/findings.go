@@ -43,7 +43,7 @@ func (c *findingsCmd) Run(ctx context.Context, std *stdio, client *producer.Clie
 	case !list.Complete:
 		return errors.New(list.Summary)
 	case c.Output != outputJSON:
-		_, err = fmt.Fprintln(std.out, cleanLine(list.Summary))
+		_, err = fmt.Fprintln(std.out, list.Summary)
 	}
 	return err
 }
@@ -52,6 +52,10 @@ func (c *findingsCmd) print(std *stdio, f *openapi.Finding) error {
 	if c.Output == outputJSON {
 		return writeJSON(std.out, f)
 	}
-	_, err := fmt.Fprintf(std.out, "%s\n  %s\n  %s\n\n", cleanLine(f.Level+": "+f.Code), cleanLine(f.Sentence), cleanLine(f.Advice))
-	return err
+	for _, line := range []string{f.Level + ": " + f.Code, "  " + f.Sentence, "  " + f.Advice, ""} {
+		if _, err := fmt.Fprintln(std.out, line); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -72,7 +72,7 @@ func TestAdviceOfFindingsWorksForNamesThatLookLikeFlags(t *testing.T) {
 			g.awaitFindings(t, 0, "no finding needs attention")
 
 			g.appendRecords(names[0], 0, jsonRecord("k", `{}`))
-			advice := g.awaitFindings(t, 3, "push-left-paused")
+			advice := g.awaitFindings(t, 3, "attention: push-left-paused\n  The push ")
 			g.runAdvised(t, advice, `(consumers update .*?)\. `)
 			g.runAdvised(t, advice, `(push resume .*?)\. `)
 
