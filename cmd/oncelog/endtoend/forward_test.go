@@ -78,6 +78,32 @@ func TestForwardSkipsNothingAfterARestore(t *testing.T) {
 	in.gets(asText+"after", asText+"lost")
 }
 
+func TestTwoForwardsSendEachRecordOnce(t *testing.T) {
+	t.Parallel()
+	in, g := newInbox(t), newGateway(t)
+	g.createTopic("t", 4, openapi.TopicConfig{})
+	startForward(t, g, in.URL)
+	startForward(t, g, in.URL)
+	for n := range 24 {
+		g.appendRecords("t", n%4, textRecord(fmt.Sprint(n)))
+		in.gets(asText + fmt.Sprint(n))
+	}
+}
+
+func TestStoryOfARecordThatForwardSkipped(t *testing.T) {
+	t.Parallel()
+	in, g := newInbox(t), newGateway(t)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	startForward(t, g, in.URL, "--skip-after", "1")
+	g.appendRecords("t", 0, textRecord("first"), textRecord("bad"), textRecord("last"))
+	in.gets(asText+"last", asText+"first", asText+"bad")
+	for offset, want := range []string{"handled", "skipped"} {
+		if story := g.oncelog("story", "t", "--partition", "0", "--offset", fmt.Sprint(offset)); !strings.Contains(story, want) {
+			t.Errorf("record %d is not %s:\n%s", offset, want, story)
+		}
+	}
+}
+
 func TestForwardFollowsANewTopicOfTheSameName(t *testing.T) {
 	testrun.Long(t) // it waits for the next claim
 	t.Parallel()

@@ -3,6 +3,7 @@ package endtoend
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path"
@@ -279,9 +280,22 @@ type sender struct {
 	pid       int64
 }
 
+// smallIDs drops the client's wish for a random producer id, so that tests can name the producers 0, 1 and 2.
+type smallIDs struct{}
+
+func (smallIDs) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Del("Prefer")
+	return (&http.Transport{DisableKeepAlives: true}).RoundTrip(r)
+}
+
 func (g *gateway) newSender(topic string, partition int) *sender {
 	g.tb.Helper()
-	id, err := g.client.AllocateProducer(context.Background())
+	client, err := producer.NewClient(g.url, append(slices.Clip(g.options), producer.WithTransport(smallIDs{}))...)
+	if err != nil {
+		g.tb.Fatal(err)
+	}
+	id, err := client.AllocateProducer(context.Background())
 	if err != nil {
 		g.tb.Fatal(err)
 	}
