@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"net/http"
 	"reflect"
@@ -49,7 +50,7 @@ func (s *Server) decode(x *request.Exchange, r *http.Request, dst any, rules bod
 	}
 	err = x.Decode(func(body []byte) (err error) {
 		if body, err = codec.JSONText(body); err == nil {
-			nulls, err = s.unmarshal(r, body, dst, rules)
+			nulls, err = s.unmarshal(r.Context(), r, body, dst, rules)
 		}
 		return err
 	})
@@ -63,7 +64,7 @@ func (s *Server) decodeOptional(x *request.Exchange, r *http.Request, dst any) (
 			return err
 		}
 		given = true
-		_, err = s.unmarshal(r, body, dst, bodyRules{})
+		_, err = s.unmarshal(r.Context(), r, body, dst, bodyRules{})
 		return err
 	})
 	return given, err
@@ -72,7 +73,7 @@ func (s *Server) decodeOptional(x *request.Exchange, r *http.Request, dst any) (
 // isNoBody reports whether a body is empty or null. Generated Go and Rust clients send null if their user gives no body.
 func isNoBody(body []byte) bool { return len(body) == 0 || string(bytes.TrimSpace(body)) == "null" }
 
-func (s *Server) unmarshal(r *http.Request, body []byte, dst any, rules bodyRules) (nulls []string, err error) {
+func (s *Server) unmarshal(ctx context.Context, r *http.Request, body []byte, dst any, rules bodyRules) (nulls []string, err error) {
 	if err := checkMediaType(r, rules.patch); err != nil {
 		return nil, err
 	}
@@ -82,7 +83,7 @@ func (s *Server) unmarshal(r *http.Request, body []byte, dst any, rules bodyRule
 	if nulls, err = codec.Unmarshal(body, dst, rules.required); err != nil {
 		return nil, err
 	}
-	return nulls, validationProblem(s.validate.StructCtx(r.Context(), dst))
+	return nulls, validationProblem(s.validate.StructCtx(ctx, dst))
 }
 
 // withoutBody refuses a body with members before it calls a handler that would ignore the body. Otherwise a request
