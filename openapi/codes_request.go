@@ -175,8 +175,9 @@ func serviceProblems() []ProblemType {
 			Example: about(atAppend, "the commit was not confirmed within 30s"),
 		},
 		{
-			Code: "not-ready", Status: 503, Title: "The server is starting", Retryable: true, Outcome: NotApplied, RetryAfter: 1,
-			Meaning: "The server is still opening its store. This usually takes a moment; after a crash it may take longer. A server with a second copy also answers this while it is a standby, and while it cannot use its bucket. If the request has the header `Oncelog-Role: writer` and the server is not the writer, the outcome is `unknown`, because a proxy may have sent the request to the writer first.",
+			Code: "not-ready", Status: 503, Title: "The server is not ready", Retryable: true, Outcome: NotApplied, RetryAfter: 1,
+			Meaning: "The server is still opening its store. This usually takes a moment; after a crash it may take longer. A server with a second copy also answers this while it is a standby, and while it cannot use its bucket. If the request has the header `Oncelog-Role: writer` and the server is not the writer, the outcome is `unknown`, because a proxy may have sent the request to the writer first. " +
+				"`GET /findings?check=true` also answers this while a finding needs attention, or the server could not look at everything.",
 			Do:      "Send the same request again after `Retry-After` seconds. `GET /readyz` answers with 200 when the server is ready.",
 			Example: about("/topics", "the server is opening its store"),
 		},
