@@ -126,7 +126,10 @@ func (e *emulated) change(r *http.Response) error {
 		e.dropped.Add(1)
 		return io.ErrClosedPipe
 	case e.ignoring.Load() && (r.StatusCode == http.StatusPreconditionFailed || r.StatusCode == http.StatusConflict):
-		r.StatusCode = http.StatusCreated
+		// A success needs its proof: the ETag at Azure, and the object's description at Google.
+		r.Body.Close()
+		r.StatusCode, r.Header = http.StatusCreated, http.Header{"Etag": {`"1"`}}
+		r.Body = io.NopCloser(strings.NewReader(fmt.Sprintf(`{"name":%q,"size":"%d"}`, r.Request.URL.Query().Get("name"), r.Request.ContentLength)))
 	case r.StatusCode == http.StatusNotFound && r.Request.URL.Query().Get("alt") == "media":
 		// This is how Google says it. fake-gcs-server's answer cannot be told from that of a proxy.
 		r.Body.Close()

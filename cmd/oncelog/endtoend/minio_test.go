@@ -221,7 +221,8 @@ func TestMinIORefusals(t *testing.T) {
 	serve := []string{"serve", "--bucket", p.url, "--data", data, "--listen", "127.0.0.1:0"}
 	ignoring := p.through(func(r *http.Response) {
 		if r.StatusCode == http.StatusPreconditionFailed {
-			r.StatusCode = http.StatusOK
+			r.Body.Close()
+			r.StatusCode, r.Header, r.Body = http.StatusOK, http.Header{"Etag": {`"1"`}}, http.NoBody
 		}
 	})
 	stranger := *p
