@@ -1,7 +1,7 @@
 import { keepMs, maxKept } from "./leases.js";
 import { isStale, pageOf, readPage } from "./pages.js";
 /** Where writes are slow, claiming 16 partitions one after the other would take seconds. */
-const maxClaims = 2;
+const maxClaims = 4;
 export class Inbox {
     /** How many records to fetch at once. */
     limit;
@@ -39,8 +39,10 @@ export class Inbox {
             return this.#bell.ring();
         const atEnd = got.claim.records.length < limit && !got.claim.done;
         this.#add(got.lease, { ...pageOf(got.lease, got.claim), atEnd });
-        const wantsMore = atEnd && this.#keepsUp && this.#leases.held.size < this.#maxKept;
-        while (wantsMore && this.#claims < maxClaims)
+        if (!atEnd || !this.#keepsUp)
+            return;
+        const wanted = Math.min(maxClaims, this.#maxKept - this.#leases.held.size);
+        while (this.#claims < wanted)
             void this.claim(waitMs);
     }
     /**

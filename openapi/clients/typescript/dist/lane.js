@@ -3,7 +3,7 @@ import { start } from "./identities.js";
 import { path } from "./server.js";
 const maxInFlight = 5;
 const maxBatch = 1_000;
-const maxBatchChars = 256 << 10;
+const maxBatchChars = 512 << 10;
 /** Kafka has no higher epoch. */
 const maxEpoch = 32_766;
 /** These refusals mean that a copy of the program has used the producer id. */

@@ -5,7 +5,7 @@ import { isStale, type Page, pageOf, readPage } from "./pages.js";
 import type { Subscription } from "./subscription.js";
 
 /** Where writes are slow, claiming 16 partitions one after the other would take seconds. */
-const maxClaims = 2;
+const maxClaims = 4;
 
 export class Inbox {
   /** How many records to fetch at once. */
@@ -47,8 +47,9 @@ export class Inbox {
     if (!got) return this.#bell.ring();
     const atEnd = got.claim.records.length < limit && !got.claim.done;
     this.#add(got.lease, { ...pageOf(got.lease, got.claim), atEnd });
-    const wantsMore = atEnd && this.#keepsUp && this.#leases.held.size < this.#maxKept;
-    while (wantsMore && this.#claims < maxClaims) void this.claim(waitMs);
+    if (!atEnd || !this.#keepsUp) return;
+    const wanted = Math.min(maxClaims, this.#maxKept - this.#leases.held.size);
+    while (this.#claims < wanted) void this.claim(waitMs);
   }
 
   /**

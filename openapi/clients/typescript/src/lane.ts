@@ -38,7 +38,7 @@ interface First {
 
 const maxInFlight = 5;
 const maxBatch = 1_000;
-const maxBatchChars = 256 << 10;
+const maxBatchChars = 512 << 10;
 /** Kafka has no higher epoch. */
 const maxEpoch = 32_766;
 

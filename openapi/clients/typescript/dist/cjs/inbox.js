@@ -4,7 +4,7 @@ exports.Inbox = void 0;
 const leases_js_1 = require("./leases.js");
 const pages_js_1 = require("./pages.js");
 /** Where writes are slow, claiming 16 partitions one after the other would take seconds. */
-const maxClaims = 2;
+const maxClaims = 4;
 class Inbox {
     /** How many records to fetch at once. */
     limit;
@@ -42,8 +42,10 @@ class Inbox {
             return this.#bell.ring();
         const atEnd = got.claim.records.length < limit && !got.claim.done;
         this.#add(got.lease, { ...(0, pages_js_1.pageOf)(got.lease, got.claim), atEnd });
-        const wantsMore = atEnd && this.#keepsUp && this.#leases.held.size < this.#maxKept;
-        while (wantsMore && this.#claims < maxClaims)
+        if (!atEnd || !this.#keepsUp)
+            return;
+        const wanted = Math.min(maxClaims, this.#maxKept - this.#leases.held.size);
+        while (this.#claims < wanted)
             void this.claim(waitMs);
     }
     /**

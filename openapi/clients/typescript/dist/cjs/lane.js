@@ -6,7 +6,7 @@ const identities_js_1 = require("./identities.js");
 const server_js_1 = require("./server.js");
 const maxInFlight = 5;
 const maxBatch = 1_000;
-const maxBatchChars = 256 << 10;
+const maxBatchChars = 512 << 10;
 /** Kafka has no higher epoch. */
 const maxEpoch = 32_766;
 /** These refusals mean that a copy of the program has used the producer id. */
