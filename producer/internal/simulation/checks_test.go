@@ -12,11 +12,7 @@ import (
 func (w *world) check() {
 	w.readLog()
 	defer w.checkStories() // last, because a lost record often has a wrong story too
-	results := w.read(resultTopic, 0, 0)
-	letters := map[*reader]map[*record]int{}
-	for _, r := range w.readers {
-		letters[r] = count(w.read(r.letterTopic(), 0, 0))
-	}
+	results, letters := w.read(resultTopic, 0, 0), w.readLetters()
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -24,7 +20,7 @@ func (w *world) check() {
 	w.checkProducer()
 	for _, r := range w.readers {
 		r.checkEndings(letters[r])
-		r.checkKeyOrder(letters[r])
+		r.checkKeyOrder()
 		if r.name == transformName {
 			r.checkResults(count(results), letters[r])
 			r.checkResultOrder(results)
@@ -99,7 +95,7 @@ func (r *reader) checkEndings(letters map[*record]int) {
 }
 
 // checkKeyOrder expects a record's first call to wait until the record before it with the same key is handled or given up.
-func (r *reader) checkKeyOrder(letters map[*record]int) {
+func (r *reader) checkKeyOrder() {
 	for _, records := range r.w.log {
 		latest := map[int]*record{} // by key
 		for _, rec := range records {
@@ -110,7 +106,7 @@ func (r *reader) checkKeyOrder(letters map[*record]int) {
 			if latest[rec.key] = rec; previous == nil {
 				continue
 			}
-			if p := r.history(previous); h.firstCall < p.firstCall || h.firstCall < p.firstSuccess && letters[previous] == 0 {
+			if p := r.history(previous); h.firstCall < p.firstCall || h.firstCall < p.firstSuccess && !p.givenUp {
 				r.w.failf("%s: %v has overtaken %v", r.name, rec, previous)
 			}
 		}

@@ -41,6 +41,9 @@ func (e faultyEngine) Commit(ctx context.Context, u store.Unit) ([]store.Ack, er
 	for i := range u.Appends {
 		u.Appends[i].Batch.Bytes = bytes.Clone(u.Appends[i].Batch.Bytes)
 	}
+	if byPush && e.w.KeysExpire {
+		u.Key = nil
+	}
 	var places []string
 	if byPush && len(u.Appends) > 0 {
 		places = append(places, atLetters)

@@ -46,6 +46,18 @@ func (w *world) readLog() {
 	}
 }
 
+// readLetters returns how many dead letters each consumer has for each record, and notes those records as given up.
+func (w *world) readLetters() map[*reader]map[*record]int {
+	letters := map[*reader]map[*record]int{}
+	for _, r := range w.readers {
+		letters[r] = count(w.read(r.letterTopic(), 0, 0))
+		for rec := range letters[r] {
+			w.locked(func() { r.history(rec).givenUp = true })
+		}
+	}
+	return letters
+}
+
 // position is what a consumer has committed in a partition.
 type position struct {
 	next, lag int

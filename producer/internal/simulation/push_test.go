@@ -26,7 +26,14 @@ func (w *world) createPush() {
 // receive is the push's target.
 func (w *world) receive(answer http.ResponseWriter, r *http.Request) {
 	value, err := io.ReadAll(r.Body)
-	if err != nil || w.push.handle(r.Context(), w.recordOf(value)) != nil {
+	if err != nil {
+		panic(http.ErrAbortHandler)
+	}
+	switch rec := w.recordOf(value); {
+	case w.push.handle(r.Context(), rec) == nil:
+	case rec.nature == flaky && rec.id%2 == 0:
+		answer.WriteHeader(http.StatusServiceUnavailable) // which slows the push down, and does not count towards a letter
+	default:
 		answer.WriteHeader(http.StatusUnprocessableEntity)
 	}
 }

@@ -26,6 +26,7 @@ type history struct {
 	lastRewind                           int // a seek has moved the position from behind the record to before it
 
 	failures int
+	givenUp  bool // it has had a letter, which a rollback may have undone
 	replays  int  // how often a seek has reopened the record when it was done
 	excused  bool // the test has given the consumer a cause to skip it
 }

@@ -25,6 +25,7 @@ func (w *world) rollBack(d dice) {
 	}
 	time.Sleep(d.upTo(2 * time.Second))
 	w.readLog()
+	w.readLetters()
 	w.excuseUndoneCommits(logThen, positionsThen)
 	w.killServer()
 	undone := w.noteRollback(logThen)

@@ -15,6 +15,7 @@ type settings struct {
 	Keys           int           // in each partition
 	Latency        time.Duration // of every request
 	ProxyLimit     bool          // a proxy enforces sizeLimit, and not the topic
+	KeysExpire     bool          // the idempotency keys of the push do so at once, so only positions prevent a second letter
 	Lease          time.Duration // of the workers
 	RequestTimeout time.Duration
 
@@ -36,6 +37,7 @@ func chooseSettings(d dice) settings {
 		BatchBytes:      pick(d, 2<<10, 8<<10, 256<<10),
 		InFlight:        pick(d, 1, 5, 5),
 		DeliveryTimeout: pick(d, 35*time.Second, never, never),
+		KeysExpire:      d.percent(30),
 	}
 }
 

@@ -37,7 +37,7 @@ type world struct {
 	programs []*program     // of all workers
 	stopping sync.WaitGroup // the programs that have been told to stop
 
-	// mu guards the rest, and all that changes in records and readers. Nobody waits while holding it: the clock of a
+	// mu guards the rest, and what other goroutines change in records and readers. Nobody waits while holding it: the clock of a
 	// bubble stands still while a goroutine waits for a mutex.
 	mu         sync.Mutex
 	records    []*record     // by id, which is the order of their sends
