@@ -20,8 +20,8 @@ export class Inbox {
   readonly #kept = new Map<Lease, AbortController>();
   #claims = 0;
   #lastPageAt = 0;
-  /** The worker has kept a partition, and has not been busy since. */
-  #keepsUp = false;
+  /** False from when the worker is busy until it next keeps a partition. */
+  #keepsUp = true;
 
   constructor(of: Subscription, leases: Leases, bell: Bell) {
     this.#of = of;

@@ -69,7 +69,7 @@ test("a worker goes on claiming beside a failing record, although a page is alwa
 
 test("slow retries in many partitions take turns with a healthy one", async (t) => {
   const name = await topic("retries", Array(6).fill("bad"), { partitions: 7 });
-  const [clock, options, seen] = [stopClock(t), { ...stoppable(), leaseMs, retryDelayMs: 0 }, [] as unknown[]];
+  const [clock, options, seen] = [stopClock(t), { ...stoppable(), leaseMs, retryDelayMs: 0, maxRecords: 1 }, [] as unknown[]];
   const handle = async ({ value }: StoredRecord) => {
     if (seen.push(value) === 28) await client().append(name, "good", { partition: 6 });
     if (value === "good") return options.stop();

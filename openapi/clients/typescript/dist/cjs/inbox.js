@@ -18,8 +18,8 @@ class Inbox {
     #kept = new Map();
     #claims = 0;
     #lastPageAt = 0;
-    /** The worker has kept a partition, and has not been busy since. */
-    #keepsUp = false;
+    /** False from when the worker is busy until it next keeps a partition. */
+    #keepsUp = true;
     constructor(of, leases, bell) {
         this.#of = of;
         this.#leases = leases;
