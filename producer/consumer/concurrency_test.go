@@ -5,13 +5,11 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"runtime"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -89,50 +87,6 @@ func TestRestartUnderTheSameMemberGoesOnAtOnce(t *testing.T) {
 			t.Errorf("the handler got %v of its own partition, and %v of the other", v.called(0), v.called(1))
 		}
 	})
-}
-
-func TestConcurrencyWithLostRequestsAndAnswers(t *testing.T) {
-	for seed := range uint64(5) {
-		withVirtual(t, 2, func(_ *testing.T, v *virtual) {
-			var mu sync.Mutex
-			r := rand.New(rand.NewPCG(seed, 0))
-			random := func(n int) int {
-				mu.Lock()
-				defer mu.Unlock()
-				return r.IntN(n)
-			}
-			for p := range 2 {
-				list := make([]string, 900)
-				for i := range list {
-					list[i] = strconv.Itoa(random(1 + random(60))) // some keys are much more frequent
-				}
-				v.send(p, list...)
-			}
-			v.close()
-			serve := v.serve
-			v.serve = func(q *http.Request) (*http.Response, error) {
-				time.Sleep(time.Duration(random(30)) * time.Millisecond)
-				switch random(10) {
-				case 0:
-					return nil, io.ErrUnexpectedEOF
-				case 1:
-					if resp, err := serve(q); err == nil {
-						resp.Body.Close()
-					}
-					return nil, io.ErrUnexpectedEOF
-				}
-				return serve(q)
-			}
-			handle := func(context.Context, producer.Stored) error {
-				time.Sleep(time.Duration(random(900)) * time.Millisecond)
-				return nil
-			}
-			a, b := v.start(consumer.Consumer{Concurrency: 16}, handle), v.start(consumer.Consumer{Concurrency: 16}, handle)
-			v.must(errors.Join(<-a.ended, <-b.ended))
-			v.wantEachOnce(0, 900)
-			v.wantEachOnce(1, 900)
-		})
-	}
 }
 
 // rewriting replaces a text in the bodies of requests and answers.

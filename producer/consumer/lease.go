@@ -18,7 +18,7 @@ type lease struct {
 	partition  int
 	member     string
 	generation int64
-	cursor     string // of the furthest read, by which the server callbacks that it has lost those records; "" before release 0.8
+	cursor     string // of the furthest read, by which the server notices that it has lost those records; "" before release 0.8
 	readTo     int64  // the offset of cursor
 
 	calling context.Context // that of the handler, which also ends with the lease
