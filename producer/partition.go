@@ -204,7 +204,8 @@ func (w *partition) work(now time.Time) time.Duration {
 	if w.lane.room() {
 		w.letCallersIn()
 	}
-	for w.lane.room() {
+	// On a crowded line, a small batch would arrive long before a large one ahead of it, be refused, and have to queue again.
+	for w.lane.room() && (w.out == 0 || !w.p.client.uplink.Crowded()) {
 		b := w.take(ready)
 		if b == nil {
 			break

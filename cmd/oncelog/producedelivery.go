@@ -38,7 +38,7 @@ type delivery struct {
 // newDelivery starts a delivery to a topic whose largest batch has maxBatchBytes.
 func (c *produceCmd) newDelivery(maxBatchBytes int) (*delivery, error) {
 	const most = 30 * time.Second
-	d := &delivery{named: c.Name != "", leastAhead: 1 << 20, timeAhead: c.GiveUpAfter / 4, began: time.Now()}
+	d := &delivery{named: c.Name != "", leastAhead: int64(max(512<<10, c.batchBytes())), timeAhead: c.GiveUpAfter / 8, began: time.Now()}
 	if d.named { // its first batch may repeat one of an earlier run, and leaves only when it is complete
 		d.leastAhead = max(d.leastAhead, int64(maxBatchBytes))
 	}

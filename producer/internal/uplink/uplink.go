@@ -15,6 +15,8 @@ const (
 	firstRoom = 512 << 10
 	// smallBytes is the size up to which a body weighs little more than its headers, and never waits.
 	smallBytes = 1 << 10
+	// maxFactor limits the room that one upload can prove. Even a thin line may pass a few packets at full speed.
+	maxFactor = 64
 )
 
 // ErrStalled says that an upload has waited for a whole timeout in which no other one has arrived.
@@ -60,6 +62,13 @@ func (l *Line) Enter(ctx context.Context, bytes int) (leave func(arrived bool), 
 	}, nil
 }
 
+// Crowded reports whether uploads wait, or will soon have to.
+func (l *Line) Crowded() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.waiting) > 0 || l.underWay > l.room/2
+}
+
 func (l *Line) await(ctx context.Context, u *upload) error {
 	for left := l.timeout; left > 0; {
 		select {
@@ -99,7 +108,7 @@ func (l *Line) remove(u *upload) {
 func (l *Line) learn(u *upload, began time.Time, arrived bool) {
 	switch took := max(time.Since(began), time.Millisecond); {
 	case arrived:
-		l.lastArrival, l.lastRoom = time.Now(), u.bytes*int64(l.timeout/took)/3
+		l.lastArrival, l.lastRoom = time.Now(), min(u.bytes*int64(l.timeout/took)/3, u.bytes*maxFactor)
 		l.room = max(l.room, l.lastRoom)
 	case took < l.timeout/2:
 	case l.lastArrival.After(began):

@@ -39,6 +39,8 @@ func TestRoomFollowsTheLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const wide, thin, dead = 100 * time.Millisecond, 9 * time.Second, timeout + time.Second
 		l := New(timeout)
+		leave, _ := l.Enter(t.Context(), 2<<10) // a small upload that takes no time proves little
+		leave(true)
 		for i, want := range []struct {
 			takes           time.Duration
 			atOnce, stalled int
