@@ -33,12 +33,13 @@ type delivery struct {
 	leastAhead int64 // bytes that may always be without an outcome
 	timeAhead  time.Duration
 	began      time.Time
+	flushed    time.Time // see catchUp
 }
 
 // newDelivery starts a delivery to a topic whose largest batch has maxBatchBytes.
 func (c *produceCmd) newDelivery(maxBatchBytes int) (*delivery, error) {
 	const most = 30 * time.Second
-	d := &delivery{named: c.Name != "", leastAhead: int64(max(512<<10, c.batchBytes())), timeAhead: c.GiveUpAfter / 8, began: time.Now()}
+	d := &delivery{named: c.Name != "", leastAhead: int64(max(512<<10, c.batchBytes())), timeAhead: c.GiveUpAfter / 8, began: time.Now(), flushed: time.Now()}
 	if d.named { // its first batch may repeat one of an earlier run, and leaves only when it is complete
 		d.leastAhead = max(d.leastAhead, int64(maxBatchBytes))
 	}
@@ -65,7 +66,9 @@ func (c *produceCmd) newDelivery(maxBatchBytes int) (*delivery, error) {
 
 // send sends a record, unless one has failed. It blocks while the server is far behind.
 func (d *delivery) send(r producer.Record) {
-	if d.keepPace(); d.ctx.Err() != nil {
+	d.catchUp()
+	d.keepPace()
+	if d.ctx.Err() != nil {
 		return
 	}
 	d.read++
@@ -99,6 +102,15 @@ func (d *delivery) keepPace() {
 		if speed := float64(stored) / time.Since(d.began).Seconds(); float64(excess) <= speed*d.timeAhead.Seconds() {
 			return
 		}
+	}
+}
+
+// catchUp waits for all records once in each timeAhead, if many have no outcome. The records of the busiest partition would
+// otherwise grow older and older, while new ones for the other partitions take up the line.
+func (d *delivery) catchUp() {
+	if d.sentBytes-d.bytes.Load() > d.leastAhead && time.Since(d.flushed) > d.timeAhead {
+		_ = d.producer.Flush(d.ctx) // the records report their own failures
+		d.flushed = time.Now()
 	}
 }
 
