@@ -151,7 +151,7 @@ func (w *world) seek(d dice) {
 	} else {
 		w.noteRewind(r, partition, at, to)
 	}
-	_, err := w.operator.CommitPosition(w.ctx, inputTopic, r.name, partition, openapi.CommitRequest{NextOffset: int64(to), Rewind: to <= at.next})
+	_, err := w.operator.CommitPosition(w.ctx, inputTopic, r.name, partition, openapi.CommitRequest{NextOffset: int64(to), Rewind: true})
 	w.must(err)
 }
 

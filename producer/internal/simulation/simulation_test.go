@@ -27,6 +27,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestSimulation(t *testing.T) {
+	t.Parallel()
 	warmUpCodecs(t)
 	count := testrun.Size[uint64](40, 600)
 	if *firstSeed != 0 {
