@@ -1,5 +1,5 @@
-# shellcheck shell=bash disable=SC2154 # .ci/run sets $only
-# Runs the steps of .ci/run whose names match $only, in lanes, and sums them up. Each step keeps its name, output,
+# shellcheck shell=bash
+# Runs the chosen steps of .ci/run in lanes, and sums them up. Each step keeps its name, output,
 # times and exit status in a folder, because a lane in the background cannot set this shell's variables.
 
 tmp=$(mktemp -d)
@@ -15,6 +15,34 @@ end_lanes() {
   done
 }
 trap 'end_lanes; rm -rf -- "$tmp"' EXIT
+
+# choose_steps [quick | full | PATTERN...] takes the arguments of .ci/run. It refuses a pattern that matches no step,
+# because a mistyped one would pass without having checked anything.
+choose_steps() {
+  local pattern names IFS='|'
+  only=. gate_only=
+  case $* in
+    '' | quick) gate_only=1 ;;
+    full) ;;
+    *)
+      names=$(sed -En 's/^ *(slow_)?step "([^"]*)".*/\2/p' .ci/run)
+      for pattern in "$@"; do
+        if ! grep -Eq -- "$pattern" <<<"$names"; then
+          printf 'no step matches %s. The steps are:\n%s\n' "$pattern" "$names"
+          exit 1
+        fi
+      done
+      only=$*
+      ;;
+  esac
+}
+
+# slow_step NAME COMMAND... is a step that the gate leaves out.
+slow_step() {
+  if [[ -z $gate_only ]]; then
+    step "$@"
+  fi
+}
 
 # step NAME COMMAND... runs a command in a subshell that stops at the first error. Never call it as part of a
 # condition: bash would then ignore errors inside. Only the first lane shows a step's output while it runs.
@@ -94,7 +122,7 @@ start_lane() {
 await_lane() {
   local dir
   [[ -n ${lanes[$1]:-} ]] || return 0
-  wait "${lanes[$1]}" || broken_lane=1
+  wait "${lanes[$1]}" || incomplete="a lane has ended before its last step"
   unset "lanes[$1]"
   for dir in "$tmp/steps/$1"-*; do
     if [[ -d $dir ]]; then
@@ -104,28 +132,28 @@ await_lane() {
   done
 }
 
-# finish prints the first lines of what each failed step has written, and the summary.
+# finish [REASON] prints the first lines of what each failed step has written, the summary, and the command that
+# repeats the failed steps. A reason says why some of the chosen steps have not run.
 finish() {
-  local dir dirs failed=0
+  local dir dirs failed=() incomplete=${1:-${incomplete:-}}
   mapfile -t dirs < <(find "$tmp/steps" -mindepth 1 -type d | sort)
   for dir in "${dirs[@]}"; do
     if ! passed "$dir"; then
-      failed=$((failed + 1))
+      failed+=("\"$(<"$dir/name")\"")
       printf '\n=== FAILED: %s\n' "$(<"$dir/name")"
       # Without the lines of what has passed. sed reads to the end, so that the writer gets no SIGPIPE.
       { grep -Ev '^(ok|\?)[[:space:]]|^fuzz: elapsed|^go: downloading' "$dir/log" || true; } | sed -n '1,100p'
     fi
   done
-  printf '\n=== summary (%ds)\n' "$SECONDS"
+  printf '\n=== summary (%ds wall, %ds processor)\n' "$SECONDS" \
+    "$(tail -q -n 1 "$tmp"/steps/*/times | awk '{ sum += $2 + $3 } END { print sum + 0 }')"
   for dir in "${dirs[@]}"; do
     result "$dir"
   done
-  if ((failed)); then
-    printf '%d of %d steps failed\n' "$failed" "${#dirs[@]}"
-  elif [[ -n ${broken_lane:-} ]]; then
-    echo "a lane has ended before its last step"
-  elif ((${#dirs[@]} == 0)); then
-    echo "no step matches $only"
+  if [[ -n $incomplete ]]; then
+    printf '%d of %d steps failed, and %s\n' "${#failed[@]}" "${#dirs[@]}" "$incomplete"
+  elif ((${#failed[@]})); then
+    printf '%d of %d steps failed. To repeat only those:\nbash .ci/run %s\n' "${#failed[@]}" "${#dirs[@]}" "${failed[*]}"
   else
     printf 'all %d steps passed\n' "${#dirs[@]}"
     exit 0

@@ -1,4 +1,4 @@
-# Pull requests get the quick steps of .ci/run: the README's tests, the linters and the checks of compatibility.
+# Pull requests get the gate of .ci/run.
 # Main gets every step, in parallel jobs. .ci/workflow checks that each step belongs to exactly one job.
 name: CI
 
@@ -30,19 +30,17 @@ jobs:
           - name: full size
             steps: "full size"
           - name: race detector
-            steps: "race detector"
+            steps: "race detector: the rest"
           - name: longer tests
             steps: "longer tests|under overload"
           - name: Kafka and buckets
             steps: "Kafka cluster|logins and rights|MinIO|emulators"
           - name: clients
-            steps: "^clients|eventsource|Durable Streams"
-          - name: workers
-            steps: "scenarios"
+            steps: "newest Python|Kafka gateways|eventsource|Durable Streams"
           - name: recipes
             steps: "senders|guide to testing|databases|schemathesis"
           - name: release
-            steps: "govulncheck|goreleaser|systemd unit"
+            steps: "govulncheck|goreleaser|systemd unit|macOS"
     uses: ./.github/workflows/steps.yml
     with:
-      pattern: Debian packages|${{ matrix.steps }}
+      pattern: ${{ matrix.steps }}
