@@ -6,8 +6,13 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// maxRest limits how long retries rest after a slow failure, apart from the time for a claim.
-const maxRest = 5 * time.Second
+const (
+	// maxRest limits how long retries rest after a slow failure, apart from the time for a claim.
+	maxRest = 5 * time.Second
+	// maxClaimTime limits that time. The last write may have waited for the end of an outage, and retries would then rest
+	// for twice as long as the outage has lasted.
+	maxClaimTime = 20 * time.Second
+)
 
 // piece is records of a turn's page for the handler, and what it has made of them.
 type piece struct {
@@ -123,7 +128,7 @@ func (s *serial) retryOrFail(t *turn, r *producer.Stored, err error) {
 	case s.lastCall >= busyTime:
 		// The healthy partitions were returned during this call. If the next slow retry began before they are claimed
 		// again, they would never get a turn.
-		s.restUntil = s.now.Add(min(s.lastCall, maxRest) + 2*s.writeTime)
+		s.restUntil = s.now.Add(min(s.lastCall, maxRest) + min(2*s.writeTime, maxClaimTime))
 	}
 	t.failures++
 	delay, last := s.countFailure(t.lease, r.Offset, t.failures, err)
