@@ -30,7 +30,7 @@ func TestEngineWithFewCapabilities(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	e.get("/topics?totals=true").is(200)
-	if got := as[openapi.Limits](e.get("/limits").is(200)).Capabilities; !slices.Equal(got, []string{"search", "search-spellings", "export", "key-from", "handled"}) {
+	if got := as[openapi.Limits](e.get("/limits").is(200)).Capabilities; !slices.Equal(got, []string{"search", "search-spellings", "export", "key-from", "handled", "commit-within"}) {
 		t.Errorf("capabilities %q", got)
 	}
 	for _, request := range []string{
@@ -59,7 +59,7 @@ func TestCapabilitiesOfTheEmbeddedEngine(t *testing.T) {
 	got := as[openapi.Limits](newBoltEnv(t).get("/limits").is(200)).Capabilities
 	want := []string{
 		"keys", "conditions", "transactions", "record-keys", "done", "key-lookup", "names", "consumers", "roll", "snapshots", "backup", "erase", "tidy", "expire-producer",
-		"hooks", "push", "dead-letters", "streams", "search", "search-spellings", "export", "key-from", "handled",
+		"hooks", "push", "dead-letters", "streams", "search", "search-spellings", "export", "key-from", "handled", "commit-within",
 	}
 	slices.Sort(got)
 	slices.Sort(want)

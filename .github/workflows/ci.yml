@@ -36,7 +36,9 @@ jobs:
           - name: Kafka and buckets
             steps: "Kafka cluster|logins and rights|MinIO|emulators"
           - name: clients
-            steps: "newest Python|Kafka gateways|eventsource|Durable Streams"
+            steps: "newest Python|Kafka gateways|eventsource|Durable Streams|SDK"
+          - name: workers
+            steps: "simulation|slow line"
           - name: recipes
             steps: "senders|guide to testing|databases|schemathesis"
           - name: release

@@ -13,7 +13,9 @@ info:
 
     **If an earlier batch is missing**, you get a 409 `out-of-order-sequence`. Send the missing records, starting at `expectedSeq`, and then the batch again.
 
-    **Epochs** are for a producer that does not know after a restart which batch it sent last. It continues with the same id, an epoch that is one higher, and sequences from 0. Batches with the old epoch are then refused with `producer-fenced`, so an old process that is still running cannot write any more. A producer that gets a new id at each start needs no epochs.
+    **To continue after a crash, claim a name** with `PUT /producers/{producer}`. The answer has an id, a new epoch, and the `nextSeq` of each partition that the name has written to. A name keeps counting across epochs, so `nextSeq` says how many of your records are stored. In all partitions, batches of older epochs are then refused with `producer-fenced`.
+
+    **A plain producer**, which has no name, needs a higher epoch only after `producer-expired`, or to use its id again after a restart. It starts at sequence 0 in each epoch. A partition refuses the old epoch only once it has stored a batch of the new one.
 
     Every error is a problem (RFC 9457) with a `code`; `/problems` has a page for each code. A successful append means that the records are on disk. Integers are at most 2^53 − 1.
   title: oncelog
@@ -102,7 +104,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded.'
+            server is not ready. `overloaded`: The server is overloaded.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -176,8 +178,90 @@ paths:
       security:
         - {}
         - bearer: []
-        - ticket: []
+        - streamTicket: []
       summary: Follow the server's state
+      tags:
+        - service
+      x-scopes:
+        - consume
+  /findings:
+    get:
+      description: |-
+        Lists the findings of the status page, the worst first. The answer can take up to three seconds, while the server looks at its consumers. With check=true, it suits an uptime monitor. Do not use that as a load balancer's health check: one dead letter would take the server out of service.
+
+        Scope: `consume`.
+      operationId: listFindings
+      parameters:
+        - description: Answer 503 not-ready while a finding needs attention, or the
+            server could not look at everything
+          in: query
+          name: check
+          schema:
+            default: false
+            type: boolean
+      responses:
+        "200":
+          content:
+            application/json:
+              example:
+                complete: true
+                findings:
+                  - advice: Send them, then send the refused batches again.
+                    cause: keys-fail
+                    code: out-of-order-sequence
+                    consumer: shop
+                    key: cus_7
+                    level: attention
+                    name: importer
+                    offset: 23
+                    partition: 0
+                    pid: 7
+                    sentence: 'Producer 7 left a gap in orders/0: sequences 3 to 4
+                      are missing.'
+                    since: "2026-01-02T03:04:05.678Z"
+                    times: 1
+                    topic: orders
+                open: 1
+                summary: '1 finding needs attention: out-of-order-sequence in orders'
+              schema:
+                $ref: '#/components/schemas/FindingList'
+          description: The findings
+          headers:
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+        "400":
+          $ref: '#/components/responses/MalformedRequest'
+        "401":
+          $ref: '#/components/responses/Unauthenticated'
+        "403":
+          $ref: '#/components/responses/Forbidden'
+        "429":
+          $ref: '#/components/responses/RateLimited'
+        "431":
+          $ref: '#/components/responses/HeadersTooLarge'
+        "500":
+          $ref: '#/components/responses/Internal'
+        "503":
+          content:
+            application/problem+json:
+              examples:
+                not-ready:
+                  $ref: '#/components/examples/not-ready'
+                overloaded:
+                  $ref: '#/components/examples/overloaded'
+              schema:
+                $ref: '#/components/schemas/Problem'
+          description: '`not-ready`: The server is not ready. `overloaded`: The server
+            is overloaded.'
+          headers:
+            Retry-After:
+              $ref: '#/components/headers/RetryAfter'
+            X-Request-Id:
+              $ref: '#/components/headers/RequestId'
+      security:
+        - {}
+        - bearer: []
+      summary: List findings
       tags:
         - service
       x-scopes:
@@ -237,7 +321,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -345,7 +429,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            server is not ready. `overloaded`: The server is overloaded. `storage-failed`:
             The storage has failed.'
           headers:
             Retry-After:
@@ -629,7 +713,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -719,8 +803,8 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `producers-exhausted`: No producer ids are left. `storage-failed`:
-            The storage has failed.'
+            server is not ready. `producers-exhausted`: No producer ids are left.
+            `storage-failed`: The storage has failed.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -810,7 +894,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `storage-failed`: The storage has failed.'
+            server is not ready. `storage-failed`: The storage has failed.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -929,7 +1013,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -1124,8 +1208,8 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `producers-exhausted`: No producer ids are left. `storage-failed`:
-            The storage has failed.'
+            server is not ready. `producers-exhausted`: No producer ids are left.
+            `storage-failed`: The storage has failed.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -1182,7 +1266,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `storage-failed`: The storage has failed.'
+            server is not ready. `storage-failed`: The storage has failed.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -1297,7 +1381,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -1431,7 +1515,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `storage-failed`: The storage has failed.'
+            server is not ready. `storage-failed`: The storage has failed.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -1554,7 +1638,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `storage-failed`: The storage has failed.'
+            server is not ready. `storage-failed`: The storage has failed.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -1696,7 +1780,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -1835,7 +1919,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -1995,7 +2079,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `storage-failed`: The storage has failed.'
+            server is not ready. `storage-failed`: The storage has failed.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -2103,7 +2187,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -2262,7 +2346,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `storage-failed`: The storage has failed.'
+            server is not ready. `storage-failed`: The storage has failed.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -2359,7 +2443,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `storage-failed`: The storage has failed.'
+            server is not ready. `storage-failed`: The storage has failed.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -2465,7 +2549,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -2484,7 +2568,7 @@ paths:
         - consume
     patch:
       description: |-
-        Changes the configuration with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default. The number of partitions can only grow.
+        Changes the configuration with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default. If the body has the member `clear`, only the settings that it lists are reset. The number of partitions can only grow.
 
         Scope: `admin`.
       operationId: updateTopic
@@ -2606,7 +2690,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `storage-failed`: The storage has failed.'
+            server is not ready. `storage-failed`: The storage has failed.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -2806,7 +2890,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `storage-failed`: The storage has failed.'
+            server is not ready. `storage-failed`: The storage has failed.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -2933,7 +3017,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            server is not ready. `overloaded`: The server is overloaded. `storage-failed`:
             The storage has failed.'
           headers:
             Retry-After:
@@ -3034,7 +3118,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -3145,7 +3229,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `storage-failed`: The storage has failed.'
+            server is not ready. `storage-failed`: The storage has failed.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -3260,7 +3344,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -3278,7 +3362,7 @@ paths:
         - consume
     patch:
       description: |-
-        Records that have waited for --stuck-after while no worker asks for them are a finding, unless their consumer is marked as scheduled. Mark the consumer of a program that runs only now and then, such as a nightly job. The mark ends with the consumer.
+        Records that have waited for --stuck-after while no worker asks for them, or while their push is paused, are a finding, unless their consumer is marked as scheduled. Mark the consumer of a program that runs only now and then, such as a nightly job. The mark ends with the consumer.
 
         Scope: `consume`.
       operationId: updateConsumer
@@ -3403,7 +3487,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            server is not ready. `overloaded`: The server is overloaded. `storage-failed`:
             The storage has failed.'
           headers:
             Retry-After:
@@ -3566,7 +3650,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            server is not ready. `overloaded`: The server is overloaded. `storage-failed`:
             The storage has failed.'
           headers:
             Retry-After:
@@ -3697,7 +3781,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -3824,7 +3908,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            server is not ready. `overloaded`: The server is overloaded. `storage-failed`:
             The storage has failed.'
           headers:
             Retry-After:
@@ -3996,7 +4080,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            server is not ready. `overloaded`: The server is overloaded. `storage-failed`:
             The storage has failed.'
           headers:
             Retry-After:
@@ -4110,7 +4194,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            server is not ready. `overloaded`: The server is overloaded. `storage-failed`:
             The storage has failed.'
           headers:
             Retry-After:
@@ -4244,7 +4328,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -4262,8 +4346,9 @@ paths:
         - admin
     patch:
       description: |-
-        Changes the push with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default.
+        Changes the push with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default. If the body has the member `clear`, only the settings that it lists are reset.
         After a pause, requests under way finish, and no new one starts. Resuming also ends all waits for retries, even if the push was not paused.
+        The media type may also be application/merge-patch+json.
 
         Scope: `admin`.
       operationId: pausePush
@@ -4295,11 +4380,6 @@ paths:
               concurrency: 16
             schema:
               $ref: '#/components/schemas/PausePushRequest'
-          application/merge-patch+json:
-            example:
-              concurrency: 16
-            schema:
-              $ref: '#/components/schemas/UpdatePushRequest'
         description: The change
         required: true
       responses:
@@ -4428,7 +4508,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            server is not ready. `overloaded`: The server is overloaded. `storage-failed`:
             The storage has failed.'
           headers:
             Retry-After:
@@ -4643,7 +4723,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            server is not ready. `overloaded`: The server is overloaded. `storage-failed`:
             The storage has failed.'
           headers:
             Retry-After:
@@ -4794,7 +4874,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            server is not ready. `overloaded`: The server is overloaded. `storage-failed`:
             The storage has failed.'
           headers:
             Retry-After:
@@ -4963,7 +5043,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded.'
+            server is not ready. `overloaded`: The server is overloaded.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -4974,7 +5054,7 @@ paths:
       security:
         - {}
         - bearer: []
-        - ticket: []
+        - streamTicket: []
       summary: Export a topic as CSV
       tags:
         - records
@@ -5129,7 +5209,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded.'
+            server is not ready. `overloaded`: The server is overloaded.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5140,7 +5220,7 @@ paths:
       security:
         - {}
         - bearer: []
-        - ticket: []
+        - streamTicket: []
       summary: Export a topic as compressed CSV
       tags:
         - records
@@ -5285,7 +5365,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded.'
+            server is not ready. `overloaded`: The server is overloaded.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5296,7 +5376,7 @@ paths:
       security:
         - {}
         - bearer: []
-        - ticket: []
+        - streamTicket: []
       summary: Export a topic as NDJSON
       tags:
         - records
@@ -5438,7 +5518,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded.'
+            server is not ready. `overloaded`: The server is overloaded.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5449,7 +5529,7 @@ paths:
       security:
         - {}
         - bearer: []
-        - ticket: []
+        - streamTicket: []
       summary: Export a topic as compressed NDJSON
       tags:
         - records
@@ -5560,7 +5640,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5661,7 +5741,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5770,7 +5850,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5914,7 +5994,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -6267,7 +6347,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            server is not ready. `overloaded`: The server is overloaded. `storage-failed`:
             The storage has failed.'
           headers:
             Retry-After:
@@ -6414,7 +6494,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `storage-failed`: The storage has failed.'
+            server is not ready. `storage-failed`: The storage has failed.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -6569,7 +6649,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -6692,7 +6772,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `storage-failed`: The storage has failed.'
+            server is not ready. `storage-failed`: The storage has failed.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -6827,7 +6907,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -6955,7 +7035,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `storage-failed`: The storage has failed.'
+            server is not ready. `storage-failed`: The storage has failed.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -7299,7 +7379,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -7310,7 +7390,7 @@ paths:
       security:
         - {}
         - bearer: []
-        - ticket: []
+        - streamTicket: []
       summary: Read records
       tags:
         - records
@@ -7427,7 +7507,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `storage-failed`: The storage has failed.'
+            server is not ready. `storage-failed`: The storage has failed.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -7677,7 +7757,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded.'
+            server is not ready. `overloaded`: The server is overloaded.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -7688,7 +7768,7 @@ paths:
       security:
         - {}
         - bearer: []
-        - ticket: []
+        - streamTicket: []
       summary: Read a topic
       tags:
         - records
@@ -7921,7 +8001,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            server is not ready. `overloaded`: The server is overloaded. `storage-failed`:
             The storage has failed.'
           headers:
             Retry-After:
@@ -8026,7 +8106,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            server is not ready. `overloaded`: The server is overloaded. `storage-failed`:
             The storage has failed.'
           headers:
             Retry-After:
@@ -8123,7 +8203,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -8141,7 +8221,8 @@ paths:
         - admin
     patch:
       description: |-
-        Changes the source with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default.
+        Changes the source with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default. If the body has the member `clear`, only the settings that it lists are reset.
+        The media type may also be application/merge-patch+json.
 
         Scope: `admin`.
       operationId: updateSource
@@ -8159,11 +8240,6 @@ paths:
       requestBody:
         content:
           application/json:
-            example:
-              keyFrom: body:/customer
-            schema:
-              $ref: '#/components/schemas/UpdateSourceRequest'
-          application/merge-patch+json:
             example:
               keyFrom: body:/customer
             schema:
@@ -8256,7 +8332,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            server is not ready. `overloaded`: The server is overloaded. `storage-failed`:
             The storage has failed.'
           headers:
             Retry-After:
@@ -8396,7 +8472,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            server is not ready. `overloaded`: The server is overloaded. `storage-failed`:
             The storage has failed.'
           headers:
             Retry-After:
@@ -8517,7 +8593,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting.'
+            server is not ready.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -8590,6 +8666,12 @@ paths:
             maximum: 9007199254740991
             minimum: 0
             type: integer
+        - description: Leave out the member behind, which can take long to find
+          in: query
+          name: brief
+          schema:
+            default: false
+            type: boolean
       responses:
         "200":
           content:
@@ -8676,7 +8758,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded.'
+            server is not ready. `overloaded`: The server is overloaded.'
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -8884,7 +8966,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
           description: '`draining`: The server is shutting down. `not-ready`: The
-            server is starting. `overloaded`: The server is overloaded. `storage-failed`:
+            server is not ready. `overloaded`: The server is overloaded. `storage-failed`:
             The storage has failed.'
           headers:
             Retry-After:
@@ -9091,7 +9173,7 @@ components:
         title: The idempotency key was used for another payload
         status: 422
         detail: the key was used for another payload, which is at offset 17 of topic
-          "orders" partition 0; use a new key for each request
+          "orders" partition 0; a retry must repeat the same bytes
         instance: /topics/orders/records
         code: key-reused
         retryable: false
@@ -9140,10 +9222,10 @@ components:
         outcome: not-applied
         requestId: 0b5c1f2e9d7a4c33
     not-ready:
-      summary: The server is starting
+      summary: The server is not ready
       value:
         type: /problems/not-ready
-        title: The server is starting
+        title: The server is not ready
         status: 503
         detail: the server is opening its store
         instance: /topics
@@ -9763,7 +9845,7 @@ components:
               $ref: '#/components/examples/not-ready'
           schema:
             $ref: '#/components/schemas/Problem'
-      description: '`not-ready`: The server is starting.'
+      description: '`not-ready`: The server is not ready.'
       headers:
         Retry-After:
           $ref: '#/components/headers/RetryAfter'
@@ -10059,6 +10141,7 @@ components:
           type: string
       type: object
     AppendRecordResponse:
+      additionalProperties: true
       description: AppendRecordResponse says where a record is stored. For a duplicate,
         this is where the record was stored the first time.
       properties:
@@ -10161,7 +10244,9 @@ components:
       properties:
         baseSeq:
           description: The sequence of the first record. Sequences number the producer's
-            records in this partition, starting at 0 in each epoch.
+            records in this partition. A plain producer starts at 0 in each epoch.
+            A named producer keeps counting across epochs, from the nextSeq that its
+            claim has returned.
           examples:
             - 0
           format: int64
@@ -10169,8 +10254,9 @@ components:
           minimum: 0
           type: integer
         epoch:
-          description: The producer's epoch. It starts at 0. Use a higher one after
-            a restart if you do not know which batches were stored.
+          description: The producer's epoch. It starts at 0. A plain producer may
+            choose a higher one to start counting again; a named producer uses the
+            one that its claim has returned.
           examples:
             - 0
           format: int64
@@ -10185,8 +10271,9 @@ components:
           minimum: 0
           type: integer
         pid:
-          description: The producer id, from POST /producers. Send all of pid, epoch
-            and baseSeq, or none; without them, a retry may store the batch twice.
+          description: The producer id, from POST /producers or PUT /producers/{producer}.
+            Send all of pid, epoch and baseSeq, or none; without them, a retry may
+            store the batch twice.
           examples:
             - 0
           format: int64
@@ -10204,6 +10291,7 @@ components:
         - records
       type: object
     AppendResponse:
+      additionalProperties: true
       description: AppendResponse says where a batch is stored. For a duplicate, this
         is where the batch was stored the first time.
       properties:
@@ -10277,6 +10365,7 @@ components:
         - topic
       type: object
     BatchHeader:
+      additionalProperties: true
       description: BatchHeader describes a stored batch. pid, epoch and baseSeq are
         null if the append had no producer id.
       properties:
@@ -10375,6 +10464,7 @@ components:
         - pid
       type: object
     BatchHeaderList:
+      additionalProperties: true
       description: BatchHeaderList is a list of batch headers, sorted by offset.
       properties:
         highWatermark:
@@ -10481,6 +10571,7 @@ components:
         - member
       type: object
     ClaimResponse:
+      additionalProperties: true
       description: ClaimResponse lists the partitions that were claimed.
       properties:
         claims:
@@ -10541,6 +10632,7 @@ components:
           type: string
       type: object
     Consumer:
+      additionalProperties: true
       description: Consumer is a consumer of a topic with its positions.
       properties:
         committedAt:
@@ -10637,6 +10729,7 @@ components:
         - topic
       type: object
     ConsumerClaim:
+      additionalProperties: true
       description: ConsumerClaim is a partition that a member has leased, with records
         to process.
       properties:
@@ -10706,6 +10799,7 @@ components:
         - trimmed
       type: object
     ConsumerList:
+      additionalProperties: true
       description: ConsumerList is a page of a topic's consumers, sorted by name.
       properties:
         items:
@@ -10723,6 +10817,7 @@ components:
         - nextPageToken
       type: object
     ConsumerPosition:
+      additionalProperties: true
       description: ConsumerPosition is a consumer's position in a partition.
       properties:
         committedAt:
@@ -10800,6 +10895,7 @@ components:
         - partition
       type: object
     ConsumerSummary:
+      additionalProperties: true
       description: ConsumerSummary sums up a consumer over all partitions of its topic.
       properties:
         committedAt:
@@ -11001,6 +11097,7 @@ components:
         - name
       type: object
     DeadLetter:
+      additionalProperties: true
       description: DeadLetter describes a record that a consumer has given up.
       properties:
         answer:
@@ -11076,6 +11173,7 @@ components:
         - partition
       type: object
     DeadLetterList:
+      additionalProperties: true
       description: DeadLetterList is a page of a consumer's open dead letters, sorted
         by partition and offset.
       properties:
@@ -11149,6 +11247,7 @@ components:
           type: integer
       type: object
     DismissResponse:
+      additionalProperties: true
       description: DismissResponse says what a dismissal has changed.
       properties:
         dismissed:
@@ -11189,6 +11288,7 @@ components:
         - offsets
       type: object
     EraseResponse:
+      additionalProperties: true
       description: EraseResponse is the answer to an erasure.
       properties:
         erased:
@@ -11203,7 +11303,156 @@ components:
       required:
         - erased
       type: object
+    Finding:
+      additionalProperties: true
+      description: Finding is a problem of the server, of refused appends or, with
+        a pid, of a producer.
+      properties:
+        advice:
+          description: What to do.
+          examples:
+            - Send them, then send the refused batches again.
+          type: string
+        cause:
+          description: 'What holds a push up, for push-blocked and push-behind: the
+            target fails for all records, it is overloaded or limits the rate, some
+            keys fail, one key has most of the waiting records, or the window is full.
+            Absent for other causes.'
+          enum:
+            - target-fails
+            - target-overloaded
+            - keys-fail
+            - key-busy
+            - window-full
+          examples:
+            - keys-fail
+          type: string
+        code:
+          description: A problem code, or disk-low, store-sparse, commits-slow, producers-many,
+            strangers, append-by-get, consumer-stuck, consumer-behind, workers-stopped,
+            dead-letters, hook-refused, hook-id-reused, hook-outage, push-behind,
+            push-blocked, push-left-paused, push-trimmed, secret-key, bucket-outage,
+            bucket-base, bucket-locked, writer-silent, took-over, restored or rolled-back.
+          examples:
+            - out-of-order-sequence
+          type: string
+        consumer:
+          description: The consumer.
+          examples:
+            - shop
+          type: string
+        key:
+          description: The record key with the most waiting records, for keys-fail,
+            key-busy and window-full. It may be cut short.
+          examples:
+            - cus_7
+          type: string
+        level:
+          description: How serious it is; over if there is nothing left to do.
+          enum:
+            - trouble
+            - attention
+            - over
+          examples:
+            - attention
+          type: string
+        name:
+          description: The name of the producer, if it has one.
+          examples:
+            - importer
+          type: string
+        offset:
+          description: The offset of the record that holds a consumer up.
+          examples:
+            - 23
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
+        partition:
+          description: The partition.
+          examples:
+            - 0
+          format: int32
+          maximum: 1023
+          minimum: 0
+          type: integer
+        pid:
+          description: The producer.
+          examples:
+            - 7
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
+        sentence:
+          description: The problem in one sentence.
+          examples:
+            - 'Producer 7 left a gap in orders/0: sequences 3 to 4 are missing.'
+          type: string
+        since:
+          description: When it started.
+          examples:
+            - "2026-01-02T03:04:05.678Z"
+          format: date-time
+          type: string
+        times:
+          description: How often it has happened, or how many records it concerns.
+          examples:
+            - 1
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
+        topic:
+          description: The topic.
+          examples:
+            - orders
+          type: string
+      required:
+        - advice
+        - code
+        - level
+        - sentence
+      type: object
+    FindingList:
+      additionalProperties: true
+      description: FindingList has the findings of the status page.
+      properties:
+        complete:
+          description: 'false: the server could not look at everything, so more may
+            need attention.'
+          examples:
+            - true
+          type: boolean
+        findings:
+          description: Current and recent problems, the worst first. At most 50 are
+            about pushes and consumers that are held up.
+          items:
+            $ref: '#/components/schemas/Finding'
+          type: array
+        open:
+          description: How many findings need attention, including those that are
+            not listed.
+          examples:
+            - 1
+          format: int64
+          maximum: 9007199254740991
+          minimum: 0
+          type: integer
+        summary:
+          description: The result in words.
+          examples:
+            - '1 finding needs attention: out-of-order-sequence in orders'
+          type: string
+      required:
+        - complete
+        - findings
+        - open
+        - summary
+      type: object
     Header:
+      additionalProperties: true
       description: Header is a name and a value that belong to a record.
       properties:
         name:
@@ -11224,6 +11473,7 @@ components:
         - value
       type: object
     Health:
+      additionalProperties: true
       description: Health is the answer to a successful probe.
       properties:
         cluster:
@@ -11248,6 +11498,7 @@ components:
         - status
       type: object
     HeldBatch:
+      additionalProperties: true
       description: HeldBatch is a batch that waits for its predecessors.
       properties:
         baseSeq:
@@ -11287,6 +11538,7 @@ components:
         - since
       type: object
     HookOutage:
+      additionalProperties: true
       description: HookOutage is a period in which webhooks may have been turned away.
       properties:
         from:
@@ -11307,6 +11559,7 @@ components:
         - to
       type: object
     HookRefusal:
+      additionalProperties: true
       description: HookRefusal is a webhook that was not stored.
       properties:
         at:
@@ -11331,6 +11584,7 @@ components:
         - detail
       type: object
     KeyResponse:
+      additionalProperties: true
       description: KeyResponse says where the first append with an idempotency key
         is stored.
       properties:
@@ -11412,6 +11666,7 @@ components:
         - topic
       type: object
     Limits:
+      additionalProperties: true
       description: Limits are the limits of a server.
       properties:
         autoCreateTopics:
@@ -11635,6 +11890,7 @@ components:
         - streamPrefixes
       type: object
     MemberError:
+      additionalProperties: true
       description: MemberError describes an error in one member of the request.
       properties:
         detail:
@@ -11653,6 +11909,7 @@ components:
         - pointer
       type: object
     NewestBatch:
+      additionalProperties: true
       description: NewestBatch describes the newest batch of a producer in any partition.
       properties:
         lastOffset:
@@ -11701,6 +11958,7 @@ components:
         - unknown
       type: string
     Partition:
+      additionalProperties: true
       description: Partition describes one partition of a topic.
       properties:
         bytes:
@@ -11773,6 +12031,7 @@ components:
         - topic
       type: object
     PartitionList:
+      additionalProperties: true
       description: PartitionList is a page of a topic's partitions, sorted by number.
       properties:
         items:
@@ -11790,6 +12049,7 @@ components:
         - nextPageToken
       type: object
     PartitionProducer:
+      additionalProperties: true
       description: PartitionProducer is the state of a producer in a partition.
       properties:
         counters:
@@ -11907,6 +12167,7 @@ components:
         - topic
       type: object
     PartitionProducerList:
+      additionalProperties: true
       description: PartitionProducerList is a page of a partition's producers, sorted
         by pid.
       properties:
@@ -11929,6 +12190,15 @@ components:
       description: PausePushRequest is the older name of UpdatePushRequest.
       minProperties: 1
       properties:
+        clear:
+          description: The names of the settings to remove, or to reset to their defaults.
+            If this member is present, even as null, a setting that is null counts
+            as absent.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         concurrency:
           description: How many requests may be under way at once; 1 means one after
             the other in each partition.
@@ -11953,7 +12223,7 @@ components:
               - array
               - "null"
           description: The places of the filter to set, and with null those to remove.
-            Other places stay.
+            Other places stay. Header names match in any letter case.
           type:
             - object
             - "null"
@@ -11994,8 +12264,10 @@ components:
             - "null"
         paused:
           description: 'true: start no more requests. false: go on at once, even where
-            a retry is waiting.'
-          type: boolean
+            a retry is waiting. It cannot be cleared.'
+          type:
+            - boolean
+            - "null"
         preset:
           description: Whose way of signing to use.
           enum:
@@ -12039,6 +12311,7 @@ components:
           type: string
       type: object
     Problem:
+      additionalProperties: true
       description: Problem is the body of every error. Only some codes have the members
         after requestId.
       properties:
@@ -12199,7 +12472,6 @@ components:
           examples:
             - /problems/out-of-order-sequence
           format: uri-reference
-          pattern: ^.*/problems/[a-z-]+$
           type: string
       required:
         - code
@@ -12213,8 +12485,8 @@ components:
         - type
       type: object
     ProblemCode:
-      description: ProblemCode says what went wrong. The list is complete; /problems
-        explains each code.
+      description: ProblemCode says what went wrong. The list is complete, and later
+        releases add nothing to it; /problems explains each code.
       enum:
         - bad-signature
         - commit-timeout
@@ -12269,6 +12541,7 @@ components:
         - version-mismatch
       type: string
     Producer:
+      additionalProperties: true
       description: Producer is one producer and its state in each partition.
       properties:
         epoch:
@@ -12310,6 +12583,7 @@ components:
         - rejected
       type: object
     ProducerCounters:
+      additionalProperties: true
       description: ProducerCounters count the outcomes of a producer's appends since
         the server started.
       properties:
@@ -12373,6 +12647,7 @@ components:
         - reused
       type: object
     ProducerID:
+      additionalProperties: true
       description: ProducerID is a newly allocated producer.
       properties:
         epoch:
@@ -12396,6 +12671,7 @@ components:
         - pid
       type: object
     ProducerList:
+      additionalProperties: true
       description: ProducerList is a page of producers.
       properties:
         items:
@@ -12413,6 +12689,7 @@ components:
         - nextPageToken
       type: object
     ProducerSummary:
+      additionalProperties: true
       description: ProducerSummary sums up a producer over all partitions in which
         it is live.
       properties:
@@ -12478,6 +12755,7 @@ components:
         - pid
       type: object
     Push:
+      additionalProperties: true
       description: Push sends a consumer's records to a URL.
       properties:
         attempts:
@@ -12636,6 +12914,7 @@ components:
         - topic
       type: object
     PushAttempt:
+      additionalProperties: true
       description: PushAttempt is one request of a push.
       properties:
         answer:
@@ -12716,6 +12995,7 @@ components:
         - status
       type: object
     PushPartition:
+      additionalProperties: true
       description: PushPartition is the progress of a push in a partition.
       properties:
         done:
@@ -12751,6 +13031,7 @@ components:
           minimum: 0
           type: integer
         lastFailure:
+          additionalProperties: true
           description: The last attempt at that record, with its record key and without
             the text of the answer; null without failures.
           properties:
@@ -13077,6 +13358,7 @@ components:
           type: integer
       type: object
     RecordList:
+      additionalProperties: true
       description: RecordList is a list of records of a partition, in order.
       properties:
         closed:
@@ -13119,6 +13401,7 @@ components:
         - records
       type: object
     Refusal:
+      additionalProperties: true
       description: Refusal is a refused batch of a producer.
       properties:
         at:
@@ -13241,6 +13524,7 @@ components:
         - topic
       type: object
     RememberedBatch:
+      additionalProperties: true
       description: RememberedBatch is one of the last batches of a producer in a partition.
       properties:
         baseOffset:
@@ -13297,9 +13581,11 @@ components:
         - offset
       type: object
     ResendResponse:
+      additionalProperties: true
       description: ResendResponse says what came of a resend.
       properties:
         attempt:
+          additionalProperties: true
           description: The request; null if nothing was sent.
           properties:
             answer:
@@ -13407,6 +13693,7 @@ components:
         - result
       type: object
     Segment:
+      additionalProperties: true
       description: Segment is a part of a partition. Retention deletes whole segments.
       properties:
         baseOffset:
@@ -13455,6 +13742,7 @@ components:
         - nextOffset
       type: object
     Snapshot:
+      additionalProperties: true
       description: Snapshot is the state of a partition's producers at an offset.
       properties:
         bytes:
@@ -13523,6 +13811,7 @@ components:
         - topic
       type: object
     SnapshotDetail:
+      additionalProperties: true
       description: SnapshotDetail is a snapshot with a page of its producers.
       properties:
         bytes:
@@ -13603,6 +13892,7 @@ components:
         - topic
       type: object
     SnapshotList:
+      additionalProperties: true
       description: SnapshotList is a page of snapshots, sorted by topic, partition
         and offset.
       properties:
@@ -13621,6 +13911,7 @@ components:
         - nextPageToken
       type: object
     SnapshotProducer:
+      additionalProperties: true
       description: SnapshotProducer is one producer in a snapshot.
       properties:
         epoch:
@@ -13715,6 +14006,7 @@ components:
           type: string
       type: object
     SnapshotVerification:
+      additionalProperties: true
       description: SnapshotVerification compares a snapshot with the state rebuilt
         from the log.
       properties:
@@ -13733,6 +14025,7 @@ components:
         - match
       type: object
     SnapshotsTaken:
+      additionalProperties: true
       description: SnapshotsTaken lists the snapshots that a request has taken.
       properties:
         items:
@@ -13744,6 +14037,7 @@ components:
         - items
       type: object
     Source:
+      additionalProperties: true
       description: Source is the sender of a topic's webhooks, which it posts to /hooks/{topic}.
       properties:
         encoding:
@@ -13969,6 +14263,7 @@ components:
         - secrets
       type: object
     StoredRecord:
+      additionalProperties: true
       description: StoredRecord is one record. Its key and value are returned in the
         form in which they were stored; ?values=base64 forces valueBase64, and ?values=both
         adds it.
@@ -14026,6 +14321,7 @@ components:
         - timestamp
       type: object
     Story:
+      additionalProperties: true
       description: Story says what has become of a record.
       properties:
         appendedAt:
@@ -14083,9 +14379,11 @@ components:
         - topic
       type: object
     StoryConsumer:
+      additionalProperties: true
       description: StoryConsumer says what one consumer has done with a record.
       properties:
         attempt:
+          additionalProperties: true
           description: The record's latest attempt among this server's last 200 of
             the push, or null. Its answer needs the right admin.
           properties:
@@ -14185,6 +14483,7 @@ components:
             - false
           type: boolean
         letter:
+          additionalProperties: true
           description: The record's newest dead letter, open or closed; null if it
             has none. Its answer needs the right admin.
           properties:
@@ -14329,6 +14628,7 @@ components:
         - state
       type: object
     StreamPrefix:
+      additionalProperties: true
       description: StreamPrefix is the beginning of the names of short-lived topics.
         Their first append creates them, and the scope produce may create, close and
         delete them.
@@ -14353,6 +14653,7 @@ components:
         - prefix
       type: object
     Ticket:
+      additionalProperties: true
       description: Ticket allows GET requests to one path.
       properties:
         expiresAt:
@@ -14393,6 +14694,7 @@ components:
         - path
       type: object
     Topic:
+      additionalProperties: true
       description: Topic describes a topic.
       properties:
         closedAt:
@@ -14550,6 +14852,7 @@ components:
         - version
       type: object
     TopicList:
+      additionalProperties: true
       description: TopicList is a page of topics, sorted by name.
       properties:
         items:
@@ -14567,6 +14870,7 @@ components:
         - nextPageToken
       type: object
     TopicRecord:
+      additionalProperties: true
       description: TopicRecord is one record of a topic.
       properties:
         contentType:
@@ -14631,6 +14935,7 @@ components:
         - timestamp
       type: object
     TopicRecordList:
+      additionalProperties: true
       description: TopicRecordList is a list of records of a topic. The records of
         each partition are in order.
       properties:
@@ -14659,6 +14964,7 @@ components:
         - records
       type: object
     TopicTotals:
+      additionalProperties: true
       description: TopicTotals sums up the partitions of a topic.
       properties:
         appended:
@@ -14848,6 +15154,7 @@ components:
           type: integer
       type: object
     TransactionResponse:
+      additionalProperties: true
       description: TransactionResponse is the answer to a transaction.
       properties:
         appends:
@@ -14866,6 +15173,7 @@ components:
         - duplicate
       type: object
     TrimResponse:
+      additionalProperties: true
       description: TrimResponse is the answer to a trim.
       properties:
         earliestOffset:
@@ -14884,8 +15192,8 @@ components:
       description: UpdateConsumerRequest changes a consumer.
       properties:
         scheduled:
-          description: Whether its workers run only now and then, so that records
-            may wait for them without a finding.
+          description: Whether its workers or its push run only now and then, so that
+            records may wait for them without a finding.
           examples:
             - true
           type: boolean
@@ -14895,9 +15203,18 @@ components:
     UpdatePushRequest:
       additionalProperties: false
       description: UpdatePushRequest changes some settings of a push. An absent member
-        keeps its setting, and null clears it.
+        keeps its setting. null clears it, unless the body has the member clear.
       minProperties: 1
       properties:
+        clear:
+          description: The names of the settings to remove, or to reset to their defaults.
+            If this member is present, even as null, a setting that is null counts
+            as absent.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         concurrency:
           description: How many requests may be under way at once; 1 means one after
             the other in each partition.
@@ -14922,7 +15239,7 @@ components:
               - array
               - "null"
           description: The places of the filter to set, and with null those to remove.
-            Other places stay.
+            Other places stay. Header names match in any letter case.
           type:
             - object
             - "null"
@@ -14963,8 +15280,10 @@ components:
             - "null"
         paused:
           description: 'true: start no more requests. false: go on at once, even where
-            a retry is waiting.'
-          type: boolean
+            a retry is waiting. It cannot be cleared.'
+          type:
+            - boolean
+            - "null"
         preset:
           description: Whose way of signing to use.
           enum:
@@ -15010,9 +15329,18 @@ components:
     UpdateSourceRequest:
       additionalProperties: false
       description: UpdateSourceRequest changes some settings of a source. An absent
-        member keeps its setting, and null clears it.
+        member keeps its setting. null clears it, unless the body has the member clear.
       minProperties: 1
       properties:
+        clear:
+          description: The names of the settings to remove, or to reset to their defaults.
+            If this member is present, even as null, a setting that is null counts
+            as absent.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         encoding:
           description: 'For hmac: how the signature is written.'
           enum:
@@ -15092,12 +15420,14 @@ components:
             - "null"
         secrets:
           description: The secret that the sender signs with, or two while you change
-            it.
+            it. It cannot be cleared.
           items:
             type: string
           maxItems: 2
           minItems: 1
-          type: array
+          type:
+            - array
+            - "null"
         signed:
           description: 'For hmac: the text that is signed.'
           type:
@@ -15118,9 +15448,18 @@ components:
     UpdateTopicRequest:
       additionalProperties: false
       description: 'UpdateTopicRequest is a merge patch (RFC 7396): absent members
-        stay as they are, and null resets a member to its default. The number of partitions
-        can only grow.'
+        stay as they are, and null resets a member to its default, unless the body
+        has the member clear. The number of partitions can only grow.'
       properties:
+        clear:
+          description: The names of the settings to remove, or to reset to their defaults.
+            If this member is present, even as null, a setting that is null counts
+            as absent.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         expireAfterMs:
           description: 'The time after its last append or change at which the topic
             is deleted, in milliseconds; 0: never. Under a stream prefix, the default
@@ -15243,6 +15582,7 @@ components:
             - "null"
       type: object
     Version:
+      additionalProperties: true
       description: Version describes the running program.
       properties:
         api:
@@ -15294,7 +15634,7 @@ components:
         access control.
       scheme: bearer
       type: http
-    ticket:
+    streamTicket:
       description: A ticket from POST /tickets, valid for one event stream.
       in: query
       name: ticket

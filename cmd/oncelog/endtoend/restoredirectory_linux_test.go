@@ -29,7 +29,7 @@ func TestRestoreTakesADirectory(t *testing.T) {
 	}
 	refuses(old, exitInUse, "in use")
 	refuses(t.TempDir(), exitFailure, "cannot be read as a data directory")
-	g.putSource("t", openapi.SourceSettings{Preset: "github", Secrets: []string{"a secret that needs the key"}})
+	g.putSource("t", openapi.SourceSettings{Preset: "github"}) // its secret needs the key
 	g.appendTexts("t", "a", "b")
 	g.kill()
 	token := g.admin()

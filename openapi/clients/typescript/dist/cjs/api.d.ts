@@ -48,6 +48,28 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/findings": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List findings
+         * @description Lists the findings of the status page, the worst first. The answer can take up to three seconds, while the server looks at its consumers. With check=true, it suits an uptime monitor. Do not use that as a load balancer's health check: one dead letter would take the server out of service.
+         *
+         *     Scope: `consume`.
+         */
+        get: operations["listFindings"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/hooks/{topic}": {
         parameters: {
             query?: never;
@@ -398,7 +420,7 @@ export interface paths {
         head?: never;
         /**
          * Change a topic
-         * @description Changes the configuration with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default. The number of partitions can only grow.
+         * @description Changes the configuration with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default. If the body has the member `clear`, only the settings that it lists are reset. The number of partitions can only grow.
          *
          *     Scope: `admin`.
          */
@@ -476,7 +498,7 @@ export interface paths {
         head?: never;
         /**
          * Mark a consumer as scheduled
-         * @description Records that have waited for --stuck-after while no worker asks for them are a finding, unless their consumer is marked as scheduled. Mark the consumer of a program that runs only now and then, such as a nightly job. The mark ends with the consumer.
+         * @description Records that have waited for --stuck-after while no worker asks for them, or while their push is paused, are a finding, unless their consumer is marked as scheduled. Mark the consumer of a program that runs only now and then, such as a nightly job. The mark ends with the consumer.
          *
          *     Scope: `consume`.
          */
@@ -605,8 +627,9 @@ export interface paths {
         head?: never;
         /**
          * Change, pause or resume a push
-         * @description Changes the push with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default.
+         * @description Changes the push with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default. If the body has the member `clear`, only the settings that it lists are reset.
          *     After a pause, requests under way finish, and no new one starts. Resuming also ends all waits for retries, even if the push was not paused.
+         *     The media type may also be application/merge-patch+json.
          *
          *     Scope: `admin`.
          */
@@ -1017,7 +1040,8 @@ export interface paths {
         head?: never;
         /**
          * Change a topic's source
-         * @description Changes the source with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default.
+         * @description Changes the source with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default. If the body has the member `clear`, only the settings that it lists are reset.
+         *     The media type may also be application/merge-patch+json.
          *
          *     Scope: `admin`.
          */
@@ -1211,13 +1235,13 @@ export interface components {
         AppendRequest: {
             /**
              * Format: int64
-             * @description The sequence of the first record. Sequences number the producer's records in this partition, starting at 0 in each epoch.
+             * @description The sequence of the first record. Sequences number the producer's records in this partition. A plain producer starts at 0 in each epoch. A named producer keeps counting across epochs, from the nextSeq that its claim has returned.
              * @example 0
              */
             baseSeq?: number;
             /**
              * Format: int64
-             * @description The producer's epoch. It starts at 0. Use a higher one after a restart if you do not know which batches were stored.
+             * @description The producer's epoch. It starts at 0. A plain producer may choose a higher one to start counting again; a named producer uses the one that its claim has returned.
              * @example 0
              */
             epoch?: number;
@@ -1228,7 +1252,7 @@ export interface components {
             expectedOffset?: number;
             /**
              * Format: int64
-             * @description The producer id, from POST /producers. Send all of pid, epoch and baseSeq, or none; without them, a retry may store the batch twice.
+             * @description The producer id, from POST /producers or PUT /producers/{producer}. Send all of pid, epoch and baseSeq, or none; without them, a retry may store the batch twice.
              * @example 0
              */
             pid?: number;
@@ -1870,6 +1894,107 @@ export interface components {
              */
             erased: number;
         };
+        /** @description Finding is a problem of the server, of refused appends or, with a pid, of a producer. */
+        Finding: {
+            /**
+             * @description What to do.
+             * @example Send them, then send the refused batches again.
+             */
+            advice: string;
+            /**
+             * @description What holds a push up, for push-blocked and push-behind: the target fails for all records, it is overloaded or limits the rate, some keys fail, one key has most of the waiting records, or the window is full. Absent for other causes.
+             * @example keys-fail
+             * @enum {string}
+             */
+            cause?: "target-fails" | "target-overloaded" | "keys-fail" | "key-busy" | "window-full";
+            /**
+             * @description A problem code, or disk-low, store-sparse, commits-slow, producers-many, strangers, append-by-get, consumer-stuck, consumer-behind, workers-stopped, dead-letters, hook-refused, hook-id-reused, hook-outage, push-behind, push-blocked, push-left-paused, push-trimmed, secret-key, bucket-outage, bucket-base, bucket-locked, writer-silent, took-over, restored or rolled-back.
+             * @example out-of-order-sequence
+             */
+            code: string;
+            /**
+             * @description The consumer.
+             * @example shop
+             */
+            consumer?: string;
+            /**
+             * @description The record key with the most waiting records, for keys-fail, key-busy and window-full. It may be cut short.
+             * @example cus_7
+             */
+            key?: string;
+            /**
+             * @description How serious it is; over if there is nothing left to do.
+             * @example attention
+             * @enum {string}
+             */
+            level: "trouble" | "attention" | "over";
+            /**
+             * @description The name of the producer, if it has one.
+             * @example importer
+             */
+            name?: string;
+            /**
+             * Format: int64
+             * @description The offset of the record that holds a consumer up.
+             * @example 23
+             */
+            offset?: number;
+            /**
+             * Format: int32
+             * @description The partition.
+             * @example 0
+             */
+            partition?: number;
+            /**
+             * Format: int64
+             * @description The producer.
+             * @example 7
+             */
+            pid?: number;
+            /**
+             * @description The problem in one sentence.
+             * @example Producer 7 left a gap in orders/0: sequences 3 to 4 are missing.
+             */
+            sentence: string;
+            /**
+             * Format: date-time
+             * @description When it started.
+             * @example 2026-01-02T03:04:05.678Z
+             */
+            since?: string;
+            /**
+             * Format: int64
+             * @description How often it has happened, or how many records it concerns.
+             * @example 1
+             */
+            times?: number;
+            /**
+             * @description The topic.
+             * @example orders
+             */
+            topic?: string;
+        };
+        /** @description FindingList has the findings of the status page. */
+        FindingList: {
+            /**
+             * @description false: the server could not look at everything, so more may need attention.
+             * @example true
+             */
+            complete: boolean;
+            /** @description Current and recent problems, the worst first. At most 50 are about pushes and consumers that are held up. */
+            findings: components["schemas"]["Finding"][];
+            /**
+             * Format: int64
+             * @description How many findings need attention, including those that are not listed.
+             * @example 1
+             */
+            open: number;
+            /**
+             * @description The result in words.
+             * @example 1 finding needs attention: out-of-order-sequence in orders
+             */
+            summary: string;
+        };
         /** @description Header is a name and a value that belong to a record. */
         Header: {
             /**
@@ -2337,6 +2462,8 @@ export interface components {
         };
         /** @description PausePushRequest is the older name of UpdatePushRequest. */
         PausePushRequest: {
+            /** @description The names of the settings to remove, or to reset to their defaults. If this member is present, even as null, a setting that is null counts as absent. */
+            clear?: string[] | null;
             /**
              * Format: int32
              * @description How many requests may be under way at once; 1 means one after the other in each partition.
@@ -2345,7 +2472,7 @@ export interface components {
             concurrency?: number | null;
             /** @description Another topic, for records that the target keeps refusing. */
             deadLetterTopic?: string | null;
-            /** @description The places of the filter to set, and with null those to remove. Other places stay. */
+            /** @description The places of the filter to set, and with null those to remove. Other places stay. Header names match in any letter case. */
             filter?: {
                 [key: string]: string[] | null;
             } | null;
@@ -2365,8 +2492,8 @@ export interface components {
              * @description The longest wait before a retry, in milliseconds.
              */
             maxDelayMs?: number | null;
-            /** @description true: start no more requests. false: go on at once, even where a retry is waiting. */
-            paused?: boolean;
+            /** @description true: start no more requests. false: go on at once, even where a retry is waiting. It cannot be cleared. */
+            paused?: boolean | null;
             /**
              * @description Whose way of signing to use.
              * @enum {string|null}
@@ -2509,7 +2636,7 @@ export interface components {
             type: string;
         };
         /**
-         * @description ProblemCode says what went wrong. The list is complete; /problems explains each code.
+         * @description ProblemCode says what went wrong. The list is complete, and later releases add nothing to it; /problems explains each code.
          * @enum {string}
          */
         ProblemCode: "bad-signature" | "commit-timeout" | "consumer-fenced" | "consumer-pushed" | "cross-origin" | "draining" | "forbidden" | "headers-too-large" | "idempotence-required" | "internal" | "invalid-argument" | "key-reused" | "malformed-request" | "method-not-allowed" | "not-acceptable" | "not-found" | "not-ready" | "offset-behind" | "offset-mismatch" | "offset-out-of-range" | "out-of-order-sequence" | "overloaded" | "position-lost" | "producer-expired" | "producer-fenced" | "producers-exhausted" | "push-paused" | "rate-limited" | "records-damaged" | "records-trimmed" | "sequence-overlap" | "sequence-reused" | "storage-failed" | "storage-full" | "target-refused" | "too-large" | "topic-closed" | "topic-deleting" | "topic-exists" | "unauthenticated" | "unknown-consumer" | "unknown-key" | "unknown-partition" | "unknown-producer-id" | "unknown-push" | "unknown-snapshot" | "unknown-source" | "unknown-topic" | "unsupported" | "unsupported-media-type" | "version-mismatch";
@@ -4150,13 +4277,15 @@ export interface components {
         /** @description UpdateConsumerRequest changes a consumer. */
         UpdateConsumerRequest: {
             /**
-             * @description Whether its workers run only now and then, so that records may wait for them without a finding.
+             * @description Whether its workers or its push run only now and then, so that records may wait for them without a finding.
              * @example true
              */
             scheduled: boolean;
         };
-        /** @description UpdatePushRequest changes some settings of a push. An absent member keeps its setting, and null clears it. */
+        /** @description UpdatePushRequest changes some settings of a push. An absent member keeps its setting. null clears it, unless the body has the member clear. */
         UpdatePushRequest: {
+            /** @description The names of the settings to remove, or to reset to their defaults. If this member is present, even as null, a setting that is null counts as absent. */
+            clear?: string[] | null;
             /**
              * Format: int32
              * @description How many requests may be under way at once; 1 means one after the other in each partition.
@@ -4165,7 +4294,7 @@ export interface components {
             concurrency?: number | null;
             /** @description Another topic, for records that the target keeps refusing. */
             deadLetterTopic?: string | null;
-            /** @description The places of the filter to set, and with null those to remove. Other places stay. */
+            /** @description The places of the filter to set, and with null those to remove. Other places stay. Header names match in any letter case. */
             filter?: {
                 [key: string]: string[] | null;
             } | null;
@@ -4185,8 +4314,8 @@ export interface components {
              * @description The longest wait before a retry, in milliseconds.
              */
             maxDelayMs?: number | null;
-            /** @description true: start no more requests. false: go on at once, even where a retry is waiting. */
-            paused?: boolean;
+            /** @description true: start no more requests. false: go on at once, even where a retry is waiting. It cannot be cleared. */
+            paused?: boolean | null;
             /**
              * @description Whose way of signing to use.
              * @enum {string|null}
@@ -4204,8 +4333,10 @@ export interface components {
             /** @description Where to post each record. With another scheme, host or port, each stored header must be given again or cleared. A token with topic prefixes must then also give or clear the secrets. */
             url?: string;
         };
-        /** @description UpdateSourceRequest changes some settings of a source. An absent member keeps its setting, and null clears it. */
+        /** @description UpdateSourceRequest changes some settings of a source. An absent member keeps its setting. null clears it, unless the body has the member clear. */
         UpdateSourceRequest: {
+            /** @description The names of the settings to remove, or to reset to their defaults. If this member is present, even as null, a setting that is null counts as absent. */
+            clear?: string[] | null;
             /**
              * @description For hmac: how the signature is written.
              * @enum {string|null}
@@ -4241,8 +4372,8 @@ export interface components {
             preset?: "standard" | "stripe" | "github" | "shopify" | "slack" | "twilio" | "hmac" | "token";
             /** @description For twilio: the URL that Twilio calls, without a query. */
             publicUrl?: string | null;
-            /** @description The secret that the sender signs with, or two while you change it. */
-            secrets?: string[];
+            /** @description The secret that the sender signs with, or two while you change it. It cannot be cleared. */
+            secrets?: string[] | null;
             /** @description For hmac: the text that is signed. */
             signed?: string | null;
             /** @description For hmac, if signed has {timestamp}: where the time is. */
@@ -4250,8 +4381,10 @@ export interface components {
             /** @description For hmac: the hub.verify_token with which the sender tests the URL. */
             verifyToken?: string | null;
         };
-        /** @description UpdateTopicRequest is a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default. The number of partitions can only grow. */
+        /** @description UpdateTopicRequest is a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default, unless the body has the member clear. The number of partitions can only grow. */
         UpdateTopicRequest: {
+            /** @description The names of the settings to remove, or to reset to their defaults. If this member is present, even as null, a setting that is null counts as absent. */
+            clear?: string[] | null;
             /**
              * Format: int64
              * @description The time after its last append or change at which the topic is deleted, in milliseconds; 0: never. Under a stream prefix, the default is that of the prefix.
@@ -4467,7 +4600,7 @@ export interface components {
                 "application/problem+json": components["schemas"]["Problem"];
             };
         };
-        /** @description `not-ready`: The server is starting. */
+        /** @description `not-ready`: The server is not ready. */
         NotReady: {
             headers: {
                 "Retry-After": components["headers"]["RetryAfter"];
@@ -4698,7 +4831,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -4750,6 +4883,72 @@ export interface operations {
             503: components["responses"]["Draining"];
         };
     };
+    listFindings: {
+        parameters: {
+            query?: {
+                /** @description Answer 503 not-ready while a finding needs attention, or the server could not look at everything */
+                check?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The findings */
+            200: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    /**
+                     * @example {
+                     *       "complete": true,
+                     *       "findings": [
+                     *         {
+                     *           "advice": "Send them, then send the refused batches again.",
+                     *           "cause": "keys-fail",
+                     *           "code": "out-of-order-sequence",
+                     *           "consumer": "shop",
+                     *           "key": "cus_7",
+                     *           "level": "attention",
+                     *           "name": "importer",
+                     *           "offset": 23,
+                     *           "partition": 0,
+                     *           "pid": 7,
+                     *           "sentence": "Producer 7 left a gap in orders/0: sequences 3 to 4 are missing.",
+                     *           "since": "2026-01-02T03:04:05.678Z",
+                     *           "times": 1,
+                     *           "topic": "orders"
+                     *         }
+                     *       ],
+                     *       "open": 1,
+                     *       "summary": "1 finding needs attention: out-of-order-sequence in orders"
+                     *     }
+                     */
+                    "application/json": components["schemas"]["FindingList"];
+                };
+            };
+            400: components["responses"]["MalformedRequest"];
+            401: components["responses"]["Unauthenticated"];
+            403: components["responses"]["Forbidden"];
+            429: components["responses"]["RateLimited"];
+            431: components["responses"]["HeadersTooLarge"];
+            500: components["responses"]["Internal"];
+            /** @description `not-ready`: The server is not ready. `overloaded`: The server is overloaded. */
+            503: {
+                headers: {
+                    "Retry-After": components["headers"]["RetryAfter"];
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     testWebhook: {
         parameters: {
             query?: never;
@@ -4788,7 +4987,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -4870,7 +5069,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -5083,7 +5282,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -5141,7 +5340,7 @@ export interface operations {
             429: components["responses"]["RateLimited"];
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `producers-exhausted`: No producer ids are left. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `producers-exhausted`: No producer ids are left. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -5252,7 +5451,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -5446,7 +5645,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `producers-exhausted`: No producer ids are left. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `producers-exhausted`: No producer ids are left. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -5504,7 +5703,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -5548,7 +5747,7 @@ export interface operations {
             403: components["responses"]["Forbidden"];
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -5624,7 +5823,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -5713,7 +5912,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -5815,7 +6014,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -5890,7 +6089,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -5983,7 +6182,7 @@ export interface operations {
                 };
             };
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -6097,7 +6296,7 @@ export interface operations {
                 };
             };
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -6178,7 +6377,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -6281,7 +6480,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -6367,7 +6566,7 @@ export interface operations {
             429: components["responses"]["RateLimited"];
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -6519,7 +6718,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -6581,7 +6780,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -6690,7 +6889,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -6781,7 +6980,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -6854,7 +7053,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -6942,7 +7141,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -7013,7 +7212,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -7123,7 +7322,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -7249,7 +7448,7 @@ export interface operations {
                 };
             };
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -7338,7 +7537,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -7426,7 +7625,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -7539,7 +7738,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -7648,7 +7847,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -7836,7 +8035,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -7907,7 +8106,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -7949,12 +8148,6 @@ export interface operations {
                  *     }
                  */
                 "application/json": components["schemas"]["PausePushRequest"];
-                /**
-                 * @example {
-                 *       "concurrency": 16
-                 *     }
-                 */
-                "application/merge-patch+json": components["schemas"]["UpdatePushRequest"];
             };
         };
         responses: {
@@ -8054,7 +8247,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -8156,7 +8349,7 @@ export interface operations {
                 };
             };
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -8243,7 +8436,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -8326,7 +8519,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -8407,7 +8600,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -8488,7 +8681,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -8573,7 +8766,7 @@ export interface operations {
                 };
             };
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -8650,7 +8843,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -8731,7 +8924,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -8828,7 +9021,7 @@ export interface operations {
                 };
             };
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -9012,7 +9205,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -9114,7 +9307,7 @@ export interface operations {
                 };
             };
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -9224,7 +9417,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -9328,7 +9521,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -9404,7 +9597,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -9573,7 +9766,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -9657,7 +9850,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -9750,7 +9943,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -9879,7 +10072,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -10019,7 +10212,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -10093,7 +10286,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -10210,7 +10403,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -10276,7 +10469,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -10313,12 +10506,6 @@ export interface operations {
                  *     }
                  */
                 "application/json": components["schemas"]["UpdateSourceRequest"];
-                /**
-                 * @example {
-                 *       "keyFrom": "body:/customer"
-                 *     }
-                 */
-                "application/merge-patch+json": components["schemas"]["UpdateSourceRequest"];
             };
         };
         responses: {
@@ -10379,7 +10566,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -10464,7 +10651,7 @@ export interface operations {
                 };
             };
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -10491,6 +10678,8 @@ export interface operations {
                 partition?: number;
                 /** @description The record's offset */
                 offset?: number;
+                /** @description Leave out the member behind, which can take long to find */
+                brief?: boolean;
             };
             header?: never;
             path: {
@@ -10563,7 +10752,7 @@ export interface operations {
                 };
             };
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
@@ -10700,7 +10889,7 @@ export interface operations {
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is starting. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
