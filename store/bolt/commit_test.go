@@ -260,15 +260,21 @@ func TestProducerIDs(t *testing.T) {
 	}
 	next(0)
 	r.refused(app(p, 1, 0, 0, 1), store.CodeUnknownProducerID)
-	r.restart(r.close) // the rest of the block is skipped
-	next(store.ProducerBlockSize)
-	r.restart(r.crash)
-	next(2 * store.ProducerBlockSize)
+	var first int64 // of the newest block
+	for _, stop := range []func(){r.close, r.crash} {
+		r.restart(stop)
+		id := r.pid()
+		if blocks := (id - first) / store.ProducerBlockSize; blocks <= 1<<20 || blocks > 1<<20+1<<23 {
+			t.Errorf("after a start, id %d follows %d", id, first)
+		}
+		first = id
+		next(first + 1)
+	}
 	r.close()
 	r.edit(func(tx *bbolt.Tx) error { // the last block ends two ids before the last one
 		b := tx.Bucket([]byte("owners"))
 		k, v := b.Cursor().Last()
-		row := strings.Replace(string(v[:len(v)-4]), `"end":3000`, `"end":9007199254740990`, 1)
+		row := strings.Replace(string(v[:len(v)-4]), fmt.Sprint(`"end":`, first+store.ProducerBlockSize), `"end":9007199254740990`, 1)
 		return b.Put(append([]byte(nil), k...), sealed(string(k), []byte(row)))
 	})
 	r.open()

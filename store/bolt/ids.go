@@ -129,9 +129,12 @@ func (s *Store) newID(ctx context.Context, owner string) (int64, error) {
 	}
 }
 
+// maySkip reports whether this run has yet to skip ids, and enough of them are left for that.
+func (a *ids) maySkip() bool { return !a.skipped && a.mark() < sequence.Max-mostSkipped }
+
 // blockOf returns the open block of an owner, or nil. With random, it must lie behind this run's skip.
 func (a *ids) blockOf(owner string, random bool) *block {
-	if random && !a.skipped {
+	if random && a.maySkip() {
 		return nil
 	}
 	return a.open[owner]
@@ -142,7 +145,7 @@ func (a *ids) blockOf(owner string, random bool) *block {
 func (a *ids) reserve(g *group, owner string, random bool) error {
 	mark := a.mark()
 	start := mark
-	if random && !a.skipped {
+	if random && a.maySkip() {
 		start += (1<<20 + rand.Int64N(1<<23)) * store.ProducerBlockSize
 	}
 	if start > sequence.Max {

@@ -201,7 +201,7 @@ func adopt(db *bbolt.DB) error {
 	case err != nil:
 		return err
 	case old.Open:
-		return fmt.Errorf("%w: this file was copied from a server that was running or had been killed, so it lacks the newest records, which are in the journal; restore the whole directory, with its files journal.*", ErrApart)
+		return fmt.Errorf("%w: this file was copied from a server that was running or had been killed, so it lacks the newest records, which are in the journal; restore the whole directory, or use oncelog backup", ErrApart)
 	}
 	return db.Update(func(tx *bbolt.Tx) error {
 		if err := upgradeFile(tx); err != nil {

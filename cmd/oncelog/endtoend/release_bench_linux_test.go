@@ -1,7 +1,11 @@
 package endtoend
 
 import (
+	"fmt"
 	"os"
+	"slices"
+	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -10,6 +14,7 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/batch"
 )
 
 // raceRelease gives the same work to today's program and to the one that ONCELOG_RELEASE names, in turns. Each has a
@@ -51,6 +56,36 @@ func BenchmarkEachAgainstRelease(b *testing.B) {
 			b.Fatal(err)
 		}
 	})
+}
+
+// BenchmarkCursorReadsAgainstRelease follows the cursors of a topic whose records are from before the server's start.
+func BenchmarkCursorReadsAgainstRelease(b *testing.B) {
+	const records, pageSize = 2560, 10
+	for _, partitions := range []int{1, 256} {
+		fill := func(g *gateway) {
+			g.createTopic("read", partitions, openapi.TopicConfig{})
+			for p := range partitions {
+				for range records / pageSize / partitions {
+					g.appendRecords("read", p, slices.Repeat([]batch.Record{{Value: []byte("a record")}}, pageSize)...)
+				}
+			}
+			g.restart(false)
+		}
+		b.Run(strconv.Itoa(partitions), func(b *testing.B) {
+			raceRelease(b, fill, func(g *gateway) {
+				place := "from=earliest"
+				for range records / pageSize {
+					body, _ := g.download(fmt.Sprintf("/topics/read/records?limit=%d&%s", pageSize, place))
+					_, rest, _ := strings.Cut(body, `"cursor":"`)
+					cursor, _, found := strings.Cut(rest, `"`)
+					if !found {
+						b.Fatal(body)
+					}
+					place = "cursor=" + cursor
+				}
+			})
+		})
+	}
 }
 
 // BenchmarkPackedReadsAgainstRelease reads a packed topic from its start, as binary batches.
