@@ -83,7 +83,8 @@ func (s *restoreSource) openDirectory(dir string) error {
 		return fmt.Errorf("%s cannot be read as a data directory: %w", dir, err)
 	}
 	if !host.KeepServersOut(f) {
-		return fmt.Errorf("data directory %s: %w, so its files would change while they are read; use oncelog backup, or a snapshot of the disk", dir, bolt.ErrInUse)
+		const why = "so its files would change while they are read; use oncelog backup, or a snapshot of the disk"
+		return &exitError{exitInUse, fmt.Errorf("data directory %s: %w, %s", dir, bolt.ErrInUse, why)}
 	}
 	s.store = f
 	if s.journal, err = s.openExisting(dir, journal.Files[:]...); err != nil {

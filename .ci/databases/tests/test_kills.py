@@ -3,6 +3,7 @@
 import json
 import random
 import re
+import shutil
 import subprocess
 import sys
 import time
@@ -117,6 +118,35 @@ class KillTest(Case):
         self.log.delete_topic("orders")
         self.log.create_topic("orders", 4)
         self.assertEqual(refusal()["code"], "position-lost")
+
+    def test_restart_and_rollback(self):
+        [script], data = blocks("With curl and psql", "sh", self.server.url), f"{self.server.folder.name}/data"
+        [program] = blocks("With a client", "python", self.server.url)
+        client = [sys.executable, "-c", program]
+
+        def load():
+            shell(script)
+            self.assertEqual(self.rows("SELECT count(*) FROM orders"), [(self.count,)])
+            with running(client):
+                until("the client's rows", lambda: self.rows("SELECT count(*) FROM order_values") == [(self.count,)])
+
+        self.append()
+        load()
+        self.server.kill()
+        shutil.copytree(data, "snapshot")
+        self.server.start()
+        self.append()
+        load()
+
+        self.server.kill()
+        shutil.copytree("snapshot", data, dirs_exist_ok=True)
+        self.server.start()
+        self.append()
+        self.append()
+        with self.assertRaises(subprocess.CalledProcessError) as refused:
+            shell(script)
+        self.assertIn(b"410", refused.exception.stderr)
+        self.assertIn("position-lost", subprocess.run(client, capture_output=True, text=True, timeout=60).stderr)
 
     def test_client(self):
         [program] = blocks("With a client", "python", self.server.url)

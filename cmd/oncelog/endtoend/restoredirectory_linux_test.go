@@ -32,7 +32,7 @@ func TestRestoreTakesADirectory(t *testing.T) {
 	g.putSource("t", openapi.SourceSettings{Preset: "github"}) // its secret needs the key
 	g.appendTexts("t", "a", "b")
 	g.kill()
-	token := g.admin()
+	token := g.token("--scope", "admin")
 
 	before := checksumsIn(t, old)
 	g.oncelog("restore", old, restored)
