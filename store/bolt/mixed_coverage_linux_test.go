@@ -20,6 +20,7 @@ var mixedExcuses = map[string]string{
 	"Defaults.DefaultConfig":     "only the engine for Kafka has it",
 	"Clustered.ClusterID":        "only the engine for Kafka has it",
 	"Clustered.OffsetAt":         "only the engine for Kafka has it",
+	"SharedSettings.SwapSetting": "only the engine for Kafka has it",
 	"Replica.ReplicaStatus":      "only package replica has it, whose chaos test runs it against a bucket",
 	"Replicated.Confirm":         "only package replica has it, whose chaos test runs it against a bucket",
 	"Measured.Measures":          "it only returns metrics",
