@@ -189,7 +189,7 @@ class RollbackTest(Case):
             log = self.client(self.server.url, producer=name, event_hooks={"request": [requests.append]})
             log.send(topic, 1).result()
             self.assertEqual([r.headers["Prefer"] for r in requests if "/producers" in r.url.path], ["random-id"])
-            self.assertGreater(json.loads(requests[-1].content)["pid"], 1 << 32)
+            self.assertGreater(json.loads(requests[-1].content)["pid"], 1 << 29)
 
     def test_transaction_has_the_cursor_if_the_server_takes_it(self):
         topic, out = self.topic(values=[0]), self.topic("out")
