@@ -237,20 +237,14 @@ func Leave(dir string, o Options) error {
 		if meta.Attachment == nil {
 			return fmt.Errorf("%w, nor to any other", ErrNotAttached)
 		}
-		if !meta.Open { // a journal can only be left over from before the last time that it followed
-			return s.dropJournal(meta)
-		}
-		return nil
+		return s.dropStaleJournal(meta)
 	})
 	if err != nil {
 		return err
 	}
 	err = s.changeMeta(func(m *metaRow) { m.Attachment.Leaving = true })
 	if err == nil {
-		err = s.flush()
-	}
-	if err == nil {
-		err = s.mark(false)
+		err = s.absorbJournal()
 	}
 	if err = errors.Join(err, s.journal.Close()); err == nil {
 		err = removeJournal(dir)
@@ -259,6 +253,23 @@ func Leave(dir string, o Options) error {
 		err = adopt(s.db)
 	}
 	return errors.Join(err, s.db.Close())
+}
+
+// absorbJournal moves all changes into the file and marks it as closed, so that it opens without its journal.
+func (s *Store) absorbJournal() error {
+	if err := s.flush(); err != nil {
+		return err
+	}
+	return s.mark(false)
+}
+
+// dropStaleJournal removes the journal of an attached file that is closed. Such a journal can only be left over from
+// before the last time that the store followed its log.
+func (s *Store) dropStaleJournal(meta *metaRow) error {
+	if meta.Attachment == nil || meta.Open {
+		return nil
+	}
+	return s.dropJournal(meta)
 }
 
 // dropJournal makes the file a closed one without a journal. The journal goes last, because an open file without

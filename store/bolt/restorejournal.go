@@ -20,20 +20,12 @@ func applyJournal(ctx context.Context, dir string, files map[string]io.Reader) e
 			}
 		}
 	}
-	s, err := open(dir, Options{}, false, func(s *Store, meta *metaRow) error {
-		if meta.Attachment != nil && !meta.Open { // see Leave
-			return s.dropJournal(meta)
-		}
-		return nil
-	})
+	s, err := open(dir, Options{}, false, (*Store).dropStaleJournal)
 	if err != nil {
 		return err
 	}
 	if err = s.failed(); err == nil {
-		err = s.flush()
-	}
-	if err == nil {
-		err = s.mark(false)
+		err = s.absorbJournal()
 	}
 	if errors.Is(err, journal.ErrDamaged) {
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)
