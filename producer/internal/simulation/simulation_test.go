@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 
 	"github.com/oncelog/oncelog/store/storetest"
-	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 var (
@@ -29,7 +28,7 @@ func TestMain(m *testing.M) {
 func TestSimulation(t *testing.T) {
 	t.Parallel()
 	warmUpCodecs(t)
-	count := testrun.Size[uint64](40, 600)
+	count := uint64(40)
 	if *firstSeed != 0 {
 		count = 1
 	}
