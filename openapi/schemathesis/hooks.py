@@ -6,7 +6,7 @@ correct it. Requests that should be invalid are not changed."""
 import re
 
 import schemathesis
-from schemathesis.core.failures import AcceptedNegativeData
+from schemathesis.core.failures import AcceptedNegativeData, ServerError
 from schemathesis.generation import GenerationMode
 from schemathesis.openapi.checks import EnsureResourceAvailability, JsonSchemaError, RejectedPositiveData, UseAfterFree
 
@@ -161,6 +161,9 @@ def after_call(context, case, response):
 @schemathesis.hook
 def filter_failure(context, failure, case, response):
     operation = operation_id(case)
+    is_alarm = operation == "listFindings" and "check" in case.query and response.status_code == 503
+    if is_alarm and isinstance(failure, (ServerError, RejectedPositiveData)):
+        return False  # that is how a check reports findings, and the refused requests of this run raise some
     if isinstance(failure, UseAfterFree):
         if "/records`" in failure.message:
             return False  # a trim deletes records, and the partition stays
