@@ -197,7 +197,8 @@ func (w *worker) hold(member string, c *producer.Claim) error {
 
 // adopt decides what becomes of a lease whose partition the worker has claimed again, beginning at first. After an outage,
 // a claim that was already waiting can get there before the renewal. The work then goes on under the new claim, and adopt
-// returns true. Otherwise somebody has set the position, and the lease is lost.
+// returns true. Otherwise somebody has set the position, and the lease is lost. A seek that undoes only commits without
+// an answer goes unnoticed, because the claim is the same as if those commits had never arrived.
 func (w *worker) adopt(l *lease, first int64) bool {
 	if !w.overdue(l) || first < l.stored.next || first > l.progress().next {
 		w.lose(l, &producer.Error{
