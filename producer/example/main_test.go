@@ -71,5 +71,5 @@ ctx := context.Background()
 	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read(t, "../../docs/go.md"), -1) {
 		program.WriteString(block[1])
 	}
-	run(t, program.String()+"}", "stored at 0\n{\"order\":17}\n2 stored, 0 left out\n0 stored, 2 left out\nmailed Hello\n")
+	run(t, program.String()+"}", "stored at 0\n{\"order\":17}\n12 bytes\n2 stored, 0 left out\n0 stored, 2 left out\nmailed Hello\n")
 }

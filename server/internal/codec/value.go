@@ -43,19 +43,20 @@ const (
 // form returns how the value of the record is shown. JSON may have a byte order mark.
 func (w *Writer) form() form {
 	r := &w.rec
-	raw := r.ValueForm == batch.FormRaw
 	switch {
 	case r.Value == nil:
 		return formNone
 	case w.values == valuesBase64:
 		return formBase64
-	case r.ValueForm == batch.FormJSON, raw && place.MarkedJSON(r.Value) && isJSONType(r.ContentType):
-		return formJSON
-	case r.ValueForm == batch.FormText, raw && w.isText(r.ContentType) && utf8.Valid(r.Value):
-		return formText
 	}
-	return formBase64
+	shown := r.ValueForm
+	if shown == batch.FormRaw {
+		shown, _ = w.parseType(r.ContentType).ReadForm(r.Value, place.Portable)
+	}
+	return shownForms[shown]
 }
+
+var shownForms = [...]form{batch.FormBytes: formBase64, batch.FormText: formText, batch.FormJSON: formJSON}
 
 // appendValue appends the members that hold the value.
 func (w *Writer) appendValue(b []byte) []byte {
@@ -194,16 +195,11 @@ func (w *Writer) appendEncoded(b, data []byte) []byte {
 	return base64.StdEncoding.AppendEncode(b, data)
 }
 
-// isText reports whether values of a media type are UTF-8 text. Consecutive records often have the same type.
-func (w *Writer) isText(contentType string) bool {
-	if contentType != w.ofText {
-		t, _ := place.ParseType(contentType)
-		w.ofText, w.text = contentType, t.IsText()
+// parseType parses the media type of a raw body. It caches the result, because consecutive records often have the same type.
+func (w *Writer) parseType(contentType string) place.Type {
+	if contentType != w.rawType.Field {
+		w.rawType, _ = place.ParseType(contentType) // A body with a malformed type is shown as bytes.
+		w.rawType.Field = contentType
 	}
-	return w.text
-}
-
-func isJSONType(contentType string) bool {
-	t, _ := place.ParseType(contentType)
-	return t.Media == MediaJSON
+	return w.rawType
 }

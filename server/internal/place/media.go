@@ -2,8 +2,6 @@ package place
 
 import (
 	"bytes"
-	"errors"
-	"mime"
 	"strings"
 	"unicode/utf8"
 
@@ -20,45 +18,10 @@ const (
 )
 
 // Type is a parsed Content-Type. The zero value stands for none.
-type Type struct {
-	Field    string // as it was sent
-	Media    string // in lower case, without parameters; MediaNDJSON for all the names of NDJSON
-	Charset  string // in lower case
-	boundary string
-}
+type Type = batch.MediaType
 
-// ParseType parses a Content-Type. It ignores malformed parameters, as in "application/json; utf-8".
-func ParseType(field string) (Type, error) {
-	switch field { // the frequent ones, spared the parsing
-	case "", MediaJSON, MediaNDJSON, MediaForm, MediaBytes, batch.ContentType:
-		return Type{Field: field, Media: field}, nil
-	}
-	if strings.ContainsFunc(field, func(c rune) bool { return c < ' ' && c != '\t' || c > '~' }) {
-		return Type{}, errors.New("the Content-Type holds characters other than printable ASCII")
-	}
-	name, _, _ := strings.Cut(field, ";")
-	media, _, err := mime.ParseMediaType(name)
-	if err != nil || !strings.Contains(media, "/") {
-		return Type{}, errors.New("the Content-Type is not a media type")
-	}
-	if kind, sub, _ := strings.Cut(media, "/"); kind == "application" || kind == "text" {
-		switch strings.TrimPrefix(sub, "x-") {
-		case "ndjson", "jsonl", "jsonlines", "json-lines", "ldjson", "stream+json":
-			media = MediaNDJSON
-		}
-	}
-	_, params, _ := mime.ParseMediaType(field)
-	return Type{Field: field, Media: media, Charset: strings.ToLower(params["charset"]), boundary: params["boundary"]}, nil
-}
-
-// IsText reports whether the type says that a body is text in UTF-8.
-func (t Type) IsText() bool {
-	switch t.Charset {
-	case "", "utf-8", "utf8", "us-ascii":
-		return strings.HasPrefix(t.Media, "text/") || t.Media == MediaJSON || strings.HasSuffix(t.Media, "+json") || t.Media == MediaForm
-	}
-	return false
-}
+// ParseType parses a Content-Type; see [batch.ParseMediaType].
+func ParseType(field string) (Type, error) { return batch.ParseMediaType(field) }
 
 // SetValue makes a body the value of a record, byte for byte. A body of the type application/json is stored as
 // JSON if it is [Portable]; there, null is a tombstone. A body without a type, or with the default type of

@@ -165,7 +165,7 @@ func (p Place) textOf(v jsontext.Value, err error) ([]byte, jsontext.Kind, error
 // It gives up when done is closed.
 func fields(done <-chan struct{}, h http.Header, body []byte, names ...string) map[string][]string {
 	if t, _ := ParseType(h.Get("Content-Type")); t.Media == "multipart/form-data" {
-		return parts(done, multipart.NewReader(bytes.NewReader(body), t.boundary), names)
+		return parts(done, multipart.NewReader(bytes.NewReader(body), t.Boundary), names)
 	}
 	found := map[string][]string{}
 	for field := range bytes.SplitSeq(bytes.TrimRight(TrimBOM(body), "\r\n"), []byte("&")) {

@@ -1,0 +1,91 @@
+package producer
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+// A batchFetcher fetches the pages of a backlog as stored batches. It holds at most two: the page that the loop is
+// handling, and the one after it. Only the loop's goroutine calls its methods, except for fetch.
+type batchFetcher struct {
+	client       *Client
+	topic        string
+	partition    int
+	reuseBuffers bool // no record points into its page, so the page after the next may overwrite it
+
+	buffers    [2]*bytes.Buffer
+	prefetched chan fetchResult   // gets the result of the prefetch; nil if there is none
+	cancel     context.CancelFunc // cancels the prefetch
+}
+
+type fetchResult struct {
+	page recordPage
+	err  error
+}
+
+// prefetch starts a request in the background. The following call of next returns its result.
+func (f *batchFetcher) prefetch(ctx context.Context, request Read) {
+	ctx, cancel := context.WithCancel(ctx)
+	body, result := f.takeBuffer(), make(chan fetchResult, 1)
+	f.prefetched, f.cancel = result, cancel
+	go func() {
+		defer cancel()
+		p, err := f.fetch(ctx, request, body)
+		result <- fetchResult{p, err}
+	}()
+}
+
+// next returns the prefetched page, or sends the request if there is no prefetch.
+func (f *batchFetcher) next(ctx context.Context, request Read) (recordPage, error) {
+	if err := ctx.Err(); err != nil { // A canceled loop gets no further page, even if one has arrived.
+		return recordPage{}, err
+	}
+	if f.prefetched == nil {
+		return f.fetch(ctx, request, f.takeBuffer())
+	}
+	result := <-f.prefetched
+	f.prefetched = nil
+	return result.page, result.err
+}
+
+// release cancels any prefetch, waits for it to end, and drops the buffers. The fetcher can be used again afterwards.
+func (f *batchFetcher) release() {
+	if f.prefetched != nil {
+		f.cancel()
+		<-f.prefetched
+	}
+	f.prefetched, f.buffers = nil, [2]*bytes.Buffer{}
+}
+
+// takeBuffer returns the memory for a page. It is never that of the previous page, which the loop may still be handling.
+func (f *batchFetcher) takeBuffer() *bytes.Buffer {
+	if !f.reuseBuffers {
+		return new(bytes.Buffer)
+	}
+	f.buffers[0], f.buffers[1] = f.buffers[1], f.buffers[0]
+	if f.buffers[0] == nil {
+		f.buffers[0] = new(bytes.Buffer)
+	}
+	return f.buffers[0]
+}
+
+// fetch reads one page into body and verifies its checksums, so no record of a damaged page is yielded.
+func (f *batchFetcher) fetch(ctx context.Context, request Read, body *bytes.Buffer) (p recordPage, err error) {
+	p.RecordList, err = f.client.readAs(ctx, f.topic, f.partition, request, batch.ContentType, body, func() (arrived, error) {
+		batches, got, err := splitStored(body.Bytes())
+		if err != nil {
+			return got, err
+		}
+		for _, b := range batches {
+			if err := batch.Verify(b.Bytes, batch.Count(b.Bytes)); err != nil {
+				return got, fmt.Errorf("the batch at offset %d: %w", b.BaseOffset, err)
+			}
+		}
+		p.batches, p.count = batches, got.records
+		return got, nil
+	})
+	return p, err
+}
