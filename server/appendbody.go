@@ -38,6 +38,9 @@ func decodeAppend(x *request.Exchange, r *http.Request) (a store.Append, err err
 		return a, err
 	}
 	decode := func(body []byte) (err error) {
+		if err := checkBodyNotConsumed(r, t, body); err != nil {
+			return err
+		}
 		switch media {
 		case codec.MediaJSON:
 			a, err = codec.JSONBatch(body)
@@ -111,6 +114,20 @@ func bodyType(h http.Header) (place.Type, error) {
 	return t, problem.New(problem.CodeUnsupportedMediaType, detail)
 }
 
+// checkBodyNotConsumed refuses the retry of a client that streams its body and cannot rewind it, such as
+// curl --retry -T -. That retry is empty. If it were stored, it would take the idempotency key, and the real body would
+// get key-reused. A body with Content-Length: 0 is empty on purpose: generated SDKs send null that way.
+func checkBodyNotConsumed(r *http.Request, t place.Type, body []byte) error {
+	if len(body) > 0 || r.ContentLength >= 0 || r.Header.Get(codec.HeaderIdempotencyKey) == "" {
+		return nil
+	}
+	if t.Media != codec.MediaJSON && !strings.HasSuffix(t.Media, "+json") {
+		return nil
+	}
+	return problem.Malformed("", "is chunked and empty, as in a retry whose input stream was already consumed; "+
+		"send the JSON again with the same Idempotency-Key, or send Content-Length: 0 if the value is meant to be empty")
+}
+
 // inBodyOnly refuses what belongs in the body of a JSON batch elsewhere.
 func inBodyOnly(r *http.Request, q *query) error {
 	const detail = "belongs in the body of a JSON batch"
@@ -165,7 +182,7 @@ func identify(r *http.Request, q *query) (codec.Identity, error) {
 		n, ok := codec.ParseInteger(v[0])
 		switch {
 		case !ok || len(v) > 1:
-			q.fault(headerNames[i], "must be one integer from 0 to 9007199254740991")
+			q.fault(headerNames[i], "must be one integer from 0 to 9007199254740991"+codec.IntegerHint(v[0]))
 		case id[i] >= 0 && id[i] != n:
 			q.fault(headerNames[i], "differs from the query parameter "+name)
 		default:

@@ -120,7 +120,7 @@ func (q *query) integer(name string, def, low, high int64) int64 {
 	}
 	n, ok := codec.ParseInteger(v)
 	if !ok || n < low || n > high {
-		q.fault(name, "must be an integer from "+strconv.FormatInt(low, 10)+" to "+strconv.FormatInt(high, 10))
+		q.fault(name, "must be an integer from "+strconv.FormatInt(low, 10)+" to "+strconv.FormatInt(high, 10)+codec.IntegerHint(v))
 		return def
 	}
 	return n

@@ -68,7 +68,7 @@ func readInteger[T int | int64](dec *jsontext.Decoder, to *T) error {
 		n, ok = -n, ok && n > 0 && (name == "/retentionMs" || name == "/retentionBytes")
 	}
 	if !ok {
-		return problem.New(problem.CodeMalformed, "must be an integer from 0 to 9007199254740991")
+		return problem.New(problem.CodeMalformed, "must be an integer from 0 to 9007199254740991"+IntegerHint(v))
 	}
 	*to = T(n)
 	return nil
