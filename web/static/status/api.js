@@ -1,18 +1,21 @@
 // Requests to the server.
 
+import { fetchText } from "./silence.js";
+import { storedText } from "./storage.js";
+
 /** The path of the server without the last slash: "", or "/log" behind a proxy. */
 export const root = new URL("..", import.meta.url).pathname.slice(0, -1);
 
-const tokenKey = "oncelog.token";
+const storedToken = storedText("sessionStorage", "oncelog.token");
 
 /** Sets the token. It is kept until the tab is closed. */
 export function useToken(text) {
-  sessionStorage.setItem(tokenKey, text);
+  storedToken.set(text);
 }
 
 /** Returns the token, or "". */
 export function token() {
-  return sessionStorage.getItem(tokenKey) ?? "";
+  return storedToken.get();
 }
 
 /** Returns the headers of every request. They must be ASCII, whatever was pasted as the token. */
@@ -43,8 +46,7 @@ export function query(params) {
 export async function send(method, url, body, signal, fields = {}) {
   const headers = { ...credentials(), ...fields, ...(body === undefined ? {} : { "Content-Type": "application/json" }) };
   try {
-    const response = await fetch(root + url, { method, body, headers, signal, cache: "no-store" });
-    return { ok: response.ok, text: await response.text() };
+    return await fetchText(root + url, { method, body, headers, signal, cache: "no-store" });
   } catch (error) {
     if (signal?.aborted) {
       throw error;
@@ -83,56 +85,4 @@ export function ifSupported(list) {
     }
     throw error;
   });
-}
-
-const longestPause = 5000; // ms
-
-/**
- * Follows GET /events. It reconnects with Last-Event-ID, so no event is lost. It calls tell with
- * "sample" or "status" and the event, and with "state" and "live", "broken", "unauthenticated" or
- * "forbidden". The last two end it. EventSource cannot be used: it sends no Authorization header.
- */
-export async function follow(tell) {
-  let last = "";
-  for (let failures = 1; ; failures++) {
-    try {
-      const headers = { ...credentials(), ...(last === "" ? {} : { "Last-Event-ID": last }) };
-      const response = await fetch(`${root}/events`, { headers, cache: "no-store" });
-      if (response.status === 401 || response.status === 403) {
-        tell("state", response.status === 401 ? "unauthenticated" : "forbidden");
-        return;
-      }
-      if (response.ok) {
-        for await (const { id, event, data } of events(response.body)) {
-          failures = 0;
-          last = id ?? last;
-          tell("state", "live");
-          tell(event ?? "sample", JSON.parse(data));
-        }
-      }
-    } catch {
-      // The connection broke.
-    }
-    tell("state", "broken");
-    await new Promise((done) => setTimeout(done, Math.min(1000 * failures, longestPause)));
-  }
-}
-
-// Parses an event stream. Yields the fields of each event.
-async function* events(body) {
-  const reader = body.pipeThrough(new TextDecoderStream()).getReader();
-  for (let text = ""; ;) {
-    const { value, done } = await reader.read();
-    if (done) {
-      return;
-    }
-    const blocks = (text + value).split("\n\n");
-    text = blocks.pop();
-    for (const block of blocks) {
-      const fields = Object.fromEntries(block.split("\n").map((line) => line.split(/: (.*)/s, 2)));
-      if (fields.data !== undefined) {
-        yield fields;
-      }
-    }
-  }
 }

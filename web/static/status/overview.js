@@ -6,6 +6,7 @@ import { copy, facts, h, keyed, replace, setAttribute, setText } from "./dom.js"
 import { bytes, count, counted, duration, moment, rate } from "./format.js";
 import { chart } from "./lanes.js";
 import { localTimes, setAdvice } from "./prose.js";
+import { storedSet } from "./storage.js";
 import { link, panel, producerName, view } from "./view.js";
 
 /** The short names of findings, by code. */
@@ -15,7 +16,7 @@ export const words = {
   "hook-refused": "webhook", "push-blocked": "push", "push-trimmed": "push", "secret-key": "secret key",
   "dead-letters": "dead letters", "consumer-stuck": "consumer", "hook-id-reused": "webhook", "hook-outage": "outage",
   "append-by-get": "sender", "took-over": "takeover", "writer-silent": "writer", restored: "restore", "rolled-back": "rollback",
-  "push-behind": "push", "push-left-paused": "push", "consumer-behind": "consumer", "workers-stopped": "consumer",
+  "push-behind": "push", "push-left-paused": "push", "consumer-behind": "consumer", "workers-stopped": "consumer", "clock-ahead": "clock",
 };
 
 /** The verdicts for findings about webhooks and consumers, by code. Their own sentences are too long for one, and stay in the list. */
@@ -27,7 +28,7 @@ export const headlines = {
   "append-by-get": "A sender's records are not being stored.", restored: "The store was restored from a backup.",
   "push-behind": "A push is behind.", "consumer-behind": "A consumer is behind.", "workers-stopped": "A consumer has no worker.",
   "bucket-locked": "The bucket cannot delete.", "push-left-paused": "Records wait for a paused push.",
-  "rolled-back": "The store has gone back in time.",
+  "rolled-back": "The store has gone back in time.", "clock-ahead": "The store's clock is ahead.",
 };
 
 /** The verdicts for what holds a push up, by the cause of its finding. */
@@ -39,7 +40,7 @@ export const causes = {
 // Findings that were marked as seen, in this browser. If the trouble comes back later, it is a new one.
 const seenKey = "oncelog.seen";
 const nameOf = (f) => [f.code, f.topic, f.partition, f.pid, f.since, f.consumer].join(" ").trimEnd();
-const seen = new Set(JSON.parse(localStorage.getItem(seenKey) ?? "[]"));
+const seen = storedSet(seenKey, 200);
 
 /** Whether a finding is about the server's own work, which includes webhooks. All others count refused requests, and can be marked as seen. */
 export const aboutServer = (f) => f.times === undefined || f.code in headlines;
@@ -121,7 +122,6 @@ function usual(history) {
 export function overview({ refresh }) {
   const onSeen = (f) => {
     seen.add(nameOf(f));
-    localStorage.setItem(seenKey, JSON.stringify([...seen].slice(-200)));
     refresh();
   };
   const urgent = list(onSeen, true);
@@ -131,17 +131,20 @@ export function overview({ refresh }) {
   needed.classList.add("urgent");
   const delivery = deliveryPanel();
   const lanes = chart();
-  const calm = h("p", { class: "muted" }, "Nothing now.");
+  const calm = h("p", { class: "muted calm" }, "Nothing now.");
   let limit = 12; // findings
   const more = h("button", { type: "button", onclick: () => { limit = Infinity; refresh(); } });
   const odd = panel("Out of the ordinary", others.element, calm, more);
   const state = facts(["Records amount to", "Taken on the disk", "Free on the disk", "Early batches", "Open streams", "Running for"]);
   const first = firstRun();
-  const v = view({ title: "Overview" }, first, needed, delivery.element, lanes.element, odd, h("section", { class: "panel", "aria-label": "The server" }, state.element));
+  const figures = h("section", { class: "panel", "aria-label": "The server" }, state.element);
+  needed.hidden = lanes.element.hidden = odd.hidden = figures.hidden = true; // Nothing is known until show is called.
+  const v = view({ title: "Overview" }, first, needed, delivery.element, lanes.element, odd, figures);
   return {
     ...v,
     show(status, history) {
       const e = history.last;
+      figures.hidden = false;
       const quiet = e.totals.appends + e.totals.duplicates === 0;
       first.hidden = first.dataset.topics !== "none" || !quiet;
       lanes.element.hidden = quiet && e.totals.refused === 0;

@@ -1,0 +1,120 @@
+// The page's feed of samples and status reports, from GET /events.
+
+import { credentials, root } from "./api.js";
+import { fetchWithIdleTimeout } from "./silence.js";
+
+/** @typedef {(kind: string, value: unknown) => void} Listener */
+/** @typedef {"polled" | "broken" | "unauthenticated" | "forbidden"} Outcome why a connection has ended */
+
+const idleTimeoutMs = 15_000; // A healthy server sends a sample every second.
+const pollIntervalMs = 10_000;
+const maxBackoffMs = 5000;
+
+/**
+ * Follows the server. It calls the listener with "sample" or "status" and the event, and with "state" and "live",
+ * "broken", "unauthenticated" or "forbidden". It returns after either of the last two.
+ *
+ * A browser opens at most six HTTP/1.1 connections to a server, so six streams would keep a seventh tab from loading.
+ * A hidden tab therefore polls: it disconnects as soon as it is up to date. Every connection resumes with
+ * Last-Event-ID, so the charts have no gaps. EventSource cannot be used, because it sends no Authorization header.
+ * @param {Listener} listener
+ * @returns {Promise<void>}
+ */
+export async function follow(listener) {
+  let lastEventID = "";
+  let failures = 0;
+
+  /** @type {(response: Response, chunks: AsyncIterable<string>) => Promise<Outcome>} */
+  async function read({ ok, status }, chunks) {
+    if (!ok) {
+      return status === 401 ? "unauthenticated" : status === 403 ? "forbidden" : "broken";
+    }
+    const received = new Set();
+    for await (const { id, event = "sample", data } of parseEvents(chunks)) {
+      lastEventID = id ?? lastEventID;
+      listener(event, JSON.parse(data));
+      received.add(event);
+      // A server whose checks hang still repeats its last status on each connection. Only a new sample shows that
+      // the status is current.
+      if (received.has("sample") && received.has("status")) {
+        failures = 0;
+        listener("state", "live");
+        if (document.hidden) {
+          return "polled";
+        }
+      }
+    }
+    return "broken";
+  }
+
+  for (;;) {
+    const headers = new Headers(/** @type {Record<string, string>} */ (credentials()));
+    if (lastEventID !== "") {
+      headers.set("Last-Event-ID", lastEventID);
+    }
+    const outcome = await fetchWithIdleTimeout(`${root}/events`, { headers, cache: "no-store" }, idleTimeoutMs, read).catch(() => "broken");
+    if (outcome !== "polled") {
+      listener("state", outcome);
+    }
+    if (outcome === "unauthenticated" || outcome === "forbidden") {
+      return;
+    }
+    await pause(document.hidden ? pollIntervalMs : Math.min(1000 * failures++, maxBackoffMs));
+  }
+}
+
+/**
+ * Waits for the given time, or until the tab is shown or hidden.
+ * @param {number} ms
+ * @returns {Promise<void>}
+ */
+function pause(ms) {
+  return new Promise((resolve) => {
+    const finish = () => {
+      clearTimeout(timer);
+      document.removeEventListener("visibilitychange", finish);
+      resolve();
+    };
+    const timer = setTimeout(finish, ms);
+    document.addEventListener("visibilitychange", finish);
+  });
+}
+
+/**
+ * Parses an event stream, and yields the fields of each event.
+ * @param {AsyncIterable<string>} chunks
+ * @returns {AsyncGenerator<{id?: string, event?: string, data: string}>}
+ */
+async function* parseEvents(chunks) {
+  let incomplete = "";
+  for await (const chunk of chunks) {
+    const blocks = (incomplete + chunk).split("\n\n");
+    incomplete = blocks.pop() ?? "";
+    for (const block of blocks) {
+      const fields = Object.fromEntries(block.split("\n").map((line) => line.split(/: (.*)/s, 2)));
+      if (fields.data !== undefined) {
+        yield fields;
+      }
+    }
+  }
+}
+
+/**
+ * Returns a function that schedules draw, once for a burst of events such as the history at the start. A hidden tab
+ * gets no animation frames but must keep its title current, so it uses a timer.
+ * @param {() => void} draw
+ * @returns {() => void}
+ */
+export function drawScheduler(draw) {
+  let frame = 0;
+  let timer = 0;
+  return () => {
+    cancelAnimationFrame(frame);
+    clearTimeout(timer);
+    if (document.hidden) {
+      timer = window.setTimeout(draw);
+    } else {
+      frame = requestAnimationFrame(draw);
+    }
+  };
+}
