@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt"
 )
 
@@ -30,10 +32,13 @@ func newMachine(t *testing.T) *machine {
 	return m
 }
 
+func (m *machine) now() time.Time {
+	return time.Now().Add(time.Duration(m.ticks.Add(1)) * time.Millisecond)
+}
+
 func (m *machine) start(tb testing.TB, dir string) {
 	tb.Helper()
-	now := func() time.Time { return time.Now().Add(time.Duration(m.ticks.Add(1)) * time.Millisecond) }
-	m.env, m.dir = newEnvOver(tb, newBolt(tb, dir, bolt.Options{Now: now})), dir
+	m.env, m.dir = newEnvOver(tb, newBolt(tb, dir, bolt.Options{Now: m.now})), dir
 }
 
 func (m *machine) stop() {
@@ -179,5 +184,121 @@ func TestRollbackIssuesNoIDAgain(t *testing.T) {
 	named := as[openapi.Producer](newMachine(t).json("PUT", "/producers/job", "", "Prefer: random-id").is(201))
 	if named.PID < 1<<29 {
 		t.Errorf("a name gets the id %d, which another new store would issue too", named.PID)
+	}
+}
+
+// claimBoth appends a record to each partition of the topic, and claims both.
+func (m *machine) claimBoth() []openapi.ConsumerClaim {
+	m.json("POST", "/topics/t/partitions/0/batches", one).is(200)
+	m.add(1)
+	response := m.json("POST", "/topics/t/consumers/c/claim", `{"member":"w","maxPartitions":2,"ttlMs":3600000}`).is(200)
+	claims := as[openapi.ClaimResponse](response).Claims
+	if n := len(claims); n != 2 {
+		m.t.Fatalf("got %d leases, want 2", n)
+	}
+	return claims
+}
+
+// commitWithin commits the records of some claims in one transaction, each with the same cursor.
+func (m *machine) commitWithin(cursor string, claims ...openapi.ConsumerClaim) *answer {
+	commits := make([]string, len(claims))
+	for i, c := range claims {
+		const format = `{"topic":"t","consumer":"c","partition":%d,"nextOffset":%d,"generation":%d,"within":%q}`
+		commits[i] = fmt.Sprintf(format, c.Partition, c.NextOffset, c.Generation, cursor)
+	}
+	return m.json("POST", "/transactions", `{"commits":[`+strings.Join(commits, ",")+`]}`)
+}
+
+func TestTransactionChecksEachCommitInItsOwnPartition(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	claims := m.claimBoth()
+	intact, rolledBack := claims[0], claims[1]
+	snapshot := m.snapshot()
+	m.add(5)
+	cursor := m.cursorOf("/topics/t/records")
+	m.restartOn(snapshot)
+	m.add(8)
+
+	if got := m.commitWithin(cursor, intact, rolledBack).problem("consumer-fenced").Errors[0].Pointer; got != "/commits/1" {
+		t.Errorf("pointer: got %v, want /commits/1", got)
+	}
+	if got := m.commitWithin(cursor, rolledBack, intact).problem("consumer-fenced").Errors[0].Pointer; got != "/commits/0" {
+		t.Errorf("pointer: got %v, want /commits/0", got)
+	}
+	m.commitWithin(cursor, intact).is(200)
+}
+
+func TestRollbackIssuesNoGenerationAgain(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	if got := m.claimBoth()[0].Generation; got != 1 {
+		t.Errorf("a new store cannot have been rolled back: got %v, want 1", got)
+	}
+	snapshot := m.snapshot()
+	lost := m.claimBoth()
+	m.restartOn(snapshot)
+	current := m.claimBoth()
+
+	m.commitWithin("", lost[0]).problem("consumer-fenced")
+	m.commitWithin("", current[0]).is(200)
+	if got := m.claimBoth()[0].Generation; got != current[0].Generation+2 {
+		t.Errorf("only the first generation after startup skips: got %v, want %v", got, current[0].Generation+2)
+	}
+}
+
+func TestRollbackIsNoticedIfTheSnapshotWasBootedEarly(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	claims := m.claimBoth()
+	snapshot := m.snapshot()
+	original := &machine{env: m.env}
+	m.start(t, snapshot)
+	original.add(1)
+	lost, intact := original.cursorOf(secondOfT+"/records"), original.cursorOf("/topics/t/partitions/0/records")
+	m.add(8)
+
+	m.get("/topics/t/partitions/0/records?cursor=" + intact).is(200)
+	m.get(secondOfT + "/records?cursor=" + lost).problem("position-lost")
+	m.commitWithin(lost, claims[1]).problem("consumer-fenced")
+
+	// This cursor is newer than every record of the second machine, and only its second partition is beyond the end.
+	original.add(8)
+	newest := original.cursorOf("/topics/t/records")
+	m.get("/topics/t/records?cursor=" + newest).problem("position-lost")
+}
+
+// lookupCounter is an engine that counts how often batch headers are looked up.
+type lookupCounter struct {
+	*bolt.Store
+	lookups atomic.Int64
+}
+
+func (c *lookupCounter) Headers(ctx context.Context, p store.Partition, offset int64, limit int) ([]store.BatchHeader, error) {
+	c.lookups.Add(1)
+	return c.Store.Headers(ctx, p, offset, limit)
+}
+
+func TestOnlyCursorsFromBeforeStartupCostALookup(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.add(1)
+	old := m.cursorOf(secondOfT + "/records")
+	m.stop()
+	engine := &lookupCounter{Store: newBolt(t, m.dir, bolt.Options{Now: m.now})}
+	m.env = newEnvOver(t, engine)
+	m.get(secondOfT + "/records?cursor=" + old).is(200) // the topic has not changed
+	m.add(1)
+	recent := m.cursorOf(secondOfT + "/records")
+	m.json("PATCH", "/topics/t", `{"label":"a change of the topic keeps its first arrival"}`).is(200)
+	m.add(1)
+
+	m.get(secondOfT + "/records?cursor=" + recent).is(200)
+	if got := engine.lookups.Load(); got != 0 {
+		t.Errorf("lookups: got %v, want 0", got)
+	}
+	m.get(secondOfT + "/records?cursor=" + old).is(200)
+	if got := engine.lookups.Load(); got != 1 {
+		t.Errorf("lookups: got %v, want 1", got)
 	}
 }

@@ -81,9 +81,12 @@ type Bounds struct {
 	// Closed says that the topic is closed, so HighWatermark is final.
 	Closed bool
 	// LastArrivalMs is the arrival time of the newest record that the topic has had in any partition, and OpenedMs the
-	// time on the same clock at which the engine was opened. With them, a server notices that its disk has gone back in
-	// time. Both count from 1970, and are 0 if the engine does not say.
+	// time on the same clock at which the engine was opened. Both count from 1970, and are 0 if the engine does not say.
 	LastArrivalMs, OpenedMs int64
+	// FirstArrivalSinceOpenMs is the arrival time of the first record that the topic has received since the engine was
+	// opened. It is 0 if there is none, or if the engine does not say. A cursor with a time between this and LastArrivalMs
+	// was issued after the last startup, so the server need not check it for a rollback of the disk.
+	FirstArrivalSinceOpenMs int64
 }
 
 // EndsAt reports whether a reader that has come to an offset has all records that the partition will ever have.

@@ -111,7 +111,7 @@ func (u *user) contents() []any {
 	add := func(v any, err error) { out = append(out, v, fmt.Sprint(err)) }
 	for _, p := range u.parts {
 		info, err := u.Partition(ctx, p)
-		info.OpenedMs = 0 // each run has its own
+		info.OpenedMs, info.FirstArrivalSinceOpenMs = 0, 0 // each run has its own
 		add(info, err)
 		add(batches(u.Store, p))
 		add(u.PartitionProducers(ctx, p, -1, 1000))

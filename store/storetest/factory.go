@@ -104,6 +104,7 @@ func Run(t *testing.T, f Factory) {
 		{"Positions", testPositions},
 		{"Claims", testClaims},
 		{"Done", testDone},
+		{"KeepAndAfter", testKeepAndAfter},
 		{"Past", testPast},
 		{"Settings", testSettings},
 		{"Streams", testStreams},

@@ -55,7 +55,7 @@ func (e *env) view() string {
 func (e *env) viewPartition(out *strings.Builder, p store.Partition) {
 	e.t.Helper()
 	i := e.partition(p)
-	i.OpenedMs = 0 // each run has its own
+	i.OpenedMs, i.FirstArrivalSinceOpenMs = 0, 0 // each run has its own
 	fmt.Fprintf(out, "%v: %+v, %d bytes, %d producers\n", p, i.Bounds, i.Bytes, i.Producers)
 	for _, s := range i.Segments {
 		fmt.Fprintf(out, "  segment %d to %d, %d bytes in %d batches, since %d\n", s.BaseOffset, s.NextOffset, s.Bytes, s.Batches, s.CreatedAt.UnixMilli())

@@ -1,0 +1,85 @@
+package server_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store/memory"
+)
+
+func (e *env) claimWithKeep(keep string) *answer {
+	return e.json("POST", billing+"/claim", `{"member":"b","keep":`+keep+`}`)
+}
+
+// commitWithAfter sends the same commit by itself and in a transaction, and returns both responses.
+func (e *env) commitWithAfter(generation int64, after string) []*answer {
+	fields := fmt.Sprintf(`"nextOffset":1,"generation":%d,"after":%s`, generation, after)
+	return []*answer{
+		e.commitTo(0, fields),
+		e.json("POST", "/transactions", `{"commits":[{"topic":"t","consumer":"billing","partition":0,`+fields+`}]}`),
+	}
+}
+
+func TestKeepIsValidated(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t).unchecked()
+	e.topic("t")
+	list := func(length int) string { return "[" + strings.Repeat("1,", length-1) + "1]" }
+	for _, c := range []struct{ keep, code, pointer string }{
+		{list(1025), "invalid-argument", "/keep"},
+		{"[1,0]", "invalid-argument", "/keep/1"},
+		{"[null]", "invalid-argument", "/keep/0"},
+		{"[-1]", "malformed-request", "/keep/0"},
+		{`["1"]`, "malformed-request", "/keep/0"},
+		{"1", "malformed-request", "/keep"},
+	} {
+		if got := e.claimWithKeep(c.keep).problem(c.code).Errors[0].Pointer; got != c.pointer {
+			t.Errorf("pointer: got %v, want %v", got, c.pointer)
+		}
+	}
+	e.get(billing).problem("unknown-consumer")
+	for _, keep := range []string{"null", "[]", list(1024)} {
+		e.claimWithKeep(keep).is(200)
+	}
+}
+
+func TestAfterIsValidated(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t).unchecked()
+	e.json("POST", e.topic("t")+"/batches", one).is(200)
+	generation := e.claim(`"a"`)[0].Generation
+	if got := e.commitTo(0, `"nextOffset":1,"after":0`).problem("invalid-argument").Errors[0].Pointer; got != "/after" {
+		t.Errorf("pointer: got %v, want /after", got)
+	}
+	for after, code := range map[string]string{"-1": "malformed-request", `"0"`: "malformed-request", "0": "consumer-fenced"} {
+		for _, response := range e.commitWithAfter(generation, after) {
+			response.problem(code)
+		}
+	}
+	for _, after := range []string{"null", "0"} {
+		for _, response := range e.commitWithAfter(generation, after) {
+			response.is(200)
+		}
+	}
+}
+
+func TestEngineWithoutPositionsRefusesKeepAndAfter(t *testing.T) {
+	t.Parallel()
+	e := newEnvOver(t, withoutDone{memory.Open(memory.Options{})})
+	e.json("POST", e.topic("t")+"/batches", one).is(200)
+	generation := e.claim(`"a"`)[0].Generation
+	if got := as[openapi.Limits](e.get("/limits").is(200)).Capabilities; slices.Contains(got, "positions") {
+		t.Errorf("the capabilities are %q", got)
+	}
+	e.claimWithKeep("[1]").problem("unsupported")
+	e.claimWithKeep("[]").is(200)
+	for _, response := range e.commitWithAfter(generation, "0") {
+		response.problem("unsupported")
+	}
+	for _, response := range e.unchecked().commitWithAfter(generation, "null") {
+		response.is(200)
+	}
+}
