@@ -40,15 +40,21 @@ func (v *virtual) RoundTrip(r *http.Request) (*http.Response, error) { return v.
 func withVirtual(t *testing.T, partitions int, f func(t *testing.T, v *virtual)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		st := memory.Open(memory.Options{})
-		_, errTopic := st.CreateTopic(t.Context(), "in", partitions, store.DefaultConfig())
-		_, errOut := st.CreateTopic(t.Context(), "out", 2, store.DefaultConfig())
-		v := &virtual{t: t, busyKeys: map[string]bool{}, serve: served.InBubble(t, st, server.Options{}).RoundTrip}
-		var err error
-		v.Client, err = producer.NewClient(served.BubbleURL, producer.WithTransport(v))
-		v.must(errors.Join(errTopic, errOut, err))
-		f(t, v)
+		f(t, newVirtual(t, memory.Open(memory.Options{}), partitions))
 	})
+}
+
+// newVirtual serves an empty engine. It needs a synctest bubble.
+func newVirtual(t *testing.T, st store.Engine, partitions int) *virtual {
+	t.Helper()
+	topics, _ := store.As[store.Topics](st)
+	_, errTopic := topics.CreateTopic(t.Context(), "in", partitions, store.DefaultConfig())
+	_, errOut := topics.CreateTopic(t.Context(), "out", 2, store.DefaultConfig())
+	v := &virtual{t: t, busyKeys: map[string]bool{}, serve: served.InBubble(t, st, server.Options{}).RoundTrip}
+	var err error
+	v.Client, err = producer.NewClient(served.BubbleURL, producer.WithTransport(v))
+	v.must(errors.Join(errTopic, errOut, err))
+	return v
 }
 
 func (v *virtual) must(err error) {
