@@ -2,6 +2,8 @@ package server
 
 import (
 	"net/http"
+	"regexp"
+	"strings"
 
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/request"
@@ -11,6 +13,7 @@ import (
 // @Summary		List findings
 // @Tags			service
 // @Description	Lists the findings of the status page, the worst first. The answer can take up to three seconds, while the server looks at its consumers. With check=true, it suits an uptime monitor. Do not use that as a load balancer's health check: one dead letter would take the server out of service.
+// @Description	A monitor can send its token as the password of HTTP Basic. With check=true, unknown parameters are ignored. Without it, only cache busters are, so that a misspelt check is refused.
 // @Param			check	query		bool				false	"Answer 503 not-ready while a finding needs attention, or the server could not look at everything"	default(false)
 // @Success		200		{object}	openapi.FindingList	"The findings"
 // @Failure	default	{object}	openapi.Problem	"malformed-request, not-ready, overloaded"
@@ -18,6 +21,12 @@ import (
 func (s *Server) listFindings(x *request.Exchange, r *http.Request) error {
 	q := parseQuery(r.URL.RawQuery)
 	check := q.boolean("check")
+	for i := range q.params {
+		// Unless the check is on, an unknown parameter may be a misspelling of it, and the monitor would never alert.
+		if p := &q.params[i]; check || isCacheBuster(p) {
+			p.taken = true
+		}
+	}
 	if err := q.done(); err != nil {
 		return err
 	}
@@ -33,4 +42,16 @@ func (s *Server) listFindings(x *request.Exchange, r *http.Request) error {
 	}
 	x.Header()["Cache-Control"] = request.NoStore
 	return x.JSON(http.StatusOK, list)
+}
+
+var (
+	cacheBusterName  = regexp.MustCompile(`(?i)cache|^(_|cb|t|ts|timestamp|rand|random|rnd|[0-9.]+)$`)
+	cacheBusterValue = regexp.MustCompile(`^[0-9.]{6,}$`)
+)
+
+// isCacheBuster reports whether a parameter looks like one that monitors add to make each URL unique. A parameter that
+// has swallowed the check, as in "?_=17?check=true", does not count.
+func isCacheBuster(p *param) bool {
+	return (cacheBusterName.MatchString(p.name) || cacheBusterValue.MatchString(p.value)) &&
+		!strings.Contains(strings.ToLower(p.name+p.value), "check")
 }
