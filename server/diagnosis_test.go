@@ -129,7 +129,7 @@ func TestRefusals(t *testing.T) {
 			t.Fatal(err)
 		}
 		appendTo(t, s, 0, pid, 1, 2, 1, http.StatusConflict)
-		says(t, diagnosis(t, s), "ok", "attention producer-expired Producer 0 had expired in t/0.", "attention", "over", "over")
+		says(t, diagnosis(t, s), "ok", "attention producer-expired Producer 0 had expired in t/0.", "over sequence-overlap", "over", "over")
 	})
 }
 

@@ -133,3 +133,29 @@ func TestFindingsSayThatTheServerCouldNotLook(t *testing.T) {
 		}
 	})
 }
+
+func TestFindingsAcceptCacheBustersButNoMisspeltCheck(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+		p := alarmProbe{t, s}
+		p.request(404, postToU, "1")
+		p.expectOpen("unknown-topic")
+		for status, queries := range map[int][]string{
+			503: {"check=true&uptime_kuma_cachebuster=k3x9", "1790000000&check=1", "check=true&any=thing"},
+			200: {"uptime_kuma_cachebuster=k3x9", "1790000000", "_=17", "check=false&v=1790000000"},
+			400: {"chek=true", "Check=1", "check", "check=ture", "verify=true", "chekc=true&_=17", "_=17?check=true", "check%3Dtrue", "check=true?_=17"},
+		} {
+			for _, query := range queries {
+				p.request(status, "GET /findings?"+query, "")
+			}
+		}
+	})
+}
+
+func TestFindingsAcceptATokenAsPassword(t *testing.T) {
+	t.Parallel()
+	l := newLockedEnv(t)
+	l.get("/findings", asBasicPassword(l.root)).is(200)
+	l.get("/findings", asBasicPassword("wrong")).problem("unauthenticated")
+	l.get("/findings", asBasicPassword(l.token(t, "sender", "produce"))).problem("forbidden")
+}

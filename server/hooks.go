@@ -63,6 +63,7 @@ func (s *Server) hook(h func(x *request.Exchange, r *http.Request, st store.Engi
 			return err
 		}
 		p := problem.Answer(err, http.Header{})
+		hook.BodyDigest = x.BodyDigest()
 		s.webhooks().Refused(&hook, x.Partition.Topic, r.Header, p.Code, p.Detail)
 		switch p.Code {
 		case string(store.CodeBadSignature):
@@ -115,6 +116,8 @@ func (s *Server) receiveWebhook(x *request.Exchange, r *http.Request, st store.E
 	if err != nil {
 		return err
 	}
+	hook.BodyDigest = x.BodyDigest()
+	hook.Committed()
 	answer, outcome := bulkAnswer(ctx, st, &d.Events, acks), webhook.Stored
 	if answer.Duplicate {
 		outcome, x.Header()["Idempotent-Replayed"] = webhook.Duplicate, valueTrue

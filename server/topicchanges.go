@@ -59,6 +59,7 @@ func (s *Server) removeTopic(ctx context.Context, topics store.Topics, name stri
 		s.deleted.add(name, s.options.Now())
 	}
 	s.roundRobin.Delete(name)
+	s.monitor.TopicDeleted(name)
 	return nil
 }
 

@@ -44,7 +44,8 @@ type Trouble struct {
 	RefusedAppend
 	Since time.Time // the first refusal
 	Times int64
-	// Over is set for gaps that the producer has filled, or has given up for a new epoch.
+	// Over is set once the producer has stored the missing or overlapping sequences, or has continued with a new epoch.
+	// It is never set for CodeProducerFenced.
 	Over bool
 }
 

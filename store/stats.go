@@ -1,5 +1,7 @@
 package store
 
+import "time"
+
 // Stats has the statistics of an engine. Counters start at 0 when the engine is opened.
 type Stats struct {
 	Commits     int64 // durable transactions
@@ -36,4 +38,8 @@ type Stats struct {
 	CutOffProducers  int64
 
 	ProducerIDMark int64 // all producer ids that were issued or reserved are below it
+
+	// ClockAhead is how far the clock that dates the engine's records is ahead of the machine's. It is 0 unless the
+	// machine's clock has been set back, which arrival times do not follow.
+	ClockAhead time.Duration
 }

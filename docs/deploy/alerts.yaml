@@ -80,8 +80,10 @@ groups:
 
       - alert: OncelogAppendsRefused
         # Without the codes that pass by themselves or have alerts of their own. Strangers are not in this metric.
+        # The finding ends when the refused appends have been sent again, as wget does after every Basic challenge.
         expr: >-
           increase(oncelog_appends_refused_total{code!~"rate-limited|overloaded|not-ready|draining|storage-full|storage-failed"}[15m]) > 0
+          and on (instance, code) oncelog_findings_open > 0
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: appends were refused with {{ $labels.code }}."
@@ -124,6 +126,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the server was started on an older copy of its data."
           description: Newer records are missing, and erased ones are back. Follow the steps under "After a restore" in docs/recovery.md.
+
+      - alert: OncelogClockAhead
+        expr: oncelog_findings_open{code="clock-ahead"} > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }}: the store's clock is ahead of the machine's."
+          description: Check the machine's clock, then follow "The store's clock is ahead" in docs/recovery.md.
 
       - alert: OncelogWebhookOutage
         expr: oncelog_findings_open{code="hook-outage"} > 0

@@ -23,6 +23,7 @@ tests:
       - {series: 'oncelog_batches_reused_total{instance="a"}', values: '2x480'}
       - {series: 'oncelog_appends_refused_total{instance="a",code="too-large"}', values: '4x480'}
       - {series: 'oncelog_appends_refused_total{instance="a",code="rate-limited"}', values: '0+1x480'}
+      - {series: 'oncelog_appends_refused_total{instance="a",code="unauthenticated"}', values: '0+1x480'} # Basic challenges
       - {series: 'oncelog_stranger_requests_total{instance="a"}', values: '0+1000x480'}
       - {series: 'oncelog_findings_open{instance="a",code="push-blocked"}', values: '0x480'}
       - {series: 'oncelog_hooks_refused_total{instance="a"}', values: '2x480'}
@@ -74,6 +75,7 @@ tests:
     input_series:
       - {series: 'oncelog_build_info{instance="a"}', values: '1x30'}
       - {series: 'oncelog_appends_refused_total{instance="a",code="unauthenticated"}', values: '0 0 0 1x27'}
+      - {series: 'oncelog_findings_open{instance="a",code="unauthenticated"}', values: '0 0 0 1x27'}
       - {series: 'oncelog_appends_refused_total{instance="a",code="too-large"}', values: '0x30'}
     promql_expr_test:
       - {eval_time: 2m, expr: *firing, exp_samples: []}
@@ -316,6 +318,7 @@ tests:
       - {series: 'oncelog_findings_open{instance="a",code="hook-id-reused"}', values: '0 1x4 0x24'}
       - {series: 'oncelog_findings_open{instance="a",code="hook-outage"}', values: '0 1x4 0x24'}
       - {series: 'oncelog_findings_open{instance="a",code="rolled-back"}', values: '0 1x4 0x24'}
+      - {series: 'oncelog_findings_open{instance="a",code="clock-ahead"}', values: '0 1x4 0x24'}
       - {series: 'oncelog_findings_open{instance="a",code="consumer-stuck"}', values: '0 1x4 0x24'}
       - {series: 'oncelog_findings_open{instance="a",code="append-by-get"}', values: '0 1x4 0x24'}
     promql_expr_test:
@@ -325,6 +328,7 @@ tests:
           - {labels: '{alertname="OncelogEventIDsReused"}', value: 1}
           - {labels: '{alertname="OncelogWebhookOutage"}', value: 1}
           - {labels: '{alertname="OncelogRolledBack"}', value: 1}
+          - {labels: '{alertname="OncelogClockAhead"}', value: 1}
           - {labels: '{alertname="OncelogConsumerStuck"}', value: 1}
           - {labels: '{alertname="OncelogAppendByGET"}', value: 1}
       - {eval_time: 10m, expr: *firing, exp_samples: []}

@@ -44,13 +44,23 @@ func (s *Service) Refused(h *Hook, topic string, header http.Header, code, detai
 	case !fromSender(header, src):
 		return
 	case src != nil:
-		s.incidents.Note(now, refusedBySource(src.stored.Topic, detail))
+		incident := refusedBySource(src.stored.Topic, detail)
+		incident.Refusal = &status.Refusal{At: now}
+		s.incidents.Retries.Await(h.fingerprint(), incident.Refusal)
+		s.incidents.Note(now, incident)
 	case code == string(store.CodeUnknownSource):
 		s.incidents.Note(now, refusedWithoutSource(topic))
 	default:
 		return
 	}
 	s.o.Metrics.refused.Add(1)
+}
+
+// Committed records that all events of the request are stored, which resolves earlier refusals of the same body.
+func (h *Hook) Committed() { h.service.incidents.Retries.Resolve(h.fingerprint()) }
+
+func (h *Hook) fingerprint() status.Fingerprint {
+	return status.BodyFingerprint(h.topic.Name, "", h.BodyDigest)
 }
 
 func refusedBySource(topic, detail string) status.Incident {

@@ -21,6 +21,9 @@ func Principal(topic string) string { return access.HookPrefix + topic }
 type Hook struct {
 	// MaxBytes limits the body after decoding.
 	MaxBytes int64
+	// BodyDigest is an optional hash of the request's body. If it is set before [Service.Refused] and [Hook.Committed],
+	// the finding about refused webhooks ends as soon as all of them have been redelivered.
+	BodyDigest uint64
 
 	service *Service
 	topic   store.Topic

@@ -35,6 +35,10 @@ func (s *Service) outageFindings(ctx context.Context, now time.Time) []openapi.F
 		return nil
 	}
 	sources := s.loaded.allSources()
+	clockAhead := status.ClockAhead(s.engine)
+	// A start with the clock far ahead looks like an outage that ends in the future, and would need attention until then.
+	inFuture := func(o outage) bool { return o.To > now.Add(status.ClockTolerance).UnixMilli() }
+	listed = slices.DeleteFunc(slices.Clone(listed), inFuture)
 	var recent, older redeliveries
 	for _, src := range sources {
 		if src.locked() { // its outage has no end yet, and the finding about the key says what to do
@@ -42,9 +46,11 @@ func (s *Service) outageFindings(ctx context.Context, now time.Time) []openapi.F
 		}
 		topic, _ := s.engine.Topic(store.Peek(ctx), src.stored.Topic) // if that fails, the topic counts as older than any outage
 		all := endedAfter(s.loaded.outagesOf(src.stored.TopicID, alive.Outages, now.UnixMilli()), since)
+		all = slices.DeleteFunc(slices.Clone(all), inFuture)
+		created := topic.CreatedAt.Add(-clockAhead)
 		calm := len(endedAfter(all, now.Add(-calmAfter)))
-		recent.add(src, missedBy(src, topic.CreatedAt, all[:calm]))
-		older.add(src, missedBy(src, topic.CreatedAt, all[calm:]))
+		recent.add(src, missedBy(src, created, all[:calm]))
+		older.add(src, missedBy(src, created, all[calm:]))
 	}
 	findings := slices.Concat(recent.findings(status.LevelAttention), older.findings(status.LevelOver))
 	if len(findings) > 0 || len(listed) == 0 || len(sources) == 0 || slices.ContainsFunc(sources, (*Source).locked) {

@@ -145,7 +145,7 @@ func (s *Service) lostLetters(ctx context.Context, st *story, dead *letterTopic)
 func (s *Service) reachedAt(ctx context.Context, p store.Partition, offset int64) (time.Time, error) {
 	partitions, ok := store.As[store.Partitions](s.engine)
 	if !ok {
-		return time.Now(), nil
+		return s.storeTime(), nil
 	}
 	first, err := partitions.Headers(ctx, p, offset, 1)
 	if err != nil {
@@ -158,5 +158,5 @@ func (s *Service) reachedAt(ctx context.Context, p store.Partition, offset int64
 	if n := len(info.Segments); n > 0 && !s.clustered && info.Segments[n-1].BaseOffset == offset {
 		return info.Segments[n-1].CreatedAt, err
 	}
-	return time.Now(), err
+	return s.storeTime(), err
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/match"
+	"github.com/oncelog/oncelog/server/internal/status"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
 )
@@ -92,6 +93,12 @@ func parseFormer(value []byte) (former formerPushes) {
 	return former
 }
 
+// storeTime returns the time by the store's clock, for comparisons with the arrival times of records.
+func (s *Service) storeTime() time.Time {
+	ahead := status.ClockAhead(s.engine)
+	return time.Now().Add(ahead)
+}
+
 // changeFormer changes a consumer's former pushes. change reports whether there is anything to store.
 func (s *Service) changeFormer(ctx context.Context, t *store.Topic, consumer string, change func(*view, *formerPushes) bool) error {
 	unlock, err := s.lock(ctx, t.Name, formerPrefix+consumer)
@@ -136,9 +143,9 @@ func (s *Service) retirePush(ctx context.Context, t *store.Topic, consumer strin
 		id := pushID{t.ID, consumer}
 		if p := v.push(id); p != nil {
 			old = rulesOf(&p.shown.Settings)
-			old.Until = time.Now().Add(pendingFor).UnixMilli()
+			old.Until = s.storeTime().Add(pendingFor).UnixMilli()
 		} else if next != nil {
-			old = pushRules{Until: time.Now().UnixMilli(), Filter: next.Filter, DeadLetterTopic: v.deadLetterTopic(id)}
+			old = pushRules{Until: s.storeTime().UnixMilli(), Filter: next.Filter, DeadLetterTopic: v.deadLetterTopic(id)}
 		}
 		former.Pushes = append(former.Pushes, old)
 		return next == nil || !maps.EqualFunc(old.Filter, next.Filter, slices.Equal) || old.DeadLetterTopic != next.DeadLetterTopic
@@ -151,7 +158,7 @@ func (s *Service) endRetired(ctx context.Context, t *store.Topic, consumer strin
 	if _, err := s.sync(ctx); err != nil {
 		return
 	}
-	end := time.Now().UnixMilli()
+	end := s.storeTime().UnixMilli()
 	if s.clustered {
 		end += gatewayLag.Milliseconds()
 	}
@@ -171,7 +178,7 @@ func (s *Service) endRetired(ctx context.Context, t *store.Topic, consumer strin
 // retireLetterTopic remembers a dead-letter topic that a worker no longer uses.
 func (s *Service) retireLetterTopic(ctx context.Context, t *store.Topic, consumer, deadLetterTopic string) error {
 	return s.changeFormer(ctx, t, consumer, func(_ *view, former *formerPushes) bool {
-		former.Pushes = append(former.Pushes, pushRules{Until: time.Now().UnixMilli(), DeadLetterTopic: deadLetterTopic})
+		former.Pushes = append(former.Pushes, pushRules{Until: s.storeTime().UnixMilli(), DeadLetterTopic: deadLetterTopic})
 		return true
 	})
 }

@@ -9,6 +9,13 @@ const forgetAfter = 1024
 func (e *Engine) topicDeleted(topic string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	for _, troubles := range e.troubles { // a new topic with this name must not inherit them
+		for p := range troubles.all() {
+			if p.partition.Topic == topic {
+				troubles.delete(p)
+			}
+		}
+	}
 	if e.deleted[topic] = true; len(e.deleted) < forgetAfter {
 		return
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oncelog/oncelog/server/internal/status"
 	"github.com/oncelog/oncelog/store"
 )
 
@@ -48,8 +49,10 @@ type entry struct {
 // current reports whether the record is newer than release 0.7, so that the consumer has nothing to inherit from that.
 func (e entry) current() bool { return e.recorded && e.record.CreditMs == nil }
 
-// roster is this server's copy of those settings. The zero value is ready, and safe for concurrent use.
+// roster is this server's copy of those settings. It is safe for concurrent use.
 type roster struct {
+	now func() time.Time
+
 	mu      sync.Mutex
 	version uint64
 	changed <-chan struct{}
@@ -124,6 +127,9 @@ func (r *roster) entry(id entryID) (e entry, scheduled bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e = r.entries[id]
+	if e.record.Until.Sub(r.now()) > status.ClockTolerance {
+		e.record.Until = time.Time{} // a wrong clock wrote it, and the workers would count as present until then
+	}
 	inherits := !e.current() && (r.elders[id] || e.recorded && *e.record.CreditMs < 0)
 	return e, e.marked || inherits
 }

@@ -79,7 +79,7 @@ type lookResult struct {
 
 // New returns a watcher. It does not look until [Watcher.Begin] is called.
 func New(c Config) *Watcher {
-	return &Watcher{Waiting: newWaiting(c.Now), config: c, lagging: map[consumerName]*lagWatch{}}
+	return &Watcher{Waiting: newWaiting(c.Now), config: c, roster: roster{now: c.Now}, lagging: map[consumerName]*lagWatch{}}
 }
 
 // Begin begins the looks, once. Call it as soon as there is an engine.

@@ -51,7 +51,7 @@ func (x *Exchange) fail(err error) {
 	if body.Status >= http.StatusInternalServerError || body.Code == problem.CodeMalformed || body.Code == access.CodeForbidden {
 		x.cause = err
 	}
-	c.Observer.RequestRefused(r, x.Caller != nil, body)
+	x.afterRefusal = c.Observer.RequestRefused(r, x.Caller, body)
 	if body.Instance = r.URL.EscapedPath(); len(body.Instance) > bufferedBytes { // otherwise strangers could take the memory for answers
 		body.Instance = "/"
 	}

@@ -49,8 +49,13 @@ type Config struct {
 // Observer is told of each request, for metrics and the status page.
 type Observer interface {
 	RequestBegan()
-	// RequestRefused is called before a problem is sent.
-	RequestRefused(r *http.Request, authenticated bool, p *openapi.Problem)
+	// BasicAuthenticated is called for a request that has a valid token as the password of HTTP Basic.
+	BasicAuthenticated(r *http.Request)
+	// RequestRefused is called before a problem is sent. caller is nil without valid credentials. The body may not have
+	// been read yet, so the returned function, if not nil, gets [Exchange.BodyDigest] when the request ends.
+	RequestRefused(r *http.Request, caller *access.Caller, p *openapi.Problem) func(bodyDigest uint64)
+	// RequestSucceeded is called after a 2xx response.
+	RequestSucceeded(r *http.Request, caller *access.Caller, bodyDigest uint64)
 	// RequestEnded gets the route "" for paths without one.
 	RequestEnded(route, method string, status int, took time.Duration)
 }
@@ -134,6 +139,7 @@ func (p *Pipeline) Observe(next http.Handler) http.Handler {
 			x.body.held.resume(x)
 			x.Meter.Used(x.body.taken)
 			x.Idle()
+			p.reportOutcome(x, r)
 			p.report(x, r)
 			if x.unbind != nil {
 				x.unbind()
@@ -150,6 +156,15 @@ func (p *Pipeline) Observe(next http.Handler) http.Handler {
 		x.dropRecords() // what follows may wait for the client
 		x.finishBody()
 	})
+}
+
+// reportOutcome gives the observer what it needs to match a refused request with its successful retry.
+func (p *Pipeline) reportOutcome(x *Exchange, r *http.Request) {
+	if x.afterRefusal != nil {
+		x.afterRefusal(x.BodyDigest())
+	} else if x.status >= http.StatusOK && x.status < http.StatusMultipleChoices {
+		p.config.Observer.RequestSucceeded(r, x.Caller, x.BodyDigest())
+	}
 }
 
 func (p *Pipeline) newExchange(w http.ResponseWriter, r *http.Request) *Exchange {

@@ -15,6 +15,9 @@ import (
 // maxIncidents limits the findings that name a topic. Beyond it, incidents are counted by their code alone.
 const maxIncidents = 50
 
+// maxRefusalsPerSeries limits the unresolved refusals that a finding tracks. With more, only time ends the finding.
+const maxRefusalsPerSeries = 1000
+
 // Incident is something that went wrong once. Those with the same code, topic and consumer add up to one finding.
 type Incident struct {
 	Code     string // one of codes.go, or a problem code
@@ -26,10 +29,14 @@ type Incident struct {
 	// Sentence says what has happened so far.
 	Sentence func(topic string, times int64) string
 	Advice   string
+	// Refusal is set if a retry can resolve the incident before Urgent has passed; see [Retries].
+	Refusal *Refusal
 }
 
 // Incidents turns incidents into findings, in bounded memory. The zero value is ready, and safe for concurrent use.
 type Incidents struct {
+	Retries Retries
+
 	mu      sync.Mutex
 	tallies map[incidentKey]*tally
 }
@@ -41,13 +48,19 @@ func (in *Incident) key() incidentKey { return incidentKey{in.Code, in.Topic, in
 // tally is the latest of a series of incidents.
 type tally struct {
 	Incident
-	first, last time.Time
-	times       int64
-	ended       bool // see [Incidents.End]
+	first, last      time.Time
+	times            int64
+	ended            bool       // see [Incidents.End]
+	topicExisted     bool       // the topic has been seen to exist during the series
+	refusals         []*Refusal // the incidents that a retry can resolve
+	lastUnresolvable time.Time  // the latest of all other incidents
 }
 
 // over reports whether the series needs no attention.
-func (t *tally) over(now time.Time) bool { return t.ended || now.Sub(t.last) >= t.Urgent }
+func (t *tally) over(now time.Time) bool {
+	urgent := func(r *Refusal) bool { return r.isUrgent(now, t.Urgent) }
+	return t.ended || now.Sub(t.lastUnresolvable) >= t.Urgent && !slices.ContainsFunc(t.refusals, urgent)
+}
 
 // Note counts an incident, and reports whether it begins a new series.
 func (l *Incidents) Note(now time.Time, in Incident) (first bool) {
@@ -68,6 +81,11 @@ func (l *Incidents) Note(now time.Time, in Incident) (first bool) {
 	}
 	t.Incident, t.last = in, now
 	t.times += max(in.Count, 1)
+	if in.Refusal != nil && len(t.refusals) < maxRefusalsPerSeries {
+		t.refusals = append(t.refusals, in.Refusal)
+	} else {
+		t.lastUnresolvable = now
+	}
 	return first
 }
 
@@ -77,6 +95,36 @@ func (l *Incidents) End(code, topic, consumer string) {
 	defer l.mu.Unlock()
 	if t := l.tallies[incidentKey{code, topic, consumer}]; t != nil {
 		t.ended = true
+	}
+}
+
+// endTopic ends all series in a topic.
+func (l *Incidents) endTopic(topic string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for key, t := range l.tallies {
+		t.ended = t.ended || key.topic == topic
+	}
+}
+
+// openInTopics returns the series that name a topic and need attention.
+func (l *Incidents) openInTopics(now time.Time) (keys []incidentKey) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for key, t := range l.tallies {
+		if key.topic != "" && !t.over(now) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// setTopicExists records whether the topic of a series exists, and ends the series if the topic has disappeared.
+func (l *Incidents) setTopicExists(key incidentKey, exists bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if t := l.tallies[key]; t != nil {
+		t.ended, t.topicExisted = t.ended || t.topicExisted && !exists, exists
 	}
 }
 
@@ -96,6 +144,7 @@ func (l *Incidents) makeRoom(now time.Time) bool {
 
 // Findings returns a finding for each series of the last day, newest series first.
 func (l *Incidents) Findings(now time.Time) []openapi.Finding {
+	l.Retries.prune(now)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.tallies, func(_ incidentKey, t *tally) bool { return now.Sub(t.last) > forgetTrouble })
@@ -103,9 +152,13 @@ func (l *Incidents) Findings(now time.Time) []openapi.Finding {
 	for _, t := range slices.SortedFunc(maps.Values(l.tallies), func(a, b *tally) int {
 		return cmp.Or(b.first.Compare(a.first), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Consumer, b.Consumer), cmp.Compare(a.Code, b.Code))
 	}) {
+		t.refusals = stillUrgent(t.refusals, now, t.Urgent)
 		level := LevelAttention
 		if t.over(now) {
 			level = LevelOver
+			if !t.ended && now.Sub(t.first) < t.Urgent { // no refusal has aged out, so all were resolved
+				t.Advice = "The refused requests were sent again and accepted. There is nothing to do."
+			}
 		}
 		out = append(out, openapi.Finding{
 			Level: level, Code: t.Code, Topic: t.Topic, Consumer: t.Consumer, Since: codec.FormatTime(t.first), Times: t.times,

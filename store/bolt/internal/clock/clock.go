@@ -73,7 +73,7 @@ func (c *Clock) Start(saved Row) {
 	c.anchor, c.steadyAnchor = c.last, c.read.Milliseconds()
 }
 
-// Set makes it the clock of another server, of which only Row and Age may be asked.
+// Set makes it the clock of another server, of which only Row, Age and Ahead may be asked.
 func (c *Clock) Set(row Row) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -86,7 +86,7 @@ func (c *Clock) Now() int64 {
 	defer c.mu.Unlock()
 	passed := max(c.steady(), c.read)
 	steady := passed.Milliseconds()
-	slower := ((passed - c.read) * 9 / 10).Truncate(time.Millisecond)
+	slower := c.minAdvance(passed)
 	if now := c.wall().UnixMilli(); now >= c.last+slower.Milliseconds() {
 		c.last, c.read = now, passed
 	} else {
@@ -101,6 +101,24 @@ func (c *Clock) Now() int64 {
 		c.anchor, c.steadyAnchor = c.last, steady
 	}
 	return c.last
+}
+
+// minAdvance returns by how much the arrival time has advanced at a reading of the steady clock, even if the wall clock
+// is behind. The caller holds mu.
+func (c *Clock) minAdvance(steady time.Duration) time.Duration {
+	return (max(steady-c.read, 0) * 9 / 10).Truncate(time.Millisecond)
+}
+
+// Ahead returns how far the arrival time is ahead of the wall clock. It does not advance the clock. A lead of up to
+// jumpFrom counts as 0, because on a busy machine the delay between reading the two clocks causes small ones.
+func (c *Clock) Ahead() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	arrival := time.UnixMilli(c.last).Add(c.minAdvance(c.steady()))
+	if ahead := arrival.Sub(c.wall()); ahead > jumpFrom*time.Millisecond {
+		return ahead
+	}
+	return 0
 }
 
 func (c *Clock) jump(j Jump) {

@@ -1,0 +1,264 @@
+package server_test
+
+import (
+	"encoding/base64"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/server/access"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/memory"
+)
+
+// alarmProbe sends requests to a server in a synctest bubble, and checks which findings they leave open.
+type alarmProbe struct {
+	t *testing.T
+	s *server.Server
+}
+
+// request sends a request such as "PUT /topics/t", and expects a status.
+func (p alarmProbe) request(status int, line, body string, headers ...string) {
+	p.t.Helper()
+	method, path, _ := strings.Cut(line, " ")
+	w, r := httptest.NewRecorder(), httptest.NewRequest(method, path, strings.NewReader(body))
+	r.Header.Set("Content-Type", "application/json")
+	for _, header := range headers {
+		name, value, _ := strings.Cut(header, ": ")
+		r.Header.Set(name, value)
+	}
+	if p.s.ServeHTTP(w, r); w.Code != status {
+		p.t.Fatalf("%s: %d %s, want %d", line, w.Code, w.Body, status)
+	}
+}
+
+// expectOpen waits for the next samples, and expects the codes of the findings that need attention. It returns all findings.
+func (p alarmProbe) expectOpen(want string) []openapi.Finding {
+	p.t.Helper()
+	time.Sleep(2 * time.Second)
+	findings := decode[openapi.ServerStatus](p.t, strings.TrimPrefix(p.s.Status(), "event: status\ndata: ")).Findings
+	var open []string
+	for _, f := range findings {
+		if f.Level != "over" {
+			open = append(open, f.Code)
+		}
+	}
+	if got := strings.Join(open, " "); got != want {
+		p.t.Fatalf("open findings are %q, want %q: %+v", got, want, findings)
+	}
+	return findings
+}
+
+func asBasicPassword(bearerHeader string) string {
+	token := strings.TrimPrefix(bearerHeader, "Authorization: Bearer ")
+	return "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("x:"+token))
+}
+
+const (
+	postToT = "POST /topics/t/records"
+	postToU = "POST /topics/u/records"
+)
+
+func TestRefusalsEndWithTheirCause(t *testing.T) {
+	t.Parallel()
+	const keyA, keyB = "Idempotency-Key: a", "Idempotency-Key: b"
+	for name, run := range map[string]func(alarmProbe, *memory.Store){
+		"every body is sent again": func(p alarmProbe, _ *memory.Store) {
+			for _, body := range []string{"1", "1", "2"} {
+				p.request(404, postToU, body)
+			}
+			p.request(201, "PUT /topics/u", "")
+			p.request(200, postToU, "1")
+			p.request(200, postToU, "3")
+			p.request(200, postToT, "2")
+			p.expectOpen("unknown-topic")
+			p.request(200, postToU, "2")
+		},
+		"the handler never read the body": func(p alarmProbe, _ *memory.Store) {
+			large := `"` + strings.Repeat("x", 100_000) + `"`
+			p.request(404, "POST /topics/t/record", large)
+			p.expectOpen("not-found")
+			p.request(200, postToT, large)
+		},
+		"the key is sent again": func(p alarmProbe, _ *memory.Store) {
+			p.request(400, postToT+"?partition=x", "1", keyA)
+			p.request(200, postToT, "1", keyB)
+			p.expectOpen("malformed-request")
+			p.request(200, postToT, "2", keyA)
+		},
+		"a reused key is replaced": func(p alarmProbe, _ *memory.Store) {
+			p.request(200, postToT, "1", keyA)
+			p.request(422, postToT, "2", keyA)
+			p.request(200, postToT, "1", keyA)
+			p.expectOpen("key-reused")
+			p.request(200, postToT, "2", keyB)
+		},
+		"the topic is deleted": func(p alarmProbe, _ *memory.Store) {
+			p.request(400, postToT+"?partition=x", "1")
+			p.request(204, "DELETE /topics/t", "")
+		},
+		"the topic is deleted elsewhere": func(p alarmProbe, st *memory.Store) {
+			p.request(400, postToT+"?partition=x", "1")
+			p.expectOpen("malformed-request")
+			if err := st.DeleteTopic(p.t.Context(), "t"); err != nil {
+				p.t.Fatal(err)
+			}
+		},
+		"only time ends it if the topic never existed": func(p alarmProbe, _ *memory.Store) {
+			p.request(400, postToU+"?partition=x", "1")
+			p.expectOpen("malformed-request")
+			time.Sleep(time.Hour)
+		},
+		"only time ends it after too many": func(p alarmProbe, _ *memory.Store) {
+			for range 1000 {
+				p.request(404, "POST /topics/t/record", "1")
+			}
+			p.request(404, "POST /topics/t/record", "2")
+			p.request(200, postToT, "1")
+			p.expectOpen("not-found")
+			time.Sleep(time.Hour)
+		},
+		"a webhook is redelivered": func(p alarmProbe, _ *memory.Store) {
+			p.request(201, "PUT /topics/t/source", `{"preset":"token","header":"X-Pass","secrets":["sesame"],"idempotencyKeyFrom":"body:/id"}`)
+			p.request(401, "POST /hooks/t", `{"id":1}`, "X-Pass: old")
+			p.request(200, "POST /hooks/t", `{"id":2}`, "X-Pass: sesame")
+			p.expectOpen("hook-refused")
+			p.request(200, "POST /hooks/t", `{"id":1}`, "X-Pass: sesame")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
+				p := alarmProbe{t, s}
+				run(p, st)
+				if listed := p.expectOpen(""); len(listed) != 1 {
+					t.Errorf("the finding should stay listed: %+v", listed)
+				}
+			}, withWebhooks)
+		})
+	}
+}
+
+func TestOnlyLastingAuthenticationFailuresNeedAttention(t *testing.T) {
+	t.Parallel()
+	for _, clustered := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			control, bearer := controlWithAdmin(t)
+			basic, wrong := asBasicPassword(bearer), asBasicPassword("wrong")
+			s, err := server.New(server.Options{Access: control})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer s.Drain()
+			st := memory.Open(memory.Options{})
+			if _, err := st.CreateTopic(t.Context(), "t", 1, store.DefaultConfig()); err != nil {
+				t.Fatal(err)
+			}
+			s.Serve(map[bool]store.Engine{false: st, true: inCluster{Store: st}}[clustered])
+			p := alarmProbe{t, s}
+
+			p.request(401, postToT, "1")
+			p.request(200, postToT, "1", basic)
+			if listed := p.expectOpen(""); len(listed) != 0 {
+				t.Errorf("a Basic challenge is listed: %+v", listed)
+			}
+
+			p.request(401, postToT, "1")
+			p.request(200, postToT, "1", bearer)
+			p.request(200, postToT, "1", basic, "User-Agent: another")
+			p.expectOpen("unauthenticated")
+			p.request(200, postToT, "1", basic) // the response to the challenge, over a slow link
+			p.expectOpen("")
+
+			p.request(401, postToT, "1", wrong, "Idempotency-Key: a")
+			p.expectOpen("unauthenticated")
+			p.request(200, postToT, "1", bearer, "Idempotency-Key: a")
+			p.expectOpen("")
+
+			p.request(401, postToT, "1", wrong)
+			p.request(401, postToT, "1")
+			p.request(200, postToT, "1", basic)
+			p.expectOpen("unauthenticated")
+		})
+	}
+}
+
+// controlWithAdmin returns an access control, and the header with the token of its admin.
+func controlWithAdmin(t *testing.T) (control *access.Control, header string) {
+	t.Helper()
+	l := &lockedEnv{file: access.File{Path: filepath.Join(t.TempDir(), access.FileName)}}
+	header = l.token(t, "root", "admin")
+	control, err := access.New(access.Options{File: l.file.Path})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(control.Close)
+	return control, header
+}
+
+func TestProducerFindingsEndWithTheirCause(t *testing.T) {
+	t.Parallel()
+	const gap, deleteProducer = "out-of-order-sequence", "DELETE /topics/t/partitions/0/producers/0"
+	for name, run := range map[string]func(*testing.T, alarmProbe){
+		"deleted after a gap": func(t *testing.T, p alarmProbe) {
+			appendTo(t, p.s, 0, 0, 0, farAhead, 1, http.StatusConflict)
+			p.expectOpen(gap)
+			p.request(204, deleteProducer, "")
+		},
+		"expired after a gap": func(t *testing.T, p alarmProbe) {
+			appendTo(t, p.s, 0, 0, 0, farAhead, 1, http.StatusConflict)
+			p.expectOpen(gap)
+			p.request(200, "PATCH /topics/t", `{"producerExpiryMs":1000}`)
+		},
+		"name deleted before its first batch": func(t *testing.T, p alarmProbe) {
+			named := decode[map[string]any](t, send(p.s, http.MethodPut, "/producers/importer", "").Body.String())
+			pid, _ := named["pid"].(float64)
+			appendTo(t, p.s, 0, int64(pid), 0, farAhead, 1, http.StatusConflict)
+			p.expectOpen(gap)
+			p.request(204, "DELETE /producers/importer", "")
+		},
+		"new epoch after expiry": func(t *testing.T, p alarmProbe) {
+			p.request(204, deleteProducer, "")
+			appendTo(t, p.s, 0, 0, 0, 2, 1, http.StatusConflict)
+			p.expectOpen("producer-expired")
+			appendTo(t, p.s, 0, 0, 1, farAhead, 1, http.StatusConflict)
+			p.expectOpen(gap + " producer-expired") // the tombstone is older than this gap
+			appendTo(t, p.s, 0, 0, 1, 0, 1, http.StatusOK)
+		},
+		"overlapping sequences are stored": func(t *testing.T, p alarmProbe) {
+			appendTo(t, p.s, 0, 0, 0, 1, 3, http.StatusConflict)
+			appendTo(t, p.s, 0, 0, 0, 2, 1, http.StatusOK)
+			p.expectOpen("sequence-overlap")
+			appendTo(t, p.s, 0, 0, 0, 3, 1, http.StatusOK)
+		},
+		"new epoch after a reused sequence": func(t *testing.T, p alarmProbe) {
+			p.request(422, "POST /topics/t/partitions/0/batches", `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":7},{"value":8}]}`)
+			appendTo(t, p.s, 0, 0, 0, 2, 1, http.StatusOK)
+			p.expectOpen("sequence-reused")
+			appendTo(t, p.s, 0, 0, 1, 0, 1, http.StatusOK)
+		},
+		"deleted after fencing": func(t *testing.T, p alarmProbe) {
+			appendTo(t, p.s, 0, 0, 1, 0, 1, http.StatusOK)
+			appendTo(t, p.s, 0, 0, 0, 2, 1, http.StatusConflict)
+			appendTo(t, p.s, 0, 0, 1, 1, 1, http.StatusOK)
+			p.expectOpen("producer-fenced")
+			p.request(204, deleteProducer, "")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+				p := alarmProbe{t, s}
+				arrive(t, s, 2)
+				run(t, p)
+				p.expectOpen("")
+			})
+		})
+	}
+}

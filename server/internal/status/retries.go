@@ -1,0 +1,122 @@
+package status
+
+import (
+	"hash/maphash"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// maxAwaitedRetries limits the refused requests that are remembered. The retry of a further one is not recognised, so
+// its finding needs attention for the full time.
+const maxAwaitedRetries = 10_000
+
+// A Fingerprint is a hash of what a request has in common with its retry. Zero means that a retry cannot be recognised.
+type Fingerprint uint64
+
+var fingerprintSeed = maphash.MakeSeed()
+
+// BodyFingerprint identifies a request by its topic, its caller and the digest of its body, which is 0 if unknown.
+func BodyFingerprint(topic, caller string, bodyDigest uint64) Fingerprint {
+	if bodyDigest == 0 {
+		return 0
+	}
+	return requestIdentity{topic: topic, caller: caller, bodyDigest: bodyDigest}.fingerprint()
+}
+
+// requestIdentity has the properties by which requests are compared. Those that do not matter are left empty.
+type requestIdentity struct {
+	topic, caller, idempotencyKey string
+	bodyDigest                    uint64
+	remoteHost, userAgent, url    string
+	contentLength                 int64
+}
+
+func (id requestIdentity) fingerprint() Fingerprint {
+	return Fingerprint(maphash.Comparable(fingerprintSeed, id))
+}
+
+// A Refusal is one refused request, which a successful retry resolves.
+type Refusal struct {
+	At       time.Time
+	resolved atomic.Bool
+}
+
+// Retries matches successful requests with earlier refusals. The zero value is ready, and safe for concurrent use.
+type Retries struct {
+	count   atomic.Int64 // of the entries in awaited; while it is 0, successful requests take no lock
+	mu      sync.Mutex
+	awaited map[Fingerprint][]*Refusal // oldest first
+}
+
+// Await registers a refusal, so that a successful request with the fingerprint resolves it.
+func (r *Retries) Await(f Fingerprint, refusal *Refusal) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if f == 0 || refusal.resolved.Load() || r.count.Load() >= maxAwaitedRetries {
+		return
+	}
+	if r.awaited == nil {
+		r.awaited = map[Fingerprint][]*Refusal{}
+	}
+	r.awaited[f] = append(r.awaited[f], refusal)
+	r.count.Add(1)
+}
+
+func (r *Retries) empty() bool { return r.count.Load() == 0 }
+
+// Resolve resolves all refusals with these fingerprints, because a request may be refused many times before it succeeds.
+func (r *Retries) Resolve(fingerprints ...Fingerprint) {
+	if r.empty() {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, f := range fingerprints {
+		for _, refusal := range r.awaited[f] {
+			refusal.resolved.Store(true)
+		}
+		r.replace(f, nil)
+	}
+}
+
+// resolveNewest resolves only the newest refusal with a fingerprint, and only if it happened after since.
+func (r *Retries) resolveNewest(f Fingerprint, since time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	refusals := r.awaited[f]
+	if last := len(refusals) - 1; last >= 0 && refusals[last].At.After(since) {
+		refusals[last].resolved.Store(true)
+		r.replace(f, refusals[:last])
+	}
+}
+
+// prune forgets the refusals that no longer need attention.
+func (r *Retries) prune(now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for f, refusals := range r.awaited {
+		r.replace(f, stillUrgent(refusals, now, refusalUrgent))
+	}
+}
+
+// replace sets the refusals of a fingerprint. The caller holds mu.
+func (r *Retries) replace(f Fingerprint, refusals []*Refusal) {
+	r.count.Add(int64(len(refusals) - len(r.awaited[f])))
+	if len(refusals) == 0 {
+		delete(r.awaited, f)
+	} else {
+		r.awaited[f] = refusals
+	}
+}
+
+// isUrgent reports whether the refusal is unresolved and younger than maxAge.
+func (r *Refusal) isUrgent(now time.Time, maxAge time.Duration) bool {
+	return !r.resolved.Load() && now.Sub(r.At) < maxAge
+}
+
+// stillUrgent removes, in place, the refusals that are resolved or have reached maxAge.
+func stillUrgent(refusals []*Refusal, now time.Time, maxAge time.Duration) []*Refusal {
+	return slices.DeleteFunc(refusals, func(r *Refusal) bool { return !r.isUrgent(now, maxAge) })
+}
