@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"iter"
 	"strconv"
 	"sync/atomic"
 
@@ -31,6 +32,8 @@ type logClient interface {
 	flood(ctx context.Context, n int, value func(n int) []byte) (int64, error)
 	// read passes on the records of partition 0 until more returns false.
 	read(ctx context.Context, more func(offset int64, value []byte) bool) error
+	// scan is like read, with the client's fastest loop over records.
+	scan(ctx context.Context, more func(offset int64, value []byte) bool) error
 	// work takes up to a hundred records and commits them, until more returns false.
 	work(ctx context.Context, more func(records int) bool) error
 }
@@ -72,7 +75,22 @@ func (c oncelogClient) flood(ctx context.Context, n int, value func(int) []byte)
 }
 
 func (c oncelogClient) read(ctx context.Context, more func(int64, []byte) bool) error {
-	for r, err := range c.Client().Read(ctx, topic, 0, producer.Read{}) {
+	return forEachRecord(c.Client().Read(ctx, topic, 0, producer.Read{}), more)
+}
+
+// scan falls back to Read if this program is built with the client of a release that has no Scan.
+func (c oncelogClient) scan(ctx context.Context, more func(int64, []byte) bool) error {
+	scanner, ok := any(c.Client()).(interface {
+		Scan(context.Context, string, int, producer.Read) iter.Seq2[producer.Stored, error]
+	})
+	if !ok {
+		return c.read(ctx, more)
+	}
+	return forEachRecord(scanner.Scan(ctx, topic, 0, producer.Read{}), more)
+}
+
+func forEachRecord(records iter.Seq2[producer.Stored, error], more func(int64, []byte) bool) error {
+	for r, err := range records {
 		if err != nil || !more(r.Offset, r.Value) {
 			return err
 		}
@@ -147,6 +165,11 @@ func (c kafkaClient) read(ctx context.Context, more func(int64, []byte) bool) er
 			}
 		}
 	}
+}
+
+// scan is the same as read, because the records of franz-go always share the memory of their batch.
+func (c kafkaClient) scan(ctx context.Context, more func(int64, []byte) bool) error {
+	return c.read(ctx, more)
 }
 
 func (c kafkaClient) work(ctx context.Context, more func(int) bool) error {

@@ -20,11 +20,12 @@ const (
 	flooding     = "Nobody waits"
 	spreading    = "Nobody waits, 8 partitions"
 	reading      = "Reading"
+	scanning     = "Reading with Scan"
 	working      = "A worker that commits after each hundred"
 	withBucket   = "64 callers, with a bucket"
 )
 
-var loads = []string{oneCaller, eightCallers, manyCallers, flooding, spreading, reading, working, withBucket}
+var loads = []string{oneCaller, eightCallers, manyCallers, flooding, spreading, reading, scanning, working, withBucket}
 
 const (
 	largeBytes   = 1024 // of a record for which a caller waits
@@ -53,7 +54,10 @@ var scenarios = []scenario{
 			return err
 		}
 		l, _ := c.(logClient)
-		if measured[reading], err = read(ctx, l); err != nil {
+		if measured[reading], err = read(ctx, l.read); err != nil {
+			return err
+		}
+		if measured[scanning], err = read(ctx, l.scan); err != nil {
 			return err
 		}
 		measured[working], err = work(ctx, l)
@@ -128,11 +132,11 @@ func flood(ctx context.Context, c client) (float64, error) {
 }
 
 // read reads the records of flood, until their end or until the time is over.
-func read(ctx context.Context, c logClient) (float64, error) {
+func read(ctx context.Context, loop func(context.Context, func(int64, []byte) bool) error) (float64, error) {
 	var n int64
 	var wrong error
 	start := time.Now()
-	err := c.read(ctx, func(offset int64, value []byte) bool {
+	err := loop(ctx, func(offset int64, value []byte) bool {
 		if offset != n || len(value) != smallBytes {
 			wrong = fmt.Errorf("record %d has the offset %d and the value %q", n, offset, value)
 		}
