@@ -96,7 +96,7 @@ func TestFailingRecordBlocksOnlyItsPartition(t *testing.T) {
 		w.after(2 * time.Minute)
 		tries := w.requests()
 		for i := 1; i < len(tries); i++ {
-			want := min(time.Second<<(i-1), 8*time.Second)
+			want := min(125*time.Millisecond<<(i-1), 8*time.Second)
 			if gap := tries[i].at.Sub(tries[i-1].at); gap < want*8/10 || gap > want*12/10 || tries[i].body != "bad" {
 				w.t.Fatalf("attempt %d has %q after %v, want about %v", i, tries[i].body, gap, want)
 			}

@@ -84,7 +84,7 @@ func (c *Client) transport(now time.Time) *http.Transport {
 		idle := int(c.shares.maxPlaces)
 		c.since, c.current = now, &http.Transport{
 			DialContext: c.dial, TLSClientConfig: c.tls.Clone(), TLSHandshakeTimeout: connectTimeout,
-			DisableCompression: true, MaxResponseHeaderBytes: drainBytes,
+			Proxy: refuseReplay, DisableCompression: true, MaxResponseHeaderBytes: drainBytes,
 			MaxIdleConns: idle, MaxIdleConnsPerHost: idle, IdleConnTimeout: 30 * time.Second,
 		}
 	}

@@ -5,11 +5,17 @@ import (
 	"time"
 )
 
-const firstDelay = time.Second
+const (
+	firstDelay = time.Second
+	// firstBusyDelay replaces firstDelay after a 429 or 503 at concurrency 1. There the whole partition waits for the
+	// retry, so a full second for each refusal would keep the push far below the rate that a rate limiter allows. The
+	// delay still doubles, so a target that is down gets only three more requests.
+	firstBusyDelay = firstDelay / 8
+)
 
 // delay returns the wait after a number of failures in a row. The jitter, from 0 to 1, keeps records from retrying in step.
-func delay(failures int, longest time.Duration, jitter float64) time.Duration {
-	d := min(firstDelay<<min(failures-1, 20), longest)
+func delay(failures int, first, longest time.Duration, jitter float64) time.Duration {
+	d := min(first<<min(failures-1, 20), longest)
 	return time.Duration(float64(d) * (0.8 + 0.4*jitter))
 }
 

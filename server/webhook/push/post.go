@@ -34,7 +34,7 @@ func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id str
 	defer cancel()
 	var connected, sent atomic.Bool
 	traced := httptrace.WithClientTrace(context.WithValue(ctx, secureKey{}, t.url.Scheme == "https"), &httptrace.ClientTrace{
-		GetConn: func(string) { // the transport replaces a connection that has gone stale
+		GetConn: func(string) { // roundTrip replaces a connection that has gone stale
 			connected.Store(false)
 			sent.Store(false)
 		},
@@ -49,7 +49,7 @@ func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id str
 	if req.Header = t.header(n, r, a.ID, a.At); req.Header["User-Agent"] == nil {
 		req.Header["User-Agent"] = []string{"oncelog"}
 	}
-	resp, err := c.transport(a.At).RoundTrip(req)
+	resp, err := roundTrip(c.transport(a.At), req)
 	a.timedOut = err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded)
 	switch {
 	case err == nil:
@@ -67,8 +67,8 @@ func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id str
 	case a.timedOut:
 		a.Error = fmt.Sprintf("timeout: the request could not be sent within %v", t.Timeout)
 	case connected.Load() && ctx.Err() == nil && closedByPeer(err):
-		// This was a new connection, or an answer had begun. If an old one was closed as idle just then, the
-		// transport has sent the request again.
+		// This was a new connection, or an answer had begun. If an old one was closed as idle just then,
+		// roundTrip has sent the request again.
 		a.unanswered, a.Error = causeClosed, closedText
 	default:
 		a.Error = explain(err)

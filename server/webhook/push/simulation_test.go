@@ -163,7 +163,7 @@ func (s *simulation) end(a *Attempt, retry bool) {
 		s.window.GiveUp(a.Offset)
 		return
 	}
-	s.at(s.now+delay(int(r.past.times), 5*time.Minute, s.rand.Float64()), func() { s.window.Wake(a.Offset) })
+	s.at(s.now+delay(int(r.past.times), firstDelay, 5*time.Minute, s.rand.Float64()), func() { s.window.Wake(a.Offset) })
 }
 
 // waits returns how long the records that are not odd have waited since their arrival or a time, in ascending order.

@@ -1,0 +1,44 @@
+package push
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"sync/atomic"
+)
+
+// errReplayRefused means that a request failed on a reused connection, and that net/http was about to send it again.
+var errReplayRefused = errors.New("the request failed on a reused connection")
+
+// startedKey is the context key of a flag that is set once the transport has begun to send the request.
+type startedKey struct{}
+
+// roundTrip sends a request, and replays it at most once, on a new connection.
+//
+// One replay is needed because the target may close an idle connection just as it is reused. But net/http replays a
+// request with an Idempotency-Key on one idle connection after another, so a record that crashes its handler would crash
+// it once for each connection in the pool.
+func roundTrip(pooled *http.Transport, req *http.Request) (*http.Response, error) {
+	resp, err := pooled.RoundTrip(req.WithContext(context.WithValue(req.Context(), startedKey{}, new(atomic.Bool))))
+	if !errors.Is(err, errReplayRefused) {
+		return resp, err
+	}
+	replay := req.Clone(req.Context())
+	if replay.Body, err = req.GetBody(); err != nil {
+		return nil, err
+	}
+	singleUse := pooled.Clone()
+	singleUse.DisableKeepAlives = true
+	return singleUse.RoundTrip(replay)
+}
+
+// refuseReplay is an [http.Transport.Proxy] function that selects no proxy, and fails when it is called for the same
+// request again. The transport has no option to turn replays off, but it calls this function before each one. Clearing
+// GetBody would not be enough, because a request with an empty body is replayed without it.
+func refuseReplay(req *http.Request) (proxy *url.URL, err error) {
+	if started, ok := req.Context().Value(startedKey{}).(*atomic.Bool); ok && started.Swap(true) {
+		err = errReplayRefused
+	}
+	return nil, err
+}
