@@ -56,6 +56,9 @@ func (c *copyCmd) Run(ctx context.Context, std *stdio) (err error) {
 		if p.Trimmed {
 			fmt.Fprintf(std.err, "%s/%d: records may be missing in the copy, because %s deleted them before they were copied\n", p.Topic, p.Number, c.From)
 		}
+		if p.Unverified {
+			fmt.Fprintf(std.err, "%s/%d: could not check that %s still has the records of earlier runs; if its disk was rolled back, the copy has a gap\n", p.Topic, p.Number, c.To)
+		}
 	}
 	if ctx.Err() != nil {
 		return errors.New("interrupted; the same command goes on from here")
