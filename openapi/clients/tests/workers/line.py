@@ -11,11 +11,12 @@ class Line:
     """A request that is delayed still reaches the server, even if its sender has given up in the meantime.
 
     A write is delayed by `delay` seconds, as with a bucket, and a read by a tenth of that. A request is lost if `loses`
-    returns True for its body. `change` gets each piece of an answer, and may return None to disconnect.
+    returns True for its body. `change` gets each piece of an answer, and may return None to disconnect. `hold` is
+    awaited with each request's body before the request is passed on.
     """
 
-    def __init__(self, port, delay=0, loses=lambda _: False, change=bytes):
-        self.port, self.delay, self.loses, self.change = port, delay, loses, change
+    def __init__(self, port, delay=0, loses=lambda _: False, change=bytes, hold=None):
+        self.port, self.delay, self.loses, self.change, self.hold = port, delay, loses, change, hold
         self._flowing = asyncio.Event()
         self._flowing.set()
 
@@ -40,6 +41,8 @@ class Line:
                     body = await requests.readexactly(int(length[1]) if length else 0)
                     if self.loses(body):
                         return
+                    if self.hold:
+                        await self.hold(body)
                     await asyncio.sleep(self.delay / 10 if head.startswith(b"GET") else self.delay)
                     await self._flowing.wait()
                     server.write(head + body)

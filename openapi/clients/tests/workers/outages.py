@@ -94,6 +94,67 @@ async def rollback_skips_no_new_record(s, concurrency):
         same(list(dict.fromkeys(call.record for call in s.calls if call.key == f"after-{key}")), new)
 
 
+@scenario(gateway=False, slow="never")
+async def rollback_loses_no_dead_letter(s):
+    """The snapshot has the lease and both records. A slow call holds the position, so only a done range is lost."""
+    slow, bad = Handler(held=["slow"]), Handler(held=["bad"], failing=["bad"])
+
+    async def handle(call):
+        await (bad if call.key == "bad" else slow)(call)
+
+    await s.create()
+    records = await s.append(["slow", "bad"])
+    await s.start(handle, lease=HOUR, dead_letter_topic=s.dead, max_attempts=1)
+    await s.begins(records)
+    await s.take_snapshot()
+    bad.release()
+    await s.reaches("0 1")
+    await s.roll_back()
+    slow.release()
+    await s.catches_up()
+    same([letter["record"] for letter in await s.letters()], records[1:])
+
+
+# A claim that arrives after the worker's own lease has expired
+
+
+async def calls_around_a_late_claim(s, seek):
+    """Loses all commits, and delays the second claim until the lease has expired. Returns the calls per record."""
+    claims, expired, recovered = itertools.count(), asyncio.Event(), asyncio.Event()
+
+    async def hold_later_claims(body):
+        if b'"member"' in body and next(claims):
+            await expired.wait()
+
+    async def has_expired():
+        return not await s.holders()
+
+    await s.create()
+    records = await s.append(["quick", "slow"])
+    line = s.line(hold=hold_later_claims, loses=lambda body: b'"generation"' in body and not recovered.is_set())
+    await s.start(handler := Handler(held=["slow"]), line, lease=3)
+    await s.begins(records)
+    await s.until("the lease has expired", has_expired)
+    if seek:
+        await s.seek(0)
+    expired.set()
+    await asyncio.sleep(1)  # lets the claim arrive before the next commit
+    recovered.set()
+    handler.release()
+    await s.catches_up()
+    return [s.attempts[record] for record in records]
+
+
+@scenario(gateway=False, slow="never")
+async def late_claim_repeats_no_call(s):
+    same(await calls_around_a_late_claim(s, seek=False), [1, 1])
+
+
+@scenario(gateway=False, slow="never")
+async def late_claim_follows_a_seek(s):
+    same(await calls_around_a_late_claim(s, seek=True), [2, 2])
+
+
 # Leases that the worker itself has left behind
 
 

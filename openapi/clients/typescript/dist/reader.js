@@ -1,6 +1,7 @@
 // Reading a partition or a whole topic, page by page.
 import { onAbort } from "./abort.js";
-import { hasCode, invalid } from "./errors.js";
+import { formatCursor, parseCursor } from "./cursor.js";
+import { hasAnyCode, hasCode } from "./errors.js";
 import { askLimits } from "./limits.js";
 import { decode } from "./record.js";
 import { searchQuery } from "./selection.js";
@@ -53,6 +54,16 @@ async function* answers(server, source, options, signal) {
         const request = { member: "records", deadline: follow ? Infinity : server.deadline(), signal };
         return server.call("GET", `${source.url}${place}&limit=${limit}&waitMs=${waitMs}${query}`, request);
     }
+    async function checkCursor(cursor) {
+        const request = { member: "records", deadline: follow ? Infinity : server.deadline(), signal };
+        try {
+            await server.call("GET", `${recordsPath(source.topic)}?cursor=${encodeURIComponent(cursor)}&limit=1`, request);
+        }
+        catch (error) {
+            if (!hasAnyCode(error, ["records-trimmed", "records-damaged"]))
+                throw error; // these concern records after the cursor
+        }
+    }
     async function begin(place) {
         if (source.expectsOnePartition)
             await checkPartitions(server, source.topic, signal);
@@ -66,6 +77,9 @@ async function* answers(server, source, options, signal) {
         return begin(source.first.replace(/=(?!\d+$).*/, "=earliest")); // all its records are newer than this reader
     });
     for (let waited = false;; waited = follow) {
+        // The check follows the read of the page, so it also notices a rollback while that read was being retried.
+        for (const cursor of source.cursorsToCheck?.(page) ?? [])
+            await checkCursor(cursor);
         yield page;
         const atEnd = "endOfTopic" in page ? page.endOfTopic : page.nextOffset >= page.highWatermark;
         if (follow ? page.closed : atEnd)
@@ -112,39 +126,49 @@ export function readPartition(server, topic, options) {
     }
     return cancelling(cancel, records());
 }
-/**
- * The server has cursors only between pages. Within a page, ours is the one before it, followed by ~PARTITION.OFFSET
- * for each partition that has been read further.
- */
+/** Reads all partitions. cursor.ts describes how the reader's position is written. */
 export function readTopic(server, topic, options) {
     const { cursor, key, raw, signal } = options;
-    if (cursor && !/^[^~]+(~\d+\.\d+)*$/.test(cursor))
-        throw invalid("the cursor is malformed; pass the `cursor` of an earlier reader unchanged");
-    let [base = "", ...parts] = (cursor ?? "").split("~");
-    const further = new Map(parts.map((part) => part.split(".").map(Number)));
+    const position = parseCursor(cursor ?? "");
+    const { bookmarks } = position;
     const cancel = new AbortController();
+    let isFirstPage = true;
+    /** After a rollback, a bookmark would skip new records. So it is checked at the start, and whenever it is applied to a page. */
+    function cursorsToCheck({ records }) {
+        const applied = [...bookmarks].filter(([partition]) => isFirstPage || records.some((record) => record.partition === partition));
+        return new Set(applied.map(([, { pageEnd }]) => pageEnd).filter(Boolean));
+    }
+    /** Returns the bookmarks that a page reaches, with their partitions. */
+    function bookmarksIn({ records }) {
+        const ends = new Map();
+        for (const { partition, offset } of records)
+            ends.set(partition, offset + 1);
+        return [...bookmarks].filter(([partition, { offset }]) => offset <= (ends.get(partition) ?? 0));
+    }
     function leave(page) {
-        base = page.cursor;
-        for (const { partition, offset } of page.records)
-            if (further.get(partition) === offset + 1)
-                further.delete(partition);
+        position.start = page.cursor;
+        for (const [partition] of bookmarksIn(page))
+            bookmarks.delete(partition);
     }
     async function* records() {
         const url = `${recordsPath(topic)}?${key === undefined ? "" : `key=${encodeURIComponent(key)}&`}`;
-        const first = cursor ? `cursor=${encodeURIComponent(base)}` : `from=${encodeURIComponent(startText(options.from))}`;
-        for await (const page of pages(server, { topic, url, first }, options, cancel)) {
-            const unread = page.records.filter(({ partition, offset }) => offset >= (further.get(partition) ?? 0));
+        const first = cursor ? `cursor=${encodeURIComponent(position.start)}` : `from=${encodeURIComponent(startText(options.from))}`;
+        for await (const page of pages(server, { topic, url, first, cursorsToCheck }, options, cancel)) {
+            isFirstPage = false;
+            for (const [, bookmark] of bookmarksIn(page))
+                bookmark.pageEnd = page.cursor; // sharing one end keeps the cursor short
+            const unread = page.records.filter(({ partition, offset }) => offset >= (bookmarks.get(partition)?.offset ?? 0));
             if (unread.length === 0)
                 leave(page);
             for (const record of unread) {
                 signal?.throwIfAborted();
-                further.set(record.partition, record.offset + 1);
+                bookmarks.set(record.partition, { offset: record.offset + 1, pageEnd: page.cursor });
                 if (record === unread.at(-1))
                     leave(page);
                 yield decode(record.partition, record, raw);
             }
         }
     }
-    const get = () => base + Array.from(further, ([partition, offset]) => `~${partition}.${offset}`).join("") || undefined;
+    const get = () => formatCursor(position) || undefined;
     return Object.defineProperty(cancelling(cancel, records()), "cursor", { get });
 }

@@ -76,6 +76,7 @@ async function prepare(of, transforms) {
             limits.require("done", "concurrency", "0.7");
         if (limits.closesTopics)
             claim.untilClosed = true;
+        of.takesPositions = limits.takesPositions;
         of.commitsWithin = limits.commitsWithin;
         of.maxDoneRanges = limits.maxDoneRanges;
         await warnOfIdleWorkers(of, transforms);

@@ -49,7 +49,8 @@ export class Inbox {
     this.#add(got.lease, { ...pageOf(got.lease, got.claim), atEnd });
     if (!atEnd || !this.#keepsUp) return;
     const wanted = Math.min(maxClaims, this.#maxKept - this.#leases.held.size);
-    while (this.#claims < wanted) void this.claim(waitMs);
+    // Parallel claims cannot list each other's leases in `keep`. If one waited through an outage, it could take over such a lease.
+    while (this.#claims < wanted) void this.claim(0);
   }
 
   /**
@@ -78,7 +79,7 @@ export class Inbox {
     const ended = new AbortController();
     this.#keepsUp = true;
     this.#kept.set(lease, ended);
-    lease.onChange = () => lease.lost && ended.abort();
+    lease.onLost = () => ended.abort();
     const page = await this.#awaitPage(lease, from, ended.signal).catch(() => {}); // the next claim shows what is wrong
     this.#kept.delete(lease);
     if (page && !page.trimmed && !ended.signal.aborted) this.#add(lease, page);

@@ -103,6 +103,23 @@ test("a page that has waited through a slow commit is read again, and keeps its 
   assert.deepEqual([seen, claims], [["first", "second", "last"], 2]);
 });
 
+test("parallel claims do not wait, and a retry keeps the lease that another claim has got meanwhile", async (t) => {
+  const name = await topic("parallel", upTo(2), { partitions: 2 });
+  stopClock(t);
+  t.mock.method(globalThis, "setInterval", () => undefined); // so the busy worker gives no partition back
+  const [options, claims] = [{ ...stoppable(), leaseMs }, [] as { member: string; waitMs: number; keep: number[] }[]];
+  const line: typeof fetch = async (url, init) => {
+    if (String(url).endsWith("/claim") && !isRelease(init)) {
+      claims.push(JSON.parse(String(init?.body)));
+      if (claims.at(-1)?.member === claims[1]?.member) throw new TypeError("reset");
+    }
+    return fetch(url, init);
+  };
+  const retryKeepsBoth = () => claims.some(({ member, keep }) => member === claims[1]?.member && keep.length === 2);
+  await new Client(server.url, { ...quiet, fetch: line }).work(name, "c", () => until(retryKeepsBoth).finally(options.stop), options);
+  assert.deepEqual([claims[1]?.waitMs, claims[1]?.keep.length, retryKeepsBoth()], [0, 1, true]);
+});
+
 // They mostly wait, so they run at the same time.
 describe("with a real clock", { concurrency: true, timeout: 100_000 }, () => {
   for (const [kind, concurrency] of [["work", 1], ["work", 4], ["transform", 1]] as const) {

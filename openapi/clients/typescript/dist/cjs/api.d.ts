@@ -1393,6 +1393,8 @@ export interface components {
              * @default earliest
              */
             from: string;
+            /** @description The generations of the leases that the worker holds under other member names. The claim does not take over these leases, even if they have expired. Generations that are no longer current are ignored. Needs the capability positions. */
+            keep?: number[];
             /**
              * Format: int32
              * @description The maximum number of records, from all partitions together.
@@ -1448,6 +1450,11 @@ export interface components {
         };
         /** @description CommitRequest says that a consumer has processed all records before an offset. */
         CommitRequest: {
+            /**
+             * Format: int64
+             * @description An offset that your last confirmed transaction with appends finished under this lease: its nextOffset - 1, or an offset in its done. Unless that offset is before the stored position or done, the store has lost the transaction, and the commit fails with consumer-fenced. Needs generation, and the capability positions.
+             */
+            after?: number;
             /** @description Later offsets that are processed too, as ascending, inclusive ranges. They are added to the stored ones, and together may be maxDoneRanges ranges (see GET /limits), all below nextOffset + 1,000,000. Needs generation, and excludes rewind. */
             done?: string;
             /**
@@ -2157,7 +2164,7 @@ export interface components {
              */
             bucketKeepMs?: number;
             /**
-             * @description The optional features that the server and its storage engine support: keys, record-keys, key-lookup, names, conditions, transactions, consumers, done, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, dead-letters, streams, search, search-spellings, export, key-from, handled, commit-within.
+             * @description The optional features that the server and its storage engine support: keys, record-keys, key-lookup, names, conditions, transactions, consumers, done, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, dead-letters, streams, search, search-spellings, export, key-from, handled, commit-within, positions.
              * @example [
              *       "roll",
              *       "snapshots",
@@ -4200,6 +4207,11 @@ export interface components {
         };
         /** @description TransactionCommit says that a consumer has processed all records before an offset. */
         TransactionCommit: {
+            /**
+             * Format: int64
+             * @description An offset that your last confirmed transaction with appends finished under this lease: its nextOffset - 1, or an offset in its done. Unless that offset is before the stored position or done, the store has lost the transaction, and the commit fails with consumer-fenced. Needs the capability positions.
+             */
+            after?: number;
             /**
              * @description The consumer.
              * @example billing

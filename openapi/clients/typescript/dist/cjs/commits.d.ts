@@ -19,6 +19,6 @@ export declare class Commits {
     commit(moves: Move[]): Promise<void>;
     /** Stores records with their commits, all or nothing. Returns an error that a new claim would fix, and throws any other. */
     transact(parts: Part[]): Promise<Error | undefined>;
-    /** Asks the server whether an offset is done. If the lease has ended, it is lost afterwards. */
+    /** Asks the server whether a transaction has finished an offset. If the lease has ended, it is lost afterwards. */
     isDone(lease: Lease, offset: number): Promise<boolean>;
 }

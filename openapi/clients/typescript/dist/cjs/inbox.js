@@ -45,8 +45,9 @@ class Inbox {
         if (!atEnd || !this.#keepsUp)
             return;
         const wanted = Math.min(maxClaims, this.#maxKept - this.#leases.held.size);
+        // Parallel claims cannot list each other's leases in `keep`. If one waited through an outage, it could take over such a lease.
         while (this.#claims < wanted)
-            void this.claim(waitMs);
+            void this.claim(0);
     }
     /**
      * Reads the pages again that have waited for so long that records may have been erased. If their partitions were given
@@ -75,7 +76,7 @@ class Inbox {
         const ended = new AbortController();
         this.#keepsUp = true;
         this.#kept.set(lease, ended);
-        lease.onChange = () => lease.lost && ended.abort();
+        lease.onLost = () => ended.abort();
         const page = await this.#awaitPage(lease, from, ended.signal).catch(() => { }); // the next claim shows what is wrong
         this.#kept.delete(lease);
         if (page && !page.trimmed && !ended.signal.aborted)

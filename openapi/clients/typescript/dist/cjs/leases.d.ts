@@ -24,24 +24,23 @@ export declare class Lease {
         text: string;
         offset: number;
     } | undefined;
-    member: string;
-    generation: number;
+    readonly member: string;
+    readonly generation: number;
+    /**
+     * An offset finished by the last transaction that stored results or dead letters. Every commit carries it, so that the server
+     * fences the lease if a rollback has lost that transaction.
+     */
+    after: number | undefined;
     /** The offset that was committed last, or else the first of the claim. */
     position: number;
     /** What the server has confirmed under this generation. */
     saved: Progress | undefined;
     /** When the answer to its last commit arrived, or else the claim. */
     renewedAt: number;
-    /** When that commit was sent. The server's count may have begun then, however late the answer was. */
-    sentAt: number;
     /** Why another worker has the partition, or may have it. */
     lost: Error | undefined;
-    /** Returns the position that its holder would commit now. */
-    reached: () => number;
-    /** Called when it is lost, or has got a new generation. */
-    onChange: () => void;
+    onLost: () => void;
     constructor(member: string, claim: Schemas["ConsumerClaim"]);
-    adopt(member: string, claim: Schemas["ConsumerClaim"]): void;
     lose(error: Error): void;
 }
 /** A claim gives back all that its member holds. So each partition of a worker has a member name of its own. */
@@ -61,12 +60,12 @@ export declare class Leases {
     giveBack(lease: Lease, uncommitted?: boolean): void;
     /** Like `giveBack`, but if a claim comes next, that one releases the partition, which saves a write. */
     drop(lease: Lease, uncommitted?: boolean): void;
-    /** Tells whether two thirds of a lease have passed `since` a time. */
-    isOverdue(lease: Lease, since?: number): boolean;
-    /** Notes that a commit which was sent at that time has succeeded. */
-    renewed(lease: Lease, sentAt: number): void;
-    /** Ends a lease whose commit under `generation` has failed, unless the worker's own claim has taken it over. */
-    refused(lease: Lease, generation: number, error: Error): Promise<void>;
+    /** Tells whether two thirds of a lease have passed since its renewal. */
+    isOverdue(lease: Lease): boolean;
+    /** Notes that a commit has succeeded. */
+    renewed(lease: Lease): void;
+    /** Ends a lease whose commit has failed. */
+    refused(lease: Lease, error: Error): void;
     /** Tells whether the consumer has a partition with records that nobody holds, as far as the server says so at once. */
     isWorkLeft(): Promise<boolean>;
     positions(deadline: number, signal: AbortSignal): Promise<Schemas["ConsumerPosition"][]>;

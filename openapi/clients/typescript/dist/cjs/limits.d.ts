@@ -2,6 +2,7 @@ import type { Server } from "./server.js";
 export interface Limits {
     closesTopics: boolean;
     commitsWithin: boolean;
+    takesPositions: boolean;
     maxDoneRanges: number | undefined;
     isStream(topic: string): boolean;
     /** Throws "unsupported" unless the server has the capability that a feature needs. */

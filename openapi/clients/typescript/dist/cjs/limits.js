@@ -9,6 +9,7 @@ async function askLimits(server, deadline, signal) {
     const capabilities = new Set(answer.capabilities);
     return {
         closesTopics: capabilities.has("streams"),
+        takesPositions: capabilities.has("positions"),
         commitsWithin: capabilities.has("commit-within"),
         maxDoneRanges: answer.maxDoneRanges,
         isStream,

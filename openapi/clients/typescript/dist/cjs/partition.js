@@ -52,8 +52,7 @@ class Partition {
             ended.then(() => this.#oldCalls.delete(id));
         }
         this.#add(this.pages.keep((0, pages_js_1.pageOf)(lease, claim)));
-        lease.reached = () => this.window.position;
-        lease.onChange = () => (lease.lost ? this.leave() : holder.saver.soon(this));
+        lease.onLost = () => this.leave();
     }
     get leaving() {
         return this.#leaving.signal.aborted;

@@ -35,9 +35,6 @@ export declare const longPollMs = 20000;
 export declare const startText: (from?: Start) => string;
 export declare const recordsPath: (topic: string, partition?: number) => string;
 export declare function readPartition<T>(server: Server, topic: string, options: ReadOptions): AsyncGenerator<StoredRecord<T>, void, undefined>;
-/**
- * The server has cursors only between pages. Within a page, ours is the one before it, followed by ~PARTITION.OFFSET
- * for each partition that has been read further.
- */
+/** Reads all partitions. cursor.ts describes how the reader's position is written. */
 export declare function readTopic<T>(server: Server, topic: string, options: ReadTopicOptions): TopicReader<T>;
 export {};
