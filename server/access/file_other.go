@@ -4,28 +4,17 @@ package access
 
 import (
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"time"
+
+	"github.com/rogpeppe/go-internal/robustio"
 )
 
-// lock creates the lock file, or fails if it still exists after a timeout. After a crash,
-// somebody has to remove the file.
-func lock(path string) (unlock func(), err error) {
-	const timeout = 5 * time.Second
-	for start := time.Now(); ; time.Sleep(10 * time.Millisecond) {
-		f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
-		if err == nil {
-			return func() { f.Close(); os.Remove(path) }, nil
-		}
-		if !errors.Is(err, fs.ErrExist) || time.Since(start) > timeout {
-			return nil, err
-		}
-	}
-}
+// openNoFollow is zero, because these systems have no portable flag that refuses symbolic links.
+const openNoFollow = 0
 
-// replaceFile replaces the file. Windows does not guarantee that a rename is atomic.
+// replaceFile replaces the file. Windows does not guarantee that a rename is atomic. It also refuses the rename while
+// another process, such as the server, is reading the file, so the rename is retried for up to two seconds.
 func replaceFile(path string, text []byte) error {
 	t, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err != nil {
@@ -36,5 +25,5 @@ func replaceFile(path string, text []byte) error {
 	if err := errors.Join(err, t.Sync(), t.Close()); err != nil {
 		return err
 	}
-	return os.Rename(t.Name(), path)
+	return robustio.Rename(t.Name(), path)
 }

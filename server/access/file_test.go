@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/oncelog/oncelog/server/access"
@@ -72,6 +73,9 @@ func TestWritersTakeTurns(t *testing.T) {
 				t.Errorf("read: %v", err)
 				return
 			}
+			if runtime.GOOS == "windows" { // Windows can only replace the file between two reads.
+				time.Sleep(10 * time.Millisecond)
+			}
 		}
 	})
 	for i := range 20 {
@@ -106,7 +110,7 @@ func TestWritersTakeTurns(t *testing.T) {
 // TestFirstGrantFails: if the first grant cannot be written, as on a full disk, the server still starts later.
 func TestFirstGrantFails(t *testing.T) {
 	e := newFile(t)
-	e.file.Path = filepath.Join(t.TempDir(), strings.Repeat("x", 245)) // too long for the name of a temporary file
+	e.file.Path = filepath.Join(t.TempDir(), strings.Repeat("x", 250)) // too long for the name of a temporary file
 	if _, _, err := e.file.CreateToken(produce("a"), e.now()); err == nil {
 		t.Fatal("it was written")
 	}
@@ -221,5 +225,34 @@ func TestBadGrants(t *testing.T) {
 		if _, _, err := e.file.CreateToken(produce("b"), e.now()); err == nil {
 			t.Errorf("%s: the file is replaced although it could not be read", name)
 		}
+	}
+}
+
+func TestNewGrantsFileCausesNoWarning(t *testing.T) {
+	e := newFile(t)
+	e.token(produce("a"))
+	e.start()
+	if strings.Contains(e.log.String(), "level=WARN") {
+		t.Errorf("the log has a warning: %s", &e.log)
+	}
+}
+
+// Windows refuses to replace a file that is open, so the revocation has to wait for the reader.
+func TestRevokeWhileTheFileIsRead(t *testing.T) {
+	e := newFile(t)
+	e.token(produce("a"))
+	synctest.Test(t, func(t *testing.T) {
+		reader, err := os.Open(e.file.Path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer reader.Close()
+		defer time.AfterFunc(100*time.Millisecond, func() { reader.Close() }).Stop()
+		if _, err := e.file.Revoke(func(access.Grant) bool { return true }); err != nil {
+			t.Fatal(err)
+		}
+	})
+	if grants, err := e.file.Grants(); err != nil || len(grants) != 0 {
+		t.Errorf("%d grants are left, %v", len(grants), err)
 	}
 }

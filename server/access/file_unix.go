@@ -13,29 +13,8 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// lock waits for an exclusive lock on the lock file. unlock does not remove the file: other
-// processes may be waiting for a lock on it.
-func lock(path string) (unlock func(), err error) {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|syscall.O_NOFOLLOW, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	for {
-		err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX)
-		if !errors.Is(err, syscall.EINTR) {
-			break
-		}
-	}
-	if err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	locked, err := f.Stat()
-	if now, errNow := os.Stat(path); err != nil || errNow != nil || !os.SameFile(locked, now) { // it was removed meanwhile
-		f.Close() //nolint:errcheck // nothing was written
-		return lock(path)
-	}
-	return func() { f.Close() }, nil //nolint:errcheck // nothing was written
-}
+// openNoFollow makes opening a file fail if it is a symbolic link.
+const openNoFollow = syscall.O_NOFOLLOW
 
 // keepOwner lets those read f who can read the file at path, which f is about to replace: its owner, if root runs
 // `oncelog token`, its group, and others. Otherwise, the server might not notice a revocation.

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -82,6 +83,9 @@ func (c *Control) apply(grants []Grant) {
 }
 
 func (c *Control) warnOfMode() {
+	if runtime.GOOS == "windows" {
+		return // Windows uses access control lists, and reports every file as readable by all.
+	}
 	info, err := os.Stat(c.options.File)
 	if err == nil && info.Mode().Perm()&0o007 != 0 { // its group may: Kubernetes mounts secrets that way
 		c.log.Warn("other users can read the grants file; its mode should be 0600",

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/rogpeppe/go-internal/robustio"
+
 	"github.com/oncelog/oncelog/store/journal"
 	"github.com/oncelog/oncelog/store/textfile"
 )
@@ -47,7 +49,7 @@ func (f tokenFile) write(content []byte) error {
 	defer os.Remove(next.Name()) //nolint:errcheck // it is gone if all went well
 	_, err = next.Write(content)
 	if err = errors.Join(err, next.Sync(), next.Close()); err == nil {
-		err = os.Rename(next.Name(), path)
+		err = robustio.Rename(next.Name(), path) // Windows refuses a rename while the server is reading the file.
 	}
 	if err != nil {
 		return fmt.Errorf("save the tokens: %w", err)
