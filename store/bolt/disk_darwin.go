@@ -1,0 +1,6 @@
+package bolt
+
+import "syscall"
+
+// blockSize returns the unit of the block counts in st.
+func blockSize(st *syscall.Statfs_t) int64 { return int64(st.Bsize) }
