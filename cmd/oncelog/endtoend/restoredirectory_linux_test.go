@@ -5,6 +5,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -56,6 +57,33 @@ func TestRestoreTakesADirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	refuses(old, exitFailure, "journal is missing")
+}
+
+// Syncing a directory requires permission to read it. Without that permission, restore must still not leave a store
+// without its tokens.
+func TestRestoreWithUnreadableDirectories(t *testing.T) {
+	t.Parallel()
+	g := newGateway(t)
+	g.stop()
+	g.token("--scope", "admin")
+	for target, wantRestored := range map[string]bool{"below": true, ".": false} {
+		unreadable := t.TempDir()
+		if os.Geteuid() == 0 { // Root may read everything, but the command continues as the directory's owner.
+			must(t, os.Chown(unreadable, 54321, 54321))
+		}
+		must(t, os.Chmod(unreadable, 0o300))
+		dir := filepath.Join(unreadable, target)
+		out, err := exec.Command("oncelog", "restore", g.data, dir).CombinedOutput()
+		must(t, os.Chmod(unreadable, 0o700))
+		if (err == nil) != wantRestored {
+			t.Errorf("restore to %q: %v: %s", target, err, out)
+		}
+		for _, name := range []string{"oncelog.db", "access.json"} {
+			if _, exists := checksumsIn(t, dir)[name]; exists != wantRestored {
+				t.Errorf("restore to %q: %s exists: %t, want %t", target, name, exists, wantRestored)
+			}
+		}
+	}
 }
 
 func checksumsIn(t *testing.T, dir string) map[string]uint32 {
