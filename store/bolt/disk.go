@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"time"
 
 	"go.etcd.io/bbolt"
 )
@@ -22,4 +23,39 @@ func limitGrowth(tx *bbolt.Tx) {
 	if info, err := os.Stat(db.Path()); err == nil && free >= 0 {
 		db.MaxSize = int(min(info.Size()+free, math.MaxInt))
 	}
+}
+
+// growthMargin is more than a write transaction normally adds to the bbolt file.
+const growthMargin = 2 * mostPending
+
+// mayRemap reports whether the next write transaction may outgrow bbolt's memory map. That happens only on Windows,
+// where the map is as large as the file; other systems map initialMmap.
+func (s *Store) mayRemap() bool {
+	if runtime.GOOS != "windows" {
+		return false
+	}
+	info, err := os.Stat(filepath.Join(s.path, fileName))
+	return err == nil && info.Size()-s.stats.fileBytes.Load() < growthMargin
+}
+
+// lockRemap waits until no backup is copying the bbolt file, and returns with s.remap locked. To remap the file, bbolt
+// waits for all read transactions and blocks new ones. If a write waited for a backup there instead of here, it would
+// stop all reads until the copy is complete.
+func (s *Store) lockRemap() {
+	if s.remap.TryLock() {
+		return
+	}
+	s.waitingForBackup.Store(true)
+	defer s.waitingForBackup.Store(false)
+	s.remap.Lock()
+	if since := s.savingSince.Load(); since != 0 { // Ready must not mistake the wait for a slow disk.
+		s.savingSince.CompareAndSwap(since, time.Now().UnixNano())
+	}
+}
+
+// viewForBackup is view for the long read transaction of a backup; see lockRemap.
+func (s *Store) viewForBackup(fn func(tx *bbolt.Tx) error) error {
+	s.remap.Lock()
+	defer s.remap.Unlock()
+	return s.view(fn)
 }

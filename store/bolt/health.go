@@ -22,6 +22,8 @@ type health struct {
 	refused atomic.Int64                // when the disk last had no room (ns)
 	// When the running write to the journal and the one to the file began (ns), 0 if there is none.
 	writing, savingSince atomic.Int64
+	// waitingForBackup is set while the write to the bbolt file is waiting for a backup, and not for the disk.
+	waitingForBackup atomic.Bool
 }
 
 const (
@@ -39,6 +41,9 @@ func (s *Store) Ready() error {
 	}
 	now := time.Now().UnixNano()
 	for _, since := range []*atomic.Int64{&s.writing, &s.savingSince} {
+		if since == &s.savingSince && s.waitingForBackup.Load() {
+			continue
+		}
 		if at := since.Load(); at != 0 && now-at > int64(slowDisk) {
 			return store.Errorf(store.CodeStorageFailed, "the disk has not answered for %s", time.Duration(now-at).Round(time.Second))
 		}
