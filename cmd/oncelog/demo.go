@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"runtime"
 	"strings"
 	"syscall"
 	"time"
@@ -88,7 +89,7 @@ Ctrl-C stops the demo and deletes its data.
 func freeAddress(ctx context.Context, address string) (string, error) {
 	var config net.ListenConfig
 	l, err := config.Listen(ctx, "tcp", address)
-	if errors.Is(err, syscall.EADDRINUSE) {
+	if isPortTaken(err) {
 		host, _, _ := net.SplitHostPort(address)
 		l, err = config.Listen(ctx, "tcp", net.JoinHostPort(host, "0"))
 	}
@@ -96,6 +97,16 @@ func freeAddress(ctx context.Context, address string) (string, error) {
 		return "", fmt.Errorf("--listen: %w", err)
 	}
 	return l.Addr().String(), l.Close()
+}
+
+// isPortTaken reports whether listening failed because another program has the port.
+func isPortTaken(err error) bool {
+	if runtime.GOOS == "windows" {
+		// Windows has its own error numbers. It reports WSAEACCES for a port that is bound exclusively or reserved.
+		const wsaeacces, wsaeaddrinuse syscall.Errno = 10013, 10048
+		return errors.Is(err, wsaeaddrinuse) || errors.Is(err, wsaeacces)
+	}
+	return errors.Is(err, syscall.EADDRINUSE)
 }
 
 // traffic runs the clients until ctx ends.

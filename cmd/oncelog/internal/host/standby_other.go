@@ -8,6 +8,3 @@ import "os"
 func HasStandby(string) bool { return false }
 
 func lockDirectory(string) *os.File { return nil }
-
-// KeepServersOut cannot lock the file here.
-func KeepServersOut(*os.File) bool { return true }

@@ -1,0 +1,19 @@
+package main
+
+import (
+	"net"
+	"strings"
+	"testing"
+)
+
+func TestDemoAvoidsATakenPort(t *testing.T) {
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	got, err := freeAddress(t.Context(), taken.Addr().String())
+	if err != nil || got == taken.Addr().String() || !strings.HasPrefix(got, "127.0.0.1:") {
+		t.Errorf("got %q, %v; want another port than in %s", got, err, taken.Addr())
+	}
+}
