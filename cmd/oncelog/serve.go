@@ -139,6 +139,9 @@ func (c *serveCmd) Run(ctx context.Context, std *stdio, command *kong.Context) e
 	if err := c.dropRoot(ctx, l, log); err != nil {
 		return err
 	}
+	if len(c.Kafka) == 0 {
+		host.WarnOfUnreliableLocks(ctx, log, c.Data)
+	}
 	return c.runOn(ctx, log, traces, b, l, hooks)
 }
 

@@ -1,5 +1,5 @@
 // Package host is what the commands need from the operating system: giving up root safely, the limits on
-// memory and open files, and telling systemd how the service is doing.
+// memory and open files, file locks, and telling systemd how the service is doing.
 package host
 
 import (
