@@ -25,6 +25,8 @@ const (
 	racesAtOnce = 2
 	// raceTime is long, because racers queue for their name, and the bucket has just shown that it can be reached.
 	raceTime = 30 * time.Second
+	// slowProbe is how long the test of a bucket may take before a warning explains the delay.
+	slowProbe = 15 * time.Second
 )
 
 // prober tests a bucket.
@@ -37,6 +39,11 @@ type prober struct {
 // probe tests what safety rests on, because some object stores accept a condition and ignore it. It fails with
 // [bucket.ErrUnsafe]. It leaves nothing behind, unless the bucket is locked: then locked is a [bucket.ErrLocked].
 func (r *remote) probe(ctx context.Context) (locked, err error) {
+	r.log.InfoContext(ctx, "testing the bucket's conditional writes")
+	warning := time.AfterFunc(slowProbe, func() {
+		r.log.WarnContext(ctx, "still testing the bucket; with some object stores this takes more than a minute")
+	})
+	defer warning.Stop()
 	p := &prober{remote: r}
 	err = p.run(ctx)
 	cleaning := context.WithoutCancel(ctx)
