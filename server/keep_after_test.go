@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -30,8 +31,8 @@ func TestKeepIsValidated(t *testing.T) {
 	list := func(length int) string { return "[" + strings.Repeat("1,", length-1) + "1]" }
 	for _, c := range []struct{ keep, code, pointer string }{
 		{list(1025), "invalid-argument", "/keep"},
-		{"[1,0]", "invalid-argument", "/keep/1"},
-		{"[null]", "invalid-argument", "/keep/0"},
+		{"[1,0]", "malformed-request", "/keep/1"},
+		{"[null]", "malformed-request", "/keep/0"},
 		{"[-1]", "malformed-request", "/keep/0"},
 		{`["1"]`, "malformed-request", "/keep/0"},
 		{"1", "malformed-request", "/keep"},
@@ -44,6 +45,24 @@ func TestKeepIsValidated(t *testing.T) {
 	for _, keep := range []string{"null", "[]", list(1024)} {
 		e.claimWithKeep(keep).is(200)
 	}
+}
+
+func FuzzKeep(f *testing.F) {
+	for _, seed := range []string{"[1, 2]", "[]", "null", "[0]", "[[1]]", "[1.5]", "{}"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, keep string) {
+		if !json.Valid([]byte(keep)) {
+			t.Skip("it is not one JSON value")
+		}
+		e := newEnv(t).unchecked()
+		e.topic("t")
+		var numbers []float64
+		isList := json.Unmarshal([]byte(keep), &numbers) == nil && !slices.ContainsFunc(numbers, func(n float64) bool { return n < 1 })
+		if status := e.claimWithKeep(keep).status; status >= 500 || status == 200 && !isList {
+			t.Errorf("status %d for %s", status, keep)
+		}
+	})
 }
 
 func TestAfterIsValidated(t *testing.T) {
