@@ -214,6 +214,9 @@ func (c *mixedClient) position() store.PositionCommit {
 		first := lease.NextOffset + c.rnd.Int64N(6)
 		commit.Done = commit.Done.Union(offsets.Of(offsets.Range{First: first, Last: first + c.rnd.Int64N(2)}))
 	}
+	if c.oneIn(4) {
+		commit.After = new(c.rnd.Int64N(lease.NextOffset + 3))
+	}
 	return commit
 }
 
