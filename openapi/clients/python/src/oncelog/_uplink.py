@@ -1,7 +1,7 @@
-"""Limits the bytes that a client uploads at the same time.
+"""Limits the bytes that a client uploads at the same time, so that uploads on a slow link do not time each other out.
 
-Uploads share one line. If it is thin, many of them at once would all run into their timeouts, and so would their
-retries. So an upload waits here for its turn, before its timeout begins.
+An upload waits, before its timeout begins, while its budget is full. Prompt successes raise a budget, and a timeout
+resets it. The Go package producer/internal/uplink explains the rule, and has the cases that all clients pass.
 """
 
 from __future__ import annotations
@@ -11,72 +11,98 @@ import time
 from collections import deque
 from dataclasses import dataclass, field
 
-_MIN_ROOM = 768 << 10  # bytes; a full batch, and some small ones beside it
-_ROOM_TIME = 5.0  # seconds in which the line should be able to carry all uploads under way
-_SMALL = 1 << 10  # bytes; such a body adds little to its headers, so it counts as 0 and never waits
+_INITIAL_BYTES = 512 << 10  # a link of 20 kB/s carries this within the default timeout
+_SMALL_BYTES = 64 << 10  # the largest body that uses the budget for small bodies
+_EXEMPT_BYTES = 1 << 10  # a body up to this size adds little to its headers, and never waits
+_MAX_TIMED_OUT = 1024  # bounds the memory for uploads that timed out and were never retried
 
 
 @dataclass(eq=False)
 class Upload:
+    path: str
     size: int
+    budget: _Budget | None  # None if the upload is exempt
     admitted: threading.Event = field(default_factory=lambda: threading.Event())
-    began: float = 0
-    carried_before: int = 0
+    started: float = 0
+    prompt_bytes_at_start: int = 0
+
+
+class _Budget:
+    """Starts its uploads in order, as far as they fit into its limit. It always allows one upload."""
+
+    def __init__(self, initial: int) -> None:
+        self.initial, self.limit, self.in_flight = initial, initial, 0  # bytes
+        self.prompt_bytes = 0  # total size of all prompt successes
+        self.last_success = float("-inf")
+        self.waiting: deque[Upload] = deque()
+
+    def admit_waiting(self) -> None:
+        while self.waiting and (not self.in_flight or self.in_flight + self.waiting[0].size <= self.limit):
+            upload = self.waiting.popleft()
+            self.in_flight += upload.size
+            upload.started, upload.prompt_bytes_at_start = time.monotonic(), self.prompt_bytes
+            upload.admitted.set()
 
 
 class Uplink:
-    """Admits uploads in order. They wait for as long as others arrive, or else for `patience` seconds."""
+    """Decides when the uploads of one client may start. If the request timeout is 0, no upload waits."""
 
-    def __init__(self, patience: float) -> None:
-        self._patience = min(patience, threading.TIMEOUT_MAX)
+    def __init__(self, timeout: float, patience: float) -> None:
+        self._timeout, self._patience = timeout, min(patience, threading.TIMEOUT_MAX)
         self._lock = threading.RLock()
-        self._waiting: deque[Upload] = deque()
-        self._room, self._under_way, self._carried = _MIN_ROOM, 0, 0  # bytes
-        self._moved = time.monotonic()  # when an upload last arrived, or a busy time began
+        self._small, self._large, self._retries = _Budget(_INITIAL_BYTES), _Budget(_INITIAL_BYTES), _Budget(0)
+        self._timed_out: set[tuple[str, int]] = set()  # a retry is recognised by its path and size
 
-    def has_room(self, size: int) -> bool:
-        return not self._waiting and self._under_way + size <= self._room
+    def can_spare(self, size: int) -> bool:
+        """Tells whether an upload that could as well be sent later would leave half of its budget to the others."""
+        budget = self._budget_for("", size)
+        return not budget or (not budget.waiting and budget.in_flight + size <= budget.limit / 2)
 
-    def join(self, size: int) -> Upload:
+    def join(self, path: str, size: int) -> Upload:
         """Queues an upload. `leave` must follow."""
-        upload = Upload(size if size > _SMALL else 0)
         with self._lock:
-            if not self._under_way:
-                self._moved = time.monotonic()
-            if not upload.size:
-                self._admit(upload)
-            else:
-                self._waiting.append(upload)
-                self._admit_waiting()
+            upload = Upload(path, size, self._budget_for(path, size))
+            if upload.budget:
+                upload.budget.waiting.append(upload)
+                upload.budget.admit_waiting()
         return upload
 
     def wait(self, upload: Upload) -> bool:
-        """Waits for an upload's turn. Returns False if the line seems to be dead."""
-        while not upload.admitted.is_set() and (left := self._moved + self._patience - time.monotonic()) > 0:
-            upload.admitted.wait(left)
-        return upload.admitted.is_set()
+        """Waits until an upload may start. Returns False if none ahead of it has succeeded for `patience` seconds."""
+        left = self._patience
+        while upload.budget and not upload.admitted.wait(left):
+            if (left := upload.budget.last_success + self._patience - time.monotonic()) <= 0:
+                return False
+        return True
 
-    def leave(self, upload: Upload, arrived: bool) -> None:
+    def leave(self, upload: Upload, succeeded: bool) -> None:
+        if not (budget := upload.budget):
+            return
         with self._lock:
             if upload.admitted.is_set():
-                self._under_way -= upload.size
+                budget.in_flight -= upload.size
+                self._adjust(budget, upload, succeeded)
             else:
-                self._waiting.remove(upload)
-            if upload.size:
-                self._room = max(_MIN_ROOM, self._measure(upload)) if arrived else _MIN_ROOM
-            self._admit_waiting()
+                budget.waiting.remove(upload)
+            budget.admit_waiting()
 
-    def _measure(self, upload: Upload) -> int:
-        """Returns the room that suits the line's rate. It counts at least a second, as a short burst proves little."""
-        self._carried, self._moved = self._carried + upload.size, time.monotonic()
-        return int(_ROOM_TIME * (self._carried - upload.carried_before) / max(self._moved - upload.began, 1))
+    def _budget_for(self, path: str, size: int) -> _Budget | None:
+        if size <= _EXEMPT_BYTES or not self._timeout:
+            return None
+        if (path, size) in self._timed_out:
+            return self._retries
+        return self._small if size <= _SMALL_BYTES else self._large
 
-    def _admit_waiting(self) -> None:
-        """An upload that is larger than the room goes when little else is under way."""
-        while self._waiting and self._under_way <= max(self._room - self._waiting[0].size, _MIN_ROOM // 4):
-            self._admit(self._waiting.popleft())
-
-    def _admit(self, upload: Upload) -> None:
-        self._under_way += upload.size
-        upload.began, upload.carried_before = time.monotonic(), self._carried
-        upload.admitted.set()
+    def _adjust(self, budget: _Budget, upload: Upload, succeeded: bool) -> None:
+        took = time.monotonic() - upload.started
+        if succeeded:
+            budget.last_success = time.monotonic()
+            self._timed_out.discard((upload.path, upload.size))
+            if took < self._timeout / 4:
+                budget.prompt_bytes += upload.size
+                budget.limit += 2 * upload.size
+        elif took >= self._timeout / 2 and budget.prompt_bytes - upload.prompt_bytes_at_start < upload.size:
+            if len(self._timed_out) >= _MAX_TIMED_OUT:
+                self._timed_out.clear()
+            self._timed_out.add((upload.path, upload.size))
+            budget.limit = budget.initial

@@ -1,0 +1,34 @@
+package producer_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// Two partitions get no responses to their large batches, as if their broker were down. The records of a third
+// partition must not wait for them, neither before nor after those requests time out. The clock is virtual.
+func TestMissingResponsesHoldUpNoOtherPartition(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.decide(func(r request) fate {
+			if r.Partition > 0 {
+				return fate{late: time.Hour}
+			}
+			return fate{}
+		})
+		p := w.producer()
+		defer closeProducer(t, p)
+		defer w.decide(nil)
+		for _, partition := range []int{1, 2} {
+			p.Send(t.Context(), recTo(partition, strings.Repeat("x", 600_000)))
+		}
+		for offset, size := range []int{2000, 60_000, 2000, 600_000} {
+			time.Sleep(17 * time.Second)
+			sent := time.Now()
+			wantOffset(t, p.Send(t.Context(), rec(strings.Repeat("x", size))), int64(offset), false)
+			if took := time.Since(sent); took > time.Second {
+				t.Errorf("record %d took %v", offset, took)
+			}
+		}
+	})
+}
