@@ -150,7 +150,7 @@ func (l *plain) admit(b *outBatch) {
 func (l *plain) answered(b *outBatch, r result, now time.Time) {
 	b.state, b.last = toSend, r.err
 	v := judge(r.err)
-	b.sent = b.sent || (v != unsentYet && v != later)
+	b.sent = b.sent || v != unsentYet
 	switch {
 	case v == stored:
 		l.succeed(b, r.Offset, r.Duplicate)
@@ -158,12 +158,12 @@ func (l *plain) answered(b *outBatch, r result, now time.Time) {
 	case v == splittable && !b.reported && l.split(b, r.err):
 		return
 	case (v == unknown || v == unsentYet || v == later) && l.retriesLeft(b):
-		b.lostSome = b.lostSome || v == unknown
+		b.lostSome = b.lostSome || v != unsentYet
 		l.again(b, r.err, now)
 		return
 	}
 	own := *r.err // its own outcome speaks of the last request only
-	if b.lostSome {
+	if b.lostSome || isRetryableRefusal(r.err) {
 		own.Outcome = openapi.Unknown
 	}
 	l.fail(b, &own)

@@ -28,7 +28,7 @@ func TestAtMostOnce(t *testing.T) {
 		p := w.producer(producer.WithDelivery(producer.AtMostOnce))
 		fs := sendAll(p, 0, 3)
 		wantFailure(t, fs[0], producer.CodeUnreachable, openapi.Unknown)
-		wantFailure(t, fs[1], producer.CodeOverloaded, openapi.NotApplied)
+		wantFailure(t, fs[1], producer.CodeOverloaded, openapi.Unknown)
 		wantOffset(t, fs[2], 1, false)
 		closeProducer(t, p)
 		w.wantLog(0, "r0", "r2")

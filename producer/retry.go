@@ -79,6 +79,16 @@ func judge(e *Error) verdict {
 	}
 }
 
+// isRetryableRefusal reports whether e is a response that refuses a request only for the moment. A proxy may have
+// duplicated that request, and the server may accept the copy even after the client has given up.
+func isRetryableRefusal(e *Error) bool { return e != nil && e.Status != 0 && e.Retryable }
+
+// rulesOutCopies reports whether e is a final refusal that a copy of an earlier attempt would have got too. A refusal
+// of the credentials is not, because they may have been valid when the copy arrived.
+func rulesOutCopies(e *Error) bool {
+	return !e.Retryable && e.Status != 0 && e.Status != http.StatusUnauthorized && e.Status != http.StatusForbidden
+}
+
 // backoff is how long to wait before trying again: base, doubled per failure up to
 // max, plus or minus a fifth, so that many clients do not come back as one (Kafka's
 // retry.backoff.ms, KIP-580).

@@ -47,6 +47,11 @@ def lose():
     raise httpx.ReadError("reset")
 
 
+def refusal(status: int, code: str, retry_after: int = 0) -> httpx.Response:
+    problem = {"code": code, "detail": "", "outcome": "not-applied", "retryable": status == 503}
+    return httpx.Response(status, json=problem, headers={"Retry-After": str(retry_after)})
+
+
 class StormTest(Case):
     def setUp(self):
         super().setUp()
@@ -144,6 +149,30 @@ class StormTest(Case):
             sent = self.send(topic := self.topic(str(name)), fate, 7 * BATCH, give_up_after=0, producer=name)[2]
             self.assertEqual(sent[0].exception().outcome, "unknown")
             self.assertEqual(max(self.check(topic, sent)) >= 5 * BATCH, not name)
+
+    def test_copies_of_refused_requests_arrive_after_the_client_has_given_up(self) -> None:
+        together = threading.Barrier(2)
+
+        def fate(network: Network, request: httpx.Request, batch: dict[str, int]) -> httpx.Response:
+            if batch["epoch"] == 0:  # the first two batches, which are in flight together
+                network.delayed.append(request)
+                together.wait(60)
+            return refusal(503, "not-ready", retry_after=3600)
+
+        _, network, sent = self.send(topic := self.topic(), fate, 3 * BATCH)
+        network.delayed.sort(key=lambda request: json.loads(request.content)["baseSeq"])
+        network.deliver_delayed()
+        self.assertEqual(self.check(topic, sent), list(range(2 * BATCH)))
+
+    def test_outcome_of_a_final_error_after_a_retryable_refusal(self) -> None:
+        topic = self.topic()
+        for last, outcome in [
+            (httpx.ProxyError("403"), "unknown"),
+            (refusal(403, "forbidden"), "unknown"),
+            (refusal(422, "invalid-argument"), "not-applied"),
+        ]:
+            sent = self.send(topic, mock.Mock(side_effect=[refusal(503, "not-ready"), last]), 1)[2]
+            self.assertEqual(sent[0].exception().outcome, outcome, last)
 
     def test_bad_record_among_batches_in_flight(self):
         """Copies of all requests arrive late, when their numbers could belong to other records."""

@@ -2,7 +2,7 @@
 import { onAbort } from "./abort.js";
 import { OncelogError } from "./errors.js";
 /** How long the server may be silent. */
-const silenceMs = 30_000;
+export const silenceMs = 30_000;
 /** Returns an answer with its whole body. One that is cut off counts as none. */
 export async function exchange(send, url, init, { extraMs, signal }) {
     const late = new AbortController();

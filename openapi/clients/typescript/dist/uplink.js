@@ -1,72 +1,99 @@
-// The line to the server, which all uploads of a client share. On a thin line, many uploads at once would each take longer
-// than their timeout, and none would ever arrive. So an upload waits here, before its timeout begins, until there is room.
+// Limits the bytes that a client uploads at the same time, so that uploads on a slow link do not time each other out.
+//
+// An upload waits, before its timeout begins, while its budget is full. Prompt successes raise a budget, and a timeout
+// resets it. The Go package producer/internal/uplink explains the rule, and has the cases that all clients pass.
 import { onAbort } from "./abort.js";
-/** So many bytes may always be under way. A line of 20 kB/s carries them within a timeout. */
-const baseBytes = 512 << 10;
-/** In addition, as many may be under way as the line has carried in about this time. */
-const memoryMs = 5_000;
-/** A body of this size weighs little more than its headers, so it never waits. */
-const smallBytes = 1 << 10;
+import { silenceMs } from "./exchange.js";
+/** A link of 20 kB/s carries this within the timeout. */
+const initialBytes = 512 << 10;
+/** The largest body that uses the budget for small bodies. */
+const smallBytes = 64 << 10;
+/** A body up to this size adds little to its headers, and never waits. */
+const exemptBytes = 1 << 10;
+/** Bounds the memory for uploads that timed out and were never retried. */
+const maxTimedOut = 1024;
+/** Starts its uploads in order, as far as they fit into its limit. It always allows one upload. */
+class Budget {
+    initial;
+    limit;
+    inFlight = 0;
+    /** The total size of all prompt successes. */
+    promptBytes = 0;
+    lastSuccess = -Infinity;
+    /** The uploads that wait, oldest first, each with the function that wakes it. */
+    waiting = new Map();
+    constructor(initial) {
+        this.initial = initial;
+        this.limit = initial;
+    }
+    admitWaiting(isOverdue) {
+        for (const upload of this.waiting.keys()) {
+            if (this.inFlight > 0 && this.inFlight + upload.bytes > this.limit && !isOverdue?.(upload))
+                return;
+            this.admit(upload);
+        }
+    }
+    admit(upload) {
+        this.waiting.get(upload)?.();
+        if (this.waiting.delete(upload))
+            this.inFlight += upload.bytes;
+    }
+}
 export class Uplink {
     #giveUpAfter;
-    /** Oldest first, each with the function that wakes it. */
-    #waiting = new Map();
-    #underWay = 0;
-    /** When an upload last succeeded, and the value of `#recentBytes` at that time. */
-    #last = { at: -Infinity, bytes: 0 };
+    #small = new Budget(initialBytes);
+    #large = new Budget(initialBytes);
+    #retries = new Budget(0);
+    /** A retry is recognised by its path and size. */
+    #timedOut = new Set();
     constructor(giveUpAfter) {
         this.#giveUpAfter = giveUpAfter;
     }
-    /** Tells whether an upload that could as well go later would leave half of the room to the others. */
+    /** Tells whether an upload that could as well be sent later would leave half of its budget to the others. */
     canSpare(bytes) {
-        return this.#waiting.size === 0 && this.#underWay + bytes <= this.#room() / 2;
+        const { waiting, inFlight, limit } = this.#budgetFor(bytes);
+        return bytes <= exemptBytes || (waiting.size === 0 && inFlight + bytes <= limit / 2);
     }
-    /** Calls `send` when there is room for a body, or when the signal is aborted. */
-    async carry(body, signal, send) {
+    /** Calls `send` when the upload may start, or when the signal is aborted. */
+    async carry(path, body, signal, send) {
         const bytes = new TextEncoder().encode(body).length;
-        if (bytes <= smallBytes)
+        if (bytes <= exemptBytes)
             return send();
-        const upload = { bytes, since: performance.now() };
-        const admitted = new Promise((wake) => this.#waiting.set(upload, wake));
-        const unlisten = onAbort(signal, () => this.#admit(upload));
-        this.#admitWhile((next) => this.#fits(next));
+        const [key, upload] = [`${path} ${bytes}`, { bytes, queuedAt: performance.now() }];
+        const budget = this.#timedOut.has(key) ? this.#retries : this.#budgetFor(bytes);
+        const admitted = new Promise((wake) => budget.waiting.set(upload, wake));
+        const unlisten = onAbort(signal, () => budget.admit(upload));
+        budget.admitWaiting();
         await admitted;
         unlisten();
+        const [started, promptBytesAtStart] = [performance.now(), budget.promptBytes];
         try {
-            const answer = await send();
-            this.#last = { at: performance.now(), bytes: this.#recentBytes() + bytes };
-            return answer;
+            const response = await send();
+            budget.lastSuccess = performance.now();
+            this.#timedOut.delete(key);
+            if (performance.now() - started < silenceMs / 4) {
+                budget.promptBytes += bytes;
+                budget.limit += 2 * bytes;
+            }
+            return response;
         }
         catch (error) {
-            // If the line is dead, the uploads must not run into their timeouts one after the other, long after `giveUpAfter`.
-            this.#admitWhile(({ since }) => performance.now() - Math.max(since, this.#last.at) >= this.#giveUpAfter);
+            if (performance.now() - started >= silenceMs / 2 && budget.promptBytes - promptBytesAtStart < bytes) {
+                if (this.#timedOut.size >= maxTimedOut)
+                    this.#timedOut.clear();
+                this.#timedOut.add(key);
+                budget.limit = budget.initial;
+            }
+            // If the link is dead, the uploads must not run into their timeouts one after the other, long after `giveUpAfter`.
+            budget.admitWaiting(({ queuedAt }) => performance.now() - Math.max(queuedAt, budget.lastSuccess) >= this.#giveUpAfter);
             throw error;
         }
         finally {
-            this.#underWay -= bytes;
-            this.#admitWhile((next) => this.#fits(next));
+            budget.inFlight -= bytes;
+            budget.admitWaiting();
         }
     }
-    #admitWhile(mayGo) {
-        for (const upload of this.#waiting.keys()) {
-            if (!mayGo(upload))
-                return;
-            this.#admit(upload);
-        }
-    }
-    #admit(upload) {
-        this.#waiting.get(upload)?.();
-        if (this.#waiting.delete(upload))
-            this.#underWay += upload.bytes;
-    }
-    #fits({ bytes }) {
-        return this.#underWay === 0 || this.#underWay + bytes <= this.#room();
-    }
-    #room() {
-        return baseBytes + this.#recentBytes();
-    }
-    /** Sums up the uploads that have succeeded. The older one is, the less it counts. */
-    #recentBytes() {
-        return this.#last.bytes * Math.exp((this.#last.at - performance.now()) / memoryMs);
+    #budgetFor(bytes) {
+        return bytes <= smallBytes ? this.#small : this.#large;
     }
 }

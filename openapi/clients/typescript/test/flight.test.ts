@@ -13,6 +13,11 @@ const value = (n: number) => String(n).padStart(36);
 const numbers = async (name: string) => (await values(name)).map(Number);
 const reset = () => Promise.reject(new TypeError("reset"));
 
+function refuse(status: number, code: string, retryAfter = 0): Response {
+  const problem = { code, detail: "", outcome: "not-applied", retryable: status === 503 };
+  return new Response(JSON.stringify(problem), { status, headers: { "Retry-After": String(retryAfter) } });
+}
+
 type Batch = { pid: number; epoch: number; baseSeq: number };
 type Line = (batch: Batch, pass: () => Promise<Response>) => Promise<Response>;
 
@@ -77,6 +82,27 @@ describe("batches in flight", { concurrency: true, timeout: 120_000 }, () => {
     // The last five records are so long that each is a batch, so the numbers of a late copy would soon fit again.
     const sent = [value(0), "x".repeat(400), ...[1, 2, 3, 4, 5].map((n) => String(n).padStart(100))];
     assert.deepEqual([await outcomes(log, name, sent), await numbers(name)], [[0, "not-applied", 1, 2, 3, 4, 5], upTo(6)]);
+  });
+
+  test("are unknown if given up after a retryable refusal, because copies may still arrive", async () => {
+    const [name, copies] = [await topic("late-copies", [], small), [] as (() => Promise<Response>)[]];
+    const log = through(async (_, pass) => {
+      copies.push(pass);
+      return refuse(503, "not-ready", 3600);
+    });
+    const got = await outcomes(log, name, upTo(6).map(value));
+    for (const copy of copies) await copy();
+    assert.deepEqual([got, await numbers(name)], [Array(6).fill("unknown"), upTo(6)]);
+  });
+
+  test("are not applied after a retryable refusal only if a copy would be refused too", async () => {
+    const name = await topic("refused-twice");
+    const endingWith = (last: Response): Promise<unknown[]> => {
+      let attempts = 0;
+      return outcomes(through(async () => (attempts++ === 0 ? refuse(503, "not-ready") : last)), name, [0]);
+    };
+    assert.deepEqual(await endingWith(refuse(403, "forbidden")), ["unknown"]);
+    assert.deepEqual(await endingWith(refuse(422, "invalid-argument")), ["not-applied"]);
   });
 
   test("are not stored twice behind a record that is given up", async () => {

@@ -1,3 +1,5 @@
+/** How long the server may be silent. */
+export declare const silenceMs = 30000;
 /** Returns an answer with its whole body. One that is cut off counts as none. */
 export declare function exchange(send: typeof fetch, url: string, init: RequestInit, { extraMs, signal }: {
     extraMs: number;

@@ -1,18 +1,19 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
+exports.silenceMs = void 0;
 exports.exchange = exchange;
 exports.unanswered = unanswered;
 // One request and its answer, with the fetch of any runtime.
 const abort_js_1 = require("./abort.js");
 const errors_js_1 = require("./errors.js");
 /** How long the server may be silent. */
-const silenceMs = 30_000;
+exports.silenceMs = 30_000;
 /** Returns an answer with its whole body. One that is cut off counts as none. */
 async function exchange(send, url, init, { extraMs, signal }) {
     const late = new AbortController();
     const unlisten = (0, abort_js_1.onAbort)(signal, () => late.abort(signal?.reason));
     const giveUp = () => late.abort(new Error("no answer in time"));
-    let timer = setTimeout(giveUp, silenceMs + extraMs);
+    let timer = setTimeout(giveUp, exports.silenceMs + extraMs);
     try {
         // With the default for redirects, fetch would turn a POST into a GET.
         const answer = await send(url, { ...init, ...noCache(), redirect: "manual", signal: late.signal });
@@ -24,7 +25,7 @@ async function exchange(send, url, init, { extraMs, signal }) {
         for (let part = await body.read(); !part.done; part = await body.read()) {
             text += decoder.decode(part.value, { stream: true });
             clearTimeout(timer);
-            timer = setTimeout(giveUp, silenceMs); // for the next part: over a slow line, an answer may take longer
+            timer = setTimeout(giveUp, exports.silenceMs); // for the next part: over a slow line, an answer may take longer
         }
         return { answer, text: text + decoder.decode() };
     }

@@ -33,6 +33,11 @@ function pause(ms, signal) {
 const blamesARecord = ({ problem }) => problem?.errors?.some(({ pointer }) => pointer.includes("/records/"));
 /** The server has forgotten earlier batches, so a retry cannot help. An earlier attempt may be stored all the same. */
 const gap = "out-of-order-sequence";
+/**
+ * Tells whether an error is a final refusal that a copy of an earlier attempt would have got too. A refusal of the
+ * credentials is not, because they may have been valid when the copy arrived.
+ */
+const rulesOutCopies = ({ code, retryable, status }) => code === gap || (!retryable && ![0, 401, 403].includes(status));
 /** Sends requests, with retries. */
 class Server {
     uplink;
@@ -67,7 +72,7 @@ class Server {
             return read(answer, text, request.member);
         };
         try {
-            return { answer: await (request.upload ? this.uplink.carry(request.body ?? "", request.signal, send) : send()) };
+            return { answer: await (request.upload ? this.uplink.carry(path, request.body ?? "", request.signal, send) : send()) };
         }
         catch (error) {
             return { error, retryAfterMs };
@@ -76,6 +81,8 @@ class Server {
     /** Sends a request and retries it until the deadline. If the caller has made the `first` attempt, it goes on from there. */
     async call(method, path, request, first) {
         let maybeApplied = false;
+        // After a retryable refusal of an upload, the server may still accept a copy of the request that a proxy has made.
+        let copyMayLand = false;
         let retries = 0;
         try {
             for (let attempt = first;; attempt = undefined) {
@@ -87,9 +94,11 @@ class Server {
                 if (!(error instanceof errors_js_1.OncelogError))
                     throw error;
                 maybeApplied = (maybeApplied || error.outcome !== "not-applied") && !blamesARecord(error);
+                if (request.upload && error.retryable && error.status !== 0)
+                    copyMayLand = true;
                 const delay = Math.max(Math.min(100 * 2 ** retries, 2000) * (0.8 + 0.4 * Math.random()), retryAfterMs);
                 if (!error.retryable || error.code === gap || performance.now() + delay > request.deadline) {
-                    if (maybeApplied)
+                    if (maybeApplied || (copyMayLand && !rulesOutCopies(error)))
                         error.outcome = "unknown";
                     throw error;
                 }

@@ -1,8 +1,8 @@
 export declare class Uplink {
     #private;
     constructor(giveUpAfter: number);
-    /** Tells whether an upload that could as well go later would leave half of the room to the others. */
+    /** Tells whether an upload that could as well be sent later would leave half of its budget to the others. */
     canSpare(bytes: number): boolean;
-    /** Calls `send` when there is room for a body, or when the signal is aborted. */
-    carry<T>(body: string, signal: AbortSignal | undefined, send: () => Promise<T>): Promise<T>;
+    /** Calls `send` when the upload may start, or when the signal is aborted. */
+    carry<T>(path: string, body: string, signal: AbortSignal | undefined, send: () => Promise<T>): Promise<T>;
 }
