@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
@@ -84,5 +85,25 @@ func TestCutOffAfterALostAnswer(t *testing.T) {
 		wantOffset(t, sendAll(p, 3, 1)[0], 4, false)
 		closeProducer(t, p)
 		w.wantLog(0, "r0", "r1", "other", "other", "r3")
+	})
+}
+
+// A stored batch still waits for its response when the refusal of the next batch shows that the server has forgotten the
+// producer. Its request times out only afterwards, and it must not be sent again under the new epoch.
+func TestCutOffWhileAResponseIsOutstanding(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.renewWith(memory.Options{MaxTombstones: 1})
+		w.decide(inTurn(fate{late: time.Hour}))
+		p := w.producer()
+		unanswered := sendAll(p, 0, 1)[0]
+		time.Sleep(time.Second)
+		if err := w.store.ExpireProducer(t.Context(), w.place(0), 0); err != nil {
+			t.Fatal(err)
+		}
+		w.cutOff(0, 0)
+		wantOffset(t, sendAll(p, 1, 1)[0], 3, false)
+		wantFailure(t, unanswered, producer.CodeUndecided, openapi.Unknown)
+		closeProducer(t, p)
+		w.wantLog(0, "r0", "other", "other", "r1")
 	})
 }

@@ -36,13 +36,14 @@ func (l *sequenced) renumber(now time.Time) bool {
 	if !l.move(why) {
 		return false
 	}
-	l.reset, l.newID, l.above = "", false, 0
+	stateLost := l.stateLost || why == ResetGap || why == ResetUnknownID
+	l.reset, l.newID, l.above, l.stateLost = "", false, 0, false
 	l.resets++
 	l.batches = slices.DeleteFunc(l.batches, func(b *outBatch) bool {
 		if b.refusal != nil {
 			l.fail(b, b.refusal)
 		}
-		if b.lostSome && (why == ResetGap || why == ResetUnknownID) { // a cluster can forget a producer and keep its records
+		if b.lostSome && stateLost { // a cluster can forget a producer and keep its records
 			l.fail(b, b.failure(CodeUndecided, "an answer was lost, and the server has since forgotten this producer, so it cannot tell whether the batch is stored"))
 		}
 		if b.reported {
@@ -84,6 +85,7 @@ func (l *sequenced) stateExpired(b *outBatch, e *Error, now time.Time) {
 // of them got beyond an epoch. This one may never have been there. Nobody will ever know whether an
 // earlier request of a batch was carried out, so that batch must not be sent again.
 func (l *sequenced) forgotten(epoch *int64) {
+	l.stateLost = true // for the batches in flight, whose responses may still get lost
 	if epoch != nil {
 		l.above = max(l.above, *epoch)
 	}
