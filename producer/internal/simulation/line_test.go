@@ -54,9 +54,6 @@ func (l *line) RoundTrip(r *http.Request) (*http.Response, error) {
 		return l.forward(r.Clone(ctx), body, sent)
 	})
 	if err == nil {
-		if answer.StatusCode/100 == 2 {
-			w.noteConfirmed(l.place, r, body)
-		}
 		answer.Body = io.NopCloser(l.down.carry(ctx, answer.Body, f.rate))
 		return answer, nil
 	}

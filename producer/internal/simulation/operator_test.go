@@ -162,7 +162,7 @@ func (w *world) noteRewind(r *reader, partition int, at position, to int) {
 	for offset := to; offset < len(w.log[partition]); offset++ {
 		if rec := w.log[partition][offset]; at.isDone(offset) {
 			h := r.history(rec)
-			if h.replays++; offset < at.next && !rec.removed && !r.mayMissSeek(partition, to) {
+			if h.replays++; offset < at.next && !rec.removed {
 				h.lastRewind = w.nextEvent()
 			}
 		}

@@ -17,7 +17,6 @@ type reader struct {
 	// world.mu guards these.
 	dice      dice
 	histories map[*record]*history
-	confirmed map[int]int // by partition, the position of the last commit whose answer a worker has got
 }
 
 // history is what has happened between one consumer and one record.
@@ -33,10 +32,7 @@ type history struct {
 }
 
 func (w *world) addReader(name string, d dice) {
-	r := &reader{
-		readerSettings: chooseReaderSettings(d, name), w: w, name: name, dice: d,
-		histories: map[*record]*history{}, confirmed: map[int]int{},
-	}
+	r := &reader{readerSettings: chooseReaderSettings(d, name), w: w, name: name, dice: d, histories: map[*record]*history{}}
 	w.stepf("%s: %+v", name, r.readerSettings)
 	w.readers = append(w.readers, r)
 	for i := range r.Programs {

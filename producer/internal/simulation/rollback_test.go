@@ -17,7 +17,7 @@ func (w *world) rollBack(d dice) {
 	time.Sleep(d.upTo(3 * time.Second))
 	w.readLog()
 	w.stepf("the data directory is copied")
-	copied, logThen, positionsThen := w.copyDirectory(), slices.Clone(w.log), w.workerPositions()
+	copied, logThen := w.copyDirectory(), slices.Clone(w.log)
 
 	for range 3 {
 		time.Sleep(d.upTo(time.Second))
@@ -26,7 +26,6 @@ func (w *world) rollBack(d dice) {
 	time.Sleep(d.upTo(2 * time.Second))
 	w.readLog()
 	w.readLetters()
-	w.excuseUndoneCommits(logThen, positionsThen)
 	w.killServer()
 	undone := w.noteRollback(logThen)
 	w.stepf("the copy takes the directory's place, which undoes %d records", undone)
@@ -40,31 +39,6 @@ func (w *world) rollBack(d dice) {
 	w.startServer()
 	w.sendGood(undone+5*w.Partitions, 10)
 	time.Sleep(4 * time.Second)
-}
-
-func (w *world) workerPositions() map[*reader][]position {
-	all := map[*reader][]position{}
-	for _, p := range w.programs {
-		all[p.reader] = w.positions(p.reader)
-	}
-	return all
-}
-
-// excuseUndoneCommits allows for a known limit. The results and letters that were stored after the copy are gone. If the
-// copy has a worker's lease and all records that it has read, the worker notices nothing, and does not store them again.
-func (w *world) excuseUndoneCommits(logThen [][]*record, then map[*reader][]position) {
-	now := w.workerPositions()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for r := range now {
-		for p, records := range logThen {
-			for offset, rec := range records {
-				if now[r][p].isDone(offset) && !then[r][p].isDone(offset) {
-					r.history(rec).excused = true
-				}
-			}
-		}
-	}
 }
 
 // noteRollback goes back to an earlier log, and returns how many records that removes.
