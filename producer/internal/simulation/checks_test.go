@@ -18,6 +18,9 @@ func (w *world) check() {
 	defer w.mu.Unlock()
 	w.checkLog()
 	w.checkProducer()
+	for _, l := range w.readLoops {
+		l.check()
+	}
 	for _, r := range w.readers {
 		r.checkEndings(letters[r])
 		r.checkKeyOrder()
@@ -44,6 +47,9 @@ func (w *world) checkLog() {
 	for partition, records := range w.log {
 		last := -1
 		for offset, rec := range records {
+			if rec.byOperator {
+				continue
+			}
 			if rec.partition != partition || rec.id <= last {
 				w.failf("%v is stored at offset %d of partition %d, after record %d", rec, offset, partition, last)
 			}
@@ -70,11 +76,11 @@ func (w *world) checkProducer() {
 	}
 }
 
-// mayFail reports whether the producer has had cause for the record's error. After a lost answer, a server that has gone
-// back cannot say whether it has stored a batch.
+// mayFail reports whether the producer has had cause for the record's error. After a lost answer, a server that has lost
+// track of the producer cannot say whether it has stored a batch.
 func (r *record) mayFail() bool {
 	return r.nature == oversized || errors.Is(r.err, producer.CodeDeliveryTimeout) ||
-		r.afterRollback && errors.Is(r.err, producer.CodeUndecided)
+		r.producerForgotten && errors.Is(r.err, producer.CodeUndecided)
 }
 
 // checkEndings expects each record to be handled, in exactly one letter, or skipped for a cause that the test has made.
@@ -130,7 +136,7 @@ func (r *reader) checkResults(results, letters map[*record]int) {
 func (r *reader) checkResultOrder(results []*record) {
 	last := make([]int, r.w.Partitions)
 	for _, rec := range results {
-		if r.history(rec).replays > 0 {
+		if r.history(rec).replays > 0 || rec.byOperator {
 			continue
 		}
 		if rec.id < last[rec.partition] {

@@ -3,17 +3,20 @@ package simulation
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 )
 
 // A fault strikes at one of these places, or at the calls of the consumer with that name.
 const (
-	atProducer = "producer"
-	atNetwork  = "network" // the requests of the producer and all workers
-	atDisk     = "disk"    // all writes to the engine
-	atLetters  = "letters" // the writes of the push that have dead letters
+	atProducer  = "producer"
+	atNetwork   = "network" // the requests of the producer, all workers and all read loops
+	atReadLoops = "read loops"
+	atDisk      = "disk"    // all writes to the engine
+	atLetters   = "letters" // the writes of the push that have dead letters
 )
 
 type faultKind string
@@ -35,6 +38,7 @@ const (
 	reset      symptom = "a reset"
 	badGateway symptom = "a proxy's 502"
 	silence    symptom = "silence"
+	refused    symptom = "a refused connection" // It proves that the request was not sent, so it never goes with lostAnswers.
 )
 
 // fault is something that happens to the calls at one place for a while.
@@ -46,6 +50,7 @@ type fault struct {
 	symptom symptom
 	rate    int // of a thin line, in bytes a second
 	until   time.Time
+	onWrite func() // If set, it is called for each write that passes the place while the fault lasts.
 }
 
 func (f fault) String() string {
@@ -74,19 +79,25 @@ type fate struct {
 type faults struct {
 	mu          sync.Mutex
 	dice        dice
-	active      []fault
+	active      []*fault
 	lastArrival time.Time // of all late requests and answers
 }
 
 func newFaults(d dice) *faults { return &faults{dice: d} }
 
-// inject begins a fault.
-func (w *world) inject(f fault, lasts time.Duration) {
+// inject begins a fault. The returned function ends it early.
+func (w *world) inject(f fault, lasts time.Duration) (end func()) {
 	w.stepf("%v for %v", f, lasts)
 	f.until = time.Now().Add(lasts)
 	w.faults.mu.Lock()
 	defer w.faults.mu.Unlock()
-	w.faults.active = append(w.faults.active, f)
+	w.faults.active = append(w.faults.active, &f)
+	return func() {
+		w.stepf("%s: end of %s", f.place, f.kind)
+		w.faults.mu.Lock()
+		defer w.faults.mu.Unlock()
+		f.until = time.Now()
+	}
 }
 
 // end ends all faults, and waits for the requests and answers that they have delayed.
@@ -106,6 +117,9 @@ func (fs *faults) decide(writes bool, places ...string) (out fate) {
 	for _, f := range fs.active {
 		if !now.Before(f.until) || !slices.Contains(places, f.place) {
 			continue
+		}
+		if writes && f.onWrite != nil {
+			f.onWrite()
 		}
 		switch hit := fs.dice.percent(f.percent); {
 		case f.kind == lateRequests && hit:
@@ -138,6 +152,9 @@ func (e lossError) Error() string { return "lost, with " + string(e.symptom) }
 
 // lose returns when the caller notices a loss. Even silence ends at last, as a connection does with TCP's keep-alive.
 func lose(ctx context.Context, s symptom) error {
+	if s == refused {
+		return &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+	}
 	if s == silence {
 		if err := sleep(ctx, 40*time.Second); err != nil {
 			return err

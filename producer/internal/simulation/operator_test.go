@@ -133,6 +133,7 @@ func (w *world) erase(d dice) {
 	var q openapi.EraseRequest
 	for offset := from; offset < to; offset++ {
 		q.Offsets = append(q.Offsets, int64(offset))
+		w.log[partition][offset].erased = true
 	}
 	w.stepf("partition %d: the offsets %v are erased", partition, q.Offsets)
 	w.noteRemoval(partition, from, to)
@@ -144,6 +145,10 @@ func (w *world) erase(d dice) {
 func (w *world) seek(d dice) {
 	r := pick(d, w.readers...)
 	partition, to := w.recentOffset(d)
+	w.seekTo(r, partition, to)
+}
+
+func (w *world) seekTo(r *reader, partition, to int) {
 	at := w.positions(r)[partition]
 	w.stepf("%s: a seek in partition %d from offset %d to %d", r.name, partition, at.next, to)
 	if to > at.next {

@@ -25,14 +25,16 @@ const (
 type record struct {
 	id, partition, key, size int
 	nature                   nature
+	byOperator               bool // The operator has appended it, so it may overtake the records of the producer.
 
 	// What the producer has said:
-	answered      bool
-	ack           producer.Ack
-	err           error
-	afterRollback bool
+	answered          bool
+	ack               producer.Ack
+	err               error
+	producerForgotten bool // The server had lost track of the producer by then.
 
 	removed bool // by a trim or an erasure
+	erased  bool
 	undone  bool // by a rollback; a retry may have stored it again
 }
 

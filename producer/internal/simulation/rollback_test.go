@@ -19,11 +19,8 @@ func (w *world) rollBack(d dice) {
 	w.stepf("the data directory is copied")
 	copied, logThen := w.copyDirectory(), slices.Clone(w.log)
 
-	for range 3 {
-		time.Sleep(d.upTo(time.Second))
-		pick(d, w.sendBurst, w.sendBurst, w.disturbNetwork, w.toggleProgram)(d.fork())
-	}
-	time.Sleep(d.upTo(2 * time.Second))
+	w.startReadLoop(d.fork())
+	pick(d, w.workAfterCopy, w.delayCommitsAfterCopy)(d.fork())
 	w.readLog()
 	w.readLetters()
 	w.killServer()
@@ -32,8 +29,8 @@ func (w *world) rollBack(d dice) {
 	w.dir = copied
 	time.Sleep(d.upTo(time.Second))
 
-	// A worker that comes back early finds its offsets out of range. One that comes back late finds other records there.
-	for _, name := range []string{serialName, poolName, transformName} {
+	// A client that comes back early finds its offsets out of range. One that comes back late finds other records there.
+	for _, name := range []string{serialName, poolName, transformName, atReadLoops} {
 		w.inject(fault{kind: lostRequests, place: name, percent: 100, symptom: reset}, d.upTo(4*time.Second))
 	}
 	w.startServer()
@@ -41,17 +38,39 @@ func (w *world) rollBack(d dice) {
 	time.Sleep(4 * time.Second)
 }
 
+// workAfterCopy fills the time that a rollback will undo with records and faults.
+func (w *world) workAfterCopy(d dice) {
+	for range 3 {
+		time.Sleep(d.upTo(time.Second))
+		pick(d, w.sendBurst, w.sendBurst, w.disturbNetwork, w.toggleProgram)(d.fork())
+	}
+	time.Sleep(d.upTo(2 * time.Second))
+}
+
+// delayCommitsAfterCopy makes the workers' commits arrive after the rollback, when other records have taken the lost
+// offsets. Only one partition gets new records, so a transaction can mix commits that are still valid with one that is not.
+func (w *world) delayCommitsAfterCopy(d dice) {
+	untilRollback := w.Lease/3 + time.Second // Each lease needs a renewal in this time.
+	w.sendToPartition(d, d.IntN(w.Partitions), 3, 10, good)
+	for _, name := range []string{serialName, poolName, transformName} {
+		w.inject(fault{kind: stall, place: name}, untilRollback+3*time.Second)
+	}
+	time.Sleep(untilRollback)
+}
+
 // noteRollback goes back to an earlier log, and returns how many records that removes.
 func (w *world) noteRollback(earlier [][]*record) (undone int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for p := range w.log {
+		w.forgotten[p] = true
+		earlier[p] = slices.Clip(earlier[p]) // New records must not overwrite those of logBeforeRollback.
 		for _, rec := range w.log[p][len(earlier[p]):] {
 			rec.undone = true
 			undone++
 		}
 	}
-	w.log, w.rolledBack = earlier, true
+	w.log, w.logBeforeRollback = earlier, w.log
 	return undone
 }
 

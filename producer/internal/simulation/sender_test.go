@@ -13,7 +13,7 @@ type outgoing struct {
 }
 
 // startSender starts the program with the producer. It has a goroutine of its own, because Send may block.
-func (w *world) startSender() {
+func (w *world) startSender(d dice) {
 	p := (&line{w: w, place: atProducer}).newProducer()
 	w.outbox = make(chan outgoing, 10_000)
 	w.background.Go(func() {
@@ -21,10 +21,12 @@ func (w *world) startSender() {
 		for {
 			select {
 			case r := <-w.outbox:
-				p.SendFunc(w.ctx, r.toSend(), func(ack producer.Ack, err error) {
-					w.callf("producer: %v has offset %d: %v", r.record, ack.Offset, err)
-					w.locked(func() { r.answered, r.ack, r.err, r.afterRollback = true, ack, err, w.rolledBack })
-				})
+				if d.percent(w.FuturePercent) {
+					future := p.Send(w.ctx, r.toSend())
+					w.background.Go(func() { w.awaitFuture(r.record, future) })
+				} else {
+					p.SendFunc(w.ctx, r.toSend(), func(ack producer.Ack, err error) { w.noteOutcome(r.record, ack, err) })
+				}
 				time.Sleep(r.pause)
 			case <-w.ctx.Done():
 				return
@@ -33,13 +35,40 @@ func (w *world) startSender() {
 	})
 }
 
-// send gives a record its id, and passes it to the producer.
+// awaitFuture waits for a record's outcome. It turns a panic into a failure, because a crash would not print the seed.
+func (w *world) awaitFuture(r *record, future producer.Future) {
+	defer func() {
+		if p := recover(); p != nil {
+			w.failf("the future of %v has panicked: %v", r, p)
+		}
+	}()
+	ack, err := future.Wait(w.ctx)
+	w.noteOutcome(r, ack, err)
+}
+
+// noteOutcome notes what the producer has reported for a record.
+func (w *world) noteOutcome(r *record, ack producer.Ack, err error) {
+	w.callf("producer: %v has offset %d: %v", r, ack.Offset, err)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if r.answered {
+		w.failf("the producer has reported a second outcome for %v", r)
+	}
+	r.answered, r.ack, r.err, r.producerForgotten = true, ack, err, w.forgotten[r.partition]
+}
+
+// register gives a new record its id.
+func (w *world) register(r *record) *record {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	r.id = len(w.records)
+	w.records = append(w.records, r)
+	return r
+}
+
+// send passes a new record to the producer.
 func (w *world) send(r *record, pause time.Duration) *record {
-	w.locked(func() {
-		r.id = len(w.records)
-		w.records = append(w.records, r)
-	})
-	w.outbox <- outgoing{r, pause}
+	w.outbox <- outgoing{w.register(r), pause}
 	return r
 }
 
@@ -48,6 +77,14 @@ func (w *world) sendGood(count, size int) {
 	w.stepf("the producer sends %d good records of %d bytes", count, size)
 	for i := range count {
 		w.send(&record{nature: good, partition: i % w.Partitions, key: i % w.Keys, size: size}, 0)
+	}
+}
+
+// sendToPartition sends records of one size to one partition at once. Each has one of the given natures.
+func (w *world) sendToPartition(d dice, partition, count, size int, natures ...nature) {
+	w.stepf("the producer sends %d records of %d bytes to partition %d, each one of %v", count, size, partition, natures)
+	for range count {
+		w.send(&record{nature: pick(d, natures...), partition: partition, key: d.IntN(w.Keys), size: size}, 0)
 	}
 }
 

@@ -49,7 +49,7 @@ func (w *world) startServer() {
 		PushGuard: push.Guard{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}, Dial: target.Dial},
 	})
 	w.must(err)
-	st, err := bolt.Open(w.dir, bolt.Options{DiskReserve: -1})
+	st, err := bolt.Open(w.dir, bolt.Options{DiskReserve: -1, MaxTombstones: 1}) // forgetProducer relies on this limit.
 	w.must(err)
 	p := &process{
 		Server:    s,

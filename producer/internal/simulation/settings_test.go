@@ -3,7 +3,7 @@ package simulation
 import "time"
 
 const (
-	// sizeLimit is the size of the largest request that the proxy takes, or else of the largest batch of the input topic.
+	// sizeLimit is the size of the largest request that the proxy takes, or else of the largest batch of input or results.
 	sizeLimit = 16 << 10
 	// never is a timeout that no run reaches.
 	never = 12 * time.Hour
@@ -23,6 +23,8 @@ type settings struct {
 	BatchBytes      int
 	InFlight        int
 	DeliveryTimeout time.Duration
+	FuturePercent   int           // This share of the records is sent with a future, and the rest with a callback.
+	ProducerExpiry  time.Duration // The input topic expires a producer that has been idle for this long.
 }
 
 func chooseSettings(d dice) settings {
@@ -38,6 +40,8 @@ func chooseSettings(d dice) settings {
 		InFlight:        pick(d, 1, 5, 5),
 		DeliveryTimeout: pick(d, 35*time.Second, never, never),
 		KeysExpire:      d.percent(30),
+		FuturePercent:   pick(d, 0, 50, 50, 100),
+		ProducerExpiry:  pick(d, 2*time.Second, never, never),
 	}
 }
 

@@ -19,6 +19,7 @@ var stormSteps = slices.Concat(
 	slices.Repeat([]step{(*world).disturbNetwork}, 4),
 	slices.Repeat([]step{(*world).disturbEngine}, 3),
 	slices.Repeat([]step{(*world).toggleProgram}, 2),
+	[]step{(*world).faultsAtBatch, (*world).faultsAtLease, (*world).startReadLoop},
 	[]step{(*world).stallAmidLetters, (*world).restartServer, (*world).updatePush, (*world).seek, (*world).trim, (*world).erase},
 )
 
@@ -52,7 +53,7 @@ func (w *world) sendBurst(d dice) {
 }
 
 func (w *world) disturbNetwork(d dice) {
-	place := pick(d, atNetwork, atNetwork, atNetwork, atProducer, serialName, poolName, transformName)
+	place := pick(d, atNetwork, atNetwork, atNetwork, atProducer, atReadLoops, serialName, poolName, transformName)
 	w.disturb(d, place, w.Lease, pick(d, lateRequests, lateAnswers, slowWrites, stall, lostRequests, lostAnswers, thinLine))
 }
 
@@ -130,6 +131,7 @@ func (w *world) settle() {
 		}
 	}
 	w.await(limit, "without faults", w.workLeft)
+	w.awaitReadLoops()
 }
 
 // workLeft describes some work that is not done, or returns "".

@@ -37,20 +37,23 @@ type world struct {
 	programs []*program     // of all workers
 	stopping sync.WaitGroup // the programs that have been told to stop
 
+	readLoops         []*readLoop
+	logBeforeRollback [][]*record // It is nil unless the server has been rolled back.
+
 	// mu guards the rest, and what other goroutines change in records and readers. Nobody waits while holding it: the clock of a
 	// bubble stands still while a goroutine waits for a mutex.
-	mu         sync.Mutex
-	records    []*record     // by id, which is the order of their sends
-	log        [][]*record   // by partition and offset, including what was trimmed or erased; see readLog
-	events     int           // numbers the starts and ends of calls, many of which have the same time
-	stuckFor   time.Duration // how long a call with a stuck record takes to fail; 0: it succeeds
-	rolledBack bool
+	mu        sync.Mutex
+	records   []*record     // by id, which is the order of their sends
+	log       [][]*record   // by partition and offset, including what was trimmed or erased; see readLog
+	events    int           // numbers the starts and ends of calls, many of which have the same time
+	stuckFor  time.Duration // how long a call with a stuck record takes to fail; 0: it succeeds
+	forgotten []bool        // by partition: the server has lost track of the producer, in a rollback or with its tombstone
 }
 
 func newWorld(t *testing.T, r *report, d dice) *world {
 	w := &world{settings: chooseSettings(d), report: r, t: t, dir: t.TempDir(), faults: newFaults(d.fork())}
 	w.ctx, w.cancel = context.WithCancel(t.Context())
-	w.log = make([][]*record, w.Partitions)
+	w.log, w.forgotten = make([][]*record, w.Partitions), make([]bool, w.Partitions)
 	w.stepf("%+v", w.settings)
 	for _, name := range []string{pushName, serialName, poolName, transformName} {
 		w.addReader(name, d.fork())
@@ -60,17 +63,19 @@ func newWorld(t *testing.T, r *report, d dice) *world {
 }
 
 // open starts the server and its clients.
-func (w *world) open() {
+func (w *world) open(d dice) {
 	w.startServer()
 	var err error
 	w.operator, err = producer.NewClient(serverURL, producer.WithTransport(operatorLine{w}))
 	w.must(err)
 
 	input := openapi.CreateTopicRequest{Name: inputTopic, Partitions: &w.Partitions}
+	input.ProducerExpiryMs = new(w.ProducerExpiry.Milliseconds())
+	results := openapi.CreateTopicRequest{Name: resultTopic}
 	if !w.ProxyLimit {
-		input.MaxBatchBytes = new(int64(sizeLimit))
+		input.MaxBatchBytes, results.MaxBatchBytes = new(int64(sizeLimit)), new(int64(sizeLimit))
 	}
-	topics := []openapi.CreateTopicRequest{input, {Name: resultTopic}}
+	topics := []openapi.CreateTopicRequest{input, results}
 	for _, r := range w.readers {
 		topics = append(topics, openapi.CreateTopicRequest{Name: r.letterTopic()})
 	}
@@ -79,7 +84,7 @@ func (w *world) open() {
 		w.must(err)
 	}
 	w.createPush()
-	w.startSender()
+	w.startSender(d)
 	w.startPrograms()
 }
 
