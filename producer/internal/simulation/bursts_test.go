@@ -32,8 +32,14 @@ func (w *world) faultsAtLease(d dice) {
 		w.readLog()
 		w.seekTo(r, partition, max(w.positions(r)[partition].next-pick(d, 1, 1, 3, 10), 0))
 	}
+	rewindWhenOverdue := func(d dice) {
+		time.Sleep(w.Lease * 2 / 3)
+		rewind(d)
+	}
 	outlastLease := func(dice) { time.Sleep(w.Lease) }
-	w.injectBurst(d, r.name, send, send, rewind, rewind, outlastLease, w.restartServer)
+	w.sendToPartition(d, partition, 1, 10, good) // A worker claims a partition only if it has records.
+	time.Sleep(time.Second)
+	w.injectBurst(d, r.name, send, send, rewind, rewindWhenOverdue, rewindWhenOverdue, outlastLease, w.restartServer)
 }
 
 // injectBurst injects different faults at one place, each directly after the other, so that no retry succeeds in between.

@@ -13,14 +13,17 @@ import (
 // rollBack restarts the server on an earlier copy of its directory, while the producer and the workers go on. The records
 // since the copy are gone, but no new one may be lost or skipped.
 func (w *world) rollBack(d dice) {
-	w.sendBurst(d)
-	time.Sleep(d.upTo(3 * time.Second))
+	beforeCopy, afterCopy := w.workBeforeCopy, w.workAfterCopy
+	if d.percent(50) {
+		beforeCopy, afterCopy = w.delayCommitsBeforeCopy, w.delayCommitsAfterCopy
+	}
+	beforeCopy(d.fork())
 	w.readLog()
 	w.stepf("the data directory is copied")
 	copied, logThen := w.copyDirectory(), slices.Clone(w.log)
 
 	w.startReadLoop(d.fork())
-	pick(d, w.workAfterCopy, w.delayCommitsAfterCopy)(d.fork())
+	afterCopy(d.fork())
 	w.readLog()
 	w.readLetters()
 	w.killServer()
@@ -38,6 +41,12 @@ func (w *world) rollBack(d dice) {
 	time.Sleep(4 * time.Second)
 }
 
+// workBeforeCopy lets the copy catch the clients at a random point of their work.
+func (w *world) workBeforeCopy(d dice) {
+	w.sendBurst(d)
+	time.Sleep(d.upTo(3 * time.Second))
+}
+
 // workAfterCopy fills the time that a rollback will undo with records and faults.
 func (w *world) workAfterCopy(d dice) {
 	for range 3 {
@@ -47,15 +56,32 @@ func (w *world) workAfterCopy(d dice) {
 	time.Sleep(d.upTo(2 * time.Second))
 }
 
+// delayCommitsBeforeCopy lets the copy have the workers' leases and records, but not the results and dead letters for
+// those records. No cursor reveals that loss.
+func (w *world) delayCommitsBeforeCopy(d dice) {
+	w.sendGood(w.Partitions, 10)
+	time.Sleep(time.Second)
+	w.stallWorkers(400 * time.Millisecond)
+	for partition := range w.Partitions {
+		w.sendToPartition(d, partition, 1, 10, good, good, poison)
+	}
+	time.Sleep(300 * time.Millisecond)
+}
+
 // delayCommitsAfterCopy makes the workers' commits arrive after the rollback, when other records have taken the lost
 // offsets. Only one partition gets new records, so a transaction can mix commits that are still valid with one that is not.
 func (w *world) delayCommitsAfterCopy(d dice) {
+	time.Sleep(time.Second)                  // The commits that were delayed before the copy arrive.
 	untilRollback := w.Lease/3 + time.Second // Each lease needs a renewal in this time.
 	w.sendToPartition(d, d.IntN(w.Partitions), 3, 10, good)
-	for _, name := range []string{serialName, poolName, transformName} {
-		w.inject(fault{kind: stall, place: name}, untilRollback+3*time.Second)
-	}
+	w.stallWorkers(untilRollback + 3*time.Second)
 	time.Sleep(untilRollback)
+}
+
+func (w *world) stallWorkers(lasts time.Duration) {
+	for _, name := range []string{serialName, poolName, transformName} {
+		w.inject(fault{kind: stall, place: name}, lasts)
+	}
 }
 
 // noteRollback goes back to an earlier log, and returns how many records that removes.
