@@ -42,16 +42,19 @@ var damagedBatches = map[string][]string{
 	"not valid JSON": {
 		`{"pid":,"epoch":0,"baseSeq":0,"records":[{"value":"a"}]}`,
 		`{"pid":${PID},"epoch":0,"baseSeq":${SEQ},"records":[{"value":"a"}]}`,
-		`{"records":}`,
+		"// An example\n" + intactBatch,
+		"```json\n" + intactBatch + "\n```",
 		`{"records":$RECORDS}`,
 		`{"topic":"t","records":[{"value":"a"},]}`,
 		"\ufeff{\r\n  \"records\": [\r\n    {\"value\": 1},\r\n  ]\r\n}",
 		`{\"records\":[{\"value\":1}]}`,
 		`{"records":[` + strings.Repeat(`{"value":1},`, sniffBytes),
 	},
-	"something follows": {intactBatch + "\n" + intactBatch},
-	"UTF-16":            {"\xff\xfe" + strings.Join(strings.Split(intactBatch, ""), "\x00") + "\x00"},
-	"encoded twice":     {`"{\"records\":[{\"value\":1}]}"`},
+	"trailing comma":       {`{"records":[{"value":1},]}`, `{"records":[{"value":1}],}`},
+	"empty shell variable": {`{"records":}`, `{"records":[{"value":}]}`},
+	"something follows":    {intactBatch + "\n" + intactBatch},
+	"UTF-16":               {"\xff\xfe" + strings.Join(strings.Split(intactBatch, ""), "\x00") + "\x00"},
+	"encoded twice":        {`"{\"records\":[{\"value\":1}]}"`},
 }
 
 func TestDamagedBatchesAreRefused(t *testing.T) {
