@@ -79,7 +79,7 @@ test("a hidden tab disconnects between polls, and streams again as soon as it is
   const feed = startFeed(t, true);
   await feed.send(sample + status);
   await feed.wait(10);
-  assert.equal(feed.requests[1].headers.get("Last-Event-ID"), "a-1");
+  assert.equal(feed.requests[1].headers["Last-Event-ID"], "a-1");
   await feed.send(sample + status);
   document.hidden = false;
   document.dispatchEvent(new Event("visibilitychange"));

@@ -48,9 +48,9 @@ export async function follow(listener) {
   }
 
   for (;;) {
-    const headers = new Headers(/** @type {Record<string, string>} */ (credentials()));
+    const headers = /** @type {Record<string, string>} */ (credentials());
     if (lastEventID !== "") {
-      headers.set("Last-Event-ID", lastEventID);
+      headers["Last-Event-ID"] = lastEventID;
     }
     const outcome = await fetchWithIdleTimeout(`${root}/events`, { headers, cache: "no-store" }, idleTimeoutMs, read).catch(() => "broken");
     if (outcome !== "polled") {
