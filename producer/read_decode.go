@@ -12,8 +12,6 @@ import (
 // timestampLayout is how the server writes the time of a record in JSON.
 const timestampLayout = "2006-01-02T15:04:05.000Z"
 
-var formatOfForm = [...]Format{batch.FormBytes: FormatBytes, batch.FormText: FormatText, batch.FormJSON: FormatJSON}
-
 // A batchDecoder turns the stored batches of one page into the records that [ParseRecord] would make of the server's JSON.
 type batchDecoder struct {
 	topic     string
@@ -42,10 +40,20 @@ func (d *batchDecoder) yieldRecords(batches []StoredBatch, from int64, yield fun
 			if _, err = reader.Next(&record); err != nil || out.Offset < from {
 				continue
 			}
-			d.convert(&out, &record, b.AppendedAt)
+			// The fields are set here and not through a pointer, because writes to a local variable need no write barrier.
+			out.Key, out.KeyFormat = record.Key, formatOf(record.Key, record.KeyForm)
+			out.Value, out.ValueFormat = record.Value, formatOf(record.Value, record.ValueForm)
+			if record.ValueForm == batch.FormRaw {
+				out.Value, out.ValueFormat = d.rawValue(&record)
+			}
+			out.Headers = append([]Header(nil), record.Headers...)
+			out.ContentType, out.Timestamp = record.ContentType, b.AppendedAt
+			if record.Timestamp != batch.NoTimestamp {
+				out.Timestamp = time.UnixMilli(record.Timestamp).UTC()
+			}
 			if !d.scan {
 				out.Key, out.Value = copyBytes(out.Key), copyBytes(out.Value)
-				d.addJSON(&out)
+				out.JSON, out.Partition = d.toJSON(&out)
 			}
 			if !yield(out, nil) {
 				return false
@@ -60,28 +68,27 @@ func (d *batchDecoder) yieldRecords(batches []StoredBatch, from int64, yield fun
 	return true
 }
 
-// convert overwrites the content of out with that of a decoded record. The key and the value still point into the page.
-func (d *batchDecoder) convert(out *Stored, r *batch.Record, appendedAt time.Time) {
-	out.Key, out.Value, out.ContentType, out.Timestamp = r.Key, r.Value, r.ContentType, appendedAt
-	out.Headers = append([]Header(nil), r.Headers...)
-	if r.Timestamp != batch.NoTimestamp {
-		out.Timestamp = time.UnixMilli(r.Timestamp).UTC()
+// formatOf returns the format of a key or value. A missing one has FormatAuto.
+func formatOf(content []byte, form batch.Form) Format {
+	switch {
+	case content == nil:
+		return FormatAuto
+	case form == batch.FormText:
+		return FormatText
+	case form == batch.FormJSON:
+		return FormatJSON
 	}
-	valueForm := r.ValueForm
-	if valueForm == batch.FormRaw {
-		if r.ContentType != d.contentType {
-			d.contentType = r.ContentType
-			d.mediaType, _ = batch.ParseMediaType(r.ContentType) // A body with a malformed type is read as bytes.
-		}
-		valueForm, out.Value = d.mediaType.ReadForm(r.Value, ValidJSON)
+	return FormatBytes
+}
+
+// rawValue returns the value of a record that was stored as a raw body, and the format that its media type gives it.
+func (d *batchDecoder) rawValue(r *batch.Record) ([]byte, Format) {
+	if r.ContentType != d.contentType {
+		d.contentType = r.ContentType
+		d.mediaType, _ = batch.ParseMediaType(r.ContentType) // A body with a malformed type is read as bytes.
 	}
-	out.KeyFormat, out.ValueFormat = FormatAuto, FormatAuto
-	if r.Key != nil {
-		out.KeyFormat = formatOfForm[r.KeyForm]
-	}
-	if r.Value != nil {
-		out.ValueFormat = formatOfForm[valueForm]
-	}
+	form, value := d.mediaType.ReadForm(r.Value, ValidJSON)
+	return value, formatOf(value, form)
 }
 
 // copyBytes is like bytes.Clone, which is slower for short slices because it goes through append.
@@ -94,10 +101,10 @@ func copyBytes(b []byte) []byte {
 	return copied
 }
 
-// addJSON sets out.JSON to what the server would have sent for the record.
-func (d *batchDecoder) addJSON(out *Stored) {
-	if !out.Timestamp.Equal(d.timestamp) {
-		d.timestamp, d.timestampText = out.Timestamp, out.Timestamp.Format(timestampLayout)
+// toJSON returns what the server would have sent for a record, and a copy of the partition number for that record.
+func (d *batchDecoder) toJSON(r *Stored) (_ *openapi.StoredRecord, partition *int) {
+	if !r.Timestamp.Equal(d.timestamp) {
+		d.timestamp, d.timestampText = r.Timestamp, r.Timestamp.Format(timestampLayout)
 	}
 	// Read spends most of its time allocating, so the targets of three pointers share one allocation.
 	fields := new(struct {
@@ -106,32 +113,32 @@ func (d *batchDecoder) addJSON(out *Stored) {
 		partition int
 	})
 	j := &fields.json
-	fields.partition, j.Offset, j.Timestamp, j.Headers = d.partition, out.Offset, d.timestampText, []openapi.Header{}
-	out.JSON, out.Partition = j, &fields.partition
-	if len(out.Headers) > 0 {
-		j.Headers = make([]openapi.Header, len(out.Headers))
-		for i, h := range out.Headers {
+	fields.partition, j.Offset, j.Timestamp, j.Headers = d.partition, r.Offset, d.timestampText, []openapi.Header{}
+	if len(r.Headers) > 0 {
+		j.Headers = make([]openapi.Header, len(r.Headers))
+		for i, h := range r.Headers {
 			j.Headers[i] = openapi.Header(h)
 		}
 	}
-	if out.ContentType != "" {
-		j.ContentType = new(out.ContentType)
+	if r.ContentType != "" {
+		j.ContentType = new(r.ContentType)
 	}
-	if out.KeyFormat == FormatText {
-		j.Key = new(string(out.Key))
-	} else if out.Key != nil {
-		j.KeyBase64 = new(d.encodeBase64(out.Key))
+	if r.KeyFormat == FormatText {
+		j.Key = new(string(r.Key))
+	} else if r.Key != nil {
+		j.KeyBase64 = new(d.encodeBase64(r.Key))
 	}
-	switch out.ValueFormat {
+	switch r.ValueFormat {
 	case FormatJSON:
-		j.Value = out.Value
+		j.Value = r.Value
 	case FormatText:
-		fields.value, j.ValueText = string(out.Value), &fields.value
+		fields.value, j.ValueText = string(r.Value), &fields.value
 	case FormatBytes:
-		fields.value, j.ValueBase64 = d.encodeBase64(out.Value), &fields.value
+		fields.value, j.ValueBase64 = d.encodeBase64(r.Value), &fields.value
 	case FormatAuto: // The record is a tombstone.
 		j.Value = []byte("null")
 	}
+	return j, &fields.partition
 }
 
 func (d *batchDecoder) encodeBase64(b []byte) string {
