@@ -95,7 +95,7 @@ class ReaderTest(RollbackCase):
         self.append(topic, ["lost"] * 3, partition=1)
 
         def short_pages(request):
-            request.url = request.url.copy_set_param("limit", 2)
+            request.url = request.url.copy_set_param("limit", 1)
             return forward(request)
 
         cursor = cursor_after(self.through(short_pages), topic, 1, f"{start}~1.2~~{cursor_after(self.log, topic, 7)}")
