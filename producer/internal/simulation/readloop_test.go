@@ -54,7 +54,7 @@ func (w *world) startReadLoop(d dice) {
 // change to the client's rule for switching could leave that path untested.
 func (w *world) readBacklog(d dice) {
 	l := w.addReadLoop(readLoopSettings{Partition: d.IntN(w.Partitions), Scan: d.percent(50)})
-	w.awaitReadLoops()
+	w.settle()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(l.seen) > 5*pageRecords && l.batchPages == 0 {

@@ -132,6 +132,8 @@ func (w *world) settle() {
 	}
 	w.await(limit, "without faults", w.workLeft)
 	w.awaitReadLoops()
+	// A batch that the producer had given up while it was in flight may have been stored in the meantime.
+	w.await(limit+time.Duration(len(w.records))*recordTime, "without faults", w.workLeft)
 }
 
 // workLeft describes some work that is not done, or returns "".

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/webhook/push"
 )
 
@@ -33,6 +34,10 @@ func (w *world) workWithSlowWrites(d dice) {
 // timeout. Batches that are sent side by side time each other out.
 func (w *world) workOnThinLine(dice) {
 	const batches, recordsEach = 12, 4
+	// A producer that expired during each upload would send its batches several times, which the time limit does not cover.
+	noExpiry := openapi.TopicConfig{ProducerExpiryMs: new(never.Milliseconds())}
+	_, err := w.operator.UpdateTopic(w.ctx, inputTopic, openapi.PutTopicRequest{TopicConfig: noExpiry}, nil)
+	w.must(err)
 	batchBytes, batchTime := min(w.BatchBytes, sizeLimit), w.RequestTimeout/3
 	w.inject(fault{kind: thinLine, place: atProducer, rate: int(float64(batchBytes) / batchTime.Seconds())}, never)
 	w.sendGood(batches*recordsEach, batchBytes/(recordsEach+1))
