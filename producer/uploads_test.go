@@ -32,3 +32,25 @@ func TestMissingResponsesHoldUpNoOtherPartition(t *testing.T) {
 		}
 	})
 }
+
+// On a slow link, a smaller batch would overtake the large one ahead of it, be refused, and have to be sent again.
+func TestLargeBatchesArePipelinedOnlyAfterPromptResponses(t *testing.T) {
+	for latency, want := range map[time.Duration]int{10 * time.Second: 1, time.Second: 3} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.decide(func(request) fate { return fate{late: latency} })
+			p := w.producer()
+			defer closeProducer(t, p)
+			large := rec(strings.Repeat("x", 200_000))
+			for offset := range int64(3) {
+				wantOffset(t, p.Send(t.Context(), large), offset, false)
+			}
+			for range 3 {
+				p.Send(t.Context(), large)
+			}
+			time.Sleep(latency / 2)
+			if got := w.count("append") - 3; got != want {
+				t.Errorf("with responses after %v, %d batches are in flight, want %d", latency, got, want)
+			}
+		})
+	}
+}

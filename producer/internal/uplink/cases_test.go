@@ -59,7 +59,7 @@ func (r *caseRunner) check(t *testing.T, s step) {
 	t.Helper()
 	time.Sleep(time.Duration(s.After) * time.Second)
 	if s.Call == "canSpare" {
-		if got := r.limiter.CanSpare(s.Bytes); got != s.Want {
+		if got := r.limiter.CanSpare(s.Bytes, 0); got != s.Want {
 			t.Fatalf("%+v: got %t", s, got)
 		}
 		return

@@ -71,7 +71,7 @@ export class Uplink {
             const response = await send();
             budget.lastSuccess = performance.now();
             this.#timedOut.delete(key);
-            if (performance.now() - started < silenceMs / 4) {
+            if (performance.now() - started < silenceMs / 6) {
                 budget.promptBytes += bytes;
                 budget.limit += 2 * bytes;
             }

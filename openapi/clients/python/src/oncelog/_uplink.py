@@ -98,7 +98,7 @@ class Uplink:
         if succeeded:
             budget.last_success = time.monotonic()
             self._timed_out.discard((upload.path, upload.size))
-            if took < self._timeout / 4:
+            if took < self._timeout / 6:
                 budget.prompt_bytes += upload.size
                 budget.limit += 2 * upload.size
         elif took >= self._timeout / 2 and budget.prompt_bytes - upload.prompt_bytes_at_start < upload.size:

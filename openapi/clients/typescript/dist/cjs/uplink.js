@@ -74,7 +74,7 @@ class Uplink {
             const response = await send();
             budget.lastSuccess = performance.now();
             this.#timedOut.delete(key);
-            if (performance.now() - started < exchange_js_1.silenceMs / 4) {
+            if (performance.now() - started < exchange_js_1.silenceMs / 6) {
                 budget.promptBytes += bytes;
                 budget.limit += 2 * bytes;
             }
