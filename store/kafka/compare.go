@@ -8,62 +8,62 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// compare fails if the original of a duplicate has another payload, because Kafka does not compare them. An original
+// checkDuplicatePayload fails if the original of a duplicate has another payload, because Kafka does not compare them. An original
 // that was deleted, or that this server may not read, counts as the same.
 //
 // Where the broker sets the timestamps, each batch looks like a duplicate. If the topic's settings could not tell
 // that, the stored batch does, and compare corrects the ack.
-func (s *Store) compare(ctx context.Context, at *attempt, anyPayload bool, ack *store.Ack) error {
-	if anyPayload && at.topic.unread == nil {
+func (s *Store) checkDuplicatePayload(ctx context.Context, pending *pendingAppend, anyPayload bool, ack *store.Ack) error {
+	if anyPayload && pending.topic.configErr == nil {
 		return nil
 	}
-	found, err := s.match(ctx, &at.Batch, at.Partition, ack.BaseOffset)
+	found, err := s.compareWithStoredBatch(ctx, &pending.Batch, pending.Partition, ack.BaseOffset)
 	switch {
 	case err != nil:
-		return optional(err)
+		return ignoreUnauthorized(err)
 	case found.same || anyPayload:
 		ack.Duplicate = !found.same || !found.brokerTime
 		return nil
-	case at.Producer == nil:
-		return keyReused(at.Partition, ack.BaseOffset)
+	case pending.Producer == nil:
+		return newKeyReusedError(pending.Partition, ack.BaseOffset)
 	}
 	original := sequence.Remembered{BaseOffset: ack.BaseOffset}
-	return store.Refusal(&sequence.State{}, sequence.Verdict{Kind: sequence.Reused, Original: original}, at.Attempt())
+	return store.Refusal(&sequence.State{}, sequence.Verdict{Kind: sequence.Reused, Original: original}, pending.Attempt())
 }
 
-// rewritten reports whether the records at an offset are those of an append with another digest, because its JSON is
+// matchesStoredRecords reports whether the records at an offset are those of an append with another digest, because its JSON is
 // written differently. Their number must be the same. Deleted records are not the same.
-func (s *Store) rewritten(ctx context.Context, a *store.Append, partition int, offset int64) (bool, error) {
-	found, err := s.match(ctx, &a.Batch, store.Partition{Topic: a.Partition.Topic, Number: partition}, offset)
-	return found.same && found.whole, err
+func (s *Store) matchesStoredRecords(ctx context.Context, a *store.Append, partition int, offset int64) (bool, error) {
+	found, err := s.compareWithStoredBatch(ctx, &a.Batch, store.Partition{Topic: a.Partition.Topic, Number: partition}, offset)
+	return found.same && found.complete, err
 }
 
-// likeness is how a stored batch compares with another one.
-type likeness struct {
+// batchComparison is how a stored batch compares with another one.
+type batchComparison struct {
 	same       bool // the records that are left of it are the same
-	whole      bool // all are left
+	complete   bool // all are left
 	brokerTime bool // the broker has set its timestamps
 }
 
-// match compares b with the batch at an offset.
-func (s *Store) match(ctx context.Context, b *batch.Batch, p store.Partition, offset int64) (out likeness, err error) {
-	err = s.atLeader(ctx, p, func(ctx context.Context, l leader) error {
-		pass, err := l.forLargeAnswer(ctx)
+// compareWithStoredBatch compares b with the batch at an offset.
+func (s *Store) compareWithStoredBatch(ctx context.Context, b *batch.Batch, p store.Partition, offset int64) (out batchComparison, err error) {
+	err = s.withLeader(ctx, p, func(ctx context.Context, l partitionLeader) error {
+		permit, err := l.acquireLargeResponsePermit(ctx)
 		if err != nil {
 			return err
 		}
-		defer pass.Leave()
-		got, err := l.fetchFrom(ctx, offset, 1, replicated) // it may come after an open transaction
+		defer permit.Leave()
+		got, err := l.fetchFrom(ctx, offset, 1, highWatermark) // it may come after an open transaction
 		if code := store.CodeOf(err); err != nil && code != store.CodeRecordsTrimmed && code != store.CodeOffsetOutOfRange {
 			return err
 		}
 		last := int(b.Count) - 1
-		out = likeness{
+		out = batchComparison{
 			same:       sameRecords(b, got.records, offset),
-			whole:      last < len(got.records) && got.records[last].Offset == offset+int64(last),
+			complete:   last < len(got.records) && got.records[last].Offset == offset+int64(last),
 			brokerTime: len(got.records) > 0 && got.records[0].Attrs.TimestampType() == 1,
 		}
 		return nil
 	})
-	return out, outcome(err, true)
+	return out, unconfirmedIfUncertain(err, true)
 }

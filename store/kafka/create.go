@@ -23,43 +23,43 @@ func (s *Store) CreateTopic(ctx context.Context, name string, partitions int, c 
 	if err := store.CheckTopic(partitions, c); err != nil {
 		return store.Topic{}, err
 	}
-	if err := cmp.Or(store.CheckName("/name", name), checkNotReserved(name), checkNoStream(&c), s.checkSettings(&c), stillMay(store.Behalf(ctx))); err != nil {
+	if err := cmp.Or(store.CheckName("/name", name), rejectReservedTopicName(name), rejectStreamSettings(&c), s.rejectClusterWideOverrides(&c), recheckPermission(store.Behalf(ctx))); err != nil {
 		return store.Topic{}, err
 	}
 	values := map[string]*string{timestampType: new("CreateTime")}
 	var dispensable []string
-	for _, of := range topicSettings {
-		value := *of.member(&c)
-		values[of.name] = new(strconv.FormatInt(value, 10))
-		if (of.name == segmentBytes || of.name == segmentMs) && value == *of.member(&s.defaults) {
-			dispensable = append(dispensable, of.name)
+	for _, setting := range kafkaTopicConfigs {
+		value := *setting.field(&c)
+		values[setting.name] = new(strconv.FormatInt(value, 10))
+		if (setting.name == segmentBytes || setting.name == segmentMs) && value == *setting.field(&s.defaults) {
+			dispensable = append(dispensable, setting.name)
 		}
 	}
-	err := s.create(ctx, name, partitions, values, dispensable)
-	if s.isBeingCreated(ctx, name, err) {
-		return store.Topic{}, unconfirmed(nil)
+	err := s.createKafkaTopic(ctx, name, partitions, values, dispensable)
+	if s.isTopicBeingCreated(ctx, name, err) {
+		return store.Topic{}, newUnconfirmedError(nil)
 	}
 	if err != nil {
 		return store.Topic{}, err
 	}
-	return s.awaitChange(ctx, name, partitions)
+	return s.awaitAcceptedTopicChange(ctx, name, partitions)
 }
 
-// isBeingCreated reports whether the controller has refused a topic as existing, although the brokers do not know it yet.
+// isTopicBeingCreated reports whether the controller has refused a topic as existing, although the brokers do not know it yet.
 // That happens to the retry of a request that has timed out. A name that collides with another gets the same error.
-func (s *Store) isBeingCreated(ctx context.Context, name string, refusal error) bool {
+func (s *Store) isTopicBeingCreated(ctx context.Context, name string, refusal error) bool {
 	if e, _ := errors.AsType[*store.Error](refusal); e == nil || e.Code != store.CodeTopicExists || strings.Contains(e.Err.Error(), " collides ") {
 		return false
 	}
-	_, err := s.topic(ctx, name, 0)
+	_, err := s.lookupTopic(ctx, name, 0)
 	if store.CodeOf(err) == store.CodeUnknownTopic {
-		_, err = s.awaitTopic(ctx, name, 1)
+		_, err = s.awaitTopicPropagation(ctx, name, 1)
 	}
 	return store.CodeOf(err) == store.CodeUnknownTopic
 }
 
-// checkNoStream refuses the settings that only engines with [store.Streams] have.
-func checkNoStream(c *store.Config) error {
+// rejectStreamSettings refuses the settings that only engines with [store.Streams] have.
+func rejectStreamSettings(c *store.Config) error {
 	switch {
 	case c.ExpireAfterMs != 0:
 		return store.Errorf(store.CodeUnsupported, "the topics of a Kafka cluster cannot expire; expireAfterMs must be 0")
@@ -69,10 +69,10 @@ func checkNoStream(c *store.Config) error {
 	return nil
 }
 
-// create asks the cluster for a topic with as many replicas as possible, up to maxReplicas. Managed services forbid or
+// createKafkaTopic asks the cluster for a topic with as many replicas as possible, up to maxReplicas. Managed services forbid or
 // limit some settings, and tell that only by refusing them. So after a refusal, it leaves out the dispensable ones, one by one.
-func (s *Store) create(ctx context.Context, name string, partitions int, values map[string]*string, dispensable []string) error {
-	values[minInSync] = new("2")
+func (s *Store) createKafkaTopic(ctx context.Context, name string, partitions int, values map[string]*string, dispensable []string) error {
+	values[minInSyncReplicas] = new("2")
 	for replicas := int16(maxReplicas); ; { // a broker that is down counts
 		created, err := s.admin.CreateTopic(context.WithoutCancel(ctx), int32(partitions), replicas, values, name)
 		badSetting := errors.Is(err, kerr.PolicyViolation) || errors.Is(err, kerr.InvalidConfig) || errors.Is(err, kerr.InvalidRequest)
@@ -80,16 +80,16 @@ func (s *Store) create(ctx context.Context, name string, partitions int, values 
 		switch {
 		case errors.Is(err, kerr.InvalidReplicationFactor) && replicas > 1:
 			replicas--
-			delete(values, minInSync)
+			delete(values, minInSyncReplicas)
 		case badSetting && len(dispensable) > 0:
 			i := max(0, slices.IndexFunc(dispensable, named))
 			delete(values, dispensable[i])
 			dispensable = slices.Delete(dispensable, i, i+1)
-		case badSetting && named(minInSync) && values[minInSync] != nil:
-			s.log.WarnContext(ctx, "the cluster does not let a topic set "+minInSync+"; make sure that its own value is at least 2", slog.String("topic", name))
-			delete(values, minInSync)
+		case badSetting && named(minInSyncReplicas) && values[minInSyncReplicas] != nil:
+			s.log.WarnContext(ctx, "the cluster does not let a topic set "+minInSyncReplicas+"; make sure that its own value is at least 2", slog.String("topic", name))
+			delete(values, minInSyncReplicas)
 		default:
-			return outcome(refused(onTopic("Create", name).explain(err), created.ErrMessage), maybeStored(err))
+			return unconfirmedIfUncertain(toStoreError(topicACL("Create", name).explainDenial(err), created.ErrMessage), mayHaveBeenStored(err))
 		}
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// refusals are the errors of brokers that a client can act on.
-var refusals = map[*kerr.Error]struct {
+// brokerErrorMapping are the errors of brokers that a client can act on.
+var brokerErrorMapping = map[*kerr.Error]struct {
 	code   store.Code
 	detail string
 }{
@@ -40,50 +40,50 @@ var refusals = map[*kerr.Error]struct {
 	kerr.ThrottlingQuotaExceeded:            {store.CodeOverloaded, "a quota of the cluster is exceeded"},
 }
 
-// notStored are the errors of brokers that have not stored the batch, but another one could.
-var notStored = []*kerr.Error{
+// notStoredErrors are the errors of brokers that have not stored the batch, but another one could.
+var notStoredErrors = []*kerr.Error{
 	kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.LeaderNotAvailable, kerr.NotLeaderForPartition,
 	kerr.NotEnoughReplicas, kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch,
 }
 
-// transient reports whether the same request can succeed later.
-func transient(err error) bool {
+// isRetriable reports whether the same request can succeed later.
+func isRetriable(err error) bool {
 	e, ok := errors.AsType[*kerr.Error](err)
 	return !ok || e.Retriable || e == kerr.ConcurrentTransactions
 }
 
-// noSuchTopic reports whether a broker has said that it does not know a topic.
-func noSuchTopic(err error) bool {
+// isUnknownTopic reports whether a broker has said that it does not know a topic.
+func isUnknownTopic(err error) bool {
 	return errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID)
 }
 
-// maybeStored reports whether a batch may be stored although the request has failed.
-func maybeStored(err error) bool {
+// mayHaveBeenStored reports whether a batch may be stored although the request has failed.
+func mayHaveBeenStored(err error) bool {
 	e, _ := errors.AsType[*kerr.Error](err)
 	op, ok := errors.AsType[*net.OpError](err)
-	return transient(err) && !slices.Contains(notStored, e) && !(ok && op.Op == "dial")
+	return isRetriable(err) && !slices.Contains(notStoredErrors, e) && !(ok && op.Op == "dial")
 }
 
-// refused converts an error of a broker or of the connection. message is from the broker. The code is
+// toStoreError converts an error of a broker or of the connection. message is from the broker. The code is
 // CodeNotReady if the same request can succeed later. Converted errors do not change.
-func refused(err error, message string) error {
-	if _, ok := errors.AsType[*store.Error](err); ok || errors.Is(err, errDenied) || err == nil || errors.Is(err, context.Canceled) || errors.Is(err, errChanged) {
+func toStoreError(err error, message string) error {
+	if _, ok := errors.AsType[*store.Error](err); ok || errors.Is(err, errPermissionRevoked) || err == nil || errors.Is(err, context.Canceled) || errors.Is(err, errTopicChanged) {
 		return err
 	}
 	if errors.Is(err, kgo.ErrClientClosed) {
-		return draining()
+		return newDrainingError()
 	}
 	e := &store.Error{Code: store.CodeInternal, Err: fmt.Errorf("%w %s", err, message)}
-	if transient(err) {
+	if isRetriable(err) {
 		e.Code, e.Detail = store.CodeNotReady, "the cluster is not available"
 	}
-	of, _ := errors.AsType[*kerr.Error](err)
-	if r, ok := refusals[of]; ok {
+	brokerErr, _ := errors.AsType[*kerr.Error](err)
+	if r, ok := brokerErrorMapping[brokerErr]; ok {
 		e.Code, e.Detail = r.code, r.detail
 		if message != "" && e.Code == store.CodeInvalidArgument {
 			e.Detail += ": " + message
 		}
-		for _, setting := range topicSettings {
+		for _, setting := range kafkaTopicConfigs {
 			if strings.Contains(message, setting.name) {
 				e.Pointer = setting.pointer
 			}
@@ -92,14 +92,14 @@ func refused(err error, message string) error {
 	return e
 }
 
-// errDenied marks the reason why a caller has lost its right. The request is not tried again.
-var errDenied = errors.New("denied")
+// errPermissionRevoked marks the reason why a caller has lost its right. The request is not tried again.
+var errPermissionRevoked = errors.New("denied")
 
-func stillMay(u *store.Unit) error {
+func recheckPermission(u *store.Unit) error {
 	if err := u.StillMay(); err != nil {
-		return fmt.Errorf("%w: %w", errDenied, err)
+		return fmt.Errorf("%w: %w", errPermissionRevoked, err)
 	}
 	return nil
 }
 
-func draining() error { return store.Errorf(store.CodeDraining, "the server is shutting down") }
+func newDrainingError() error { return store.Errorf(store.CodeDraining, "the server is shutting down") }

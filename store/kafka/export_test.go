@@ -22,15 +22,15 @@ func (s *Store) Admin() *kadm.Client { return s.admin }
 
 // SaveName saves the state of a named producer in a partition, in a transaction, after a change of its epoch.
 func (s *Store) SaveName(ctx context.Context, id, epoch int64, p store.Partition) error {
-	return s.transaction(ctx, &store.Unit{}, nameGroup(id), func(ctx context.Context, t *transaction) error {
-		n, err := s.loadName(ctx, id)
+	return s.runTransaction(ctx, &store.Unit{}, namedProducerGroup(id), func(ctx context.Context, t *transaction) error {
+		n, err := s.loadNamedProducer(ctx, id)
 		n.Epoch, n.states[p] = epoch, new(sequence.State).Apply(sequence.Attempt{Epoch: epoch, Count: 1}, 0, 1)
-		return cmp.Or(err, t.saveName(ctx, &n, p))
+		return cmp.Or(err, t.saveNamedProducer(ctx, &n, p))
 	})
 }
 
 // Seeds returns the number of seeds of the client for coordinators.
-func (s *Store) Seeds() int { return len(s.groups.Load().SeedBrokers()) }
+func (s *Store) Seeds() int { return len(s.rawCoordinatorClient.Load().SeedBrokers()) }
 
 // fill takes all the room of a principal at a gate, until release is called.
 func fill(g *fair.Gate, principal, lane string, size int64) (release func()) {
@@ -40,35 +40,37 @@ func fill(g *fair.Gate, principal, lane string, size int64) (release func()) {
 
 // FillRequests lets the requests of a principal wait.
 func (s *Store) FillRequests(principal string) (release func()) {
-	return fill(s.asking, principal, "", requestsEach)
+	return fill(s.requestGate, principal, "", maxRequestsPerPrincipal)
 }
 
 // Renew acts as if the client for coordinators had sent n more requests, and reports whether it was replaced.
 func (s *Store) Renew(ctx context.Context, n int64) bool {
-	old := s.groups.Load()
-	s.groupRequests.Add(n)
-	s.renew(ctx)
-	return s.groups.Load() != old
+	old := s.rawCoordinatorClient.Load()
+	s.coordinatorRequests.Add(n)
+	s.recycleCoordinatorClient(ctx)
+	return s.rawCoordinatorClient.Load() != old
 }
 
 // Dial replaces the client for coordinators by one with other connections.
 func (s *Store) Dial(dial func(ctx context.Context, network, address string) (net.Conn, error)) error {
 	c, err := kgo.NewClient(append(s.options, kgo.Dialer(dial))...)
 	if err == nil {
-		s.groups.Swap(c).Close()
+		s.rawCoordinatorClient.Swap(c).Close()
 	}
 	return err
 }
 
-var Majority = majority
+var Majority = awaitMajorityBrokerList
 
-type Brokers = brokers
+type Brokers = brokerAddresses
 
 // LoseTouch makes all later votes fail. Other requests still reach the brokers.
-func (s *Store) LoseTouch() { s.voters.Close() }
+func (s *Store) LoseTouch() { s.voteClient.Close() }
 
 // LeaderIsGone acts as if the cached leader of the first partition had left the cluster.
-func (s *Store) LeaderIsGone(name string) { s.topics.cached(name, time.Time{}).leaders[0].broker = 99 }
+func (s *Store) LeaderIsGone(name string) {
+	s.topics.getIfLoadedAfter(name, time.Time{}).leaders[0].broker = 99
+}
 
 // LeaderIsBroken acts as if the cached leader of the first partition were alive, but failed with an unclear error.
 func (s *Store) LeaderIsBroken(name string) {
@@ -80,29 +82,31 @@ func (s *Store) LeaderIsBroken(name string) {
 }
 
 // JustLoaded acts as if the cached metadata of a topic were new.
-func (s *Store) JustLoaded(name string) { s.topics.cached(name, time.Time{}).loaded = time.Now() }
+func (s *Store) JustLoaded(name string) {
+	s.topics.getIfLoadedAfter(name, time.Time{}).loadedAt = time.Now()
+}
 
 // Votes returns the results of votes on the leader, id and size of a topic and on a coordinator, after adding off to each.
 func (s *Store) Votes(ctx context.Context, name string, off int32) ([]error, error) {
-	t, errTopic := s.topic(ctx, name, 0)
-	v, err := s.view(ctx, name, "", false)
+	t, errTopic := s.lookupTopic(ctx, name, 0)
+	v, err := s.fetchOffsetsSnapshot(ctx, name, "", false)
 	if err := errors.Join(errTopic, err); err != nil {
 		return nil, err
 	}
 	l, id := t.leaders[0], t.id
 	l.epoch += off
 	id[0] += byte(off)
-	return []error{l.stillLeader(ctx), s.stillTopic(ctx, name, id, t.Partitions), s.stillTopic(ctx, name, t.id, t.Partitions+int(off)), s.stillCoordinator(ctx, v.broker+off, name)}, nil
+	return []error{l.confirmLeadership(ctx), s.confirmTopicMetadata(ctx, name, id, t.Partitions), s.confirmTopicMetadata(ctx, name, t.id, t.Partitions+int(off)), s.confirmCoordinator(ctx, v.broker+off, name)}, nil
 }
 
 // FillLookUps is the same as FillRequests for look-ups of topics.
 func (s *Store) FillLookUps(principal string) (release func()) {
-	return fill(s.lookingUp, principal, "", requestsEach)
+	return fill(s.metadataGate, principal, "", maxRequestsPerPrincipal)
 }
 
 // FillLargeAnswers is the same for the large answers in the first partition of a topic.
 func (s *Store) FillLargeAnswers(principal, name string) (release func()) {
-	return fill(s.largeAnswers, principal, strconv.Itoa(int(s.topics.cached(name, time.Time{}).leaders[0].broker)), largeAnswersEach)
+	return fill(s.largeResponseGate, principal, strconv.Itoa(int(s.topics.getIfLoadedAfter(name, time.Time{}).leaders[0].broker)), maxLargeResponsesPerPrincipal)
 }
 
 // OpenVia is Open with other connections.

@@ -26,8 +26,8 @@ const (
 	OAuthBearer = "OAUTHBEARER"
 )
 
-// mechanisms returns the ways to log in, in the order in which they are tried.
-func (o *Options) mechanisms() ([]sasl.Mechanism, error) {
+// saslMechanisms returns the ways to log in, in the order in which they are tried.
+func (o *Options) saslMechanisms() ([]sasl.Mechanism, error) {
 	var all []sasl.Mechanism
 	if o.Token != nil {
 		all = append(all, oauth.Oauth(func(context.Context) (oauth.Auth, error) {
@@ -51,16 +51,16 @@ func (o *Options) mechanisms() ([]sasl.Mechanism, error) {
 	return all, nil
 }
 
-// logIn returns the first mechanism that the cluster accepts, or none if there are no credentials. Package kgo would
+// negotiateSASL returns the first mechanism that the cluster accepts, or none if there are no credentials. Package kgo would
 // try the next one only if a broker lacks a mechanism, not if the user does.
-func (o *Options) logIn(ctx context.Context, options []kgo.Opt) (kgo.Opt, error) {
-	mechanisms, err := o.mechanisms()
+func (o *Options) negotiateSASL(ctx context.Context, options []kgo.Opt) (kgo.Opt, error) {
+	mechanisms, err := o.saslMechanisms()
 	if len(mechanisms) == 0 {
 		return kgo.SASL(), err
 	}
 	var reasons []string
 	for _, m := range mechanisms {
-		switch err := reach(ctx, append(slices.Clone(options), kgo.SASL(m))); {
+		switch err := probeSeedBrokers(ctx, append(slices.Clone(options), kgo.SASL(m))); {
 		case err == nil:
 			o.Logger.InfoContext(ctx, "logged in to the cluster", slog.String("mechanism", m.Name()))
 			return kgo.SASL(m), nil
@@ -71,7 +71,7 @@ func (o *Options) logIn(ctx context.Context, options []kgo.Opt) (kgo.Opt, error)
 		case errors.Is(err, kerr.SaslAuthenticationFailed):
 			reasons = append(reasons, fmt.Sprintf("%s: %v", m.Name(), err))
 		default:
-			return nil, refused(err, "")
+			return nil, toStoreError(err, "")
 		}
 	}
 	if o.User != "" && o.TLS == nil && o.Mechanism == "" {
@@ -80,15 +80,15 @@ func (o *Options) logIn(ctx context.Context, options []kgo.Opt) (kgo.Opt, error)
 	return nil, store.Errorf(store.CodeForbidden, "the cluster rejects the login (%s)", strings.Join(reasons, "; "))
 }
 
-// reach returns the result of a request to the first broker that accepts or rejects the login.
-func reach(ctx context.Context, options []kgo.Opt) error {
+// probeSeedBrokers returns the result of a request to the first broker that accepts or rejects the login.
+func probeSeedBrokers(ctx context.Context, options []kgo.Opt) error {
 	c, err := kgo.NewClient(options...)
 	if err != nil {
 		return store.Errorf(store.CodeInvalidArgument, "%v", err)
 	}
 	defer c.Close()
 	for _, b := range c.SeedBrokers() {
-		if _, err = onlyBrokers().RequestWith(ctx, b); err == nil || !transient(err) {
+		if _, err = newBrokerListRequest().RequestWith(ctx, b); err == nil || !isRetriable(err) {
 			break
 		}
 	}

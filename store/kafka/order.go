@@ -8,72 +8,72 @@ import (
 	"time"
 )
 
-// order lets the batches of each producer go to the cluster one after the other, by their sequences.
+// batchSequencer lets the batches of each producer go to the cluster one after the other, by their sequences.
 // The requests of a client can overtake each other, and to send them in the wrong order takes longer.
-type order struct {
-	mu    sync.Mutex
-	all   map[producerKey]*progress
-	since time.Time
+type batchSequencer struct {
+	mu         sync.Mutex
+	queues     map[producerPartitionKey]*producerSendQueue
+	lastPruned time.Time
 }
 
-// producerKey is a producer in a partition.
-type producerKey struct {
+// producerPartitionKey is a producer in a partition.
+type producerPartitionKey struct {
 	topicID   [16]byte
 	partition int
 	id, epoch int64
 }
 
-// progress is how far a producer is in a partition, as far as this server knows.
-type progress struct {
-	leader  int32         // the epoch of the last leader that knew it; -1 for none
-	batches []int64       // the first sequences of those in this server
-	sending bool          // one of them
-	changed chan struct{} // closed when one of them has left
+// producerSendQueue is how far a producer is in a partition, as far as this server knows.
+type producerSendQueue struct {
+	leaderEpoch   int32         // the epoch of the last leader that knew it; -1 for none
+	baseSequences []int64       // the first sequences of those in this server
+	sending       bool          // one of them
+	changed       chan struct{} // closed when one of them has left
 }
 
-// take waits until no batch of a producer is being sent, and none before this one waits. It returns the
+// acquireSendLock waits until no batch of a producer is being sent, and none before this one waits. It returns the
 // progress of the producer. Call sent after that.
-func (o *order) take(ctx context.Context, who producerKey, first int64) (*progress, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if len(o.all) >= 200_000 || time.Since(o.since) > 5*time.Minute { // 20 MB
-		maps.DeleteFunc(o.all, func(_ producerKey, p *progress) bool { return len(p.batches) == 0 })
-		o.since = time.Now()
+func (s *batchSequencer) acquireSendLock(ctx context.Context, key producerPartitionKey, baseSeq int64) (*producerSendQueue, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.queues) >= 200_000 || time.Since(s.lastPruned) > 5*time.Minute { // 20 MB
+		maps.DeleteFunc(s.queues, func(_ producerPartitionKey, q *producerSendQueue) bool { return len(q.baseSequences) == 0 })
+		s.lastPruned = time.Now()
 	}
-	p := o.all[who]
-	if p == nil {
-		p = &progress{leader: -1, changed: make(chan struct{})}
-		o.all[who] = p
+	q := s.queues[key]
+	if q == nil {
+		q = &producerSendQueue{leaderEpoch: -1, changed: make(chan struct{})}
+		s.queues[key] = q
 	}
-	p.batches = append(p.batches, first)
-	for p.sending || slices.Min(p.batches) < first {
-		changed := p.changed
-		o.mu.Unlock()
+	q.baseSequences = append(q.baseSequences, baseSeq)
+	for q.sending || slices.Min(q.baseSequences) < baseSeq {
+		changed := q.changed
+		s.mu.Unlock()
 		select {
 		case <-changed:
 		case <-ctx.Done():
 		}
-		o.mu.Lock()
+		s.mu.Lock()
 		if ctx.Err() != nil {
-			p.leave(first)
+			q.removeBatch(baseSeq)
 			return nil, ctx.Err()
 		}
 	}
-	p.sending = true
-	return p, nil
+	q.sending = true
+	return q, nil
 }
 
-// sent lets the next batch go. leader is the epoch of the last leader that knew the producer.
-func (o *order) sent(p *progress, first int64, leader int32) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	p.leader, p.sending = leader, false
-	p.leave(first)
+// releaseSendLock lets the next batch go. leader is the epoch of the last leader that knew the producer.
+func (s *batchSequencer) releaseSendLock(q *producerSendQueue, baseSeq int64, leaderEpoch int32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	q.leaderEpoch, q.sending = leaderEpoch, false
+	q.removeBatch(baseSeq)
 }
 
-func (p *progress) leave(first int64) {
-	i := slices.Index(p.batches, first)
-	p.batches = slices.Delete(p.batches, i, i+1)
-	close(p.changed)
-	p.changed = make(chan struct{})
+func (q *producerSendQueue) removeBatch(baseSeq int64) {
+	i := slices.Index(q.baseSequences, baseSeq)
+	q.baseSequences = slices.Delete(q.baseSequences, i, i+1)
+	close(q.changed)
+	q.changed = make(chan struct{})
 }

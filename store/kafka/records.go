@@ -33,19 +33,19 @@ const (
 
 // Positions in Kafka's format.
 const (
-	atLength     = 8
-	atCRC        = 17
-	atAttributes = 21
-	atRecords    = 61
+	lengthPos     = 8
+	crcPos        = 17
+	attributesPos = 21
+	recordsPos    = 61
 )
 
-const isTransactional = 1 << 4 // an attribute
+const transactionalAttribute = 1 << 4 // an attribute
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// encode converts a batch to Kafka's format. All records get the time of their arrival. Retention, the expiry of
+// encodeKafkaBatch converts a batch to Kafka's format. All records get the time of their arrival. Retention, the expiry of
 // producers and reads from a time on depend on it, and brokers reject timestamps in the future.
-func encode(b *batch.Batch, from store.ProducerSeq, attributes int16, arrival time.Time) ([]byte, error) {
+func encodeKafkaBatch(b *batch.Batch, producer store.ProducerSeq, attributes int16, arrival time.Time) ([]byte, error) {
 	var r batch.Reader
 	if err := r.ResetVerified(b.Bytes); err != nil {
 		return nil, err
@@ -53,35 +53,35 @@ func encode(b *batch.Batch, from store.ProducerSeq, attributes int16, arrival ti
 	head := kmsg.RecordBatch{
 		PartitionLeaderEpoch: -1, Magic: 2, Attributes: attributes, LastOffsetDelta: b.Count - 1, NumRecords: b.Count,
 		FirstTimestamp: arrival.UnixMilli(), MaxTimestamp: arrival.UnixMilli(),
-		ProducerID: from.ID, ProducerEpoch: int16(from.Epoch), FirstSequence: int32(from.BaseSeq),
+		ProducerID: producer.ID, ProducerEpoch: int16(producer.Epoch), FirstSequence: int32(producer.BaseSeq),
 	}
-	out := make([]byte, atRecords, atRecords+len(b.Bytes)+len(b.Bytes)/8+16*int(b.Count))
+	out := make([]byte, recordsPos, recordsPos+len(b.Bytes)+len(b.Bytes)/8+16*int(b.Count))
 	var rec batch.Record
-	var to kmsg.Record
-	var one []byte
+	var kafkaRecord kmsg.Record
+	var encoded []byte
 	for i := range b.Count {
 		if _, err := r.Next(&rec); err != nil {
 			return nil, err
 		}
-		toKafka(&to, &rec)
-		to.OffsetDelta = i
-		one = to.AppendTo(one[:0])                        // it begins with to.Length, which is 0
-		out = binary.AppendVarint(out, int64(len(one)-1)) // the real one
-		out = append(out, one[1:]...)
+		toKafkaRecord(&kafkaRecord, &rec)
+		kafkaRecord.OffsetDelta = i
+		encoded = kafkaRecord.AppendTo(encoded[:0])           // it begins with to.Length, which is 0
+		out = binary.AppendVarint(out, int64(len(encoded)-1)) // the real one
+		out = append(out, encoded[1:]...)
 	}
-	head.Length = int32(len(out) - atLength - 4)
+	head.Length = int32(len(out) - lengthPos - 4)
 	head.AppendTo(out[:0])
-	binary.BigEndian.PutUint32(out[atCRC:], crc32.Checksum(out[atAttributes:], castagnoli))
+	binary.BigEndian.PutUint32(out[crcPos:], crc32.Checksum(out[attributesPos:], castagnoli))
 	return out, nil
 }
 
-// toKafka converts a record. It reuses the headers of to.
-func toKafka(to *kmsg.Record, r *batch.Record) {
-	to.Key, to.Value, to.Headers = r.Key, r.Value, to.Headers[:0]
+// toKafkaRecord converts a record. It reuses the headers of to.
+func toKafkaRecord(dst *kmsg.Record, r *batch.Record) {
+	dst.Key, dst.Value, dst.Headers = r.Key, r.Value, dst.Headers[:0]
 	add := func(name, value string) {
-		to.Headers = append(to.Headers, kmsg.Header{Key: name, Value: []byte(value)})
+		dst.Headers = append(dst.Headers, kmsg.Header{Key: name, Value: []byte(value)})
 	}
-	media := mediaType(r)
+	media := requiredContentType(r)
 	if media != "" || slices.ContainsFunc(r.Headers, func(h batch.Header) bool { return h.Name == headerContentType }) {
 		add(headerContentType, media) // the first one counts
 	}
@@ -93,17 +93,17 @@ func toKafka(to *kmsg.Record, r *batch.Record) {
 	}
 }
 
-// mediaType returns the content-type header that a record needs, so that reads return the value in
+// requiredContentType returns the content-type header that a record needs, so that reads return the value in
 // the original form. It returns "" if the value is enough.
-func mediaType(r *batch.Record) string {
+func requiredContentType(r *batch.Record) string {
 	switch {
 	case r.Value == nil:
 		return ""
 	case r.ValueForm == batch.FormRaw:
 		return r.ContentType
-	case r.ValueForm == batch.FormJSON && !likeJSON(r.Value):
+	case r.ValueForm == batch.FormJSON && !looksLikeJSON(r.Value):
 		return mediaJSON
-	case r.ValueForm == batch.FormText && likeJSON(r.Value):
+	case r.ValueForm == batch.FormText && looksLikeJSON(r.Value):
 		return mediaText
 	case r.ValueForm == batch.FormBytes && utf8.Valid(r.Value):
 		return mediaBytes
@@ -111,23 +111,23 @@ func mediaType(r *batch.Record) string {
 	return ""
 }
 
-// likeJSON reports whether a value starts like a JSON object or array. Without a header, other JSON
+// looksLikeJSON reports whether a value starts like a JSON object or array. Without a header, other JSON
 // values are read as text.
-func likeJSON(value []byte) bool { return len(value) > 0 && (value[0] == '{' || value[0] == '[') }
+func looksLikeJSON(value []byte) bool { return len(value) > 0 && (value[0] == '{' || value[0] == '[') }
 
-// fromKafka converts a record. appended is the time of its batch, which is the default for the
+// fromKafkaRecord converts a record. appended is the time of its batch, which is the default for the
 // timestamp.
-func fromKafka(to *batch.Record, r *kgo.Record, appended time.Time) {
-	*to = batch.Record{Key: r.Key, Value: r.Value, Headers: to.Headers[:0], Timestamp: r.Timestamp.UnixMilli()}
+func fromKafkaRecord(dst *batch.Record, r *kgo.Record, appended time.Time) {
+	*dst = batch.Record{Key: r.Key, Value: r.Value, Headers: dst.Headers[:0], Timestamp: r.Timestamp.UnixMilli()}
 	if r.Key != nil && utf8.Valid(r.Key) {
-		to.KeyForm = batch.FormText
+		dst.KeyForm = batch.FormText
 	}
 	media, known := "", false
 	for _, h := range r.Headers {
 		value := strings.ToValidUTF8(string(h.Value), "\ufffd")
 		if h.Key == headerTimestamp {
 			if at, err := time.Parse(timeLayout, value); err == nil {
-				to.Timestamp = at.UnixMilli()
+				dst.Timestamp = at.UnixMilli()
 				continue
 			}
 		}
@@ -135,26 +135,26 @@ func fromKafka(to *batch.Record, r *kgo.Record, appended time.Time) {
 			media, known = value, true
 			continue
 		}
-		to.Headers = append(to.Headers, batch.Header{Name: strings.ToValidUTF8(h.Key, "\ufffd"), Value: value})
+		dst.Headers = append(dst.Headers, batch.Header{Name: strings.ToValidUTF8(h.Key, "\ufffd"), Value: value})
 	}
-	if to.Timestamp < 0 || to.Timestamp > batch.MaxTimestamp || to.Timestamp == appended.UnixMilli() {
-		to.Timestamp = batch.NoTimestamp
+	if dst.Timestamp < 0 || dst.Timestamp > batch.MaxTimestamp || dst.Timestamp == appended.UnixMilli() {
+		dst.Timestamp = batch.NoTimestamp
 	}
-	to.ValueForm = formOf(r.Value, media)
-	if to.ValueForm == batch.FormRaw {
-		to.ContentType = media
+	dst.ValueForm = detectValueForm(r.Value, media)
+	if dst.ValueForm == batch.FormRaw {
+		dst.ContentType = media
 	}
 }
 
-// formOf returns the form of a value. A content-type that the value does not need belongs to a raw
+// detectValueForm returns the form of a value. A content-type that the value does not need belongs to a raw
 // body.
-func formOf(value []byte, media string) batch.Form {
+func detectValueForm(value []byte, media string) batch.Form {
 	switch {
 	case value == nil:
 		return batch.FormJSON
-	case (media == "" && likeJSON(value) || media == mediaJSON) && jsontext.Value(value).IsValid() && !store.TooDeep(value):
+	case (media == "" && looksLikeJSON(value) || media == mediaJSON) && jsontext.Value(value).IsValid() && !store.TooDeep(value):
 		return batch.FormJSON
-	case (media == "" || media == mediaText && likeJSON(value)) && utf8.Valid(value):
+	case (media == "" || media == mediaText && looksLikeJSON(value)) && utf8.Valid(value):
 		return batch.FormText
 	case media == "" || media == mediaBytes && utf8.Valid(value):
 		return batch.FormBytes
@@ -170,7 +170,7 @@ func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
 	if err != nil || r.ResetVerified(b.Bytes) != nil {
 		return false
 	}
-	own := func(h []batch.Header) []batch.Header {
+	userHeaders := func(h []batch.Header) []batch.Header {
 		return slices.DeleteFunc(h, func(h batch.Header) bool { return h.Name == headerTimestamp || h.Name == headerContentType })
 	}
 	var mine, theirs batch.Record
@@ -181,13 +181,13 @@ func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
 		if stored[0].Offset != offset { // deleted by compaction
 			continue
 		}
-		fromKafka(&theirs, stored[0], time.Time{})
+		fromKafkaRecord(&theirs, stored[0], time.Time{})
 		stored = stored[1:]
 		bothJSON := mine.ValueForm == batch.FormJSON && theirs.ValueForm == batch.FormJSON
 		if !sameBytes(mine.Key, theirs.Key) ||
 			!sameBytes(mine.Value, theirs.Value) && !(bothJSON && repeat.SameJSON(mine.Value, theirs.Value)) ||
 			mine.Timestamp != batch.NoTimestamp && mine.Timestamp != theirs.Timestamp ||
-			whole.Digest == b.Digest && !slices.Equal(own(mine.Headers), own(theirs.Headers)) { // otherwise they are not part of the payload
+			whole.Digest == b.Digest && !slices.Equal(userHeaders(mine.Headers), userHeaders(theirs.Headers)) { // otherwise they are not part of the payload
 			return false
 		}
 	}

@@ -20,25 +20,25 @@ import (
 const settingsTopic = "__oncelog-settings"
 
 const (
-	followInterval = 400 * time.Millisecond
-	deniedInterval = 10 * time.Second // without the rights, because brokers log each refusal
+	settingsPollInterval       = 400 * time.Millisecond
+	deniedSettingsPollInterval = 10 * time.Second // without the rights, because brokers log each refusal
 )
 
-// entry is a setting as the value of its record.
-type entry struct {
+// settingRecord is a setting as the value of its record.
+type settingRecord struct {
 	Topic   string `json:"topic"`
 	TopicID string `json:"topicId"`
 	Name    string `json:"name"`
 	Value   []byte `json:"value"`
 }
 
-// revision is the value of a setting, with the offset of its record.
-type revision struct {
+// settingRevision is the value of a setting, with the offset of its record.
+type settingRevision struct {
 	value  []byte
 	offset int64
 }
 
-func recordKey(s *store.Setting) string { return s.TopicID + "/" + s.Name }
+func settingRecordKey(s *store.Setting) string { return s.TopicID + "/" + s.Name }
 
 // settingsLog is what this server has read of the settings topic.
 type settingsLog struct {
@@ -46,28 +46,28 @@ type settingsLog struct {
 	topicID  string
 	next     int64
 	deniedAt time.Time // zero if the last reading was allowed
-	// unlisted is what the table lacks, by record key. With restarted, it replaces all that the table has.
-	unlisted  map[string]store.Setting
-	restarted bool
-	latest    map[string]revision // of the settings that exist, by record key
+	// unpublished is what the table lacks, by record key. With restarted, it replaces all that the table has.
+	unpublished map[string]store.Setting
+	wasReset    bool
+	latest      map[string]settingRevision // of the settings that exist, by record key
 
 	table settingtable.Table // changed only at the end of the topic, so old values never come back
 }
 
-// ownUseKey marks a context in which the settings topic exists.
-type ownUseKey struct{}
+// settingsAccessContextKey marks a context in which the settings topic exists.
+type settingsAccessContextKey struct{}
 
-func ownUse(ctx context.Context) context.Context {
-	return context.WithValue(detached(ctx), ownUseKey{}, true)
+func withSettingsTopicAccess(ctx context.Context) context.Context {
+	return context.WithValue(detachContext(ctx), settingsAccessContextKey{}, true)
 }
 
-// hidden reports whether a topic does not exist for the caller.
-func hidden(ctx context.Context, name string) bool {
-	return name == settingsTopic && ctx.Value(ownUseKey{}) == nil
+// isHiddenTopic reports whether a topic does not exist for the caller.
+func isHiddenTopic(ctx context.Context, name string) bool {
+	return name == settingsTopic && ctx.Value(settingsAccessContextKey{}) == nil
 }
 
-// checkNotReserved fails for the name of the settings topic, and for those that Kafka cannot have beside it.
-func checkNotReserved(name string) error {
+// rejectReservedTopicName fails for the name of the settings topic, and for those that Kafka cannot have beside it.
+func rejectReservedTopicName(name string) error {
 	if strings.ReplaceAll(name, ".", "_") == settingsTopic {
 		return &store.Error{Code: store.CodeInvalidArgument, Pointer: "/name", Detail: "in a Kafka cluster this name is reserved"}
 	}
@@ -76,42 +76,42 @@ func checkNotReserved(name string) error {
 
 // Settings lists the settings of all topics. There are none for a server that may not read them.
 func (s *Store) Settings(context.Context) (all []store.Setting, changed <-chan struct{}, err error) {
-	if err := s.enter(); err != nil {
+	if err := s.beginOperation(); err != nil {
 		return nil, nil, err
 	}
-	defer s.leave()
+	defer s.endOperation()
 	all, changed = s.settings.table.All()
 	return all, changed, nil
 }
 
 // SettingsSince lists the settings that have changed.
 func (s *Store) SettingsSince(ctx context.Context, version uint64) (store.SettingsUpdate, error) {
-	if err := s.enter(); err != nil {
+	if err := s.beginOperation(); err != nil {
 		return store.SettingsUpdate{}, err
 	}
-	defer s.leave()
+	defer s.endOperation()
 	return s.settings.table.SettingsSince(ctx, version)
 }
 
-// followSettings looks for changes by other servers. If it fails, the list stays as it is until the next time.
-func (s *Store) followSettings(ctx context.Context) {
+// pollSettings looks for changes by other servers. If it fails, the list stays as it is until the next time.
+func (s *Store) pollSettings(ctx context.Context) {
 	s.settings.mu.Lock()
-	due := time.Since(s.settings.deniedAt) > deniedInterval
+	due := time.Since(s.settings.deniedAt) > deniedSettingsPollInterval
 	s.settings.mu.Unlock()
 	if due {
-		_ = s.readSettings(ctx, 0)
+		_ = s.readSettingsTopic(ctx, 0)
 	}
 }
 
-// readSettings reads the topic to its end, and at least to an offset, because a new leader may not know the end yet.
-func (s *Store) readSettings(ctx context.Context, upTo int64) error {
+// readSettingsTopic reads the topic to its end, and at least to an offset, because a new leader may not know the end yet.
+func (s *Store) readSettingsTopic(ctx context.Context, upTo int64) error {
 	l := &s.settings
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	ctx = context.WithValue(ctx, ownUseKey{}, true) // it keeps its deadline
-	err := s.repeat(ctx, func(ctx context.Context) error { return l.catchUp(ctx, s, upTo) })
+	ctx = context.WithValue(ctx, settingsAccessContextKey{}, true) // it keeps its deadline
+	err := s.retryWhileUnavailable(ctx, func(ctx context.Context) error { return l.catchUp(ctx, s, upTo) })
 	switch {
-	case unauthorized(err):
+	case isUnauthorized(err):
 		if l.deniedAt.IsZero() {
 			s.log.InfoContext(ctx, "this server cannot receive signed webhooks or push records", slog.Any("reason", err))
 		}
@@ -125,13 +125,13 @@ func (s *Store) readSettings(ctx context.Context, upTo int64) error {
 	default:
 		l.deniedAt = time.Time{}
 	}
-	l.publish()
+	l.publishChanges()
 	return err
 }
 
 func (l *settingsLog) catchUp(ctx context.Context, s *Store, upTo int64) error {
 	for {
-		got, err := s.fetch(ctx, store.Partition{Topic: settingsTopic}, l.next, maxFetchBytes)
+		got, err := s.fetchCommitted(ctx, store.Partition{Topic: settingsTopic}, l.next, maxFetchBytes)
 		switch id := got.bounds.TopicID; {
 		case id != "" && id != l.topicID, store.CodeOf(err) == store.CodeOffsetOutOfRange:
 			l.reset(id)
@@ -145,7 +145,7 @@ func (l *settingsLog) catchUp(ctx context.Context, s *Store, upTo int64) error {
 		}
 		for _, r := range got.records {
 			if r.Offset >= l.next { // the first batch can begin earlier
-				l.apply(string(r.Key), r.Value, r.Offset)
+				l.applyRecord(string(r.Key), r.Value, r.Offset)
 			}
 		}
 		stuck := got.next == l.next
@@ -158,43 +158,43 @@ func (l *settingsLog) catchUp(ctx context.Context, s *Store, upTo int64) error {
 	}
 }
 
-// apply takes in a record. One that is no setting counts as a tombstone.
-func (l *settingsLog) apply(key string, value []byte, offset int64) {
-	var e entry
+// applyRecord takes in a record. One that is no setting counts as a tombstone.
+func (l *settingsLog) applyRecord(key string, value []byte, offset int64) {
+	var e settingRecord
 	if json.Unmarshal(value, &e) != nil || key != e.TopicID+"/"+e.Name {
 		topicID, name, _ := strings.Cut(key, "/")
-		e = entry{TopicID: topicID, Name: name}
+		e = settingRecord{TopicID: topicID, Name: name}
 	}
-	if l.unlisted == nil {
-		l.unlisted = map[string]store.Setting{}
+	if l.unpublished == nil {
+		l.unpublished = map[string]store.Setting{}
 	}
-	l.unlisted[key] = store.Setting(e)
+	l.unpublished[key] = store.Setting(e)
 	if delete(l.latest, key); len(e.Value) > 0 {
-		l.latest[key] = revision{e.Value, offset}
+		l.latest[key] = settingRevision{e.Value, offset}
 	}
 }
 
-// revisionOf returns the last revision of a setting that has been read.
-func (l *settingsLog) revisionOf(s *store.Setting) (r revision, exists bool) {
+// latestRevision returns the last revision of a setting that has been read.
+func (l *settingsLog) latestRevision(s *store.Setting) (r settingRevision, exists bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	r, exists = l.latest[recordKey(s)]
+	r, exists = l.latest[settingRecordKey(s)]
 	return r, exists
 }
 
 // reset forgets what was read, so that the topic with an id is read from its start.
 func (l *settingsLog) reset(topicID string) {
-	l.topicID, l.next, l.unlisted, l.restarted = topicID, 0, nil, true
-	l.latest = map[string]revision{}
+	l.topicID, l.next, l.unpublished, l.wasReset = topicID, 0, nil, true
+	l.latest = map[string]settingRevision{}
 }
 
-// publish brings the table up to date with what was read.
-func (l *settingsLog) publish() {
-	settings := slices.Collect(maps.Values(l.unlisted))
-	if l.restarted {
+// publishChanges brings the table up to date with what was read.
+func (l *settingsLog) publishChanges() {
+	settings := slices.Collect(maps.Values(l.unpublished))
+	if l.wasReset {
 		l.table.Replace(settings...)
 	} else {
 		l.table.Put(settings...)
 	}
-	l.unlisted, l.restarted = nil, false
+	l.unpublished, l.wasReset = nil, false
 }

@@ -31,92 +31,92 @@ func (s *Store) SwapSetting(ctx context.Context, setting store.Setting, old []by
 	return s.putSettingIf(ctx, &setting, func(value []byte) bool { return value != nil && bytes.Equal(value, old) })
 }
 
-// maxOvertaken is how often other servers may come first before a change of a setting gives up.
-const maxOvertaken = 100
+// maxSettingConflicts is how often other servers may come first before a change of a setting gives up.
+const maxSettingConflicts = 100
 
 // putSettingIf stores a setting if its present value, which is nil if there is none, meets a condition.
 func (s *Store) putSettingIf(ctx context.Context, setting *store.Setting, condition func([]byte) bool) (stored bool, err error) {
 	if err := store.CheckSetting(setting); err != nil {
 		return false, err
 	}
-	t, err := s.topic(ctx, setting.Topic, 0)
+	t, err := s.lookupTopic(ctx, setting.Topic, 0)
 	if err != nil {
 		return false, err
 	}
 	if t.ID != setting.TopicID {
 		return false, store.UnknownTopic(setting.Topic)
 	}
-	ctx = ownUse(ctx)
-	if err := s.prepareSettings(ctx); err != nil {
+	ctx = withSettingsTopicAccess(ctx)
+	if err := s.prepareSettingsTopic(ctx); err != nil {
 		return false, err
 	}
-	for range maxOvertaken {
-		if err := stillMay(store.Behalf(ctx)); err != nil { // it may have waited long
+	for range maxSettingConflicts {
+		if err := recheckPermission(store.Behalf(ctx)); err != nil { // it may have waited long
 			return false, err
 		}
-		old, exists := s.settings.revisionOf(setting)
+		old, exists := s.settings.latestRevision(setting)
 		if !condition(old.value) {
 			return false, nil
 		}
 		key := rand.Text()
 		if exists {
-			key = fmt.Sprint(recordKey(setting), " after ", old.offset)
+			key = fmt.Sprint(settingRecordKey(setting), " after ", old.offset)
 		}
 		offset, err := s.writeSettings(ctx, key, *setting)
 		if err != nil || !exists {
 			return err == nil, err
 		}
-		if stored, err = s.isAt(ctx, setting, offset); stored || err != nil {
-			return stored, outcome(err, true)
+		if stored, err = s.isSettingStoredAt(ctx, setting, offset); stored || err != nil {
+			return stored, unconfirmedIfUncertain(err, true)
 		}
 	}
 	return false, store.Errorf(store.CodeOverloaded, "other gateways keep changing the same setting")
 }
 
-// isAt reports whether the record at an offset has a setting's value. The broker's answer cannot tell whose record it has
+// isSettingStoredAt reports whether the record at an offset has a setting's value. The broker's answer cannot tell whose record it has
 // stored, because a retry of this server is a duplicate too.
-func (s *Store) isAt(ctx context.Context, setting *store.Setting, offset int64) (bool, error) {
-	if now, exists := s.settings.revisionOf(setting); exists && now.offset == offset {
+func (s *Store) isSettingStoredAt(ctx context.Context, setting *store.Setting, offset int64) (bool, error) {
+	if now, exists := s.settings.latestRevision(setting); exists && now.offset == offset {
 		return bytes.Equal(now.value, setting.Value), nil
 	}
-	value, err := recordValue(setting)
+	value, err := settingRecordValue(setting)
 	if err != nil {
 		return false, err
 	}
-	got, err := s.fetch(ctx, store.Partition{Topic: settingsTopic}, offset, 1)
+	got, err := s.fetchCommitted(ctx, store.Partition{Topic: settingsTopic}, offset, 1)
 	return slices.ContainsFunc(got.records, func(r *kgo.Record) bool { return r.Offset == offset && bytes.Equal(r.Value, value) }), err
 }
 
-// recordValue returns nil, a tombstone, for a setting that is deleted.
-func recordValue(setting *store.Setting) ([]byte, error) {
+// settingRecordValue returns nil, a tombstone, for a setting that is deleted.
+func settingRecordValue(setting *store.Setting) ([]byte, error) {
 	if len(setting.Value) == 0 {
 		return nil, nil
 	}
-	return json.Marshal(entry(*setting))
+	return json.Marshal(settingRecord(*setting))
 }
 
-// prepareSettings fails if settings would not last in their topic, or could not be read.
-func (s *Store) prepareSettings(ctx context.Context) error {
+// prepareSettingsTopic fails if settings would not last in their topic, or could not be read.
+func (s *Store) prepareSettingsTopic(ctx context.Context) error {
 	t, err := s.ensureSettingsTopic(ctx)
 	if err != nil {
 		return err
 	}
-	if t.unread == nil && !t.compacted {
+	if t.configErr == nil && !t.compacted {
 		return store.Errorf(store.CodeUnsupported, "the topic %s holds all sources and pushes, and Kafka would delete them in time; set its %s to compact", settingsTopic, cleanupPolicy)
 	}
-	return s.readSettings(ctx, 0)
+	return s.readSettingsTopic(ctx, 0)
 }
 
 // ensureSettingsTopic creates the topic if it is missing.
-func (s *Store) ensureSettingsTopic(ctx context.Context) (*topic, error) {
-	t, err := s.topic(ctx, settingsTopic, 0)
+func (s *Store) ensureSettingsTopic(ctx context.Context) (*topicMetadata, error) {
+	t, err := s.lookupTopic(ctx, settingsTopic, 0)
 	if store.CodeOf(err) != store.CodeUnknownTopic {
 		return t, err
 	}
 	values := map[string]*string{cleanupPolicy: new("compact"), segmentBytes: new("4194304")} // only closed segments are compacted
-	if err = s.create(ctx, settingsTopic, 1, values, []string{segmentBytes}); err == nil || store.CodeOf(err) == store.CodeTopicExists {
-		if _, err = s.awaitTopic(ctx, settingsTopic, 1); err == nil {
-			t, err = s.topic(ctx, settingsTopic, time.Second)
+	if err = s.createKafkaTopic(ctx, settingsTopic, 1, values, []string{segmentBytes}); err == nil || store.CodeOf(err) == store.CodeTopicExists {
+		if _, err = s.awaitTopicPropagation(ctx, settingsTopic, 1); err == nil {
+			t, err = s.lookupTopic(ctx, settingsTopic, time.Second)
 		}
 	}
 	if store.CodeOf(err) == store.CodeUnknownTopic {
@@ -129,9 +129,9 @@ func (s *Store) ensureSettingsTopic(ctx context.Context) (*topic, error) {
 // key, when this server has read it.
 func (s *Store) writeSettings(ctx context.Context, key string, settings ...store.Setting) (offset int64, err error) {
 	var b batch.Builder
-	for _, of := range settings {
-		r := batch.Record{Key: []byte(recordKey(&of)), KeyForm: batch.FormText, ValueForm: batch.FormJSON, Timestamp: batch.NoTimestamp}
-		if r.Value, err = recordValue(&of); err != nil {
+	for _, setting := range settings {
+		r := batch.Record{Key: []byte(settingRecordKey(&setting)), KeyForm: batch.FormText, ValueForm: batch.FormJSON, Timestamp: batch.NoTimestamp}
+		if r.Value, err = settingRecordValue(&setting); err != nil {
 			return 0, err
 		}
 		b.Add(&r)
@@ -143,14 +143,14 @@ func (s *Store) writeSettings(ctx context.Context, key string, settings ...store
 	if err != nil {
 		return 0, err
 	}
-	return acks[0].BaseOffset, outcome(s.readSettings(ctx, acks[0].LastOffset+1), true)
+	return acks[0].BaseOffset, unconfirmedIfUncertain(s.readSettingsTopic(ctx, acks[0].LastOffset+1), true)
 }
 
-// dropSettings deletes the settings of a topic that was deleted. Those that stay do no harm: no topic gets its id again.
-func (s *Store) dropSettings(ctx context.Context, topicID string) {
-	ctx, cancel := context.WithTimeout(ownUse(ctx), pingTimeout)
+// deleteTopicSettings deletes the settings of a topic that was deleted. Those that stay do no harm: no topic gets its id again.
+func (s *Store) deleteTopicSettings(ctx context.Context, topicID string) {
+	ctx, cancel := context.WithTimeout(withSettingsTopicAccess(ctx), pingTimeout)
 	defer cancel()
-	s.followSettings(ctx)
+	s.pollSettings(ctx)
 	gone := s.settings.table.OfTopic(topicID)
 	for i := range gone {
 		gone[i].Value = nil

@@ -13,70 +13,72 @@ import (
 	"github.com/oncelog/oncelog/store/fair"
 )
 
-// shared is a client whose connections carry the requests of all callers. If a request is cancelled, package kgo closes
+// sharedClient is a client whose connections carry the requests of all callers. If a request is cancelled, package kgo closes
 // its connection, and all others on it fail. So a caller who hangs up must not cancel one: use Request or [ask].
-type shared struct {
-	unguarded *kgo.Client
-	asking    *fair.Gate
+type sharedClient struct {
+	raw         *kgo.Client
+	requestGate *fair.Gate
 }
 
-// answerTime is how long a broker that is well takes at most to answer.
-const answerTime = 2 * time.Second
+// responseTimeout is how long a broker that is well takes at most to answer.
+const responseTimeout = 2 * time.Second
 
 // Request implements [kmsg.Requestor].
-func (c shared) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return ask(ctx, c, func(ctx context.Context, _ *kadm.Client) (kmsg.Response, error) { return c.unguarded.Request(ctx, req) })
+func (c sharedClient) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return callWithDelayedCancel(ctx, c, func(ctx context.Context, _ *kadm.Client) (kmsg.Response, error) { return c.raw.Request(ctx, req) })
 }
 
-// requestsEach is how many requests one principal may have on shared connections. A broker answers them one after the
+// maxRequestsPerPrincipal is how many requests one principal may have on shared connections. A broker answers them one after the
 // other, so everybody waits for all that came before.
-const requestsEach = 16
+const maxRequestsPerPrincipal = 16
 
-// enterAs waits at a gate as the principal of ctx. It fails if ctx has ended, even where nobody has to wait.
-func enterAs(ctx context.Context, g *fair.Gate) (fair.Pass, error) {
+// acquireCallerPermit waits at a gate as the principal of ctx. It fails if ctx has ended, even where nobody has to wait.
+func acquireCallerPermit(ctx context.Context, g *fair.Gate) (fair.Pass, error) {
 	if ctx.Err() != nil {
 		return fair.Pass{}, ctx.Err()
 	}
 	return g.Enter(ctx, store.Behalf(ctx).Principal, 1)
 }
 
-// detached returns a context for requests that others wait for. It neither ends with ctx nor counts for its principal.
-func detached(ctx context.Context) context.Context { return fair.ForAll(context.WithoutCancel(ctx)) }
+// detachContext returns a context for requests that others wait for. It neither ends with ctx nor counts for its principal.
+func detachContext(ctx context.Context) context.Context {
+	return fair.ForAll(context.WithoutCancel(ctx))
+}
 
-// ask calls do with a context that ends with ctx, but not before answerTime has passed.
-func ask[T any](ctx context.Context, c shared, do func(context.Context, *kadm.Client) (T, error)) (out T, err error) {
-	pass, err := enterAs(ctx, c.asking)
+// callWithDelayedCancel calls do with a context that ends with ctx, but not before answerTime has passed.
+func callWithDelayedCancel[T any](ctx context.Context, c sharedClient, do func(context.Context, *kadm.Client) (T, error)) (out T, err error) {
+	permit, err := acquireCallerPermit(ctx, c.requestGate)
 	if err != nil {
 		return out, err
 	}
-	defer pass.Leave()
+	defer permit.Leave()
 	start := time.Now()
-	patient, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	delayedCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	stop := context.AfterFunc(ctx, func() { time.AfterFunc(answerTime-time.Since(start), cancel) })
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(responseTimeout-time.Since(start), cancel) })
 	defer stop()
-	if out, err = do(patient, kadm.NewClient(c.unguarded)); err != nil && patient.Err() != nil {
+	if out, err = do(delayedCtx, kadm.NewClient(c.raw)); err != nil && delayedCtx.Err() != nil {
 		err = ctx.Err()
 	}
 	return out, err
 }
 
-// coordinators returns the client for one request about a consumer group or a transaction.
-func (s *Store) coordinators() shared {
-	s.groupRequests.Add(1)
-	return shared{s.groups.Load(), s.asking}
+// coordinatorClient returns the client for one request about a consumer group or a transaction.
+func (s *Store) coordinatorClient() sharedClient {
+	s.coordinatorRequests.Add(1)
+	return sharedClient{s.rawCoordinatorClient.Load(), s.requestGate}
 }
 
-// renewAfter is how many requests the client for coordinators sends before it is replaced. It remembers the coordinator of
+// maxCoordinatorClientRequests is how many requests the client for coordinators sends before it is replaced. It remembers the coordinator of
 // every group that it was ever asked about, and each idempotency key of a transaction has a group.
-const renewAfter = 50_000
+const maxCoordinatorClientRequests = 50_000
 
-// renew replaces the client for coordinators if that is due.
-func (s *Store) renew(ctx context.Context) {
-	if s.groupRequests.Load() < renewAfter || s.enter() != nil {
+// recycleCoordinatorClient replaces the client for coordinators if that is due.
+func (s *Store) recycleCoordinatorClient(ctx context.Context) {
+	if s.coordinatorRequests.Load() < maxCoordinatorClientRequests || s.beginOperation() != nil {
 		return
 	}
-	defer s.leave()
+	defer s.endOperation()
 	next, err := kgo.NewClient(append(slices.Clone(s.options), kgo.SeedBrokers(*s.seeds.Load()...))...)
 	if err != nil {
 		return
@@ -85,6 +87,6 @@ func (s *Store) renew(ctx context.Context) {
 		next.Close()
 		return
 	}
-	s.groupRequests.Store(0)
-	time.AfterFunc(2*leaderTimeout, s.groups.Swap(next).Close) // after its last requests
+	s.coordinatorRequests.Store(0)
+	time.AfterFunc(2*leaderTimeout, s.rawCoordinatorClient.Swap(next).Close) // after its last requests
 }

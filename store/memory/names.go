@@ -6,14 +6,14 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// name is a producer that keeps its place. Only its epoch may write.
-type name struct {
+// namedProducer is a producer that keeps its place. Only its epoch may write.
+type namedProducer struct {
 	owner     string
 	id, epoch int64
 }
 
-// named finds the name of a producer id, nil if it has none.
-func (s *Store) named(id int64) *name {
+// namedProducerByID finds the name of a producer id, nil if it has none.
+func (s *Store) namedProducerByID(id int64) *namedProducer {
 	for _, n := range s.names {
 		if n.id == id {
 			return n
@@ -23,81 +23,81 @@ func (s *Store) named(id int64) *name {
 }
 
 // ClaimName raises the epoch of a name.
-func (s *Store) ClaimName(ctx context.Context, text, principal string) (store.NamedProducer, bool, error) {
-	if err := store.CheckName("/name", text); err != nil {
+func (s *Store) ClaimName(ctx context.Context, name, principal string) (store.NamedProducer, bool, error) {
+	if err := store.CheckName("/name", name); err != nil {
 		return store.NamedProducer{}, false, err
 	}
-	if err := s.enter(ctx); err != nil {
+	if err := s.lockIfOpen(ctx); err != nil {
 		return store.NamedProducer{}, false, err
 	}
-	defer s.leave()
-	n, ok := s.names[text]
+	defer s.unlock()
+	n, ok := s.names[name]
 	switch {
 	case !ok:
-		n = &name{owner: principal, id: s.nextPID, epoch: -1}
+		n = &namedProducer{owner: principal, id: s.nextPID, epoch: -1}
 		s.nextPID++
-		s.names[text] = n
+		s.names[name] = n
 	case n.owner == "": // from before there was access control
 		n.owner = principal
 	case n.owner != principal:
-		return store.NamedProducer{}, false, store.Errorf(store.CodeForbidden, "the name %q belongs to somebody else", text)
+		return store.NamedProducer{}, false, store.Errorf(store.CodeForbidden, "the name %q belongs to somebody else", name)
 	}
 	n.epoch++
-	return s.describeName(text), !ok, nil
+	return s.describeNamedProducer(name), !ok, nil
 }
 
-func (s *Store) describeName(text string) store.NamedProducer {
-	n := s.names[text]
-	return store.NamedProducer{Name: text, Owner: n.owner, ID: n.id, Epoch: n.epoch, States: s.statesOf(n.id)}
+func (s *Store) describeNamedProducer(name string) store.NamedProducer {
+	n := s.names[name]
+	return store.NamedProducer{Name: name, Owner: n.owner, ID: n.id, Epoch: n.epoch, States: s.producerStatesInAllPartitions(n.id)}
 }
 
 // Name shows a name as it is.
-func (s *Store) Name(ctx context.Context, text string) (store.NamedProducer, error) {
-	if err := s.enter(ctx); err != nil {
+func (s *Store) Name(ctx context.Context, name string) (store.NamedProducer, error) {
+	if err := s.lockIfOpen(ctx); err != nil {
 		return store.NamedProducer{}, err
 	}
-	defer s.leave()
-	if s.names[text] == nil {
-		return store.NamedProducer{}, unknownName(text)
+	defer s.unlock()
+	if s.names[name] == nil {
+		return store.NamedProducer{}, newUnknownNameError(name)
 	}
-	return s.describeName(text), nil
+	return s.describeNamedProducer(name), nil
 }
 
 // NameOf finds the name of a producer id.
 func (s *Store) NameOf(id int64) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for text, n := range s.names {
+	for name, n := range s.names {
 		if n.id == id {
-			return text
+			return name
 		}
 	}
 	return ""
 }
 
 // DeleteName forgets a name. Tombstones are left of its producer, whose id nobody may use again.
-func (s *Store) DeleteName(ctx context.Context, text, owner string) error {
-	if err := s.enter(ctx); err != nil {
+func (s *Store) DeleteName(ctx context.Context, name, owner string) error {
+	if err := s.lockIfOpen(ctx); err != nil {
 		return err
 	}
-	defer s.leave()
-	n, ok := s.names[text]
+	defer s.unlock()
+	n, ok := s.names[name]
 	if !ok {
-		return unknownName(text)
+		return newUnknownNameError(name)
 	}
-	if err := store.SameOwner(text, n.owner, owner); err != nil {
+	if err := store.SameOwner(name, n.owner, owner); err != nil {
 		return err
 	}
-	for _, p := range s.all() {
+	for _, p := range s.allPartitions() {
 		if state := p.producers[n.id]; state.Live() {
-			p.expire(n.id, s.clock)
+			p.expireProducer(n.id, s.clock)
 		}
 	}
-	delete(s.names, text)
-	s.deleted[n.id] = true
+	delete(s.names, name)
+	s.deletedPIDs[n.id] = true
 	return nil
 }
 
-func unknownName(text string) error {
-	return store.Errorf(store.CodeUnknownProducerID, "there is no producer named %q", text)
+func newUnknownNameError(name string) error {
+	return store.Errorf(store.CodeUnknownProducerID, "there is no producer named %q", name)
 }

@@ -6,9 +6,9 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// leaveOutKnown removes the records with known keys from a unit, and their keys. It returns how much that is. If all
+// removeDuplicateRecords removes the records with known keys from a unit, and their keys. It returns how much that is. If all
 // are known, it leaves the unit as it is, and the result is a duplicate.
-func (s *Store) leaveOutKnown(u *store.Unit) (store.Ack, error) {
+func (s *Store) removeDuplicateRecords(u *store.Unit) (store.Ack, error) {
 	if u.RecordKeys == nil {
 		return store.Ack{}, nil
 	}
@@ -16,7 +16,7 @@ func (s *Store) leaveOutKnown(u *store.Unit) (store.Ack, error) {
 	known, seen := make([]bool, a.Batch.Count), map[string]bool{}
 	fresh := store.RecordKeys{AtLeast: u.RecordKeys.AtLeast}
 	for i, text := range u.RecordKeys.Texts {
-		_, stored := s.key(s.topics[a.Partition.Topic], u.Principal, text)
+		_, stored := s.lookupIdempotencyKey(s.topics[a.Partition.Topic], u.Principal, text)
 		if known[i] = stored || seen[text]; !known[i] {
 			seen[text] = true
 			fresh.Texts = append(fresh.Texts, text)
@@ -29,22 +29,22 @@ func (s *Store) leaveOutKnown(u *store.Unit) (store.Ack, error) {
 		}, nil
 	}
 	rest, err := subbatch.Without(a.Batch, known)
-	leftOut := store.Ack{DuplicateRecords: a.Batch.Count - rest.Count, DuplicateBytes: len(a.Batch.Bytes) - len(rest.Bytes)}
+	removed := store.Ack{DuplicateRecords: a.Batch.Count - rest.Count, DuplicateBytes: len(a.Batch.Bytes) - len(rest.Bytes)}
 	a.Batch = rest
 	u.Appends, u.RecordKeys = []store.Append{a}, &fresh
-	return leftOut, err
+	return removed, err
 }
 
-// useRecordKeys notes where each record of a unit has been stored, and completes the answer.
-func (s *Store) useRecordKeys(u *store.Unit, ack *store.Ack, leftOut store.Ack) {
+// rememberPerRecordKeys notes where each record of a unit has been stored, and completes the answer.
+func (s *Store) rememberPerRecordKeys(u *store.Unit, ack *store.Ack, removed store.Ack) {
 	p := u.Appends[0].Partition
 	t := s.topics[p.Topic]
 	ack.KeyExpiresAt = fromMillis(min(s.clock+u.RecordKeys.LifetimeMs(&t.Config), sequence.Max))
 	for i, text := range u.RecordKeys.Texts {
-		again := *ack
-		again.BaseOffset += int64(i)
-		again.LastOffset, again.Duplicate = again.BaseOffset, true
-		t.keys[keyOf{u.Principal, text}] = used{ofRecord: true, places: []place{{p, again}}}
+		duplicateAck := *ack
+		duplicateAck.BaseOffset += int64(i)
+		duplicateAck.LastOffset, duplicateAck.Duplicate = duplicateAck.BaseOffset, true
+		t.keys[idempotencyKey{u.Principal, text}] = idempotencyEntry{perRecord: true, results: []appendResult{{p, duplicateAck}}}
 	}
-	ack.DuplicateRecords, ack.DuplicateBytes = leftOut.DuplicateRecords, leftOut.DuplicateBytes
+	ack.DuplicateRecords, ack.DuplicateBytes = removed.DuplicateRecords, removed.DuplicateBytes
 }

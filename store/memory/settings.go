@@ -12,10 +12,10 @@ func (s *Store) PutSetting(ctx context.Context, setting store.Setting) error {
 	if err := store.CheckSetting(&setting); err != nil {
 		return err
 	}
-	if err := s.enter(ctx); err != nil {
+	if err := s.lockIfOpen(ctx); err != nil {
 		return err
 	}
-	defer s.leave()
+	defer s.unlock()
 	t := s.topics[setting.Topic]
 	if t == nil || t.ID != setting.TopicID {
 		return store.UnknownTopic(setting.Topic)
@@ -27,19 +27,19 @@ func (s *Store) PutSetting(ctx context.Context, setting store.Setting) error {
 
 // Settings lists the settings of all topics.
 func (s *Store) Settings(ctx context.Context) (all []store.Setting, changed <-chan struct{}, err error) {
-	if err := s.enter(ctx); err != nil {
+	if err := s.lockIfOpen(ctx); err != nil {
 		return nil, nil, err
 	}
-	defer s.leave()
+	defer s.unlock()
 	all, changed = s.settings.All()
 	return all, changed, nil
 }
 
 // SettingsSince lists the settings that have changed.
 func (s *Store) SettingsSince(ctx context.Context, version uint64) (store.SettingsUpdate, error) {
-	if err := s.enter(ctx); err != nil {
+	if err := s.lockIfOpen(ctx); err != nil {
 		return store.SettingsUpdate{}, err
 	}
-	defer s.leave()
+	defer s.unlock()
 	return s.settings.SettingsSince(ctx, version)
 }

@@ -9,26 +9,26 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// snapshot is a copy of all states of a partition at an offset.
-type snapshot struct {
+// producerSnapshot is a copy of all states of a partition at an offset.
+type producerSnapshot struct {
 	store.Snapshot
 	states map[int64]sequence.State
 }
 
-// stateBytes is about what a real engine would write for a state.
-const stateBytes = 100
+// estimatedStateBytes is about what a real engine would write for a state.
+const estimatedStateBytes = 100
 
-// snapshot copies the states of p as they are now. It takes the place of one at the same offset.
-func (s *Store) snapshot(p *partition, reason store.SnapshotReason) store.Snapshot {
-	s.expireIdle(p)
-	taken := &snapshot{
+// takeSnapshot copies the states of p as they are now. It takes the place of one at the same offset.
+func (s *Store) takeSnapshot(p *partition, reason store.SnapshotReason) store.Snapshot {
+	s.expireIdleProducers(p)
+	taken := &producerSnapshot{
 		Snapshot: store.Snapshot{
 			Partition: p.name, Offset: p.next, CreatedAt: fromMillis(s.clock), Reason: reason,
-			Producers: p.live(), Bytes: int64(len(p.producers) * stateBytes),
+			Producers: p.countLiveProducers(), Bytes: int64(len(p.producers) * estimatedStateBytes),
 		},
 		states: maps.Clone(p.producers),
 	}
-	p.snapshots = slices.DeleteFunc(p.snapshots, func(sn *snapshot) bool { return sn.Offset == p.next })
+	p.snapshots = slices.DeleteFunc(p.snapshots, func(sn *producerSnapshot) bool { return sn.Offset == p.next })
 	p.snapshots = append(p.snapshots, taken)
 	p.expiries = 0
 	return taken.Snapshot
@@ -40,16 +40,16 @@ func (p *partition) changedSinceSnapshot() bool {
 	return n == 0 && p.next > 0 || n > 0 && (p.snapshots[n-1].Offset != p.next || p.expiries > 0)
 }
 
-// picked lists the partitions that f picks, by topic name and number.
-func (s *Store) picked(f store.SnapshotFilter) ([]*partition, error) {
+// selectPartitions lists the partitions that f picks, by topic name and number.
+func (s *Store) selectPartitions(f store.SnapshotFilter) ([]*partition, error) {
 	switch {
 	case f.Partition != nil:
-		p, err := s.find(store.Partition{Topic: f.Topic, Number: *f.Partition})
+		p, err := s.lookupPartition(store.Partition{Topic: f.Topic, Number: *f.Partition})
 		return []*partition{p}, err
 	case f.Topic == "":
-		return s.all(), nil
+		return s.allPartitions(), nil
 	}
-	t, err := s.topic(f.Topic)
+	t, err := s.lookupTopic(f.Topic)
 	if err != nil {
 		return nil, err
 	}
@@ -58,29 +58,29 @@ func (s *Store) picked(f store.SnapshotFilter) ([]*partition, error) {
 
 // TakeSnapshots takes one of each partition that f picks.
 func (s *Store) TakeSnapshots(ctx context.Context, f store.SnapshotFilter) ([]store.Snapshot, error) {
-	if err := s.enter(ctx); err != nil {
+	if err := s.lockIfOpen(ctx); err != nil {
 		return nil, err
 	}
-	defer s.leave()
-	partitions, err := s.picked(f)
+	defer s.unlock()
+	partitions, err := s.selectPartitions(f)
 	if err != nil {
 		return nil, err
 	}
 	var out []store.Snapshot
 	for _, p := range partitions {
-		s.expireDue(p)
-		out = append(out, s.snapshot(p, store.SnapshotRequest))
+		s.expireAndEvictProducers(p)
+		out = append(out, s.takeSnapshot(p, store.SnapshotRequest))
 	}
 	return out, nil
 }
 
 // Snapshots lists those of the partitions that f picks.
 func (s *Store) Snapshots(ctx context.Context, f store.SnapshotFilter) ([]store.Snapshot, error) {
-	if err := s.enter(ctx); err != nil {
+	if err := s.lockIfOpen(ctx); err != nil {
 		return nil, err
 	}
-	defer s.leave()
-	partitions, err := s.picked(f)
+	defer s.unlock()
+	partitions, err := s.selectPartitions(f)
 	if err != nil {
 		return nil, err
 	}
@@ -93,9 +93,9 @@ func (s *Store) Snapshots(ctx context.Context, f store.SnapshotFilter) ([]store.
 	return out, nil
 }
 
-// at finds the snapshot at an offset.
-func (p *partition) at(offset int64) (i int, err error) {
-	if i = slices.IndexFunc(p.snapshots, func(sn *snapshot) bool { return sn.Offset == offset }); i < 0 {
+// findSnapshotIndex finds the snapshot at an offset.
+func (p *partition) findSnapshotIndex(offset int64) (i int, err error) {
+	if i = slices.IndexFunc(p.snapshots, func(sn *producerSnapshot) bool { return sn.Offset == offset }); i < 0 {
 		return 0, store.Errorf(store.CodeUnknownSnapshot, "there is no snapshot at offset %d", offset)
 	}
 	return i, nil
@@ -103,10 +103,10 @@ func (p *partition) at(offset int64) (i int, err error) {
 
 // Snapshot gives one with some of the live producers in it.
 func (s *Store) Snapshot(ctx context.Context, name store.Partition, offset, after int64, limit int) (out store.Snapshot, states []store.ProducerState, err error) {
-	err = s.on(ctx, name, func(p *partition) error {
-		i, err := p.at(offset)
+	err = s.withPartition(ctx, name, func(p *partition) error {
+		i, err := p.findSnapshotIndex(offset)
 		if err == nil {
-			out, states = p.snapshots[i].Snapshot, s.states(p, p.snapshots[i].states, after, limit)
+			out, states = p.snapshots[i].Snapshot, s.pageProducerStates(p, p.snapshots[i].states, after, limit)
 		}
 		return err
 	})
@@ -115,8 +115,8 @@ func (s *Store) Snapshot(ctx context.Context, name store.Partition, offset, afte
 
 // DeleteSnapshot removes one.
 func (s *Store) DeleteSnapshot(ctx context.Context, name store.Partition, offset int64) error {
-	return s.on(ctx, name, func(p *partition) error {
-		i, err := p.at(offset)
+	return s.withPartition(ctx, name, func(p *partition) error {
+		i, err := p.findSnapshotIndex(offset)
 		if err == nil {
 			p.snapshots = slices.Delete(p.snapshots, i, i+1)
 		}
@@ -126,5 +126,5 @@ func (s *Store) DeleteSnapshot(ctx context.Context, name store.Partition, offset
 
 // VerifySnapshot finds no difference: a snapshot is a copy that nobody can damage.
 func (s *Store) VerifySnapshot(ctx context.Context, name store.Partition, offset int64) (store.SnapshotDiff, error) {
-	return store.SnapshotDiff{}, s.on(ctx, name, func(p *partition) error { _, err := p.at(offset); return err })
+	return store.SnapshotDiff{}, s.withPartition(ctx, name, func(p *partition) error { _, err := p.findSnapshotIndex(offset); return err })
 }

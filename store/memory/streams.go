@@ -16,15 +16,15 @@ func (s *Store) CloseTopic(ctx context.Context, name string) (store.Topic, error
 
 // RenewTopic counts as a use of a topic.
 func (s *Store) RenewTopic(ctx context.Context, name string) (store.Topic, error) {
-	return s.changeTopic(ctx, name, func(t *topic) { t.use(s.clock) })
+	return s.changeTopic(ctx, name, func(t *topic) { t.renewExpiry(s.clock) })
 }
 
 func (s *Store) changeTopic(ctx context.Context, name string, change func(*topic)) (store.Topic, error) {
-	if err := s.enter(ctx); err != nil {
+	if err := s.lockIfOpen(ctx); err != nil {
 		return store.Topic{}, err
 	}
-	defer s.leave()
-	t, err := s.topic(name)
+	defer s.unlock()
+	t, err := s.lookupTopic(name)
 	if err != nil {
 		return store.Topic{}, err
 	}
@@ -33,19 +33,19 @@ func (s *Store) changeTopic(ctx context.Context, name string, change func(*topic
 }
 
 func (s *Store) closeTopic(t *topic) {
-	if t.closed() {
+	if t.isClosed() {
 		return
 	}
 	t.ClosedAt = fromMillis(s.clock)
 	t.Version++
-	t.use(s.clock)
-	s.wake()
+	t.renewExpiry(s.clock)
+	s.wakeWaiters()
 }
 
-func (t *topic) closed() bool { return !t.ClosedAt.IsZero() }
+func (t *topic) isClosed() bool { return !t.ClosedAt.IsZero() }
 
-// use starts the life of a topic anew.
-func (t *topic) use(now int64) {
+// renewExpiry starts the life of a topic anew.
+func (t *topic) renewExpiry(now int64) {
 	const endOfTime = 253_402_300_799_999 // the end of the year 9999, after which RFC 3339 has no times
 	t.UsedAt, t.ExpiresAt = fromMillis(now), fromMillis(min(now+t.Config.ExpireAfterMs, endOfTime))
 	if t.Config.ExpireAfterMs == 0 {
@@ -53,21 +53,21 @@ func (t *topic) use(now int64) {
 	}
 }
 
-// checkOpen fails if a unit appends to a closed topic.
-func (s *Store) checkOpen(u *store.Unit) error {
+// checkTopicsOpen fails if a unit appends to a closed topic.
+func (s *Store) checkTopicsOpen(u *store.Unit) error {
 	for i := range u.Appends {
-		if t := s.topics[u.Appends[i].Partition.Topic]; t.closed() {
+		if t := s.topics[u.Appends[i].Partition.Topic]; t.isClosed() {
 			return u.Fault("appends", i, store.TopicClosed(t.Name))
 		}
 	}
 	return nil
 }
 
-// deleteExpired deletes the topics whose time is over.
-func (s *Store) deleteExpired() {
-	for _, t := range s.byName() {
+// deleteExpiredTopics deletes the topics whose time is over.
+func (s *Store) deleteExpiredTopics() {
+	for _, t := range s.sortedTopics() {
 		if t.Config.ExpireAfterMs > 0 && t.ExpiresAt.UnixMilli() <= s.clock {
-			s.remove(t.Name)
+			s.removeTopic(t.Name)
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 
 var _ store.Writers = (*Store)(nil)
 
-// writers is what a Durable Stream knows about those who have written to it.
-type writers struct {
+// streamWriterState is what a Durable Stream knows about those who have written to it.
+type streamWriterState struct {
 	revision  int64
 	streamSeq string
 	last      map[string]store.Write // by producer
@@ -20,11 +20,11 @@ type writers struct {
 	readTo   int64
 }
 
-func newWriters(complete bool) *writers {
-	return &writers{revision: 1, last: map[string]store.Write{}, complete: complete}
+func newStreamWriterState(complete bool) *streamWriterState {
+	return &streamWriterState{revision: 1, last: map[string]store.Write{}, complete: complete}
 }
 
-func (ws *writers) note(w *store.Write) {
+func (ws *streamWriterState) applyWrite(w *store.Write) {
 	ws.revision++
 	if w.StreamSeq != "" {
 		ws.streamSeq = strings.Clone(w.StreamSeq)
@@ -39,16 +39,16 @@ func (s *Store) CreateStream(ctx context.Context, name string, c store.Config) (
 	if err := store.CheckDurable(name, 1); err != nil {
 		return store.Topic{}, err
 	}
-	return s.createTopic(ctx, name, 1, c, newWriters(true))
+	return s.createTopic(ctx, name, 1, c, newStreamWriterState(true))
 }
 
 // WriterState returns what a write to a Durable Stream is checked against.
 func (s *Store) WriterState(ctx context.Context, topic, producer string) (out store.WriterState, err error) {
-	err = s.on(ctx, store.Partition{Topic: topic}, func(p *partition) error {
+	err = s.withPartition(ctx, store.Partition{Topic: topic}, func(p *partition) error {
 		if err := store.CheckDurable(topic, p.topic.Partitions); err != nil {
 			return err
 		}
-		p.readWriters()
+		p.updateWriterStateFromRecords()
 		p.writers.complete = true
 		out = p.writerState(producer)
 		return nil
@@ -64,30 +64,30 @@ func (p *partition) writerState(producer string) store.WriterState {
 	}
 }
 
-// readWriters adds the headers of new records to the state of a stream, unless that is complete.
-func (p *partition) readWriters() {
+// updateWriterStateFromRecords adds the headers of new records to the state of a stream, unless that is complete.
+func (p *partition) updateWriterStateFromRecords() {
 	if p.writers != nil && p.writers.complete || !store.IsDurable(p.topic.Name, p.topic.Partitions) {
 		return
 	}
 	if p.writers == nil {
-		p.writers = newWriters(false)
+		p.writers = newStreamWriterState(false)
 	}
 	from := max(p.earliest, p.writers.readTo)
 	var reader batch.Reader
 	var rec batch.Record
-	for b := range p.partsFrom(from) {
+	for b := range p.visibleBatchesFrom(from) {
 		_ = reader.ResetVerified(b.Bytes) // batches in memory are never damaged
 		for offset := b.BaseOffset; offset <= b.LastOffset; offset++ {
 			if _, err := reader.Next(&rec); err == nil && offset >= from {
-				p.writers.note(new(store.WriteOf(rec.Headers)))
+				p.writers.applyWrite(new(store.WriteOf(rec.Headers)))
 				p.writers.readTo = offset + 1
 			}
 		}
 	}
 }
 
-// checkWrite checks an append's numbered write, if it has one.
-func (p *partition) checkWrite(w *store.Write) error {
+// checkStreamWrite checks an append's numbered write, if it has one.
+func (p *partition) checkStreamWrite(w *store.Write) error {
 	if w == nil {
 		return nil
 	}
