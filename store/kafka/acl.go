@@ -9,10 +9,11 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// aclPermission is an operation on a resource, as an ACL of Kafka grants it. docs/cluster.md lists those of each feature.
+// An aclPermission is an operation on a resource, as granted by a Kafka ACL. docs/cluster.md lists the
+// permissions that each feature needs.
 type aclPermission struct {
 	operation, resource string
-	deniedErr           *kerr.Error // what a broker answers without it
+	deniedErr           *kerr.Error // the error that a broker returns if the permission is missing
 }
 
 func topicACL(operation, name string) aclPermission {
@@ -31,8 +32,9 @@ func clusterACL(operation string) aclPermission {
 	return aclPermission{operation, "the cluster", kerr.ClusterAuthorizationFailed}
 }
 
-// explainDenial names the right if err says that it is missing, because brokers tell only the kind of the resource. Other
-// errors do not change, nor do those that are converted already.
+// explainDenial replaces Kafka's authorization error for this permission with one that names the operation and
+// resource, because brokers report only the resource type. Other errors, including any [store.Error], are
+// returned unchanged.
 func (p aclPermission) explainDenial(err error) error {
 	if _, converted := errors.AsType[*store.Error](err); converted || !errors.Is(err, p.deniedErr) {
 		return err
@@ -43,12 +45,12 @@ func (p aclPermission) explainDenial(err error) error {
 	}
 }
 
-// isUnauthorized reports whether a broker has refused a request about a topic or the cluster for lack of a right.
+// isUnauthorized reports whether a broker rejected a request because a topic or cluster ACL is missing.
 func isUnauthorized(err error) bool {
 	return errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed)
 }
 
-// ignoreUnauthorized ignores the lack of such a right.
+// ignoreUnauthorized returns nil if err reports a missing topic or cluster ACL, and err otherwise.
 func ignoreUnauthorized(err error) error {
 	if isUnauthorized(err) {
 		return nil

@@ -14,20 +14,21 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// brokerAddresses are addresses by id.
+// brokerAddresses maps a broker's node ID to its host:port address.
 type brokerAddresses map[int32]string
 
-// pingResult is the result of a ping that most brokers have answered.
+// A pingResult holds the live brokers that a majority of the brokers agreed on in one health check.
 type pingResult struct {
 	sentAt time.Time
 	live   brokerAddresses
 }
 
-// pingTimeout is how long the engine works without the majority. It is less than the 9 s after which Kafka replaces a
-// silent broker by default.
+// pingTimeout is how long the engine keeps serving requests without reaching a majority of the brokers. It is
+// shorter than the 9 seconds after which Kafka, by default, replaces an unresponsive broker.
 const pingTimeout = 5 * time.Second
 
-// checkMajorityReachable fails if the brokers that still answer may have been replaced.
+// checkMajorityReachable fails if no ping has reached a majority of the brokers within pingTimeout. The brokers
+// that still respond may then be cut off from the cluster, and may have been replaced as leaders.
 func (s *Store) checkMajorityReachable() error {
 	if last := s.lastPing.Load(); last == nil || time.Since(last.sentAt) > pingTimeout {
 		return store.Errorf(store.CodeNotReady, "this server cannot reach more than half of the Kafka brokers")
@@ -35,43 +36,52 @@ func (s *Store) checkMajorityReachable() error {
 	return nil
 }
 
-// pingBrokers makes the live brokers the seeds of all clients. Package kgo keeps sending some requests to each seed, and waits
-// for seconds if that is silent.
+// pingBrokers finds out which brokers are alive, and makes them the seed brokers of all clients. Dead seeds
+// must be removed, because kgo keeps sending some requests to each seed, and waits for seconds if one does not
+// respond.
 func (s *Store) pingBrokers(ctx context.Context) {
 	start, live := time.Now(), s.liveBrokers(ctx)
 	seeds := slices.Sorted(maps.Values(live))
 	if live != nil {
 		s.lastPing.Store(&pingResult{start, live})
 	} else {
-		go refreshBrokerList(ctx, s.voteClient) // there may be new ones
+		// No majority was reached, possibly because the cluster has brokers that this client does not know yet.
+		go refreshBrokerList(ctx, s.voteClient)
 		if s.checkMajorityReachable() == nil {
 			return
 		}
-		seeds = s.configuredSeeds // they may have moved
+		// Fall back to the configured seeds, because the brokers may have moved to new addresses.
+		seeds = s.configuredSeeds
 	}
 	changed := !slices.Equal(seeds, *s.seeds.Swap(&seeds))
 	for _, c := range s.allClients() {
 		if changed {
-			_ = c.UpdateSeedBrokers(seeds...) // fails only for invalid addresses
+			_ = c.UpdateSeedBrokers(seeds...) // UpdateSeedBrokers fails only for invalid addresses
 		}
-		if changed || live != nil && len(c.DiscoveredBrokers()) != len(live) { // last time, it may have got an old answer
+		// Refresh a client's broker list if the seeds have changed, or if the list has the wrong length, which
+		// happens when the previous refresh got stale metadata.
+		if changed || live != nil && len(c.DiscoveredBrokers()) != len(live) {
 			go refreshBrokerList(ctx, c)
 		}
 	}
 }
 
-// refreshBrokerList makes a client learn the brokers again, and forget those that are gone.
+// refreshBrokerList sends a Metadata request, which makes the client discover new brokers and drop those that
+// have left.
 func refreshBrokerList(ctx context.Context, c kmsg.Requestor) {
 	_, _ = newBrokerListRequest().RequestWith(context.WithoutCancel(ctx), c)
 }
 
-// liveBrokers asks all known brokers at once which ones are alive; see majority.
+// liveBrokers asks all known brokers in parallel for their list of live brokers. It returns the list that a
+// majority agrees on, or nil if there is none.
 func (s *Store) liveBrokers(ctx context.Context) brokerAddresses {
 	known := s.voteClient.DiscoveredBrokers()
 	responses := make(chan brokerAddresses, len(known))
 	for _, b := range known {
 		go func() {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pingTimeout) // see shared
+			// Ignore the caller's cancellation, because cancelling a request makes kgo close the shared
+			// connection.
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pingTimeout)
 			defer cancel()
 			listed := brokerAddresses{}
 			if resp, err := newBrokerListRequest().RequestWith(ctx, b); err == nil {
@@ -85,8 +95,9 @@ func (s *Store) liveBrokers(ctx context.Context) brokerAddresses {
 	return awaitMajorityBrokerList(responses, len(known))
 }
 
-// awaitMajorityBrokerList receives up to n lists of brokers. It returns the first that has come more than half as often as it is
-// long, or nil.
+// awaitMajorityBrokerList receives up to n broker lists, and counts each as one vote. A list of k brokers wins,
+// and is returned, as soon as it has more than k/2 votes. The result is nil if no list wins within
+// responseTimeout.
 func awaitMajorityBrokerList(responses <-chan brokerAddresses, n int) brokerAddresses {
 	votes, timeout := map[string]int{}, time.After(responseTimeout)
 	for range n {
@@ -104,5 +115,5 @@ func awaitMajorityBrokerList(responses <-chan brokerAddresses, n int) brokerAddr
 }
 
 func newBrokerListRequest() *kmsg.MetadataRequest {
-	return &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}} // nil would ask for all topics
+	return &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}} // a nil slice would request the metadata of all topics
 }

@@ -10,20 +10,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A broker that is cut off from the others goes on answering with what it knew then, also for a moment after it is back.
-// It would say that a stored batch is missing, or that a new topic does not exist. So after such an answer, other
-// brokers have to confirm what it rests on.
+// A broker that is cut off from the cluster keeps responding with stale data, even for a moment after it
+// reconnects. It could report that a stored batch is missing, or that a new topic does not exist. Before the
+// engine relies on such a response, it uses the functions in this file to get confirmation from a majority of
+// brokers.
 
-// confirmLeadership fails unless most replicas in sync know no later leader. If min.insync.replicas is a majority, one could
-// not have stored anything without them.
+// confirmLeadership fails unless a majority of the in-sync replicas confirm the leader's epoch. Provided that
+// min.insync.replicas is a majority, a newer leader cannot have stored anything without those replicas.
 func (l partitionLeader) confirmLeadership(ctx context.Context) error {
 	return l.requireMajority(ctx, l.inSync, func(ctx context.Context, b kmsg.Requestor) bool {
-		_, err := logEndOffset.listOffsetsAtEpoch(ctx, b, l.epoch, l.partition) // followers answer this, too
+		// Ask for the log end offset, because followers serve that query too. Only its check of the leader
+		// epoch matters here.
+		_, err := logEndOffset.listOffsetsAtEpoch(ctx, b, l.epoch, l.partition)
 		return err == nil
 	})
 }
 
-// confirmCoordinator fails unless most brokers say that this one has the offsets of a group.
+// confirmCoordinator fails unless a majority of the polled brokers name broker as the group's coordinator.
 func (s *Store) confirmCoordinator(ctx context.Context, broker int32, group string) error {
 	return s.requireMajority(ctx, s.pickVotingBrokers(), func(ctx context.Context, b kmsg.Requestor) bool {
 		resp, err := (&kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{group}}).RequestWith(ctx, b)
@@ -31,8 +34,9 @@ func (s *Store) confirmCoordinator(ctx context.Context, broker int32, group stri
 	})
 }
 
-// confirmTopicMetadata fails unless most brokers say that a topic has this id and this many partitions; both are zero if it
-// does not exist. The number decides where the repeat of an idempotency key goes.
+// confirmTopicMetadata fails unless a majority of the polled brokers report this ID and partition count for the
+// topic. Both are zero for a topic that does not exist. A stale count could send a retry with an idempotency
+// key to another partition, where it would be stored again.
 func (s *Store) confirmTopicMetadata(ctx context.Context, name string, id [16]byte, partitions int) error {
 	return s.requireMajority(ctx, s.pickVotingBrokers(), func(ctx context.Context, b kmsg.Requestor) bool {
 		resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}).RequestWith(ctx, b)
@@ -40,15 +44,18 @@ func (s *Store) confirmTopicMetadata(ctx context.Context, name string, id [16]by
 	})
 }
 
-// pickVotingBrokers returns up to five live brokers, so that a vote costs no more in a large cluster.
+// pickVotingBrokers returns up to five live brokers, so that the cost of a majority check does not grow with
+// the cluster.
 func (s *Store) pickVotingBrokers() []int32 {
 	all := slices.Collect(maps.Keys(s.lastPing.Load().live))
 	return all[:min(len(all), 5)]
 }
 
-// requireMajority asks brokers at once. Unless more than half agree, it fails with an error after which the request is repeated.
+// requireMajority calls agrees for all voters in parallel. It returns a retriable error unless more than half
+// of them agree within responseTimeout.
 func (s *Store) requireMajority(ctx context.Context, voters []int32, agrees func(context.Context, kmsg.Requestor) bool) error {
-	permit, err := acquireCallerPermit(ctx, s.voteGate) // or so many could wait at a broker that all time out
+	// Limit concurrent majority checks, or so many requests could queue at a broker that all of them time out.
+	permit, err := acquireCallerPermit(ctx, s.voteGate)
 	if err != nil {
 		return err
 	}
@@ -56,7 +63,9 @@ func (s *Store) requireMajority(ctx context.Context, voters []int32, agrees func
 	responses, timeout := make(chan bool, len(voters)), time.After(responseTimeout)
 	for _, id := range voters {
 		go func() {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pingTimeout) // see shared
+			// Ignore the caller's cancellation, because cancelling a request makes kgo close the shared
+			// connection.
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pingTimeout)
 			defer cancel()
 			responses <- agrees(ctx, s.voteClient.Broker(int(id)))
 		}()

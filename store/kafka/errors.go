@@ -14,7 +14,7 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// brokerErrorMapping are the errors of brokers that a client can act on.
+// brokerErrorMapping gives the error code and message for each Kafka error that an oncelog client can act on.
 var brokerErrorMapping = map[*kerr.Error]struct {
 	code   store.Code
 	detail string
@@ -40,19 +40,20 @@ var brokerErrorMapping = map[*kerr.Error]struct {
 	kerr.ThrottlingQuotaExceeded:            {store.CodeOverloaded, "a quota of the cluster is exceeded"},
 }
 
-// notStoredErrors are the errors of brokers that have not stored the batch, but another one could.
+// notStoredErrors are the retriable Kafka errors which guarantee that the broker has not stored the batch.
 var notStoredErrors = []*kerr.Error{
 	kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.LeaderNotAvailable, kerr.NotLeaderForPartition,
 	kerr.NotEnoughReplicas, kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch,
 }
 
-// isRetriable reports whether the same request can succeed later.
+// isRetriable reports whether the failed request can succeed later. Errors without a Kafka error code, such as
+// network errors, count as retriable.
 func isRetriable(err error) bool {
 	e, ok := errors.AsType[*kerr.Error](err)
 	return !ok || e.Retriable || e == kerr.ConcurrentTransactions
 }
 
-// isUnknownTopic reports whether a broker has said that it does not know a topic.
+// isUnknownTopic reports whether a broker has responded that it does not know a topic.
 func isUnknownTopic(err error) bool {
 	return errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID)
 }
@@ -64,8 +65,9 @@ func mayHaveBeenStored(err error) bool {
 	return isRetriable(err) && !slices.Contains(notStoredErrors, e) && !(ok && op.Op == "dial")
 }
 
-// toStoreError converts an error of a broker or of the connection. message is from the broker. The code is
-// CodeNotReady if the same request can succeed later. Converted errors do not change.
+// toStoreError converts a Kafka or network error to a [store.Error], with CodeNotReady if a retry can succeed.
+// message is the broker's error message, if any. Errors that are already converted, nil, cancellation and this
+// package's sentinel errors are returned unchanged.
 func toStoreError(err error, message string) error {
 	if _, ok := errors.AsType[*store.Error](err); ok || errors.Is(err, errPermissionRevoked) || err == nil || errors.Is(err, context.Canceled) || errors.Is(err, errTopicChanged) {
 		return err
@@ -92,7 +94,8 @@ func toStoreError(err error, message string) error {
 	return e
 }
 
-// errPermissionRevoked marks the reason why a caller has lost its right. The request is not tried again.
+// errPermissionRevoked marks the error of a caller that lost its permission while its request was in flight.
+// Such a request is not retried.
 var errPermissionRevoked = errors.New("denied")
 
 func recheckPermission(u *store.Unit) error {

@@ -26,7 +26,7 @@ const (
 	OAuthBearer = "OAUTHBEARER"
 )
 
-// saslMechanisms returns the ways to log in, in the order in which they are tried.
+// saslMechanisms returns the SASL mechanisms that the options allow, in the order in which they are tried.
 func (o *Options) saslMechanisms() ([]sasl.Mechanism, error) {
 	var all []sasl.Mechanism
 	if o.Token != nil {
@@ -38,7 +38,8 @@ func (o *Options) saslMechanisms() ([]sasl.Mechanism, error) {
 	if o.User != "" {
 		user := scram.Auth{User: o.User, Pass: o.Password}
 		all = append(all, user.AsSha512Mechanism(), user.AsSha256Mechanism())
-		if o.TLS != nil || o.Mechanism == Plain { // it sends the password as it is
+		// PLAIN sends the password in clear text, so it is used only over TLS or when requested explicitly.
+		if o.TLS != nil || o.Mechanism == Plain {
 			all = append(all, plain.Auth{User: o.User, Pass: o.Password}.AsMechanism())
 		}
 	}
@@ -51,8 +52,9 @@ func (o *Options) saslMechanisms() ([]sasl.Mechanism, error) {
 	return all, nil
 }
 
-// negotiateSASL returns the first mechanism that the cluster accepts, or none if there are no credentials. Package kgo would
-// try the next one only if a broker lacks a mechanism, not if the user does.
+// negotiateSASL returns a client option for the first SASL mechanism with which login succeeds, or for no SASL
+// if there are no credentials. kgo's own fallback is not enough: it tries the next mechanism if the broker does
+// not support one, but not if the user has no credentials for it.
 func (o *Options) negotiateSASL(ctx context.Context, options []kgo.Opt) (kgo.Opt, error) {
 	mechanisms, err := o.saslMechanisms()
 	if len(mechanisms) == 0 {
@@ -80,7 +82,8 @@ func (o *Options) negotiateSASL(ctx context.Context, options []kgo.Opt) (kgo.Opt
 	return nil, store.Errorf(store.CodeForbidden, "the cluster rejects the login (%s)", strings.Join(reasons, "; "))
 }
 
-// probeSeedBrokers returns the result of a request to the first broker that accepts or rejects the login.
+// probeSeedBrokers tests a login by sending a request to each seed broker until one accepts or rejects it. It
+// returns the error of the last request.
 func probeSeedBrokers(ctx context.Context, options []kgo.Opt) error {
 	c, err := kgo.NewClient(options...)
 	if err != nil {

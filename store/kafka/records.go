@@ -18,8 +18,8 @@ import (
 	"github.com/oncelog/oncelog/store/repeat"
 )
 
-// Values are stored unchanged, so that every Kafka consumer can read them. These headers contain
-// what the value does not tell.
+// Record values are stored unchanged, so that any Kafka consumer can read them. A record's content type and
+// client-supplied timestamp go into these Kafka record headers.
 const (
 	headerContentType = "content-type"
 	headerTimestamp   = "oncelog-timestamp"
@@ -31,7 +31,7 @@ const (
 	timeLayout = "2006-01-02T15:04:05.000Z07:00"
 )
 
-// Positions in Kafka's format.
+// These constants are the byte positions of fields in a Kafka record batch.
 const (
 	lengthPos     = 8
 	crcPos        = 17
@@ -39,12 +39,13 @@ const (
 	recordsPos    = 61
 )
 
-const transactionalAttribute = 1 << 4 // an attribute
+const transactionalAttribute = 1 << 4 // the bit in a batch's attributes that marks it as transactional
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// encodeKafkaBatch converts a batch to Kafka's format. All records get the time of their arrival. Retention, the expiry of
-// producers and reads from a time on depend on it, and brokers reject timestamps in the future.
+// encodeKafkaBatch converts a batch to Kafka's format. Every record gets the arrival time as its Kafka
+// timestamp, not the client's time, because retention, producer expiry and seeking by time depend on it, and
+// brokers reject timestamps in the future.
 func encodeKafkaBatch(b *batch.Batch, producer store.ProducerSeq, attributes int16, arrival time.Time) ([]byte, error) {
 	var r batch.Reader
 	if err := r.ResetVerified(b.Bytes); err != nil {
@@ -65,8 +66,10 @@ func encodeKafkaBatch(b *batch.Batch, producer store.ProducerSeq, attributes int
 		}
 		toKafkaRecord(&kafkaRecord, &rec)
 		kafkaRecord.OffsetDelta = i
-		encoded = kafkaRecord.AppendTo(encoded[:0])           // it begins with to.Length, which is 0
-		out = binary.AppendVarint(out, int64(len(encoded)-1)) // the real one
+		// The encoded record starts with a one-byte length of 0, because Length is not set. Replace that byte
+		// with the real length.
+		encoded = kafkaRecord.AppendTo(encoded[:0])
+		out = binary.AppendVarint(out, int64(len(encoded)-1))
 		out = append(out, encoded[1:]...)
 	}
 	head.Length = int32(len(out) - lengthPos - 4)
@@ -75,7 +78,7 @@ func encodeKafkaBatch(b *batch.Batch, producer store.ProducerSeq, attributes int
 	return out, nil
 }
 
-// toKafkaRecord converts a record. It reuses the headers of to.
+// toKafkaRecord converts an oncelog record to a Kafka record in dst, reusing the memory of dst.Headers.
 func toKafkaRecord(dst *kmsg.Record, r *batch.Record) {
 	dst.Key, dst.Value, dst.Headers = r.Key, r.Value, dst.Headers[:0]
 	add := func(name, value string) {
@@ -83,7 +86,9 @@ func toKafkaRecord(dst *kmsg.Record, r *batch.Record) {
 	}
 	media := requiredContentType(r)
 	if media != "" || slices.ContainsFunc(r.Headers, func(h batch.Header) bool { return h.Name == headerContentType }) {
-		add(headerContentType, media) // the first one counts
+		// Reads take the first content-type header as oncelog's own, so it must precede a user's header with
+		// that name.
+		add(headerContentType, media)
 	}
 	for _, h := range r.Headers {
 		add(h.Name, h.Value)
@@ -93,8 +98,8 @@ func toKafkaRecord(dst *kmsg.Record, r *batch.Record) {
 	}
 }
 
-// requiredContentType returns the content-type header that a record needs, so that reads return the value in
-// the original form. It returns "" if the value is enough.
+// requiredContentType returns the content-type header that a record needs for reads to return its value in the
+// original form (JSON, text, bytes or raw). It returns "" if the form can be inferred from the value.
 func requiredContentType(r *batch.Record) string {
 	switch {
 	case r.Value == nil:
@@ -111,12 +116,12 @@ func requiredContentType(r *batch.Record) string {
 	return ""
 }
 
-// looksLikeJSON reports whether a value starts like a JSON object or array. Without a header, other JSON
-// values are read as text.
+// looksLikeJSON reports whether a value starts like a JSON object or array. Other JSON values, such as numbers,
+// are read as text unless the record has a content-type header.
 func looksLikeJSON(value []byte) bool { return len(value) > 0 && (value[0] == '{' || value[0] == '[') }
 
-// fromKafkaRecord converts a record. appended is the time of its batch, which is the default for the
-// timestamp.
+// fromKafkaRecord converts a Kafka record to an oncelog record in dst. appended is the batch's arrival time. A
+// timestamp equal to that time is left unset, since it is the default.
 func fromKafkaRecord(dst *batch.Record, r *kgo.Record, appended time.Time) {
 	*dst = batch.Record{Key: r.Key, Value: r.Value, Headers: dst.Headers[:0], Timestamp: r.Timestamp.UnixMilli()}
 	if r.Key != nil && utf8.Valid(r.Key) {
@@ -146,8 +151,8 @@ func fromKafkaRecord(dst *batch.Record, r *kgo.Record, appended time.Time) {
 	}
 }
 
-// detectValueForm returns the form of a value. A content-type that the value does not need belongs to a raw
-// body.
+// detectValueForm infers whether a value is JSON, text, bytes or a raw HTTP body, from its content and its
+// content-type header (media). A content type that this package would not have added itself marks a raw body.
 func detectValueForm(value []byte, media string) batch.Form {
 	switch {
 	case value == nil:
@@ -162,8 +167,8 @@ func detectValueForm(value []byte, media string) batch.Form {
 	return batch.FormRaw
 }
 
-// sameRecords reports whether the stored records from an offset on have the same payload as a batch.
-// It ignores deleted records, and headers that this package adds.
+// sameRecords reports whether the stored records starting at offset have the same payload as b. It ignores
+// deleted records, and the headers that this package adds.
 func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
 	whole, err := batch.Parse(b.Bytes)
 	var r batch.Reader
@@ -178,7 +183,8 @@ func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
 		if ok, err := r.Next(&mine); !ok || err != nil {
 			return err == nil
 		}
-		if stored[0].Offset != offset { // deleted by compaction
+		// Skip a record whose original was deleted by compaction.
+		if stored[0].Offset != offset {
 			continue
 		}
 		fromKafkaRecord(&theirs, stored[0], time.Time{})
@@ -187,12 +193,13 @@ func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
 		if !sameBytes(mine.Key, theirs.Key) ||
 			!sameBytes(mine.Value, theirs.Value) && !(bothJSON && repeat.SameJSON(mine.Value, theirs.Value)) ||
 			mine.Timestamp != batch.NoTimestamp && mine.Timestamp != theirs.Timestamp ||
-			whole.Digest == b.Digest && !slices.Equal(userHeaders(mine.Headers), userHeaders(theirs.Headers)) { // otherwise they are not part of the payload
+			// Headers count as payload only if the caller's digest covers the whole batch.
+			whole.Digest == b.Digest && !slices.Equal(userHeaders(mine.Headers), userHeaders(theirs.Headers)) {
 			return false
 		}
 	}
 	return true
 }
 
-// sameBytes reports whether two values are equal. nil and empty are different.
+// sameBytes reports whether two byte slices are equal, treating nil and empty as different.
 func sameBytes(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equal(a, b) }

@@ -10,18 +10,20 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// pollInterval is how often the engine looks for new records while somebody waits for them.
+// pollInterval is how often the engine polls Kafka for new records while a reader is waiting for them.
 const pollInterval = 20 * time.Millisecond
 
-// recordWaiters are the calls that wait for new records. One request looks at the partitions of all of
-// them. Long fetches would block the other reads of the same connection.
+// recordWaiters tracks the Wait calls that are blocked until new records arrive. One ListOffsets request polls
+// all their partitions, because long-polling fetches would block other reads on the same connection.
 type recordWaiters struct {
 	mu sync.Mutex
-	// byPartition has the offset that the end must exceed. A waiter receives one result.
+	// byPartition maps each waiter's result channel to the offset that the partition's end must exceed. A
+	// waiter receives only one result.
 	byPartition map[store.Partition]map[chan error]int64
 }
 
-// Wait returns when there is a record at or after one of the offsets; see [store.Engine].
+// Wait blocks until one of the partitions has a record at or after its given offset. offsets[i] applies to
+// partition p.Number+i.
 func (s *Store) Wait(ctx context.Context, p store.Partition, offsets ...int64) error {
 	last := store.Partition{Topic: p.Topic, Number: p.Number + len(offsets) - 1}
 	if _, err := s.lookupPartitionTopic(ctx, last, time.Second); err != nil {
@@ -40,7 +42,8 @@ func (s *Store) Wait(ctx context.Context, p store.Partition, offsets ...int64) e
 	}
 }
 
-// forEachPartition calls do with the waiters of n partitions from p on.
+// forEachPartition calls do with the waiters of each of n consecutive partitions, starting at p. It holds w.mu,
+// so do may add or remove waiters.
 func (w *recordWaiters) forEachPartition(p store.Partition, n int, do func(i int, waiting map[chan error]int64)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -55,7 +58,8 @@ func (w *recordWaiters) forEachPartition(p store.Partition, n int, do func(i int
 	}
 }
 
-// wake ends the waits for a partition that now ends at an offset, or that fails with err.
+// wake notifies a partition's waiters whose offset is below end, the new end offset. If err is not nil, it
+// sends err to all the partition's waiters.
 func (w *recordWaiters) wake(p store.Partition, end int64, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -63,13 +67,14 @@ func (w *recordWaiters) wake(p store.Partition, end int64, err error) {
 		if end > offset || err != nil {
 			select {
 			case result <- err:
-			default: // it has a result
+			default: // the waiter has already been notified
 			}
 		}
 	}
 }
 
-// pollEndOffsets looks up the ends of the partitions that have waiters.
+// pollEndOffsets fetches the end offsets of the partitions that have waiting readers, and wakes the readers
+// that have new records or whose topic was deleted.
 func (s *Store) pollEndOffsets(ctx context.Context) {
 	s.waiters.mu.Lock()
 	partitions := slices.Collect(maps.Keys(s.waiters.byPartition))
@@ -77,8 +82,9 @@ func (s *Store) pollEndOffsets(ctx context.Context) {
 	if len(partitions) == 0 {
 		return
 	}
-	// After a timeout the client closes its connection to the broker, so this is not s.client, which
-	// others use. If a broker does not answer, there is an error, but also the answer of the others.
+	// The poll avoids s.client, because a timeout closes the connection and would fail other callers' requests.
+	// Its error is ignored: if one broker does not respond, the offsets from the other brokers are still
+	// returned.
 	timeoutCtx, cancel := context.WithTimeout(ctx, time.Second)
 	ends, _ := lastStableOffset.listOffsets(timeoutCtx, s.clients[1], partitions...)
 	cancel()

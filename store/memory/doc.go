@@ -1,13 +1,13 @@
-// Package memory is the executable model: the simplest thing that does what package
-// store promises, except that it keeps nothing once the process ends. Read it to
-// learn what an engine has to do; package storetest holds other engines against it.
+// Package memory is the reference model of a storage engine: the simplest implementation of the interfaces in
+// package store, except that its data is lost when the process ends. Read it to learn what an engine has to do,
+// starting at [Store.Commit] in commit.go. Tests compare other engines with it.
 //
-// One lock, maps and slices. Nothing is cached, nothing runs in the background, and
-// where a real engine takes care to be fast this one takes care to be obvious:
+// The engine consists of maps and slices under one mutex, which exported methods take and most unexported
+// helpers expect to be held. It has no caches and no background work, and prefers obvious code to fast code:
 //
-//   - A producer's expiry is worked out whenever a call looks, from the arrival time
-//     of its last batch, so that it is exact to the millisecond.
-//   - Retention is applied by [Store.Sweep] and at no other time.
-//   - Each call that changes something wakes all that wait, and they look again.
-//   - A batch that is ahead of its predecessors is refused at once, never held.
+//   - A producer's expiry is computed on access from the arrival time of its last batch, so it is exact to the
+//     millisecond.
+//   - Retention is applied only by [Store.Sweep].
+//   - A change wakes all blocked calls, and each checks its own condition again.
+//   - A batch that arrives before its predecessors is rejected immediately, not held for reordering.
 package memory

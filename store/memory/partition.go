@@ -9,21 +9,21 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// partition is one log: segments of batches, without a gap between them, and the
-// producers' states after the last of them.
+// A partition is one log. It holds contiguous segments of batches, and each producer's sequence state as of the
+// last batch.
 type partition struct {
 	topic          *topic
 	name           store.Partition
-	number         int64 // of the partition among all that were ever made
-	earliest       int64 // the first record that is kept; it may lie within a batch
+	number         int64 // the creation order among all partitions of the store, not the index in the topic
+	earliest       int64 // the log start offset, which may lie inside a batch
 	next           int64 // the high watermark
 	segments       []*segment
-	producers      map[int64]sequence.State // tombstones included
-	tombstoneFloor tombstoneFloor           // of which there were too many
-	snapshots      []*producerSnapshot      // by offset
-	expiries       int64                    // producers that expired since the newest snapshot
-	erased         map[int64]bool           // offsets
-	writers        *streamWriterState       // of a Durable Stream; nil: it has no state yet
+	producers      map[int64]sequence.State // sequence state by producer ID, including tombstones of expired producers
+	tombstoneFloor tombstoneFloor           // summarises the producer tombstones dropped to stay within MaxTombstones
+	snapshots      []*producerSnapshot      // sorted by offset
+	expiries       int64                    // the number of producers expired and tombstones dropped since the last snapshot
+	erased         map[int64]bool           // the set of offsets whose records have been erased
+	writers        *streamWriterState       // producer state for the Durable Streams protocol, or nil if there is none yet
 }
 
 type segment struct {
@@ -45,7 +45,7 @@ func newPartition(t *topic, i int, number, at int64) *partition {
 
 func (p *partition) activeSegment() *segment { return p.segments[len(p.segments)-1] }
 
-// segmentEndOffset is the offset after the i-th segment.
+// segmentEndOffset returns the offset after the last record of segment i.
 func (p *partition) segmentEndOffset(i int) int64 {
 	if i+1 < len(p.segments) {
 		return p.segments[i+1].base
@@ -61,7 +61,7 @@ func (p *partition) addBatch(b store.StoredBatch) {
 	p.next = b.LastOffset + 1
 }
 
-// batchesFrom copies the batches that hold records from offset on.
+// batchesFrom iterates over copies of the batches that contain records at or after offset.
 func (p *partition) batchesFrom(offset int64) iter.Seq[store.StoredBatch] {
 	return func(yield func(store.StoredBatch) bool) {
 		for _, seg := range p.segments {
@@ -85,7 +85,8 @@ func (p *partition) bounds() store.Bounds {
 	return store.Bounds{Earliest: p.earliest, HighWatermark: p.next, TopicID: p.topic.ID, Holes: p.countErased(p.earliest, p.next) > 0, Closed: p.topic.isClosed()}
 }
 
-// Read gives batches, from the one that holds the offset until the bounds of r are reached.
+// Read returns batches, starting with the one that contains r.Offset, until r.MaxRecords or r.MaxBytes is
+// reached.
 func (s *Store) Read(ctx context.Context, r store.Read) (out store.Records, err error) {
 	err = s.withPartition(ctx, r.Partition, func(p *partition) error {
 		if err := p.bounds().Check(r.Offset); err != nil {
@@ -107,13 +108,13 @@ func (s *Store) Read(ctx context.Context, r store.Read) (out store.Records, err 
 	return out, err
 }
 
-// Bounds gives the ends of a partition.
+// Bounds returns the start and end offsets of a partition.
 func (s *Store) Bounds(ctx context.Context, name store.Partition) (b store.Bounds, err error) {
 	err = s.withPartition(ctx, name, func(p *partition) error { b = p.bounds(); return nil })
 	return b, err
 }
 
-// Headers describes batches, from the one that holds offset on.
+// Headers returns the headers of up to limit batches, starting with the batch that contains offset.
 func (s *Store) Headers(ctx context.Context, name store.Partition, offset int64, limit int) (out []store.BatchHeader, err error) {
 	err = s.withPartition(ctx, name, func(p *partition) error {
 		if err := p.bounds().Check(offset); err != nil {

@@ -11,10 +11,11 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// neverExpires is when a producer with a name expires.
+// neverExpires is the special expiry time of named producers, which do not expire.
 const neverExpires = -1
 
-// producerExpiryTime is when a producer expires that has a live state, unless another batch comes.
+// producerExpiryTime returns when a live producer expires unless it appends again, in Unix milliseconds. It
+// returns neverExpires for a named producer.
 func (s *Store) producerExpiryTime(p *partition, id int64, state sequence.State) int64 {
 	if s.namedProducerByID(id) != nil {
 		return neverExpires
@@ -22,7 +23,8 @@ func (s *Store) producerExpiryTime(p *partition, id int64, state sequence.State)
 	return min(state.LastTimestamp()+p.topic.Config.ProducerExpiryMs, sequence.Max)
 }
 
-// expireIdleProducers replaces the states whose time has come by tombstones.
+// expireIdleProducers replaces the state of each producer that has been idle for the topic's ProducerExpiryMs
+// with a tombstone.
 func (s *Store) expireIdleProducers(p *partition) {
 	for id, state := range p.producers {
 		if due := s.producerExpiryTime(p, id, state); state.Live() && due != neverExpires && due <= s.clock {
@@ -32,8 +34,9 @@ func (s *Store) expireIdleProducers(p *partition) {
 	}
 }
 
-// expireAndEvictProducers also keeps a partition within its limits: those that were idle for longest go if there are
-// too many. An append does not do that.
+// expireAndEvictProducers expires a partition's idle producers, and then enforces its limits on producers and
+// tombstones. The producers that have been idle longest are evicted first. The append path does not enforce
+// these limits.
 func (s *Store) expireAndEvictProducers(p *partition) {
 	s.expireIdleProducers(p)
 	for s.countEvictableProducers(p) > p.topic.Config.MaxProducers {
@@ -48,7 +51,7 @@ func (p *partition) expireProducer(id, at int64) {
 	p.expiries++
 }
 
-// countLiveProducers counts the producers that are no tombstones.
+// countLiveProducers counts the partition's producers that have not expired.
 func (p *partition) countLiveProducers() int {
 	n := 0
 	for _, state := range p.producers {
@@ -59,7 +62,8 @@ func (p *partition) countLiveProducers() int {
 	return n
 }
 
-// pageProducerStates lists the live ones among some states of p by producer id: at most limit above after.
+// pageProducerStates returns up to limit unexpired producers from states whose IDs are greater than after,
+// sorted by ID.
 func (s *Store) pageProducerStates(p *partition, states map[int64]sequence.State, after int64, limit int) []store.ProducerState {
 	var out []store.ProducerState
 	for _, id := range slices.Sorted(maps.Keys(states)) {
@@ -76,13 +80,15 @@ func (s *Store) pageProducerStates(p *partition, states map[int64]sequence.State
 	return out
 }
 
-// liveProducerStates lists the producers of a partition as of now.
+// liveProducerStates applies producer expiry and eviction to a partition, and returns the states of the
+// remaining producers.
 func (s *Store) liveProducerStates(p *partition) []store.ProducerState {
 	s.expireAndEvictProducers(p)
 	return s.pageProducerStates(p, p.producers, -1, math.MaxInt)
 }
 
-// Producers sums up each producer over the partitions of a topic, "" for all, that know it.
+// Producers summarises each producer across the partitions of a topic, or of all topics if topic is "". It
+// returns up to limit producers whose IDs are greater than after, sorted by ID.
 func (s *Store) Producers(ctx context.Context, topic string, after int64, limit int) (out []store.ProducerSummary, err error) {
 	if err := s.lockIfOpen(ctx); err != nil {
 		return nil, err
@@ -113,7 +119,7 @@ func (s *Store) Producers(ctx context.Context, topic string, after int64, limit 
 	return out, nil
 }
 
-// Producer lists what each partition knows of one producer.
+// Producer returns a producer's state in every partition in which it has written and not expired.
 func (s *Store) Producer(ctx context.Context, id int64) ([]store.ProducerState, error) {
 	if err := s.lockIfOpen(ctx); err != nil {
 		return nil, err
@@ -125,7 +131,8 @@ func (s *Store) Producer(ctx context.Context, id int64) ([]store.ProducerState, 
 	return s.producerStatesInAllPartitions(id), nil
 }
 
-// producerStatesInAllPartitions lists what each partition knows of a producer.
+// producerStatesInAllPartitions returns a producer's state in every partition in which it has written and not
+// expired.
 func (s *Store) producerStatesInAllPartitions(id int64) []store.ProducerState {
 	var out []store.ProducerState
 	for _, p := range s.allPartitions() {
@@ -136,7 +143,7 @@ func (s *Store) producerStatesInAllPartitions(id int64) []store.ProducerState {
 	return out
 }
 
-// MayUse says whether an id was given to a principal.
+// MayUse fails unless the producer ID was issued to the principal.
 func (s *Store) MayUse(ctx context.Context, id int64, principal string) error {
 	if err := s.lockIfOpen(ctx); err != nil {
 		return err
@@ -153,7 +160,8 @@ func (s *Store) checkProducerIDOwner(id int64, principal string) error {
 	return err
 }
 
-// producerOwner says whom an id was given to. That of a deleted name was never given to anybody.
+// producerOwner returns the principal to which a producer ID was issued. The ID of a deleted named producer is
+// treated as never issued.
 func (s *Store) producerOwner(id int64) (string, error) {
 	if id < 0 || id >= s.nextPID || s.deletedPIDs[id] {
 		return "", store.Errorf(store.CodeUnknownProducerID, "producer id %d was never given out", id)
@@ -164,7 +172,8 @@ func (s *Store) producerOwner(id int64) (string, error) {
 	return s.owners[id], nil
 }
 
-// PartitionProducers lists the producers that a partition knows.
+// PartitionProducers returns up to limit live producers of a partition whose IDs are greater than after, sorted
+// by ID.
 func (s *Store) PartitionProducers(ctx context.Context, name store.Partition, after int64, limit int) (out []store.ProducerState, err error) {
 	err = s.withPartition(ctx, name, func(p *partition) error {
 		s.expireAndEvictProducers(p)
@@ -174,7 +183,7 @@ func (s *Store) PartitionProducers(ctx context.Context, name store.Partition, af
 	return out, err
 }
 
-// PartitionProducer gives what a partition knows of one producer.
+// PartitionProducer returns the state of a producer in a partition.
 func (s *Store) PartitionProducer(ctx context.Context, name store.Partition, id int64) (out store.ProducerState, err error) {
 	err = s.withPartition(ctx, name, func(p *partition) (err error) { out, err = s.liveProducerState(p, id); return err })
 	return out, err
@@ -190,7 +199,8 @@ func (s *Store) liveProducerState(p *partition, id int64) (store.ProducerState, 
 	return store.ProducerState{}, store.NoState(p.name, id, &left)
 }
 
-// ExpireProducer makes a tombstone of a live producer.
+// ExpireProducer expires a producer in a partition immediately, replacing its state with a tombstone. It fails
+// for a named producer.
 func (s *Store) ExpireProducer(ctx context.Context, name store.Partition, id int64) error {
 	return s.withPartition(ctx, name, func(p *partition) error {
 		if _, err := s.liveProducerState(p, id); err != nil {

@@ -7,9 +7,8 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// producerState is what a partition knows of a producer. One that it no longer knows because there
-// were too many tombstones counts as expired, in an epoch that was at most the highest of
-// those that were dropped.
+// producerState returns a producer's sequence state in the partition. An unknown producer whose tombstone may
+// have been dropped to save space is treated as expired, with the highest epoch of all dropped tombstones.
 func (p *partition) producerState(id int64) sequence.State {
 	state := p.producers[id]
 	if !state.Exists() && id < p.tombstoneFloor.belowID {
@@ -18,10 +17,13 @@ func (p *partition) producerState(id int64) sequence.State {
 	return state
 }
 
-// tombstoneFloor is what is left of tombstones that a partition has dropped.
+// A tombstoneFloor summarises the tombstones of expired producers that a partition has dropped to save space.
+// Every unknown producer ID below belowID counts as expired. epoch is the highest dropped epoch, and droppedAt
+// is in Unix milliseconds.
 type tombstoneFloor struct{ belowID, epoch, droppedAt int64 }
 
-// dropExcessTombstones drops the tombstones of the lowest ids until the rest is within the bound.
+// dropExcessTombstones drops the tombstones of expired producers, lowest producer ID first, until the partition
+// has at most Options.MaxTombstones.
 func (s *Store) dropExcessTombstones(p *partition) {
 	limit := s.options.MaxTombstones
 	if limit == 0 {
@@ -44,7 +46,8 @@ func (s *Store) dropExcessTombstones(p *partition) {
 	}
 }
 
-// countEvictableProducers counts the producers that may have to make room: those without a name.
+// countEvictableProducers counts the live producer states in the partitions, except those of named producers,
+// which are never evicted.
 func (s *Store) countEvictableProducers(partitions ...*partition) int64 {
 	n := int64(0)
 	for _, p := range partitions {
@@ -57,12 +60,12 @@ func (s *Store) countEvictableProducers(partitions ...*partition) int64 {
 	return n
 }
 
-// evictLongestIdleProducer expires the producer without a name that has been quiet for longest: the one whose newest
-// batch is the oldest.
+// evictLongestIdleProducer expires the unnamed producer whose last batch is the oldest in the given partitions.
+// There must be at least one such producer.
 func (s *Store) evictLongestIdleProducer(partitions ...*partition) {
 	var victimPartition *partition
 	var victimID int64
-	var victimLastBatch [3]int64 // of the quietest: arrival, number of the partition, offset
+	var victimLastBatch [3]int64 // the sort key for eviction: arrival time, partition creation order, offset
 	for _, p := range partitions {
 		for id, state := range p.producers {
 			lastBatch := [3]int64{state.LastTimestamp(), p.number, state.LastOffset()}

@@ -28,8 +28,8 @@ func (s *Store) describePartition(p *partition) store.PartitionInfo {
 	return info
 }
 
-// trimBefore moves the earliest offset up and drops the segments that are wholly below it, and the
-// snapshots below those that are left.
+// trimBefore advances the log start offset to earliest. It deletes the closed segments that lie entirely below
+// that offset, and the producer snapshots that precede the first remaining segment.
 func (p *partition) trimBefore(earliest int64) {
 	if earliest > p.earliest {
 		p.updateWriterStateFromRecords()
@@ -50,7 +50,8 @@ func (s *Store) Trim(ctx context.Context, name store.Partition, before int64) (e
 			return p.bounds().Check(before)
 		}
 		if before == p.next && len(p.activeSegment().batches) > 0 {
-			s.rollSegment(p) // everything goes, the active segment too
+			// All records are being trimmed, so close the active segment to let it be deleted too.
+			s.rollSegment(p)
 		}
 		p.trimBefore(before)
 		earliest = p.earliest
@@ -71,27 +72,28 @@ func (s *Store) Roll(ctx context.Context, name store.Partition) (out store.Parti
 	return out, err
 }
 
-// rollSegment opens a new segment, with a snapshot between it and the one before.
+// rollSegment takes a snapshot of the partition's producer state, and starts a new segment.
 func (s *Store) rollSegment(p *partition) {
 	s.takeSnapshot(p, store.SnapshotRoll)
 	p.segments = append(p.segments, &segment{base: p.next, createdAt: s.clock})
 }
 
-// shouldRollSegment reports whether the active segment must be closed before a batch of n bytes.
+// shouldRollSegment reports whether the active segment is too old, or too full, for another batch of batchBytes
+// bytes.
 func (p *partition) shouldRollSegment(batchBytes, now int64) bool {
 	seg := p.activeSegment()
 	return len(seg.batches) > 0 && (seg.bytes+batchBytes > p.topic.Config.SegmentBytes || now-seg.createdAt >= p.topic.Config.SegmentMs)
 }
 
-// isPastRetention reports whether all records of a segment are.
+// isPastRetention reports whether a segment has records and all of them are older than the topic's RetentionMs.
 func (p *partition) isPastRetention(seg *segment, now int64) bool {
 	keep := p.topic.Config.RetentionMs
 	return keep != store.Keep && len(seg.batches) > 0 && now-seg.batches[len(seg.batches)-1].AppendedAt.UnixMilli() > keep
 }
 
-// Sweep does what a real engine does in the background: it closes the segments that
-// have been open for too long or hold nothing that is young enough to be kept, and
-// applies retention and the limits on producers, everywhere.
+// Sweep runs the maintenance that a real engine does in the background. It deletes expired topics, enforces the
+// limits on producers, rolls active segments that are too old or hold only records past retention, and applies
+// retention to all partitions.
 func (s *Store) Sweep() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,7 +107,8 @@ func (s *Store) Sweep() {
 	}
 	for _, p := range s.allPartitions() {
 		seg := p.activeSegment()
-		if p.shouldRollSegment(-seg.bytes, s.clock) || p.isPastRetention(seg, s.clock) { // whatever its size
+		// Passing -seg.bytes cancels out the size check, so that only the segment's age counts.
+		if p.shouldRollSegment(-seg.bytes, s.clock) || p.isPastRetention(seg, s.clock) {
 			s.rollSegment(p)
 		}
 		total := int64(0)

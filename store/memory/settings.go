@@ -7,7 +7,7 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// PutSetting replaces or deletes a setting.
+// PutSetting stores a setting of a topic, or deletes the setting if its value is empty.
 func (s *Store) PutSetting(ctx context.Context, setting store.Setting) error {
 	if err := store.CheckSetting(&setting); err != nil {
 		return err
@@ -35,7 +35,7 @@ func (s *Store) Settings(ctx context.Context) (all []store.Setting, changed <-ch
 	return all, changed, nil
 }
 
-// SettingsSince lists the settings that have changed.
+// SettingsSince lists the settings that have changed since the given version.
 func (s *Store) SettingsSince(ctx context.Context, version uint64) (store.SettingsUpdate, error) {
 	if err := s.lockIfOpen(ctx); err != nil {
 		return store.SettingsUpdate{}, err

@@ -9,16 +9,18 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// producerSnapshot is a copy of all states of a partition at an offset.
+// A producerSnapshot is a copy of all producer states of a partition at one offset.
 type producerSnapshot struct {
 	store.Snapshot
 	states map[int64]sequence.State
 }
 
-// estimatedStateBytes is about what a real engine would write for a state.
+// estimatedStateBytes is roughly what one producer's state would take on disk. It is used to report the size of
+// a snapshot.
 const estimatedStateBytes = 100
 
-// takeSnapshot copies the states of p as they are now. It takes the place of one at the same offset.
+// takeSnapshot copies a partition's current producer states into a snapshot, replacing any snapshot at the same
+// offset.
 func (s *Store) takeSnapshot(p *partition, reason store.SnapshotReason) store.Snapshot {
 	s.expireIdleProducers(p)
 	taken := &producerSnapshot{
@@ -34,13 +36,14 @@ func (s *Store) takeSnapshot(p *partition, reason store.SnapshotReason) store.Sn
 	return taken.Snapshot
 }
 
-// changedSinceSnapshot reports whether the newest snapshot no longer says it all.
+// changedSinceSnapshot reports whether records have been appended or producers have expired since the last
+// producer snapshot.
 func (p *partition) changedSinceSnapshot() bool {
 	n := len(p.snapshots)
 	return n == 0 && p.next > 0 || n > 0 && (p.snapshots[n-1].Offset != p.next || p.expiries > 0)
 }
 
-// selectPartitions lists the partitions that f picks, by topic name and number.
+// selectPartitions returns the partitions that match f, sorted by topic name and partition number.
 func (s *Store) selectPartitions(f store.SnapshotFilter) ([]*partition, error) {
 	switch {
 	case f.Partition != nil:
@@ -56,7 +59,7 @@ func (s *Store) selectPartitions(f store.SnapshotFilter) ([]*partition, error) {
 	return t.partitions, nil
 }
 
-// TakeSnapshots takes one of each partition that f picks.
+// TakeSnapshots takes a snapshot of the producer state of each partition that matches f.
 func (s *Store) TakeSnapshots(ctx context.Context, f store.SnapshotFilter) ([]store.Snapshot, error) {
 	if err := s.lockIfOpen(ctx); err != nil {
 		return nil, err
@@ -74,7 +77,7 @@ func (s *Store) TakeSnapshots(ctx context.Context, f store.SnapshotFilter) ([]st
 	return out, nil
 }
 
-// Snapshots lists those of the partitions that f picks.
+// Snapshots lists the producer snapshots of the partitions that match f.
 func (s *Store) Snapshots(ctx context.Context, f store.SnapshotFilter) ([]store.Snapshot, error) {
 	if err := s.lockIfOpen(ctx); err != nil {
 		return nil, err
@@ -93,7 +96,7 @@ func (s *Store) Snapshots(ctx context.Context, f store.SnapshotFilter) ([]store.
 	return out, nil
 }
 
-// findSnapshotIndex finds the snapshot at an offset.
+// findSnapshotIndex returns the index in p.snapshots of the snapshot at offset.
 func (p *partition) findSnapshotIndex(offset int64) (i int, err error) {
 	if i = slices.IndexFunc(p.snapshots, func(sn *producerSnapshot) bool { return sn.Offset == offset }); i < 0 {
 		return 0, store.Errorf(store.CodeUnknownSnapshot, "there is no snapshot at offset %d", offset)
@@ -101,7 +104,8 @@ func (p *partition) findSnapshotIndex(offset int64) (i int, err error) {
 	return i, nil
 }
 
-// Snapshot gives one with some of the live producers in it.
+// Snapshot returns the producer snapshot at offset, with up to limit of its live producers whose IDs are
+// greater than after.
 func (s *Store) Snapshot(ctx context.Context, name store.Partition, offset, after int64, limit int) (out store.Snapshot, states []store.ProducerState, err error) {
 	err = s.withPartition(ctx, name, func(p *partition) error {
 		i, err := p.findSnapshotIndex(offset)
@@ -113,7 +117,7 @@ func (s *Store) Snapshot(ctx context.Context, name store.Partition, offset, afte
 	return out, states, err
 }
 
-// DeleteSnapshot removes one.
+// DeleteSnapshot deletes a partition's producer snapshot at offset.
 func (s *Store) DeleteSnapshot(ctx context.Context, name store.Partition, offset int64) error {
 	return s.withPartition(ctx, name, func(p *partition) error {
 		i, err := p.findSnapshotIndex(offset)
@@ -124,7 +128,8 @@ func (s *Store) DeleteSnapshot(ctx context.Context, name store.Partition, offset
 	})
 }
 
-// VerifySnapshot finds no difference: a snapshot is a copy that nobody can damage.
+// VerifySnapshot only checks that the snapshot exists. It never reports a difference, because an in-memory copy
+// cannot become corrupt.
 func (s *Store) VerifySnapshot(ctx context.Context, name store.Partition, offset int64) (store.SnapshotDiff, error) {
 	return store.SnapshotDiff{}, s.withPartition(ctx, name, func(p *partition) error { _, err := p.findSnapshotIndex(offset); return err })
 }
