@@ -127,11 +127,11 @@ func Cases(t *testing.T, open func(t testing.TB, topic string) CaseTarget) {
 // PlayCase plays one case.
 func PlayCase(tb testing.TB, c Case, target CaseTarget) {
 	tb.Helper()
-	p := casePlayer{target: target, pids: map[string]int64{}}
+	p := caseRunner{target: target, pids: map[string]int64{}}
 	for i, step := range c.Steps {
-		result, err := p.play(step)
+		result, err := p.runStep(step)
 		if err == nil {
-			err = step.judge(result)
+			err = step.checkResult(result)
 		}
 		if err != nil {
 			want, _ := json.Marshal(step)
@@ -141,12 +141,12 @@ func PlayCase(tb testing.TB, c Case, target CaseTarget) {
 	}
 }
 
-type casePlayer struct {
+type caseRunner struct {
 	target CaseTarget
 	pids   map[string]int64
 }
 
-func (p *casePlayer) play(s CaseStep) (CaseResult, error) {
+func (p *caseRunner) runStep(s CaseStep) (CaseResult, error) {
 	pid, known := p.pids[s.PID]
 	if s.PID != "" && !known {
 		return CaseResult{}, fmt.Errorf("the case has no producer %q", s.PID)
@@ -154,7 +154,7 @@ func (p *casePlayer) play(s CaseStep) (CaseResult, error) {
 	switch s.Do {
 	case "producer":
 		r := p.target.Producer()
-		id, err := integer(r.Body["pid"])
+		id, err := jsonNumberToInt64(r.Body["pid"])
 		p.pids[s.As] = id
 		return r, err
 	case "append":
@@ -181,8 +181,8 @@ func (p *casePlayer) play(s CaseStep) (CaseResult, error) {
 	return CaseResult{}, fmt.Errorf("unknown step %q", s.Do)
 }
 
-// judge compares an answer with what the step expects.
-func (s CaseStep) judge(r CaseResult) error {
+// checkResult compares an answer with what the step expects.
+func (s CaseStep) checkResult(r CaseResult) error {
 	expect := maps.Clone(s.Expect)
 	if _, ok := expect["status"]; !ok {
 		beyondEnd := s.Do == "trim" && r.Status == 416
@@ -190,17 +190,17 @@ func (s CaseStep) judge(r CaseResult) error {
 			return fmt.Errorf("status %d", r.Status)
 		}
 	}
-	for _, member := range slices.Sorted(maps.Keys(expect)) {
-		got, ok := r.Body[member]
+	for _, field := range slices.Sorted(maps.Keys(expect)) {
+		got, ok := r.Body[field]
 		switch {
-		case member == "status":
+		case field == "status":
 			got, ok = r.Status, true
-		case member == "recent":
+		case field == "recent":
 			list, _ := got.([]any)
 			got = len(list)
 		}
-		if want := expect[member]; !ok || !sameJSON(got, want) {
-			return fmt.Errorf("%s is %v (there: %v), want %s", member, got, ok, want)
+		if want := expect[field]; !ok || !sameJSON(got, want) {
+			return fmt.Errorf("%s is %v (there: %v), want %s", field, got, ok, want)
 		}
 	}
 	return nil
@@ -220,8 +220,8 @@ func sameJSON(v any, want json.RawMessage) bool {
 	return bytes.Equal(a.Bytes(), b.Bytes())
 }
 
-// integer reads a JSON number of whatever Go type.
-func integer(v any) (int64, error) {
+// jsonNumberToInt64 reads a JSON number of whatever Go type.
+func jsonNumberToInt64(v any) (int64, error) {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return 0, fmt.Errorf("no integer: %w", err)

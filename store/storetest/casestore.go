@@ -7,25 +7,25 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// storeCase plays a case against an engine directly, answering as the HTTP contract has it.
-func storeCase(e *env, topic string) CaseTarget {
+// newEngineCaseTarget plays a case against an engine directly, answering as the HTTP contract has it.
+func newEngineCaseTarget(e *testEnv, topic string) CaseTarget {
 	e.t.Helper()
-	return &storeTarget{ctx: e.ctx, s: e, partition: e.named(topic, 1)}
+	return &engineCaseTarget{ctx: e.ctx, env: e, partition: e.createNamedTopic(topic, 1)}
 }
 
-type storeTarget struct {
+type engineCaseTarget struct {
 	ctx       context.Context //nolint:containedctx // that of the test, which outlives the target
-	s         *env
+	env       *testEnv
 	partition store.Partition
 }
 
-func (c *storeTarget) Producer() CaseResult {
-	id, err := c.s.InitProducer(c.ctx, "")
-	return answer(201, err, map[string]any{"pid": id.ID, "epoch": id.Epoch})
+func (c *engineCaseTarget) Producer() CaseResult {
+	id, err := c.env.InitProducer(c.ctx, "")
+	return newCaseResult(201, err, map[string]any{"pid": id.ID, "epoch": id.Epoch})
 }
 
-func (c *storeTarget) Append(a CaseAppend) CaseResult {
-	ack, err := c.s.commit(c.ctx, store.Append{
+func (c *engineCaseTarget) Append(a CaseAppend) CaseResult {
+	ack, err := c.env.tryAppend(c.ctx, store.Append{
 		Partition: c.partition,
 		Producer:  &store.ProducerSeq{ID: a.PID, Epoch: a.Epoch, BaseSeq: a.BaseSeq},
 		Batch:     Texts(a.Values()...),
@@ -37,69 +37,69 @@ func (c *storeTarget) Append(a CaseAppend) CaseResult {
 	if ack.BaseOffset >= 0 {
 		body["baseOffset"], body["lastOffset"] = ack.BaseOffset, ack.LastOffset
 	}
-	return answer(200, err, body)
+	return newCaseResult(200, err, body)
 }
 
-func (c *storeTarget) Restart(kill bool) { c.s.restart(kill) }
+func (c *engineCaseTarget) Restart(kill bool) { c.env.restartEngine(kill) }
 
-func (c *storeTarget) Roll() CaseResult {
-	c.s.needs("roll")
-	info, err := c.s.Roll(c.ctx, c.partition)
-	return answer(200, err, partitionBody(info))
+func (c *engineCaseTarget) Roll() CaseResult {
+	c.env.skipUnlessSupported("roll")
+	info, err := c.env.Roll(c.ctx, c.partition)
+	return newCaseResult(200, err, partitionResponseBody(info))
 }
 
-func (c *storeTarget) Snapshot() CaseResult {
-	c.s.needs("snapshots")
-	_, err := c.s.TakeSnapshots(c.ctx, store.SnapshotFilter{Topic: c.partition.Topic, Partition: &c.partition.Number})
-	return answer(201, err, nil)
+func (c *engineCaseTarget) Snapshot() CaseResult {
+	c.env.skipUnlessSupported("snapshots")
+	_, err := c.env.TakeSnapshots(c.ctx, store.SnapshotFilter{Topic: c.partition.Topic, Partition: &c.partition.Number})
+	return newCaseResult(201, err, nil)
 }
 
-func (c *storeTarget) Trim(before int64) CaseResult {
-	earliest, err := c.s.Trim(c.ctx, c.partition, before)
-	return answer(200, err, map[string]any{"earliestOffset": earliest})
+func (c *engineCaseTarget) Trim(before int64) CaseResult {
+	earliest, err := c.env.Trim(c.ctx, c.partition, before)
+	return newCaseResult(200, err, map[string]any{"earliestOffset": earliest})
 }
 
-func (c *storeTarget) Expire(pid int64) CaseResult {
-	c.s.needs("expire-producer")
-	return answer(204, c.s.ExpireProducer(c.ctx, c.partition, pid), nil)
+func (c *engineCaseTarget) Expire(pid int64) CaseResult {
+	c.env.skipUnlessSupported("expire-producer")
+	return newCaseResult(204, c.env.ExpireProducer(c.ctx, c.partition, pid), nil)
 }
 
-func (c *storeTarget) State(pid int64) CaseResult {
-	p, err := c.s.PartitionProducer(c.ctx, c.partition, pid)
+func (c *engineCaseTarget) State(pid int64) CaseResult {
+	p, err := c.env.PartitionProducer(c.ctx, c.partition, pid)
 	recent := []any{}
 	for _, r := range p.Recent {
 		recent = append(recent, map[string]any{"baseSeq": r.BaseSeq, "lastSeq": r.LastSeq, "baseOffset": r.BaseOffset})
 	}
-	return answer(200, err, map[string]any{
+	return newCaseResult(200, err, map[string]any{
 		"pid": p.ID, "epoch": p.Epoch, "firstSeq": p.FirstSeq, "lastSeq": p.LastSeq(),
 		"lastOffset": p.LastOffset, "recent": recent,
 	})
 }
 
-func (c *storeTarget) Partition() CaseResult {
-	info, err := c.s.Partition(c.ctx, c.partition)
-	return answer(200, err, partitionBody(info))
+func (c *engineCaseTarget) Partition() CaseResult {
+	info, err := c.env.Partition(c.ctx, c.partition)
+	return newCaseResult(200, err, partitionResponseBody(info))
 }
 
-func partitionBody(i store.PartitionInfo) map[string]any {
+func partitionResponseBody(i store.PartitionInfo) map[string]any {
 	return map[string]any{"earliestOffset": i.Earliest, "nextOffset": i.HighWatermark, "producers": i.Producers}
 }
 
-// answer is what the contract makes of a result.
-func answer(status int, err error, body map[string]any) CaseResult {
+// newCaseResult is what the contract makes of a result.
+func newCaseResult(status int, err error, body map[string]any) CaseResult {
 	if err == nil {
 		return CaseResult{Status: status, Body: body}
 	}
 	code := store.CodeOf(err)
 	body = map[string]any{"code": string(code), "error": err.Error(), "retryable": code == store.CodeOutOfOrderSequence}
 	if e, ok := errors.AsType[*store.Error](err); ok {
-		addDetails(body, e)
+		addErrorDetails(body, e)
 	}
-	return CaseResult{Status: statusOf(code), Body: body}
+	return CaseResult{Status: httpStatusForCode(code), Body: body}
 }
 
-// addDetails adds the members that the contract gives to the problem of a code.
-func addDetails(body map[string]any, e *store.Error) {
+// addErrorDetails adds the members that the contract gives to the problem of a code.
+func addErrorDetails(body map[string]any, e *store.Error) {
 	if b := e.Bounds; b != nil {
 		body["earliestOffset"], body["nextOffset"] = b.Earliest, b.HighWatermark
 	}
@@ -123,8 +123,8 @@ func addDetails(body map[string]any, e *store.Error) {
 	}
 }
 
-// statusOf gives the contract's status of the codes that cases meet.
-func statusOf(c store.Code) int {
+// httpStatusForCode gives the contract's status of the codes that cases meet.
+func httpStatusForCode(c store.Code) int {
 	switch c { //nolint:exhaustive // the others are a failure
 	case store.CodeUnknownTopic, store.CodeUnknownPartition, store.CodeUnknownProducerID, store.CodeUnknownSnapshot:
 		return 404

@@ -8,24 +8,24 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-func testClosing(t *testing.T, f Factory) {
+func testEngineClose(t *testing.T, f Factory) {
 	if f.Traits.NoClose {
 		t.Skip("the engine cannot be closed")
 	}
-	t.Run("draining", func(t *testing.T) { closingDraining(newEnv(t, f)) })
-	t.Run("in-flight", func(t *testing.T) { closingInFlight(newEnv(t, f)) })
+	t.Run("draining", func(t *testing.T) { testClosedEngineRejectsCalls(newTestEnv(t, f)) })
+	t.Run("in-flight", func(t *testing.T) { testCloseWithAppendsInFlight(newTestEnv(t, f)) })
 	t.Run("snapshot", func(t *testing.T) {
 		if f.Reopen == nil {
 			t.Skip("the engine cannot be restarted")
 		}
-		closingSnapshot(newEnv(t, f))
+		testSnapshotOnCleanShutdown(newTestEnv(t, f))
 	})
 }
 
-func closingDraining(e *env) {
-	p := e.topic()
-	pid := e.pid()
-	e.stored(seq(p, pid, 0, 0, 1), 0)
+func testClosedEngineRejectsCalls(e *testEnv) {
+	p := e.createTopic()
+	pid := e.newProducerID()
+	e.expectStored(sequencedAppend(p, pid, 0, 0, 1), 0)
 	if err := e.Ready(); err != nil {
 		e.t.Errorf("ready: %v", err)
 	}
@@ -34,41 +34,41 @@ func closingDraining(e *env) {
 			e.t.Fatalf("close: %v", err)
 		}
 	}
-	e.coded("ready", e.Ready(), store.CodeDraining)
+	e.expectErrorCode("ready", e.Ready(), store.CodeDraining)
 	if s, ok := store.As[store.Statistics](e.engine); ok {
 		s.Stats()
 	}
-	e.refused(seq(p, pid, 0, 1, 1), store.CodeDraining)
-	e.refused(plain(p, "x"), store.CodeDraining)
+	e.expectRejected(sequencedAppend(p, pid, 0, 1, 1), store.CodeDraining)
+	e.expectRejected(plainAppend(p, "x"), store.CodeDraining)
 	_, err := e.InitProducer(e.ctx, "")
-	e.coded("allocate", err, store.CodeDraining)
+	e.expectErrorCode("allocate", err, store.CodeDraining)
 	_, err = e.CreateTopic(e.ctx, "late", 1, store.DefaultsOf(e.engine))
-	e.coded("create", err, store.CodeDraining)
+	e.expectErrorCode("create", err, store.CodeDraining)
 	_, err = e.Topic(e.ctx, p.Topic)
-	e.coded("topic", err, store.CodeDraining)
+	e.expectErrorCode("topic", err, store.CodeDraining)
 	_, err = e.Topics(e.ctx, "", 10)
-	e.coded("topics", err, store.CodeDraining)
+	e.expectErrorCode("topics", err, store.CodeDraining)
 	_, err = e.Producers(e.ctx, "", -1, 10)
-	e.coded("producers", err, store.CodeDraining)
+	e.expectErrorCode("producers", err, store.CodeDraining)
 	_, err = e.Producer(e.ctx, pid)
-	e.coded("producer", err, store.CodeDraining)
+	e.expectErrorCode("producer", err, store.CodeDraining)
 	_, err = e.UpdateTopic(e.ctx, p.Topic, func(t store.Topic) (store.Topic, error) { return t, nil })
-	e.coded("update", err, store.CodeDraining)
-	e.coded("delete", e.DeleteTopic(e.ctx, p.Topic), store.CodeDraining)
-	e.nowhereAfterClose(p, pid)
+	e.expectErrorCode("update", err, store.CodeDraining)
+	e.expectErrorCode("delete", e.DeleteTopic(e.ctx, p.Topic), store.CodeDraining)
+	e.expectPartitionCallsFailAfterClose(p, pid)
 }
 
-// nowhereAfterClose expects draining of all that names a partition.
-func (e *env) nowhereAfterClose(p store.Partition, pid int64) {
+// expectPartitionCallsFailAfterClose expects draining of all that names a partition.
+func (e *testEnv) expectPartitionCallsFailAfterClose(p store.Partition, pid int64) {
 	e.t.Helper()
-	for what, call := range partitionCalls(e, p, pid) {
-		e.coded(what, call(), store.CodeDraining)
+	for what, call := range partitionOperationsByName(e, p, pid) {
+		e.expectErrorCode(what, call(), store.CodeDraining)
 	}
 }
 
-// closingInFlight: what an append answers during a close is the truth.
-func closingInFlight(e *env) {
-	p := e.topic()
+// testCloseWithAppendsInFlight: what an append answers during a close is the truth.
+func testCloseWithAppendsInFlight(e *testEnv) {
+	p := e.createTopic()
 	const writers = 8
 	results := make([][]string, writers)
 	var wg sync.WaitGroup
@@ -78,7 +78,7 @@ func closingInFlight(e *env) {
 		wg.Go(func() {
 			for i := 0; ; i++ {
 				value := fmt.Sprintf("%d-%d", w, i)
-				_, err := e.commit(e.ctx, plain(p, value))
+				_, err := e.tryAppend(e.ctx, plainAppend(p, value))
 				if i == 0 {
 					started.Done()
 				}
@@ -97,12 +97,12 @@ func closingInFlight(e *env) {
 		e.t.Error(err)
 	}
 	wg.Wait()
-	if e.f.Reopen == nil {
+	if e.factory.Reopen == nil {
 		return
 	}
-	e.restart(false)
+	e.restartEngine(false)
 	stored := map[string]int{}
-	values, err := readAll(e.ctx, e, p, 0, e.f.Traits)
+	values, err := readAllValues(e.ctx, e, p, 0, e.factory.Traits)
 	if err != nil {
 		e.t.Fatal(err)
 	}
@@ -123,20 +123,20 @@ func closingInFlight(e *env) {
 	}
 }
 
-// closingSnapshot: a clean shutdown leaves a snapshot where there was a change.
-func closingSnapshot(e *env) {
-	e.needs("snapshots")
-	p, unused := e.topic(), e.topic()
-	e.stored(seq(p, e.pid(), 0, 0, 2), 0)
-	e.restart(false)
-	all := e.snapshots(store.SnapshotFilter{Topic: p.Topic})
+// testSnapshotOnCleanShutdown: a clean shutdown leaves a snapshot where there was a change.
+func testSnapshotOnCleanShutdown(e *testEnv) {
+	e.skipUnlessSupported("snapshots")
+	p, unused := e.createTopic(), e.createTopic()
+	e.expectStored(sequencedAppend(p, e.newProducerID(), 0, 0, 2), 0)
+	e.restartEngine(false)
+	all := e.listSnapshots(store.SnapshotFilter{Topic: p.Topic})
 	if len(all) != 1 || all[0].Offset != 2 || all[0].Reason != store.SnapshotShutdown || all[0].Producers != 1 {
 		e.t.Errorf("snapshots %+v", all)
 	}
-	e.restart(false)
-	if again := e.snapshots(store.SnapshotFilter{}); len(again) != 1 || !sameSnapshot(again[0], all[0]) {
+	e.restartEngine(false)
+	if again := e.listSnapshots(store.SnapshotFilter{}); len(again) != 1 || !sameSnapshot(again[0], all[0]) {
 		e.t.Errorf("without a change: %+v, want %+v", again, all)
 	}
-	e.verifyAll(p)
-	e.bounds(unused, 0, 0)
+	e.verifySnapshots(p)
+	e.expectBounds(unused, 0, 0)
 }

@@ -28,8 +28,8 @@ type Factory struct {
 	Differences map[string]string
 }
 
-// check skips a test that the engine does not pass by design.
-func (f *Factory) check(t testing.TB) {
+// skipIfKnownDifference skips a test that the engine does not pass by design.
+func (f *Factory) skipIfKnownDifference(t testing.TB) {
 	t.Helper()
 	_, name, _ := strings.Cut(t.Name(), "/")
 	if reason, ok := f.Differences[name]; ok {
@@ -94,38 +94,38 @@ func Run(t *testing.T, f Factory) {
 		run  func(*testing.T, Factory)
 	}{
 		{"Topics", testTopics},
-		{"AppendRule", testAppendRule},
+		{"AppendRule", testSequenceRules},
 		{"Duplicates", testDuplicates},
-		{"Limits", testLimits},
-		{"Units", testUnits},
-		{"Keys", testKeys},
-		{"RecordKeys", testRecordKeys},
-		{"Names", testNames},
-		{"Positions", testPositions},
+		{"Limits", testAppendLimits},
+		{"Units", testAtomicWrites},
+		{"Keys", testIdempotencyKeys},
+		{"RecordKeys", testPerRecordIdempotencyKeys},
+		{"Names", testNamedProducers},
+		{"Positions", testConsumerPositions},
 		{"Claims", testClaims},
-		{"Done", testDone},
-		{"KeepAndAfter", testKeepAndAfter},
-		{"Past", testPast},
+		{"Done", testOutOfOrderCompletion},
+		{"KeepAndAfter", testKeptLeasesAndCommitPreconditions},
+		{"Past", testHandledOffsetHistory},
 		{"Settings", testSettings},
-		{"Streams", testStreams},
-		{"Writers", testWriters},
+		{"Streams", testTopicClosingAndExpiry},
+		{"Writers", testDurableStreamWriters},
 		{"Producers", testProducers},
-		{"Owners", testOwners},
-		{"Expiry", testExpiry},
-		{"Bounds", testBounds},
+		{"Owners", testProducerIDOwnership},
+		{"Expiry", testProducerExpiry},
+		{"Bounds", testProducerStateLimits},
 		{"Reads", testReads},
-		{"Wait", testWait},
-		{"Headers", testHeaders},
+		{"Wait", testWaitForRecords},
+		{"Headers", testBatchHeaders},
 		{"Trim", testTrim},
 		{"Erase", testErase},
 		{"Segments", testSegments},
 		{"Retention", testRetention},
 		{"Snapshots", testSnapshots},
-		{"Closing", testClosing},
+		{"Closing", testEngineClose},
 		{"Concurrency", testConcurrency},
 		{"Linearizability", testLinearizability},
 		{"Restart", testRestart},
-		{"Machine", testMachine},
+		{"Machine", testRandomOperationsAgainstModel},
 	}
 	for _, s := range subjects {
 		t.Run(s.name, func(t *testing.T) { s.run(t, f) })
@@ -136,7 +136,7 @@ func Run(t *testing.T, f Factory) {
 		}
 		Cases(t, func(t testing.TB, topic string) CaseTarget {
 			t.Helper()
-			return storeCase(newEnv(t, f), topic)
+			return newEngineCaseTarget(newTestEnv(t, f), topic)
 		})
 	})
 }

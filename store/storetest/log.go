@@ -10,9 +10,9 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// readAll reads values from an offset up to the high watermark, several records at a
+// readAllValues reads values from an offset up to the high watermark, several records at a
 // time. It fails when there is a gap, or when a batch is not what its header says.
-func readAll(ctx context.Context, s store.Engine, p store.Partition, offset int64, traits Traits) ([]string, error) {
+func readAllValues(ctx context.Context, s store.Engine, p store.Partition, offset int64, traits Traits) ([]string, error) {
 	var out []string
 	var buffer []byte
 	for {
@@ -26,7 +26,7 @@ func readAll(ctx context.Context, s store.Engine, p store.Partition, offset int6
 			}
 			return out, nil
 		}
-		values, next, err := valuesFrom(r, offset, traits)
+		values, next, err := decodeValuesFromOffset(r, offset, traits)
 		if err != nil {
 			return nil, err
 		}
@@ -35,8 +35,8 @@ func readAll(ctx context.Context, s store.Engine, p store.Partition, offset int6
 	}
 }
 
-// valuesFrom gives the values of what was read from an offset on, and where to go on.
-func valuesFrom(r store.Records, offset int64, traits Traits) ([]string, int64, error) {
+// decodeValuesFromOffset gives the values of what was read from an offset on, and where to go on.
+func decodeValuesFromOffset(r store.Records, offset int64, traits Traits) ([]string, int64, error) {
 	var out []string
 	for i, b := range r.Batches {
 		if err := checkBatch(b, traits); err != nil {
@@ -72,23 +72,23 @@ func checkBatch(b store.StoredBatch, traits Traits) error {
 	return nil
 }
 
-// holds expects the values from an offset on.
-func (e *env) holds(p store.Partition, offset int64, want ...string) {
+// expectValues expects the values from an offset on.
+func (e *testEnv) expectValues(p store.Partition, offset int64, want ...string) {
 	e.t.Helper()
-	got, err := readAll(e.ctx, e, p, offset, e.f.Traits)
+	got, err := readAllValues(e.ctx, e, p, offset, e.factory.Traits)
 	if err != nil || !slices.Equal(got, want) {
 		e.t.Fatalf("%v holds from %d: %s, %v; want %s", p, offset, strings.Join(got, " "), err, strings.Join(want, " "))
 	}
 }
 
-// read reads, and gives the values from the offset on.
-func (e *env) read(r store.Read) ([]string, store.Records) {
+// mustRead reads, and gives the values from the offset on.
+func (e *testEnv) mustRead(r store.Read) ([]string, store.Records) {
 	e.t.Helper()
 	out, err := e.Read(e.ctx, r)
 	if err != nil {
 		e.t.Fatalf("read %+v: %v", r, err)
 	}
-	values, _, err := valuesFrom(out, r.Offset, e.f.Traits)
+	values, _, err := decodeValuesFromOffset(out, r.Offset, e.factory.Traits)
 	if err != nil {
 		e.t.Fatalf("read %+v: %v", r, err)
 	}

@@ -13,49 +13,49 @@ import (
 	"github.com/oncelog/oncelog/store/memory"
 )
 
-// testMachine does the same things at random to the engine and to the model, and
+// testRandomOperationsAgainstModel does the same things at random to the engine and to the model, and
 // expects the same answers.
-func testMachine(t *testing.T, f Factory) {
+func testRandomOperationsAgainstModel(t *testing.T, f Factory) {
 	var b Bounds
-	e := newEnv(t, f) // for all runs: a run has a topic of its own
+	e := newTestEnv(t, f) // for all runs: a run has a topic of its own
 	if f.OpenBounded != nil {
 		b = Bounds{MaxTombstones: 2} // so that a bound is reached now and then
-		e = newBoundedEnv(t, f, b)
+		e = newTestEnvWithBounds(t, f, b)
 	}
-	e.needs("roll", "snapshots", "expire-producer")
+	e.skipUnlessSupported("roll", "snapshots", "expire-producer")
 	runs := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		runs++
-		m := newMachine(rt, e, fmt.Sprintf("machine-%d", runs), b)
-		defer m.end()
+		m := newModelTester(rt, e, fmt.Sprintf("machine-%d", runs), b)
+		defer m.cleanUp()
 		actions := map[string]func(*rapid.T){
-			"":         m.invariants,
-			"append":   m.append,
-			"again":    m.again,
-			"go on":    m.goOn,
-			"plain":    m.plain,
-			"read":     m.read,
-			"trim":     m.trim,
-			"roll":     m.roll,
-			"expire":   m.expire,
-			"snapshot": m.snapshot,
-			"forget":   m.forgetSnapshot,
-			"config":   m.config,
+			"":         m.checkInvariants,
+			"append":   m.appendRandomSequence,
+			"again":    m.retryRecentAppend,
+			"go on":    m.appendNextSequence,
+			"plain":    m.appendWithoutProducer,
+			"read":     m.readRandomRange,
+			"trim":     m.trimAtRandomOffset,
+			"roll":     m.rollSegment,
+			"expire":   m.expireRandomProducer,
+			"snapshot": m.takeSnapshot,
+			"forget":   m.deleteRandomSnapshot,
+			"config":   m.changeTopicConfig,
 		}
-		if m.whole {
-			actions["unit"] = m.unit
-			actions["key"] = m.key
-			actions["claim name"] = m.claimName
-			actions["forget name"] = m.forgetName
-			actions["claim"] = m.claim
-			actions["commit"] = m.commit
-			actions["forget consumer"] = m.forgetConsumer
+		if m.hasAllCapabilities {
+			actions["unit"] = m.commitRandomTransaction
+			actions["key"] = m.appendWithRandomKey
+			actions["claim name"] = m.claimProducerName
+			actions["forget name"] = m.deleteProducerName
+			actions["claim"] = m.claimPartitions
+			actions["commit"] = m.commitRandomOffset
+			actions["forget consumer"] = m.deleteRandomConsumer
 		}
 		if !f.Traits.RealTime {
-			actions["time"] = m.time
+			actions["time"] = m.advanceClock
 		}
 		if f.Sweep != nil {
-			actions["sweep"] = m.sweep
+			actions["sweep"] = m.applyRetention
 		}
 		if f.Reopen != nil {
 			actions["restart"] = m.restart
@@ -64,32 +64,32 @@ func testMachine(t *testing.T, f Factory) {
 	})
 }
 
-// machineProducers is how many producers there are. The last one has a name, if the engine knows
+// modelTestProducers is how many producers there are. The last one has a name, if the engine knows
 // names.
-const machineProducers = 4
+const modelTestProducers = 4
 
-// machine is an engine with the model beside it. Producer ids are not the same in
+// modelTester is an engine with the model beside it. Producer ids are not the same in
 // both, so operations name producers by number.
-type machine struct {
-	rt        *rapid.T
-	ctx       context.Context //nolint:containedctx // that of the test
-	e         *env
-	model     *memory.Store
-	topic     string
-	pids      [machineProducers]int64
-	modelPIDs [machineProducers]int64
-	sent      []sent // appends that were stored
+type modelTester struct {
+	rt            *rapid.T
+	ctx           context.Context //nolint:containedctx // that of the test
+	e             *testEnv
+	model         *memory.Store
+	topic         string
+	pids          [modelTestProducers]int64
+	modelPIDs     [modelTestProducers]int64
+	storedAppends []appendParams // appends that were stored
 
-	whole     bool  // the engine takes all parts of units
-	epoch     int64 // of the name
-	forgotten bool  // the name was, once
-	// generations are those of the model by those of the engine. The newest is last in leases.
-	generations map[int64]int64
-	leases      []machineLease
+	hasAllCapabilities bool  // the engine takes all parts of units
+	namedProducerEpoch int64 // of the name
+	nameDeleted        bool  // the name was, once
+	// modelGenerations are those of the model by those of the engine. The newest is last in leases.
+	modelGenerations map[int64]int64
+	leases           []grantedLease
 }
 
-// sent is an append but for its partition's store.
-type sent struct {
+// appendParams is an append but for its partition's store.
+type appendParams struct {
 	partition int
 	producer  int
 	epoch     int64
@@ -98,104 +98,104 @@ type sent struct {
 	payload   string
 }
 
-func newMachine(rt *rapid.T, e *env, topic string, b Bounds) *machine {
+func newModelTester(rt *rapid.T, e *testEnv, topic string, b Bounds) *modelTester {
 	model := memory.Open(memory.Options{Now: e.clock.Now, MaxProducers: b.MaxProducers, MaxTombstones: b.MaxTombstones})
-	m := &machine{rt: rt, ctx: e.ctx, e: e, model: model, topic: topic, generations: map[int64]int64{0: 0}}
-	m.whole = e.has("transactions") && e.has("conditions") && e.has("keys") && e.has("key-lookup") && e.has("names") && e.has("consumers")
+	m := &modelTester{rt: rt, ctx: e.ctx, e: e, model: model, topic: topic, modelGenerations: map[int64]int64{0: 0}}
+	m.hasAllCapabilities = e.hasCapability("transactions") && e.hasCapability("conditions") && e.hasCapability("keys") && e.hasCapability("key-lookup") && e.hasCapability("names") && e.hasCapability("consumers")
 	c := store.DefaultConfig()
-	c.SegmentBytes, c.ProducerExpiryMs = store.MinSegmentBytes, 100*second
+	c.SegmentBytes, c.ProducerExpiryMs = store.MinSegmentBytes, 100*msPerSecond
 	_, errGot := e.CreateTopic(m.ctx, topic, 2, c)
 	_, errWant := m.model.CreateTopic(m.ctx, topic, 2, c)
-	m.agree("create topic", errGot, errWant)
-	m.allocate()
+	m.expectSameErrorCode("create topic", errGot, errWant)
+	m.allocateProducerIDs()
 	return m
 }
 
-// allocate makes the producers, in the model in the order of their ids in the engine: when
+// allocateProducerIDs makes the producers, in the model in the order of their ids in the engine: when
 // tombstones are dropped, those of the lowest ids go.
-func (m *machine) allocate() {
+func (m *modelTester) allocateProducerIDs() {
 	byID := map[int64]int{}
 	for i := range m.pids {
 		var err error
-		if m.whole && i == machineProducers-1 {
+		if m.hasAllCapabilities && i == modelTestProducers-1 {
 			var n store.NamedProducer
 			n, _, err = m.e.ClaimName(m.ctx, m.topic, "")
 			m.pids[i] = n.ID
 		} else {
-			m.pids[i] = m.e.pid()
+			m.pids[i] = m.e.newProducerID()
 		}
-		m.agree("allocate", err, nil)
+		m.expectSameErrorCode("allocate", err, nil)
 		byID[m.pids[i]] = i
 	}
 	for _, id := range slices.Sorted(maps.Keys(byID)) {
 		i := byID[id]
-		if m.whole && i == machineProducers-1 {
+		if m.hasAllCapabilities && i == modelTestProducers-1 {
 			n, _, err := m.model.ClaimName(m.ctx, m.topic, "")
-			m.agree("allocate", nil, err)
+			m.expectSameErrorCode("allocate", nil, err)
 			m.modelPIDs[i] = n.ID
 			continue
 		}
 		p, err := m.model.InitProducer(m.ctx, "")
-		m.agree("allocate", nil, err)
+		m.expectSameErrorCode("allocate", nil, err)
 		m.modelPIDs[i] = p.ID
 	}
 }
 
-func (m *machine) end() {
-	m.agree("delete topic", m.e.DeleteTopic(m.ctx, m.topic), nil)
-	if m.whole {
+func (m *modelTester) cleanUp() {
+	m.expectSameErrorCode("delete topic", m.e.DeleteTopic(m.ctx, m.topic), nil)
+	if m.hasAllCapabilities {
 		_ = m.e.DeleteName(m.ctx, m.topic, "") // if there is one
 	}
 }
 
-// agree expects the same error from both. It reports whether both have succeeded.
-func (m *machine) agree(what string, got, want error) bool {
+// expectSameErrorCode expects the same error from both. It reports whether both have succeeded.
+func (m *modelTester) expectSameErrorCode(what string, got, want error) bool {
 	if store.CodeOf(got) != store.CodeOf(want) {
 		m.rt.Fatalf("%s: the engine says %v, the model %v", what, got, want)
 	}
 	return got == nil
 }
 
-// equal expects that both have written down the same.
-func (m *machine) equal(what, got, want string) {
+// expectEqual expects that both have written down the same.
+func (m *modelTester) expectEqual(what, got, want string) {
 	if got != want {
 		m.rt.Fatalf("%s: the engine says\n%s\nthe model\n%s", what, got, want)
 	}
 }
 
-func (m *machine) partition(rt *rapid.T) store.Partition {
+func (m *modelTester) randomPartition(rt *rapid.T) store.Partition {
 	return store.Partition{Topic: m.topic, Number: rapid.IntRange(0, 1).Draw(rt, "partition")}
 }
 
-func (m *machine) send(s sent) {
+func (m *modelTester) appendAndCompare(s appendParams) {
 	p := store.Partition{Topic: m.topic, Number: s.partition}
 	b := Batch(s.payload, s.n)
-	got, errGot := m.e.commit(m.ctx, seqOf(p, m.pids[s.producer], s.epoch, s.base, b))
-	want, errWant := Append(m.ctx, m.model, "", seqOf(p, m.modelPIDs[s.producer], s.epoch, s.base, b))
-	ok := m.agree(fmt.Sprintf("append %+v", s), errGot, errWant)
-	m.equal(fmt.Sprintf("append %+v", s), m.showAck(got, errGot), m.showAck(want, errWant))
+	got, errGot := m.e.tryAppend(m.ctx, sequencedBatchAppend(p, m.pids[s.producer], s.epoch, s.base, b))
+	want, errWant := Append(m.ctx, m.model, "", sequencedBatchAppend(p, m.modelPIDs[s.producer], s.epoch, s.base, b))
+	ok := m.expectSameErrorCode(fmt.Sprintf("append %+v", s), errGot, errWant)
+	m.expectEqual(fmt.Sprintf("append %+v", s), m.formatAck(got, errGot), m.formatAck(want, errWant))
 	if ok && !got.Duplicate {
-		m.sent = append(m.sent, s)
+		m.storedAppends = append(m.storedAppends, s)
 	}
 }
 
-// showAck writes down an answer, times only when both have the same clock.
-func (m *machine) showAck(a store.Ack, err error) string {
+// formatAck writes down an answer, times only when both have the same clock.
+func (m *modelTester) formatAck(a store.Ack, err error) string {
 	out := fmt.Sprintf("%d to %d, next %d, duplicate %v", a.BaseOffset, a.LastOffset, a.NextSeq, a.Duplicate)
-	if !m.e.f.Traits.RealTime {
+	if !m.e.factory.Traits.RealTime {
 		out += fmt.Sprintf(", at %d", a.AppendedAt.UnixMilli())
 		if !a.KeyExpiresAt.IsZero() {
 			out += fmt.Sprintf(", key until %d", a.KeyExpiresAt.UnixMilli())
 		}
 	}
-	return out + showRefusal(err, m.e.f.Traits)
+	return out + formatStoreError(err, m.e.factory.Traits)
 }
 
-// append draws an append close to what would be right, so that each verdict comes up.
-func (m *machine) append(rt *rapid.T) {
-	m.send(sent{
+// appendRandomSequence draws an append close to what would be right, so that each verdict comes up.
+func (m *modelTester) appendRandomSequence(rt *rapid.T) {
+	m.appendAndCompare(appendParams{
 		partition: rapid.IntRange(0, 1).Draw(rt, "partition"),
-		producer:  rapid.IntRange(0, machineProducers-1).Draw(rt, "producer"),
+		producer:  rapid.IntRange(0, modelTestProducers-1).Draw(rt, "producer"),
 		epoch:     rapid.Int64Range(0, 3).Draw(rt, "epoch"),
 		base:      rapid.Int64Range(0, 12).Draw(rt, "base"),
 		n:         rapid.IntRange(1, 4).Draw(rt, "n"),
@@ -203,59 +203,59 @@ func (m *machine) append(rt *rapid.T) {
 	})
 }
 
-// goOn sends the batch that is in order, or of the next epoch.
-func (m *machine) goOn(rt *rapid.T) {
-	p := m.partition(rt)
-	s := sent{
+// appendNextSequence sends the batch that is in order, or of the next epoch.
+func (m *modelTester) appendNextSequence(rt *rapid.T) {
+	p := m.randomPartition(rt)
+	s := appendParams{
 		partition: p.Number,
-		producer:  rapid.IntRange(0, machineProducers-1).Draw(rt, "producer"),
+		producer:  rapid.IntRange(0, modelTestProducers-1).Draw(rt, "producer"),
 		n:         rapid.IntRange(1, 4).Draw(rt, "n"),
 		payload:   rapid.SampledFrom([]string{"a", "b"}).Draw(rt, "payload"),
 	}
 	if state, err := m.model.PartitionProducer(m.ctx, p, m.modelPIDs[s.producer]); err == nil {
 		s.epoch, s.base = state.Epoch, state.NextSeq
 	}
-	if m.whole && s.producer == machineProducers-1 {
-		s.epoch = m.epoch
+	if m.hasAllCapabilities && s.producer == modelTestProducers-1 {
+		s.epoch = m.namedProducerEpoch
 	}
 	if rapid.IntRange(0, 9).Draw(rt, "bump") == 0 {
 		s.epoch, s.base = s.epoch+1, 0
 	}
-	m.send(s)
+	m.appendAndCompare(s)
 }
 
-// again repeats an append, one of the last ones as a rule.
-func (m *machine) again(rt *rapid.T) {
-	if len(m.sent) == 0 {
+// retryRecentAppend repeats an append, one of the last ones as a rule.
+func (m *modelTester) retryRecentAppend(rt *rapid.T) {
+	if len(m.storedAppends) == 0 {
 		rt.Skip("nothing has been sent")
 	}
-	back := min(rapid.IntRange(1, 12).Draw(rt, "back"), len(m.sent))
-	m.send(m.sent[len(m.sent)-back])
+	back := min(rapid.IntRange(1, 12).Draw(rt, "back"), len(m.storedAppends))
+	m.appendAndCompare(m.storedAppends[len(m.storedAppends)-back])
 }
 
-func (m *machine) plain(rt *rapid.T) {
-	p := m.partition(rt)
-	a := plain(p, rapid.SampledFrom([]string{"p", "q"}).Draw(rt, "value"))
-	got, errGot := m.e.commit(m.ctx, a)
+func (m *modelTester) appendWithoutProducer(rt *rapid.T) {
+	p := m.randomPartition(rt)
+	a := plainAppend(p, rapid.SampledFrom([]string{"p", "q"}).Draw(rt, "value"))
+	got, errGot := m.e.tryAppend(m.ctx, a)
 	want, errWant := Append(m.ctx, m.model, "", a)
-	m.agree("plain append", errGot, errWant)
-	m.equal("plain append", m.showAck(got, errGot), m.showAck(want, errWant))
+	m.expectSameErrorCode("plain append", errGot, errWant)
+	m.expectEqual("plain append", m.formatAck(got, errGot), m.formatAck(want, errWant))
 }
 
-// read reads from anywhere. How many batches come is up to the engine.
-func (m *machine) read(rt *rapid.T) {
+// readRandomRange reads from anywhere. How many batches come is up to the engine.
+func (m *modelTester) readRandomRange(rt *rapid.T) {
 	r := store.Read{
-		Partition: m.partition(rt), Offset: rapid.Int64Range(0, 40).Draw(rt, "offset"),
+		Partition: m.randomPartition(rt), Offset: rapid.Int64Range(0, 40).Draw(rt, "offset"),
 		MaxRecords: rapid.IntRange(1, 10).Draw(rt, "records"), MaxBytes: rapid.IntRange(1, 400).Draw(rt, "bytes"),
 	}
 	records, errGot := m.e.Read(m.ctx, r)
 	_, errWant := m.model.Read(m.ctx, r)
-	if !m.agree(fmt.Sprintf("read %+v", r), errGot, errWant) {
-		m.equal("read", showRefusal(errGot, m.e.f.Traits), showRefusal(errWant, m.e.f.Traits))
+	if !m.expectSameErrorCode(fmt.Sprintf("read %+v", r), errGot, errWant) {
+		m.expectEqual("read", formatStoreError(errGot, m.e.factory.Traits), formatStoreError(errWant, m.e.factory.Traits))
 		return
 	}
-	got, _, err := valuesFrom(records, r.Offset, m.e.f.Traits)
-	want, errAll := readAll(m.ctx, m.model, r.Partition, r.Offset, Traits{})
+	got, _, err := decodeValuesFromOffset(records, r.Offset, m.e.factory.Traits)
+	want, errAll := readAllValues(m.ctx, m.model, r.Partition, r.Offset, Traits{})
 	if err != nil || errAll != nil {
 		m.rt.Fatalf("read %+v: %v, %v", r, err, errAll)
 	}
@@ -264,39 +264,39 @@ func (m *machine) read(rt *rapid.T) {
 	}
 }
 
-func (m *machine) trim(rt *rapid.T) {
-	p, before := m.partition(rt), rapid.Int64Range(0, 40).Draw(rt, "before")
+func (m *modelTester) trimAtRandomOffset(rt *rapid.T) {
+	p, before := m.randomPartition(rt), rapid.Int64Range(0, 40).Draw(rt, "before")
 	if b, err := m.model.Bounds(m.ctx, p); err == nil && rapid.Bool().Draw(rt, "near") {
 		before = max(0, b.HighWatermark+1-rapid.Int64Range(0, 5).Draw(rt, "below"))
 	}
 	got, errGot := m.e.Trim(m.ctx, p, before)
 	want, errWant := m.model.Trim(m.ctx, p, before)
-	if m.agree(fmt.Sprintf("trim below %d", before), errGot, errWant) && got != want {
+	if m.expectSameErrorCode(fmt.Sprintf("trim below %d", before), errGot, errWant) && got != want {
 		m.rt.Fatalf("trim below %d: %d, the model says %d", before, got, want)
 	}
 }
 
-func (m *machine) roll(rt *rapid.T) {
-	p := m.partition(rt)
+func (m *modelTester) rollSegment(rt *rapid.T) {
+	p := m.randomPartition(rt)
 	_, errGot := m.e.Roll(m.ctx, p)
 	_, errWant := m.model.Roll(m.ctx, p)
-	m.agree("roll", errGot, errWant)
+	m.expectSameErrorCode("roll", errGot, errWant)
 }
 
-func (m *machine) expire(rt *rapid.T) {
-	p, i := m.partition(rt), rapid.IntRange(0, machineProducers-1).Draw(rt, "producer")
+func (m *modelTester) expireRandomProducer(rt *rapid.T) {
+	p, i := m.randomPartition(rt), rapid.IntRange(0, modelTestProducers-1).Draw(rt, "producer")
 	errGot := m.e.ExpireProducer(m.ctx, p, m.pids[i])
 	errWant := m.model.ExpireProducer(m.ctx, p, m.modelPIDs[i])
-	m.agree(fmt.Sprintf("expire %d", i), errGot, errWant)
+	m.expectSameErrorCode(fmt.Sprintf("expire %d", i), errGot, errWant)
 }
 
-func (m *machine) config(rt *rapid.T) {
+func (m *modelTester) changeTopicConfig(rt *rapid.T) {
 	bytes := rapid.SampledFrom([]int64{store.Keep, 0, 500, 2000}).Draw(rt, "retentionBytes")
-	age := rapid.SampledFrom([]int64{store.Keep, 0, 30 * second}).Draw(rt, "retentionMs")
-	expiry := rapid.SampledFrom([]int64{20 * second, 100 * second}).Draw(rt, "producerExpiryMs")
-	keys := rapid.SampledFrom([]int64{10 * second, 100 * second}).Draw(rt, "idempotencyMs")
-	if m.e.f.Traits.RealTime {
-		age, expiry, keys = store.Keep, 100*second, 100*second
+	age := rapid.SampledFrom([]int64{store.Keep, 0, 30 * msPerSecond}).Draw(rt, "retentionMs")
+	expiry := rapid.SampledFrom([]int64{20 * msPerSecond, 100 * msPerSecond}).Draw(rt, "producerExpiryMs")
+	keys := rapid.SampledFrom([]int64{10 * msPerSecond, 100 * msPerSecond}).Draw(rt, "idempotencyMs")
+	if m.e.factory.Traits.RealTime {
+		age, expiry, keys = store.Keep, 100*msPerSecond, 100*msPerSecond
 	}
 	change := func(t store.Topic) (store.Topic, error) {
 		t.Config.IdempotencyMs = keys
@@ -305,7 +305,7 @@ func (m *machine) config(rt *rapid.T) {
 	}
 	got, errGot := m.e.UpdateTopic(m.ctx, m.topic, change)
 	want, errWant := m.model.UpdateTopic(m.ctx, m.topic, change)
-	m.agree("config", errGot, errWant)
+	m.expectSameErrorCode("config", errGot, errWant)
 	if got.Version != want.Version || got.Config != want.Config {
 		m.rt.Fatalf("config: %+v, the model says %+v", got, want)
 	}

@@ -14,10 +14,10 @@ import (
 	"github.com/oncelog/oncelog/store/memory"
 )
 
-// time moves the clock. Everybody looks at the producers afterwards: which call first
+// advanceClock moves the clock. Everybody looks at the producers afterwards: which call first
 // notices that one has expired is up to the engine, and what nobody has noticed yet a
 // new expiry time may revive.
-func (m *machine) time(rt *rapid.T) {
+func (m *modelTester) advanceClock(rt *rapid.T) {
 	m.e.clock.Add(time.Duration(rapid.SampledFrom([]int{1, 999, 19_000, 60_000, 100_000}).Draw(rt, "ms")) * time.Millisecond)
 	for _, s := range []store.Producers{m.e, m.model} {
 		if _, err := s.Producers(m.ctx, "", -1, 1); err != nil {
@@ -26,43 +26,43 @@ func (m *machine) time(rt *rapid.T) {
 	}
 }
 
-func (m *machine) sweep(*rapid.T) {
-	m.e.sweep()
+func (m *modelTester) applyRetention(*rapid.T) {
+	m.e.applyRetention()
 	m.model.Sweep()
 }
 
-func (m *machine) restart(rt *rapid.T) {
+func (m *modelTester) restart(rt *rapid.T) {
 	kill := rapid.Bool().Draw(rt, "kill")
-	m.e.restart(kill)
+	m.e.restartEngine(kill)
 	m.model = m.model.Restart(kill)
 }
 
-func (m *machine) snapshot(rt *rapid.T) {
-	p := m.partition(rt)
+func (m *modelTester) takeSnapshot(rt *rapid.T) {
+	p := m.randomPartition(rt)
 	got, errGot := m.e.TakeSnapshots(m.ctx, store.SnapshotFilter{Topic: p.Topic, Partition: &p.Number})
 	want, errWant := m.model.TakeSnapshots(m.ctx, store.SnapshotFilter{Topic: p.Topic, Partition: &p.Number})
-	m.agree("snapshot", errGot, errWant)
+	m.expectSameErrorCode("snapshot", errGot, errWant)
 	if len(got) != 1 || got[0].Offset != want[0].Offset || got[0].Producers != want[0].Producers {
 		m.rt.Fatalf("snapshot: %+v, the model says %+v", got, want)
 	}
 }
 
-// forgetSnapshot deletes a snapshot that both have.
-func (m *machine) forgetSnapshot(rt *rapid.T) {
-	p := m.partition(rt)
-	all := m.snapshotsInBoth(p)
+// deleteRandomSnapshot deletes a snapshot that both have.
+func (m *modelTester) deleteRandomSnapshot(rt *rapid.T) {
+	p := m.randomPartition(rt)
+	all := m.commonSnapshotOffsets(p)
 	if len(all) == 0 {
 		rt.Skip("there is no snapshot")
 	}
 	offset := rapid.SampledFrom(all).Draw(rt, "offset")
-	m.agree("delete snapshot", m.e.DeleteSnapshot(m.ctx, p, offset), m.model.DeleteSnapshot(m.ctx, p, offset))
+	m.expectSameErrorCode("delete snapshot", m.e.DeleteSnapshot(m.ctx, p, offset), m.model.DeleteSnapshot(m.ctx, p, offset))
 }
 
-func (m *machine) snapshotsInBoth(p store.Partition) []int64 {
+func (m *modelTester) commonSnapshotOffsets(p store.Partition) []int64 {
 	f := store.SnapshotFilter{Topic: p.Topic, Partition: &p.Number}
 	got, errGot := m.e.Snapshots(m.ctx, f)
 	want, errWant := m.model.Snapshots(m.ctx, f)
-	m.agree("snapshots", errGot, errWant)
+	m.expectSameErrorCode("snapshots", errGot, errWant)
 	if n := len(want); n > 0 && !slices.ContainsFunc(got, func(s store.Snapshot) bool { return s.Offset == want[n-1].Offset }) {
 		m.rt.Fatalf("snapshots: %+v, without the newest of the model %+v", got, want[n-1])
 	}
@@ -75,19 +75,19 @@ func (m *machine) snapshotsInBoth(p store.Partition) []int64 {
 	return both
 }
 
-// invariants compares all that both show, after each step.
-func (m *machine) invariants(*rapid.T) {
+// checkInvariants compares all that both show, after each step.
+func (m *modelTester) checkInvariants(*rapid.T) {
 	for number := range 2 {
 		p := store.Partition{Topic: m.topic, Number: number}
-		m.equal("partition", m.showPartition(m.e, p), m.showPartition(m.model, p))
-		for i := range machineProducers {
+		m.expectEqual("partition", m.formatPartition(m.e, p), m.formatPartition(m.model, p))
+		for i := range modelTestProducers {
 			got, errGot := m.e.PartitionProducer(m.ctx, p, m.pids[i])
 			want, errWant := m.model.PartitionProducer(m.ctx, p, m.modelPIDs[i])
-			if m.agree(fmt.Sprintf("state of producer %d", i), errGot, errWant) {
-				m.equal(fmt.Sprintf("state of producer %d", i), m.showProducer(got), m.showProducer(want))
+			if m.expectSameErrorCode(fmt.Sprintf("state of producer %d", i), errGot, errWant) {
+				m.expectEqual(fmt.Sprintf("state of producer %d", i), m.formatProducer(got), m.formatProducer(want))
 			}
 		}
-		for _, s := range m.snapshotsInBoth(p) {
+		for _, s := range m.commonSnapshotOffsets(p) {
 			diff, err := m.e.VerifySnapshot(m.ctx, p, s)
 			if err != nil || len(diff.Differences) > 0 {
 				m.rt.Fatalf("snapshot at %d of partition %d: %v, %v", s, number, diff.Differences, err)
@@ -97,25 +97,25 @@ func (m *machine) invariants(*rapid.T) {
 			}
 		}
 	}
-	if m.whole {
-		m.sameKeys()
-		m.sameName()
-		m.sameConsumers()
+	if m.hasAllCapabilities {
+		m.compareIdempotencyKeys()
+		m.compareNamedProducer()
+		m.compareConsumers()
 	}
 }
 
-// shown is what both have.
-type shown interface {
+// engineWithPartitions is what both have.
+type engineWithPartitions interface {
 	store.Engine
 	store.Partitions
 }
 
-func (m *machine) showPartition(s shown, p store.Partition) string {
+func (m *modelTester) formatPartition(s engineWithPartitions, p store.Partition) string {
 	i, err := s.Partition(m.ctx, p)
 	if err != nil {
 		m.rt.Fatalf("partition: %v", err)
 	}
-	traits := m.e.f.Traits
+	traits := m.e.factory.Traits
 	var out strings.Builder
 	fmt.Fprintf(&out, "%d: %d to %d, %d bytes, %d producers\n", p.Number, i.Earliest, i.HighWatermark, i.Bytes, i.Producers)
 	for _, seg := range i.Segments {
@@ -139,7 +139,7 @@ func (m *machine) showPartition(s shown, p store.Partition) string {
 	if _, isModel := s.(*memory.Store); isModel {
 		traits = Traits{}
 	}
-	values, err := readAll(m.ctx, s, p, i.Earliest, traits)
+	values, err := readAllValues(m.ctx, s, p, i.Earliest, traits)
 	if err != nil {
 		m.rt.Fatalf("read: %v", err)
 	}
@@ -147,23 +147,23 @@ func (m *machine) showPartition(s shown, p store.Partition) string {
 	return out.String()
 }
 
-func (m *machine) showProducer(p store.ProducerState) string {
-	out := showState(&p)
-	if !m.e.f.Traits.RealTime {
+func (m *modelTester) formatProducer(p store.ProducerState) string {
+	out := formatProducerState(&p)
+	if !m.e.factory.Traits.RealTime {
 		out += fmt.Sprintf(", expires %d", p.ExpiresAt.UnixMilli())
 	}
 	return out
 }
 
-// showRefusal writes down what an error tells a client to act on.
-func showRefusal(err error, traits Traits) string {
+// formatStoreError writes down what an error tells a client to act on.
+func formatStoreError(err error, traits Traits) string {
 	e, ok := errors.AsType[*store.Error](err)
 	if !ok {
 		return ""
 	}
 	out := " " + string(e.Code)
 	if s := e.Sequence; s != nil {
-		out += showSequence(e.Code, s, traits)
+		out += formatSequenceError(e.Code, s, traits)
 	}
 	if e.Original != nil {
 		out += fmt.Sprintf(" original %+v", *e.Original)
@@ -171,11 +171,11 @@ func showRefusal(err error, traits Traits) string {
 	if e.Code == store.CodeConsumerFenced || e.Code == store.CodeOffsetBehind {
 		out += fmt.Sprintf(" committed %d", e.Committed)
 	}
-	return out + showBounds(e)
+	return out + formatErrorBounds(e)
 }
 
-// showBounds writes down the end of the partition that the code is about.
-func showBounds(e *store.Error) string {
+// formatErrorBounds writes down the end of the partition that the code is about.
+func formatErrorBounds(e *store.Error) string {
 	switch {
 	case e.Bounds == nil:
 		return ""
@@ -186,8 +186,8 @@ func showBounds(e *store.Error) string {
 	}
 }
 
-// showSequence writes down those members that count for the code.
-func showSequence(c store.Code, s *store.SequenceError, traits Traits) string {
+// formatSequenceError writes down those members that count for the code.
+func formatSequenceError(c store.Code, s *store.SequenceError, traits Traits) string {
 	show := func(n *int64) string {
 		if n == nil {
 			return "none"

@@ -9,38 +9,38 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-func testNames(t *testing.T, f Factory) {
-	for name, test := range map[string]func(*env){
-		"claim":          namesClaim,
-		"fenced":         namesFenced,
-		"another-source": namesAnotherSource,
-		"kept":           namesKept,
-		"delete":         namesDelete,
-		"owners":         namesOwners,
-		"concurrent":     namesConcurrent,
-		"takeover":       namesTakeover,
-		"restart":        namesRestart,
+func testNamedProducers(t *testing.T, f Factory) {
+	for name, test := range map[string]func(*testEnv){
+		"claim":          testNamedProducerSequenceSpansEpochs,
+		"fenced":         testFencedProducerLearnsBatchOutcome,
+		"another-source": testNamedProducerDuplicatesAcrossEpochs,
+		"kept":           testNamedProducerNeverExpires,
+		"delete":         testDeleteNamedProducer,
+		"owners":         testNamedProducerOwnership,
+		"concurrent":     testConcurrentNameClaimsGetDistinctEpochs,
+		"takeover":       testNamedProducerTakeoverDuringAppends,
+		"restart":        testNamedProducerSurvivesRestart,
 	} {
 		t.Run(name, func(t *testing.T) {
-			e := newEnv(t, f)
-			e.needs("names", "expire-producer")
+			e := newTestEnv(t, f)
+			e.skipUnlessSupported("names", "expire-producer")
 			test(e)
 		})
 	}
 }
 
-// claimed claims a name and expects the epoch.
-func (e *env) claimed(name string, epoch int64) store.NamedProducer {
+// claimProducerName claims a name and expects the epoch.
+func (e *testEnv) claimProducerName(name string, wantEpoch int64) store.NamedProducer {
 	e.t.Helper()
 	n, created, err := e.ClaimName(e.ctx, name, e.principal)
-	if err != nil || n.Epoch != epoch || created != (epoch == 0) || n.Name != name {
-		e.t.Fatalf("claim of %s: %+v, created %v, %v; want epoch %d", name, n, created, err, epoch)
+	if err != nil || n.Epoch != wantEpoch || created != (wantEpoch == 0) || n.Name != name {
+		e.t.Fatalf("claim of %s: %+v, created %v, %v; want epoch %d", name, n, created, err, wantEpoch)
 	}
 	return n
 }
 
 // place is where a name stands in a partition: its next sequence, 0 if the partition is not listed.
-func placeOf(n store.NamedProducer, p store.Partition) int64 {
+func nextSequenceInPartition(n store.NamedProducer, p store.Partition) int64 {
 	for _, s := range n.States {
 		if s.Partition == p {
 			return s.NextSeq
@@ -49,113 +49,113 @@ func placeOf(n store.NamedProducer, p store.Partition) int64 {
 	return 0
 }
 
-// outcome expects a fenced batch, and what is said about its first try.
-func (e *env) outcome(a store.Append, current int64, want sequence.Outcome, original int64) {
+// expectFencedWithOutcome expects a fenced batch, and what is said about its first try.
+func (e *testEnv) expectFencedWithOutcome(a store.Append, currentEpoch int64, want sequence.Outcome, originalOffset int64) {
 	e.t.Helper()
-	d := e.refused(a, store.CodeProducerFenced).Sequence
-	if d == nil || !same(d.CurrentEpoch, &current) || d.Outcome != want || d.OriginalOffset != original {
-		e.t.Fatalf("append %s: %+v; want epoch %d, outcome %d, original %d", show(a), d, current, want, original)
+	d := e.expectRejected(a, store.CodeProducerFenced).Sequence
+	if d == nil || !equalInt64Pointers(d.CurrentEpoch, &currentEpoch) || d.Outcome != want || d.OriginalOffset != originalOffset {
+		e.t.Fatalf("append %s: %+v; want epoch %d, outcome %d, original %d", formatAppend(a), d, currentEpoch, want, originalOffset)
 	}
 }
 
-// namesClaim: sequences go on over epochs, and only the claimed one may write.
-func namesClaim(e *env) {
-	p, q := e.named("two", 2), store.Partition{Topic: "two", Number: 1}
-	first := e.claimed("importer", 0)
+// testNamedProducerSequenceSpansEpochs: sequences go on over epochs, and only the claimed one may write.
+func testNamedProducerSequenceSpansEpochs(e *testEnv) {
+	p, q := e.createNamedTopic("two", 2), store.Partition{Topic: "two", Number: 1}
+	first := e.claimProducerName("importer", 0)
 	if len(first.States) != 0 {
 		e.t.Errorf("a new name has states: %+v", first.States)
 	}
-	e.stored(seq(p, first.ID, 0, 0, 2), 0)
-	e.refused(seq(p, first.ID, 1, 2, 1), store.CodeProducerFenced) // only a claim changes the epoch
-	second := e.claimed("importer", 1)
-	if second.ID != first.ID || placeOf(second, p) != 2 || placeOf(second, q) != 0 || len(second.States) != 1 || second.States[0].LastOffset != 1 {
+	e.expectStored(sequencedAppend(p, first.ID, 0, 0, 2), 0)
+	e.expectRejected(sequencedAppend(p, first.ID, 1, 2, 1), store.CodeProducerFenced) // only a claim changes the epoch
+	second := e.claimProducerName("importer", 1)
+	if second.ID != first.ID || nextSequenceInPartition(second, p) != 2 || nextSequenceInPartition(second, q) != 0 || len(second.States) != 1 || second.States[0].LastOffset != 1 {
 		e.t.Errorf("claim %+v", second)
 	}
-	e.out(seq(q, first.ID, 1, 2, 1), 0, nil, new(int64(1))) // the claim counts here, too
-	e.stored(seq(p, first.ID, 1, 2, 3), 2)
-	e.stored(seq(q, first.ID, 1, 0, 1), 0)
+	e.expectOutOfOrder(sequencedAppend(q, first.ID, 1, 2, 1), 0, nil, new(int64(1))) // the claim counts here, too
+	e.expectStored(sequencedAppend(p, first.ID, 1, 2, 3), 2)
+	e.expectStored(sequencedAppend(q, first.ID, 1, 0, 1), 0)
 	shown, err := e.Name(e.ctx, "importer")
-	if err != nil || shown.Epoch != 1 || placeOf(shown, p) != 5 || placeOf(shown, q) != 1 {
+	if err != nil || shown.Epoch != 1 || nextSequenceInPartition(shown, p) != 5 || nextSequenceInPartition(shown, q) != 1 {
 		e.t.Errorf("%+v, %v", shown, err)
 	}
 	for _, bad := range []string{"", "..", "a b", "ü"} {
 		_, _, err := e.ClaimName(e.ctx, bad, "")
-		e.coded("name "+bad, err, store.CodeInvalidArgument)
+		e.expectErrorCode("name "+bad, err, store.CodeInvalidArgument)
 	}
 }
 
-// namesFenced: who was fenced learns what became of a batch.
-func namesFenced(e *env) {
-	p := e.topic()
-	id := e.claimed("n", 0).ID
-	e.stored(seq(p, id, 0, 0, 2), 0)
-	e.claimed("n", 1)
-	e.outcome(seq(p, id, 0, 0, 2), 1, sequence.Applied, 0)
-	e.outcome(seq(p, id, 0, 2, 1), 1, sequence.NotApplied, -1)
-	e.stored(seq(p, id, 1, 2, 1), 2)
-	e.outcome(seq(p, id, 0, 0, 2), 1, sequence.Applied, 0)
-	e.outcome(seq(p, id, 0, 2, 1), 1, sequence.NotApplied, -1) // the successor has stored another one
+// testFencedProducerLearnsBatchOutcome: who was fenced learns what became of a batch.
+func testFencedProducerLearnsBatchOutcome(e *testEnv) {
+	p := e.createTopic()
+	id := e.claimProducerName("n", 0).ID
+	e.expectStored(sequencedAppend(p, id, 0, 0, 2), 0)
+	e.claimProducerName("n", 1)
+	e.expectFencedWithOutcome(sequencedAppend(p, id, 0, 0, 2), 1, sequence.Applied, 0)
+	e.expectFencedWithOutcome(sequencedAppend(p, id, 0, 2, 1), 1, sequence.NotApplied, -1)
+	e.expectStored(sequencedAppend(p, id, 1, 2, 1), 2)
+	e.expectFencedWithOutcome(sequencedAppend(p, id, 0, 0, 2), 1, sequence.Applied, 0)
+	e.expectFencedWithOutcome(sequencedAppend(p, id, 0, 2, 1), 1, sequence.NotApplied, -1) // the successor has stored another one
 	for i := range int64(5) {
-		e.stored(seq(p, id, 1, 3+i, 1), 3+i)
+		e.expectStored(sequencedAppend(p, id, 1, 3+i, 1), 3+i)
 	}
-	e.outcome(seq(p, id, 0, 0, 2), 1, sequence.Unknown, -1)
-	e.stored(seqOf(p, id, 1, 8, Batch("tick", 1)), 8)
-	e.outcome(seqOf(p, id, 0, 8, Batch("tick", 1)), 1, sequence.NotApplied, -1) // the successor's only looks the same
+	e.expectFencedWithOutcome(sequencedAppend(p, id, 0, 0, 2), 1, sequence.Unknown, -1)
+	e.expectStored(sequencedBatchAppend(p, id, 1, 8, Batch("tick", 1)), 8)
+	e.expectFencedWithOutcome(sequencedBatchAppend(p, id, 0, 8, Batch("tick", 1)), 1, sequence.NotApplied, -1) // the successor's only looks the same
 }
 
-// namesAnotherSource: what an earlier epoch stored is a duplicate only if it is the same batch.
-func namesAnotherSource(e *env) {
-	p := e.topic()
-	id := e.claimed("n", 0).ID
+// testNamedProducerDuplicatesAcrossEpochs: what an earlier epoch stored is a duplicate only if it is the same batch.
+func testNamedProducerDuplicatesAcrossEpochs(e *testEnv) {
+	p := e.createTopic()
+	id := e.claimProducerName("n", 0).ID
 	for i := range int64(3) {
-		e.stored(seqOf(p, id, 0, 2*i, Batch("lines", 2)), 2*i)
+		e.expectStored(sequencedBatchAppend(p, id, 0, 2*i, Batch("lines", 2)), 2*i)
 	}
-	e.claimed("n", 1)
-	e.duplicate(seqOf(p, id, 1, 0, Batch("lines", 2)), 0)
-	e.reused(seqOf(p, id, 1, 0, Batch("other", 2)), 0)
-	e.overlap(seqOf(p, id, 1, 0, Batch("lines", 3)), 6)
-	e.overlap(seqOf(p, id, 1, 5, Batch("lines", 2)), 6)
+	e.claimProducerName("n", 1)
+	e.expectDuplicate(sequencedBatchAppend(p, id, 1, 0, Batch("lines", 2)), 0)
+	e.expectSequenceReused(sequencedBatchAppend(p, id, 1, 0, Batch("other", 2)), 0)
+	e.expectSequenceOverlap(sequencedBatchAppend(p, id, 1, 0, Batch("lines", 3)), 6)
+	e.expectSequenceOverlap(sequencedBatchAppend(p, id, 1, 5, Batch("lines", 2)), 6)
 	for i := range int64(6) {
-		e.stored(seqOf(p, id, 1, 6+i, Batch("more", 1)), 6+i)
+		e.expectStored(sequencedBatchAppend(p, id, 1, 6+i, Batch("more", 1)), 6+i)
 	}
-	e.overlap(seqOf(p, id, 1, 0, Batch("lines", 2)), 12) // can no longer be compared
-	e.forgotten(seqOf(p, id, 1, 6, Batch("more", 1)))    // its own
-	e.bounds(p, 0, 12)
+	e.expectSequenceOverlap(sequencedBatchAppend(p, id, 1, 0, Batch("lines", 2)), 12)    // can no longer be compared
+	e.expectDuplicateWithoutOffsets(sequencedBatchAppend(p, id, 1, 6, Batch("more", 1))) // its own
+	e.expectBounds(p, 0, 12)
 }
 
-// namesKept: neither time nor other producers nor trimming make a name lose its place.
-func namesKept(e *env) {
-	p := e.topic(func(c *store.Config) { c.ProducerExpiryMs, c.MaxProducers = 10*second, 1 })
-	id := e.claimed("n", 0).ID
-	e.stored(seq(p, id, 0, 0, 1), 0)
-	a, b := e.pid(), e.pid()
-	e.stored(seq(p, a, 0, 0, 1), 1)
-	e.stored(seq(p, b, 0, 0, 1), 2)
-	e.sweep()
-	e.expired(seq(p, a, 0, 1, 1), 0, 0)
-	e.duplicate(seq(p, id, 0, 0, 1), 0)
+// testNamedProducerNeverExpires: neither time nor other producers nor trimming make a name lose its place.
+func testNamedProducerNeverExpires(e *testEnv) {
+	p := e.createTopic(func(c *store.Config) { c.ProducerExpiryMs, c.MaxProducers = 10*msPerSecond, 1 })
+	id := e.claimProducerName("n", 0).ID
+	e.expectStored(sequencedAppend(p, id, 0, 0, 1), 0)
+	a, b := e.newProducerID(), e.newProducerID()
+	e.expectStored(sequencedAppend(p, a, 0, 0, 1), 1)
+	e.expectStored(sequencedAppend(p, b, 0, 0, 1), 2)
+	e.applyRetention()
+	e.expectProducerExpired(sequencedAppend(p, a, 0, 1, 1), 0, 0)
+	e.expectDuplicate(sequencedAppend(p, id, 0, 0, 1), 0)
 	e.clock.Add(time.Hour)
-	if s := e.state(p, id); !s.ExpiresAt.IsZero() {
+	if s := e.producerState(p, id); !s.ExpiresAt.IsZero() {
 		e.t.Errorf("a name expires at %v", s.ExpiresAt)
 	}
-	e.coded("expire a name", e.ExpireProducer(e.ctx, p, id), store.CodeInvalidArgument)
-	e.trim(p, 3, 3)
-	e.duplicate(seq(p, id, 0, 0, 1), 0)
-	if n := e.claimed("n", 1); placeOf(n, p) != 1 {
+	e.expectErrorCode("expire a name", e.ExpireProducer(e.ctx, p, id), store.CodeInvalidArgument)
+	e.mustTrim(p, 3, 3)
+	e.expectDuplicate(sequencedAppend(p, id, 0, 0, 1), 0)
+	if n := e.claimProducerName("n", 1); nextSequenceInPartition(n, p) != 1 {
 		e.t.Errorf("%+v", n)
 	}
-	e.stored(seq(p, id, 1, 1, 1), 3)
+	e.expectStored(sequencedAppend(p, id, 1, 1, 1), 3)
 }
 
-// namesDelete: the id is never used again, and the name starts anew.
-func namesDelete(e *env) {
-	p := e.topic()
+// testDeleteNamedProducer: the id is never used again, and the name starts anew.
+func testDeleteNamedProducer(e *testEnv) {
+	p := e.createTopic()
 	_, err := e.Name(e.ctx, "n")
-	e.coded("name", err, store.CodeUnknownProducerID)
-	e.coded("delete", e.DeleteName(e.ctx, "n", ""), store.CodeUnknownProducerID)
-	id := e.claimed("n", 0).ID
-	e.stored(seq(p, id, 0, 0, 1), 0)
-	e.coded("delete that of an earlier owner", e.DeleteName(e.ctx, "n", "earlier"), store.CodeForbidden)
+	e.expectErrorCode("name", err, store.CodeUnknownProducerID)
+	e.expectErrorCode("delete", e.DeleteName(e.ctx, "n", ""), store.CodeUnknownProducerID)
+	id := e.claimProducerName("n", 0).ID
+	e.expectStored(sequencedAppend(p, id, 0, 0, 1), 0)
+	e.expectErrorCode("delete that of an earlier owner", e.DeleteName(e.ctx, "n", "earlier"), store.CodeForbidden)
 	if got := e.NameOf(id); got != "n" {
 		e.t.Errorf("the name of the id is %q", got)
 	}
@@ -166,52 +166,52 @@ func namesDelete(e *env) {
 		e.t.Errorf("after it was deleted, the name of the id is %q", got)
 	}
 	for range 2 {
-		e.refused(seq(p, id, 0, 1, 1), store.CodeUnknownProducerID)
-		e.refused(seq(p, id, 1, 0, 1), store.CodeUnknownProducerID)
+		e.expectRejected(sequencedAppend(p, id, 0, 1, 1), store.CodeUnknownProducerID)
+		e.expectRejected(sequencedAppend(p, id, 1, 0, 1), store.CodeUnknownProducerID)
 		_, err = e.Name(e.ctx, "n")
-		e.coded("deleted name", err, store.CodeUnknownProducerID)
+		e.expectErrorCode("deleted name", err, store.CodeUnknownProducerID)
 		_, err = e.Producer(e.ctx, id)
-		e.coded("deleted producer", err, store.CodeUnknownProducerID)
-		if e.f.Reopen != nil {
-			e.restart(true)
+		e.expectErrorCode("deleted producer", err, store.CodeUnknownProducerID)
+		if e.factory.Reopen != nil {
+			e.restartEngine(true)
 		}
 	}
-	again := e.claimed("n", 0)
+	again := e.claimProducerName("n", 0)
 	if again.ID == id || len(again.States) != 0 {
 		e.t.Errorf("%+v after id %d", again, id)
 	}
-	e.stored(seq(p, again.ID, 0, 0, 1), 1)
+	e.expectStored(sequencedAppend(p, again.ID, 0, 0, 1), 1)
 	if err := e.DeleteTopic(e.ctx, p.Topic); err != nil {
 		e.t.Fatal(err)
 	}
-	if n := e.claimed("n", 1); len(n.States) != 0 {
+	if n := e.claimProducerName("n", 1); len(n.States) != 0 {
 		e.t.Errorf("a name has states in a deleted topic: %+v", n)
 	}
 }
 
-// namesOwners: a name belongs to whoever created it, one of nobody to the first who claims it.
-func namesOwners(e *env) {
-	p := e.topic()
-	alice, bob := e.as("alice"), e.as("bob")
-	id := alice.claimed("hers", 0).ID
-	for _, stranger := range []*env{bob, e} {
+// testNamedProducerOwnership: a name belongs to whoever created it, one of nobody to the first who claims it.
+func testNamedProducerOwnership(e *testEnv) {
+	p := e.createTopic()
+	alice, bob := e.asPrincipal("alice"), e.asPrincipal("bob")
+	id := alice.claimProducerName("hers", 0).ID
+	for _, stranger := range []*testEnv{bob, e} {
 		_, _, err := stranger.ClaimName(e.ctx, "hers", stranger.principal)
-		e.coded("claim of a stranger", err, store.CodeForbidden)
-		stranger.refused(seq(p, id, 0, 0, 1), store.CodeForbidden)
+		e.expectErrorCode("claim of a stranger", err, store.CodeForbidden)
+		stranger.expectRejected(sequencedAppend(p, id, 0, 0, 1), store.CodeForbidden)
 	}
-	alice.stored(seq(p, id, 0, 0, 1), 0)
-	e.owner(id, "alice")
-	old := e.claimed("old", 0).ID
-	bob.claimed("old", 1)
-	e.owner(old, "bob")
+	alice.expectStored(sequencedAppend(p, id, 0, 0, 1), 0)
+	e.expectProducerOwner(id, "alice")
+	old := e.claimProducerName("old", 0).ID
+	bob.claimProducerName("old", 1)
+	e.expectProducerOwner(old, "bob")
 	_, _, err := e.ClaimName(e.ctx, "old", "")
-	e.coded("claim of the one before", err, store.CodeForbidden)
-	e.refused(seq(p, old, 1, 0, 1), store.CodeForbidden)
-	bob.stored(seq(p, old, 1, 0, 1), 1)
+	e.expectErrorCode("claim of the one before", err, store.CodeForbidden)
+	e.expectRejected(sequencedAppend(p, old, 1, 0, 1), store.CodeForbidden)
+	bob.expectStored(sequencedAppend(p, old, 1, 0, 1), 1)
 }
 
-// namesConcurrent: of many who claim at once, each gets an epoch of its own.
-func namesConcurrent(e *env) {
+// testConcurrentNameClaimsGetDistinctEpochs: of many who claim at once, each gets an epoch of its own.
+func testConcurrentNameClaimsGetDistinctEpochs(e *testEnv) {
 	const clients = 20
 	var mu sync.Mutex
 	epochs, ids := map[int64]int{}, map[int64]bool{}
@@ -238,18 +238,18 @@ func namesConcurrent(e *env) {
 	}
 }
 
-// namesTakeover: what the previous holder has stored is counted in the answer, and nothing of it
+// testNamedProducerTakeoverDuringAppends: what the previous holder has stored is counted in the answer, and nothing of it
 // comes later.
-func namesTakeover(e *env) {
-	p := e.topic()
-	n := e.claimed("n", 0)
+func testNamedProducerTakeoverDuringAppends(e *testEnv) {
+	p := e.createTopic()
+	n := e.claimProducerName("n", 0)
 	for epoch := range int64(10) {
 		var wg sync.WaitGroup
 		begun := make(chan struct{})
-		stored := placeOf(n, p)
+		stored := nextSequenceInPartition(n, p)
 		wg.Go(func() {
 			for i := 0; ; i++ {
-				_, err := e.commit(e.ctx, seq(p, n.ID, epoch, stored, 1))
+				_, err := e.tryAppend(e.ctx, sequencedAppend(p, n.ID, epoch, stored, 1))
 				if i == 0 {
 					close(begun)
 				}
@@ -263,38 +263,38 @@ func namesTakeover(e *env) {
 			}
 		})
 		<-begun
-		next := e.claimed("n", epoch+1)
+		next := e.claimProducerName("n", epoch+1)
 		wg.Wait()
-		if placeOf(next, p) != stored {
-			e.t.Fatalf("the claim says %d, but %d have been stored", placeOf(next, p), stored)
+		if nextSequenceInPartition(next, p) != stored {
+			e.t.Fatalf("the claim says %d, but %d have been stored", nextSequenceInPartition(next, p), stored)
 		}
 		n = next
 	}
-	e.bounds(p, 0, placeOf(n, p))
+	e.expectBounds(p, 0, nextSequenceInPartition(n, p))
 }
 
-// namesRestart: names, epochs and places survive.
-func namesRestart(e *env) {
-	if e.f.Reopen == nil {
+// testNamedProducerSurvivesRestart: names, epochs and places survive.
+func testNamedProducerSurvivesRestart(e *testEnv) {
+	if e.factory.Reopen == nil {
 		e.t.Skip("the engine cannot be restarted")
 	}
-	p := e.topic(func(c *store.Config) { c.SegmentBytes = store.MinSegmentBytes })
-	id := e.claimed("n", 0).ID
+	p := e.createTopic(func(c *store.Config) { c.SegmentBytes = store.MinSegmentBytes })
+	id := e.claimProducerName("n", 0).ID
 	next := int64(0)
 	for epoch := range int64(8) {
 		for range 4 {
-			e.stored(seq(p, id, epoch, next, 1), next)
+			e.expectStored(sequencedAppend(p, id, epoch, next, 1), next)
 			next++
 		}
 		if epoch == 5 {
-			e.trim(p, next, next)
+			e.mustTrim(p, next, next)
 		}
-		e.restart(epoch%2 == 0)
-		e.duplicate(seq(p, id, epoch, next-1, 1), next-1)
-		if n := e.claimed("n", epoch+1); n.ID != id || placeOf(n, p) != next {
+		e.restartEngine(epoch%2 == 0)
+		e.expectDuplicate(sequencedAppend(p, id, epoch, next-1, 1), next-1)
+		if n := e.claimProducerName("n", epoch+1); n.ID != id || nextSequenceInPartition(n, p) != next {
 			e.t.Fatalf("%+v, want the next sequence %d", n, next)
 		}
-		e.outcome(seq(p, id, epoch, next-1, 1), epoch+1, sequence.Applied, next-1)
+		e.expectFencedWithOutcome(sequencedAppend(p, id, epoch, next-1, 1), epoch+1, sequence.Applied, next-1)
 	}
-	e.verifyAll(p)
+	e.verifySnapshots(p)
 }

@@ -7,14 +7,14 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-func testHeaders(t *testing.T, f Factory) {
-	t.Run("all", func(t *testing.T) { headersAll(newEnv(t, f)) })
-	t.Run("paging", func(t *testing.T) { headersPaging(newEnv(t, f)) })
-	t.Run("bounds", func(t *testing.T) { headersBounds(newEnv(t, f)) })
+func testBatchHeaders(t *testing.T, f Factory) {
+	t.Run("all", func(t *testing.T) { testBatchHeaderFields(newTestEnv(t, f)) })
+	t.Run("paging", func(t *testing.T) { testBatchHeaderPagination(newTestEnv(t, f)) })
+	t.Run("bounds", func(t *testing.T) { testBatchHeadersAtLogBounds(newTestEnv(t, f)) })
 }
 
-// headers gives headers from an offset on.
-func (e *env) headers(p store.Partition, offset int64, limit int) []store.BatchHeader {
+// readBatchHeaders gives headers from an offset on.
+func (e *testEnv) readBatchHeaders(p store.Partition, offset int64, limit int) []store.BatchHeader {
 	e.t.Helper()
 	h, err := e.Headers(e.ctx, p, offset, limit)
 	if err != nil || len(h) > limit {
@@ -23,18 +23,18 @@ func (e *env) headers(p store.Partition, offset int64, limit int) []store.BatchH
 	return h
 }
 
-func headersAll(e *env) {
-	p := e.topic()
-	pid := e.pid()
-	if h := e.headers(p, 0, 10); len(h) != 0 {
+func testBatchHeaderFields(e *testEnv) {
+	p := e.createTopic()
+	pid := e.newProducerID()
+	if h := e.readBatchHeaders(p, 0, 10); len(h) != 0 {
 		e.t.Errorf("headers of nothing: %+v", h)
 	}
-	first := seq(p, pid, 3, 0, 4)
-	ack := e.stored(first, 0)
+	first := sequencedAppend(p, pid, 3, 0, 4)
+	ack := e.expectStored(first, 0)
 	e.clock.Add(time.Second)
-	second := plain(p, "x")
-	e.stored(second, 4)
-	h := e.headers(p, 0, 10)
+	second := plainAppend(p, "x")
+	e.expectStored(second, 4)
+	h := e.readBatchHeaders(p, 0, 10)
 	if len(h) != 2 {
 		e.t.Fatalf("headers %+v", h)
 	}
@@ -52,19 +52,19 @@ func headersAll(e *env) {
 			e.t.Errorf("header %+v for %d bytes", h[i], len(a.Batch.Bytes))
 		}
 	}
-	if i := e.partition(p); i.Bytes != h[0].Bytes+h[1].Bytes {
+	if i := e.partitionInfo(p); i.Bytes != h[0].Bytes+h[1].Bytes {
 		e.t.Errorf("the partition has %d bytes, its batches %d and %d", i.Bytes, h[0].Bytes, h[1].Bytes)
 	}
 }
 
-func headersPaging(e *env) {
-	p := e.topic()
-	e.sizes(p) // 1, 3, 1, 5, 2
+func testBatchHeaderPagination(e *testEnv) {
+	p := e.createTopic()
+	e.appendMixedSizeBatches(p) // 1, 3, 1, 5, 2
 	want := []int64{0, 1, 4, 5, 10}
 	for limit := 1; limit <= 6; limit++ {
 		var got []int64
 		for offset := int64(0); ; {
-			page := e.headers(p, offset, limit)
+			page := e.readBatchHeaders(p, offset, limit)
 			if len(page) == 0 {
 				break
 			}
@@ -73,75 +73,75 @@ func headersPaging(e *env) {
 			}
 			offset = page[len(page)-1].LastOffset + 1
 		}
-		if !sameIDs(got, want) {
+		if !equalInt64Slices(got, want) {
 			e.t.Errorf("by pages of %d: %v, want %v", limit, got, want)
 		}
 	}
 	for offset, base := range []int64{0, 1, 1, 1, 4, 5, 5, 5, 5, 5, 10, 10} {
-		if h := e.headers(p, int64(offset), 1); len(h) != 1 || h[0].BaseOffset != base {
+		if h := e.readBatchHeaders(p, int64(offset), 1); len(h) != 1 || h[0].BaseOffset != base {
 			e.t.Errorf("at %d: %+v, want the batch at %d", offset, h, base)
 		}
 	}
 }
 
-func headersBounds(e *env) {
-	p := e.topic()
-	e.sizes(p)
-	e.trim(p, 6, 6)
+func testBatchHeadersAtLogBounds(e *testEnv) {
+	p := e.createTopic()
+	e.appendMixedSizeBatches(p)
+	e.mustTrim(p, 6, 6)
 	_, err := e.Headers(e.ctx, p, 5, 1)
-	e.coded("headers below the earliest offset", err, store.CodeRecordsTrimmed)
+	e.expectErrorCode("headers below the earliest offset", err, store.CodeRecordsTrimmed)
 	_, err = e.Headers(e.ctx, p, 13, 1)
-	e.coded("headers above the end", err, store.CodeOffsetOutOfRange)
-	if h := e.headers(p, 12, 10); len(h) != 0 {
+	e.expectErrorCode("headers above the end", err, store.CodeOffsetOutOfRange)
+	if h := e.readBatchHeaders(p, 12, 10); len(h) != 0 {
 		e.t.Errorf("headers at the end: %+v", h)
 	}
-	if h := e.headers(p, 6, 10); len(h) != 2 || h[0].BaseOffset != 5 {
+	if h := e.readBatchHeaders(p, 6, 10); len(h) != 2 || h[0].BaseOffset != 5 {
 		e.t.Errorf("headers from the middle of a batch: %+v", h)
 	}
 }
 
 func testTrim(t *testing.T, f Factory) {
-	e := newEnv(t, f)
-	p := e.topic()
-	values := e.sizes(p)
-	e.trim(p, 0, 0)
-	e.trim(p, 2, 2)
-	e.bounds(p, 2, 12)
-	e.trim(p, 1, 2)
-	e.trim(p, 2, 2)
+	e := newTestEnv(t, f)
+	p := e.createTopic()
+	values := e.appendMixedSizeBatches(p)
+	e.mustTrim(p, 0, 0)
+	e.mustTrim(p, 2, 2)
+	e.expectBounds(p, 2, 12)
+	e.mustTrim(p, 1, 2)
+	e.mustTrim(p, 2, 2)
 	_, err := e.Trim(e.ctx, p, 13)
-	if se := e.coded("trim above the end", err, store.CodeOffsetOutOfRange); se.Bounds == nil || se.Bounds.HighWatermark != 12 {
+	if se := e.expectErrorCode("trim above the end", err, store.CodeOffsetOutOfRange); se.Bounds == nil || se.Bounds.HighWatermark != 12 {
 		t.Errorf("bounds %+v", se.Bounds)
 	}
-	e.holds(p, 2, values[2:]...)
-	e.roll(p)
-	e.trim(p, 11, 11)
-	e.holds(p, 11, values[11:]...)
-	e.trim(p, 12, 12)
-	e.bounds(p, 12, 12)
-	e.stored(plain(p, "more"), 12)
-	e.holds(p, 12, "more")
-	e.trim(p, 13, 13)
-	e.trim(p, 13, 13)
-	e.holds(p, 13)
+	e.expectValues(p, 2, values[2:]...)
+	e.rollSegment(p)
+	e.mustTrim(p, 11, 11)
+	e.expectValues(p, 11, values[11:]...)
+	e.mustTrim(p, 12, 12)
+	e.expectBounds(p, 12, 12)
+	e.expectStored(plainAppend(p, "more"), 12)
+	e.expectValues(p, 12, "more")
+	e.mustTrim(p, 13, 13)
+	e.mustTrim(p, 13, 13)
+	e.expectValues(p, 13)
 }
 
 func testSegments(t *testing.T, f Factory) {
-	t.Run("by-hand", func(t *testing.T) { segmentsByHand(newEnv(t, f)) })
-	t.Run("by-size", func(t *testing.T) { segmentsBySize(newEnv(t, f)) })
-	t.Run("trim", func(t *testing.T) { segmentsTrim(newEnv(t, f)) })
+	t.Run("by-hand", func(t *testing.T) { testManualSegmentRoll(newTestEnv(t, f)) })
+	t.Run("by-size", func(t *testing.T) { testSegmentRollBySize(newTestEnv(t, f)) })
+	t.Run("trim", func(t *testing.T) { testTrimDeletesSegments(newTestEnv(t, f)) })
 	if !f.Traits.RealTime {
-		t.Run("by-age", func(t *testing.T) { segmentsByAge(newEnv(t, f)) })
+		t.Run("by-age", func(t *testing.T) { testSegmentRollByAge(newTestEnv(t, f)) })
 	}
 }
 
-// segments expects segments that begin at the offsets, hang together and add up.
-func (e *env) segments(p store.Partition, bases ...int64) store.PartitionInfo {
+// expectSegments expects segments that begin at the offsets, hang together and add up.
+func (e *testEnv) expectSegments(p store.Partition, baseOffsets ...int64) store.PartitionInfo {
 	e.t.Helper()
-	i := e.partition(p)
+	i := e.partitionInfo(p)
 	var got []int64
 	var bytes int64
-	next := bases[0]
+	next := baseOffsets[0]
 	for _, s := range i.Segments {
 		if s.BaseOffset != next || s.NextOffset < s.BaseOffset || (s.Batches == 0) != (s.Bytes == 0) {
 			e.t.Fatalf("segments %+v", i.Segments)
@@ -150,49 +150,49 @@ func (e *env) segments(p store.Partition, bases ...int64) store.PartitionInfo {
 		bytes += s.Bytes
 		got = append(got, s.BaseOffset)
 	}
-	if !sameIDs(got, bases) || next != i.HighWatermark || bytes != i.Bytes {
-		e.t.Fatalf("segments %+v of %d bytes up to %d; want them to begin at %v", i.Segments, i.Bytes, i.HighWatermark, bases)
+	if !equalInt64Slices(got, baseOffsets) || next != i.HighWatermark || bytes != i.Bytes {
+		e.t.Fatalf("segments %+v of %d bytes up to %d; want them to begin at %v", i.Segments, i.Bytes, i.HighWatermark, baseOffsets)
 	}
 	return i
 }
 
-func segmentsByHand(e *env) {
-	e.needs("roll", "snapshots")
-	p := e.topic()
-	if i := e.roll(p); len(i.Segments) != 1 {
+func testManualSegmentRoll(e *testEnv) {
+	e.skipUnlessSupported("roll", "snapshots")
+	p := e.createTopic()
+	if i := e.rollSegment(p); len(i.Segments) != 1 {
 		e.t.Errorf("an empty segment was closed: %+v", i.Segments)
 	}
-	values := e.sizes(p)
-	i := e.segments(p, 0)
+	values := e.appendMixedSizeBatches(p)
+	i := e.expectSegments(p, 0)
 	if i.Segments[0].Batches != 5 || i.Producers != 1 || i.Partition != p {
 		e.t.Errorf("partition %+v", i)
 	}
-	if i := e.roll(p); len(i.Segments) != 2 || i.Segments[1].Batches != 0 || i.Segments[1].BaseOffset != 12 {
+	if i := e.rollSegment(p); len(i.Segments) != 2 || i.Segments[1].Batches != 0 || i.Segments[1].BaseOffset != 12 {
 		e.t.Errorf("after a roll: %+v", i.Segments)
 	}
-	e.roll(p)
-	e.segments(p, 0, 12)
-	e.stored(plain(p, "more"), 12)
-	e.segments(p, 0, 12)
-	e.roll(p)
-	e.segments(p, 0, 12, 13)
-	e.holds(p, 0, append(values, "more")...)
+	e.rollSegment(p)
+	e.expectSegments(p, 0, 12)
+	e.expectStored(plainAppend(p, "more"), 12)
+	e.expectSegments(p, 0, 12)
+	e.rollSegment(p)
+	e.expectSegments(p, 0, 12, 13)
+	e.expectValues(p, 0, append(values, "more")...)
 	all, err := e.Snapshots(e.ctx, store.SnapshotFilter{Topic: p.Topic})
 	if err != nil || len(all) != 2 || all[0].Offset != 12 || all[1].Offset != 13 || all[0].Reason != store.SnapshotRoll {
 		e.t.Errorf("snapshots of the rolls: %+v, %v", all, err)
 	}
 }
 
-// segmentsBySize: the batch that would make a segment too large begins the next one.
-func segmentsBySize(e *env) {
-	p := e.topic(func(c *store.Config) { c.SegmentBytes = store.MinSegmentBytes })
-	pid := e.pid()
+// testSegmentRollBySize: the batch that would make a segment too large begins the next one.
+func testSegmentRollBySize(e *testEnv) {
+	p := e.createTopic(func(c *store.Config) { c.SegmentBytes = store.MinSegmentBytes })
+	pid := e.newProducerID()
 	for i := range int64(40) {
-		e.stored(seq(p, pid, 0, 2*i, 2), 2*i)
+		e.expectStored(sequencedAppend(p, pid, 0, 2*i, 2), 2*i)
 	}
-	e.stored(plain(p, string(make([]byte, 3000))), 80) // larger than a segment
-	e.stored(plain(p, "x"), 81)
-	i := e.partition(p)
+	e.expectStored(plainAppend(p, string(make([]byte, 3000))), 80) // larger than a segment
+	e.expectStored(plainAppend(p, "x"), 81)
+	i := e.partitionInfo(p)
 	if n := len(i.Segments); n < 4 || i.Segments[n-1].BaseOffset != 81 || i.Segments[n-2].BaseOffset != 80 {
 		e.t.Errorf("segments %+v", i.Segments)
 	}
@@ -201,64 +201,64 @@ func segmentsBySize(e *env) {
 			e.t.Errorf("segment %+v is too large", s)
 		}
 	}
-	if got, err := readAll(e.ctx, e, p, 0, e.f.Traits); err != nil || len(got) != 82 {
+	if got, err := readAllValues(e.ctx, e, p, 0, e.factory.Traits); err != nil || len(got) != 82 {
 		e.t.Errorf("%d records, %v", len(got), err)
 	}
-	e.verifyAll(p)
+	e.verifySnapshots(p)
 }
 
-func segmentsTrim(e *env) {
-	p := e.topic()
+func testTrimDeletesSegments(e *testEnv) {
+	p := e.createTopic()
 	for i := range int64(4) {
-		e.stored(plain(p, "a", "b", "c"), 3*i)
-		e.roll(p)
+		e.expectStored(plainAppend(p, "a", "b", "c"), 3*i)
+		e.rollSegment(p)
 	}
-	e.trim(p, 2, 2)
-	e.segments(p, 0, 3, 6, 9, 12)
-	e.trim(p, 3, 3)
-	e.segments(p, 3, 6, 9, 12)
-	e.trim(p, 10, 10)
-	e.segments(p, 9, 12)
-	e.trim(p, 12, 12)
-	e.segments(p, 12)
-	e.stored(plain(p, "d"), 12)
-	e.trim(p, 13, 13)
-	if i := e.partition(p); i.Bytes != 0 {
+	e.mustTrim(p, 2, 2)
+	e.expectSegments(p, 0, 3, 6, 9, 12)
+	e.mustTrim(p, 3, 3)
+	e.expectSegments(p, 3, 6, 9, 12)
+	e.mustTrim(p, 10, 10)
+	e.expectSegments(p, 9, 12)
+	e.mustTrim(p, 12, 12)
+	e.expectSegments(p, 12)
+	e.expectStored(plainAppend(p, "d"), 12)
+	e.mustTrim(p, 13, 13)
+	if i := e.partitionInfo(p); i.Bytes != 0 {
 		e.t.Errorf("%d bytes are left of nothing", i.Bytes)
 	}
 }
 
-func segmentsByAge(e *env) {
-	p := e.topic(func(c *store.Config) { c.SegmentMs = 10 * second })
-	e.stored(plain(p, "a"), 0)
+func testSegmentRollByAge(e *testEnv) {
+	p := e.createTopic(func(c *store.Config) { c.SegmentMs = 10 * msPerSecond })
+	e.expectStored(plainAppend(p, "a"), 0)
 	e.clock.Add(10*time.Second - time.Millisecond)
-	e.stored(plain(p, "b"), 1)
-	e.segments(p, 0)
+	e.expectStored(plainAppend(p, "b"), 1)
+	e.expectSegments(p, 0)
 	e.clock.Add(time.Millisecond)
-	e.stored(plain(p, "c"), 2)
-	e.segments(p, 0, 2)
-	e.holds(p, 0, "a", "b", "c")
+	e.expectStored(plainAppend(p, "c"), 2)
+	e.expectSegments(p, 0, 2)
+	e.expectValues(p, 0, "a", "b", "c")
 }
 
 func testRetention(t *testing.T, f Factory) {
 	if f.Sweep == nil {
 		t.Skip("the engine cannot be made to apply retention")
 	}
-	t.Run("bytes", func(t *testing.T) { retentionBytes(newEnv(t, f)) })
-	t.Run("keeps-state", func(t *testing.T) { retentionState(newEnv(t, f)) })
+	t.Run("bytes", func(t *testing.T) { testRetentionBySize(newTestEnv(t, f)) })
+	t.Run("keeps-state", func(t *testing.T) { testRetentionKeepsProducerState(newTestEnv(t, f)) })
 	if !f.Traits.RealTime {
-		t.Run("age", func(t *testing.T) { retentionAge(newEnv(t, f)) })
+		t.Run("age", func(t *testing.T) { testRetentionByAge(newTestEnv(t, f)) })
 	}
 }
 
-// retentionBytes: whole segments go while what is left is still enough.
-func retentionBytes(e *env) {
-	p := e.topic()
+// testRetentionBySize: whole segments go while what is left is still enough.
+func testRetentionBySize(e *testEnv) {
+	p := e.createTopic()
 	for i := range int64(5) {
-		e.stored(plain(p, "value"), i)
-		e.roll(p)
+		e.expectStored(plainAppend(p, "value"), i)
+		e.rollSegment(p)
 	}
-	size := e.partition(p).Segments[0].Bytes
+	size := e.partitionInfo(p).Segments[0].Bytes
 	keep := func(bytes int64) {
 		e.t.Helper()
 		_, err := e.UpdateTopic(e.ctx, p.Topic, func(t store.Topic) (store.Topic, error) {
@@ -268,58 +268,58 @@ func retentionBytes(e *env) {
 		if err != nil {
 			e.t.Fatal(err)
 		}
-		e.sweep()
+		e.applyRetention()
 	}
 	keep(store.Keep)
-	e.bounds(p, 0, 5)
+	e.expectBounds(p, 0, 5)
 	keep(5 * size)
-	e.bounds(p, 0, 5)
+	e.expectBounds(p, 0, 5)
 	keep(3*size - 1)
-	e.bounds(p, 2, 5)
-	e.holds(p, 2, "value", "value", "value")
+	e.expectBounds(p, 2, 5)
+	e.expectValues(p, 2, "value", "value", "value")
 	keep(3 * size)
-	e.bounds(p, 2, 5)
+	e.expectBounds(p, 2, 5)
 	keep(2 * size)
-	e.bounds(p, 3, 5)
+	e.expectBounds(p, 3, 5)
 	keep(1)
-	e.bounds(p, 4, 5)
-	e.stored(plain(p, "new"), 5)
-	e.holds(p, 4, "value", "new")
+	e.expectBounds(p, 4, 5)
+	e.expectStored(plainAppend(p, "new"), 5)
+	e.expectValues(p, 4, "value", "new")
 }
 
-func retentionAge(e *env) {
-	p := e.topic(func(c *store.Config) { c.RetentionMs = 10 * second })
+func testRetentionByAge(e *testEnv) {
+	p := e.createTopic(func(c *store.Config) { c.RetentionMs = 10 * msPerSecond })
 	for i := range int64(3) {
-		e.stored(plain(p, "old"), i)
-		e.roll(p)
+		e.expectStored(plainAppend(p, "old"), i)
+		e.rollSegment(p)
 		e.clock.Add(5 * time.Second)
 	}
-	e.stored(plain(p, "new"), 3) // ages: 15 s, 10 s, 5 s, 0
-	e.sweep()
-	e.bounds(p, 1, 4)
+	e.expectStored(plainAppend(p, "new"), 3) // ages: 15 s, 10 s, 5 s, 0
+	e.applyRetention()
+	e.expectBounds(p, 1, 4)
 	e.clock.Add(time.Millisecond)
-	e.sweep()
-	e.bounds(p, 2, 4)
+	e.applyRetention()
+	e.expectBounds(p, 2, 4)
 	e.clock.Add(time.Hour)
-	e.sweep()
-	e.bounds(p, 4, 4)
-	e.stored(plain(p, "newer"), 4)
-	e.sweep()
-	e.holds(p, 4, "newer")
+	e.applyRetention()
+	e.expectBounds(p, 4, 4)
+	e.expectStored(plainAppend(p, "newer"), 4)
+	e.applyRetention()
+	e.expectValues(p, 4, "newer")
 }
 
-// retentionState: producers outlive their records (D5).
-func retentionState(e *env) {
-	p := e.topic(func(c *store.Config) { c.RetentionBytes = 0 })
-	pid := e.pid()
+// testRetentionKeepsProducerState: producers outlive their records (D5).
+func testRetentionKeepsProducerState(e *testEnv) {
+	p := e.createTopic(func(c *store.Config) { c.RetentionBytes = 0 })
+	pid := e.newProducerID()
 	for i := range int64(6) {
-		e.stored(seq(p, pid, 0, i, 1), i)
-		e.roll(p)
+		e.expectStored(sequencedAppend(p, pid, 0, i, 1), i)
+		e.rollSegment(p)
 	}
-	e.sweep()
-	e.bounds(p, 6, 6)
-	e.forgotten(seq(p, pid, 0, 0, 1))
-	e.duplicate(seq(p, pid, 0, 1, 1), 1)
-	e.stored(seq(p, pid, 0, 6, 1), 6)
-	e.verifyAll(p)
+	e.applyRetention()
+	e.expectBounds(p, 6, 6)
+	e.expectDuplicateWithoutOffsets(sequencedAppend(p, pid, 0, 0, 1))
+	e.expectDuplicate(sequencedAppend(p, pid, 0, 1, 1), 1)
+	e.expectStored(sequencedAppend(p, pid, 0, 6, 1), 6)
+	e.verifySnapshots(p)
 }

@@ -8,18 +8,18 @@ import (
 )
 
 func testSnapshots(t *testing.T, f Factory) {
-	t.Run("take", func(t *testing.T) { snapshotTake(newEnv(t, f)) })
-	t.Run("filter", func(t *testing.T) { snapshotFilter(newEnv(t, f)) })
-	t.Run("detail", func(t *testing.T) { snapshotDetail(newEnv(t, f)) })
-	t.Run("delete", func(t *testing.T) { snapshotDelete(newEnv(t, f)) })
-	t.Run("verify", func(t *testing.T) { snapshotVerify(newEnv(t, f)) })
-	t.Run("expiry-at-the-cut", func(t *testing.T) { snapshotExpiryAtCut(newEnv(t, f)) })
+	t.Run("take", func(t *testing.T) { testTakeSnapshot(newTestEnv(t, f)) })
+	t.Run("filter", func(t *testing.T) { testSnapshotFilter(newTestEnv(t, f)) })
+	t.Run("detail", func(t *testing.T) { testSnapshotProducerStates(newTestEnv(t, f)) })
+	t.Run("delete", func(t *testing.T) { testDeleteSnapshot(newTestEnv(t, f)) })
+	t.Run("verify", func(t *testing.T) { testSnapshotsMatchLog(newTestEnv(t, f)) })
+	t.Run("expiry-at-the-cut", func(t *testing.T) { testSnapshotValidAfterExpiryAndTrim(newTestEnv(t, f)) })
 }
 
-// take takes a snapshot of one partition.
-func (e *env) take(p store.Partition) store.Snapshot {
+// takeSnapshot takes a snapshot of one partition.
+func (e *testEnv) takeSnapshot(p store.Partition) store.Snapshot {
 	e.t.Helper()
-	e.needs("snapshots")
+	e.skipUnlessSupported("snapshots")
 	got, err := e.TakeSnapshots(e.ctx, store.SnapshotFilter{Topic: p.Topic, Partition: &p.Number})
 	if err != nil || len(got) != 1 {
 		e.t.Fatalf("take a snapshot of %v: %+v, %v", p, got, err)
@@ -27,9 +27,9 @@ func (e *env) take(p store.Partition) store.Snapshot {
 	return got[0]
 }
 
-func (e *env) snapshots(f store.SnapshotFilter) []store.Snapshot {
+func (e *testEnv) listSnapshots(f store.SnapshotFilter) []store.Snapshot {
 	e.t.Helper()
-	e.needs("snapshots")
+	e.skipUnlessSupported("snapshots")
 	got, err := e.Snapshots(e.ctx, f)
 	if err != nil {
 		e.t.Fatalf("snapshots %+v: %v", f, err)
@@ -37,13 +37,13 @@ func (e *env) snapshots(f store.SnapshotFilter) []store.Snapshot {
 	return got
 }
 
-// verifyAll verifies each snapshot that is listed for a partition, if the engine has any.
-func (e *env) verifyAll(p store.Partition) {
+// verifySnapshots verifies each snapshot that is listed for a partition, if the engine has any.
+func (e *testEnv) verifySnapshots(p store.Partition) {
 	e.t.Helper()
-	if !e.has("snapshots") {
+	if !e.hasCapability("snapshots") {
 		return
 	}
-	for _, s := range e.snapshots(store.SnapshotFilter{Topic: p.Topic, Partition: &p.Number}) {
+	for _, s := range e.listSnapshots(store.SnapshotFilter{Topic: p.Topic, Partition: &p.Number}) {
 		diff, err := e.VerifySnapshot(e.ctx, p, s.Offset)
 		if err != nil || len(diff.Differences) != 0 {
 			e.t.Errorf("snapshot at %d (%s): %v, %v", s.Offset, s.Reason, diff.Differences, err)
@@ -57,53 +57,53 @@ func sameSnapshot(a, b store.Snapshot) bool {
 	return equal && a == b
 }
 
-func snapshotTake(e *env) {
-	p := e.topic()
-	pid, other := e.pid(), e.pid()
-	e.stored(seq(p, pid, 0, 0, 3), 0)
-	e.stored(seq(p, other, 0, 0, 1), 3)
-	first := e.take(p)
+func testTakeSnapshot(e *testEnv) {
+	p := e.createTopic()
+	pid, other := e.newProducerID(), e.newProducerID()
+	e.expectStored(sequencedAppend(p, pid, 0, 0, 3), 0)
+	e.expectStored(sequencedAppend(p, other, 0, 0, 1), 3)
+	first := e.takeSnapshot(p)
 	if first.Partition != p || first.Offset != 4 || first.Reason != store.SnapshotRequest || first.Producers != 2 || first.Bytes <= 0 {
 		e.t.Errorf("snapshot %+v", first)
 	}
-	if !e.f.Traits.RealTime && !sameTime(first.CreatedAt, e.clock.Now()) {
+	if !e.factory.Traits.RealTime && !sameTime(first.CreatedAt, e.clock.Now()) {
 		e.t.Errorf("created at %v, want %v", first.CreatedAt, e.clock.Now())
 	}
 	e.clock.Add(time.Second)
-	e.expire(p, other)
-	second := e.take(p) // in place of the first
+	e.expireProducer(p, other)
+	second := e.takeSnapshot(p) // in place of the first
 	if second.Offset != 4 || second.Producers != 1 {
 		e.t.Errorf("snapshot %+v", second)
 	}
-	e.stored(seq(p, pid, 0, 3, 1), 4)
-	third := e.take(p)
-	all := e.snapshots(store.SnapshotFilter{})
+	e.expectStored(sequencedAppend(p, pid, 0, 3, 1), 4)
+	third := e.takeSnapshot(p)
+	all := e.listSnapshots(store.SnapshotFilter{})
 	if len(all) != 2 || !sameSnapshot(all[0], second) || !sameSnapshot(all[1], third) {
 		e.t.Errorf("snapshots %+v, want %+v and %+v", all, second, third)
 	}
-	e.verifyAll(p)
+	e.verifySnapshots(p)
 }
 
-func snapshotFilter(e *env) {
-	e.needs("snapshots")
-	e.named("b", 2)
-	e.named("a", 1)
+func testSnapshotFilter(e *testEnv) {
+	e.skipUnlessSupported("snapshots")
+	e.createNamedTopic("b", 2)
+	e.createNamedTopic("a", 1)
 	order := []store.Partition{{Topic: "a"}, {Topic: "b"}, {Topic: "b", Number: 1}}
 	for _, p := range order {
-		e.stored(plain(p, "x"), 0)
+		e.expectStored(plainAppend(p, "x"), 0)
 	}
 	taken, err := e.TakeSnapshots(e.ctx, store.SnapshotFilter{})
 	if err != nil || len(taken) != 3 {
 		e.t.Fatalf("take: %+v, %v", taken, err)
 	}
-	e.stored(plain(order[1], "y"), 1)
+	e.expectStored(plainAppend(order[1], "y"), 1)
 	if got, err := e.TakeSnapshots(e.ctx, store.SnapshotFilter{Topic: "b"}); err != nil || len(got) != 2 {
 		e.t.Errorf("take of b: %+v, %v", got, err)
 	}
 	expect := func(f store.SnapshotFilter, want ...store.Partition) {
 		e.t.Helper()
 		var got []store.Partition
-		for _, s := range e.snapshots(f) {
+		for _, s := range e.listSnapshots(f) {
 			got = append(got, s.Partition)
 		}
 		if len(got) != len(want) {
@@ -120,29 +120,29 @@ func snapshotFilter(e *env) {
 	expect(store.SnapshotFilter{Topic: "b"}, order[1], order[1], order[2])
 	expect(store.SnapshotFilter{Topic: "b", Partition: new(0)}, order[1], order[1])
 	_, err = e.Snapshots(e.ctx, store.SnapshotFilter{Topic: "c"})
-	e.coded("snapshots of no topic", err, store.CodeUnknownTopic)
+	e.expectErrorCode("snapshots of no topic", err, store.CodeUnknownTopic)
 	_, err = e.TakeSnapshots(e.ctx, store.SnapshotFilter{Topic: "a", Partition: new(1)})
-	e.coded("snapshot of no partition", err, store.CodeUnknownPartition)
+	e.expectErrorCode("snapshot of no partition", err, store.CodeUnknownPartition)
 }
 
-// snapshotDetail: the states as they were, tombstones left out, by id.
-func snapshotDetail(e *env) {
-	p := e.topic()
-	a, b, c := e.pid(), e.pid(), e.pid()
+// testSnapshotProducerStates: the states as they were, tombstones left out, by id.
+func testSnapshotProducerStates(e *testEnv) {
+	p := e.createTopic()
+	a, b, c := e.newProducerID(), e.newProducerID(), e.newProducerID()
 	for i, pid := range []int64{c, a, b} {
-		e.stored(seq(p, pid, int64(i), 0, 1), int64(i))
+		e.expectStored(sequencedAppend(p, pid, int64(i), 0, 1), int64(i))
 	}
-	e.expire(p, b)
-	wantA, wantC := e.state(p, a), e.state(p, c)
-	s := e.take(p)
-	e.stored(seq(p, a, 1, 1, 1), 3)
-	e.expire(p, c)
+	e.expireProducer(p, b)
+	wantA, wantC := e.producerState(p, a), e.producerState(p, c)
+	s := e.takeSnapshot(p)
+	e.expectStored(sequencedAppend(p, a, 1, 1, 1), 3)
+	e.expireProducer(p, c)
 
 	got, states, err := e.Snapshot(e.ctx, p, 3, -1, 10)
 	if err != nil || !sameSnapshot(got, s) {
 		e.t.Fatalf("snapshot: %+v, %v; want %+v", got, err, s)
 	}
-	if len(states) != 2 || states[0].ID != a || states[1].ID != c || showState(&states[0]) != showState(&wantA) || showState(&states[1]) != showState(&wantC) {
+	if len(states) != 2 || states[0].ID != a || states[1].ID != c || formatProducerState(&states[0]) != formatProducerState(&wantA) || formatProducerState(&states[1]) != formatProducerState(&wantC) {
 		e.t.Errorf("producers %+v, want %+v and %+v", states, wantA, wantC)
 	}
 	for after, want := range map[int64]int64{-1: a, a: c} {
@@ -154,66 +154,66 @@ func snapshotDetail(e *env) {
 		e.t.Errorf("behind the last producer: %+v, %v", states, err)
 	}
 	_, _, err = e.Snapshot(e.ctx, p, 2, -1, 10)
-	e.coded("no snapshot", err, store.CodeUnknownSnapshot)
-	e.verifyAll(p)
+	e.expectErrorCode("no snapshot", err, store.CodeUnknownSnapshot)
+	e.verifySnapshots(p)
 }
 
-func snapshotDelete(e *env) {
-	p := e.topic()
-	pid := e.pid()
-	e.stored(seq(p, pid, 0, 0, 1), 0)
-	e.take(p)
-	e.stored(seq(p, pid, 0, 1, 1), 1)
-	e.take(p)
+func testDeleteSnapshot(e *testEnv) {
+	p := e.createTopic()
+	pid := e.newProducerID()
+	e.expectStored(sequencedAppend(p, pid, 0, 0, 1), 0)
+	e.takeSnapshot(p)
+	e.expectStored(sequencedAppend(p, pid, 0, 1, 1), 1)
+	e.takeSnapshot(p)
 	if err := e.DeleteSnapshot(e.ctx, p, 1); err != nil {
 		e.t.Fatal(err)
 	}
-	e.coded("delete again", e.DeleteSnapshot(e.ctx, p, 1), store.CodeUnknownSnapshot)
+	e.expectErrorCode("delete again", e.DeleteSnapshot(e.ctx, p, 1), store.CodeUnknownSnapshot)
 	_, _, err := e.Snapshot(e.ctx, p, 1, -1, 10)
-	e.coded("a deleted snapshot", err, store.CodeUnknownSnapshot)
+	e.expectErrorCode("a deleted snapshot", err, store.CodeUnknownSnapshot)
 	_, err = e.VerifySnapshot(e.ctx, p, 1)
-	e.coded("verify a deleted snapshot", err, store.CodeUnknownSnapshot)
-	if all := e.snapshots(store.SnapshotFilter{}); len(all) != 1 || all[0].Offset != 2 {
+	e.expectErrorCode("verify a deleted snapshot", err, store.CodeUnknownSnapshot)
+	if all := e.listSnapshots(store.SnapshotFilter{}); len(all) != 1 || all[0].Offset != 2 {
 		e.t.Errorf("snapshots %+v", all)
 	}
-	e.duplicate(seq(p, pid, 0, 0, 1), 0)
+	e.expectDuplicate(sequencedAppend(p, pid, 0, 0, 1), 0)
 }
 
-// snapshotVerify: what the log gives is what the snapshot holds, after traffic, trims
+// testSnapshotsMatchLog: what the log gives is what the snapshot holds, after traffic, trims
 // and expiries, also when older snapshots are gone.
-func snapshotVerify(e *env) {
-	p := e.topic(func(c *store.Config) { c.SegmentBytes = store.MinSegmentBytes })
+func testSnapshotsMatchLog(e *testEnv) {
+	p := e.createTopic(func(c *store.Config) { c.SegmentBytes = store.MinSegmentBytes })
 	var pids []int64
 	next := map[int64]int64{}
 	epochs := map[int64]int64{}
 	for range 5 {
-		pids = append(pids, e.pid())
+		pids = append(pids, e.newProducerID())
 	}
 	offset := int64(0)
 	for i := range 60 {
 		pid := pids[(i*i)%len(pids)]
 		n := 1 + i%3
-		e.stored(seq(p, pid, epochs[pid], next[pid], n), offset)
+		e.expectStored(sequencedAppend(p, pid, epochs[pid], next[pid], n), offset)
 		offset += int64(n)
 		next[pid] += int64(n)
 		switch i % 15 {
 		case 4:
-			e.take(p)
+			e.takeSnapshot(p)
 		case 8:
-			e.expire(p, pid)
+			e.expireProducer(p, pid)
 			epochs[pid]++
 			next[pid] = 0
 		case 12:
-			e.trim(p, offset-int64(i%7), offset-int64(i%7))
-			if e.f.Sweep != nil {
-				e.sweep()
+			e.mustTrim(p, offset-int64(i%7), offset-int64(i%7))
+			if e.factory.Sweep != nil {
+				e.applyRetention()
 			}
 		}
 		if i%10 == 9 {
-			e.verifyAll(p)
+			e.verifySnapshots(p)
 		}
 	}
-	all := e.snapshots(store.SnapshotFilter{Topic: p.Topic})
+	all := e.listSnapshots(store.SnapshotFilter{Topic: p.Topic})
 	if len(all) < 2 {
 		e.t.Fatalf("snapshots %+v", all)
 	}
@@ -222,32 +222,32 @@ func snapshotVerify(e *env) {
 			e.t.Fatal(err)
 		}
 	}
-	e.verifyAll(p)
-	e.take(p)
-	e.verifyAll(p)
+	e.verifySnapshots(p)
+	e.takeSnapshot(p)
+	e.verifySnapshots(p)
 }
 
-// snapshotExpiryAtCut: a producer expires right after the snapshot at which the log is
+// testSnapshotValidAfterExpiryAndTrim: a producer expires right after the snapshot at which the log is
 // then cut. The snapshot must go on matching what is left of the log.
-func snapshotExpiryAtCut(e *env) {
-	p := e.topic()
-	gone, quiet := e.pid(), e.pid()
-	e.stored(seq(p, gone, 0, 0, 1), 0)
-	e.stored(seq(p, quiet, 0, 0, 1), 1)
-	e.roll(p)
-	e.expire(p, gone)
-	e.trim(p, 2, 2)
-	if e.f.Sweep != nil {
-		e.sweep()
+func testSnapshotValidAfterExpiryAndTrim(e *testEnv) {
+	p := e.createTopic()
+	gone, quiet := e.newProducerID(), e.newProducerID()
+	e.expectStored(sequencedAppend(p, gone, 0, 0, 1), 0)
+	e.expectStored(sequencedAppend(p, quiet, 0, 0, 1), 1)
+	e.rollSegment(p)
+	e.expireProducer(p, gone)
+	e.mustTrim(p, 2, 2)
+	if e.factory.Sweep != nil {
+		e.applyRetention()
 	}
-	if all := e.snapshots(store.SnapshotFilter{Topic: p.Topic}); len(all) != 1 || all[0].Offset != 2 || all[0].Producers != 2 {
+	if all := e.listSnapshots(store.SnapshotFilter{Topic: p.Topic}); len(all) != 1 || all[0].Offset != 2 || all[0].Producers != 2 {
 		e.t.Errorf("snapshots %+v", all)
 	}
-	e.verifyAll(p)
-	if e.f.Reopen != nil {
-		e.restart(true)
-		e.verifyAll(p)
+	e.verifySnapshots(p)
+	if e.factory.Reopen != nil {
+		e.restartEngine(true)
+		e.verifySnapshots(p)
 	}
-	e.expired(seq(p, gone, 0, 1, 1), 0, 0)
-	e.duplicate(seq(p, quiet, 0, 0, 1), 1)
+	e.expectProducerExpired(sequencedAppend(p, gone, 0, 1, 1), 0, 0)
+	e.expectDuplicate(sequencedAppend(p, quiet, 0, 0, 1), 1)
 }

@@ -8,76 +8,76 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-func testUnits(t *testing.T, f Factory) {
-	t.Run("unsupported", func(t *testing.T) { unitsUnsupported(newEnv(t, f)) })
-	t.Run("condition", func(t *testing.T) { unitsCondition(newEnv(t, f)) })
-	t.Run("whole", func(t *testing.T) { unitsWhole(newEnv(t, f)) })
-	t.Run("not-at-all", func(t *testing.T) { unitsRefused(newEnv(t, f)) })
-	t.Run("torn", func(t *testing.T) { unitsTorn(newEnv(t, f)) })
-	t.Run("seen-at-once", func(t *testing.T) { unitsSeenAtOnce(newEnv(t, f)) })
+func testAtomicWrites(t *testing.T, f Factory) {
+	t.Run("unsupported", func(t *testing.T) { testUnsupportedWriteFeaturesRejected(newTestEnv(t, f)) })
+	t.Run("condition", func(t *testing.T) { testConditionalAppend(newTestEnv(t, f)) })
+	t.Run("whole", func(t *testing.T) { testAtomicWriteAcrossPartitions(newTestEnv(t, f)) })
+	t.Run("not-at-all", func(t *testing.T) { testInvalidAppendRejectsWholeWrite(newTestEnv(t, f)) })
+	t.Run("torn", func(t *testing.T) { testPartlyDuplicateWriteRejected(newTestEnv(t, f)) })
+	t.Run("seen-at-once", func(t *testing.T) { testAtomicWriteVisibility(newTestEnv(t, f)) })
 }
 
-// ending makes an append conditional on where the partition ends.
-func ending(at int64, a store.Append) store.Append {
-	a.ExpectedOffset = &at
+// withExpectedOffset makes an append conditional on where the partition ends.
+func withExpectedOffset(offset int64, a store.Append) store.Append {
+	a.ExpectedOffset = &offset
 	return a
 }
 
-// unit commits several appends.
-func (e *env) unit(appends ...store.Append) ([]store.Ack, error) {
+// appendAtomically commits several appends.
+func (e *testEnv) appendAtomically(appends ...store.Append) ([]store.Ack, error) {
 	return e.Commit(e.ctx, store.Unit{Principal: e.principal, Appends: appends})
 }
 
-// unitsUnsupported: an engine says so if it cannot take a part, and ignores none.
-func unitsUnsupported(e *env) {
-	p, q := e.topic(), e.topic()
+// testUnsupportedWriteFeaturesRejected: an engine says so if it cannot take a part, and ignores none.
+func testUnsupportedWriteFeaturesRejected(e *testEnv) {
+	p, q := e.createTopic(), e.createTopic()
 	for capability, u := range map[string]store.Unit{
-		"keys":         {Key: &store.Key{Text: "k"}, Appends: []store.Append{plain(p, "x")}},
-		"conditions":   {Appends: []store.Append{ending(0, plain(p, "x"))}},
-		"transactions": {Appends: []store.Append{plain(p, "x"), plain(q, "y")}},
+		"keys":         {Key: &store.Key{Text: "k"}, Appends: []store.Append{plainAppend(p, "x")}},
+		"conditions":   {Appends: []store.Append{withExpectedOffset(0, plainAppend(p, "x"))}},
+		"transactions": {Appends: []store.Append{plainAppend(p, "x"), plainAppend(q, "y")}},
 		"consumers":    {Positions: []store.PositionCommit{{Partition: p, Consumer: "c"}}},
 	} {
-		if !e.has(capability) {
+		if !e.hasCapability(capability) {
 			_, err := e.Commit(e.ctx, u)
-			e.coded(capability, err, store.CodeUnsupported)
+			e.expectErrorCode(capability, err, store.CodeUnsupported)
 		}
 	}
-	e.bounds(p, 0, 0)
-	e.bounds(q, 0, 0)
+	e.expectBounds(p, 0, 0)
+	e.expectBounds(q, 0, 0)
 }
 
-// unitsCondition: the duplicate check and the sequence rule come before the condition.
-func unitsCondition(e *env) {
-	e.needs("conditions")
-	p := e.topic()
-	pid := e.pid()
+// testConditionalAppend: the duplicate check and the sequence rule come before the condition.
+func testConditionalAppend(e *testEnv) {
+	e.skipUnlessSupported("conditions")
+	p := e.createTopic()
+	pid := e.newProducerID()
 	mismatch := func(a store.Append, end int64) {
 		e.t.Helper()
-		if err := e.refused(a, store.CodeOffsetMismatch); err.Bounds == nil || err.Bounds.HighWatermark != end {
+		if err := e.expectRejected(a, store.CodeOffsetMismatch); err.Bounds == nil || err.Bounds.HighWatermark != end {
 			e.t.Errorf("bounds %+v, want the end at %d", err.Bounds, end)
 		}
 	}
-	mismatch(ending(1, seq(p, pid, 0, 0, 2)), 0)
-	e.stored(ending(0, seq(p, pid, 0, 0, 2)), 0)
-	e.duplicate(ending(0, seq(p, pid, 0, 0, 2)), 0)
-	mismatch(ending(0, seq(p, pid, 0, 2, 1)), 2)
-	mismatch(ending(3, plain(p, "x")), 2)
-	e.out(ending(0, seq(p, pid, 0, 3, 1)), 2, new(int64(1)), new(int64(0)))
-	e.stored(ending(2, seq(p, pid, 0, 2, 1)), 2)
-	e.stored(ending(3, plain(p, "x")), 3)
-	e.bounds(p, 0, 4)
+	mismatch(withExpectedOffset(1, sequencedAppend(p, pid, 0, 0, 2)), 0)
+	e.expectStored(withExpectedOffset(0, sequencedAppend(p, pid, 0, 0, 2)), 0)
+	e.expectDuplicate(withExpectedOffset(0, sequencedAppend(p, pid, 0, 0, 2)), 0)
+	mismatch(withExpectedOffset(0, sequencedAppend(p, pid, 0, 2, 1)), 2)
+	mismatch(withExpectedOffset(3, plainAppend(p, "x")), 2)
+	e.expectOutOfOrder(withExpectedOffset(0, sequencedAppend(p, pid, 0, 3, 1)), 2, new(int64(1)), new(int64(0)))
+	e.expectStored(withExpectedOffset(2, sequencedAppend(p, pid, 0, 2, 1)), 2)
+	e.expectStored(withExpectedOffset(3, plainAppend(p, "x")), 3)
+	e.expectBounds(p, 0, 4)
 }
 
-// unitsWhole: appends to several partitions, and of several topics, are acknowledged in
+// testAtomicWriteAcrossPartitions: appends to several partitions, and of several topics, are acknowledged in
 // their order, and so are repeats.
-func unitsWhole(e *env) {
-	e.needs("transactions")
-	p, other := e.named("two", 2), e.topic()
+func testAtomicWriteAcrossPartitions(e *testEnv) {
+	e.skipUnlessSupported("transactions")
+	p, other := e.createNamedTopic("two", 2), e.createTopic()
 	q := store.Partition{Topic: "two", Number: 1}
-	pid := e.pid()
-	e.stored(plain(q, "x"), 0)
-	appends := []store.Append{seq(q, pid, 0, 0, 2), seq(p, pid, 0, 0, 1), plain(other, "y", "z")}
-	acks, err := e.unit(appends...)
+	pid := e.newProducerID()
+	e.expectStored(plainAppend(q, "x"), 0)
+	appends := []store.Append{sequencedAppend(q, pid, 0, 0, 2), sequencedAppend(p, pid, 0, 0, 1), plainAppend(other, "y", "z")}
+	acks, err := e.appendAtomically(appends...)
 	if err != nil || len(acks) != 3 {
 		e.t.Fatalf("%+v, %v", acks, err)
 	}
@@ -94,7 +94,7 @@ func unitsWhole(e *env) {
 	}
 	check := func() {
 		e.t.Helper()
-		again, err := e.unit(appends[:2]...)
+		again, err := e.appendAtomically(appends[:2]...)
 		if err != nil || len(again) != 2 {
 			e.t.Fatalf("repeat: %+v, %v", again, err)
 		}
@@ -103,76 +103,76 @@ func unitsWhole(e *env) {
 				e.t.Errorf("repeat of append %d: %+v, want %+v", i, again[i], acks[i])
 			}
 		}
-		e.holds(q, 0, "x", "0.0-0", "0.0-1")
-		e.holds(p, 0, "0.0-0")
-		e.holds(other, 0, "y", "z")
+		e.expectValues(q, 0, "x", "0.0-0", "0.0-1")
+		e.expectValues(p, 0, "0.0-0")
+		e.expectValues(other, 0, "y", "z")
 	}
 	check()
-	if e.f.Reopen != nil {
-		e.restart(true)
+	if e.factory.Reopen != nil {
+		e.restartEngine(true)
 		check()
 	}
-	_, err = e.unit(seq(p, pid, 0, 1, 1), seq(q, pid, 0, 2, 1), seq(p, pid, 0, 2, 1))
-	if got := e.coded("two appends to one partition", err, store.CodeInvalidArgument); got.Pointer != "/appends/2" {
+	_, err = e.appendAtomically(sequencedAppend(p, pid, 0, 1, 1), sequencedAppend(q, pid, 0, 2, 1), sequencedAppend(p, pid, 0, 2, 1))
+	if got := e.expectErrorCode("two appends to one partition", err, store.CodeInvalidArgument); got.Pointer != "/appends/2" {
 		e.t.Errorf("pointer %q", got.Pointer)
 	}
 }
 
-// unitsRefused: one append that cannot be stored keeps out the others, and is named.
-func unitsRefused(e *env) {
-	e.needs("transactions", "conditions")
-	p, q, strict := e.topic(), e.topic(), e.topic(func(c *store.Config) { c.RequireIdempotence, c.MaxBatchBytes = true, 100 })
-	pid, other := e.pid(), e.as("alice").pidOf("alice")
-	e.stored(seq(p, pid, 1, 0, 2), 0)
-	e.stored(seq(q, pid, 1, 0, 2), 0)
+// testInvalidAppendRejectsWholeWrite: one append that cannot be stored keeps out the others, and is named.
+func testInvalidAppendRejectsWholeWrite(e *testEnv) {
+	e.skipUnlessSupported("transactions", "conditions")
+	p, q, strict := e.createTopic(), e.createTopic(), e.createTopic(func(c *store.Config) { c.RequireIdempotence, c.MaxBatchBytes = true, 100 })
+	pid, other := e.newProducerID(), e.asPrincipal("alice").newProducerIDForOwner("alice")
+	e.expectStored(sequencedAppend(p, pid, 1, 0, 2), 0)
+	e.expectStored(sequencedAppend(q, pid, 1, 0, 2), 0)
 	for _, c := range []struct {
 		bad  store.Append
 		code store.Code
 	}{
-		{seq(store.Partition{Topic: "none"}, pid, 1, 2, 1), store.CodeUnknownTopic},
-		{seq(store.Partition{Topic: q.Topic, Number: 1}, pid, 1, 2, 1), store.CodeUnknownPartition},
-		{plain(strict, "x"), store.CodeIdempotenceRequired},
-		{seq(strict, pid, 1, 0, 100), store.CodeTooLarge},
-		{seq(q, other, 0, 0, 1), e.foreign()},
-		{seq(q, pid, 1, 3, 1), store.CodeOutOfOrderSequence},
-		{seq(q, pid, 1, 1, 1), store.CodeSequenceOverlap},
-		{seqOf(q, pid, 1, 0, Batch("other", 2)), store.CodeSequenceReused},
-		{seq(q, pid, 0, 2, 1), store.CodeProducerFenced},
-		{ending(9, seq(q, pid, 1, 2, 1)), store.CodeOffsetMismatch},
+		{sequencedAppend(store.Partition{Topic: "none"}, pid, 1, 2, 1), store.CodeUnknownTopic},
+		{sequencedAppend(store.Partition{Topic: q.Topic, Number: 1}, pid, 1, 2, 1), store.CodeUnknownPartition},
+		{plainAppend(strict, "x"), store.CodeIdempotenceRequired},
+		{sequencedAppend(strict, pid, 1, 0, 100), store.CodeTooLarge},
+		{sequencedAppend(q, other, 0, 0, 1), e.wrongOwnerCode()},
+		{sequencedAppend(q, pid, 1, 3, 1), store.CodeOutOfOrderSequence},
+		{sequencedAppend(q, pid, 1, 1, 1), store.CodeSequenceOverlap},
+		{sequencedBatchAppend(q, pid, 1, 0, Batch("other", 2)), store.CodeSequenceReused},
+		{sequencedAppend(q, pid, 0, 2, 1), store.CodeProducerFenced},
+		{withExpectedOffset(9, sequencedAppend(q, pid, 1, 2, 1)), store.CodeOffsetMismatch},
 	} {
-		good := seq(p, pid, 1, 2, 1)
+		good := sequencedAppend(p, pid, 1, 2, 1)
 		for i, appends := range [][]store.Append{{c.bad, good}, {good, c.bad}} {
-			e.unchanged(p, pid, func() {
-				_, err := e.unit(appends...)
-				if got := e.coded(string(c.code), err, c.code); got.Pointer != fmt.Sprintf("/appends/%d", i) {
+			e.expectStateUnchanged(p, pid, func() {
+				_, err := e.appendAtomically(appends...)
+				if got := e.expectErrorCode(string(c.code), err, c.code); got.Pointer != fmt.Sprintf("/appends/%d", i) {
 					e.t.Errorf("%s: pointer %q, want that of append %d", c.code, got.Pointer, i)
 				}
 			})
 		}
 	}
-	_, err := e.unit(seq(strict, pid, 1, 0, 100), seq(store.Partition{Topic: "none"}, pid, 1, 2, 1))
-	e.coded("the size comes after all topics", err, store.CodeUnknownTopic)
-	e.bounds(q, 0, 2)
-	e.stored(seq(p, pid, 1, 2, 1), 2)
+	_, err := e.appendAtomically(sequencedAppend(strict, pid, 1, 0, 100), sequencedAppend(store.Partition{Topic: "none"}, pid, 1, 2, 1))
+	e.expectErrorCode("the size comes after all topics", err, store.CodeUnknownTopic)
+	e.expectBounds(q, 0, 2)
+	e.expectStored(sequencedAppend(p, pid, 1, 2, 1), 2)
 }
 
-// unitsTorn: what was stored alone is no part of a unit that is new.
-func unitsTorn(e *env) {
-	e.needs("transactions")
-	p, q := e.topic(), e.topic()
-	pid := e.pid()
-	e.stored(seq(p, pid, 0, 0, 1), 0)
-	_, err := e.unit(seq(q, pid, 0, 0, 1), seq(p, pid, 0, 0, 1))
-	if got := e.coded("torn", err, store.CodeSequenceOverlap); got.Pointer != "/appends/1" {
+// testPartlyDuplicateWriteRejected: what was stored alone is no part of a unit that is new.
+func testPartlyDuplicateWriteRejected(e *testEnv) {
+	e.skipUnlessSupported("transactions")
+	p, q := e.createTopic(), e.createTopic()
+	pid := e.newProducerID()
+	e.expectStored(sequencedAppend(p, pid, 0, 0, 1), 0)
+	_, err := e.appendAtomically(sequencedAppend(q, pid, 0, 0, 1), sequencedAppend(p, pid, 0, 0, 1))
+	if got := e.expectErrorCode("torn", err, store.CodeSequenceOverlap); got.Pointer != "/appends/1" {
 		e.t.Errorf("pointer %q", got.Pointer)
 	}
-	e.bounds(q, 0, 0)
+	e.expectBounds(q, 0, 0)
 }
 
-// unitsSeenAtOnce: nobody sees one half of a unit without the other.
-func unitsSeenAtOnce(e *env) {
-	e.needs("transactions")
-	p, q := e.topic(), e.topic()
+// testAtomicWriteVisibility: nobody sees one half of a unit without the other.
+func testAtomicWriteVisibility(e *testEnv) {
+	e.skipUnlessSupported("transactions")
+	p, q := e.createTopic(), e.createTopic()
 	stop := make(chan struct{})
 	var readers sync.WaitGroup
 	for _, order := range [][2]store.Partition{{p, q}, {q, p}} {
@@ -193,7 +193,7 @@ func unitsSeenAtOnce(e *env) {
 		})
 	}
 	for range 50 {
-		if _, err := e.unit(plain(p, "x"), plain(q, "y")); err != nil {
+		if _, err := e.appendAtomically(plainAppend(p, "x"), plainAppend(q, "y")); err != nil {
 			e.t.Errorf("unit: %v", err)
 		}
 	}

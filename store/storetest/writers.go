@@ -9,19 +9,19 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-func testWriters(t *testing.T, f Factory) {
-	for name, test := range map[string]func(*env){
-		"revisions":       writersRevisions,
-		"outlive-records": writersOutliveRecords,
-		"later-headers":   writersIgnoreLaterHeaders,
-		"new-topic":       writersOfANewTopic,
-		"copy":            writersOfACopy,
-		"many":            writersOfALargeCopy,
-		"other-topics":    writersOfOtherTopics,
+func testDurableStreamWriters(t *testing.T, f Factory) {
+	for name, test := range map[string]func(*testEnv){
+		"revisions":       testStaleWriterRevisionRejected,
+		"outlive-records": testWriterStateOutlivesRecords,
+		"later-headers":   testWriterStateIgnoresPlainAppendHeaders,
+		"new-topic":       testRecreatedStreamHasNoWriterState,
+		"copy":            testWriterStateRebuiltForCopiedStream,
+		"many":            testWriterStateRebuiltForManyProducers,
+		"other-topics":    testWriterStateRequiresDurableStream,
 	} {
 		t.Run(name, func(t *testing.T) {
-			e := newEnv(t, f)
-			if e.writers() == nil {
+			e := newTestEnv(t, f)
+			if e.writersCapability() == nil {
 				t.Skip("the engine has no Durable Streams")
 			}
 			test(e)
@@ -29,31 +29,31 @@ func testWriters(t *testing.T, f Factory) {
 	}
 }
 
-func (e *env) writers() store.Writers {
+func (e *testEnv) writersCapability() store.Writers {
 	w, _ := store.As[store.Writers](e.engine)
 	return w
 }
 
-// durable creates a Durable Stream that has a state from the start.
-func (e *env) durable(name string) store.Partition {
+// createDurableStream creates a Durable Stream that has a state from the start.
+func (e *testEnv) createDurableStream(name string) store.Partition {
 	e.t.Helper()
-	if _, err := e.writers().CreateStream(e.ctx, name, store.DefaultsOf(e.engine)); err != nil {
+	if _, err := e.writersCapability().CreateStream(e.ctx, name, store.DefaultsOf(e.engine)); err != nil {
 		e.t.Fatalf("create stream %s: %v", name, err)
 	}
 	return store.Partition{Topic: name}
 }
 
-func (e *env) writerState(p store.Partition, producer string) store.WriterState {
+func (e *testEnv) writerState(p store.Partition, producer string) store.WriterState {
 	e.t.Helper()
-	state, err := e.writers().WriterState(e.ctx, p.Topic, producer)
+	state, err := e.writersCapability().WriterState(e.ctx, p.Topic, producer)
 	if err != nil {
 		e.t.Fatalf("state of writer %q in %s: %v", producer, p.Topic, err)
 	}
 	return state
 }
 
-// wrote fails unless a stream has this state for a producer, whatever its revision is.
-func (e *env) wrote(p store.Partition, producer string, want store.WriterState) {
+// expectWriterState fails unless a stream has this state for a producer, whatever its revision is.
+func (e *testEnv) expectWriterState(p store.Partition, producer string, want store.WriterState) {
 	e.t.Helper()
 	got := e.writerState(p, producer)
 	if got.Revision = want.Revision; got != want {
@@ -61,8 +61,8 @@ func (e *env) wrote(p store.Partition, producer string, want store.WriterState) 
 	}
 }
 
-// withHeaders returns an ordinary append with one record for each write, as a copy of a stream has them.
-func withHeaders(p store.Partition, writes ...store.Write) store.Append {
+// newAppendWithWriterHeaders returns an ordinary append with one record for each write, as a copy of a stream has them.
+func newAppendWithWriterHeaders(p store.Partition, writes ...store.Write) store.Append {
 	records := make([]batch.Record, len(writes))
 	for i := range writes {
 		records[i] = batch.Record{Timestamp: batch.NoTimestamp, Value: []byte("x"), ValueForm: batch.FormText, Headers: writes[i].Headers()}
@@ -70,16 +70,16 @@ func withHeaders(p store.Partition, writes ...store.Write) store.Append {
 	return store.Append{Partition: p, Batch: Records(records...)}
 }
 
-// numbered returns the append for a write that has been checked against the stream's present state.
-func (e *env) numbered(p store.Partition, w store.Write) store.Append {
+// newStreamWrite returns the append for a write that has been checked against the stream's present state.
+func (e *testEnv) newStreamWrite(p store.Partition, w store.Write) store.Append {
 	e.t.Helper()
-	a := withHeaders(p, w)
+	a := newAppendWithWriterHeaders(p, w)
 	w.After = e.writerState(p, w.Producer).Revision
 	a.Write = &w
 	return a
 }
 
-func (e *env) eraseOne(p store.Partition, offset int64) {
+func (e *testEnv) eraseRecord(p store.Partition, offset int64) {
 	e.t.Helper()
 	eraser, _ := store.As[store.Eraser](e.engine)
 	if n, err := eraser.Erase(e.ctx, store.Erasure{Partition: p, Offsets: []int64{offset}}); n != 1 || err != nil {
@@ -87,112 +87,116 @@ func (e *env) eraseOne(p store.Partition, offset int64) {
 	}
 }
 
-// writersRevisions: of two writes that were checked against one state, only the first is stored. Other appends do not count.
-func writersRevisions(e *env) {
-	p := e.durable("ds.a")
-	e.wrote(p, "p", store.WriterState{})
-	first, second := e.numbered(p, store.Write{Producer: "p", Epoch: 2, StreamSeq: "a"}), e.numbered(p, store.Write{Producer: "q"})
-	e.stored(plain(p, "ordinary"), 0)
-	e.stored(first, 1)
-	e.refused(first, store.CodeVersionMismatch)
-	e.refused(second, store.CodeVersionMismatch)
-	e.wrote(p, "q", store.WriterState{StreamSeq: "a"})
+// testStaleWriterRevisionRejected: of two writes that were checked against one state, only the first is stored. Other appends do not count.
+func testStaleWriterRevisionRejected(e *testEnv) {
+	p := e.createDurableStream("ds.a")
+	e.expectWriterState(p, "p", store.WriterState{})
+	first, second := e.newStreamWrite(p, store.Write{Producer: "p", Epoch: 2, StreamSeq: "a"}), e.newStreamWrite(p, store.Write{Producer: "q"})
+	e.expectStored(plainAppend(p, "ordinary"), 0)
+	e.expectStored(first, 1)
+	e.expectRejected(first, store.CodeVersionMismatch)
+	e.expectRejected(second, store.CodeVersionMismatch)
+	e.expectWriterState(p, "q", store.WriterState{StreamSeq: "a"})
 
-	e.stored(closing(e.numbered(p, store.Write{Producer: "p", Epoch: 2, Seq: 1})), 2)
-	e.refused(e.numbered(p, store.Write{Producer: "p", Epoch: 3}), store.CodeTopicClosed)
-	e.wrote(p, "p", store.WriterState{Known: true, Epoch: 2, Seq: 1, StreamSeq: "a"})
-	e.wrote(p, "", store.WriterState{StreamSeq: "a"})
+	e.expectStored(withTopicClose(e.newStreamWrite(p, store.Write{Producer: "p", Epoch: 2, Seq: 1})), 2)
+	e.expectRejected(e.newStreamWrite(p, store.Write{Producer: "p", Epoch: 3}), store.CodeTopicClosed)
+	e.expectWriterState(p, "p", store.WriterState{Known: true, Epoch: 2, Seq: 1, StreamSeq: "a"})
+	e.expectWriterState(p, "", store.WriterState{StreamSeq: "a"})
 }
 
-func writersOutliveRecords(e *env) {
-	p := e.durable("ds.a")
+func testWriterStateOutlivesRecords(e *testEnv) {
+	p := e.createDurableStream("ds.a")
 	for seq, kill := range []bool{true, false, true} {
 		next := int64(2 * seq)
-		e.stored(e.numbered(p, store.Write{Producer: "trimmed", Seq: int64(seq)}), next)
-		e.stored(e.numbered(p, store.Write{Producer: "erased", Epoch: int64(seq), StreamSeq: strconv.Itoa(seq)}), next+1)
-		e.trim(p, next+1, next+1)
-		e.eraseOne(p, next+1)
+		e.expectStored(e.newStreamWrite(p, store.Write{Producer: "trimmed", Seq: int64(seq)}), next)
+		e.expectStored(e.newStreamWrite(p, store.Write{Producer: "erased", Epoch: int64(seq), StreamSeq: strconv.Itoa(seq)}), next+1)
+		e.mustTrim(p, next+1, next+1)
+		e.eraseRecord(p, next+1)
 		e.clock.Add(30 * 24 * time.Hour) // native producers expire by then
-		e.sweep()
-		e.restart(kill)
-		e.wrote(p, "trimmed", store.WriterState{Known: true, Seq: int64(seq), StreamSeq: strconv.Itoa(seq)})
-		e.wrote(p, "erased", store.WriterState{Known: true, Epoch: int64(seq), StreamSeq: strconv.Itoa(seq)})
+		e.applyRetention()
+		e.restartEngine(kill)
+		e.expectWriterState(p, "trimmed", store.WriterState{Known: true, Seq: int64(seq), StreamSeq: strconv.Itoa(seq)})
+		e.expectWriterState(p, "erased", store.WriterState{Known: true, Epoch: int64(seq), StreamSeq: strconv.Itoa(seq)})
 	}
 }
 
-func writersIgnoreLaterHeaders(e *env) {
-	p := e.durable("ds.a")
-	e.stored(withHeaders(p, store.Write{Producer: "p", Seq: 100, StreamSeq: "z"}), 0)
-	e.restart(true)
-	e.wrote(p, "p", store.WriterState{})
+func testWriterStateIgnoresPlainAppendHeaders(e *testEnv) {
+	p := e.createDurableStream("ds.a")
+	e.expectStored(newAppendWithWriterHeaders(p, store.Write{Producer: "p", Seq: 100, StreamSeq: "z"}), 0)
+	e.restartEngine(true)
+	e.expectWriterState(p, "p", store.WriterState{})
 }
 
-func writersOfANewTopic(e *env) {
-	p := e.durable("ds.a")
-	stale := e.numbered(p, store.Write{Producer: "p"})
-	e.stored(stale, 0)
+func testRecreatedStreamHasNoWriterState(e *testEnv) {
+	p := e.createDurableStream("ds.a")
+	stale := e.newStreamWrite(p, store.Write{Producer: "p"})
+	e.expectStored(stale, 0)
 	if err := e.DeleteTopic(e.ctx, p.Topic); err != nil {
 		e.t.Fatal(err)
 	}
-	e.durable(p.Topic)
-	e.refused(stale, store.CodeVersionMismatch)
-	e.restart(false)
-	e.wrote(p, "p", store.WriterState{})
+	e.createDurableStream(p.Topic)
+	e.expectRejected(stale, store.CodeVersionMismatch)
+	e.restartEngine(false)
+	e.expectWriterState(p, "p", store.WriterState{})
 }
 
-// writersOfACopy: a stream without a state notes the writers of its records before it loses them, however that comes about.
+// testWriterStateRebuiltForCopiedStream: a stream without a state notes the writers of its records before it loses them, however that comes about.
 // It also notes those of the records that a later run of the copy brings, until its state is first asked for.
-func writersOfACopy(e *env) {
+func testWriterStateRebuiltForCopiedStream(e *testEnv) {
 	for name, remove := range map[string]func(p store.Partition, end int64){
-		"ds.nothing":   func(store.Partition, int64) {},
-		"ds.trim":      func(p store.Partition, end int64) { e.trim(p, end, end) },
-		"ds.erasure":   func(p store.Partition, end int64) { e.eraseOne(p, end-2) },
-		"ds.retention": func(p store.Partition, end int64) { e.clock.Add(2 * time.Hour); e.sweep(); e.bounds(p, end, end) },
+		"ds.nothing": func(store.Partition, int64) {},
+		"ds.trim":    func(p store.Partition, end int64) { e.mustTrim(p, end, end) },
+		"ds.erasure": func(p store.Partition, end int64) { e.eraseRecord(p, end-2) },
+		"ds.retention": func(p store.Partition, end int64) {
+			e.clock.Add(2 * time.Hour)
+			e.applyRetention()
+			e.expectBounds(p, end, end)
+		},
 	} {
-		p := e.named(name, 1, func(c *store.Config) { c.RetentionMs = time.Hour.Milliseconds() })
-		e.stored(withHeaders(p, store.Write{Producer: "all runs", Epoch: 3}, store.Write{Producer: "first run", Seq: 1, StreamSeq: "a"}), 0)
-		e.stored(plain(p, "ordinary"), 2)
+		p := e.createNamedTopic(name, 1, func(c *store.Config) { c.RetentionMs = time.Hour.Milliseconds() })
+		e.expectStored(newAppendWithWriterHeaders(p, store.Write{Producer: "all runs", Epoch: 3}, store.Write{Producer: "first run", Seq: 1, StreamSeq: "a"}), 0)
+		e.expectStored(plainAppend(p, "ordinary"), 2)
 		remove(p, 3)
-		e.restart(true)
-		e.stored(withHeaders(p, store.Write{Producer: "second run", Epoch: 1}, store.Write{Producer: "all runs", Epoch: 3, Seq: 1}), 3)
+		e.restartEngine(true)
+		e.expectStored(newAppendWithWriterHeaders(p, store.Write{Producer: "second run", Epoch: 1}, store.Write{Producer: "all runs", Epoch: 3, Seq: 1}), 3)
 		remove(p, 5)
-		e.stored(withHeaders(p, store.Write{Producer: "all runs", Epoch: 3, Seq: 2, StreamSeq: "b"}), 5)
-		e.wrote(p, "first run", store.WriterState{Known: true, Seq: 1, StreamSeq: "b"})
-		e.stored(withHeaders(p, store.Write{Producer: "all runs", Epoch: 9, StreamSeq: "z"}), 6)
-		e.restart(true)
-		e.wrote(p, "second run", store.WriterState{Known: true, Epoch: 1, StreamSeq: "b"})
-		e.wrote(p, "all runs", store.WriterState{Known: true, Epoch: 3, Seq: 2, StreamSeq: "b"})
+		e.expectStored(newAppendWithWriterHeaders(p, store.Write{Producer: "all runs", Epoch: 3, Seq: 2, StreamSeq: "b"}), 5)
+		e.expectWriterState(p, "first run", store.WriterState{Known: true, Seq: 1, StreamSeq: "b"})
+		e.expectStored(newAppendWithWriterHeaders(p, store.Write{Producer: "all runs", Epoch: 9, StreamSeq: "z"}), 6)
+		e.restartEngine(true)
+		e.expectWriterState(p, "second run", store.WriterState{Known: true, Epoch: 1, StreamSeq: "b"})
+		e.expectWriterState(p, "all runs", store.WriterState{Known: true, Epoch: 3, Seq: 2, StreamSeq: "b"})
 	}
 }
 
-// writersOfALargeCopy has more producers than an engine may want to note in one step.
-func writersOfALargeCopy(e *env) {
+// testWriterStateRebuiltForManyProducers has more producers than an engine may want to note in one step.
+func testWriterStateRebuiltForManyProducers(e *testEnv) {
 	const producers = 3000
-	p := e.named("ds.a", 1)
+	p := e.createNamedTopic("ds.a", 1)
 	writes := make([]store.Write, producers)
 	for seq := range int64(2) {
 		for i := range writes {
 			writes[i] = store.Write{Producer: strconv.Itoa(i), Seq: seq}
 		}
-		e.stored(withHeaders(p, writes...), seq*producers)
+		e.expectStored(newAppendWithWriterHeaders(p, writes...), seq*producers)
 	}
-	e.trim(p, 2*producers, 2*producers)
-	e.restart(false)
+	e.mustTrim(p, 2*producers, 2*producers)
+	e.restartEngine(false)
 	for i := range producers {
-		e.wrote(p, strconv.Itoa(i), store.WriterState{Known: true, Seq: 1})
+		e.expectWriterState(p, strconv.Itoa(i), store.WriterState{Known: true, Seq: 1})
 	}
 }
 
-func writersOfOtherTopics(e *env) {
-	for _, p := range []store.Partition{e.named("orders", 1), e.named("ds.wide", 2)} {
-		_, err := e.writers().WriterState(e.ctx, p.Topic, "p")
-		e.coded("the state of "+p.Topic, err, store.CodeInvalidArgument)
-		a := plain(p, "x")
+func testWriterStateRequiresDurableStream(e *testEnv) {
+	for _, p := range []store.Partition{e.createNamedTopic("orders", 1), e.createNamedTopic("ds.wide", 2)} {
+		_, err := e.writersCapability().WriterState(e.ctx, p.Topic, "p")
+		e.expectErrorCode("the state of "+p.Topic, err, store.CodeInvalidArgument)
+		a := plainAppend(p, "x")
 		a.Write = &store.Write{Producer: "p"}
-		e.refused(a, store.CodeVersionMismatch)
+		e.expectRejected(a, store.CodeVersionMismatch)
 	}
-	_, err := e.writers().WriterState(e.ctx, "ds.missing", "p")
-	e.coded("the state of a missing topic", err, store.CodeUnknownTopic)
-	_, err = e.writers().CreateStream(e.ctx, "chat", store.DefaultsOf(e.engine))
-	e.coded("a stream with another name", err, store.CodeInvalidArgument)
+	_, err := e.writersCapability().WriterState(e.ctx, "ds.missing", "p")
+	e.expectErrorCode("the state of a missing topic", err, store.CodeUnknownTopic)
+	_, err = e.writersCapability().CreateStream(e.ctx, "chat", store.DefaultsOf(e.engine))
+	e.expectErrorCode("a stream with another name", err, store.CodeInvalidArgument)
 }

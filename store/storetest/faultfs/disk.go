@@ -13,107 +13,107 @@ import (
 // Disk is what lies on a disk at some point of a record: what has been synced, and what has
 // been written since. The zero value is empty.
 type Disk struct {
-	names   map[string]*name
-	pending []write // that are not synced
+	entries map[string]*dirEntry
+	pending []unsyncedWrite // that are not synced
 }
 
-// name is a name of a file. It may be there or not if it has not been synced since it was made
+// dirEntry is a name of a file. It may be there or not if it has not been synced since it was made
 // or removed.
-type name struct {
-	file          *stored
-	removed, sure bool
+type dirEntry struct {
+	file            *fileContents
+	removed, synced bool
 }
 
-// stored is what a file holds.
-type stored struct {
+// fileContents is what a file holds.
+type fileContents struct {
 	pages map[int64][]byte // never changed; one that is not there holds zeros
 	size  int64
 }
 
-type write struct {
-	file *stored
+type unsyncedWrite struct {
+	file *fileContents
 	Event
 }
 
 const (
-	diskPage = 4096
-	sector   = 512
+	pageSize   = 4096
+	sectorSize = 512
 )
 
 // Apply goes on by an event.
 func (d *Disk) Apply(e Event) {
 	switch e.Kind {
 	case Create:
-		if d.names == nil {
-			d.names = map[string]*name{}
+		if d.entries == nil {
+			d.entries = map[string]*dirEntry{}
 		}
-		d.names[e.Path] = &name{file: &stored{pages: map[int64][]byte{}}}
+		d.entries[e.Path] = &dirEntry{file: &fileContents{pages: map[int64][]byte{}}}
 	case Link:
-		d.names[e.Path] = &name{file: d.names[e.From].file}
+		d.entries[e.Path] = &dirEntry{file: d.entries[e.From].file}
 	case Remove:
-		d.names[e.Path].removed, d.names[e.Path].sure = true, false
+		d.entries[e.Path].removed, d.entries[e.Path].synced = true, false
 	case SyncDir:
-		for path, n := range d.names {
+		for path, n := range d.entries {
 			if filepath.Dir(path) == filepath.Clean(e.Path) {
-				n.sure = true
+				n.synced = true
 			}
 		}
-		maps.DeleteFunc(d.names, func(_ string, n *name) bool { return n.removed && n.sure })
+		maps.DeleteFunc(d.entries, func(_ string, n *dirEntry) bool { return n.removed && n.synced })
 	case Sync:
-		file, rest := d.names[e.Path].file, []write(nil)
+		file, rest := d.entries[e.Path].file, []unsyncedWrite(nil)
 		for i := range d.pending {
 			if w := &d.pending[i]; w.file == file {
-				file.apply(&w.Event)
+				file.applyEvent(&w.Event)
 			} else {
 				rest = append(rest, *w)
 			}
 		}
 		d.pending = rest
 	default:
-		d.pending = append(d.pending, write{d.names[e.Path].file, e})
+		d.pending = append(d.pending, unsyncedWrite{d.entries[e.Path].file, e})
 	}
 }
 
 // Cut writes to a directory what is left if power fails now: all that was synced, and of each
 // write since then all, nothing, or some sectors.
 func (d *Disk) Cut(dir string, r *rand.Rand) error {
-	files := map[*stored]*stored{}
-	for _, n := range d.names {
-		files[n.file] = &stored{pages: maps.Clone(n.file.pages), size: n.file.size}
+	files := map[*fileContents]*fileContents{}
+	for _, n := range d.entries {
+		files[n.file] = &fileContents{pages: maps.Clone(n.file.pages), size: n.file.size}
 	}
 	for i := range d.pending {
 		if w := &d.pending[i]; files[w.file] != nil {
-			files[w.file].tear(&w.Event, r)
+			files[w.file].applyDropOrTearWrite(&w.Event, r)
 		}
 	}
 	var err error
-	for path, n := range d.names {
-		if n.sure || r.IntN(2) == 0 {
-			err = errors.Join(err, files[n.file].write(filepath.Join(dir, path)))
+	for path, n := range d.entries {
+		if n.synced || r.IntN(2) == 0 {
+			err = errors.Join(err, files[n.file].writeToFile(filepath.Join(dir, path)))
 		}
 	}
 	return err
 }
 
-// tear lets a write reach the disk, or not, or in part.
-func (f *stored) tear(e *Event, r *rand.Rand) {
+// applyDropOrTearWrite lets a write reach the disk, or not, or in part.
+func (f *fileContents) applyDropOrTearWrite(e *Event, r *rand.Rand) {
 	switch r.IntN(4) {
 	case 0:
 	case 1:
-		for at := 0; at < len(e.Data); at += sector {
+		for at := 0; at < len(e.Data); at += sectorSize {
 			if r.IntN(2) == 0 {
-				f.apply(&Event{Kind: Write, Offset: e.Offset + int64(at), Data: e.Data[at:min(at+sector, len(e.Data))]})
+				f.applyEvent(&Event{Kind: Write, Offset: e.Offset + int64(at), Data: e.Data[at:min(at+sectorSize, len(e.Data))]})
 			}
 		}
 	default:
-		f.apply(e)
+		f.applyEvent(e)
 	}
 }
 
-func (f *stored) apply(e *Event) {
+func (f *fileContents) applyEvent(e *Event) {
 	if e.Kind == Truncate {
 		for n := range f.pages {
-			if n*diskPage >= e.Size {
+			if n*pageSize >= e.Size {
 				delete(f.pages, n)
 			}
 		}
@@ -121,18 +121,18 @@ func (f *stored) apply(e *Event) {
 		return
 	}
 	for at := 0; at < len(e.Data); {
-		n, off := (e.Offset+int64(at))/diskPage, int((e.Offset+int64(at))%diskPage)
-		page := make([]byte, diskPage)
+		n, off := (e.Offset+int64(at))/pageSize, int((e.Offset+int64(at))%pageSize)
+		page := make([]byte, pageSize)
 		copy(page, f.pages[n])
 		at += copy(page[off:], e.Data[at:])
-		if f.pages[n] = page; [diskPage]byte(page) == [diskPage]byte{} {
+		if f.pages[n] = page; [pageSize]byte(page) == [pageSize]byte{} {
 			delete(f.pages, n)
 		}
 	}
 	f.size = max(f.size, e.Offset+int64(len(e.Data)))
 }
 
-func (f *stored) write(path string) error {
+func (f *fileContents) writeToFile(path string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func (f *stored) write(path string) error {
 	err = file.Truncate(f.size)
 	for n, page := range f.pages {
 		if err == nil {
-			_, err = file.WriteAt(page[:min(diskPage, f.size-n*diskPage)], n*diskPage)
+			_, err = file.WriteAt(page[:min(pageSize, f.size-n*pageSize)], n*pageSize)
 		}
 	}
 	return errors.Join(err, file.Close())

@@ -53,9 +53,9 @@ type Event struct {
 	Size   int64 // Truncate
 }
 
-// fault finds what goes wrong with an operation, and waits for its delay.
-func (s *state) fault(k Kind, path string, from, to int64) (f Fault, ok bool) {
-	f, replaced, ok := s.find(k, path, from, to)
+// triggerFault finds what goes wrong with an operation, and waits for its delay.
+func (s *serverState) triggerFault(k Kind, path string, from, to int64) (f Fault, ok bool) {
+	f, replaced, ok := s.consumeMatchingFault(k, path, from, to)
 	if f.Delay > 0 {
 		select {
 		case <-time.After(f.Delay):
@@ -65,8 +65,8 @@ func (s *state) fault(k Kind, path string, from, to int64) (f Fault, ok bool) {
 	return f, ok
 }
 
-// find finds what goes wrong. replaced is closed when other faults are injected.
-func (s *state) find(k Kind, path string, from, to int64) (f Fault, replaced <-chan struct{}, ok bool) {
+// consumeMatchingFault finds what goes wrong. replaced is closed when other faults are injected.
+func (s *serverState) consumeMatchingFault(k Kind, path string, from, to int64) (f Fault, replaced <-chan struct{}, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range s.faults {
@@ -85,7 +85,7 @@ func (s *state) find(k Kind, path string, from, to int64) (f Fault, replaced <-c
 		} else if p.Times < 0 {
 			continue
 		}
-		s.struck++
+		s.triggered++
 		return *p, s.replaced, true
 	}
 	return Fault{}, nil, false

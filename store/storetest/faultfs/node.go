@@ -13,43 +13,45 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// node is a file or a directory.
-type node struct {
+// fuseNode is a file or a directory.
+type fuseNode struct {
 	fs.LoopbackNode
-	state *state
+	state *serverState
 }
 
 var (
-	_ fs.NodeOpener         = (*node)(nil)
-	_ fs.NodeCreater        = (*node)(nil)
-	_ fs.NodeSetattrer      = (*node)(nil)
-	_ fs.NodeLinker         = (*node)(nil)
-	_ fs.NodeUnlinker       = (*node)(nil)
-	_ fs.NodeOpendirHandler = (*node)(nil)
+	_ fs.NodeOpener         = (*fuseNode)(nil)
+	_ fs.NodeCreater        = (*fuseNode)(nil)
+	_ fs.NodeSetattrer      = (*fuseNode)(nil)
+	_ fs.NodeLinker         = (*fuseNode)(nil)
+	_ fs.NodeUnlinker       = (*fuseNode)(nil)
+	_ fs.NodeOpendirHandler = (*fuseNode)(nil)
 )
 
-func (n *node) name() string { return n.Path(n.Root()) }
+func (n *fuseNode) relativePath() string { return n.Path(n.Root()) }
 
-func (n *node) below(name string) string { return filepath.Join(n.RootData.Path, n.name(), name) }
+func (n *fuseNode) backingPath(name string) string {
+	return filepath.Join(n.RootData.Path, n.relativePath(), name)
+}
 
 // Open opens a file.
-func (n *node) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
-	f, err := os.OpenFile(n.below(""), int(flags)&^syscall.O_APPEND, 0)
+func (n *fuseNode) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
+	f, err := os.OpenFile(n.backingPath(""), int(flags)&^syscall.O_APPEND, 0)
 	if err != nil {
 		return nil, 0, fs.ToErrno(err)
 	}
-	return &file{state: n.state, path: n.name(), f: f}, 0, fs.OK
+	return &fileHandle{state: n.state, path: n.relativePath(), f: f}, 0, fs.OK
 }
 
 // Create makes and opens a file.
-func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
-	path := filepath.Join(n.name(), name)
-	if f, ok := n.state.fault(Create, path, 0, 0); ok {
+func (n *fuseNode) Create(ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
+	path := filepath.Join(n.relativePath(), name)
+	if f, ok := n.state.triggerFault(Create, path, 0, 0); ok {
 		if f.Errno != 0 {
 			return nil, nil, 0, f.Errno
 		}
 	}
-	f, err := os.OpenFile(n.below(name), int(flags)&^syscall.O_APPEND|os.O_CREATE, os.FileMode(mode))
+	f, err := os.OpenFile(n.backingPath(name), int(flags)&^syscall.O_APPEND|os.O_CREATE, os.FileMode(mode))
 	if err != nil {
 		return nil, nil, 0, fs.ToErrno(err)
 	}
@@ -58,64 +60,64 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 		f.Close() //nolint:errcheck // the first error is what counts
 		return nil, nil, 0, errno
 	}
-	n.state.record(&Event{Kind: Create, Path: path})
-	return child, &file{state: n.state, path: path, f: f}, 0, fs.OK
+	n.state.recordEvent(&Event{Kind: Create, Path: path})
+	return child, &fileHandle{state: n.state, path: path, f: f}, 0, fs.OK
 }
 
 // Link gives a file another name.
-func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+func (n *fuseNode) Link(ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	from := target.EmbeddedInode().Path(n.Root())
 	child, errno := n.LoopbackNode.Link(ctx, target, name, out)
 	if errno == fs.OK {
-		n.state.record(&Event{Kind: Link, Path: filepath.Join(n.name(), name), From: from})
+		n.state.recordEvent(&Event{Kind: Link, Path: filepath.Join(n.relativePath(), name), From: from})
 	}
 	return child, errno
 }
 
 // Unlink removes a name.
-func (n *node) Unlink(ctx context.Context, name string) syscall.Errno {
+func (n *fuseNode) Unlink(ctx context.Context, name string) syscall.Errno {
 	errno := n.LoopbackNode.Unlink(ctx, name)
 	if errno == fs.OK {
-		n.state.record(&Event{Kind: Remove, Path: filepath.Join(n.name(), name)})
+		n.state.recordEvent(&Event{Kind: Remove, Path: filepath.Join(n.relativePath(), name)})
 	}
 	return errno
 }
 
 // Setattr truncates, among other things.
-func (n *node) Setattr(ctx context.Context, h fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
+func (n *fuseNode) Setattr(ctx context.Context, h fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
 	size, truncates := in.GetSize()
 	if !truncates {
 		return n.LoopbackNode.Setattr(ctx, nil, in, out)
 	}
-	if f, ok := n.state.fault(Truncate, n.name(), int64(size), int64(size)); ok {
+	if f, ok := n.state.triggerFault(Truncate, n.relativePath(), int64(size), int64(size)); ok {
 		if f.Errno != 0 {
 			return f.Errno
 		}
 	}
-	n.state.order.Lock()
-	defer n.state.order.Unlock()
+	n.state.writeOrderMu.Lock()
+	defer n.state.writeOrderMu.Unlock()
 	errno := n.LoopbackNode.Setattr(ctx, nil, in, out)
 	if errno == fs.OK {
-		n.state.record(&Event{Kind: Truncate, Path: n.name(), Size: int64(size)})
+		n.state.recordEvent(&Event{Kind: Truncate, Path: n.relativePath(), Size: int64(size)})
 	}
 	return errno
 }
 
 // OpendirHandle opens a directory.
-func (n *node) OpendirHandle(context.Context, uint32) (fs.FileHandle, uint32, syscall.Errno) {
-	list, errno := fs.NewLoopbackDirStream(n.below(""))
-	return &dir{state: n.state, path: n.name(), list: list}, 0, errno
+func (n *fuseNode) OpendirHandle(context.Context, uint32) (fs.FileHandle, uint32, syscall.Errno) {
+	list, errno := fs.NewLoopbackDirStream(n.backingPath(""))
+	return &dirHandle{state: n.state, path: n.relativePath(), list: list}, 0, errno
 }
 
-// dir is an open directory.
-type dir struct {
-	state *state
+// dirHandle is an open directory.
+type dirHandle struct {
+	state *serverState
 	path  string
 	list  fs.DirStream
 }
 
 // Readdirent gives the next entry.
-func (d *dir) Readdirent(context.Context) (*fuse.DirEntry, syscall.Errno) {
+func (d *dirHandle) Readdirent(context.Context) (*fuse.DirEntry, syscall.Errno) {
 	if !d.list.HasNext() {
 		return nil, fs.OK
 	}
@@ -124,23 +126,23 @@ func (d *dir) Readdirent(context.Context) (*fuse.DirEntry, syscall.Errno) {
 }
 
 // Releasedir closes the directory.
-func (d *dir) Releasedir(context.Context, uint32) { d.list.Close() }
+func (d *dirHandle) Releasedir(context.Context, uint32) { d.list.Close() }
 
 // Fsyncdir makes the names in the directory durable.
-func (d *dir) Fsyncdir(context.Context, uint32) syscall.Errno {
-	return d.state.sync(SyncDir, d.path)
+func (d *dirHandle) Fsyncdir(context.Context, uint32) syscall.Errno {
+	return d.state.simulateFsync(SyncDir, d.path)
 }
 
-// file is an open file.
-type file struct {
-	state *state
+// fileHandle is an open file.
+type fileHandle struct {
+	state *serverState
 	path  string
 	f     *os.File
 }
 
 // Read reads.
-func (f *file) Read(_ context.Context, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
-	if fault, ok := f.state.fault(Read, f.path, off, off+int64(len(dest))); ok {
+func (f *fileHandle) Read(_ context.Context, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
+	if fault, ok := f.state.triggerFault(Read, f.path, off, off+int64(len(dest))); ok {
 		if fault.Errno != 0 {
 			return nil, fault.Errno
 		}
@@ -153,8 +155,8 @@ func (f *file) Read(_ context.Context, dest []byte, off int64) (fuse.ReadResult,
 }
 
 // Write writes.
-func (f *file) Write(_ context.Context, data []byte, off int64) (uint32, syscall.Errno) {
-	if fault, ok := f.state.fault(Write, f.path, off, off+int64(len(data))); ok {
+func (f *fileHandle) Write(_ context.Context, data []byte, off int64) (uint32, syscall.Errno) {
+	if fault, ok := f.state.triggerFault(Write, f.path, off, off+int64(len(data))); ok {
 		switch {
 		case fault.Errno != 0:
 			return 0, fault.Errno
@@ -162,26 +164,26 @@ func (f *file) Write(_ context.Context, data []byte, off int64) (uint32, syscall
 			data = data[:min(fault.Short, len(data))]
 		}
 	}
-	f.state.order.Lock()
-	defer f.state.order.Unlock()
+	f.state.writeOrderMu.Lock()
+	defer f.state.writeOrderMu.Unlock()
 	n, err := f.f.WriteAt(data, off)
 	if n > 0 {
-		f.state.record(&Event{Kind: Write, Path: f.path, Offset: off, Data: data[:n]})
+		f.state.recordEvent(&Event{Kind: Write, Path: f.path, Offset: off, Data: data[:n]})
 	}
 	return uint32(n), fs.ToErrno(err)
 }
 
 // Allocate punches a hole, which fails and is recorded like a write of zeros. It does nothing else.
-func (f *file) Allocate(_ context.Context, off, size uint64, mode uint32) syscall.Errno {
+func (f *fileHandle) Allocate(_ context.Context, off, size uint64, mode uint32) syscall.Errno {
 	if mode&unix.FALLOC_FL_PUNCH_HOLE == 0 {
 		return syscall.EOPNOTSUPP
 	}
 	from, to := int64(off), int64(off+size)
-	if fault, ok := f.state.fault(Write, f.path, from, to); ok && fault.Errno != 0 {
+	if fault, ok := f.state.triggerFault(Write, f.path, from, to); ok && fault.Errno != 0 {
 		return fault.Errno
 	}
-	f.state.order.Lock()
-	defer f.state.order.Unlock()
+	f.state.writeOrderMu.Lock()
+	defer f.state.writeOrderMu.Unlock()
 	var writes []*Event // only where there is data, because a hole may be very long
 	for at := from; ; {
 		data, err := f.f.Seek(at, unix.SEEK_DATA)
@@ -197,14 +199,14 @@ func (f *file) Allocate(_ context.Context, off, size uint64, mode uint32) syscal
 		return fs.ToErrno(err)
 	}
 	for _, w := range writes {
-		f.state.record(w)
+		f.state.recordEvent(w)
 	}
 	return fs.OK
 }
 
 // Lseek finds data and holes.
-func (f *file) Lseek(_ context.Context, off uint64, whence uint32) (uint64, syscall.Errno) {
-	if fault, ok := f.state.fault(Seek, f.path, int64(off), int64(off)+1); ok && fault.Errno != 0 {
+func (f *fileHandle) Lseek(_ context.Context, off uint64, whence uint32) (uint64, syscall.Errno) {
+	if fault, ok := f.state.triggerFault(Seek, f.path, int64(off), int64(off)+1); ok && fault.Errno != 0 {
 		return 0, fault.Errno
 	}
 	at, err := unix.Seek(int(f.f.Fd()), int64(off), int(whence))
@@ -212,23 +214,25 @@ func (f *file) Lseek(_ context.Context, off uint64, whence uint32) (uint64, sysc
 }
 
 // Fsync makes what was written durable, as far as the record says.
-func (f *file) Fsync(context.Context, uint32) syscall.Errno { return f.state.sync(Sync, f.path) }
+func (f *fileHandle) Fsync(context.Context, uint32) syscall.Errno {
+	return f.state.simulateFsync(Sync, f.path)
+}
 
 // Flush is called when a descriptor is closed.
-func (f *file) Flush(context.Context) syscall.Errno { return fs.OK }
+func (f *fileHandle) Flush(context.Context) syscall.Errno { return fs.OK }
 
 // Release closes the file.
-func (f *file) Release(context.Context) syscall.Errno { return fs.ToErrno(f.f.Close()) }
+func (f *fileHandle) Release(context.Context) syscall.Errno { return fs.ToErrno(f.f.Close()) }
 
-// sync is fsync of a file or of a directory.
-func (s *state) sync(k Kind, path string) syscall.Errno {
-	if f, ok := s.fault(k, path, 0, 0); ok {
+// simulateFsync is fsync of a file or of a directory.
+func (s *serverState) simulateFsync(k Kind, path string) syscall.Errno {
+	if f, ok := s.triggerFault(k, path, 0, 0); ok {
 		if f.Errno != 0 {
 			return f.Errno
 		}
 	}
-	s.order.Lock()
-	defer s.order.Unlock()
-	s.record(&Event{Kind: k, Path: path})
+	s.writeOrderMu.Lock()
+	defer s.writeOrderMu.Unlock()
+	s.recordEvent(&Event{Kind: k, Path: path})
 	return fs.OK
 }
