@@ -17,7 +17,7 @@ func testAppendLimits(t *testing.T, f Factory) {
 	t.Run("order-of-checks", func(t *testing.T) { testAppendValidationOrder(newTestEnv(t, f)) })
 }
 
-// expectTooLarge appends and expects a refusal for size.
+// expectTooLarge sends an append, and expects CodeTooLarge with the given limit and actual size.
 func (e *testEnv) expectTooLarge(a store.Append, limit, actual int64) {
 	e.t.Helper()
 	if got := e.expectRejected(a, store.CodeTooLarge); got.Limit != limit || got.Actual != actual {
@@ -25,7 +25,8 @@ func (e *testEnv) expectTooLarge(a store.Append, limit, actual int64) {
 	}
 }
 
-// testBatchSizeLimit: keys, values and headers count, framing does not.
+// testBatchSizeLimit checks that keys, values and headers count against MaxBatchBytes, and that encoding
+// overhead does not.
 func testBatchSizeLimit(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.MaxBatchBytes = 100 })
 	pid := e.newProducerID()
@@ -38,11 +39,11 @@ func testBatchSizeLimit(e *testEnv) {
 	e.expectTooLarge(sequencedBatchAppend(p, pid, 0, 1, Records(record)), 100, 101)
 	e.expectTooLarge(plainAppend(p, strings.Repeat("y", 60), strings.Repeat("z", 41)), 100, 101)
 	e.expectStored(plainAppend(p, strings.Repeat("y", 60), strings.Repeat("z", 40)), 1)
-	e.expectStored(sequencedAppend(p, pid, 0, 1, 1), 3) // a refusal took no sequence
+	e.expectStored(sequencedAppend(p, pid, 0, 1, 1), 3) // the rejected batch did not use up sequence 1
 	e.expectBounds(p, 0, 4)
 }
 
-// testRecordSizeLimit: only the topic's maxBatchBytes limits a record.
+// testRecordSizeLimit checks that a record's size is limited only by the topic's MaxBatchBytes.
 func testRecordSizeLimit(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.MaxBatchBytes = store.MaxPayloadBytes })
 	e.expectTooLarge(plainAppend(p, strings.Repeat("x", store.MaxPayloadBytes+1)), store.MaxPayloadBytes, store.MaxPayloadBytes+1)
@@ -76,7 +77,9 @@ func testTopicRequiresIdempotence(e *testEnv) {
 	e.expectStored(plainAppend(p, "x"), 1)
 }
 
-// testAppendValidationOrder: topic and partition, idempotence, size, issued id, rule.
+// testAppendValidationOrder checks which error is returned when several apply. An engine must check, in this
+// order: topic and partition, RequireIdempotence, batch size, whether the producer ID was issued, and epoch and
+// sequence.
 func testAppendValidationOrder(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.MaxBatchBytes, c.RequireIdempotence = 10, true })
 	large, unissued := Texts("more than ten bytes"), int64(sequence.Max)
@@ -87,5 +90,6 @@ func testAppendValidationOrder(e *testEnv) {
 	e.expectRejected(sequencedBatchAppend(p, unissued, 0, 1, Texts("small")), store.CodeUnknownProducerID)
 	pid := e.newProducerID()
 	e.expectStored(sequencedBatchAppend(p, pid, 3, 0, Texts("small")), 0)
-	e.expectRejected(sequencedBatchAppend(p, pid, 0, 0, large), store.CodeTooLarge) // fenced as well
+	// The size error takes precedence over the stale epoch.
+	e.expectRejected(sequencedBatchAppend(p, pid, 0, 0, large), store.CodeTooLarge)
 }

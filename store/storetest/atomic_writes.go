@@ -17,18 +17,20 @@ func testAtomicWrites(t *testing.T, f Factory) {
 	t.Run("seen-at-once", func(t *testing.T) { testAtomicWriteVisibility(newTestEnv(t, f)) })
 }
 
-// withExpectedOffset makes an append conditional on where the partition ends.
+// withExpectedOffset makes an append conditional: it is stored only if the partition's next offset equals
+// offset.
 func withExpectedOffset(offset int64, a store.Append) store.Append {
 	a.ExpectedOffset = &offset
 	return a
 }
 
-// appendAtomically commits several appends.
+// appendAtomically commits several appends as one atomic write.
 func (e *testEnv) appendAtomically(appends ...store.Append) ([]store.Ack, error) {
 	return e.Commit(e.ctx, store.Unit{Principal: e.principal, Appends: appends})
 }
 
-// testUnsupportedWriteFeaturesRejected: an engine says so if it cannot take a part, and ignores none.
+// testUnsupportedWriteFeaturesRejected checks that a write that uses a feature the engine lacks fails with
+// CodeUnsupported, instead of being stored with the feature ignored.
 func testUnsupportedWriteFeaturesRejected(e *testEnv) {
 	p, q := e.createTopic(), e.createTopic()
 	for capability, u := range map[string]store.Unit{
@@ -46,7 +48,8 @@ func testUnsupportedWriteFeaturesRejected(e *testEnv) {
 	e.expectBounds(q, 0, 0)
 }
 
-// testConditionalAppend: the duplicate check and the sequence rule come before the condition.
+// testConditionalAppend checks that an append's ExpectedOffset is enforced, but only after the duplicate and
+// sequence checks.
 func testConditionalAppend(e *testEnv) {
 	e.skipUnlessSupported("conditions")
 	p := e.createTopic()
@@ -68,8 +71,8 @@ func testConditionalAppend(e *testEnv) {
 	e.expectBounds(p, 0, 4)
 }
 
-// testAtomicWriteAcrossPartitions: appends to several partitions, and of several topics, are acknowledged in
-// their order, and so are repeats.
+// testAtomicWriteAcrossPartitions checks that an atomic write to several partitions and topics returns its
+// acknowledgements in request order, also when it is retried.
 func testAtomicWriteAcrossPartitions(e *testEnv) {
 	e.skipUnlessSupported("transactions")
 	p, other := e.createNamedTopic("two", 2), e.createTopic()
@@ -118,7 +121,8 @@ func testAtomicWriteAcrossPartitions(e *testEnv) {
 	}
 }
 
-// testInvalidAppendRejectsWholeWrite: one append that cannot be stored keeps out the others, and is named.
+// testInvalidAppendRejectsWholeWrite checks that one invalid append makes a whole atomic write fail, and that
+// the error identifies that append.
 func testInvalidAppendRejectsWholeWrite(e *testEnv) {
 	e.skipUnlessSupported("transactions", "conditions")
 	p, q, strict := e.createTopic(), e.createTopic(), e.createTopic(func(c *store.Config) { c.RequireIdempotence, c.MaxBatchBytes = true, 100 })
@@ -156,7 +160,8 @@ func testInvalidAppendRejectsWholeWrite(e *testEnv) {
 	e.expectStored(sequencedAppend(p, pid, 1, 2, 1), 2)
 }
 
-// testPartlyDuplicateWriteRejected: what was stored alone is no part of a unit that is new.
+// testPartlyDuplicateWriteRejected checks that an atomic write is rejected if it combines a new batch with one
+// that is already stored.
 func testPartlyDuplicateWriteRejected(e *testEnv) {
 	e.skipUnlessSupported("transactions")
 	p, q := e.createTopic(), e.createTopic()
@@ -169,7 +174,8 @@ func testPartlyDuplicateWriteRejected(e *testEnv) {
 	e.expectBounds(q, 0, 0)
 }
 
-// testAtomicWriteVisibility: nobody sees one half of a unit without the other.
+// testAtomicWriteVisibility checks that concurrent readers never see an atomic write in only one of its two
+// partitions.
 func testAtomicWriteVisibility(e *testEnv) {
 	e.skipUnlessSupported("transactions")
 	p, q := e.createTopic(), e.createTopic()

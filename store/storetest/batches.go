@@ -6,7 +6,7 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// Batch is a batch of n records; the value of record i is the text payload, a dash and i.
+// Batch returns a batch of n records with the values payload+"-0", payload+"-1" and so on.
 func Batch(payload string, n int) batch.Batch {
 	values := make([]string, n)
 	for i := range values {
@@ -15,7 +15,7 @@ func Batch(payload string, n int) batch.Batch {
 	return Texts(values...)
 }
 
-// Texts is a batch of one record for each value, without keys, headers or timestamps.
+// Texts returns a batch with one record for each value, without keys, headers or timestamps.
 func Texts(values ...string) batch.Batch {
 	var b batch.Builder
 	for _, v := range values {
@@ -24,7 +24,7 @@ func Texts(values ...string) batch.Batch {
 	return b.Build()
 }
 
-// Records is a batch of the records.
+// Records encodes the given records as one batch.
 func Records(records ...batch.Record) batch.Batch {
 	var b batch.Builder
 	for i := range records {

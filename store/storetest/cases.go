@@ -11,16 +11,17 @@ import (
 	"testing"
 )
 
-// CaseTarget is a topic of one partition that a case is played against. Except for
-// Producer, pids are those that it handed out. A target fails its test itself when it
-// cannot be reached at all.
+// CaseTarget is the system under test for a scripted [Case]: a topic with one partition, accessed directly or
+// over HTTP. All producer IDs passed to it come from its Producer method. If the system is unreachable, the
+// implementation must fail the test itself.
 type CaseTarget interface {
-	// Producer allocates a producer id: POST /producers.
+	// Producer allocates a producer ID, as POST /producers does.
 	Producer() CaseResult
-	// Append appends one batch, with Prefer: wait=0.
+	// Append appends one batch. An out-of-order batch must be rejected without waiting for earlier batches, as
+	// with the HTTP header Prefer: wait=0.
 	Append(CaseAppend) CaseResult
-	// Restart ends the engine, with kill as loss of power would, and starts it again
-	// on the same data.
+	// Restart stops the engine and starts it again on the same data. If kill is set, it simulates a power loss
+	// instead of a clean shutdown.
 	Restart(kill bool)
 	// Roll closes the active segment: POST …/roll.
 	Roll() CaseResult
@@ -28,16 +29,16 @@ type CaseTarget interface {
 	Snapshot() CaseResult
 	// Trim removes the records below an offset: DELETE …/records?before=N.
 	Trim(before int64) CaseResult
-	// Expire ends a producer's state: DELETE …/producers/{pid}.
+	// Expire expires a producer's state in the partition, as DELETE …/producers/{pid} does.
 	Expire(pid int64) CaseResult
-	// State shows a producer in the partition: GET …/producers/{pid}.
+	// State returns a producer's state in the partition, as GET …/producers/{pid} does.
 	State(pid int64) CaseResult
 	// Partition describes the partition: GET …/partitions/0.
 	Partition() CaseResult
 }
 
-// CaseAppend is a batch of Count records; the value of record i is the text Payload,
-// a dash and i.
+// CaseAppend describes an idempotent append of Count records with the values Payload+"-0", Payload+"-1" and so
+// on.
 type CaseAppend struct {
 	PID     int64
 	Epoch   int64
@@ -46,7 +47,7 @@ type CaseAppend struct {
 	Payload string
 }
 
-// Values are the texts of the batch's records.
+// Values returns the values of the batch's records.
 func (a CaseAppend) Values() []string {
 	out := make([]string, a.Count)
 	for i := range out {
@@ -55,31 +56,31 @@ func (a CaseAppend) Values() []string {
 	return out
 }
 
-// CaseResult is an answer: an HTTP status and the decoded JSON object of the body, nil
-// when there is none. Numbers may be of any type that encoding/json writes as they were.
+// CaseResult is the response to a test step: an HTTP status and the decoded JSON body, which is nil if there is
+// none. Numbers in Body may have any Go type that encoding/json marshals back to the original digits.
 type CaseResult struct {
 	Status int
 	Body   map[string]any
 }
 
-// Case is a conversation about one topic of one partition.
+// Case is a scripted test: a series of requests to a topic with one partition, and the expected responses.
 type Case struct {
 	Name  string     `json:"name"`
 	Area  string     `json:"area"`
 	Steps []CaseStep `json:"steps"`
 }
 
-// CaseStep is one request and what is expected of the answer. Do is one of producer,
-// append, restart, roll, snapshot, trim, expire, state and partition; which other
-// members count depends on it. Every member of Expect must be in the body with that
-// value, but for "status", which is that of the answer, and "recent", which is the
-// number of elements. Without Expect a step must succeed, except that a trim may go
-// beyond the end.
+// CaseStep is one request of a scripted test, with its expected response. Do is one of producer, append,
+// restart, roll, snapshot, trim, expire, state and partition, and determines which other fields are used.
+//
+// Each entry of Expect must equal the field of that name in the response body, with two exceptions: "status" is
+// compared with the HTTP status, and "recent" with the length of that array. If Expect has no status, the step
+// must succeed, except that a trim may fail for going beyond the end of the log.
 type CaseStep struct {
 	Do      string                     `json:"do"`
-	As      string                     `json:"as,omitempty"`   // name for a producer
-	PID     string                     `json:"pid,omitempty"`  // name of a producer
-	Kind    string                     `json:"kind,omitempty"` // of a restart: clean or crash
+	As      string                     `json:"as,omitempty"`   // alias for the producer ID that this step allocates
+	PID     string                     `json:"pid,omitempty"`  // alias of a producer ID that an earlier step allocated
+	Kind    string                     `json:"kind,omitempty"` // kind of restart: "clean" or "crash"
 	Epoch   int64                      `json:"epoch,omitempty"`
 	BaseSeq int64                      `json:"baseSeq,omitempty"`
 	Count   int                        `json:"count,omitempty"`
@@ -91,10 +92,10 @@ type CaseStep struct {
 //go:embed testdata/*.json
 var caseFiles embed.FS
 
-// CaseFiles are the names of the files that [LoadCases] knows.
+// CaseFiles returns the names of the embedded test case files that [LoadCases] accepts.
 func CaseFiles() []string { return []string{"idempotence.json", "more.json"} }
 
-// LoadCases gives the cases of a file.
+// LoadCases parses the test cases in one of the embedded files that [CaseFiles] lists.
 func LoadCases(tb testing.TB, file string) []Case {
 	tb.Helper()
 	data, err := caseFiles.ReadFile("testdata/" + file)
@@ -110,8 +111,8 @@ func LoadCases(tb testing.TB, file string) []Case {
 	return cases
 }
 
-// Cases plays all cases, one after the other, each as a subtest. open makes a topic of
-// that name with one partition; targets may share an engine.
+// Cases runs all scripted test cases sequentially, each as a subtest. The open function must create a topic
+// with the given name and one partition. The targets that it returns may share an engine.
 func Cases(t *testing.T, open func(t testing.TB, topic string) CaseTarget) {
 	for _, file := range CaseFiles() {
 		t.Run(strings.TrimSuffix(file, ".json"), func(t *testing.T) {
@@ -124,7 +125,8 @@ func Cases(t *testing.T, open func(t testing.TB, topic string) CaseTarget) {
 	}
 }
 
-// PlayCase plays one case.
+// PlayCase runs the steps of a scripted test case against target, and fails the test at the first unexpected
+// response.
 func PlayCase(tb testing.TB, c Case, target CaseTarget) {
 	tb.Helper()
 	p := caseRunner{target: target, pids: map[string]int64{}}
@@ -181,7 +183,7 @@ func (p *caseRunner) runStep(s CaseStep) (CaseResult, error) {
 	return CaseResult{}, fmt.Errorf("unknown step %q", s.Do)
 }
 
-// checkResult compares an answer with what the step expects.
+// checkResult returns an error if the response differs from what the step expects.
 func (s CaseStep) checkResult(r CaseResult) error {
 	expect := maps.Clone(s.Expect)
 	if _, ok := expect["status"]; !ok {
@@ -206,8 +208,8 @@ func (s CaseStep) checkResult(r CaseResult) error {
 	return nil
 }
 
-// sameJSON reports whether v is written as want. Both being plain values, there is one
-// way to write them.
+// sameJSON reports whether v marshals to want, ignoring whitespace. Comparing bytes is enough because the test
+// cases expect only scalar values.
 func sameJSON(v any, want json.RawMessage) bool {
 	got, err := json.Marshal(v)
 	if err != nil {
@@ -220,7 +222,7 @@ func sameJSON(v any, want json.RawMessage) bool {
 	return bytes.Equal(a.Bytes(), b.Bytes())
 }
 
-// jsonNumberToInt64 reads a JSON number of whatever Go type.
+// jsonNumberToInt64 converts a decoded JSON number to int64, whichever Go type holds it.
 func jsonNumberToInt64(v any) (int64, error) {
 	b, err := json.Marshal(v)
 	if err != nil {

@@ -31,7 +31,8 @@ func testConsumerPositions(t *testing.T, f Factory) {
 	}
 }
 
-// offsetCommit is the commit of a position under a generation, 0 for one by hand.
+// offsetCommit builds a commit of a consumer's offset under a lease generation. Generation 0 means a manual
+// commit without a lease.
 func offsetCommit(p store.Partition, consumer string, next, generation int64) store.PositionCommit {
 	return store.PositionCommit{Partition: p, Consumer: consumer, NextOffset: next, Generation: generation}
 }
@@ -51,7 +52,8 @@ func (e *testEnv) mustCommitOffsets(commits ...store.PositionCommit) {
 	}
 }
 
-// expectCommitRejected expects a refusal that names the committed position.
+// expectCommitRejected sends an offset commit, and expects an error with the given code that reports
+// committedOffset as the consumer's current offset.
 func (e *testEnv) expectCommitRejected(c store.PositionCommit, code store.Code, committedOffset int64) {
 	e.t.Helper()
 	if got := e.expectErrorCode(fmt.Sprintf("commit %+v", c), e.tryCommitOffsets(c), code); got.Committed != committedOffset || got.Pointer != "" {
@@ -59,7 +61,8 @@ func (e *testEnv) expectCommitRejected(c store.PositionCommit, code store.Code, 
 	}
 }
 
-// expectCommittedOffset returns the position of a consumer in a partition. It fails unless its offset is next, and the lag fits that.
+// expectCommittedOffset checks that the consumer's committed offset in p is next, and that its lag is
+// consistent with that offset. It returns the consumer's position.
 func (e *testEnv) expectCommittedOffset(p store.Partition, consumer string, next int64) store.ConsumerPosition {
 	e.t.Helper()
 	c, err := e.Consumer(e.ctx, p.Topic, consumer)
@@ -74,7 +77,8 @@ func (e *testEnv) expectCommittedOffset(p store.Partition, consumer string, next
 	return at
 }
 
-// createTopicWithRecords is a topic with some records in each partition.
+// createTopicWithRecords creates a topic with the given number of records in each partition, and returns
+// partition 0.
 func (e *testEnv) createTopicWithRecords(partitions, records int) store.Partition {
 	e.t.Helper()
 	e.topicCount++
@@ -85,7 +89,8 @@ func (e *testEnv) createTopicWithRecords(partitions, records int) store.Partitio
 	return p
 }
 
-// testOffsetCommitRules: forward, back only on request, never beyond the end.
+// testOffsetCommitRules checks that a committed offset can move forward, moves back only with Rewind, and never
+// passes the end of the log.
 func testOffsetCommitRules(e *testEnv) {
 	p := e.createTopicWithRecords(1, 10)
 	l := e.expectLeasedOffsets(newClaim(p, "c", "m"), 0)
@@ -116,13 +121,15 @@ func testOffsetCommitRules(e *testEnv) {
 	e.expectCommitRejected(offsetCommit(store.Partition{Topic: p.Topic, Number: 1}, "c", 0, 0), store.CodeUnknownPartition, 0)
 }
 
-// testManualCommitRevokesLease: without a generation a commit takes the partition from whoever holds it.
+// testManualCommitRevokesLease checks that an offset commit without a lease generation revokes the current
+// lease on the partition.
 func testManualCommitRevokesLease(e *testEnv) {
 	p := e.createTopicWithRecords(2, 10)
 	e.mustTrim(store.Partition{Topic: p.Topic, Number: 1}, 3, 3)
-	e.mustCommitOffsets(offsetCommit(p, "c", 5, 0)) // creates the consumer
+	e.mustCommitOffsets(offsetCommit(p, "c", 5, 0)) // the first commit creates the consumer
 	e.expectCommittedOffset(p, "c", 5)
-	e.expectCommittedOffset(store.Partition{Topic: p.Topic, Number: 1}, "c", 3) // the first record
+	// In a partition without a commit, the new consumer starts at the earliest offset.
+	e.expectCommittedOffset(store.Partition{Topic: p.Topic, Number: 1}, "c", 3)
 	l := e.expectLeasedOffsets(newClaim(p, "c", "m"), 5, 3)
 	e.expectCommitRejected(offsetCommit(p, "c", 4, 0), store.CodeOffsetBehind, 5)
 	e.mustCommitOffsets(offsetCommit(p, "c", 8, 0))
@@ -135,7 +142,8 @@ func testManualCommitRevokesLease(e *testEnv) {
 	}
 }
 
-// testOffsetCommitAtomicWithAppends: results and position are committed together or not at all.
+// testOffsetCommitAtomicWithAppends checks that a consumer's output records and its offset commit are stored
+// together or not at all.
 func testOffsetCommitAtomicWithAppends(e *testEnv) {
 	p, out := e.createTopicWithRecords(1, 10), e.createTopic()
 	l := e.expectLeasedOffsets(newClaim(p, "c", "m"), 0)
@@ -153,7 +161,8 @@ func testOffsetCommitAtomicWithAppends(e *testEnv) {
 		code    store.Code
 		pointer string
 	}{
-		{offsetCommit(p, "c", 4, l.Generation), store.CodeOffsetBehind, "/commits/0"}, // must move forward
+		// An offset commit that accompanies an append must make progress.
+		{offsetCommit(p, "c", 4, l.Generation), store.CodeOffsetBehind, "/commits/0"},
 		{store.PositionCommit{Partition: p, Consumer: "c", NextOffset: 3, Generation: l.Generation, Rewind: true}, store.CodeOffsetBehind, "/commits/0"},
 		{offsetCommit(p, "c", 11, l.Generation), store.CodeOffsetOutOfRange, "/commits/0"},
 		{offsetCommit(p, "c", 5, l.Generation+1), store.CodeConsumerFenced, "/commits/0"},
@@ -173,8 +182,9 @@ func testOffsetCommitAtomicWithAppends(e *testEnv) {
 	e.expectStored(sequencedAppend(out, pid, 0, 1, 1), 1)
 }
 
-// testRetryOfAppendWithOffsetCommit: the positions of a repeat are not judged again, but they are a part of the
-// payload.
+// testRetryOfAppendWithOffsetCommit checks that the retry of an atomic write neither validates nor applies its
+// offset commits again. The commits count as part of the payload, so a retry with different commits is
+// rejected.
 func testRetryOfAppendWithOffsetCommit(e *testEnv) {
 	p, out := e.createTopicWithRecords(1, 10), e.createTopic()
 	l := e.expectLeasedOffsets(newClaim(p, "c", "m"), 0)
@@ -223,7 +233,8 @@ func testRetryOfAppendWithOffsetCommit(e *testEnv) {
 	}
 }
 
-// testMultipleOffsetCommitsAreAtomic: several positions are committed whole or not at all, each once.
+// testMultipleOffsetCommitsAreAtomic checks that the offset commits of one write are applied together or not at
+// all, and that a write cannot commit twice for the same consumer and partition.
 func testMultipleOffsetCommitsAreAtomic(e *testEnv) {
 	p := e.createTopicWithRecords(2, 10)
 	q := store.Partition{Topic: p.Topic, Number: 1}
@@ -234,7 +245,7 @@ func testMultipleOffsetCommitsAreAtomic(e *testEnv) {
 	}{
 		{offsetCommit(q, "c", 11, 0), store.CodeOffsetOutOfRange},
 		{offsetCommit(q, "c", 1, 0), store.CodeOffsetBehind},
-		{offsetCommit(p, "c", 6, 0), store.CodeInvalidArgument}, // twice
+		{offsetCommit(p, "c", 6, 0), store.CodeInvalidArgument}, // a second commit for the same consumer and partition
 		{offsetCommit(q, "no name", 1, 0), store.CodeInvalidArgument},
 	} {
 		err := e.tryCommitOffsets(offsetCommit(p, "c", 5, 0), c.bad)
@@ -251,7 +262,8 @@ func testMultipleOffsetCommitsAreAtomic(e *testEnv) {
 	}
 }
 
-// testConcurrentCommitsStoreResultsOnce: of many who have processed the same records, one stores its results.
+// testConcurrentCommitsStoreResultsOnce checks that when several workers commit output for the same input
+// records concurrently, exactly one succeeds.
 func testConcurrentCommitsStoreResultsOnce(e *testEnv) {
 	p, out := e.createTopicWithRecords(1, 10), e.createTopic()
 	l := e.expectLeasedOffsets(newClaim(p, "c", "m"), 0)
@@ -283,8 +295,9 @@ func testConcurrentCommitsStoreResultsOnce(e *testEnv) {
 	}
 }
 
-// testConsumerOwnership: a consumer belongs to whoever created it, one of nobody to the first who uses
-// it, after restarts too. An admin may set its positions.
+// testConsumerOwnership checks that a consumer belongs to the principal that created it, also after a restart.
+// A consumer created anonymously goes to the first authenticated principal that uses it. An admin may commit
+// offsets without becoming the owner.
 func testConsumerOwnership(e *testEnv) {
 	p := e.createTopicWithRecords(3, 10)
 	alice, bob := e.asPrincipal("alice"), e.asPrincipal("bob")
@@ -324,7 +337,8 @@ func testConsumerOwnership(e *testEnv) {
 	alice.mustCommitOffsets(offsetCommit(p, "hers", 8, 0))
 }
 
-// testConsumersPerTopicLimit: a topic has only so many consumers.
+// testConsumersPerTopicLimit checks that a topic at its consumer limit rejects new consumers until one is
+// deleted.
 func testConsumersPerTopicLimit(e *testEnv) {
 	p := e.createTopic()
 	var all []store.PositionCommit
@@ -344,7 +358,8 @@ func testConsumersPerTopicLimit(e *testEnv) {
 	e.mustCommitOffsets(offsetCommit(p, "more", 0, 0))
 }
 
-// testConsumersPerPrincipalLimit: nobody can take all the consumers that a topic may have, even by creating many at once.
+// testConsumersPerPrincipalLimit checks that one principal can create only seven eighths of a topic's maximum
+// number of consumers, even with concurrent requests. The rest is reserved for other principals.
 func testConsumersPerPrincipalLimit(e *testEnv) {
 	p := e.createTopic()
 	mallory, alice := e.asPrincipal("mallory"), e.asPrincipal("alice")

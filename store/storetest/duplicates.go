@@ -26,7 +26,8 @@ func testDuplicates(t *testing.T, f Factory) {
 	}
 }
 
-// testDuplicateReturnsOriginalAck: it is that of the first time, whatever came since.
+// testDuplicateReturnsOriginalAck checks that a retry returns the offsets and append time of the original
+// batch, even after later appends.
 func testDuplicateReturnsOriginalAck(e *testEnv, p store.Partition, pid int64) {
 	first := e.expectStored(sequencedAppend(p, pid, 0, 0, 3), 0)
 	e.clock.Add(time.Minute)
@@ -46,7 +47,8 @@ func testDuplicateReturnsOriginalAck(e *testEnv, p store.Partition, pid int64) {
 	e.expectValues(p, 0, "0.0-0", "0.0-1", "0.0-2", "0.3-0")
 }
 
-// testLastFiveBatchesRemembered: five batches are remembered, counted per producer, whatever their size.
+// testLastFiveBatchesRemembered checks that a partition remembers each producer's last five batches, regardless
+// of their size.
 func testLastFiveBatchesRemembered(e *testEnv, p store.Partition, pid int64) {
 	sizes := []int{1, 100, 1, 7, 2}
 	base := int64(0)
@@ -58,7 +60,8 @@ func testLastFiveBatchesRemembered(e *testEnv, p store.Partition, pid int64) {
 		base += int64(n)
 	}
 	other := e.newProducerID()
-	for i := range int64(2 * sequence.Window) { // another producer's batches push nothing out
+	// Batches of another producer must not evict the first producer's five remembered batches.
+	for i := range int64(2 * sequence.Window) {
 		e.expectStored(sequencedAppend(p, other, 0, i, 1), base+i)
 	}
 	for _, a := range sent {
@@ -75,8 +78,9 @@ func testLastFiveBatchesRemembered(e *testEnv, p store.Partition, pid int64) {
 	e.expectDuplicate(sent[1], 1)
 }
 
-// testDuplicateOlderThanLastFiveBatches: what begins below the window and ends below the next sequence
-// was stored, whatever its payload and however it is cut (D2).
+// testDuplicateOlderThanLastFiveBatches checks that a batch that starts before the five remembered batches, and
+// contains no new sequence, is acknowledged as a duplicate. Its payload and boundaries are not compared; see
+// [sequence.Forgotten].
 func testDuplicateOlderThanLastFiveBatches(e *testEnv, p store.Partition, pid int64) {
 	for i := range int64(8) {
 		e.expectStored(sequencedAppend(p, pid, 0, 2*i, 2), 2*i)
@@ -93,7 +97,8 @@ func testDuplicateOlderThanLastFiveBatches(e *testEnv, p store.Partition, pid in
 	e.expectBounds(p, 0, 16)
 }
 
-// testDuplicateAfterTrim: producer state outlives the records (D5).
+// testDuplicateAfterTrim checks that producer state outlives trimmed records, so that their retries are still
+// detected.
 func testDuplicateAfterTrim(e *testEnv, p store.Partition, pid int64) {
 	first := e.expectStored(sequencedAppend(p, pid, 0, 0, 3), 0)
 	e.expectStored(sequencedAppend(p, pid, 0, 3, 2), 3)
@@ -107,7 +112,7 @@ func testDuplicateAfterTrim(e *testEnv, p store.Partition, pid int64) {
 	e.expectStored(sequencedAppend(p, pid, 0, 5, 1), 5)
 }
 
-// testDuplicateAfterEpochBump: a new epoch begins with an empty window.
+// testDuplicateAfterEpochBump checks that a new epoch discards the batches remembered from the previous epoch.
 func testDuplicateAfterEpochBump(e *testEnv, p store.Partition, pid int64) {
 	for i := range int64(7) {
 		e.expectStored(sequencedAppend(p, pid, 0, i, 1), i)
@@ -123,8 +128,8 @@ func testDuplicateAfterEpochBump(e *testEnv, p store.Partition, pid int64) {
 	e.expectDuplicateWithoutOffsets(sequencedAppend(p, pid, 1, 0, 1))
 }
 
-// testDuplicatePayloadComparison: keys, values, headers and given timestamps make the payload; the
-// form that carried them does not.
+// testDuplicatePayloadComparison checks that a retry must match the original's keys, values, headers and
+// client-supplied timestamps. Whether a key or value was sent as text, JSON or bytes is ignored.
 func testDuplicatePayloadComparison(e *testEnv, p store.Partition, pid int64) {
 	full := batch.Record{
 		Key: []byte("k"), KeyForm: batch.FormText, Value: []byte("1"), ValueForm: batch.FormText,

@@ -9,26 +9,27 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// Factory makes engines of one kind.
+// Factory tells the conformance suite how to open and restart the storage engine under test.
 type Factory struct {
-	// Open gives an empty engine that takes the time from clock if it can. The factory
-	// sees to it that the engine is closed when t ends; the suite may have closed it
-	// by then.
+	// Open returns an empty engine that uses clock as its time source, if possible. Open must arrange for the
+	// engine to be closed when t ends, and must tolerate that the suite has already closed it.
 	Open func(t testing.TB, clock *Clock) store.Engine
-	// OpenBounded is Open for an engine with bounds. Nil: it has none that can be set.
+	// OpenBounded returns an empty engine, as Open does, with the given limits on producer state. Leave it nil
+	// if those limits are not configurable.
 	OpenBounded func(t testing.TB, clock *Clock, b Bounds) store.Engine
-	// Reopen ends an engine, with kill as loss of power would, and gives the one that
-	// finds its data. Nil: the engine cannot be restarted.
+	// Reopen stops s and returns a new engine on the same data. If kill is set, it simulates a power loss
+	// instead of a clean shutdown. Leave it nil if the engine cannot be restarted.
 	Reopen func(t testing.TB, s store.Engine, kill bool) store.Engine
-	// Sweep makes the engine apply retention now, which it must not do at any other
-	// time. Nil: it cannot be made to.
+	// Sweep makes the engine apply retention now. The engine must not apply retention at any other time. Leave
+	// Sweep nil if retention cannot be triggered on demand.
 	Sweep  func(t testing.TB, s store.Engine)
 	Traits Traits
-	// Differences are the subtests that the engine does not pass by design, with the reasons.
+	// Differences lists subtests to skip because the engine fails them by design. It maps a subtest's name,
+	// such as "Keys/at-least", to the reason.
 	Differences map[string]string
 }
 
-// skipIfKnownDifference skips a test that the engine does not pass by design.
+// skipIfKnownDifference skips t if f.Differences lists it as a test that the engine fails by design.
 func (f *Factory) skipIfKnownDifference(t testing.TB) {
 	t.Helper()
 	_, name, _ := strings.Cut(t.Name(), "/")
@@ -37,38 +38,38 @@ func (f *Factory) skipIfKnownDifference(t testing.TB) {
 	}
 }
 
-// Traits are what an engine, or the way to it, cannot express. The zero value is an
-// engine that does all that package store says.
+// Traits describes limitations of an engine, or of the client used to access it, for which the suite relaxes
+// its checks. The zero value means that the engine fully implements the contract of package store.
 type Traits struct {
-	// RealTime: the engine does not take the suite's clock.
+	// RealTime means that the engine uses the system clock and ignores the suite's fake [Clock].
 	RealTime bool
-	// Records: reads give single records and not the batches that they came in, so
-	// that batch bounds, bytes and checksums cannot be compared.
+	// Records means that reads return individual records instead of the original batches, so batch boundaries,
+	// sizes and checksums cannot be compared.
 	Records bool
-	// Ranges: the engine does not know where stored batches end, so part of one, or several
-	// together, are a duplicate and no overlap.
+	// Ranges means that the engine tracks sequence ranges but not batch boundaries. A retry that covers part of
+	// a stored batch, or several batches, is then reported as a duplicate instead of a sequence overlap.
 	Ranges bool
-	// Gaps: a transaction takes up offsets that have no record.
+	// Gaps means that a transaction uses up offsets that hold no record, as Kafka's transaction markers do.
 	Gaps bool
-	// SealedIDs: an id of somebody else looks like one that was never issued.
+	// SealedIDs means that the engine reports another principal's producer ID as unknown instead of forbidden.
 	SealedIDs bool
-	// NoClose: closing the engine closes only the way to it.
+	// NoClose means that Close closes only the client, and leaves the engine behind it running.
 	NoClose bool
 }
 
-// Clock is the time of an engine under test. It moves when it is told to. The zero value goes
-// by itself.
+// Clock is the time source of an engine under test. A clock from [NewClock] moves only when Add is called. The
+// zero value follows the system clock.
 type Clock struct {
 	mu  sync.Mutex
 	now time.Time
 }
 
-// NewClock gives a clock that stands at a fixed time.
+// NewClock returns a fake clock that is stopped at a fixed time.
 func NewClock() *Clock {
 	return &Clock{now: time.Date(2026, 1, 2, 3, 4, 5, 678e6, time.UTC)}
 }
 
-// Now gives the time.
+// Now returns the clock's current time.
 func (c *Clock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -78,16 +79,16 @@ func (c *Clock) Now() time.Time {
 	return c.now
 }
 
-// Add moves the clock, back too.
+// Add moves the clock by d, which may be negative.
 func (c *Clock) Add(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.now = c.now.Add(d)
 }
 
-// Run holds an engine to everything that package store promises. It needs [store.Topics],
-// [store.Partitions] and [store.Producers]; what rests on further capabilities is skipped for
-// engines without them.
+// Run tests an engine against the contract of package store. The engine must implement [store.Topics],
+// [store.Partitions] and [store.Producers]. Tests of other optional interfaces are skipped if the engine lacks
+// them.
 func Run(t *testing.T, f Factory) {
 	subjects := []struct {
 		name string

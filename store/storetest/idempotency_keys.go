@@ -33,7 +33,8 @@ func (e *testEnv) appendWithKey(key string, appends ...store.Append) ([]store.Ac
 	return e.Commit(e.ctx, store.Unit{Principal: e.principal, Key: &store.Key{Text: key}, Appends: appends})
 }
 
-// expectStoredWithKey appends with a key and expects the batch to be new and to begin at offset.
+// expectStoredWithKey sends an append with an idempotency key, and expects it to be stored as a new batch that
+// starts at offset.
 func (e *testEnv) expectStoredWithKey(key string, a store.Append, offset int64) store.Ack {
 	e.t.Helper()
 	acks, err := e.appendWithKey(key, a)
@@ -43,7 +44,8 @@ func (e *testEnv) expectStoredWithKey(key string, a store.Append, offset int64) 
 	return acks[0]
 }
 
-// expectDuplicateWithKey appends with a key and expects the answer of the first time.
+// expectDuplicateWithKey retries an append with an idempotency key, and expects the original acknowledgement
+// (first), marked as a duplicate.
 func (e *testEnv) expectDuplicateWithKey(key string, a store.Append, first store.Ack) {
 	e.t.Helper()
 	acks, err := e.appendWithKey(key, a)
@@ -52,13 +54,15 @@ func (e *testEnv) expectDuplicateWithKey(key string, a store.Append, first store
 	}
 }
 
-// isDuplicateAckOf reports whether an answer is that to a repeat of what got the first one.
+// isDuplicateAckOf reports whether retry is marked as a duplicate, and has the same offsets, next sequence and
+// times as first.
 func isDuplicateAckOf(retry, first store.Ack) bool {
 	return retry.Duplicate && retry.BaseOffset == first.BaseOffset && retry.LastOffset == first.LastOffset && retry.NextSeq == first.NextSeq &&
 		sameTime(retry.AppendedAt, first.AppendedAt) && sameTime(retry.KeyExpiresAt, first.KeyExpiresAt)
 }
 
-// expectKeyReuseRejected expects a key to be refused, with the place of what it has stored.
+// expectKeyReuseRejected sends appends with an idempotency key that was used for a different payload. It
+// expects CodeKeyReused, with p and offset as the location of the original batch.
 func (e *testEnv) expectKeyReuseRejected(key string, p store.Partition, offset int64, appends ...store.Append) {
 	e.t.Helper()
 	_, err := e.appendWithKey(key, appends...)
@@ -67,7 +71,8 @@ func (e *testEnv) expectKeyReuseRejected(key string, p store.Partition, offset i
 	}
 }
 
-// expectKeyLookup expects what a look at a key tells.
+// expectKeyLookup looks up an idempotency key, and expects the partition and acknowledgement of the original
+// append.
 func (e *testEnv) expectKeyLookup(key string, p store.Partition, first store.Ack) {
 	e.t.Helper()
 	at, ack, err := e.Key(e.ctx, e.principal, p.Topic, key)
@@ -93,7 +98,8 @@ func (e *testEnv) setPartitionCount(topic string, partitions int) {
 	}
 }
 
-// testIdempotencyKeyDetectsRetry: a repeat is recognised wherever the first went, after trimming too.
+// testIdempotencyKeyDetectsRetry checks that a retry is detected even if it is sent to another partition, or if
+// the original records have been trimmed.
 func testIdempotencyKeyDetectsRetry(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.RequireIdempotence = true })
 	e.expectUnknownKey("a", p.Topic)
@@ -124,7 +130,8 @@ func testIdempotencyKeyDetectsRetry(e *testEnv) {
 	e.expectKeyLookup("c", q, third)
 }
 
-// testKeyScopedToPrincipalAndTopic: a key is that of a principal and a topic, and goes with the topic.
+// testKeyScopedToPrincipalAndTopic checks that each principal has its own idempotency keys in each topic, and
+// that deleting a topic deletes its keys.
 func testKeyScopedToPrincipalAndTopic(e *testEnv) {
 	p, q := e.createNamedTopic("one", 1), e.createNamedTopic("other", 1)
 	first := e.expectStoredWithKey("k", plainAppend(p, "x"), 0)
@@ -144,7 +151,7 @@ func testKeyScopedToPrincipalAndTopic(e *testEnv) {
 	e.expectStoredWithKey("k", plainAppend(p, "z"), 0)
 }
 
-// testRejectedAppendDoesNotConsumeKey: only what was stored uses a key up.
+// testRejectedAppendDoesNotConsumeKey checks that the idempotency key of a rejected append can be used again.
 func testRejectedAppendDoesNotConsumeKey(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.MaxBatchBytes = 10 })
 	_, err := e.appendWithKey("k", withExpectedOffset(1, plainAppend(p, "x")))
@@ -153,11 +160,14 @@ func testRejectedAppendDoesNotConsumeKey(e *testEnv) {
 	e.expectErrorCode("size", err, store.CodeTooLarge)
 	e.expectUnknownKey("k", p.Topic)
 	first := e.expectStoredWithKey("k", withExpectedOffset(0, plainAppend(p, "y")), 0)
-	e.expectDuplicateWithKey("k", withExpectedOffset(0, plainAppend(p, "y")), first) // whatever the condition says by now
+	// The retry is acknowledged as a duplicate, although its expected offset no longer matches the end of the
+	// log.
+	e.expectDuplicateWithKey("k", withExpectedOffset(0, plainAppend(p, "y")), first)
 	e.expectBounds(p, 0, 1)
 }
 
-// testKeyAllowingChangedPayload: senders that change what they send between tries.
+// testKeyAllowingChangedPayload checks that with [store.Key.AnyPayload], a retry is a duplicate even if the
+// sender has changed the payload between attempts.
 func testKeyAllowingChangedPayload(e *testEnv) {
 	p := e.createTopic()
 	u := store.Unit{Key: &store.Key{Text: "k", AnyPayload: true}, Appends: []store.Append{plainAppend(p, "try 1")}}
@@ -173,7 +183,8 @@ func testKeyAllowingChangedPayload(e *testEnv) {
 	e.expectValues(p, 0, "try 1")
 }
 
-// testIdempotencyKeyOfTransaction: a key is used up in every topic that the unit appends to.
+// testIdempotencyKeyOfTransaction checks that the idempotency key of an atomic write is recorded in every topic
+// that the write appends to.
 func testIdempotencyKeyOfTransaction(e *testEnv) {
 	p, q := e.createNamedTopic("two", 2), e.createNamedTopic("other", 1)
 	p1 := store.Partition{Topic: "two", Number: 1}
@@ -200,7 +211,8 @@ func testIdempotencyKeyOfTransaction(e *testEnv) {
 	e.expectKeyReuseRejected("k", q, 0, plainAppend(q, "a"), plainAppend(p, "b"))
 	e.expectKeyReuseRejected("k", p, 1, plainAppend(e.createNamedTopic("third", 1), "a"), plainAppend(p, "b"), plainAppend(p1, "c"))
 
-	// Some of it has been stored before, and some not.
+	// After one of the two topics is recreated, only the other still knows the idempotency key. The retry is
+	// then partly new, and must be rejected.
 	if err := e.DeleteTopic(e.ctx, "other"); err != nil {
 		e.t.Fatal(err)
 	}
@@ -211,7 +223,8 @@ func testIdempotencyKeyOfTransaction(e *testEnv) {
 	e.expectValues(p1, 0, "c")
 }
 
-// testConcurrentAppendsWithSameKey: many at once with one key store one record, and all hear of it.
+// testConcurrentAppendsWithSameKey checks that concurrent appends with the same idempotency key store one
+// record, and that all callers receive its offset.
 func testConcurrentAppendsWithSameKey(e *testEnv) {
 	p := e.createNamedTopic("three", 3)
 	const clients = 30
@@ -246,8 +259,8 @@ func testConcurrentAppendsWithSameKey(e *testEnv) {
 	}
 }
 
-// testIdempotencyKeyExpiry: from the first success for as long as the topic said then. Neither repeats nor a new
-// setting change that.
+// testIdempotencyKeyExpiry checks that a key expires IdempotencyMs after its append was stored. Neither retries
+// nor a later change of that setting move the expiry time.
 func testIdempotencyKeyExpiry(e *testEnv) {
 	if e.factory.Traits.RealTime {
 		e.t.Skip("the engine has a clock of its own")
@@ -277,7 +290,8 @@ func testIdempotencyKeyExpiry(e *testEnv) {
 	e.expectStoredWithKey("k", plainAppend(p, "x"), 2)
 }
 
-// testIdempotencyKeysSurviveRestart: keys survive restarts, kills and the upkeep in between, however many there are.
+// testIdempotencyKeysSurviveRestart checks that a growing set of idempotency keys survives retention passes,
+// crashes and clean restarts.
 func testIdempotencyKeysSurviveRestart(e *testEnv) {
 	if e.factory.Reopen == nil {
 		e.t.Skip("the engine cannot be restarted")
@@ -302,7 +316,8 @@ func testIdempotencyKeysSurviveRestart(e *testEnv) {
 	e.expectBounds(p, 0, 30)
 }
 
-// testIdempotencyKeyMinimumLifetime: a key can outlive the topic's setting, but is never forgotten earlier.
+// testIdempotencyKeyMinimumLifetime checks that [store.Key.AtLeast] can extend a key's lifetime beyond the
+// topic's IdempotencyMs, but cannot shorten it.
 func testIdempotencyKeyMinimumLifetime(e *testEnv) {
 	if e.factory.Traits.RealTime {
 		e.t.Skip("the engine does not take the suite's clock")

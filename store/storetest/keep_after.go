@@ -7,7 +7,9 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// testKeptLeasesAndCommitPreconditions tests the capability "positions": [store.Claim.Keep] and [store.PositionCommit.After].
+// testKeptLeasesAndCommitPreconditions tests the two features of the capability "positions". [store.Claim.Keep]
+// stops a claim from taking over the listed leases, and [store.PositionCommit.After] makes a commit conditional
+// on an offset having been completed.
 func testKeptLeasesAndCommitPreconditions(t *testing.T, f Factory) {
 	for name, test := range map[string]func(*testEnv){
 		"keep-expired":       testClaimSkipsKeptLeaseAfterExpiry,
@@ -23,7 +25,8 @@ func testKeptLeasesAndCommitPreconditions(t *testing.T, f Factory) {
 	}
 }
 
-// newClaimKeepingLease returns a claim for the consumer "c" that keeps one lease.
+// newClaimKeepingLease returns a claim for the consumer "c" that must not take over the lease with the given
+// generation.
 func newClaimKeepingLease(p store.Partition, member string, generation int64) store.Claim {
 	c := newClaim(p, "c", member)
 	c.Keep = []int64{generation}
@@ -40,14 +43,16 @@ func testClaimSkipsKeptLeaseAfterExpiry(e *testEnv) {
 	e.expectLeasedPartitions(newClaimKeepingLease(p, "b", kept.Generation), 1)
 	e.mustCommitOffsets(offsetCommit(p, "c", 3, kept.Generation))
 
-	// Keeping a lease does not renew it, so another worker can still take it over.
+	// Listing a lease in Claim.Keep does not renew it, so another worker can still take it over after it
+	// expires.
 	e.clock.Add(time.Minute)
 	e.expectLeasedPartitions(newClaimKeepingLease(p, "b", kept.Generation), 1)
 	e.expectLeasedPartitions(newClaim(p, "c", "other"), 0)
 	e.expectCommitRejected(offsetCommit(p, "c", 4, kept.Generation), store.CodeConsumerFenced, 3)
 }
 
-// testKeepingEndedLeaseHasNoEffect ends a lease by a seek, by a release, and by a new claim of its own member.
+// testKeepingEndedLeaseHasNoEffect checks that listing a lease in Claim.Keep does not block its partition once
+// the lease has been ended by a seek, a release, or a new claim of its own member.
 func testKeepingEndedLeaseHasNoEffect(e *testEnv) {
 	w := e.newConsumerFixture(10)
 	w.seek(2)
@@ -66,7 +71,9 @@ func testCommitRequiresPrerequisiteOffset(e *testEnv) {
 	w := e.newConsumerFixture(10)
 	e.expectCommitRejected(withPrerequisiteOffset(w.newCommit(1, ""), 0), store.CodeConsumerFenced, 0)
 	e.mustCommitOffsets(w.newCommit(2, "4-5"))
-	for _, unfinished := range []int64{2, 3, 6, 8, 1000} { // it does not count that the commit itself would finish the offset
+	// The prerequisite offset must have been completed by an earlier commit. It is not enough that this commit
+	// would complete it.
+	for _, unfinished := range []int64{2, 3, 6, 8, 1000} {
 		e.expectCommitRejected(withPrerequisiteOffset(w.newCommit(7, "8"), unfinished), store.CodeConsumerFenced, 2)
 	}
 	w.expectProgress(2, "4-5", 6)

@@ -17,39 +17,41 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// Linearizability: there must be one order of all units and reads of a partition, each between
-// its call and its answer, in which the contract gives every answer that was given (Herlihy and
-// Wing; the checker is porcupine). Some callers give up early: what they asked for may take
-// effect at any time after, or never.
+// This file tests linearizability (Herlihy and Wing) with the porcupine checker. The concurrent writes and
+// reads of a partition must have a sequential order that explains every response, with each operation taking
+// effect between its call and its return. Some writes are cancelled early, and may take effect at any later
+// time or never.
 
 const (
 	linearizabilityProducers = 3
 	linearizabilityKeys      = 3
 )
 
-// partitionModel is a partition as the contract has it.
+// partitionModel is the state of a partition in the sequential specification that the linearizability checker
+// uses.
 type partitionModel struct {
-	log       string // the values, each with a space after it
+	log       string // all record values, each followed by a space
 	next      int64
 	producers [linearizabilityProducers]sequence.State
 	keys      [linearizabilityKeys]idempotencyKeyEntry
-	committed int64 // position of the consumer
-	ranges    bool  // Traits.Ranges
+	committed int64 // the consumer's committed offset
+	ranges    bool  // whether the engine ignores batch boundaries in retries; see Traits.Ranges
 }
 
-// idempotencyKeyEntry is what was stored with a key.
+// idempotencyKeyEntry holds the payload and offset of the append that first used an idempotency key.
 type idempotencyKeyEntry struct {
 	payload string
 	offset  int64
 }
 
-// operationInput is an append, or a read of everything, or a look at the consumer.
+// operationInput describes one client operation: a query of the committed offset if readsPosition is set, an
+// append if values is set, and otherwise a read of the whole log.
 type operationInput struct {
 	values        []string
-	keyed         bool // n is the number of a key, else of a producer
+	keyed         bool // whether the field index selects an idempotency key instead of a producer
 	index         int
 	attempt       sequence.Attempt
-	position      int64 // that is committed with the append, 0 for none
+	position      int64 // consumer offset to commit with the append, or 0 for none
 	readsPosition bool
 }
 
@@ -59,7 +61,7 @@ type operationOutput struct {
 	offset         int64
 	log            string
 	committed      int64
-	outcomeUnknown bool // the caller gave up: nobody knows what became of it
+	outcomeUnknown bool // the call was cancelled, so the write may or may not be stored
 }
 
 func newLinearizabilityModel(t Traits) porcupine.Model {
@@ -86,7 +88,7 @@ func newLinearizabilityModel(t Traits) porcupine.Model {
 	return model.ToModel()
 }
 
-// applyOperation gives what must be said, and the state after it.
+// applyOperation returns the response that a correct engine gives to an operation, and the model's next state.
 func (s partitionModel) applyOperation(in operationInput) (operationOutput, partitionModel) {
 	switch {
 	case in.readsPosition:
@@ -124,7 +126,8 @@ func (s partitionModel) applyOperation(in operationInput) (operationOutput, part
 	return out, s
 }
 
-// checkSequence gives the answer of the append rule, unless that is to store the batch.
+// checkSequence applies the epoch and sequence checks to an append. For a duplicate or rejected batch, it
+// returns the response and true. It returns false if the batch should be stored.
 func (s partitionModel) checkSequence(in operationInput) (operationOutput, bool) {
 	state := s.producers[in.index]
 	v := sequence.Check(&state, in.attempt)
@@ -154,17 +157,20 @@ func testLinearizability(t *testing.T, f Factory) {
 	}
 }
 
-// linearizabilityRun is what the clients of a history have in common.
+// linearizabilityRun holds the partition, producer IDs and lease that the concurrent clients of one test run
+// share.
 type linearizabilityRun struct {
 	*testEnv
-	p                   store.Partition
-	pids                [linearizabilityProducers]int64
-	useKeysAndConsumers bool  // there are keys and consumers, and their offsets are known
-	generation          int64 // under which all commit
+	p    store.Partition
+	pids [linearizabilityProducers]int64
+	// useKeysAndConsumers is set if the engine supports idempotency keys and consumers, and its transactions
+	// leave no gaps in the offsets.
+	useKeysAndConsumers bool
+	generation          int64 // lease generation that all clients use for offset commits
 }
 
-// recordConcurrentHistory lets several clients append, as the same producers and with the same keys, commit, and
-// read.
+// recordConcurrentHistory runs concurrent clients that append, commit offsets and read, sharing the same
+// producer IDs and idempotency keys. It returns their operations for the linearizability checker.
 func (e *testEnv) recordConcurrentHistory(p store.Partition) []porcupine.Operation {
 	e.t.Helper()
 	const clients, steps = 5, 14
@@ -207,8 +213,8 @@ func (e *testEnv) recordConcurrentHistory(p store.Partition) []porcupine.Operati
 	return history
 }
 
-// randomOperation picks an operation; the sequences and positions are such that every kind of answer comes
-// up.
+// randomOperation picks a client's next operation. Sequences and offsets come from small ranges, so that
+// successes, duplicates and every kind of rejection occur.
 func (r *linearizabilityRun) randomOperation(random *rand.Rand) (operationInput, store.Unit) {
 	if random.IntN(4) == 0 {
 		return operationInput{readsPosition: r.useKeysAndConsumers && random.IntN(2) == 0}, store.Unit{}
@@ -220,7 +226,7 @@ func (r *linearizabilityRun) randomOperation(random *rand.Rand) (operationInput,
 		epoch, base = -1, -1
 	}
 	b := Batch(fmt.Sprintf("%d.%d.%d.%d", in.index, epoch, base, random.IntN(10)/9), count)
-	in.values, _ = Values(b.Bytes) // just encoded
+	in.values, _ = Values(b.Bytes) // decoding a freshly encoded batch cannot fail
 	u := store.Unit{Appends: []store.Append{{Partition: r.p, Batch: b}}}
 	if !in.keyed {
 		u.Appends[0] = sequencedBatchAppend(r.p, r.pids[in.index], epoch, base, b)
@@ -235,7 +241,8 @@ func (r *linearizabilityRun) randomOperation(random *rand.Rand) (operationInput,
 	return in, u
 }
 
-// executeOperation does what was drawn, an append perhaps with a caller who soon gives up.
+// executeOperation runs an operation against the engine. If cancelEarly is set, an append races with the
+// cancellation of its context.
 func (r *linearizabilityRun) executeOperation(in operationInput, u store.Unit, cancelEarly bool) operationOutput {
 	switch {
 	case in.readsPosition:

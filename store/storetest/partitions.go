@@ -13,7 +13,7 @@ func testBatchHeaders(t *testing.T, f Factory) {
 	t.Run("bounds", func(t *testing.T) { testBatchHeadersAtLogBounds(newTestEnv(t, f)) })
 }
 
-// readBatchHeaders gives headers from an offset on.
+// readBatchHeaders returns up to limit batch headers, starting with the batch that contains offset.
 func (e *testEnv) readBatchHeaders(p store.Partition, offset int64, limit int) []store.BatchHeader {
 	e.t.Helper()
 	h, err := e.Headers(e.ctx, p, offset, limit)
@@ -59,7 +59,7 @@ func testBatchHeaderFields(e *testEnv) {
 
 func testBatchHeaderPagination(e *testEnv) {
 	p := e.createTopic()
-	e.appendMixedSizeBatches(p) // 1, 3, 1, 5, 2
+	e.appendMixedSizeBatches(p) // appends batches of 1, 3, 1, 5 and 2 records
 	want := []int64{0, 1, 4, 5, 10}
 	for limit := 1; limit <= 6; limit++ {
 		var got []int64
@@ -135,7 +135,8 @@ func testSegments(t *testing.T, f Factory) {
 	}
 }
 
-// expectSegments expects segments that begin at the offsets, hang together and add up.
+// expectSegments checks that the partition's segments start at baseOffsets, are contiguous, and add up to the
+// partition's size.
 func (e *testEnv) expectSegments(p store.Partition, baseOffsets ...int64) store.PartitionInfo {
 	e.t.Helper()
 	i := e.partitionInfo(p)
@@ -183,14 +184,15 @@ func testManualSegmentRoll(e *testEnv) {
 	}
 }
 
-// testSegmentRollBySize: the batch that would make a segment too large begins the next one.
+// testSegmentRollBySize checks that a batch that would take the active segment over SegmentBytes starts a new
+// segment.
 func testSegmentRollBySize(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.SegmentBytes = store.MinSegmentBytes })
 	pid := e.newProducerID()
 	for i := range int64(40) {
 		e.expectStored(sequencedAppend(p, pid, 0, 2*i, 2), 2*i)
 	}
-	e.expectStored(plainAppend(p, string(make([]byte, 3000))), 80) // larger than a segment
+	e.expectStored(plainAppend(p, string(make([]byte, 3000))), 80) // this batch alone exceeds SegmentBytes
 	e.expectStored(plainAppend(p, "x"), 81)
 	i := e.partitionInfo(p)
 	if n := len(i.Segments); n < 4 || i.Segments[n-1].BaseOffset != 81 || i.Segments[n-2].BaseOffset != 80 {
@@ -251,7 +253,8 @@ func testRetention(t *testing.T, f Factory) {
 	}
 }
 
-// testRetentionBySize: whole segments go while what is left is still enough.
+// testRetentionBySize checks that retention deletes the oldest segments, but only while the remaining segments
+// still hold at least RetentionBytes.
 func testRetentionBySize(e *testEnv) {
 	p := e.createTopic()
 	for i := range int64(5) {
@@ -294,7 +297,7 @@ func testRetentionByAge(e *testEnv) {
 		e.rollSegment(p)
 		e.clock.Add(5 * time.Second)
 	}
-	e.expectStored(plainAppend(p, "new"), 3) // ages: 15 s, 10 s, 5 s, 0
+	e.expectStored(plainAppend(p, "new"), 3) // the four records are now 15 s, 10 s, 5 s and 0 s old
 	e.applyRetention()
 	e.expectBounds(p, 1, 4)
 	e.clock.Add(time.Millisecond)
@@ -308,7 +311,8 @@ func testRetentionByAge(e *testEnv) {
 	e.expectValues(p, 4, "newer")
 }
 
-// testRetentionKeepsProducerState: producers outlive their records (D5).
+// testRetentionKeepsProducerState checks that a producer's state is kept after retention has deleted all its
+// records.
 func testRetentionKeepsProducerState(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.RetentionBytes = 0 })
 	pid := e.newProducerID()

@@ -7,7 +7,7 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-const msPerSecond = 1000 // milliseconds
+const msPerSecond = 1000
 
 func testProducerExpiry(t *testing.T, f Factory) {
 	t.Run("by-hand", func(t *testing.T) { testManualProducerExpiry(newTestEnv(t, f)) })
@@ -25,7 +25,9 @@ func testProducerExpiry(t *testing.T, f Factory) {
 
 func (e *testEnv) expectNoProducerState(p store.Partition, pid int64) {
 	e.t.Helper()
-	if i := e.partitionInfo(p); i.Producers != 0 { // the first to look since the expiry
+	// Query the producer count first: it must exclude an expired producer even if no earlier call has made the
+	// engine notice the expiry.
+	if i := e.partitionInfo(p); i.Producers != 0 {
 		e.t.Fatalf("%d producers, want none", i.Producers)
 	}
 	_, err := e.PartitionProducer(e.ctx, p, pid)
@@ -74,13 +76,14 @@ func testIdleProducerExpires(e *testEnv) {
 	}
 	e.expectStored(sequencedAppend(p, pid, 1, 0, 1), 2)
 
-	// Nobody looks between the expiry and the next append.
+	// An append must detect the producer's expiry even if no query has noticed it first.
 	e.clock.Add(time.Hour)
 	e.expectProducerExpired(sequencedAppend(p, pid, 1, 1, 1), 0, 1)
 	e.expectNoProducerState(p, pid)
 }
 
-// testOnlyStoredBatchesPostponeExpiry: a batch puts the expiry off, a duplicate or a refusal does not.
+// testOnlyStoredBatchesPostponeExpiry checks that a stored batch postpones a producer's expiry, while a
+// duplicate or a rejected batch does not.
 func testOnlyStoredBatchesPostponeExpiry(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.ProducerExpiryMs = 10 * msPerSecond })
 	pid := e.newProducerID()
@@ -94,7 +97,8 @@ func testOnlyStoredBatchesPostponeExpiry(e *testEnv) {
 	e.expectProducerExpired(sequencedAppend(p, pid, 0, 3, 1), 2, 0)
 }
 
-// testExpiryWithClockSetBack: arrival times never go back, and what has expired stays so.
+// testExpiryWithClockSetBack checks that when the clock moves backwards, append times do not decrease and
+// expired producers stay expired.
 func testExpiryWithClockSetBack(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.ProducerExpiryMs = 10 * msPerSecond })
 	pid, other := e.newProducerID(), e.newProducerID()
@@ -113,7 +117,8 @@ func testExpiryWithClockSetBack(e *testEnv) {
 	e.producerState(p, other)
 }
 
-// testProducerExpiryConfigChange: a new expiry time counts from the last batch, and revives nobody.
+// testProducerExpiryConfigChange checks that a changed ProducerExpiryMs is measured from each producer's last
+// batch, and does not revive expired producers.
 func testProducerExpiryConfigChange(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.ProducerExpiryMs = 10 * msPerSecond })
 	pid, other := e.newProducerID(), e.newProducerID()
@@ -142,7 +147,8 @@ func testProducerExpiryConfigChange(e *testEnv) {
 	e.expectProducerExpired(sequencedAppend(p, other, 0, 1, 1), 0, 0)
 }
 
-// testLeastRecentProducerEvicted: beyond MaxProducers the one that was quiet for longest goes.
+// testLeastRecentProducerEvicted checks that a partition with more than MaxProducers producers evicts the one
+// that has been idle longest.
 func testLeastRecentProducerEvicted(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.MaxProducers = 2 })
 	a, b, c := e.newProducerID(), e.newProducerID(), e.newProducerID()
@@ -153,7 +159,8 @@ func testLeastRecentProducerEvicted(e *testEnv) {
 	e.expectStored(sequencedAppend(p, a, 0, 1, 1), 2)
 	e.clock.Add(time.Second)
 	e.expectStored(sequencedAppend(p, c, 0, 0, 1), 3)
-	e.expectDuplicate(sequencedAppend(p, b, 0, 0, 1), 1) // an append makes no room
+	// Producer b still has its state, because producers are evicted by the retention pass, not by appends.
+	e.expectDuplicate(sequencedAppend(p, b, 0, 0, 1), 1)
 	e.applyRetention()
 	e.expectProducerExpired(sequencedAppend(p, b, 0, 1, 1), 0, 0)
 	e.expectStored(sequencedAppend(p, a, 0, 2, 1), 4)

@@ -10,8 +10,8 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// readAllValues reads values from an offset up to the high watermark, several records at a
-// time. It fails when there is a gap, or when a batch is not what its header says.
+// readAllValues reads the record values from offset up to the high watermark, in small pages. It returns an
+// error if the offsets have a gap, or if a batch does not match its header.
 func readAllValues(ctx context.Context, s store.Engine, p store.Partition, offset int64, traits Traits) ([]string, error) {
 	var out []string
 	var buffer []byte
@@ -35,7 +35,8 @@ func readAllValues(ctx context.Context, s store.Engine, p store.Partition, offse
 	}
 }
 
-// decodeValuesFromOffset gives the values of what was read from an offset on, and where to go on.
+// decodeValuesFromOffset validates the batches of a read result. It returns the record values at or after
+// offset, and the next offset to read.
 func decodeValuesFromOffset(r store.Records, offset int64, traits Traits) ([]string, int64, error) {
 	var out []string
 	for i, b := range r.Batches {
@@ -58,7 +59,8 @@ func decodeValuesFromOffset(r store.Records, offset int64, traits Traits) ([]str
 	return out, offset, nil
 }
 
-// checkBatch holds a batch against its header.
+// checkBatch verifies a batch against the record count, size and checksum in its header. With [Traits.Records],
+// size and checksum are not compared.
 func checkBatch(b store.StoredBatch, traits Traits) error {
 	if err := batch.Verify(b.Bytes, b.Count()); err != nil {
 		return fmt.Errorf("batch at %d: %w", b.BaseOffset, err)
@@ -72,7 +74,7 @@ func checkBatch(b store.StoredBatch, traits Traits) error {
 	return nil
 }
 
-// expectValues expects the values from an offset on.
+// expectValues expects the partition to hold exactly the given record values from offset to its end.
 func (e *testEnv) expectValues(p store.Partition, offset int64, want ...string) {
 	e.t.Helper()
 	got, err := readAllValues(e.ctx, e, p, offset, e.factory.Traits)
@@ -81,7 +83,7 @@ func (e *testEnv) expectValues(p store.Partition, offset int64, want ...string) 
 	}
 }
 
-// mustRead reads, and gives the values from the offset on.
+// mustRead performs one read, and returns the record values from r.Offset onwards together with the raw result.
 func (e *testEnv) mustRead(r store.Read) ([]string, store.Records) {
 	e.t.Helper()
 	out, err := e.Read(e.ctx, r)

@@ -27,7 +27,8 @@ func testReadEmptyPartition(e *testEnv) {
 	}
 }
 
-// appendMixedSizeBatches stores batches of 1, 3, 1, 5 and 2 records and gives all values.
+// appendMixedSizeBatches appends batches of 1, 3, 1, 5 and 2 records to an empty partition, and returns the
+// twelve record values.
 func (e *testEnv) appendMixedSizeBatches(p store.Partition) []string {
 	e.t.Helper()
 	pid := e.newProducerID()
@@ -73,7 +74,7 @@ func testReadOutOfRange(e *testEnv) {
 	}
 	expect(13, store.CodeOffsetOutOfRange, 0)
 	expect(1<<40, store.CodeOffsetOutOfRange, 0)
-	e.mustTrim(p, 6, 6) // in the middle of a batch
+	e.mustTrim(p, 6, 6) // offset 6 is in the middle of a batch
 	expect(5, store.CodeRecordsTrimmed, 6)
 	expect(0, store.CodeRecordsTrimmed, 6)
 	expect(13, store.CodeOffsetOutOfRange, 6)
@@ -84,7 +85,8 @@ func testReadOutOfRange(e *testEnv) {
 	e.expectValues(p, 12)
 }
 
-// testReadLimits: the bounds of a read are kept to the batch, and one batch always comes.
+// testReadLimits checks that a read applies MaxRecords and MaxBytes at batch granularity, and returns at least
+// one batch however low the limits are.
 func testReadLimits(e *testEnv) {
 	p := e.createTopic()
 	all := e.appendMixedSizeBatches(p)
@@ -110,7 +112,8 @@ func testReadLimits(e *testEnv) {
 	}
 }
 
-// testReadReturnsCopy: what was read belongs to the caller.
+// testReadReturnsCopy checks that a caller can overwrite the bytes returned by Read without changing the stored
+// records.
 func testReadReturnsCopy(e *testEnv) {
 	p := e.createTopic()
 	e.expectStored(plainAppend(p, "first"), 0)
@@ -158,7 +161,8 @@ func testWaitForRecords(t *testing.T, f Factory) {
 	})
 }
 
-// runDuringWaitForRecords waits at an offset, does something when the wait has begun, and gives its outcome.
+// runDuringWaitForRecords starts the engine's Wait at offset in a goroutine, runs action while Wait is blocked,
+// and returns Wait's result.
 func (e *testEnv) runDuringWaitForRecords(p store.Partition, offset int64, action func()) error {
 	e.t.Helper()
 	done := make(chan error, 1)
@@ -166,7 +170,8 @@ func (e *testEnv) runDuringWaitForRecords(p store.Partition, offset int64, actio
 	select {
 	case err := <-done:
 		e.t.Fatalf("the wait ended at once: %v", err)
-	case <-time.After(20 * time.Millisecond): // nothing tells that a wait has begun
+	case <-time.After(20 * time.Millisecond):
+		// The engine does not signal that Wait has blocked, so assume that it has after a short delay.
 	}
 	action()
 	select {

@@ -25,8 +25,8 @@ func testRestart(t *testing.T, f Factory) {
 	}
 }
 
-// dumpEngineState writes down everything that a client can see, but for counters, which begin
-// anew, and for snapshots, which come and go with restarts.
+// dumpEngineState formats the engine's topics, partitions, records and producers, for comparison across a
+// restart. It omits counters and snapshots, which a restart may change.
 func (e *testEnv) dumpEngineState() string {
 	e.t.Helper()
 	var out strings.Builder
@@ -55,7 +55,7 @@ func (e *testEnv) dumpEngineState() string {
 func (e *testEnv) dumpPartitionState(out *strings.Builder, p store.Partition) {
 	e.t.Helper()
 	i := e.partitionInfo(p)
-	i.OpenedMs, i.FirstArrivalSinceOpenMs = 0, 0 // each run has its own
+	i.OpenedMs, i.FirstArrivalSinceOpenMs = 0, 0 // these two timestamps are reset by every restart
 	fmt.Fprintf(out, "%v: %+v, %d bytes, %d producers\n", p, i.Bounds, i.Bytes, i.Producers)
 	for _, s := range i.Segments {
 		fmt.Fprintf(out, "  segment %d to %d, %d bytes in %d batches, since %d\n", s.BaseOffset, s.NextOffset, s.Bytes, s.Batches, s.CreatedAt.UnixMilli())
@@ -81,19 +81,22 @@ func (e *testEnv) dumpPartitionState(out *strings.Builder, p store.Partition) {
 	}
 }
 
-// formatProducerState writes down by what a partition judges a producer.
+// formatProducerState formats the parts of a producer's state that the sequence check uses: epoch, sequences,
+// last offset and recent batches.
 func formatProducerState(s *store.ProducerState) string {
 	return fmt.Sprintf("epoch %d, sequences %d to %d, offset %d, recent %+v", s.Epoch, s.FirstSeq, s.LastSeq(), s.LastOffset, s.Recent)
 }
 
-// sameProducerState compares two states, whatever precision the way to the engine gives to times.
+// sameProducerState reports whether two producer states are equal. Times are compared in milliseconds, because
+// access over HTTP may lose precision.
 func sameProducerState(a, b *store.ProducerState) bool {
 	return a.Partition == b.Partition && a.ID == b.ID && formatProducerState(a) == formatProducerState(b) &&
 		sameTime(a.LastTimestamp, b.LastTimestamp) && sameTime(a.ExpiresAt, b.ExpiresAt)
 }
 
-// populateForRestartTest brings about something of everything and gives appends with the answers that
-// they must get from now on.
+// populateForRestartTest fills the engine with varied state, such as live and expired producers, snapshots,
+// trimmed records and a deleted topic. The returned function checks that retries and invalid appends still get
+// the responses that this state requires.
 func (e *testEnv) populateForRestartTest() (check func()) {
 	e.t.Helper()
 	p := e.createNamedTopic("filled", 3, func(c *store.Config) { c.SegmentBytes = store.MinSegmentBytes })
@@ -181,7 +184,8 @@ func testStateSurvivesRestart(e *testEnv, kill bool) {
 	}
 }
 
-// testProducerIDsNotReusedAfterRestart: an id is never given out twice, and those that were stay issued.
+// testProducerIDsNotReusedAfterRestart checks that producer IDs keep increasing across restarts, and that IDs
+// issued before a restart stay valid.
 func testProducerIDsNotReusedAfterRestart(e *testEnv, kill bool) {
 	p := e.createTopic()
 	last := int64(-1)
@@ -215,7 +219,8 @@ func testRestartWithEmptyLog(e *testEnv, kill bool) {
 	e.expectValues(p, 1, "y")
 }
 
-// testRepeatedRestarts: sequences and offsets go on, each batch sent once more after a restart.
+// testRepeatedRestarts checks that sequences and offsets continue across many restarts, and that batches
+// retried after a restart are detected as duplicates.
 func testRepeatedRestarts(e *testEnv, kill bool) {
 	p := e.createTopic(func(c *store.Config) { c.SegmentBytes = store.MinSegmentBytes })
 	pid := e.newProducerID()

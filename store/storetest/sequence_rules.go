@@ -9,8 +9,8 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// testSequenceRules goes through the rule's table: each row in a topic of its own, and
-// after each refusal everything must be as before.
+// testSequenceRules tests the epoch and sequence checks for idempotent producers, as listed in package
+// sequence. Each case gets its own topic and producer ID.
 func testSequenceRules(t *testing.T, f Factory) {
 	rows := []struct {
 		name string
@@ -37,7 +37,8 @@ func testSequenceRules(t *testing.T, f Factory) {
 	}
 }
 
-// expectStateUnchanged runs what is to be refused and expects that log and state stay as they were.
+// expectStateUnchanged runs action, and fails the test if the producer's state or the partition's bounds or
+// size have changed.
 func (e *testEnv) expectStateUnchanged(p store.Partition, pid int64, action func()) {
 	e.t.Helper()
 	bounds, before := e.partitionInfo(p), e.producerState(p, pid)
@@ -93,9 +94,9 @@ func testSequenceOverlapRejected(e *testEnv, p store.Partition, pid int64) {
 	e.expectStored(sequencedAppend(p, pid, 0, 6, 1), 6)
 	e.expectStateUnchanged(p, pid, func() {
 		for _, r := range [][2]int64{
-			{6, 2}, {0, 8}, {5, 3}, // across the next sequence
-			{0, 1}, {1, 1}, {2, 3}, {3, 3}, // a part of a batch
-			{0, 6}, {2, 5}, {0, 7}, {1, 2}, // several, or parts of them
+			{6, 2}, {0, 8}, {5, 3}, // ranges with both stored and new sequences
+			{0, 1}, {1, 1}, {2, 3}, {3, 3}, // ranges that cover only part of a stored batch
+			{0, 6}, {2, 5}, {0, 7}, {1, 2}, // ranges that span several stored batches
 		} {
 			e.expectSequenceOverlap(sequencedAppend(p, pid, 0, r[0], int(r[1])), 7)
 		}
@@ -135,10 +136,14 @@ func testNewEpochFencesOldEpochs(e *testEnv, p store.Partition, pid int64) {
 func testEpochCheckedBeforeSequence(e *testEnv, p store.Partition, pid int64) {
 	e.expectStored(sequencedAppend(p, pid, 2, 0, 2), 0)
 	e.expectStateUnchanged(p, pid, func() {
-		e.expectFenced(sequencedAppend(p, pid, 1, 100, 1), 2)                                 // a gap as well
-		e.expectFenced(sequencedAppend(p, pid, 1, 1, 5), 2)                                   // an overlap as well
-		e.expectFenced(sequencedBatchAppend(p, pid, 1, 0, Batch("other", 2)), 2)              // reused as well
-		e.expectOutOfOrder(sequencedAppend(p, pid, 3, 2, 1), 0, new(int64(1)), new(int64(2))) // in order for the old epoch
+		// A stale epoch takes precedence over a sequence gap.
+		e.expectFenced(sequencedAppend(p, pid, 1, 100, 1), 2)
+		// A stale epoch takes precedence over a sequence overlap.
+		e.expectFenced(sequencedAppend(p, pid, 1, 1, 5), 2)
+		// A stale epoch takes precedence over a reused sequence.
+		e.expectFenced(sequencedBatchAppend(p, pid, 1, 0, Batch("other", 2)), 2)
+		// A new epoch must restart at sequence 0, and cannot continue the old epoch's sequence.
+		e.expectOutOfOrder(sequencedAppend(p, pid, 3, 2, 1), 0, new(int64(1)), new(int64(2)))
 	})
 }
 
@@ -187,7 +192,7 @@ func testSequencesPerProducerAndPartition(e *testEnv, p store.Partition, pid int
 
 func testPlainAppendsNotDeduplicated(e *testEnv, p store.Partition, pid int64) {
 	e.expectStored(plainAppend(p, "a", "b"), 0)
-	e.expectStored(plainAppend(p, "a", "b"), 2) // nobody can tell that it is a retry
+	e.expectStored(plainAppend(p, "a", "b"), 2) // without a producer ID, a retry is stored again
 	e.expectStored(sequencedAppend(p, pid, 0, 0, 1), 4)
 	e.expectStored(plainAppend(p, "c"), 5)
 	e.expectStored(sequencedAppend(p, pid, 0, 1, 1), 6)

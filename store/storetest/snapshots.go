@@ -16,7 +16,8 @@ func testSnapshots(t *testing.T, f Factory) {
 	t.Run("expiry-at-the-cut", func(t *testing.T) { testSnapshotValidAfterExpiryAndTrim(newTestEnv(t, f)) })
 }
 
-// takeSnapshot takes a snapshot of one partition.
+// takeSnapshot takes a snapshot of one partition's producer state. It skips the test if the engine does not
+// support snapshots.
 func (e *testEnv) takeSnapshot(p store.Partition) store.Snapshot {
 	e.t.Helper()
 	e.skipUnlessSupported("snapshots")
@@ -37,7 +38,8 @@ func (e *testEnv) listSnapshots(f store.SnapshotFilter) []store.Snapshot {
 	return got
 }
 
-// verifySnapshots verifies each snapshot that is listed for a partition, if the engine has any.
+// verifySnapshots checks each of a partition's producer snapshots against the log. It does nothing if the
+// engine does not support snapshots.
 func (e *testEnv) verifySnapshots(p store.Partition) {
 	e.t.Helper()
 	if !e.hasCapability("snapshots") {
@@ -71,7 +73,7 @@ func testTakeSnapshot(e *testEnv) {
 	}
 	e.clock.Add(time.Second)
 	e.expireProducer(p, other)
-	second := e.takeSnapshot(p) // in place of the first
+	second := e.takeSnapshot(p) // replaces the first snapshot, which has the same offset
 	if second.Offset != 4 || second.Producers != 1 {
 		e.t.Errorf("snapshot %+v", second)
 	}
@@ -125,7 +127,8 @@ func testSnapshotFilter(e *testEnv) {
 	e.expectErrorCode("snapshot of no partition", err, store.CodeUnknownPartition)
 }
 
-// testSnapshotProducerStates: the states as they were, tombstones left out, by id.
+// testSnapshotProducerStates checks that a snapshot lists the producer states as of when it was taken, in ID
+// order and without expired producers.
 func testSnapshotProducerStates(e *testEnv) {
 	p := e.createTopic()
 	a, b, c := e.newProducerID(), e.newProducerID(), e.newProducerID()
@@ -179,8 +182,8 @@ func testDeleteSnapshot(e *testEnv) {
 	e.expectDuplicate(sequencedAppend(p, pid, 0, 0, 1), 0)
 }
 
-// testSnapshotsMatchLog: what the log gives is what the snapshot holds, after traffic, trims
-// and expiries, also when older snapshots are gone.
+// testSnapshotsMatchLog checks that each snapshot equals the producer state rebuilt from the log, after
+// appends, trims and producer expiries, and after older snapshots are deleted.
 func testSnapshotsMatchLog(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.SegmentBytes = store.MinSegmentBytes })
 	var pids []int64
@@ -227,8 +230,8 @@ func testSnapshotsMatchLog(e *testEnv) {
 	e.verifySnapshots(p)
 }
 
-// testSnapshotValidAfterExpiryAndTrim: a producer expires right after the snapshot at which the log is
-// then cut. The snapshot must go on matching what is left of the log.
+// testSnapshotValidAfterExpiryAndTrim takes a snapshot, expires a producer, and then trims the log up to the
+// snapshot's offset. The snapshot must still verify against the remaining log.
 func testSnapshotValidAfterExpiryAndTrim(e *testEnv) {
 	p := e.createTopic()
 	gone, quiet := e.newProducerID(), e.newProducerID()

@@ -7,9 +7,9 @@ import (
 	"syscall"
 )
 
-// InMemory makes the temporary directories of tests lie in memory, where a sync takes no time. They
-// stay on the disk if TMPDIR is set, for a benchmark, and if there is little room or no program may
-// run there, as in containers.
+// InMemory points TMPDIR at /dev/shm, so that the tests' temporary directories are in memory, where fsync is
+// instant. It does nothing if TMPDIR is already set, if benchmarks are being run, or if /dev/shm has less than
+// 2 GiB free or is mounted noexec, as is common in containers.
 func InMemory() {
 	const variable, tmpfsDir, minFreeBytes, noExec = "TMPDIR", "/dev/shm", 2 << 30, 8
 	benchmark := slices.ContainsFunc(os.Args, func(arg string) bool { return strings.HasPrefix(arg, "-test.bench") })

@@ -2,5 +2,5 @@
 
 package storetest
 
-// InMemory does nothing: only Linux has a folder in memory.
+// InMemory does nothing on this system. On Linux, it moves the tests' temporary directories to /dev/shm.
 func InMemory() {}

@@ -10,23 +10,25 @@ import (
 	"path/filepath"
 )
 
-// Disk is what lies on a disk at some point of a record: what has been synced, and what has
-// been written since. The zero value is empty.
+// Disk replays recorded file system events to model a disk's contents. It keeps synced data apart from unsynced
+// writes, so that [Disk.Cut] can simulate a power loss. The zero value is an empty disk.
 type Disk struct {
 	entries map[string]*dirEntry
-	pending []unsyncedWrite // that are not synced
+	pending []unsyncedWrite // writes and truncations that have not been synced yet
 }
 
-// dirEntry is a name of a file. It may be there or not if it has not been synced since it was made
-// or removed.
+// dirEntry is a directory entry on the simulated disk. Until its directory is synced, a power loss may undo the
+// entry's creation or removal.
 type dirEntry struct {
 	file            *fileContents
 	removed, synced bool
 }
 
-// fileContents is what a file holds.
+// fileContents holds the data of a file on the simulated disk.
 type fileContents struct {
-	pages map[int64][]byte // never changed; one that is not there holds zeros
+	// pages maps page numbers to their data, and a missing page reads as zeros. Pages are replaced rather than
+	// modified, so copies of a file can share them.
+	pages map[int64][]byte
 	size  int64
 }
 
@@ -40,7 +42,7 @@ const (
 	sectorSize = 512
 )
 
-// Apply goes on by an event.
+// Apply updates the simulated disk with the next recorded event.
 func (d *Disk) Apply(e Event) {
 	switch e.Kind {
 	case Create:
@@ -74,8 +76,8 @@ func (d *Disk) Apply(e Event) {
 	}
 }
 
-// Cut writes to a directory what is left if power fails now: all that was synced, and of each
-// write since then all, nothing, or some sectors.
+// Cut simulates a power loss, and writes the surviving files to dir. All synced data survives. Each unsynced
+// write is randomly kept, lost or torn at sector granularity.
 func (d *Disk) Cut(dir string, r *rand.Rand) error {
 	files := map[*fileContents]*fileContents{}
 	for _, n := range d.entries {
@@ -95,7 +97,8 @@ func (d *Disk) Cut(dir string, r *rand.Rand) error {
 	return err
 }
 
-// applyDropOrTearWrite lets a write reach the disk, or not, or in part.
+// applyDropOrTearWrite simulates the effect of a power loss on an unsynced write: it randomly applies all of
+// the write, none of it, or only some sectors.
 func (f *fileContents) applyDropOrTearWrite(e *Event, r *rand.Rand) {
 	switch r.IntN(4) {
 	case 0:

@@ -1,13 +1,12 @@
-// Package faultfs is a file system for tests: it shows a directory, and does to it what
-// disks do. Writes fail or come short, fsync fails or takes its time, reads fail, the disk
-// is full; and everything that is written can be recorded, with the places where it was
-// synced, so that a test can make out what loss of power would leave.
+// Package faultfs is a fault-injecting file system for tests. It passes operations through to a backing
+// directory, and can simulate failed or short writes, a failed or slow fsync, read errors and a full disk. It
+// can also record all writes and syncs, from which [Disk] computes what would survive a power loss. Start
+// reading at [New] in faultfs.go and [Fault] in faults.go.
 //
-// It is a FUSE file system, so the program under test runs as it is. It is served by a
-// process of its own, the test binary started again: a process that maps a file of a file
-// system which it serves itself stops for ever when its garbage collector waits for the
-// page fault, and the page fault for the server. So TestMain of a package that uses it
-// must begin with [Serve].
+// The file system uses FUSE, so the program under test runs unmodified. The FUSE server is a child process that
+// runs the test binary again, so the TestMain of a package that uses faultfs must call [Serve] first. A single
+// process would deadlock on a memory-mapped file: the garbage collector waits for the page fault, and the page
+// fault waits for the FUSE server, which the collector has paused.
 //
-// What is synced here is not synced below: only the record counts.
+// An fsync is only recorded. The backing directory is never synced.
 package faultfs

@@ -16,9 +16,9 @@ import (
 	"time"
 )
 
-// FS is a mounted file system.
+// FS is a mounted fault-injecting file system.
 type FS struct {
-	// Dir is where it is mounted, Below the directory that it shows.
+	// Dir is the mount point, and Below is the backing directory that holds the files.
 	Dir, Below string
 
 	tb     testing.TB
@@ -27,8 +27,8 @@ type FS struct {
 	stderr *tailBuffer
 }
 
-// New mounts one that shows an empty directory, until the test ends. Where that is not
-// possible the test is skipped, unless it runs in CI (the environment variable CI is set).
+// New mounts an empty file system, and unmounts it when the test ends. If FUSE is unavailable, the test is
+// skipped, or fails if the environment variable CI is set.
 func New(tb testing.TB) *FS {
 	tb.Helper()
 	below := tb.TempDir()
@@ -64,18 +64,18 @@ func New(tb testing.TB) *FS {
 	return fs
 }
 
-// unmount ends the serving process. It may be called twice.
+// unmount stops the FUSE server process, which unmounts the file system. It is safe to call more than once.
 func (fs *FS) unmount() {
 	fs.tb.Helper()
-	if fs.client.Close() != nil { // it has been closed
+	if fs.client.Close() != nil { // an earlier call has already closed the RPC client
 		return
 	}
 	killTimer := time.AfterFunc(time.Minute, func() {
 		fs.tb.Error("the file system does not end")
-		fs.cmd.Process.Kill() //nolint:errcheck // it may have ended just now
+		fs.cmd.Process.Kill() //nolint:errcheck // the process may already have exited
 	})
 	defer killTimer.Stop()
-	fs.cmd.Wait() //nolint:errcheck // a file system that could not be mounted has said so
+	fs.cmd.Wait() //nolint:errcheck // New reports a failure to mount
 }
 
 func (fs *FS) callServer(name string, args, reply any) {
@@ -85,20 +85,20 @@ func (fs *FS) callServer(name string, args, reply any) {
 	}
 }
 
-// Inject makes these things go wrong from now on, and no others.
+// Inject replaces the active faults with the given ones. Without arguments, it removes all faults.
 func (fs *FS) Inject(faults ...Fault) {
 	fs.tb.Helper()
 	fs.callServer("Inject", faults, &struct{}{})
 }
 
-// Struck is how many of the faults have happened since they were injected.
+// Struck returns how many times a fault has been triggered since the last call of [FS.Inject].
 func (fs *FS) Struck() (n int) {
 	fs.tb.Helper()
 	fs.callServer("Struck", struct{}{}, &n)
 	return n
 }
 
-// Record begins to record events.
+// Record starts recording file system operations, which [FS.Events] later returns.
 func (fs *FS) Record() {
 	fs.tb.Helper()
 	fs.callServer("Record", fs.eventLogPath(), &struct{}{})
@@ -106,14 +106,14 @@ func (fs *FS) Record() {
 
 func (fs *FS) eventLogPath() string { return filepath.Join(filepath.Dir(fs.Dir), "record") }
 
-// Position is how many events have been recorded so far.
+// Position returns the number of events recorded so far.
 func (fs *FS) Position() (n int) {
 	fs.tb.Helper()
 	fs.callServer("Events", struct{}{}, &n)
 	return n
 }
 
-// Events ends the record and gives what was recorded.
+// Events stops the recording and returns the recorded file system operations.
 func (fs *FS) Events() []Event {
 	fs.tb.Helper()
 	fs.callServer("Stop", struct{}{}, &struct{}{})
@@ -121,7 +121,7 @@ func (fs *FS) Events() []Event {
 	if err != nil {
 		fs.tb.Fatal(err)
 	}
-	defer f.Close() //nolint:errcheck // it was read
+	defer f.Close() //nolint:errcheck // the file was only read
 	var out []Event
 	for dec := gob.NewDecoder(f); ; {
 		var e Event
@@ -136,7 +136,7 @@ func (fs *FS) Events() []Event {
 	}
 }
 
-// pipeConn is the connection to the serving process.
+// pipeConn is the RPC connection to the FUSE server process, over its standard input and output.
 type pipeConn struct {
 	io.ReadCloser
 	in io.WriteCloser
@@ -145,13 +145,13 @@ type pipeConn struct {
 func (p pipeConn) Write(b []byte) (int, error) { return p.in.Write(b) }
 func (p pipeConn) Close() error                { return p.in.Close() }
 
-// tailBuffer is what a process has said last.
+// tailBuffer keeps the end of the FUSE server's standard error, for use in failure messages.
 type tailBuffer struct {
 	mu   sync.Mutex
 	text []byte
 }
 
-// Write keeps some of it.
+// Write appends b to the buffer, and discards all but the last 2000 bytes.
 func (t *tailBuffer) Write(b []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -160,7 +160,7 @@ func (t *tailBuffer) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// String gives what was said.
+// String returns the buffered output.
 func (t *tailBuffer) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -7,13 +7,14 @@ import (
 	"time"
 )
 
-// Kind is an operation of the file system.
+// Kind identifies a type of file system operation.
 type Kind string
 
-// The operations that can fail and that are recorded. Reads and seeks are not recorded.
+// These are the kinds of file system operation. All except Link and Remove can be made to fail, and all except
+// Read and Seek are recorded.
 const (
 	Read     Kind = "read"
-	Seek     Kind = "seek" // for data or a hole
+	Seek     Kind = "seek" // lseek with SEEK_DATA or SEEK_HOLE
 	Write    Kind = "write"
 	Sync     Kind = "sync"
 	Truncate Kind = "truncate"
@@ -23,37 +24,41 @@ const (
 	Remove   Kind = "remove"
 )
 
-// Fault is what goes wrong. Of several that apply, the first one counts.
+// Fault describes an error, delay or short write to inject into matching operations. If several faults match an
+// operation, only the first is applied.
 type Fault struct {
 	Kind Kind
-	// Path is that of the file below the directory; "": any.
+	// Path restricts the fault to one file, given relative to the mount point. An empty path matches all files.
 	Path string
-	// After is how many operations of the kind go well before. Times is how many go
-	// wrong then; 0: all.
+	// After is the number of matching operations to let through before the fault triggers. Times is how often
+	// the fault then triggers; 0 means without limit.
 	After, Times int
-	// From and To bound the place in the file, in bytes; To 0: no bounds.
+	// From and To restrict the fault to operations that overlap the byte range [From, To) of the file. If To is
+	// 0, any range matches.
 	From, To int64
-	// Delay is how long the operation takes longer, or until other faults are injected: a
-	// test that looks at what is not done yet need not be faster than a clock.
+	// Delay blocks the operation for this long, or until the next call of [FS.Inject]. A test can therefore
+	// hold an operation with a long delay and release it explicitly, without depending on timing.
 	Delay time.Duration
-	// Errno is the error. 0: there is none.
+	// Errno is the error that the operation returns, or 0 for none.
 	Errno syscall.Errno
-	// Short is how many bytes of a write are written, and reported to be; 0: all of them.
+	// Short causes a short write: at most this many bytes are written and reported. If Short is 0, all bytes
+	// are written.
 	Short int
 }
 
-// Event is an operation that took place, in the order of events. A Sync covers what was
-// written to the file before it.
+// Event is a recorded file system operation. Events are recorded in the order in which they took effect, so a
+// Sync event covers all earlier writes to its file.
 type Event struct {
 	Kind   Kind
 	Path   string
-	From   string // Link: another name of the file
+	From   string // for a Link event, the existing path of the file
 	Offset int64
 	Data   []byte
-	Size   int64 // Truncate
+	Size   int64 // for a Truncate event, the new file size in bytes
 }
 
-// triggerFault finds what goes wrong with an operation, and waits for its delay.
+// triggerFault returns the injected fault that matches an operation, if any, after waiting for the fault's
+// delay.
 func (s *serverState) triggerFault(k Kind, path string, from, to int64) (f Fault, ok bool) {
 	f, replaced, ok := s.consumeMatchingFault(k, path, from, to)
 	if f.Delay > 0 {
@@ -65,7 +70,8 @@ func (s *serverState) triggerFault(k Kind, path string, from, to int64) (f Fault
 	return f, ok
 }
 
-// consumeMatchingFault finds what goes wrong. replaced is closed when other faults are injected.
+// consumeMatchingFault returns the first injected fault that applies to an operation, and counts down the
+// faults' After and Times. The channel replaced is closed when the test injects new faults.
 func (s *serverState) consumeMatchingFault(k Kind, path string, from, to int64) (f Fault, replaced <-chan struct{}, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

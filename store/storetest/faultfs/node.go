@@ -13,7 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fuseNode is a file or a directory.
+// fuseNode is a file or directory that forwards operations to the backing directory, with fault injection and
+// recording.
 type fuseNode struct {
 	fs.LoopbackNode
 	state *serverState
@@ -43,7 +44,7 @@ func (n *fuseNode) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32,
 	return &fileHandle{state: n.state, path: n.relativePath(), f: f}, 0, fs.OK
 }
 
-// Create makes and opens a file.
+// Create creates and opens a file, unless an injected fault makes it fail.
 func (n *fuseNode) Create(ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
 	path := filepath.Join(n.relativePath(), name)
 	if f, ok := n.state.triggerFault(Create, path, 0, 0); ok {
@@ -57,14 +58,14 @@ func (n *fuseNode) Create(ctx context.Context, name string, flags, mode uint32, 
 	}
 	child, errno := n.Lookup(ctx, name, out)
 	if errno != fs.OK {
-		f.Close() //nolint:errcheck // the first error is what counts
+		f.Close() //nolint:errcheck // the Lookup error is returned instead
 		return nil, nil, 0, errno
 	}
 	n.state.recordEvent(&Event{Kind: Create, Path: path})
 	return child, &fileHandle{state: n.state, path: path, f: f}, 0, fs.OK
 }
 
-// Link gives a file another name.
+// Link creates a hard link and records the event.
 func (n *fuseNode) Link(ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	from := target.EmbeddedInode().Path(n.Root())
 	child, errno := n.LoopbackNode.Link(ctx, target, name, out)
@@ -74,7 +75,7 @@ func (n *fuseNode) Link(ctx context.Context, target fs.InodeEmbedder, name strin
 	return child, errno
 }
 
-// Unlink removes a name.
+// Unlink removes a directory entry and records the event.
 func (n *fuseNode) Unlink(ctx context.Context, name string) syscall.Errno {
 	errno := n.LoopbackNode.Unlink(ctx, name)
 	if errno == fs.OK {
@@ -83,7 +84,8 @@ func (n *fuseNode) Unlink(ctx context.Context, name string) syscall.Errno {
 	return errno
 }
 
-// Setattr truncates, among other things.
+// Setattr changes a file's attributes. Only a change of size (a truncation) is recorded and subject to injected
+// faults.
 func (n *fuseNode) Setattr(ctx context.Context, h fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
 	size, truncates := in.GetSize()
 	if !truncates {
@@ -109,14 +111,14 @@ func (n *fuseNode) OpendirHandle(context.Context, uint32) (fs.FileHandle, uint32
 	return &dirHandle{state: n.state, path: n.relativePath(), list: list}, 0, errno
 }
 
-// dirHandle is an open directory.
+// dirHandle is the FUSE handle of an open directory.
 type dirHandle struct {
 	state *serverState
 	path  string
 	list  fs.DirStream
 }
 
-// Readdirent gives the next entry.
+// Readdirent returns the next directory entry, or nil at the end.
 func (d *dirHandle) Readdirent(context.Context) (*fuse.DirEntry, syscall.Errno) {
 	if !d.list.HasNext() {
 		return nil, fs.OK
@@ -128,19 +130,19 @@ func (d *dirHandle) Readdirent(context.Context) (*fuse.DirEntry, syscall.Errno) 
 // Releasedir closes the directory.
 func (d *dirHandle) Releasedir(context.Context, uint32) { d.list.Close() }
 
-// Fsyncdir makes the names in the directory durable.
+// Fsyncdir records a directory sync, after which the directory's entries survive a simulated power loss.
 func (d *dirHandle) Fsyncdir(context.Context, uint32) syscall.Errno {
 	return d.state.simulateFsync(SyncDir, d.path)
 }
 
-// fileHandle is an open file.
+// fileHandle is the FUSE handle of an open file.
 type fileHandle struct {
 	state *serverState
 	path  string
 	f     *os.File
 }
 
-// Read reads.
+// Read reads from the backing file, unless an injected fault makes it fail.
 func (f *fileHandle) Read(_ context.Context, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
 	if fault, ok := f.state.triggerFault(Read, f.path, off, off+int64(len(dest))); ok {
 		if fault.Errno != 0 {
@@ -154,7 +156,7 @@ func (f *fileHandle) Read(_ context.Context, dest []byte, off int64) (fuse.ReadR
 	return fuse.ReadResultData(dest[:n]), fs.OK
 }
 
-// Write writes.
+// Write writes to the backing file and records the event. An injected fault can fail or shorten the write.
 func (f *fileHandle) Write(_ context.Context, data []byte, off int64) (uint32, syscall.Errno) {
 	if fault, ok := f.state.triggerFault(Write, f.path, off, off+int64(len(data))); ok {
 		switch {
@@ -173,7 +175,8 @@ func (f *fileHandle) Write(_ context.Context, data []byte, off int64) (uint32, s
 	return uint32(n), fs.ToErrno(err)
 }
 
-// Allocate punches a hole, which fails and is recorded like a write of zeros. It does nothing else.
+// Allocate implements fallocate, but only for punching holes. For fault injection and recording, punching a
+// hole counts as writing zeros.
 func (f *fileHandle) Allocate(_ context.Context, off, size uint64, mode uint32) syscall.Errno {
 	if mode&unix.FALLOC_FL_PUNCH_HOLE == 0 {
 		return syscall.EOPNOTSUPP
@@ -184,7 +187,9 @@ func (f *fileHandle) Allocate(_ context.Context, off, size uint64, mode uint32) 
 	}
 	f.state.writeOrderMu.Lock()
 	defer f.state.writeOrderMu.Unlock()
-	var writes []*Event // only where there is data, because a hole may be very long
+	// Record writes of zeros only for the parts of the range that hold data, because the punched range may be
+	// very large.
+	var writes []*Event
 	for at := from; ; {
 		data, err := f.f.Seek(at, unix.SEEK_DATA)
 		if err != nil || data >= to {
@@ -204,7 +209,7 @@ func (f *fileHandle) Allocate(_ context.Context, off, size uint64, mode uint32) 
 	return fs.OK
 }
 
-// Lseek finds data and holes.
+// Lseek implements SEEK_DATA and SEEK_HOLE on the backing file.
 func (f *fileHandle) Lseek(_ context.Context, off uint64, whence uint32) (uint64, syscall.Errno) {
 	if fault, ok := f.state.triggerFault(Seek, f.path, int64(off), int64(off)+1); ok && fault.Errno != 0 {
 		return 0, fault.Errno
@@ -213,7 +218,8 @@ func (f *fileHandle) Lseek(_ context.Context, off uint64, whence uint32) (uint64
 	return uint64(at), fs.ToErrno(err)
 }
 
-// Fsync makes what was written durable, as far as the record says.
+// Fsync records a sync, after which the file's earlier writes survive a simulated power loss. The backing file
+// is not synced.
 func (f *fileHandle) Fsync(context.Context, uint32) syscall.Errno {
 	return f.state.simulateFsync(Sync, f.path)
 }
@@ -224,7 +230,7 @@ func (f *fileHandle) Flush(context.Context) syscall.Errno { return fs.OK }
 // Release closes the file.
 func (f *fileHandle) Release(context.Context) syscall.Errno { return fs.ToErrno(f.f.Close()) }
 
-// simulateFsync is fsync of a file or of a directory.
+// simulateFsync records an fsync of a file or directory, unless an injected fault makes it fail.
 func (s *serverState) simulateFsync(k Kind, path string) syscall.Errno {
 	if f, ok := s.triggerFault(k, path, 0, 0); ok {
 		if f.Errno != 0 {

@@ -18,14 +18,14 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// Environment of the process that serves: the directory that is shown, and where.
+// These environment variables pass the backing directory and the mount point to the FUSE server process.
 const (
 	envBackingDir = "ONCELOG_FAULTFS_BELOW"
 	envMountPoint = "ONCELOG_FAULTFS_MOUNT"
 )
 
-// Serve serves the file system and does not return, if that is what this process was
-// started for by [New]; otherwise it does nothing.
+// Serve runs the FUSE server and then exits, if this process is a child started by [New]. Otherwise it returns
+// immediately. Call it at the start of TestMain.
 func Serve() {
 	if os.Getenv(envMountPoint) == "" {
 		return
@@ -37,7 +37,7 @@ func Serve() {
 	os.Exit(0)
 }
 
-// serve mounts and answers calls until standard input ends.
+// serve mounts the file system, and handles the test's RPC calls until standard input is closed.
 func serve(backingDir, mountPoint string) error {
 	s := &serverState{replaced: make(chan struct{})}
 	var st syscall.Stat_t
@@ -46,11 +46,13 @@ func serve(backingDir, mountPoint string) error {
 	}
 	data := &fs.LoopbackRoot{Path: backingDir, Dev: st.Dev}
 	newNode := func() *fuseNode { return &fuseNode{LoopbackNode: fs.LoopbackNode{RootData: data}, state: s} }
-	//nolint:staticcheck // what replaces it wraps nodes and does not make them
+	//nolint:staticcheck // NewNode is deprecated, but its replacement only wraps nodes and cannot create them
 	data.NewNode = func(*fs.LoopbackRoot, *fs.Inode, string, *syscall.Stat_t) fs.InodeEmbedder { return newNode() }
 	root := newNode()
 	data.RootNode = root
-	cacheTimeout := time.Hour // nobody else changes anything
+	// The kernel may cache metadata for a long time, because the backing directory changes only through this
+	// mount.
+	cacheTimeout := time.Hour
 	server, err := fs.Mount(mountPoint, root, &fs.Options{
 		AttrTimeout: &cacheTimeout, EntryTimeout: &cacheTimeout,
 		MountOptions: fuse.MountOptions{
@@ -68,28 +70,30 @@ func serve(backingDir, mountPoint string) error {
 	calls.ServeConn(stdioConn{})
 	s.replaceFaults(nil)
 	err = errors.Join(s.stopRecording(), server.Unmount())
-	if err != nil { // somebody has a file open: it goes when they do
+	// Unmounting fails while a process has a file open. A lazy unmount completes when the last file is closed.
+	if err != nil {
 		err = syscall.Unmount(mountPoint, syscall.MNT_DETACH)
 	}
 	return err
 }
 
-// stdioConn is the connection to the test.
+// stdioConn is the RPC connection to the parent test process, over standard input and output.
 type stdioConn struct{}
 
 func (stdioConn) Read(p []byte) (int, error)  { return os.Stdin.Read(p) }
 func (stdioConn) Write(p []byte) (int, error) { return os.Stdout.Write(p) }
 func (stdioConn) Close() error                { return os.Stdin.Close() }
 
-// serverState is what the serving process knows.
+// serverState holds the FUSE server's injected faults and its event recording.
 type serverState struct {
-	// writeOrderMu is held while the file below is changed and the event recorded.
+	// writeOrderMu is held while a backing file is changed and the event is recorded, so that events are
+	// recorded in the order in which they took effect.
 	writeOrderMu sync.Mutex
 
 	mu         sync.Mutex
 	faults     []Fault
 	replaced   chan struct{} // closed when the faults are replaced
-	triggered  int           // faults that have happened
+	triggered  int           // number of times a fault has triggered since the last injection
 	eventCount int
 	out        *bufio.Writer
 	eventFile  io.Closer
@@ -97,7 +101,7 @@ type serverState struct {
 	err        error
 }
 
-// recordEvent notes an event if there is a record.
+// recordEvent appends e to the event log if recording is on.
 func (s *serverState) recordEvent(e *Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,7 +112,7 @@ func (s *serverState) recordEvent(e *Event) {
 	s.err = errors.Join(s.err, s.enc.Encode(e))
 }
 
-// stopRecording ends the record.
+// stopRecording flushes and closes the event log, and returns any errors from writing it.
 func (s *serverState) stopRecording() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -120,16 +124,17 @@ func (s *serverState) stopRecording() error {
 	return err
 }
 
-// Calls is what the test asks the serving process for.
+// Calls is the net/rpc service through which a test controls the FUSE server process.
 type Calls struct{ s *serverState }
 
-// Inject replaces the faults.
+// Inject replaces the active faults.
 func (c *Calls) Inject(faults []Fault, _ *struct{}) error {
 	c.s.replaceFaults(faults)
 	return nil
 }
 
-// replaceFaults replaces the faults, and ends the delays of those before.
+// replaceFaults activates a new list of faults, and unblocks the operations that the previous faults are
+// delaying.
 func (s *serverState) replaceFaults(faults []Fault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -137,7 +142,7 @@ func (s *serverState) replaceFaults(faults []Fault) {
 	s.faults, s.triggered, s.replaced = faults, 0, make(chan struct{})
 }
 
-// Struck tells how many faults have happened since they were injected.
+// Struck sets n to the number of times a fault has been triggered since the last call of Inject.
 func (c *Calls) Struck(_ struct{}, n *int) error {
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
@@ -145,7 +150,7 @@ func (c *Calls) Struck(_ struct{}, n *int) error {
 	return nil
 }
 
-// Record begins to record events into a file.
+// Record starts recording file system events to the file at path.
 func (c *Calls) Record(path string, _ *struct{}) error {
 	f, err := os.Create(path)
 	if err != nil {
@@ -158,7 +163,7 @@ func (c *Calls) Record(path string, _ *struct{}) error {
 	return nil
 }
 
-// Events tells how many events have been recorded.
+// Events sets n to the number of events recorded so far.
 func (c *Calls) Events(_ struct{}, n *int) error {
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
@@ -166,5 +171,5 @@ func (c *Calls) Events(_ struct{}, n *int) error {
 	return nil
 }
 
-// Stop ends the record.
+// Stop stops recording file system events.
 func (c *Calls) Stop(_ struct{}, _ *struct{}) error { return c.s.stopRecording() }
