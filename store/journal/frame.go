@@ -21,72 +21,72 @@ func frameSize(payload int) int64 { return roundUp(headerSize+int64(payload), pa
 
 func roundUp(n, unit int64) int64 { return (n + unit - 1) / unit * unit }
 
-// seal completes a frame with its header, and with zeros up to the end of the page.
-func (j *Journal) seal(frame []byte, group uint64) []byte {
+// finishFrame completes a frame with its header, and with zeros up to the end of the page.
+func (j *Journal) finishFrame(frame []byte, group uint64) []byte {
 	payload := len(frame) - headerSize
 	frame = append(frame, zeros[:frameSize(payload)-int64(len(frame))]...)
 	copy(frame, j.id[:])
 	binary.BigEndian.PutUint64(frame[16:], group)
 	binary.BigEndian.PutUint32(frame[24:], uint32(payload))
-	binary.BigEndian.PutUint32(frame[28:], checksum(frame, payload))
+	binary.BigEndian.PutUint32(frame[28:], frameChecksum(frame, payload))
 	j.buf = frame
 	return frame
 }
 
-func checksum(frame []byte, payload int) uint32 {
+func frameChecksum(frame []byte, payload int) uint32 {
 	return crc32.Update(crc32.Checksum(frame[:28], castagnoli), castagnoli, frame[headerSize:headerSize+payload])
 }
 
-// place is the location of a valid frame.
-type place struct {
-	group  uint64
-	file   int
-	off    int64
-	length int // of the payload
+// frameLocation is the location of a valid frame.
+type frameLocation struct {
+	group      uint64
+	file       int
+	off        int64
+	payloadLen int // of the payload
 }
 
-// scan returns all valid frames by group. It skips pages that cannot be read, and returns the first such
+// scanFrames returns all valid frames by group. It skips pages that cannot be read, and returns the first such
 // error.
-func (j *Journal) scan() (found []place, unread error) {
+func (j *Journal) scanFrames() (found []frameLocation, readErr error) {
 	for i, f := range j.files {
-		f.last = 0
+		f.lastGroup = 0
 		for off := int64(pageSize); off < f.size.Load(); {
-			p, ok, err := j.load(i, off)
-			if err != nil && unread == nil {
-				unread = err
+			loc, ok, err := j.loadFrame(i, off)
+			if err != nil && readErr == nil {
+				readErr = err
 			}
 			if !ok {
 				off += pageSize
 				continue
 			}
-			found = append(found, p)
-			off += frameSize(p.length)
-			f.last = max(f.last, p.group)
+			found = append(found, loc)
+			off += frameSize(loc.payloadLen)
+			f.lastGroup = max(f.lastGroup, loc.group)
 		}
 	}
-	slices.SortFunc(found, func(a, b place) int { return cmp.Compare(a.group, b.group) })
-	return found, unread
+	slices.SortFunc(found, func(a, b frameLocation) int { return cmp.Compare(a.group, b.group) })
+	return found, readErr
 }
 
-// load reads the frame at an offset into the buffer, and reports whether it is valid.
-func (j *Journal) load(file int, off int64) (p place, ok bool, err error) {
+// loadFrame reads the frame at an offset into the buffer, and reports whether it is valid.
+func (j *Journal) loadFrame(file int, off int64) (loc frameLocation, ok bool, err error) {
 	f := j.files[file]
-	if err := j.fetch(f, off, pageSize); err != nil {
-		return place{}, false, err
+	if err := j.readIntoBuffer(f, off, pageSize); err != nil {
+		return frameLocation{}, false, err
 	}
 	length := int64(binary.BigEndian.Uint32(j.buf[24:]))
 	if ID(j.buf[:16]) != j.id || length > maxPayload || off+frameSize(int(length)) > f.size.Load() {
-		return place{}, false, nil
+		return frameLocation{}, false, nil
 	}
-	p = place{group: binary.BigEndian.Uint64(j.buf[16:]), file: file, off: off, length: int(length)}
-	if err := j.fetch(f, off, frameSize(p.length)); err != nil {
-		return place{}, false, err
+	loc = frameLocation{group: binary.BigEndian.Uint64(j.buf[16:]), file: file, off: off, payloadLen: int(length)}
+	if err := j.readIntoBuffer(f, off, frameSize(loc.payloadLen)); err != nil {
+		return frameLocation{}, false, err
 	}
-	return p, checksum(j.buf, p.length) == binary.BigEndian.Uint32(j.buf[28:]), nil
+	return loc, frameChecksum(j.buf, loc.payloadLen) == binary.BigEndian.Uint32(j.buf[28:]), nil
 }
 
-// fetch reads n bytes into the buffer.
-func (j *Journal) fetch(f *file, off, n int64) error {
+// readIntoBuffer reads n bytes into the buffer.
+func (j *Journal) readIntoBuffer(f *logFile, off, n int64) error {
 	j.buf = slices.Grow(j.buf[:0], int(n))[:n]
 	if _, err := f.ReadAt(j.buf, off); err != nil {
 		return fmt.Errorf("%w: %w", ErrDamaged, err)
@@ -94,15 +94,15 @@ func (j *Journal) fetch(f *file, off, n int64) error {
 	return nil
 }
 
-// read reads a frame found by scan into the buffer, and returns its payload.
-func (j *Journal) read(p place) ([]byte, error) {
-	got, ok, err := j.load(p.file, p.off)
+// readPayload reads a frame found by scan into the buffer, and returns its payload.
+func (j *Journal) readPayload(loc frameLocation) ([]byte, error) {
+	got, ok, err := j.loadFrame(loc.file, loc.off)
 	if err != nil {
 		return nil, err
 	}
-	if !ok || got != p {
+	if !ok || got != loc {
 		return nil, fmt.Errorf("%w: group %d at byte %d of %s has changed since it was found",
-			ErrDamaged, p.group, p.off, j.files[p.file].Name())
+			ErrDamaged, loc.group, loc.off, j.files[loc.file].Name())
 	}
-	return j.buf[headerSize : headerSize+p.length], nil
+	return j.buf[headerSize : headerSize+loc.payloadLen], nil
 }

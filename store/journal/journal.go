@@ -47,17 +47,17 @@ var (
 // Journal is an open journal. Only Size, StartWiping and Wiping may be called while another method runs.
 type Journal struct {
 	id       ID
-	files    [len(Files)]*file
+	files    [len(Files)]*logFile
 	readOnly bool
-	err      error  // why nothing may be written
+	writeErr error  // why nothing may be written
 	buf      []byte // for a frame
 
-	last uint64 // the newest group
-	at   int    // the file for the next one
-	off  int64  // its offset in that file
+	lastGroup   uint64 // the newest group
+	activeFile  int    // the file for the next one
+	writeOffset int64  // its offset in that file
 
 	// The newest group when each of the last two checkpoints began.
-	checkpoints [2]uint64
+	checkpointGroups [2]uint64
 }
 
 // Open opens the journal in dir. Call Replay before anything else. Open fails with ErrForeign if the
@@ -68,12 +68,12 @@ func Open(dir string, id ID, create bool) (*Journal, error) {
 	if create {
 		flag |= os.O_CREATE
 	}
-	return open(dir, flag, &Journal{id: id, err: errNotReplayed})
+	return open(dir, flag, &Journal{id: id, writeErr: errNotReplayed})
 }
 
 // View opens the journal in dir so that it can be replayed. It changes nothing.
 func View(dir string, id ID) (*Journal, error) {
-	return open(dir, os.O_RDONLY, &Journal{id: id, readOnly: true, err: errReadOnly})
+	return open(dir, os.O_RDONLY, &Journal{id: id, readOnly: true, writeErr: errReadOnly})
 }
 
 func open(dir string, flag int, j *Journal) (*Journal, error) {
@@ -84,40 +84,40 @@ func open(dir string, flag int, j *Journal) (*Journal, error) {
 		}
 		j.files[i] = f
 	}
-	if err := j.identify(dir, flag&os.O_CREATE != 0); err != nil {
+	if err := j.checkOrInitFiles(dir, flag&os.O_CREATE != 0); err != nil {
 		return nil, errors.Join(err, j.Close())
 	}
 	return j, nil
 }
 
-// identify checks that the files belong to this store, and gives new ones their first page.
-func (j *Journal) identify(dir string, create bool) error {
-	var unnamed []*file
-	used := false
+// checkOrInitFiles checks that the files belong to this store, and gives new ones their first page.
+func (j *Journal) checkOrInitFiles(dir string, create bool) error {
+	var withoutID []*logFile
+	hasFrames := false
 	for _, f := range j.files {
-		name, err := f.idAt(0)
-		first, errFirst := f.idAt(pageSize)
+		fileID, err := f.readStoreIDAt(0)
+		firstFrameID, errFirst := f.readStoreIDAt(pageSize)
 		switch {
 		case err != nil || errFirst != nil:
 			return errors.Join(err, errFirst)
-		case name == ID{}:
-			unnamed = append(unnamed, f)
-		case name != j.id:
+		case fileID == ID{}:
+			withoutID = append(withoutID, f)
+		case fileID != j.id:
 			return fmt.Errorf("%w: %s", ErrForeign, f.Name())
 		}
-		used = used || first != ID{}
+		hasFrames = hasFrames || firstFrameID != ID{}
 	}
-	if len(unnamed) == 0 {
+	if len(withoutID) == 0 {
 		return nil
 	}
-	if used {
-		return fmt.Errorf("%w: %s is missing or has lost its first page", ErrDamaged, unnamed[0].Name())
+	if hasFrames {
+		return fmt.Errorf("%w: %s is missing or has lost its first page", ErrDamaged, withoutID[0].Name())
 	}
 	if !create {
-		return fmt.Errorf("%s was never used: %w", unnamed[0].Name(), os.ErrNotExist)
+		return fmt.Errorf("%s was never used: %w", withoutID[0].Name(), os.ErrNotExist)
 	}
-	for _, f := range unnamed {
-		if err := f.begin(j.id); err != nil {
+	for _, f := range withoutID {
+		if err := f.initialize(j.id); err != nil {
 			return err
 		}
 	}
@@ -136,53 +136,53 @@ func (j *Journal) identify(dir string, create bool) error {
 func (j *Journal) Replay(after uint64, fn func(group uint64, payload []byte) error) (last uint64, err error) {
 	last, err = j.replay(after, fn)
 	if !j.readOnly {
-		j.err = err
+		j.writeErr = err
 	}
 	return last, err
 }
 
 func (j *Journal) replay(after uint64, fn func(group uint64, payload []byte) error) (uint64, error) {
-	frames, unread := j.scan()
-	j.last, j.at, j.off, j.checkpoints = after, 0, pageSize, [2]uint64{0, after}
+	frames, readErr := j.scanFrames()
+	j.lastGroup, j.activeFile, j.writeOffset, j.checkpointGroups = after, 0, pageSize, [2]uint64{0, after}
 	if len(frames) == 0 {
-		return after, unread
+		return after, readErr
 	}
-	end := frames[len(frames)-1]
-	if end.group+1 < after { // the last frame may be damaged, and the database has it
-		return after, fmt.Errorf("%w: it ends with group %d, but the database goes up to group %d", ErrDamaged, end.group, after)
+	newest := frames[len(frames)-1]
+	if newest.group+1 < after { // the last frame may be damaged, and the database has it
+		return after, fmt.Errorf("%w: it ends with group %d, but the database goes up to group %d", ErrDamaged, newest.group, after)
 	}
 	for _, f := range frames {
 		if f.group <= after {
 			continue
 		}
-		if f.group != j.last+1 {
-			return j.last, fmt.Errorf("%w: group %d is missing, but group %d is at byte %d of %s",
-				ErrDamaged, j.last+1, f.group, f.off, j.files[f.file].Name())
+		if f.group != j.lastGroup+1 {
+			return j.lastGroup, fmt.Errorf("%w: group %d is missing, but group %d is at byte %d of %s",
+				ErrDamaged, j.lastGroup+1, f.group, f.off, j.files[f.file].Name())
 		}
-		payload, err := j.read(f)
+		payload, err := j.readPayload(f)
 		if err == nil {
 			err = fn(f.group, payload)
 		}
 		if err != nil {
-			return j.last, err
+			return j.lastGroup, err
 		}
-		j.last = f.group
+		j.lastGroup = f.group
 	}
-	if unread != nil { // the unreadable part may contain newer groups
-		return j.last, unread
+	if readErr != nil { // the unreadable part may contain newer groups
+		return j.lastGroup, readErr
 	}
-	j.at, j.off = end.file, end.off+frameSize(end.length)
-	if j.last == after || j.readOnly {
-		return j.last, nil
+	j.activeFile, j.writeOffset = newest.file, newest.off+frameSize(newest.payloadLen)
+	if j.lastGroup == after || j.readOnly {
+		return j.lastGroup, nil
 	}
-	if _, err := j.read(end); err != nil {
-		return j.last, err
+	if _, err := j.readPayload(newest); err != nil {
+		return j.lastGroup, err
 	}
 	// Not with put, which deletes the frame if there is no room.
-	if _, err := j.files[end.file].WriteAt(j.buf[:frameSize(end.length)], end.off); err != nil {
-		return j.last, err
+	if _, err := j.files[newest.file].WriteAt(j.buf[:frameSize(newest.payloadLen)], newest.off); err != nil {
+		return j.lastGroup, err
 	}
-	return j.last, j.files[end.file].sync()
+	return j.lastGroup, j.files[newest.file].sync()
 }
 
 // Begin returns a buffer for the next group, to which the caller appends the payload. Its memory is reused.
@@ -195,31 +195,31 @@ func (j *Journal) Write(frame []byte) (group uint64, err error) {
 	if err := j.Claim(len(frame) - headerSize); err != nil {
 		return 0, err
 	}
-	f := j.files[j.at]
-	frame = j.seal(frame, j.last+1)
-	if err := f.put(frame, j.off); err != nil {
+	f := j.files[j.activeFile]
+	frame = j.finishFrame(frame, j.lastGroup+1)
+	if err := f.writeAndSync(frame, j.writeOffset); err != nil {
 		if !errors.Is(err, ErrNoSpace) {
-			j.err = err
+			j.writeErr = err
 		}
 		return 0, err
 	}
-	j.last++
-	j.off += int64(len(frame))
-	f.last = j.last
-	return j.last, nil
+	j.lastGroup++
+	j.writeOffset += int64(len(frame))
+	f.lastGroup = j.lastGroup
+	return j.lastGroup, nil
 }
 
 // Claim makes sure that the disk has room for a payload of n bytes until the next Turn. If it has not,
 // Claim returns ErrNoSpace and changes nothing.
 func (j *Journal) Claim(n int) error {
-	if j.err != nil {
-		return j.err
+	if j.writeErr != nil {
+		return j.writeErr
 	}
 	if n > maxPayload {
 		return fmt.Errorf("%w for a group of %d bytes: the journal takes at most %d", ErrNoSpace, n, maxPayload)
 	}
-	f := j.files[j.at]
-	end := j.off + frameSize(n)
+	f := j.files[j.activeFile]
+	end := j.writeOffset + frameSize(n)
 	if end <= f.size.Load() {
 		return nil
 	}
@@ -228,7 +228,7 @@ func (j *Journal) Claim(n int) error {
 		err = f.sync()
 	}
 	if !errors.Is(err, ErrNoSpace) {
-		j.err = err
+		j.writeErr = err
 	}
 	return err
 }
@@ -238,16 +238,16 @@ func (j *Journal) Claim(n int) error {
 // file if the next one still has groups that the last checkpoint but one does not cover, as after a
 // start.
 func (j *Journal) Turn() error {
-	if j.err != nil {
-		return j.err
+	if j.writeErr != nil {
+		return j.writeErr
 	}
-	covered := j.checkpoints[0]
-	j.checkpoints = [2]uint64{j.checkpoints[1], j.last}
-	next := (j.at + 1) % len(j.files)
+	covered := j.checkpointGroups[0]
+	j.checkpointGroups = [2]uint64{j.checkpointGroups[1], j.lastGroup}
+	next := (j.activeFile + 1) % len(j.files)
 	// If nothing has been written to a file, the journal stays in it. Otherwise, after some idle
 	// checkpoints, the next write would overwrite the newest frames.
-	if j.files[j.at].last == j.last && j.files[next].last <= covered {
-		j.at, j.off = next, pageSize
+	if j.files[j.activeFile].lastGroup == j.lastGroup && j.files[next].lastGroup <= covered {
+		j.activeFile, j.writeOffset = next, pageSize
 	}
 	return nil
 }
@@ -263,7 +263,7 @@ func (j *Journal) Size() int64 {
 
 // Close closes the files. All groups are already synced.
 func (j *Journal) Close() error {
-	j.err = errClosed
+	j.writeErr = errClosed
 	var errs []error
 	for _, f := range j.files {
 		if f != nil {

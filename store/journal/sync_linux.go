@@ -8,7 +8,7 @@ import (
 
 // sync waits until everything written is on disk. Unlike Sync, it does not write the time of the last
 // change, which would take another write.
-func (f *file) sync() error {
+func (f *logFile) sync() error {
 	for {
 		err := syscall.Fdatasync(int(f.Fd()))
 		if err == nil {

@@ -3,4 +3,4 @@
 package journal
 
 // sync waits until everything written is on disk.
-func (f *file) sync() error { return f.Sync() }
+func (f *logFile) sync() error { return f.Sync() }

@@ -8,14 +8,14 @@ import "fmt"
 // StartWiping notes that each file has to be wiped once. It may be called while another method runs.
 func (j *Journal) StartWiping() {
 	for _, f := range j.files {
-		f.unwiped.Store(true)
+		f.needsWipe.Store(true)
 	}
 }
 
 // Wiping reports whether a file has not been wiped since StartWiping. It may be called while another method runs.
 func (j *Journal) Wiping() bool {
 	for _, f := range j.files {
-		if f.unwiped.Load() {
+		if f.needsWipe.Load() {
 			return true
 		}
 	}
@@ -26,16 +26,16 @@ func (j *Journal) Wiping() bool {
 // begins, after Turn. Call the function when it is complete, and before the next Turn; groups may be written meanwhile.
 // If it fails with ErrNoSpace, a later checkpoint can try again.
 func (j *Journal) Wiper() func() error {
-	var needless []*file
+	var obsolete []*logFile
 	for i, f := range j.files {
 		// The newest frame stays even if it is covered. Without it, older frames in the current file would make
 		// the journal seem to end before the database does.
-		if f.unwiped.Load() && i != j.at && f.last <= j.checkpoints[0] && f.last < j.last {
-			needless = append(needless, f)
+		if f.needsWipe.Load() && i != j.activeFile && f.lastGroup <= j.checkpointGroups[0] && f.lastGroup < j.lastGroup {
+			obsolete = append(obsolete, f)
 		}
 	}
 	return func() error {
-		for _, f := range needless {
+		for _, f := range obsolete {
 			if err := f.wipe(); err != nil {
 				return err
 			}
@@ -46,9 +46,9 @@ func (j *Journal) Wiper() func() error {
 
 // wipe overwrites all but the first page with zeros. It syncs often, so that the sync of a group never waits behind
 // much of it.
-func (f *file) wipe() error {
-	for off, size := int64(pageSize), f.size.Load(); off < size; off += growth {
-		_, err := f.WriteAt(zeros[:min(growth, size-off)], off)
+func (f *logFile) wipe() error {
+	for off, size := int64(pageSize), f.size.Load(); off < size; off += growthStep {
+		_, err := f.WriteAt(zeros[:min(growthStep, size-off)], off)
 		if IsFull(err) {
 			return fmt.Errorf("%w: %w", ErrNoSpace, err)
 		}
@@ -59,6 +59,6 @@ func (f *file) wipe() error {
 			return err
 		}
 	}
-	f.unwiped.Store(false)
+	f.needsWipe.Store(false)
 	return nil
 }

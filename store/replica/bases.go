@@ -17,39 +17,39 @@ import (
 
 const basePrefix = "base/"
 
-// base is a backup in the bucket. It is as old as its slot.
-type base struct {
+// baseBackup is a backup in the bucket. It is as old as its slot.
+type baseBackup struct {
 	slot uint64
 	sum  [sha256.Size]byte
 	size int64
 }
 
-func (b *base) name() string { return fmt.Sprintf("%s%020d-%x", basePrefix, b.slot, b.sum) }
+func (b *baseBackup) objectName() string { return fmt.Sprintf("%s%020d-%x", basePrefix, b.slot, b.sum) }
 
-// parseBase reports false for an object that is not a base.
-func parseBase(e bucket.Entry) (base, bool) {
-	b := base{size: e.Size}
+// parseBaseBackupEntry reports false for an object that is not a base.
+func parseBaseBackupEntry(e bucket.Entry) (baseBackup, bool) {
+	b := baseBackup{size: e.Size}
 	slot, sum, _ := strings.Cut(strings.TrimPrefix(e.Name, basePrefix), "-")
 	b.slot, _ = strconv.ParseUint(slot, 10, 64) // the name is compared below
 	raw, _ := hex.DecodeString(sum)
 	copy(b.sum[:], raw)
-	return b, b.name() == e.Name
+	return b, b.objectName() == e.Name
 }
 
-// bases lists the bases, oldest first. There is at least one, or it fails with [ErrDamaged].
-func (r *remote) bases(ctx context.Context) (all []base, err error) {
+// listBaseBackups lists the bases, oldest first. There is at least one, or it fails with [ErrDamaged].
+func (c *bucketClient) listBaseBackups(ctx context.Context) (all []baseBackup, err error) {
 	for after := ""; ; {
-		page, err := r.list(ctx, basePrefix, after, pageSize)
+		page, err := c.list(ctx, basePrefix, after, listPageSize)
 		if err != nil {
 			return nil, err
 		}
 		for _, e := range page {
-			if b, ok := parseBase(e); ok {
+			if b, ok := parseBaseBackupEntry(e); ok {
 				all = append(all, b)
 			}
 			after = e.Name
 		}
-		if len(page) < pageSize {
+		if len(page) < listPageSize {
 			break
 		}
 	}
@@ -61,12 +61,12 @@ func (r *remote) bases(ctx context.Context) (all []base, err error) {
 
 var errNoBase = fmt.Errorf("%w: the bucket has no base (full copy) to start from", ErrDamaged)
 
-// newestAt returns the index of the newest base that is not from after a time, or -1. A base whose slot is gone counts
+// findNewestBackupAsOf returns the index of the newest base that is not from after a time, or -1. A base whose slot is gone counts
 // as old, since the log is deleted from its start.
-func (r *remote) newestAt(ctx context.Context, all []base, at time.Time) (int, error) {
+func (c *bucketClient) findNewestBackupAsOf(ctx context.Context, all []baseBackup, at time.Time) (int, error) {
 	var failure error
 	n := sort.Search(len(all), func(i int) bool {
-		o, err := r.read(ctx, all[i].slot, anySize)
+		o, err := c.readLogObject(ctx, all[i].slot, noSizeLimit)
 		if err != nil && !errors.Is(err, bucket.ErrMissing) {
 			failure = err
 		}
@@ -75,10 +75,10 @@ func (r *remote) newestAt(ctx context.Context, all []base, at time.Time) (int, e
 	return n - 1, failure
 }
 
-// upload makes one attempt to store a copy as the base of a slot.
-func (r *remote) upload(ctx context.Context, slot uint64, from *bolt.Base, m *meter) error {
-	b := base{slot: slot, sum: from.SHA256}
-	err := r.note(ctx, "upload", r.bucket.Upload(ctx, b.name(), m.reader(ctx, stepUpload, from.Content, from.Size), from.Size))
+// uploadBaseBackup makes one attempt to store a copy as the base of a slot.
+func (c *bucketClient) uploadBaseBackup(ctx context.Context, slot uint64, from *bolt.Base, progress *progressReporter) error {
+	b := baseBackup{slot: slot, sum: from.SHA256}
+	err := c.recordRequestOutcome(ctx, "upload", c.bucket.Upload(ctx, b.objectName(), progress.wrapReader(ctx, stepUpload, from.Content, from.Size), from.Size))
 	if err != nil {
 		return fmt.Errorf("upload the base: %w", err)
 	}

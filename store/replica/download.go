@@ -12,9 +12,9 @@ import (
 // wholeObject is the length of a download that ends with its object.
 const wholeObject = -1
 
-// download reads an object. Where the connection breaks or stalls, it goes on from the same byte with a new request.
-type download struct {
-	remote  *remote
+// resumableDownload reads an object. Where the connection breaks or stalls, it goes on from the same byte with a new request.
+type resumableDownload struct {
+	client  *bucketClient
 	ctx     context.Context //nolint:containedctx // Read has none
 	name    string
 	offset  int64 // of the next byte
@@ -34,32 +34,32 @@ type rangeGetter interface {
 
 var _ rangeGetter = (*bucket.S3)(nil)
 
-// download opens an object, of which it reads at most the first length bytes. It fails with [bucket.ErrMissing], and so
+// openDownload opens an object, of which it reads at most the first length bytes. It fails with [bucket.ErrMissing], and so
 // can reading.
-func (r *remote) download(ctx context.Context, name string, length int64) (*download, error) {
-	d := &download{remote: r, ctx: ctx, name: name, size: length}
-	return d, r.retry(ctx, d.request)
+func (c *bucketClient) openDownload(ctx context.Context, name string, length int64) (*resumableDownload, error) {
+	d := &resumableDownload{client: c, ctx: ctx, name: name, size: length}
+	return d, c.retry(ctx, d.startRequest)
 }
 
-// request makes one attempt to get the rest.
-func (d *download) request(ctx context.Context) error {
+// startRequest makes one attempt to get the rest.
+func (d *resumableDownload) startRequest(ctx context.Context) error {
 	limited, cancel := context.WithCancel(ctx)
-	limited, d.timer = stall.Watch(limited, attemptTime, cancel)
+	limited, d.timer = stall.Watch(limited, stallTimeout, cancel)
 	defer d.timer.Stop() // the reader may take its time
-	content, err := d.getRest(limited)
+	content, err := d.getRemainingBytes(limited)
 	if err == nil {
 		d.content, d.cancel = content, cancel
 	} else {
 		cancel()
 	}
-	return d.remote.note(ctx, "get", err)
+	return d.client.recordRequestOutcome(ctx, "get", err)
 }
 
-func (d *download) getRest(ctx context.Context) (io.ReadCloser, error) {
-	if ranges, ok := d.remote.bucket.(rangeGetter); ok && d.size != wholeObject {
+func (d *resumableDownload) getRemainingBytes(ctx context.Context) (io.ReadCloser, error) {
+	if ranges, ok := d.client.bucket.(rangeGetter); ok && d.size != wholeObject {
 		return ranges.GetRange(ctx, d.name, d.offset, d.size-d.offset)
 	}
-	content, size, err := d.remote.bucket.Get(ctx, d.name)
+	content, size, err := d.client.bucket.Get(ctx, d.name)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (d *download) getRest(ctx context.Context) (io.ReadCloser, error) {
 }
 
 // Read implements [io.Reader]. Each call has the whole patience of the policy.
-func (d *download) Read(p []byte) (n int, err error) {
+func (d *resumableDownload) Read(p []byte) (n int, err error) {
 	if d.size != wholeObject { // which it still is if the bucket has not told the size
 		p = p[:min(int64(len(p)), d.size-d.offset)]
 	}
@@ -81,9 +81,9 @@ func (d *download) Read(p []byte) (n int, err error) {
 		return 0, io.EOF
 	}
 	ended := false
-	d.failure = d.remote.retry(d.ctx, func(ctx context.Context) error {
+	d.failure = d.client.retry(d.ctx, func(ctx context.Context) error {
 		if d.content == nil {
-			if err := d.request(ctx); err != nil {
+			if err := d.startRequest(ctx); err != nil {
 				return err
 			}
 		}
@@ -95,7 +95,7 @@ func (d *download) Read(p []byte) (n int, err error) {
 			return nil
 		}
 		d.close()
-		if broken := d.remote.note(ctx, "get", err); n == 0 {
+		if broken := d.client.recordRequestOutcome(ctx, "get", err); n == 0 {
 			return broken
 		}
 		return nil
@@ -106,7 +106,7 @@ func (d *download) Read(p []byte) (n int, err error) {
 	return n, d.failure
 }
 
-func (d *download) close() {
+func (d *resumableDownload) close() {
 	if d.content != nil {
 		d.content.Close() // it was only read
 		d.cancel()

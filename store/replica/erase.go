@@ -8,10 +8,10 @@ import (
 
 // Erase implements [store.Eraser].
 func (g *Gate) Erase(ctx context.Context, e store.Erasure) (int, error) {
-	return held(ctx, g, func() (int, error) { return g.eraser.Erase(ctx, e) })
+	return callAndAwaitReplication(ctx, g, func() (int, error) { return g.eraser.Erase(ctx, e) })
 }
 
 // Tidy implements [store.Tidier]. It tidies the writer's own files; each standby runs its own rounds.
 func (g *Gate) Tidy(ctx context.Context) error {
-	return g.do(ctx, func() error { return g.tidier.Tidy(ctx) })
+	return g.runAndAwaitReplication(ctx, func() error { return g.tidier.Tidy(ctx) })
 }

@@ -37,11 +37,11 @@ func (n *node) filesWith(text string) (names []string) {
 // addSecret appends a record after "a", and returns its value once a base has it, too.
 func addSecret(w *world, keep time.Duration) string {
 	secret := incompressible(64)
-	n := w.writer(func(_ *node, o *Options) { o.baseAfter, o.Keep = 1, keep })
+	n := w.writer(func(_ *node, o *Options) { o.logBytesPerBase, o.Keep = 1, keep })
 	n.add("a")
 	_, err := storetest.Append(w.t.Context(), n, "", store.Append{Partition: events, Batch: storetest.Texts(secret, "b")})
 	check(w.t, err)
-	time.Sleep(2 * lookEvery)
+	time.Sleep(2 * maintenanceInterval)
 	check(w.t, n.Close())
 	if found := w.objectsWith(secret); len(found) == 0 || found[0][:len(basePrefix)] != basePrefix {
 		w.t.Fatalf("before the erasure, the record is in %v", found)
@@ -74,7 +74,7 @@ func TestErasedRecordLeavesTheBucket(t *testing.T) {
 					t.Errorf("the record is still in %v", found)
 				}
 				bases := w.names(basePrefix)
-				if time.Sleep(2 * erasureBaseAge); len(bases) != 1 || w.names(basePrefix)[0] != bases[0] {
+				if time.Sleep(2 * minBaseAgeAfterErasure); len(bases) != 1 || w.names(basePrefix)[0] != bases[0] {
 					t.Errorf("without another erasure, the bases %v have become %v", bases, w.names(basePrefix))
 				}
 				wantValues(t, w.lead(), "a", "b")
@@ -113,14 +113,14 @@ func TestBaseOfFormat3IsReplaced(t *testing.T) {
 	check(t, err)
 	_, err = storetest.Append(t.Context(), st, "", store.Append{Partition: events, Batch: storetest.Texts("a")})
 	check(t, err)
-	u, later := &upkeep{Server: &Server{}, store: st}, head{Time: time.Now().Add(time.Hour).UnixNano()}
-	old, current := &newestBase{head: later, format: 3}, &newestBase{head: later, format: format}
-	if u.mayHaveErased(old) {
+	u, later := &maintenance{Server: &Server{}, store: st}, logObjectHeader{Time: time.Now().Add(time.Hour).UnixNano()}
+	old, current := &newestBackupInfo{header: later, format: 3}, &newestBackupInfo{header: later, format: currentFormat}
+	if u.mayContainErasedRecords(old) {
 		t.Error("a base is due, although nothing was ever erased")
 	}
 	_, err = st.Erase(t.Context(), store.Erasure{Partition: events, Offsets: []int64{0}})
 	check(t, err)
-	if !u.mayHaveErased(old) || u.mayHaveErased(current) {
-		t.Errorf("a base is due after one of format 3: %v; after one of the current format: %v", u.mayHaveErased(old), u.mayHaveErased(current))
+	if !u.mayContainErasedRecords(old) || u.mayContainErasedRecords(current) {
+		t.Errorf("a base is due after one of format 3: %v; after one of the current format: %v", u.mayContainErasedRecords(old), u.mayContainErasedRecords(current))
 	}
 }

@@ -160,18 +160,18 @@ func TestSlowListHoldsUpNoBase(t *testing.T) {
 	t.Parallel()
 	for delay, cleans := range map[time.Duration]bool{2 * time.Minute: true, forEver: false} {
 		simulate(t, func(t *testing.T, w *world) {
-			n := w.writer(func(_ *node, o *Options) { o.baseAfter, o.Keep = 1<<19, 0 })
+			n := w.writer(func(_ *node, o *Options) { o.logBytesPerBase, o.Keep = 1<<19, 0 })
 			n.use(disturbing("List", logPrefix, delaying(delay)))
 			for range 2 {
 				_, err := storetest.Append(t.Context(), n, "", store.Append{Partition: events, Batch: storetest.Texts(incompressible(1 << 19))})
 				check(t, err)
-				if time.Sleep(3 * lookEvery); time.Since(n.ReplicaStatus().BaseAt) > heartbeat {
+				if time.Sleep(3 * maintenanceInterval); time.Since(n.ReplicaStatus().BaseAt) > heartbeatInterval {
 					t.Errorf("there is no new base: %+v", n.ReplicaStatus())
 				}
-				time.Sleep(heartbeat)
+				time.Sleep(heartbeatInterval)
 			}
-			time.Sleep(slowAttemptTime + attemptTime)
-			_, _, err := w.Get(t.Context(), slotName(2))
+			time.Sleep(longStallTimeout + stallTimeout)
+			_, _, err := w.Get(t.Context(), logObjectName(2))
 			if s := n.ReplicaStatus(); (s.BaseError == "") != cleans || (err != nil) != cleans {
 				t.Errorf("with lists of %s: %q, and slot 2: %v", delay, s.BaseError, err)
 			}
@@ -193,14 +193,14 @@ func TestOverdueBaseIsReported(t *testing.T) {
 		},
 	} {
 		simulate(t, func(t *testing.T, w *world) {
-			n := w.writer(func(_ *node, o *Options) { o.baseAfter = 1 << 19 })
+			n := w.writer(func(_ *node, o *Options) { o.logBytesPerBase = 1 << 19 })
 			end := hinder(n)
 			_, err := storetest.Append(t.Context(), n, "", store.Append{Partition: events, Batch: storetest.Texts(incompressible(1 << 19))})
 			check(t, err)
 			says := func(after time.Duration) string { time.Sleep(after); return n.ReplicaStatus().BaseError }
 			early, late := says(overdueAfter), says(time.Minute-overdueAfter)
 			end()
-			if over := says(heartbeat); early != "" || !strings.Contains(late, "overdue") || !strings.Contains(late, cause) || over != "" {
+			if over := says(heartbeatInterval); early != "" || !strings.Contains(late, "overdue") || !strings.Contains(late, cause) || over != "" {
 				t.Errorf("%s: %q, then %q, then %q", cause, early, late, over)
 			}
 		})
@@ -211,7 +211,7 @@ func TestCleanUpRepeatsRequests(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, w *world) {
 		n := w.writer(via(disturbing("AbortUploads", "", once(failing(errors.New("SlowDown"))))))
-		if time.Sleep(heartbeat); n.ReplicaStatus().BaseError != "" {
+		if time.Sleep(heartbeatInterval); n.ReplicaStatus().BaseError != "" {
 			t.Error(n.ReplicaStatus().BaseError)
 		}
 	})
@@ -293,7 +293,7 @@ func TestProbeRacesMoreThanOnce(t *testing.T) {
 	t.Parallel()
 	var refused atomic.Int64
 	rarelyBoth := func(_ context.Context, _ bucket.Request, do func() error) error {
-		if err := do(); !errors.Is(err, bucket.ErrExists) || refused.Add(1) != 15*(racers-1) {
+		if err := do(); !errors.Is(err, bucket.ErrExists) || refused.Add(1) != 15*(writersPerRace-1) {
 			return err
 		}
 		return nil
@@ -304,9 +304,9 @@ func TestProbeRacesMoreThanOnce(t *testing.T) {
 // Each case puts another server's object into a slot that the writer believes to be its own.
 func TestWriterNoticesThatAnotherHasWonToo(t *testing.T) {
 	t.Parallel()
-	rival := func(w *world, slot uint64) *object {
-		o, content := w.object(slot-1).next(kindFence, author{"rival", "rival"}, nil)
-		w.replace(slotName(slot), content)
+	rival := func(w *world, slot uint64) *logObject {
+		o, content := w.object(slot-1).newSuccessor(kindFence, writerIdentity{"rival", "rival"}, nil)
+		w.replace(logObjectName(slot), content)
 		return o
 	}
 	for name, overwrite := range map[string]func(w *world, n *node){
@@ -318,8 +318,8 @@ func TestWriterNoticesThatAnotherHasWonToo(t *testing.T) {
 		"the fence, much later": func(w *world, _ *node) { rival(w, 1) },
 		"the rival goes on first": func(w *world, n *node) {
 			n.add("b")
-			next, content := rival(w, n.ReplicaStatus().Slot).next(kindData, author{}, nil)
-			w.replace(slotName(next.Slot), content)
+			next, content := rival(w, n.ReplicaStatus().Slot).newSuccessor(kindData, writerIdentity{}, nil)
+			w.replace(logObjectName(next.Slot), content)
 			n.beginAdd("c")
 		},
 	} {
@@ -329,7 +329,7 @@ func TestWriterNoticesThatAnotherHasWonToo(t *testing.T) {
 				n := w.writer()
 				time.Sleep(time.Minute)
 				overwrite(w, n)
-				time.Sleep(heartbeat + lookEvery)
+				time.Sleep(heartbeatInterval + maintenanceInterval)
 				wantCode(t, n.Ready(), store.CodeNotReady)
 				wantErr(t, n.Close(), bucket.ErrUnsafe)
 			})
@@ -338,8 +338,8 @@ func TestWriterNoticesThatAnotherHasWonToo(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		check(t, w.writer().Close())
 		lostFence := func(context.Context, bucket.Request, func() error) error {
-			next, content := w.object(uint64(len(w.names(logPrefix))-1)).next(kindFence, author{}, nil)
-			w.replace(slotName(next.Slot), content)
+			next, content := w.object(uint64(len(w.names(logPrefix))-1)).newSuccessor(kindFence, writerIdentity{}, nil)
+			w.replace(logObjectName(next.Slot), content)
 			return nil
 		}
 		wantErr(t, w.start(via(disturbing("Create", logPrefix, lostFence))).wait(), bucket.ErrUnsafe)

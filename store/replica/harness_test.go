@@ -88,8 +88,8 @@ func (w *world) content(name string) []byte {
 	return content
 }
 
-func (w *world) object(slot uint64) *object {
-	o, err := parse(slot, w.content(slotName(slot)))
+func (w *world) object(slot uint64) *logObject {
+	o, err := parseLogObject(slot, w.content(logObjectName(slot)))
 	check(w.t, err)
 	return o
 }
@@ -127,7 +127,7 @@ func after(d time.Duration) option { return func(_ *node, o *Options) { o.TakeOv
 func via(net bucket.Network) option { return func(n *node, _ *Options) { n.net = net } }
 
 // eager makes a base and cleans up whenever it can.
-func eager(_ *node, o *Options) { o.baseAfter, o.Keep = 1, 0 }
+func eager(_ *node, o *Options) { o.logBytesPerBase, o.Keep = 1, 0 }
 
 // start starts a server, by default in an empty directory and to take over at once.
 func (w *world) start(options ...option) *node {
@@ -209,7 +209,7 @@ func (n *node) stop() error {
 func (n *node) kill() {
 	n.use(unreachable)
 	if n.leads() {
-		n.rounds.stop(errors.New("killed"))
+		n.uploader.stop(errors.New("killed"))
 	}
 	_ = n.stop()
 }

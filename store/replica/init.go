@@ -14,8 +14,8 @@ import (
 
 // Find returns nil if a prefix has a store, and [ErrNoStore] if it has none, or if [Init] has not finished. It only reads.
 func Find(ctx context.Context, b bucket.Bucket) error {
-	f := &follower{remote: newRemote(b, new(Options).logger())}
-	return f.identify(ctx)
+	f := &follower{bucketClient: newBucketClient(b, new(Options).logger())}
+	return f.loadStoreID(ctx)
 }
 
 // Init makes a store at an empty prefix, or fails with [ErrUsed]. It refuses a bucket that cannot delete with
@@ -30,17 +30,17 @@ func Init(ctx context.Context, b bucket.Bucket, from string, o Options) error {
 		}
 		defer os.RemoveAll(dir) //nolint:errcheck // it has nothing of value
 		from, o.Engine.DiskReserve = dir, -1
-	} else if err := attachable(from); err != nil {
+	} else if err := checkHasStandaloneStore(from); err != nil {
 		return err
 	}
-	if err := initFrom(ctx, newRemote(b, o.logger()), from, &o); err != nil {
+	if err := initFromDataDir(ctx, newBucketClient(b, o.logger()), from, &o); err != nil {
 		return fmt.Errorf("%s: %w", b, err)
 	}
 	return nil
 }
 
-// attachable fails unless a directory has a store of its own.
-func attachable(dir string) error {
+// checkHasStandaloneStore fails unless a directory has a store of its own.
+func checkHasStandaloneStore(dir string) error {
 	switch _, err := bolt.Attached(dir); {
 	case err == nil:
 		return fmt.Errorf("data directory %s: %w", dir, bolt.ErrAttached)
@@ -52,8 +52,8 @@ func attachable(dir string) error {
 	return nil
 }
 
-func initFrom(ctx context.Context, r *remote, dir string, o *Options) error {
-	found, err := r.list(ctx, "", "", pageSize)
+func initFromDataDir(ctx context.Context, c *bucketClient, dir string, o *Options) error {
+	found, err := c.list(ctx, "", "", listPageSize)
 	if errors.Is(err, bucket.ErrNoBucket) {
 		return fmt.Errorf("%w, and none can be made: %w; create the bucket first", ErrNoStore, err)
 	} else if err != nil {
@@ -68,21 +68,21 @@ func initFrom(ctx context.Context, r *remote, dir string, o *Options) error {
 	if err != nil {
 		return err
 	}
-	if err := r.probeNew(ctx); err != nil {
+	if err := c.probeBucketForNewStore(ctx); err != nil {
 		return err
 	}
 	id := rand.Text()
 	return bolt.Attach(ctx, dir, o.Engine, id, tokens, func(b *bolt.Base) (bolt.Place, error) {
-		fence, content := first(id, author{name: o.Name})
-		switch _, err := r.put(ctx, 0, content); {
-		case errors.Is(err, errTaken):
+		fence, content := newFirstLogObject(id, writerIdentity{name: o.Name})
+		switch _, err := c.writeLogObject(ctx, 0, content); {
+		case errors.Is(err, errSlotTaken):
 			return bolt.Place{}, fmt.Errorf("%w: somebody else has just made a store there", ErrUsed)
 		case err != nil:
 			return bolt.Place{}, err
 		}
-		if err := r.upload(ctx, 0, b, o.meter()); err != nil {
+		if err := c.uploadBaseBackup(ctx, 0, b, o.newProgressReporter()); err != nil {
 			return bolt.Place{}, fmt.Errorf("%w; empty the prefix before you try again", err)
 		}
-		return fence.place(), nil
+		return fence.logPosition(), nil
 	})
 }

@@ -14,18 +14,18 @@ import (
 // again. If the bucket has lost a slot, that journal is the last copy of acknowledged records. Nothing in it tells which
 // groups were acknowledged, so all of them are treated as if they were.
 
-// secureJournal returns when the directory's journal is no longer needed: the log has all of its groups, or another
+// ensureJournalReplicated returns when the directory's journal is no longer needed: the log has all of its groups, or another
 // writer has taken over without them. If the log ends before the journal does, it adds the rest, as the killed writer
 // would have. It begins with f.last, the slot at which the main file ends.
 //
 // At a gap it fails with [ErrDamaged] and leaves the directory as it is, unless it can load a later base.
-func (f *follower) secureJournal(ctx context.Context, at *bolt.Attachment) error {
+func (f *follower) ensureJournalReplicated(ctx context.Context, at *bolt.Attachment) error {
 	rest, err := bolt.JournalGroups(f.dir)
 	if err != nil || f.last.author.directory != at.Directory {
 		return err
 	}
 	for len(rest) > 0 {
-		copied, err := f.last.groups()
+		copied, err := f.last.decodeCommitGroups()
 		if err != nil {
 			return err
 		}
@@ -35,10 +35,10 @@ func (f *follower) secureJournal(ctx context.Context, at *bolt.Attachment) error
 		if len(rest) == 0 {
 			break
 		}
-		next, err := f.readOrContinue(ctx, rest)
+		next, err := f.readOrWriteNextLogObject(ctx, rest)
 		switch {
 		case err != nil:
-			return f.skip(ctx, f.last.Slot+1, err)
+			return f.recoverFromLaterBackup(ctx, f.last.Slot+1, err)
 		case next.Kind == kindFence:
 			return nil
 		}
@@ -47,23 +47,23 @@ func (f *follower) secureJournal(ctx context.Context, at *bolt.Attachment) error
 	return nil
 }
 
-// readOrContinue returns the object after f.last. At the end of the log, it first writes one with some of the groups.
-func (f *follower) readOrContinue(ctx context.Context, groups []bolt.Group) (*object, error) {
+// readOrWriteNextLogObject returns the object after f.last. At the end of the log, it first writes one with some of the groups.
+func (f *follower) readOrWriteNextLogObject(ctx context.Context, groups []bolt.Group) (*logObject, error) {
 	slot := f.last.Slot + 1
-	next, err := f.read(ctx, slot, anySize)
+	next, err := f.readLogObject(ctx, slot, noSizeLimit)
 	if errors.Is(err, bucket.ErrMissing) {
-		if _, err := f.whyMissing(ctx, slot); err != nil {
+		if _, err := f.classifyMissingLogObject(ctx, slot); err != nil {
 			return nil, err
 		}
 		f.log.InfoContext(ctx, "copying the rest of the journal to the bucket", slog.Uint64("slot", slot))
-		_, content := f.last.next(kindData, f.last.author, groups[:fitting(groups, firstSlotBytes)])
-		if _, err := f.put(ctx, slot, content); err != nil && !errors.Is(err, errTaken) {
+		_, content := f.last.newSuccessor(kindData, f.last.author, groups[:countGroupsThatFit(groups, initialSlotBytes)])
+		if _, err := f.writeLogObject(ctx, slot, content); err != nil && !errors.Is(err, errSlotTaken) {
 			return nil, err
 		}
-		next, err = f.read(ctx, slot, anySize)
+		next, err = f.readLogObject(ctx, slot, noSizeLimit)
 	}
 	if err == nil && next.Previous != f.last.hash {
-		err = damaged(slot, errBrokenChain)
+		err = newCorruptObjectError(slot, errBrokenChain)
 	}
-	return next, missingIsDamage(slot, err)
+	return next, treatMissingAsCorrupt(slot, err)
 }

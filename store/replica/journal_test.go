@@ -46,8 +46,8 @@ func TestLostSlotStopsTheWriter(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		n := w.writer()
 		n.addAndLose("a")
-		time.Sleep(3 * lookEvery)
-		wantErr(t, n.stop(), errLost)
+		time.Sleep(3 * maintenanceInterval)
+		wantErr(t, n.stop(), errObjectLost)
 		wantErr(t, w.start().wait(), ErrDamaged)
 		wantErr(t, w.start(in(n.dir)).wait(), ErrDamaged)
 		wantAfterLeaving(t, n.dir, "a")
@@ -62,9 +62,9 @@ func TestOlderGapIsReplacedByABase(t *testing.T) {
 		slot := n.ReplicaStatus().Slot
 		n.add("b")
 		check(t, n.stop())
-		w.replace(slotName(slot), nil)
+		w.replace(logObjectName(slot), nil)
 		n = w.lead(in(n.dir))
-		time.Sleep(lookEvery)
+		time.Sleep(maintenanceInterval)
 		n.kill()
 		wantValues(t, w.lead(), "a", "b")
 	})
@@ -81,7 +81,7 @@ func TestStartAtAGapKeepsTheJournal(t *testing.T) {
 				slot := n.ReplicaStatus().Slot
 				n.add("c")
 				dir := n.crash()
-				w.replace(slotName(slot), content)
+				w.replace(logObjectName(slot), content)
 				for range 2 {
 					wantErr(t, w.start(in(dir)).wait(), ErrDamaged)
 				}

@@ -14,54 +14,54 @@ import (
 // A retention policy or a hold locks a bucket: it takes objects, but does not let them go. That loses no record, so a
 // server goes on, and only reports it. But erased records would stay, so no new store is made there.
 
-// probeNew is probe for a bucket that is to get a store.
-func (r *remote) probeNew(ctx context.Context) error {
-	locked, err := r.probe(ctx)
+// probeBucketForNewStore is probe for a bucket that is to get a store.
+func (c *bucketClient) probeBucketForNewStore(ctx context.Context) error {
+	locked, err := c.probeConditionalWrites(ctx)
 	if err != nil {
 		return err
 	}
-	switch locked = cmp.Or(locked, r.askForLock(ctx)); {
+	switch locked = cmp.Or(locked, c.checkObjectLockConfig(ctx)); {
 	case errors.Is(locked, bucket.ErrLocked):
 		return fmt.Errorf("%w; erased records could not leave the bucket, so remove that protection, or use another bucket", locked)
 	case errors.Is(locked, bucket.ErrDenied):
-		r.log.WarnContext(ctx, "without the permission s3:GetBucketObjectLockConfiguration, it is unknown whether Object Lock would keep erased records in the bucket")
+		c.log.WarnContext(ctx, "without the permission s3:GetBucketObjectLockConfiguration, it is unknown whether Object Lock would keep erased records in the bucket")
 	case locked != nil:
-		r.log.WarnContext(ctx, "it is unknown whether Object Lock would keep erased records in the bucket", slog.Any("error", locked))
+		c.log.WarnContext(ctx, "it is unknown whether Object Lock would keep erased records in the bucket", slog.Any("error", locked))
 	}
 	return nil
 }
 
-// askForLock asks a bucket that hides its lock from a delete, as S3 does. Not all credentials may ask, so a failure is
+// checkObjectLockConfig asks a bucket that hides its lock from a delete, as S3 does. Not all credentials may ask, so a failure is
 // neither repeated nor counted as an outage.
-func (r *remote) askForLock(ctx context.Context) error {
-	b, ok := r.bucket.(interface {
+func (c *bucketClient) checkObjectLockConfig(ctx context.Context) error {
+	b, ok := c.bucket.(interface {
 		CheckUnlocked(ctx context.Context) error
 	})
 	if !ok {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, attemptTime)
+	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
 	defer cancel()
 	return b.CheckUnlocked(ctx)
 }
 
-// lookForLock writes an object and deletes it. A clean-up alone would not tell, because it often has nothing to delete.
-func (u *upkeep) lookForLock(ctx context.Context) {
+// probeRetentionLock writes an object and deletes it. A clean-up alone would not tell, because it often has nothing to delete.
+func (m *maintenance) probeRetentionLock(ctx context.Context) {
 	name := probePrefix + rand.Text()
-	if u.create(ctx, attemptTime, name, []byte("lock")) == nil {
-		u.noteLock(ctx, cmp.Or(u.delete(ctx, name), u.askForLock(ctx)))
+	if m.createIfAbsent(ctx, stallTimeout, name, []byte("lock")) == nil {
+		m.recordRetentionLockStatus(ctx, cmp.Or(m.delete(ctx, name), m.checkObjectLockConfig(ctx)))
 	}
 }
 
-// noteLock takes in the result of a look for a lock. A look that has failed for another reason changes nothing.
-func (s *Server) noteLock(ctx context.Context, err error) {
+// recordRetentionLockStatus takes in the result of a look for a lock. A look that has failed for another reason changes nothing.
+func (s *Server) recordRetentionLockStatus(ctx context.Context, err error) {
 	var cause, before string
 	if errors.Is(err, bucket.ErrLocked) {
 		cause = err.Error()
 	} else if err != nil && !errors.Is(err, bucket.ErrDenied) { // credentials that may not ask never learn more
 		return
 	}
-	s.update(func() { before, s.status.Locked = s.status.Locked, cause })
+	s.withLock(func() { before, s.status.Locked = s.status.Locked, cause })
 	if before == "" && cause != "" {
 		s.log.WarnContext(ctx, "erased records cannot leave the bucket", slog.Any("error", err))
 	}

@@ -26,29 +26,29 @@ import (
 // Every later format has to keep the first ten bytes and the checksum, so that damage can be told from a newer format.
 const (
 	magic = "oncelog\n"
-	// format rises with that of the records and rows in the groups. Add 1 with each change to the objects themselves.
-	format = uint16(bolt.Format)
+	// currentFormat rises with that of the records and rows in the groups. Add 1 with each change to the objects themselves.
+	currentFormat = uint16(bolt.Format)
 
-	mostText = 255
-	// mostBare is above the size of any object without groups.
-	mostBare = 1 << 10
-	// mostGroupBytes is far above what an engine lets wait for one round.
-	mostGroupBytes = 1 << 30
-	// objectWeight is what an object adds to the size of the log besides its groups, for the request that fetches it.
-	objectWeight = 16 << 10
+	maxStringBytes = 255
+	// maxEmptyObjectBytes is above the size of any object without groups.
+	maxEmptyObjectBytes = 1 << 10
+	// maxGroupBytes is far above what an engine lets wait for one round.
+	maxGroupBytes = 1 << 30
+	// objectOverheadBytes is what an object adds to the size of the log besides its groups, for the request that fetches it.
+	objectOverheadBytes = 16 << 10
 )
 
-type kind uint8
+type logObjectKind uint8
 
 const (
-	kindData   kind = iota + 1
-	kindClosed      // the writer has stopped, so another may take over at once
-	kindFence       // a new writer begins
+	kindData   logObjectKind = iota + 1
+	kindClosed               // the writer has stopped, so another may take over at once
+	kindFence                // a new writer begins
 )
 
-// head has the fields of a fixed size.
-type head struct {
-	Kind     kind
+// logObjectHeader has the fields of a fixed size.
+type logObjectHeader struct {
+	Kind     logObjectKind
 	Slot     uint64
 	Time     int64    // in nanoseconds; it never goes back
 	LogSize  int64    // up to and including this object
@@ -56,31 +56,31 @@ type head struct {
 	Previous [sha256.Size]byte
 }
 
-// author is who writes an object.
-type author struct{ directory, name string }
+// writerIdentity is who writes an object.
+type writerIdentity struct{ directory, name string }
 
-// object is a slot of the log.
-type object struct {
-	head
-	format uint16
-	store  string
-	author author
-	packed []byte // the groups
-	hash   [sha256.Size]byte
+// logObject is a slot of the log.
+type logObject struct {
+	logObjectHeader
+	format           uint16
+	storeID          string
+	author           writerIdentity
+	compressedGroups []byte // the groups
+	hash             [sha256.Size]byte
 }
 
-func (o *object) place() bolt.Place { return bolt.Place{Slot: o.Slot, Hash: o.hash} }
+func (o *logObject) logPosition() bolt.Place { return bolt.Place{Slot: o.Slot, Hash: o.hash} }
 
-func (h *head) time() time.Time { return time.Unix(0, h.Time).UTC() }
+func (h *logObjectHeader) time() time.Time { return time.Unix(0, h.Time).UTC() }
 
-// first returns slot 0 of a new log, and its bytes.
-func first(store string, by author) (*object, []byte) {
-	o := &object{head: head{Kind: kindFence, Time: time.Now().UnixNano()}, store: store, author: by}
+// newFirstLogObject returns slot 0 of a new log, and its bytes.
+func newFirstLogObject(store string, by writerIdentity) (*logObject, []byte) {
+	o := &logObject{logObjectHeader: logObjectHeader{Kind: kindFence, Time: time.Now().UnixNano()}, storeID: store, author: by}
 	return o, o.encode(nil)
 }
 
-// next returns an object for the slot after o, and its bytes.
-func (o *object) next(k kind, by author, groups []bolt.Group) (*object, []byte) {
+// newSuccessor returns an object for the slot after o, and its bytes.
+func (o *logObject) newSuccessor(k logObjectKind, by writerIdentity, groups []bolt.Group) (*logObject, []byte) {
 	size := 0
 	for i := range groups {
 		size += 2*binary.MaxVarintLen64 + len(groups[i].Payload)
@@ -90,21 +90,21 @@ func (o *object) next(k kind, by author, groups []bolt.Group) (*object, []byte) 
 		plain = binary.AppendUvarint(plain, groups[i].Number)
 		plain = append(binary.AppendUvarint(plain, uint64(len(groups[i].Payload))), groups[i].Payload...)
 	}
-	n := &object{store: o.store, author: by, head: head{
+	n := &logObject{storeID: o.storeID, author: by, logObjectHeader: logObjectHeader{
 		Kind: k, Slot: o.Slot + 1, Time: max(o.Time, time.Now().UnixNano()),
-		LogSize: o.LogSize + int64(len(plain)) + objectWeight, Previous: o.hash,
+		LogSize: o.LogSize + int64(len(plain)) + objectOverheadBytes, Previous: o.hash,
 	}}
 	return n, n.encode(plain)
 }
 
 // encode completes a new object and returns its bytes.
-func (o *object) encode(groups []byte) []byte {
-	o.format = format
+func (o *logObject) encode(groups []byte) []byte {
+	o.format = currentFormat
 	rand.Read(o.Random[:])
-	b := append(make([]byte, 0, mostBare+s2.MaxEncodedLen(len(groups))), magic...)
-	b, _ = binary.Append(binary.BigEndian.AppendUint16(b, format), binary.BigEndian, &o.head) // head has a fixed size
-	for _, text := range []string{o.store, o.author.directory, o.author.name} {
-		text = strings.ToValidUTF8(text[:min(len(text), mostText)], "")
+	b := append(make([]byte, 0, maxEmptyObjectBytes+s2.MaxEncodedLen(len(groups))), magic...)
+	b, _ = binary.Append(binary.BigEndian.AppendUint16(b, currentFormat), binary.BigEndian, &o.logObjectHeader) // head has a fixed size
+	for _, text := range []string{o.storeID, o.author.directory, o.author.name} {
+		text = strings.ToValidUTF8(text[:min(len(text), maxStringBytes)], "")
 		b = append(append(b, byte(len(text))), text...) // at most mostText
 	}
 	if len(groups) > 0 {
@@ -116,58 +116,58 @@ func (o *object) encode(groups []byte) []byte {
 
 var errMalformed = errors.New("it is not an object of the log")
 
-// parse checks and decodes the object of a slot. It fails with [ErrDamaged] and [bolt.ErrNewer].
-func parse(slot uint64, b []byte) (*object, error) {
+// parseLogObject checks and decodes the object of a slot. It fails with [ErrDamaged] and [bolt.ErrNewer].
+func parseLogObject(slot uint64, b []byte) (*logObject, error) {
 	end := len(b) - sha256.Size
 	if end < len(magic)+2 || !bytes.HasPrefix(b, []byte(magic)) {
-		return nil, damaged(slot, errMalformed)
+		return nil, newCorruptObjectError(slot, errMalformed)
 	}
-	o := &object{hash: sha256.Sum256(b[:end])}
+	o := &logObject{hash: sha256.Sum256(b[:end])}
 	if !bytes.Equal(o.hash[:], b[end:]) {
-		return nil, damaged(slot, errors.New("its checksum is wrong"))
+		return nil, newCorruptObjectError(slot, errors.New("its checksum is wrong"))
 	}
-	if o.format = binary.BigEndian.Uint16(b[len(magic):]); o.format > format {
-		return nil, fmt.Errorf("%s has format %d, and this program reads up to %d: %w", slotName(slot), o.format, format, bolt.ErrNewer)
+	if o.format = binary.BigEndian.Uint16(b[len(magic):]); o.format > currentFormat {
+		return nil, fmt.Errorf("%s has format %d, and this program reads up to %d: %w", logObjectName(slot), o.format, currentFormat, bolt.ErrNewer)
 	}
 	b = b[len(magic)+2 : end]
-	n, err := binary.Decode(b, binary.BigEndian, &o.head)
+	n, err := binary.Decode(b, binary.BigEndian, &o.logObjectHeader)
 	if err != nil {
-		return nil, damaged(slot, errMalformed)
+		return nil, newCorruptObjectError(slot, errMalformed)
 	}
 	b = b[n:]
-	for _, text := range []*string{&o.store, &o.author.directory, &o.author.name} {
+	for _, text := range []*string{&o.storeID, &o.author.directory, &o.author.name} {
 		if len(b) == 0 || len(b) <= int(b[0]) {
-			return nil, damaged(slot, errMalformed)
+			return nil, newCorruptObjectError(slot, errMalformed)
 		}
 		*text, b = string(b[1:1+int(b[0])]), b[1+int(b[0]):]
 	}
 	switch {
-	case !slices.Contains([]kind{kindData, kindClosed, kindFence}, o.Kind), o.Kind != kindData && len(b) > 0:
-		return nil, damaged(slot, errMalformed)
+	case !slices.Contains([]logObjectKind{kindData, kindClosed, kindFence}, o.Kind), o.Kind != kindData && len(b) > 0:
+		return nil, newCorruptObjectError(slot, errMalformed)
 	case o.Slot != slot:
-		return nil, damaged(slot, fmt.Errorf("it belongs in slot %d", o.Slot))
+		return nil, newCorruptObjectError(slot, fmt.Errorf("it belongs in slot %d", o.Slot))
 	}
-	o.packed = b
+	o.compressedGroups = b
 	return o, nil
 }
 
-// groups unpacks the groups of a parsed object. It fails with [ErrDamaged].
-func (o *object) groups() (groups []bolt.Group, err error) {
-	if len(o.packed) == 0 {
+// decodeCommitGroups unpacks the groups of a parsed object. It fails with [ErrDamaged].
+func (o *logObject) decodeCommitGroups() (groups []bolt.Group, err error) {
+	if len(o.compressedGroups) == 0 {
 		return nil, nil
 	}
-	if n, err := s2.DecodedLen(o.packed); err != nil || n > mostGroupBytes {
-		return nil, damaged(o.Slot, errMalformed)
+	if n, err := s2.DecodedLen(o.compressedGroups); err != nil || n > maxGroupBytes {
+		return nil, newCorruptObjectError(o.Slot, errMalformed)
 	}
-	b, err := s2.Decode(nil, o.packed)
+	b, err := s2.Decode(nil, o.compressedGroups)
 	if err != nil {
-		return nil, damaged(o.Slot, err)
+		return nil, newCorruptObjectError(o.Slot, err)
 	}
 	for len(b) > 0 {
 		number, n := binary.Uvarint(b)
 		length, m := binary.Uvarint(b[max(n, 0):])
 		if n <= 0 || m <= 0 || length > uint64(len(b[n+m:])) {
-			return nil, damaged(o.Slot, errMalformed)
+			return nil, newCorruptObjectError(o.Slot, errMalformed)
 		}
 		b = b[n+m:]
 		groups, b = append(groups, bolt.Group{Number: number, Payload: b[:length:length]}), b[length:]
@@ -175,6 +175,6 @@ func (o *object) groups() (groups []bolt.Group, err error) {
 	return groups, nil
 }
 
-func damaged(slot uint64, why error) error {
-	return fmt.Errorf("%w: %s: %w", ErrDamaged, slotName(slot), why)
+func newCorruptObjectError(slot uint64, why error) error {
+	return fmt.Errorf("%w: %s: %w", ErrDamaged, logObjectName(slot), why)
 }

@@ -17,46 +17,46 @@ var someGroups = []bolt.Group{{Number: 7, Payload: []byte("seven")}, {Number: 8,
 
 func TestObjectRoundTrip(t *testing.T) {
 	t.Parallel()
-	long := author{strings.Repeat("d", 999), strings.Repeat("é", 999)}
-	fence, bare := first(strings.Repeat("s", mostText), long)
-	if len(bare) > mostBare {
+	long := writerIdentity{strings.Repeat("d", 999), strings.Repeat("é", 999)}
+	fence, bare := newFirstLogObject(strings.Repeat("s", maxStringBytes), long)
+	if len(bare) > maxEmptyObjectBytes {
 		t.Errorf("clean-up would take a fence of %d bytes for data", len(bare))
 	}
 	fence.Time += 1e18 // its writer's clock was ahead
-	made, content := fence.next(kindData, author{"directory", "name"}, someGroups)
-	o, err := parse(1, content)
+	made, content := fence.newSuccessor(kindData, writerIdentity{"directory", "name"}, someGroups)
+	o, err := parseLogObject(1, content)
 	check(t, err)
-	groups, err := o.groups()
-	if o.packed = nil; err != nil || !reflect.DeepEqual(groups, someGroups) || !reflect.DeepEqual(o, made) || o.Time != fence.Time {
+	groups, err := o.decodeCommitGroups()
+	if o.compressedGroups = nil; err != nil || !reflect.DeepEqual(groups, someGroups) || !reflect.DeepEqual(o, made) || o.Time != fence.Time {
 		t.Errorf("%+v with %v, %v; want %+v", o, groups, err, made)
 	}
-	_, err = parse(2, content)
+	_, err = parseLogObject(2, content)
 	wantErr(t, err, ErrDamaged)
 	for i := range content {
 		changed := bytes.Clone(content)
 		changed[i] ^= 4
 		for _, b := range [][]byte{changed, content[:i]} {
-			_, err := parse(1, b)
+			_, err := parseLogObject(1, b)
 			wantErr(t, err, ErrDamaged)
 		}
 	}
 }
 
 func FuzzParse(f *testing.F) {
-	fence, _ := first("store", author{})
-	for k, groups := range map[kind][]bolt.Group{kindData: someGroups, kindClosed: nil, kindFence: nil} {
-		_, content := fence.next(k, author{"directory", "name"}, groups)
+	fence, _ := newFirstLogObject("store", writerIdentity{})
+	for k, groups := range map[logObjectKind][]bolt.Group{kindData: someGroups, kindClosed: nil, kindFence: nil} {
+		_, content := fence.newSuccessor(k, writerIdentity{"directory", "name"}, groups)
 		f.Add(content[:len(content)-sha256.Size])
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		sum := sha256.Sum256(body)
-		o, err := parse(1, append(bytes.Clone(body), sum[:]...))
+		o, err := parseLogObject(1, append(bytes.Clone(body), sum[:]...))
 		var groups []bolt.Group
 		if err == nil {
-			if n, _ := s2.DecodedLen(o.packed); n > 1<<20 && n <= mostGroupBytes {
+			if n, _ := s2.DecodedLen(o.compressedGroups); n > 1<<20 && n <= maxGroupBytes {
 				t.Skip("allowed, but too slow")
 			}
-			groups, err = o.groups()
+			groups, err = o.decodeCommitGroups()
 		}
 		if err != nil {
 			if !errors.Is(err, ErrDamaged) && !errors.Is(err, bolt.ErrNewer) {
@@ -64,10 +64,10 @@ func FuzzParse(f *testing.F) {
 			}
 			return
 		}
-		_, content := o.next(kindData, o.author, groups)
-		again, err := parse(2, content)
+		_, content := o.newSuccessor(kindData, o.author, groups)
+		again, err := parseLogObject(2, content)
 		check(t, err)
-		if same, err := again.groups(); err != nil || !reflect.DeepEqual(same, groups) {
+		if same, err := again.decodeCommitGroups(); err != nil || !reflect.DeepEqual(same, groups) {
 			t.Fatalf("%v has become %v, %v", groups, same, err)
 		}
 	})

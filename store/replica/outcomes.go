@@ -9,8 +9,8 @@ import (
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
-// outcomes remembers how the requests to a bucket have ended.
-type outcomes struct {
+// requestStats remembers how the requests to a bucket have ended.
+type requestStats struct {
 	mu       sync.Mutex
 	requests map[[2]string]int64 // by operation and outcome
 	failure  failedRequest       // the last one
@@ -20,31 +20,31 @@ type outcomes struct {
 type failedRequest struct {
 	err     error
 	at      time.Time
-	current bool // no request has been answered since
+	ongoing bool // no request has been answered since
 }
 
-// count notes a request, which has failed unless err is nil. It returns the last failure before it.
-func (o *outcomes) count(operation, outcome string, err error) failedRequest {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	before := o.failure
-	o.requests[[2]string{operation, outcome}]++
-	if o.failure.current = false; err != nil {
-		o.failure = failedRequest{err, time.Now(), true}
+// recordRequest notes a request, which has failed unless err is nil. It returns the last failure before it.
+func (s *requestStats) recordRequest(operation, outcome string, err error) failedRequest {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before := s.failure
+	s.requests[[2]string{operation, outcome}]++
+	if s.failure.ongoing = false; err != nil {
+		s.failure = failedRequest{err, time.Now(), true}
 	}
 	return before
 }
 
-func (o *outcomes) lastFailure() failedRequest {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.failure
+func (s *requestStats) lastFailure() failedRequest {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.failure
 }
 
-// counts returns the requests for [store.ReplicaStatus].
-func (o *outcomes) counts() (out []store.BucketRequests) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+// requestCounts returns the requests for [store.ReplicaStatus].
+func (s *requestStats) requestCounts() (out []store.BucketRequests) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, k := range [][2]string{
 		{"put", "ok"},
 		{"put", "exists"},
@@ -59,21 +59,21 @@ func (o *outcomes) counts() (out []store.BucketRequests) {
 		{"upload", "ok"},
 		{"upload", "error"},
 	} {
-		out = append(out, store.BucketRequests{Operation: k[0], Outcome: k[1], Count: o.requests[k]})
+		out = append(out, store.BucketRequests{Operation: k[0], Outcome: k[1], Count: s.requests[k]})
 	}
 	return out
 }
 
-// errSilent is the failure of a request that has stalled.
-var errSilent = errors.New("it does not answer")
+// errNoResponse is the failure of a request that has stalled.
+var errNoResponse = errors.New("it does not answer")
 
-// describeOutage adds the cause of an outage to a status.
-func describeOutage(status *store.ReplicaStatus, cause error) {
-	status.Outage, status.BadCredentials = cause.Error(), badCredentials(cause)
+// setOutageStatus adds the cause of an outage to a status.
+func setOutageStatus(status *store.ReplicaStatus, cause error) {
+	status.Outage, status.BadCredentials = cause.Error(), describeCredentialsError(cause)
 }
 
-// badCredentials says what is wrong with the credentials, in words that strangers may see; "": the cause is another one.
-func badCredentials(cause error) string {
+// describeCredentialsError says what is wrong with the credentials, in words that strangers may see; "": the cause is another one.
+func describeCredentialsError(cause error) string {
 	for _, known := range []error{bucket.ErrExpired, bucket.ErrDenied} {
 		if errors.Is(cause, known) {
 			return known.Error()

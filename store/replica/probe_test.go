@@ -20,9 +20,9 @@ func TestProbeIsLogged(t *testing.T) {
 				return do()
 			})
 			var log strings.Builder
-			_, err := newRemote(b, slog.New(slog.NewTextHandler(&log, nil))).probe(t.Context())
+			_, err := newBucketClient(b, slog.New(slog.NewTextHandler(&log, nil))).probeConditionalWrites(t.Context())
 			check(t, err)
-			time.Sleep(slowProbe) // A probe that has finished must not warn later.
+			time.Sleep(slowProbeWarningDelay) // A probe that has finished must not warn later.
 			synctest.Wait()
 			got := log.String()
 			if !strings.Contains(got, `INFO msg="testing the bucket`) || strings.Contains(got, `WARN msg="still testing`) != wantWarning {

@@ -16,37 +16,37 @@ const (
 	stepLoad   = "loading the base"
 	stepReplay = "replaying the log"
 
-	logProgressEvery = 10 * time.Second
+	progressLogInterval = 10 * time.Second
 )
 
-// meter reports progress to a function, and now and then to the log.
-type meter struct {
-	progress Progress // may be nil
-	log      *slog.Logger
-	logged   time.Time
+// progressReporter reports progress to a function, and now and then to the log.
+type progressReporter struct {
+	callback     Progress // may be nil
+	log          *slog.Logger
+	lastLoggedAt time.Time
 }
 
-func (m *meter) report(ctx context.Context, step string, done, total int64) {
-	if m.progress != nil {
-		m.progress(step, done, total)
+func (r *progressReporter) report(ctx context.Context, step string, done, total int64) {
+	if r.callback != nil {
+		r.callback(step, done, total)
 	}
 	switch {
 	case done == 0:
-		m.logged = time.Now()
-	case time.Since(m.logged) >= logProgressEvery:
-		m.logged = time.Now()
-		m.log.InfoContext(ctx, "still at work", slog.String("step", step), slog.Int64("done", done), slog.Int64("total", total))
+		r.lastLoggedAt = time.Now()
+	case time.Since(r.lastLoggedAt) >= progressLogInterval:
+		r.lastLoggedAt = time.Now()
+		r.log.InfoContext(ctx, "still at work", slog.String("step", step), slog.Int64("done", done), slog.Int64("total", total))
 	}
 }
 
-// reader reports what is read from another. It can seek if that one can, so that an upload can begin anew.
-func (m *meter) reader(ctx context.Context, step string, from io.Reader, total int64) io.Reader {
+// wrapReader reports what is read from another. It can seek if that one can, so that an upload can begin anew.
+func (r *progressReporter) wrapReader(ctx context.Context, step string, from io.Reader, total int64) io.Reader {
 	done := int64(0)
-	m.report(ctx, step, 0, total)
+	r.report(ctx, step, 0, total)
 	read := readerFunc(func(p []byte) (int, error) {
 		n, err := from.Read(p)
 		if done += int64(n); n > 0 {
-			m.report(ctx, step, done, total)
+			r.report(ctx, step, done, total)
 		}
 		return n, err
 	})

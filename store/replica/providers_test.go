@@ -55,7 +55,7 @@ func mockGoogle(t *testing.T, refuse func(*http.Request) (status int, reason, me
 			http.Redirect(w, r, "/download"+r.URL.String(), http.StatusFound)
 		default:
 			var items []map[string]string
-			found, _ := objects.List(ctx, query.Get("prefix"), query.Get("startOffset"), pageSize)
+			found, _ := objects.List(ctx, query.Get("prefix"), query.Get("startOffset"), listPageSize)
 			for _, e := range found {
 				items = append(items, map[string]string{"name": e.Name, "size": strconv.FormatInt(e.Size, 10)})
 			}
@@ -159,11 +159,11 @@ func TestLockedBucketGetsNoStoreButStopsNoServer(t *testing.T) {
 					t.Errorf("in a locked bucket: %+v", s)
 				}
 				on.Store(false)
-				if time.Sleep(cleanEvery + time.Minute); n.ReplicaStatus().Locked != "" {
+				if time.Sleep(cleanUpInterval + time.Minute); n.ReplicaStatus().Locked != "" {
 					t.Error("the lock is still reported after it has gone")
 				}
 				on.Store(true)
-				if time.Sleep(cleanEvery); n.ReplicaStatus().Locked == "" {
+				if time.Sleep(cleanUpInterval); n.ReplicaStatus().Locked == "" {
 					t.Error("a lock that came later is not reported")
 				}
 			})

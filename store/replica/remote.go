@@ -17,69 +17,69 @@ import (
 )
 
 const (
-	logPrefix = "log/"
-	pageSize  = 1000
+	logPrefix    = "log/"
+	listPageSize = 1000
 
-	// attemptTime is how long a request may make no progress.
-	attemptTime = 5 * time.Second
-	// hedgeAfter is how long a request that others wait for may make no progress before it is sent a second time. The first
+	// stallTimeout is how long a request may make no progress.
+	stallTimeout = 5 * time.Second
+	// hedgeDelay is how long a request that others wait for may make no progress before it is sent a second time. The first
 	// one then goes on for up to slowAttemptTime, in case that the bucket is only slow.
-	hedgeAfter      = 2 * time.Second
-	slowAttemptTime = 150 * time.Second
-	// patience is how long a command, or a server that starts, tries to reach the bucket.
-	patience = 10 * time.Second
+	hedgeDelay       = 2 * time.Second
+	longStallTimeout = 150 * time.Second
+	// commandRetryTimeout is how long a command, or a server that starts, tries to reach the bucket.
+	commandRetryTimeout = 10 * time.Second
 )
 
 // retryPolicy says when to give up on a request.
 type retryPolicy struct {
-	patience       time.Duration // without progress; 0: for ever
-	despiteRefusal bool
-	logFailures    bool
+	retryTimeout  time.Duration // without progress; 0: for ever
+	retryRefusals bool
+	logFailures   bool
 }
 
 var (
-	commandPolicy = &retryPolicy{patience: patience}
+	commandPolicy = &retryPolicy{retryTimeout: commandRetryTimeout}
 	// A server that has found its bucket waits for it. But until it has caught up, only its exit can tell of a refusal.
 	catchUpPolicy = &retryPolicy{logFailures: true}
-	servingPolicy = &retryPolicy{despiteRefusal: true, logFailures: true}
+	servingPolicy = &retryPolicy{retryRefusals: true, logFailures: true}
 	// Bases and clean-ups give up, so that their failure becomes known.
-	upkeepPolicy = &retryPolicy{patience: slowAttemptTime, logFailures: true}
+	maintenancePolicy = &retryPolicy{retryTimeout: longStallTimeout, logFailures: true}
 )
 
-func slotName(slot uint64) string { return fmt.Sprintf("%s%020d", logPrefix, slot) }
+func logObjectName(slot uint64) string { return fmt.Sprintf("%s%020d", logPrefix, slot) }
 
-// parseSlot reports false for a name that is not that of a slot.
-func parseSlot(name string) (uint64, bool) {
+// parseLogObjectName reports false for a name that is not that of a slot.
+func parseLogObjectName(name string) (uint64, bool) {
 	slot, err := strconv.ParseUint(strings.TrimPrefix(name, logPrefix), 10, 64)
-	return slot, err == nil && name == slotName(slot)
+	return slot, err == nil && name == logObjectName(slot)
 }
 
-// remote is a bucket whose requests are counted, given up when they stall, and repeated until they get an answer.
-type remote struct {
+// bucketClient is a bucket whose requests are counted, given up when they stall, and repeated until they get an answer.
+type bucketClient struct {
 	bucket bucket.Bucket
 	log    *slog.Logger
 	policy atomic.Pointer[retryPolicy]
-	*outcomes
+	*requestStats
 }
 
-func newRemote(b bucket.Bucket, log *slog.Logger) *remote {
-	return (&remote{bucket: b, log: log, outcomes: &outcomes{requests: map[[2]string]int64{}}}).with(commandPolicy)
+func newBucketClient(b bucket.Bucket, log *slog.Logger) *bucketClient {
+	return (&bucketClient{bucket: b, log: log, requestStats: &requestStats{requests: map[[2]string]int64{}}}).withRetryPolicy(commandPolicy)
 }
 
-// with returns the same bucket with another policy.
-func (r *remote) with(p *retryPolicy) *remote {
-	other := &remote{bucket: r.bucket, log: r.log, outcomes: r.outcomes}
+// withRetryPolicy returns the same bucket with another policy.
+func (c *bucketClient) withRetryPolicy(p *retryPolicy) *bucketClient {
+	other := &bucketClient{bucket: c.bucket, log: c.log, requestStats: c.requestStats}
 	other.policy.Store(p)
 	return other
 }
 
-// requestError is the failure of a request, which is worth repeating.
-type requestError struct{ error }
+// retryableError is the failure of a request, which is worth repeating.
+type retryableError struct{ error }
 
-func (e requestError) Unwrap() error { return e.error }
+func (e retryableError) Unwrap() error { return e.error }
 
-// note counts the outcome of a request, and marks a failure as a [requestError].
-func (r *remote) note(ctx context.Context, operation string, err error) error {
+// recordRequestOutcome counts the outcome of a request, and marks a failure as a [requestError].
+func (c *bucketClient) recordRequestOutcome(ctx context.Context, operation string, err error) error {
 	outcome := "error"
 	switch {
 	case err == nil:
@@ -91,32 +91,32 @@ func (r *remote) note(ctx context.Context, operation string, err error) error {
 	case ctx.Err() != nil:
 		return ctx.Err() // no fault of the bucket
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
-		err = errSilent
+		err = errNoResponse
 	}
 	if outcome != "error" {
-		r.count(operation, outcome, nil)
+		c.recordRequest(operation, outcome, nil)
 		return err
 	}
-	if before := r.count(operation, outcome, err); r.policy.Load().logFailures && time.Since(before.at) > time.Minute {
-		r.log.WarnContext(ctx, "a request to the bucket has failed", slog.String("operation", operation), slog.Any("error", err))
+	if before := c.recordRequest(operation, outcome, err); c.policy.Load().logFailures && time.Since(before.at) > time.Minute {
+		c.log.WarnContext(ctx, "a request to the bucket has failed", slog.String("operation", operation), slog.Any("error", err))
 	}
-	return requestError{err}
+	return retryableError{err}
 }
 
 // retry repeats a function for as long as it fails with a [requestError], and the policy allows.
-func (r *remote) retry(ctx context.Context, try func(context.Context) error) error {
+func (c *bucketClient) retry(ctx context.Context, try func(context.Context) error) error {
 	start, err := time.Now(), try(ctx)
-	if time.Since(start) > attemptTime { // it has made progress for a while
-		start = time.Now().Add(-attemptTime)
+	if time.Since(start) > stallTimeout { // it has made progress for a while
+		start = time.Now().Add(-stallTimeout)
 	}
 	for pause := 25 * time.Millisecond; ; pause = min(2*pause, 800*time.Millisecond) {
-		failed, again := errors.AsType[requestError](err)
-		switch policy := r.policy.Load(); {
+		failed, again := errors.AsType[retryableError](err)
+		switch policy := c.policy.Load(); {
 		case !again:
 			return err
-		case !policy.despiteRefusal && (errors.Is(err, bucket.ErrRefused) || errors.Is(err, bucket.ErrNoBucket)):
+		case !policy.retryRefusals && (errors.Is(err, bucket.ErrRefused) || errors.Is(err, bucket.ErrNoBucket)):
 			return failed.error
-		case policy.patience > 0 && time.Since(start) >= max(policy.patience, r.bucketPatience()):
+		case policy.retryTimeout > 0 && time.Since(start) >= max(policy.retryTimeout, c.minRetryTimeout()):
 			return fmt.Errorf("the bucket cannot be reached: %w", failed.error)
 		}
 		if err := sleep(ctx, pause); err != nil {
@@ -126,18 +126,18 @@ func (r *remote) retry(ctx context.Context, try func(context.Context) error) err
 	}
 }
 
-// bucketPatience returns for how long the bucket wants failed requests to be repeated, as while its credentials are not ready.
-func (r *remote) bucketPatience() time.Duration {
-	if b, ok := r.bucket.(interface{ Patience() time.Duration }); ok {
+// minRetryTimeout returns for how long the bucket wants failed requests to be repeated, as while its credentials are not ready.
+func (c *bucketClient) minRetryTimeout() time.Duration {
+	if b, ok := c.bucket.(interface{ Patience() time.Duration }); ok {
 		return b.Patience()
 	}
 	return 0
 }
 
-// hedged is like retry, for requests that may be carried out twice. try is told how long a request may make no progress.
+// retryWithHedging is like retry, for requests that may be carried out twice. try is told how long a request may make no progress.
 // Nobody can tell a request that hangs from one that is slow, so a second series of attempts soon runs beside the first,
 // and the earlier result counts.
-func hedged[T any](ctx context.Context, r *remote, try func(ctx context.Context, limit time.Duration) (T, error)) (T, error) {
+func retryWithHedging[T any](ctx context.Context, c *bucketClient, try func(ctx context.Context, limit time.Duration) (T, error)) (T, error) {
 	type result struct {
 		value T
 		err   error
@@ -150,7 +150,7 @@ func hedged[T any](ctx context.Context, r *remote, try func(ctx context.Context,
 	start := func(ctx context.Context, limit time.Duration) {
 		running.Go(func() {
 			var last result
-			last.err = r.retry(ctx, func(ctx context.Context) (err error) {
+			last.err = c.retry(ctx, func(ctx context.Context) (err error) {
 				last.value, err = try(ctx, limit)
 				return err
 			})
@@ -158,14 +158,14 @@ func hedged[T any](ctx context.Context, r *remote, try func(ctx context.Context,
 		})
 	}
 	stalled := make(chan struct{})
-	watched, timer := stall.Watch(ctx, hedgeAfter, func() { close(stalled) })
+	watched, timer := stall.Watch(ctx, hedgeDelay, func() { close(stalled) })
 	defer timer.Stop()
-	start(watched, slowAttemptTime)
+	start(watched, longStallTimeout)
 	var earlier result
 	select {
 	case earlier = <-results:
 	case <-stalled:
-		start(stall.Detach(ctx), attemptTime)
+		start(stall.Detach(ctx), stallTimeout)
 		earlier = <-results
 	}
 	return earlier.value, earlier.err
@@ -180,21 +180,21 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// attempt makes one request, and gives it up after some time without progress.
-func (r *remote) attempt(ctx context.Context, operation string, limit time.Duration, request func(context.Context) error) error {
+// attemptRequest makes one request, and gives it up after some time without progress.
+func (c *bucketClient) attemptRequest(ctx context.Context, operation string, limit time.Duration, request func(context.Context) error) error {
 	limited, cancel := stall.Limit(ctx, limit)
 	defer cancel()
-	return r.note(ctx, operation, request(limited))
+	return c.recordRequestOutcome(ctx, operation, request(limited))
 }
 
-// create makes one attempt.
-func (r *remote) create(ctx context.Context, limit time.Duration, name string, content []byte) error {
-	return r.attempt(ctx, "put", limit, func(ctx context.Context) error { return r.bucket.Create(ctx, name, content) })
+// createIfAbsent makes one attempt.
+func (c *bucketClient) createIfAbsent(ctx context.Context, limit time.Duration, name string, content []byte) error {
+	return c.attemptRequest(ctx, "put", limit, func(ctx context.Context) error { return c.bucket.Create(ctx, name, content) })
 }
 
-func (r *remote) delete(ctx context.Context, name string) error {
-	err := r.retry(ctx, func(ctx context.Context) error {
-		return r.attempt(ctx, "delete", attemptTime, func(ctx context.Context) error { return r.bucket.Delete(ctx, name) })
+func (c *bucketClient) delete(ctx context.Context, name string) error {
+	err := c.retry(ctx, func(ctx context.Context) error {
+		return c.attemptRequest(ctx, "delete", stallTimeout, func(ctx context.Context) error { return c.bucket.Delete(ctx, name) })
 	})
 	if err != nil {
 		return fmt.Errorf("delete %s: %w", name, err)
@@ -203,30 +203,30 @@ func (r *remote) delete(ctx context.Context, name string) error {
 }
 
 // list is hedged because one page can take minutes, where a bucket with versioning has many delete markers to skip.
-func (r *remote) list(ctx context.Context, prefix, after string, count int) ([]bucket.Entry, error) {
-	return hedged(ctx, r, func(ctx context.Context, limit time.Duration) (found []bucket.Entry, err error) {
-		err = r.attempt(ctx, "list", limit, func(ctx context.Context) (err error) {
-			found, err = r.bucket.List(ctx, prefix, after, count)
+func (c *bucketClient) list(ctx context.Context, prefix, after string, count int) ([]bucket.Entry, error) {
+	return retryWithHedging(ctx, c, func(ctx context.Context, limit time.Duration) (found []bucket.Entry, err error) {
+		err = c.attemptRequest(ctx, "list", limit, func(ctx context.Context) (err error) {
+			found, err = c.bucket.List(ctx, prefix, after, count)
 			return err
 		})
 		return found, err
 	})
 }
 
-// anySize is the limit of a read that needs none.
-const anySize = mostGroupBytes + mostGroupBytes/2
+// noSizeLimit is the limit of a read that needs none.
+const noSizeLimit = maxGroupBytes + maxGroupBytes/2
 
-var errLarge = errors.New("the object is too large")
+var errTooLarge = errors.New("the object is too large")
 
 // get returns an object of at most so many bytes. It fails with [bucket.ErrMissing] and errLarge.
-func (r *remote) get(ctx context.Context, name string, most int64) ([]byte, error) {
-	d, err := r.download(ctx, name, wholeObject)
+func (c *bucketClient) get(ctx context.Context, name string, maxBytes int64) ([]byte, error) {
+	d, err := c.openDownload(ctx, name, wholeObject)
 	if err != nil {
 		return nil, err
 	}
 	defer d.close()
-	if d.size > most {
-		return nil, errLarge
+	if d.size > maxBytes {
+		return nil, errTooLarge
 	}
 	var all bytes.Buffer
 	all.Grow(int(d.size) + bytes.MinRead)
@@ -234,44 +234,44 @@ func (r *remote) get(ctx context.Context, name string, most int64) ([]byte, erro
 	return all.Bytes(), err
 }
 
-// read returns the object in a slot. It fails like get and parse.
-func (r *remote) read(ctx context.Context, slot uint64, most int64) (*object, error) {
-	content, err := r.get(ctx, slotName(slot), most)
+// readLogObject returns the object in a slot. It fails like get and parse.
+func (c *bucketClient) readLogObject(ctx context.Context, slot uint64, maxBytes int64) (*logObject, error) {
+	content, err := c.get(ctx, logObjectName(slot), maxBytes)
 	if err != nil {
 		return nil, err
 	}
-	return parse(slot, content)
+	return parseLogObject(slot, content)
 }
 
-// errTaken means that somebody else has a slot.
-var errTaken = errors.New("the slot is taken")
+// errSlotTaken means that somebody else has a slot.
+var errSlotTaken = errors.New("the slot is taken")
 
-// put fills a slot. If somebody else has it, it fails with errTaken, and returns what is there. An attempt that has
+// writeLogObject fills a slot. If somebody else has it, it fails with errTaken, and returns what is there. An attempt that has
 // failed may have been carried out, so it only ever sends the same bytes again, and finding them there is a success.
-func (r *remote) put(ctx context.Context, slot uint64, content []byte) (other []byte, err error) {
-	return hedged(ctx, r, func(ctx context.Context, limit time.Duration) ([]byte, error) {
-		exists := r.create(ctx, limit, slotName(slot), content)
+func (c *bucketClient) writeLogObject(ctx context.Context, slot uint64, content []byte) (other []byte, err error) {
+	return retryWithHedging(ctx, c, func(ctx context.Context, limit time.Duration) ([]byte, error) {
+		exists := c.createIfAbsent(ctx, limit, logObjectName(slot), content)
 		if !errors.Is(exists, bucket.ErrExists) {
 			return nil, exists
 		}
-		found, err := r.get(ctx, slotName(slot), anySize)
+		found, err := c.get(ctx, logObjectName(slot), noSizeLimit)
 		switch {
 		case errors.Is(err, bucket.ErrMissing):
-			return nil, r.missingAfterAll(ctx, exists)
+			return nil, c.newExistsButMissingError(ctx, exists)
 		case err == nil && !bytes.Equal(found, content):
-			return found, errTaken
+			return found, errSlotTaken
 		}
 		return nil, err
 	})
 }
 
-// missingAfterAll returns the [requestError] for a write that has failed with [bucket.ErrExists], although a read finds no
+// newExistsButMissingError returns the [requestError] for a write that has failed with [bucket.ErrExists], although a read finds no
 // object. Google answers so when it refuses a write. Elsewhere the object was cleaned up in between, or the other write
 // has failed after all.
-func (r *remote) missingAfterAll(ctx context.Context, exists error) error {
+func (c *bucketClient) newExistsButMissingError(ctx context.Context, exists error) error {
 	var unclear interface{ IfMissing() error }
 	if errors.As(exists, &unclear) {
-		return r.note(ctx, "put", unclear.IfMissing())
+		return c.recordRequestOutcome(ctx, "put", unclear.IfMissing())
 	}
-	return requestError{bucket.ErrMissing}
+	return retryableError{bucket.ErrMissing}
 }

@@ -31,14 +31,14 @@ func Restore(ctx context.Context, b bucket.Bucket, dir string, at time.Time, o O
 		return Restored{}, err
 	}
 	before, errBefore := os.ReadDir(dir)
-	f := &follower{remote: newRemote(b, o.logger()), dir: dir, engine: o.Engine, meter: o.meter(), until: at}
+	f := &follower{bucketClient: newBucketClient(b, o.logger()), dir: dir, engine: o.Engine, progress: o.newProgressReporter(), until: at}
 	err := f.restore(ctx, tokenFile(o.TokenFile))
 	if err == nil {
 		return Restored{f.last.Slot, f.last.time()}, nil
 	}
 	f.close() //nolint:errcheck // it is being deleted
-	if f.loaded {
-		err = errors.Join(err, removeNew(dir, before))
+	if f.loadedBase {
+		err = errors.Join(err, removeNewDirEntries(dir, before))
 	}
 	if errBefore != nil {
 		os.Remove(dir) //nolint:errcheck // if it is not empty, the rest is not ours
@@ -47,24 +47,24 @@ func Restore(ctx context.Context, b bucket.Bucket, dir string, at time.Time, o O
 }
 
 func (f *follower) restore(ctx context.Context, tokens tokenFile) error {
-	if err := f.identify(ctx); err != nil {
+	if err := f.loadStoreID(ctx); err != nil {
 		return err
 	}
-	if err := f.load(ctx); err != nil {
+	if err := f.loadNewestBaseBackup(ctx); err != nil {
 		return err
 	}
-	if err := f.reachEnd(ctx); err != nil {
+	if err := f.replayToEndOfLog(ctx); err != nil {
 		return err
 	}
 	// The tokens come first, so that the store can never be served without them.
-	if err := errors.Join(tokens.write(f.copy.Tokens()), f.close()); err != nil {
+	if err := errors.Join(tokens.write(f.local.Tokens()), f.close()); err != nil {
 		return err
 	}
 	return bolt.Leave(f.dir, f.engine)
 }
 
-// removeNew deletes what a directory did not have before.
-func removeNew(dir string, before []os.DirEntry) error {
+// removeNewDirEntries deletes what a directory did not have before.
+func removeNewDirEntries(dir string, before []os.DirEntry) error {
 	now, err := os.ReadDir(dir)
 	for _, e := range now {
 		if !slices.ContainsFunc(before, func(old os.DirEntry) bool { return old.Name() == e.Name() }) {

@@ -36,7 +36,7 @@ func TestTakeover(t *testing.T) {
 				writer := w.writer(after(silence), func(_ *node, o *Options) { o.Name = "one" })
 				standby, never := w.start(after(silence)), w.start(after(Never))
 				time.Sleep(3 * time.Minute)
-				if s := standby.server.ReplicaStatus(); s.Role != store.RoleStandby || s.Writer != "one" || s.Silence > heartbeat {
+				if s := standby.server.ReplicaStatus(); s.Role != store.RoleStandby || s.Writer != "one" || s.Silence > heartbeatInterval {
 					t.Fatalf("beside an idle writer: %+v", s)
 				}
 				writer.add("a")
@@ -132,9 +132,9 @@ func TestHoldReturnsNoPlaceBeyondALaterGroup(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		n := w.writer()
 		n.add("a")
-		group, slot := n.rounds.copied, n.ReplicaStatus().Slot
+		group, slot := n.uploader.lastReplicatedGroup, n.ReplicaStatus().Slot
 		n.add("b", "c", "d")
-		if place, err := n.rounds.Hold(group); err != nil || place.Slot > slot+1 || place != w.object(place.Slot).place() {
+		if place, err := n.uploader.Hold(group); err != nil || place.Slot > slot+1 || place != w.object(place.Slot).logPosition() {
 			t.Errorf("the group is in slot %d, and a follower would go on at %d, %v", slot, place.Slot, err)
 		}
 	})
@@ -155,12 +155,12 @@ func TestDamageIsNeverTakenOver(t *testing.T) {
 		change func([]byte) []byte
 		want   error
 	}{
-		"gap":          {slotName(3), func([]byte) []byte { return nil }, ErrDamaged},
-		"no slot 0":    {slotName(0), func([]byte) []byte { return nil }, ErrDamaged},
-		"bit":          {slotName(3), flipped, ErrDamaged},
-		"cut off":      {slotName(5), func(b []byte) []byte { return b[:len(b)-1] }, ErrDamaged},
-		"another past": {slotName(3), func(b []byte) []byte { return resealed(b, func(b []byte) { b[40]++ }) }, ErrDamaged},
-		"newer":        {slotName(5), func(b []byte) []byte { return resealed(b, func(b []byte) { b[9]++ }) }, bolt.ErrNewer},
+		"gap":          {logObjectName(3), func([]byte) []byte { return nil }, ErrDamaged},
+		"no slot 0":    {logObjectName(0), func([]byte) []byte { return nil }, ErrDamaged},
+		"bit":          {logObjectName(3), flipped, ErrDamaged},
+		"cut off":      {logObjectName(5), func(b []byte) []byte { return b[:len(b)-1] }, ErrDamaged},
+		"another past": {logObjectName(3), func(b []byte) []byte { return resealed(b, func(b []byte) { b[40]++ }) }, ErrDamaged},
+		"newer":        {logObjectName(5), func(b []byte) []byte { return resealed(b, func(b []byte) { b[9]++ }) }, bolt.ErrNewer},
 		"base":         {basePrefix, flipped, ErrDamaged},
 		"no base":      {basePrefix, func([]byte) []byte { return nil }, ErrDamaged},
 	} {
@@ -195,7 +195,7 @@ func TestStandbyDoesNotTakeOverInAGap(t *testing.T) {
 		slot := writer.ReplicaStatus().Slot
 		writer.add("b")
 		writer.kill()
-		w.replace(slotName(slot), nil)
+		w.replace(logObjectName(slot), nil)
 		thaw()
 		wantErr(t, standby.wait(), ErrDamaged)
 	})
@@ -250,7 +250,7 @@ func TestRefusedStartWritesNothing(t *testing.T) {
 		wantErr(t, w.start(func(_ *node, o *Options) { o.CaughtUp = func() error { return insecure } }).wait(), insecure)
 
 		start := time.Now()
-		if err := w.start(via(unreachable)).wait(); !strings.Contains(fmt.Sprint(err), "cannot be reached") || time.Since(start).Round(2*time.Second) != patience {
+		if err := w.start(via(unreachable)).wait(); !strings.Contains(fmt.Sprint(err), "cannot be reached") || time.Since(start).Round(2*time.Second) != commandRetryTimeout {
 			t.Errorf("%v after %s", err, time.Since(start))
 		}
 		if !slices.Equal(w.names(""), before) || len(empty.names("")) > 0 {
@@ -269,7 +269,7 @@ func TestProbe(t *testing.T) {
 			return err
 		},
 		"loses a race": func(r bucket.Request, nth int, err error) error {
-			if r.Method == "Create" && nth == racers {
+			if r.Method == "Create" && nth == writersPerRace {
 				return nil
 			}
 			return err

@@ -11,20 +11,20 @@ import (
 
 // CloseTopic implements [store.Streams].
 func (g *Gate) CloseTopic(ctx context.Context, name string) (store.Topic, error) {
-	return held(ctx, g, func() (store.Topic, error) { return g.streams.CloseTopic(ctx, name) })
+	return callAndAwaitReplication(ctx, g, func() (store.Topic, error) { return g.streams.CloseTopic(ctx, name) })
 }
 
 // RenewTopic implements [store.Streams].
 func (g *Gate) RenewTopic(ctx context.Context, name string) (store.Topic, error) {
-	return held(ctx, g, func() (store.Topic, error) { return g.streams.RenewTopic(ctx, name) })
+	return callAndAwaitReplication(ctx, g, func() (store.Topic, error) { return g.streams.RenewTopic(ctx, name) })
 }
 
 // CreateStream implements [store.Writers].
 func (g *Gate) CreateStream(ctx context.Context, name string, c store.Config) (store.Topic, error) {
-	return held(ctx, g, func() (store.Topic, error) { return g.writers.CreateStream(ctx, name, c) })
+	return callAndAwaitReplication(ctx, g, func() (store.Topic, error) { return g.writers.CreateStream(ctx, name, c) })
 }
 
 // WriterState implements [store.Writers].
 func (g *Gate) WriterState(ctx context.Context, topic, producer string) (store.WriterState, error) {
-	return described(ctx, g, func() (store.WriterState, error) { return g.writers.WriterState(ctx, topic, producer) })
+	return peekOrAwaitReplication(ctx, g, func() (store.WriterState, error) { return g.writers.WriterState(ctx, topic, producer) })
 }

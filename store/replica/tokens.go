@@ -57,8 +57,8 @@ func (f tokenFile) write(content []byte) error {
 	return journal.SyncDir(filepath.Dir(path))
 }
 
-// supply writes the file if it is missing.
-func (f tokenFile) supply(content []byte) error {
+// writeIfMissing writes the file if it is missing.
+func (f tokenFile) writeIfMissing(content []byte) error {
 	if _, err := os.Stat(string(f)); !errors.Is(err, fs.ErrNotExist) {
 		return nil // whoever reads the file reports what is wrong with it
 	}

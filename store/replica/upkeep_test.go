@@ -28,7 +28,7 @@ func TestPausedWriterFindsTheFenceAfterCleanUp(t *testing.T) {
 		next := w.lead(eager)
 		next.add("b", "c")
 		time.Sleep(time.Minute)
-		if log := w.names(logPrefix); len(log) > 5 || slices.Contains(log, slotName(slot)) || len(w.names(basePrefix)) != 1 {
+		if log := w.names(logPrefix); len(log) > 5 || slices.Contains(log, logObjectName(slot)) || len(w.names(basePrefix)) != 1 {
 			t.Fatalf("after clean-up, there is %v", w.names(""))
 		}
 		thaw()
@@ -69,7 +69,7 @@ func TestStandbyThatWasLeftBehindLoadsABase(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		writer.kill()
 		standby.use(nil)
-		time.Sleep(surveyEvery)
+		time.Sleep(gapCheckInterval)
 		if got, want := standby.server.ReplicaStatus().Slot, writer.ReplicaStatus().Slot; got != want {
 			t.Errorf("the standby is at slot %d, the log at %d", got, want)
 		}
@@ -87,7 +87,7 @@ func TestBasesGrowWithWhatIsWritten(t *testing.T) {
 				_, err := storetest.Append(t.Context(), n, "", large)
 				check(t, err)
 			}
-			if time.Sleep(2 * lookEvery); len(w.names(basePrefix)) != bases {
+			if time.Sleep(2 * maintenanceInterval); len(w.names(basePrefix)) != bases {
 				t.Fatalf("the bases are %v, want %d", w.names(basePrefix), bases)
 			}
 		}
@@ -116,9 +116,9 @@ func TestOldBaseIsReplaced(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, w *world) {
 		check(t, w.writer().Close())
-		time.Sleep(baseAge)
+		time.Sleep(maxBaseAge)
 		w.lead()
-		if time.Sleep(2 * lookEvery); len(w.names(basePrefix)) != 2 {
+		if time.Sleep(2 * maintenanceInterval); len(w.names(basePrefix)) != 2 {
 			t.Errorf("the bases are %v", w.names(basePrefix))
 		}
 	})
@@ -127,7 +127,7 @@ func TestOldBaseIsReplaced(t *testing.T) {
 func TestRestoreGoesBackAsFarAsIsKept(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, w *world) {
-		n := w.writer(func(_ *node, o *Options) { o.baseAfter, o.Keep = 4*objectWeight, 100*time.Second })
+		n := w.writer(func(_ *node, o *Options) { o.logBytesPerBase, o.Keep = 4*objectOverheadBytes, 100*time.Second })
 		n.setTokens(`"tokens"`)
 		all, times := []string{"a", "b", "c", "d", "e", "f"}, []time.Time{}
 		for _, v := range all {

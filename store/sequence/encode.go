@@ -13,7 +13,7 @@ const encodingVersion = 1
 
 const (
 	flagExpired = 1 << 0
-	flagsKnown  = flagExpired
+	knownFlags  = flagExpired
 )
 
 // AppendBinary appends the encoding of s to b: a version byte, a flag byte, then
@@ -30,19 +30,19 @@ func (s *State) AppendBinary(b []byte) ([]byte, error) {
 	if s.expired {
 		b = append(b, encodingVersion, flagExpired)
 		b = binary.AppendUvarint(b, uint64(s.epoch))
-		b = binary.AppendUvarint(b, uint64(s.next))
-		return binary.AppendUvarint(b, uint64(s.times[0])), nil
+		b = binary.AppendUvarint(b, uint64(s.nextSeq))
+		return binary.AppendUvarint(b, uint64(s.timestamps[0])), nil
 	}
 	b = append(b, encodingVersion, 0)
 	b = binary.AppendUvarint(b, uint64(s.epoch))
-	b = binary.AppendUvarint(b, uint64(s.next))
-	b = binary.AppendUvarint(b, uint64(s.prior+1))
-	b = binary.AppendUvarint(b, uint64(s.priorNext))
-	b = append(b, s.n, s.old)
-	for i := range int(s.n) {
-		b = binary.AppendUvarint(b, uint64(s.offsets[i]))
-		b = binary.AppendUvarint(b, uint64(s.times[i]))
-		b = binary.AppendUvarint(b, uint64(s.counts[i]))
+	b = binary.AppendUvarint(b, uint64(s.nextSeq))
+	b = binary.AppendUvarint(b, uint64(s.prevEpoch+1))
+	b = binary.AppendUvarint(b, uint64(s.prevEpochNextSeq))
+	b = append(b, s.numBatches, s.numPrevEpochBatches)
+	for i := range int(s.numBatches) {
+		b = binary.AppendUvarint(b, uint64(s.baseOffsets[i]))
+		b = binary.AppendUvarint(b, uint64(s.timestamps[i]))
+		b = binary.AppendUvarint(b, uint64(s.recordCounts[i]))
 		b = append(b, s.digests[i][:]...)
 	}
 	return b, nil
@@ -51,84 +51,84 @@ func (s *State) AppendBinary(b []byte) ([]byte, error) {
 // DecodeState reads one state from the front of b and returns the rest. It accepts
 // exactly what [State.AppendBinary] writes and fails with [ErrEncoding] otherwise.
 func DecodeState(b []byte) (State, []byte, error) {
-	if len(b) < 2 || b[0] != encodingVersion || b[1]&^flagsKnown != 0 {
+	if len(b) < 2 || b[0] != encodingVersion || b[1]&^knownFlags != 0 {
 		return State{}, nil, ErrEncoding
 	}
-	r := reader{rest: b[2:]}
+	d := stateDecoder{rest: b[2:]}
 	s := State{exists: true, expired: b[1]&flagExpired != 0}
-	s.epoch = r.uvarint(Max)
-	s.next = r.uvarint(Max + 1)
+	s.epoch = d.readUvarint(Max)
+	s.nextSeq = d.readUvarint(Max + 1)
 	if s.expired {
-		s.prior, s.times[0] = -1, r.uvarint(Max)
+		s.prevEpoch, s.timestamps[0] = -1, d.readUvarint(Max)
 	} else {
-		s.prior = r.uvarint(Max+1) - 1
-		s.priorNext = r.uvarint(Max + 1)
-		r.window(&s)
+		s.prevEpoch = d.readUvarint(Max+1) - 1
+		s.prevEpochNextSeq = d.readUvarint(Max + 1)
+		d.readRecentBatches(&s)
 	}
-	if r.err != nil {
-		return State{}, nil, r.err
+	if d.err != nil {
+		return State{}, nil, d.err
 	}
-	return s, r.rest, nil
+	return s, d.rest, nil
 }
 
-// reader takes fields from the front of a byte slice and remembers the first fault.
-type reader struct {
+// stateDecoder takes fields from the front of a byte slice and remembers the first fault.
+type stateDecoder struct {
 	rest []byte
 	err  error
 }
 
-// window reads the remembered batches of a live state.
-func (r *reader) window(s *State) {
-	s.n, s.old = r.byte(), r.byte()
-	if s.n == 0 || s.n > Window || s.old >= s.n {
-		r.err = ErrEncoding
+// readRecentBatches reads the remembered batches of a live state.
+func (d *stateDecoder) readRecentBatches(s *State) {
+	s.numBatches, s.numPrevEpochBatches = d.readByte(), d.readByte()
+	if s.numBatches == 0 || s.numBatches > Window || s.numPrevEpochBatches >= s.numBatches {
+		d.err = ErrEncoding
 		return
 	}
-	for i := range int(s.n) {
-		s.offsets[i] = r.uvarint(Max)
-		s.times[i] = r.uvarint(Max)
-		s.counts[i] = int32(r.uvarint(1<<31 - 1))
-		r.copy(s.digests[i][:])
-		if s.counts[i] == 0 {
-			r.err = ErrEncoding
+	for i := range int(s.numBatches) {
+		s.baseOffsets[i] = d.readUvarint(Max)
+		s.timestamps[i] = d.readUvarint(Max)
+		s.recordCounts[i] = int32(d.readUvarint(1<<31 - 1))
+		d.readInto(s.digests[i][:])
+		if s.recordCounts[i] == 0 {
+			d.err = ErrEncoding
 		}
 	}
-	if _, _, first := s.find(0, int(s.old), s.priorNext, Attempt{}); first < 0 || s.FirstSeq() < 0 {
-		r.err = ErrEncoding
+	if _, _, first := s.findRecentBatch(0, int(s.numPrevEpochBatches), s.prevEpochNextSeq, Attempt{}); first < 0 || s.FirstSeq() < 0 {
+		d.err = ErrEncoding
 	}
-	if s.prior < 0 && (s.priorNext != 0 || s.old != 0) {
-		r.err = ErrEncoding
+	if s.prevEpoch < 0 && (s.prevEpochNextSeq != 0 || s.numPrevEpochBatches != 0) {
+		d.err = ErrEncoding
 	}
 }
 
-func (r *reader) byte() byte {
-	if len(r.rest) == 0 {
-		r.err = ErrEncoding
+func (d *stateDecoder) readByte() byte {
+	if len(d.rest) == 0 {
+		d.err = ErrEncoding
 		return 0
 	}
-	c := r.rest[0]
-	r.rest = r.rest[1:]
+	c := d.rest[0]
+	d.rest = d.rest[1:]
 	return c
 }
 
-// uvarint reads a varint of the shortest form that is at most limit.
-func (r *reader) uvarint(limit uint64) int64 {
-	v, n := binary.Uvarint(r.rest)
-	if n <= 0 || v > limit || (n > 1 && r.rest[n-1] == 0) {
-		r.err = ErrEncoding
-		r.rest = nil
+// readUvarint reads a varint of the shortest form that is at most limit.
+func (d *stateDecoder) readUvarint(limit uint64) int64 {
+	v, n := binary.Uvarint(d.rest)
+	if n <= 0 || v > limit || (n > 1 && d.rest[n-1] == 0) {
+		d.err = ErrEncoding
+		d.rest = nil
 		return 0
 	}
-	r.rest = r.rest[n:]
+	d.rest = d.rest[n:]
 	return int64(v)
 }
 
-func (r *reader) copy(dst []byte) {
-	if len(r.rest) < len(dst) {
-		r.err = ErrEncoding
-		r.rest = nil
+func (d *stateDecoder) readInto(dst []byte) {
+	if len(d.rest) < len(dst) {
+		d.err = ErrEncoding
+		d.rest = nil
 		return
 	}
-	copy(dst, r.rest)
-	r.rest = r.rest[len(dst):]
+	copy(dst, d.rest)
+	d.rest = d.rest[len(dst):]
 }

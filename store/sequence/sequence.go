@@ -94,75 +94,75 @@ const (
 func Check(s *State, a Attempt) Verdict {
 	switch {
 	case a.Named && a.Epoch != a.Claimed:
-		return s.fenced(a)
+		return s.fencedVerdict(a)
 	case !s.Exists():
-		return startingAt(a, 0)
+		return checkBaseSequence(a, 0)
 	case a.Named:
 	case s.expired && a.Epoch <= s.epoch:
 		return Verdict{Kind: Expired}
 	case a.Epoch < s.epoch:
-		return s.fenced(a)
+		return s.fencedVerdict(a)
 	case a.Epoch > s.epoch:
-		return startingAt(a, 0)
+		return checkBaseSequence(a, 0)
 	}
-	if a.BaseSeq >= s.next {
-		return startingAt(a, s.next)
+	if a.BaseSeq >= s.nextSeq {
+		return checkBaseSequence(a, s.nextSeq)
 	}
-	return s.checkStored(a)
+	return s.checkDuplicate(a)
 }
 
-// startingAt appends the attempt if it begins exactly at expected.
-func startingAt(a Attempt, expected int64) Verdict {
+// checkBaseSequence appends the attempt if it begins exactly at expected.
+func checkBaseSequence(a Attempt, expected int64) Verdict {
 	if a.BaseSeq != expected {
 		return Verdict{Kind: OutOfOrder, Expected: expected}
 	}
 	return Verdict{Kind: Append, Expected: expected}
 }
 
-// checkStored judges an attempt of the current epoch that begins below next.
-func (s *State) checkStored(a Attempt) Verdict {
-	if a.LastSeq() >= s.next {
-		return Verdict{Kind: Overlap, Expected: s.next}
+// checkDuplicate judges an attempt of the current epoch that begins below next.
+func (s *State) checkDuplicate(a Attempt) Verdict {
+	if a.LastSeq() >= s.nextSeq {
+		return Verdict{Kind: Overlap, Expected: s.nextSeq}
 	}
-	b, found, first := s.find(int(s.old), int(s.n), s.next, a)
+	b, found, first := s.findRecentBatch(int(s.numPrevEpochBatches), int(s.numBatches), s.nextSeq, a)
 	switch {
 	case found && b.Digest == a.Digest:
 		return Verdict{Kind: Duplicate, Original: b}
 	case found:
 		return Verdict{Kind: Reused, Original: b}
-	case a.BaseSeq < first && a.BaseSeq >= s.begin(a):
+	case a.BaseSeq < first && a.BaseSeq >= s.firstSeqOfEpoch(a):
 		return Verdict{Kind: Forgotten}
 	}
-	return Verdict{Kind: Overlap, Expected: s.next}
+	return Verdict{Kind: Overlap, Expected: s.nextSeq}
 }
 
-// begin is the first sequence that the attempt's epoch has written itself.
-func (s *State) begin(a Attempt) int64 {
+// firstSeqOfEpoch is the first sequence that the attempt's epoch has written itself.
+func (s *State) firstSeqOfEpoch(a Attempt) int64 {
 	switch {
 	case !a.Named:
 		return 0
 	case a.Epoch != s.epoch:
-		return s.next // it has written nothing yet
+		return s.nextSeq // it has written nothing yet
 	}
-	return s.priorNext
+	return s.prevEpochNextSeq
 }
 
-// find looks for the remembered batch with the attempt's range among those from index from
+// findRecentBatch looks for the remembered batch with the attempt's range among those from index from
 // to below to, the last of which ends below next. It also returns the base sequence of the
 // first of them.
-func (s *State) find(from, to int, next int64, a Attempt) (b Remembered, found bool, first int64) {
+func (s *State) findRecentBatch(from, to int, next int64, a Attempt) (b Remembered, found bool, first int64) {
 	for i := to - 1; i >= from; i-- {
-		next -= int64(s.counts[i])
-		if next == a.BaseSeq && s.counts[i] == a.Count {
-			b, found = s.remembered(i, next), true
+		next -= int64(s.recordCounts[i])
+		if next == a.BaseSeq && s.recordCounts[i] == a.Count {
+			b, found = s.recentBatchAt(i, next), true
 		}
 	}
 	return b, found, next
 }
 
-// fenced refuses an attempt whose epoch has been replaced, and says whether that epoch had
+// fencedVerdict refuses an attempt whose epoch has been replaced, and says whether that epoch had
 // stored the batch.
-func (s *State) fenced(a Attempt) Verdict {
+func (s *State) fencedVerdict(a Attempt) Verdict {
 	v := Verdict{Kind: Fenced}
 	if !s.exists {
 		return v
@@ -171,29 +171,29 @@ func (s *State) fenced(a Attempt) Verdict {
 	var to int
 	var next int64
 	switch {
-	case !a.Named && a.Epoch == s.prior:
-		to, next = int(s.old), s.priorNext
-	case a.Named && (a.Epoch >= s.epoch || a.Epoch >= s.prior && a.LastSeq() < s.priorNext):
-		to, next = int(s.n), s.next // its window goes on over epochs
+	case !a.Named && a.Epoch == s.prevEpoch:
+		to, next = int(s.numPrevEpochBatches), s.prevEpochNextSeq
+	case a.Named && (a.Epoch >= s.epoch || a.Epoch >= s.prevEpoch && a.LastSeq() < s.prevEpochNextSeq):
+		to, next = int(s.numBatches), s.nextSeq // its window goes on over epochs
 	}
-	if b, found, _ := s.find(0, to, next, a); found && b.Digest == a.Digest {
+	if b, found, _ := s.findRecentBatch(0, to, next, a); found && b.Digest == a.Digest {
 		v.Outcome, v.Original = Applied, b
-	} else if a.LastSeq() < s.reached(a) {
+	} else if a.LastSeq() < s.nextSeqOfFencedEpoch(a) {
 		v.Outcome = Unknown
 	}
 	return v
 }
 
-// reached is the next sequence of the attempt's epoch when it was replaced, or above that
+// nextSeqOfFencedEpoch is the next sequence of the attempt's epoch when it was replaced, or above that
 // if it is no longer known.
-func (s *State) reached(a Attempt) int64 {
+func (s *State) nextSeqOfFencedEpoch(a Attempt) int64 {
 	switch {
 	case a.Epoch == s.epoch: // its successor, who claimed the name, has written nothing yet
-		return s.next
-	case a.Epoch > s.prior:
+		return s.nextSeq
+	case a.Epoch > s.prevEpoch:
 		return 0 // it has written nothing here
-	case a.Epoch < s.prior && !a.Named:
+	case a.Epoch < s.prevEpoch && !a.Named:
 		return Max + 1 // nothing is known of it
 	}
-	return s.priorNext
+	return s.prevEpochNextSeq
 }

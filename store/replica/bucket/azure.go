@@ -25,106 +25,106 @@ import (
 
 // azureContainer is a container of Azure Blob Storage.
 type azureContainer struct {
-	location
+	bucketLocation
 	client *container.Client
-	sas    sas // the zero value if requests have none
+	sas    sharedAccessSignature // the zero value if requests have none
 	// awaitsIdentity is set from the start until a managed identity has its first token.
 	awaitsIdentity atomic.Bool
 }
 
-// identityPatience is longer than the 70 seconds for which Azure's service for managed identities may be away.
-const identityPatience = 80 * time.Second
+// identityRetryTimeout is longer than the 70 seconds for which Azure's service for managed identities may be away.
+const identityRetryTimeout = 80 * time.Second
 
 // Patience returns for how long requests that fail should at least be repeated.
 func (a *azureContainer) Patience() time.Duration {
 	if a.awaitsIdentity.Load() {
-		return identityPatience
+		return identityRetryTimeout
 	}
 	return 0
 }
 
-func (a *azureContainer) blob(name string) *blockblob.Client {
+func (a *azureContainer) blobClient(name string) *blockblob.Client {
 	return a.client.NewBlockBlobClient(a.prefix + name)
 }
 
 // Create implements [Bucket].
 func (a *azureContainer) Create(ctx context.Context, name string, content []byte) error {
-	made, err := a.blob(name).Upload(ctx, streaming.NopCloser(bytes.NewReader(content)), &blockblob.UploadOptions{
+	created, err := a.blobClient(name).Upload(ctx, streaming.NopCloser(bytes.NewReader(content)), &blockblob.UploadOptions{
 		AccessConditions:        &blob.AccessConditions{ModifiedAccessConditions: &blob.ModifiedAccessConditions{IfNoneMatch: new(azcore.ETagAny)}},
-		TransactionalValidation: blob.TransferValidationTypeMD5(md5Of(content)),
+		TransactionalValidation: blob.TransferValidationTypeMD5(md5Sum(content)),
 	})
-	return ofCreate(a.written(made.ETag, err))
+	return translateCreateError(a.checkWriteResponse(created.ETag, err))
 }
 
-// written returns the result of a write. The SDK has checked only that its status is 201.
-func (a *azureContainer) written(tag *azcore.ETag, err error) error {
+// checkWriteResponse returns the result of a write. The SDK has checked only that its status is 201.
+func (a *azureContainer) checkWriteResponse(tag *azcore.ETag, err error) error {
 	if err == nil && tag == nil {
-		return foreignAnswer(providerAzure, 201)
+		return newUnexpectedResponseError(providerAzure, 201)
 	}
-	return a.translate(err)
+	return a.translateError(err)
 }
 
 // Upload implements [Bucket]. It retries each request a few times.
 func (a *azureContainer) Upload(ctx context.Context, name string, content io.Reader, size int64) error {
-	to, cut := a.blob(name), cutInto(size, blockblob.MaxBlocks)
+	to, layout := a.blobClient(name), splitIntoParts(size, blockblob.MaxBlocks)
 	// All uploads to a name share its blocks, so the ids are random. They must all have the same length.
-	ids, upload := make([]string, cut.count), rand.Text()
+	ids, upload := make([]string, layout.count), rand.Text()
 	if size == 0 { // Azure takes no empty block
-		ids, cut.count = []string{}, 0
+		ids, layout.count = []string{}, 0
 	}
-	err := cut.send(ctx, content, func(ctx context.Context, i int, part []byte) error {
+	err := layout.sendParts(ctx, content, func(ctx context.Context, i int, part []byte) error {
 		ids[i] = base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%.25s%05d", upload, i))
-		o := &blockblob.StageBlockOptions{TransactionalValidation: blob.TransferValidationTypeMD5(md5Of(part))}
-		return persist(ctx, partStall, func(ctx context.Context) error {
+		o := &blockblob.StageBlockOptions{TransactionalValidation: blob.TransferValidationTypeMD5(md5Sum(part))}
+		return retryUploadRequest(ctx, partStallTimeout, func(ctx context.Context) error {
 			_, err := to.StageBlock(ctx, ids[i], streaming.NopCloser(bytes.NewReader(part)), o)
-			return a.translate(err)
+			return a.translateError(err)
 		})
 	})
 	if err != nil {
 		return err
 	}
-	return persist(ctx, completeStall, func(ctx context.Context) error {
-		made, err := to.CommitBlockList(ctx, ids, nil) // a repeat finds the blocks among the committed ones
-		return a.written(made.ETag, err)
+	return retryUploadRequest(ctx, completeStallTimeout, func(ctx context.Context) error {
+		created, err := to.CommitBlockList(ctx, ids, nil) // a repeat finds the blocks among the committed ones
+		return a.checkWriteResponse(created.ETag, err)
 	})
 }
 
 // download opens a part of a blob, or all of it for the zero range.
 func (a *azureContainer) download(ctx context.Context, name string, part blob.HTTPRange) (blob.DownloadStreamResponse, error) {
-	answer, err := a.blob(name).DownloadStream(ctx, &blob.DownloadStreamOptions{Range: part})
-	if err == nil && (answer.ETag == nil || isWebPage(valueOr(answer.ContentType, ""))) {
-		answer.Body.Close()
-		return answer, foreignAnswer(providerAzure, 200)
+	response, err := a.blobClient(name).DownloadStream(ctx, &blob.DownloadStreamOptions{Range: part})
+	if err == nil && (response.ETag == nil || isWebPage(valueOr(response.ContentType, ""))) {
+		response.Body.Close()
+		return response, newUnexpectedResponseError(providerAzure, 200)
 	}
-	return answer, a.translate(err)
+	return response, a.translateError(err)
 }
 
 // Get implements [Bucket].
 func (a *azureContainer) Get(ctx context.Context, name string) (io.ReadCloser, int64, error) {
-	answer, err := a.download(ctx, name, blob.HTTPRange{})
+	response, err := a.download(ctx, name, blob.HTTPRange{})
 	if err != nil {
 		return nil, 0, err
 	}
-	return answer.Body, valueOr(answer.ContentLength, -1), nil
+	return response.Body, valueOr(response.ContentLength, -1), nil
 }
 
 // GetRange is like [S3.GetRange].
 func (a *azureContainer) GetRange(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
-	answer, err := a.download(ctx, name, blob.HTTPRange{Offset: offset, Count: length})
+	response, err := a.download(ctx, name, blob.HTTPRange{Offset: offset, Count: length})
 	if err != nil {
 		return nil, err
 	}
-	return fromOffset(answer.Body, offset, answer.ContentRange != nil)
+	return skipToOffsetIfRangeIgnored(response.Body, offset, response.ContentRange != nil)
 }
 
 // List implements [Bucket].
 func (a *azureContainer) List(ctx context.Context, prefix, after string, limit int) ([]Entry, error) {
-	return a.listPages(prefix, after, limit, func(q pageQuery) ([]Entry, string, error) {
+	return a.listPages(prefix, after, limit, func(q listPageQuery) ([]Entry, string, error) {
 		page, err := a.client.NewListBlobsFlatPager(&container.ListBlobsFlatOptions{
-			Prefix: nilIfEmpty(q.prefix), Marker: nilIfEmpty(q.token), MaxResults: new(int32(q.most)),
-		}).NextPage(context.WithValue(ctx, startFromKey{}, q.from))
+			Prefix: nilIfEmpty(q.prefix), Marker: nilIfEmpty(q.token), MaxResults: new(int32(q.maxResults)),
+		}).NextPage(context.WithValue(ctx, listStartContextKey{}, q.from))
 		if err != nil {
-			return nil, "", a.translate(err)
+			return nil, "", a.translateError(err)
 		}
 		if page.Segment == nil {
 			return nil, "", errors.New("the endpoint has answered with no list, and not as Azure Blob Storage does")
@@ -154,8 +154,8 @@ func valueOr[T any](p *T, otherwise T) T {
 
 // Delete implements [Bucket].
 func (a *azureContainer) Delete(ctx context.Context, name string) error {
-	_, err := a.blob(name).Delete(ctx, nil)
-	if err = a.translate(err); errors.Is(err, ErrMissing) {
+	_, err := a.blobClient(name).Delete(ctx, nil)
+	if err = a.translateError(err); errors.Is(err, ErrMissing) {
 		return nil
 	}
 	return err
@@ -164,33 +164,33 @@ func (a *azureContainer) Delete(ctx context.Context, name string) error {
 // AbortUploads implements [Bucket]. Azure drops the blocks of an unfinished upload by itself after a week.
 func (*azureContainer) AbortUploads(context.Context, string, time.Time) error { return nil }
 
-// outsideItsTime matches what Azure says of a SAS, or of the key behind it, that is not valid yet or not any more.
-var outsideItsTime = regexp.MustCompile(`(?i)^[\w\s]*(time frame|expiry time)`)
+// validityPeriodPattern matches what Azure says of a SAS, or of the key behind it, that is not valid yet or not any more.
+var validityPeriodPattern = regexp.MustCompile(`(?i)^[\w\s]*(time frame|expiry time)`)
 
-// translate gives the SDK's errors their meaning. Of the details of a refusal, it shows only those about times, because
+// translateError gives the SDK's errors their meaning. Of the details of a refusal, it shows only those about times, because
 // the others quote the signature.
-func (a *azureContainer) translate(err error) error {
-	answer, ok := errors.AsType[*azcore.ResponseError](err)
+func (a *azureContainer) translateError(err error) error {
+	response, ok := errors.AsType[*azcore.ResponseError](err)
 	if !ok {
-		return hiding(err, a.sas.signature())
+		return redactError(err, a.sas.signature())
 	}
-	var said struct {
+	var errorBody struct {
 		XMLName                            xml.Name `xml:"Error"`
 		Message, AuthenticationErrorDetail string
 	}
-	if body, err := runtime.Payload(answer.RawResponse); err == nil {
-		_ = xml.Unmarshal(body, &said) // the code alone will do
+	if body, err := runtime.Payload(response.RawResponse); err == nil {
+		_ = xml.Unmarshal(body, &errorBody) // the code alone will do
 	}
-	message, _, _ := strings.Cut(said.Message, "\n") // the other lines have the time and the id of the request
-	status, code := answer.StatusCode, bloberror.Code(answer.ErrorCode)
-	text := strings.TrimSuffix(brief(answer.ErrorCode+": "+message, a.sas.signature()), ":")
+	message, _, _ := strings.Cut(errorBody.Message, "\n") // the other lines have the time and the id of the request
+	status, code := response.StatusCode, bloberror.Code(response.ErrorCode)
+	text := strings.TrimSuffix(sanitizeMessage(response.ErrorCode+": "+message, a.sas.signature()), ":")
 	times := ""
-	if detail := said.AuthenticationErrorDetail; outsideItsTime.MatchString(detail) {
-		times = "; " + brief(detail, a.sas.signature())
+	if detail := errorBody.AuthenticationErrorDetail; validityPeriodPattern.MatchString(detail) {
+		times = "; " + sanitizeMessage(detail, a.sas.signature())
 	}
 	switch {
 	case code == "":
-		return foreignAnswer(providerAzure, status)
+		return newUnexpectedResponseError(providerAzure, status)
 	case status == 409 && code == bloberror.BlobAlreadyExists, status == 412 && code == bloberror.ConditionNotMet:
 		return ErrExists
 	case status == 404 && code == bloberror.BlobNotFound:
@@ -198,12 +198,12 @@ func (a *azureContainer) translate(err error) error {
 	case code == bloberror.ContainerNotFound:
 		return ErrNoBucket
 	case strings.HasPrefix(string(code), "BlobImmutableDueTo"): // Policy or LegalHold
-		return locked(text)
+		return newRetentionLockError(text)
 	case code == bloberror.BlobArchived:
 		return fmt.Errorf("%w with %s; the object has been archived: rehydrate it, and remove the lifecycle rule", ErrRefused, text)
 	case code == bloberror.InvalidHeaderValue:
 		return fmt.Errorf("%w with %s; the endpoint may lack version %s of the API", ErrRefused, text, azureVersion)
-	case status == 403 && strings.Contains(said.AuthenticationErrorDetail, "date header"):
+	case status == 403 && strings.Contains(errorBody.AuthenticationErrorDetail, "date header"):
 		return fmt.Errorf("%w with %s; check this machine's clock", ErrRefused, text)
 	case status == 403 && a.sas.expired():
 		return fmt.Errorf("%w (AZURE_STORAGE_SAS_TOKEN was valid until %s%s); start again with a new SAS", ErrExpired, a.sas.expiry().Format(time.RFC3339), times)

@@ -23,20 +23,20 @@ import (
 // an account refuses until that version has reached its region.
 const azureVersion = "2026-02-06"
 
-// startFromKey is the key under which a context has the first name of a list.
-type startFromKey struct{}
+// listStartContextKey is the key under which a context has the first name of a list.
+type listStartContextKey struct{}
 
-// amendRequests pins the version, and adds the first name to a list. It runs before a request is signed.
+// azureRequestPolicy pins the version, and adds the first name to a list. It runs before a request is signed.
 //
 // azblob 1.8.0 silently drops its own option StartFrom, so each look at the end of the log would go through all of it.
 // Later releases pass the option on, but bring Apache Arrow into the program.
-type amendRequests struct{}
+type azureRequestPolicy struct{}
 
 // Do implements [policy.Policy].
-func (amendRequests) Do(r *policy.Request) (*http.Response, error) {
+func (azureRequestPolicy) Do(r *policy.Request) (*http.Response, error) {
 	raw := r.Raw()
 	raw.Header["x-ms-version"] = []string{azureVersion} // not with Set, because the SDK has set it in lower case
-	if from, _ := raw.Context().Value(startFromKey{}).(string); from != "" {
+	if from, _ := raw.Context().Value(listStartContextKey{}).(string); from != "" {
 		raw.URL.RawQuery += "&startFrom=" + strings.ReplaceAll(url.QueryEscape(from), "+", "%20")
 	}
 	return r.Next()
@@ -47,7 +47,7 @@ var noRetries = policy.RetryOptions{MaxRetries: -1}
 
 func openAzure(address string, o *Options) (Bucket, error) {
 	at, err := parseLocation("az", address)
-	if err = cmp.Or(err, o.refuseThoseOfS3("az")); err != nil {
+	if err = cmp.Or(err, o.rejectS3OnlyOptions("az")); err != nil {
 		return nil, err
 	}
 	if o.CredentialsFile != "" {
@@ -61,12 +61,12 @@ func openAzure(address string, o *Options) (Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	a, containerURL := &azureContainer{location: at}, endpoint.JoinPath(at.bucket).String()
+	a, containerURL := &azureContainer{bucketLocation: at}, endpoint.JoinPath(at.bucket).String()
 	options := &container.ClientOptions{ClientOptions: policy.ClientOptions{
-		Transport: transport.client(0), Retry: noRetries, PerCallPolicies: []policy.Policy{amendRequests{}},
+		Transport: transport.client(0), Retry: noRetries, PerCallPolicies: []policy.Policy{azureRequestPolicy{}},
 		InsecureAllowCredentialWithHTTP: endpoint.Scheme == "http",
 	}}
-	switch token, key := bareValue(o.variable("AZURE_STORAGE_SAS_TOKEN")), bareValue(o.variable("AZURE_STORAGE_KEY")); {
+	switch token, key := stripQuotesAndComment(o.envValue("AZURE_STORAGE_SAS_TOKEN")), stripQuotesAndComment(o.envValue("AZURE_STORAGE_KEY")); {
 	case o.Role:
 		var identity azcore.TokenCredential
 		if identity, err = o.azureIdentity(transport); err != nil {
@@ -74,7 +74,7 @@ func openAzure(address string, o *Options) (Bucket, error) {
 		}
 		_, managed := identity.(*azidentity.ManagedIdentityCredential)
 		a.awaitsIdentity.Store(managed)
-		a.client, err = container.NewClient(containerURL, explainedIdentity{identity, &a.awaitsIdentity}, options)
+		a.client, err = container.NewClient(containerURL, errorTranslatingCredential{identity, &a.awaitsIdentity}, options)
 	case token != "":
 		if a.sas, err = parseSAS(token); err != nil {
 			return nil, err
@@ -87,8 +87,8 @@ func openAzure(address string, o *Options) (Bucket, error) {
 			return nil, errors.New("AZURE_STORAGE_KEY is not an account's key, which is in Base64; of a connection string, give only the value of AccountKey, or put that of SharedAccessSignature into AZURE_STORAGE_SAS_TOKEN")
 		}
 		a.client, err = container.NewClientWithSharedKeyCredential(containerURL, signer, options)
-	case o.variable("AZURE_STORAGE_CONNECTION_STRING") != "":
-		return nil, errors.New("AZURE_STORAGE_CONNECTION_STRING is not used; " + connectionStringParts)
+	case o.envValue("AZURE_STORAGE_CONNECTION_STRING") != "":
+		return nil, errors.New("AZURE_STORAGE_CONNECTION_STRING is not used; " + connectionStringAdvice)
 	default:
 		return nil, errors.New("there are no credentials for the bucket; set AZURE_STORAGE_SAS_TOKEN or AZURE_STORAGE_KEY, or give --bucket-role")
 	}
@@ -107,17 +107,17 @@ var (
 // azureAccount returns the name of the storage account and its endpoint. Its errors quote no value, because people mix up
 // the name with the key or the connection string.
 func (o *Options) azureAccount() (string, *url.URL, error) {
-	account := strings.ToLower(bareValue(o.variable("AZURE_STORAGE_ACCOUNT")))
+	account := strings.ToLower(stripQuotesAndComment(o.envValue("AZURE_STORAGE_ACCOUNT")))
 	errSecondary := errors.New("an account's -secondary endpoint cannot be used, because it lags behind and lacks acknowledged records; use the primary one")
 	switch {
-	case account == "" && o.variable("AZURE_STORAGE_CONNECTION_STRING") != "":
-		return "", nil, errors.New("AZURE_STORAGE_CONNECTION_STRING is not used; " + connectionStringParts)
+	case account == "" && o.envValue("AZURE_STORAGE_CONNECTION_STRING") != "":
+		return "", nil, errors.New("AZURE_STORAGE_CONNECTION_STRING is not used; " + connectionStringAdvice)
 	case account == "":
 		return "", nil, errors.New("az:// needs the name of the storage account in AZURE_STORAGE_ACCOUNT")
 	case secondaryRegion.MatchString(account):
 		return "", nil, errSecondary
 	case connectionString.MatchString(account):
-		return "", nil, errors.New("AZURE_STORAGE_ACCOUNT must be only the name of the storage account; " + connectionStringParts)
+		return "", nil, errors.New("AZURE_STORAGE_ACCOUNT must be only the name of the storage account; " + connectionStringAdvice)
 	case len(account) > 24 || !azureAccountName.MatchString(account):
 		return "", nil, errors.New("AZURE_STORAGE_ACCOUNT must be only the name of the storage account, which has 3 to 24 letters and digits; give a host with --bucket-endpoint")
 	}
@@ -134,7 +134,7 @@ func (o *Options) azureAccount() (string, *url.URL, error) {
 // azureIdentity returns the identity of the pod, or else that of the machine. It asks nobody yet.
 func (o *Options) azureIdentity(transport progressTransport) (azcore.TokenCredential, error) {
 	client := policy.ClientOptions{Transport: transport.client(roleTimeout), Retry: noRetries}
-	clientID, file := o.variable("AZURE_CLIENT_ID"), o.variable("AZURE_FEDERATED_TOKEN_FILE")
+	clientID, file := o.envValue("AZURE_CLIENT_ID"), o.envValue("AZURE_FEDERATED_TOKEN_FILE")
 	if file == "" {
 		options := &azidentity.ManagedIdentityCredentialOptions{ClientOptions: client}
 		if clientID != "" {
@@ -142,14 +142,14 @@ func (o *Options) azureIdentity(transport progressTransport) (azcore.TokenCreden
 		}
 		return azidentity.NewManagedIdentityCredential(options)
 	}
-	tenantID := o.variable("AZURE_TENANT_ID")
+	tenantID := o.envValue("AZURE_TENANT_ID")
 	if clientID == "" || tenantID == "" {
 		return nil, errors.New("with AZURE_FEDERATED_TOKEN_FILE, AZURE_CLIENT_ID and AZURE_TENANT_ID must be set too")
 	}
 	if _, err := os.Stat(file); err != nil { // without the name, which may be the token itself
 		return nil, fmt.Errorf("AZURE_FEDERATED_TOKEN_FILE must name a file: %w", errors.Unwrap(err))
 	}
-	client.Cloud.ActiveDirectoryAuthorityHost = o.variable("AZURE_AUTHORITY_HOST")
+	client.Cloud.ActiveDirectoryAuthorityHost = o.envValue("AZURE_AUTHORITY_HOST")
 	return azidentity.NewWorkloadIdentityCredential(&azidentity.WorkloadIdentityCredentialOptions{
 		ClientOptions: client, ClientID: clientID, TenantID: tenantID, TokenFilePath: file,
 		// Otherwise the SDK asks Microsoft's public cloud about the authority, which a private cloud cannot reach.
@@ -157,25 +157,25 @@ func (o *Options) azureIdentity(transport progressTransport) (azcore.TokenCreden
 	})
 }
 
-// explainedIdentity turns the SDK's reports of several lines into errors of this package.
-type explainedIdentity struct {
+// errorTranslatingCredential turns the SDK's reports of several lines into errors of this package.
+type errorTranslatingCredential struct {
 	azcore.TokenCredential
-	awaited *atomic.Bool // cleared by the first token
+	awaitsFirstToken *atomic.Bool // cleared by the first token
 }
 
 // GetToken implements [azcore.TokenCredential].
-func (e explainedIdentity) GetToken(ctx context.Context, o policy.TokenRequestOptions) (azcore.AccessToken, error) {
+func (e errorTranslatingCredential) GetToken(ctx context.Context, o policy.TokenRequestOptions) (azcore.AccessToken, error) {
 	token, err := e.TokenCredential.GetToken(ctx, o)
 	if err == nil {
-		e.awaited.Store(false)
+		e.awaitsFirstToken.Store(false)
 		return token, nil
 	}
 	if failed, ok := errors.AsType[*azidentity.AuthenticationFailedError](err); ok && failed.RawResponse != nil {
 		body, _ := runtime.Payload(failed.RawResponse) // the status alone will do
-		return token, noTokenIssued(failed.RawResponse.StatusCode, body)
+		return token, parseTokenErrorResponse(failed.RawResponse.StatusCode, body)
 	}
 	if ctx.Err() != nil {
-		return token, noToken("the service for identities does not answer")
+		return token, newTokenFetchError("the service for identities does not answer")
 	}
-	return token, noToken(err.Error())
+	return token, newTokenFetchError(err.Error())
 }

@@ -47,11 +47,11 @@ var (
 	// ErrRefused means that the credentials, the permissions or the region are wrong.
 	ErrRefused = errors.New("the request was refused")
 	// ErrDenied is the [ErrRefused] for credentials that are wrong, or that lack a permission.
-	ErrDenied error = refusal("the bucket has refused the credentials")
+	ErrDenied error = refusedError("the bucket has refused the credentials")
 	// ErrExpired is the [ErrRefused] for credentials that were valid for a limited time.
-	ErrExpired error = refusal("the credentials for the bucket have expired")
+	ErrExpired error = refusedError("the credentials for the bucket have expired")
 	// ErrLocked is the [ErrRefused] for an object that a retention policy or a hold protects.
-	ErrLocked error = refusal("a retention policy or a hold keeps the bucket's objects from being deleted")
+	ErrLocked error = refusedError("a retention policy or a hold keeps the bucket's objects from being deleted")
 	// ErrUnsafe means that a bucket does not behave as [Bucket] requires.
 	ErrUnsafe = errors.New("two servers could overwrite each other's records there")
 )

@@ -18,18 +18,18 @@ import (
 )
 
 const (
-	// renewEvery is how often a credentials file is read, and a renewal that has failed is tried again.
-	renewEvery = time.Second
+	// renewInterval is how often a credentials file is read, and a renewal that has failed is tried again.
+	renewInterval = time.Second
 	// roleTimeout limits a request for the keys of a role.
 	roleTimeout = 10 * time.Second
 )
 
 var errRoleAndFile = errors.New("give --bucket-role or --bucket-credentials-file, not both")
 
-// keyring has the current keys for a bucket. It renews them in the background, and keeps the old ones for as long as that
+// credentialCache has the current keys for a bucket. It renews them in the background, and keeps the old ones for as long as that
 // fails: a file that is half written, or a metadata service that is away for a moment, must not become an outage. It
 // implements [credentials.Provider].
-type keyring struct {
+type credentialCache struct {
 	fetch func() (credentials.Value, error) // nil: the keys never change
 
 	mu       sync.Mutex
@@ -40,13 +40,13 @@ type keyring struct {
 	failure  error // of the last renewal
 }
 
-// keyring finds the credentials. It asks no metadata service yet.
-func (o *Options) keyring(transport progressTransport) (*keyring, error) {
+// newS3CredentialCache finds the credentials. It asks no metadata service yet.
+func (o *Options) newS3CredentialCache(transport progressTransport) (*credentialCache, error) {
 	switch {
 	case o.Role && o.CredentialsFile != "":
 		return nil, errRoleAndFile
 	case o.Role:
-		return &keyring{fetch: func() (credentials.Value, error) {
+		return &credentialCache{fetch: func() (credentials.Value, error) {
 			keys, err := (&credentials.IAM{Client: transport.client(roleTimeout)}).RetrieveWithCredContext(nil)
 			if err != nil {
 				return keys, fmt.Errorf("get the credentials of the role: %w", err)
@@ -54,17 +54,17 @@ func (o *Options) keyring(transport progressTransport) (*keyring, error) {
 			return keys, nil
 		}}, nil
 	case o.CredentialsFile != "":
-		return fileKeyring(o.CredentialsFile, cmp.Or(o.variable("AWS_PROFILE"), "default"))
+		return newFileCredentialCache(o.CredentialsFile, cmp.Or(o.envValue("AWS_PROFILE"), "default"))
 	}
-	keys, complete := keysFrom(o.variable)
+	keys, complete := lookupAWSKeys(o.envValue)
 	if !complete {
 		return nil, errors.New("there are no credentials for the bucket; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give --bucket-credentials-file or --bucket-role")
 	}
-	return &keyring{keys: keys}, nil
+	return &credentialCache{keys: keys}, nil
 }
 
-// keysFrom takes keys from variables or from the settings of a profile.
-func keysFrom(value func(name string) string) (keys credentials.Value, complete bool) {
+// lookupAWSKeys takes keys from variables or from the settings of a profile.
+func lookupAWSKeys(value func(name string) string) (keys credentials.Value, complete bool) {
 	keys = credentials.Value{
 		AccessKeyID: value("AWS_ACCESS_KEY_ID"), SecretAccessKey: value("AWS_SECRET_ACCESS_KEY"),
 		SessionToken: value("AWS_SESSION_TOKEN"), SignerType: credentials.SignatureV4,
@@ -72,20 +72,20 @@ func keysFrom(value func(name string) string) (keys credentials.Value, complete 
 	return keys, keys.AccessKeyID != "" && keys.SecretAccessKey != ""
 }
 
-func fileKeyring(file, profile string) (*keyring, error) {
+func newFileCredentialCache(file, profile string) (*credentialCache, error) {
 	keys, err := readCredentials(file, profile)
 	if err != nil {
 		return nil, err
 	}
-	k := &keyring{}
-	k.store(keys, nil)
+	c := &credentialCache{}
+	c.recordRenewal(keys, nil)
 	if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() { // a pipe can be read only once
 		if absolute, err := filepath.Abs(file); err == nil { // the working directory may change
 			file = absolute
 		}
-		k.fetch = func() (credentials.Value, error) { return readCredentials(file, profile) }
+		c.fetch = func() (credentials.Value, error) { return readCredentials(file, profile) }
 	}
-	return k, nil
+	return c, nil
 }
 
 // readCredentials takes only keys from a profile. The client's own reader would also run programs and sign in elsewhere.
@@ -106,9 +106,9 @@ func readCredentials(file, profile string) (credentials.Value, error) {
 	for _, section := range sections {
 		settings := map[string]string{}
 		for _, key := range parsed.Section(section).Keys() {
-			settings[strings.ToUpper(strings.TrimPrefix(key.Name(), "export "))] = bareValue(key.Value())
+			settings[strings.ToUpper(strings.TrimPrefix(key.Name(), "export "))] = stripQuotesAndComment(key.Value())
 		}
-		if keys, complete := keysFrom(func(name string) string { return settings[name] }); complete {
+		if keys, complete := lookupAWSKeys(func(name string) string { return settings[name] }); complete {
 			return keys, nil
 		}
 	}
@@ -118,83 +118,83 @@ func readCredentials(file, profile string) (credentials.Value, error) {
 
 var trailingComment = regexp.MustCompile(`\s+[#;].*$`)
 
-// bareValue returns a setting without quotes and without a comment after it.
-func bareValue(value string) string {
+// stripQuotesAndComment returns a setting without quotes and without a comment after it.
+func stripQuotesAndComment(value string) string {
 	if bare := textfile.Unquote(value); bare != value {
 		return bare
 	}
 	return textfile.Unquote(trailingComment.ReplaceAllString(value, ""))
 }
 
-// store notes the result of a renewal. The caller holds mu, unless the keyring is new.
-func (k *keyring) store(keys credentials.Value, err error) {
-	wait := renewEvery
-	if k.failure = err; err == nil {
-		k.keys, k.changed = keys, true
+// recordRenewal notes the result of a renewal. The caller holds mu, unless the keyring is new.
+func (c *credentialCache) recordRenewal(keys credentials.Value, err error) {
+	wait := renewInterval
+	if c.failure = err; err == nil {
+		c.keys, c.changed = keys, true
 		if time.Now().Before(keys.Expiration) {
 			wait = max(wait, time.Until(keys.Expiration)/5*4)
 		}
 	}
-	k.renewAt = time.Now().Add(wait)
+	c.renewAt = time.Now().Add(wait)
 }
 
-// usable reports whether there are keys that have not expired. The caller holds mu.
-func (k *keyring) usable() bool {
-	return k.keys.AccessKeyID != "" && (k.keys.Expiration.IsZero() || time.Now().Before(k.keys.Expiration))
+// hasValidKeys reports whether there are keys that have not expired. The caller holds mu.
+func (c *credentialCache) hasValidKeys() bool {
+	return c.keys.AccessKeyID != "" && (c.keys.Expiration.IsZero() || time.Now().Before(c.keys.Expiration))
 }
 
 // IsExpired is called before each request. It starts a renewal if one is due.
-func (k *keyring) IsExpired() bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.fetch != nil && k.usable() && !k.renewing && !time.Now().Before(k.renewAt) {
-		k.renewing = true
+func (c *credentialCache) IsExpired() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.fetch != nil && c.hasValidKeys() && !c.renewing && !time.Now().Before(c.renewAt) {
+		c.renewing = true
 		go func() {
-			keys, err := k.fetch()
-			k.mu.Lock()
-			defer k.mu.Unlock()
-			k.store(keys, err)
-			k.renewing = false
+			keys, err := c.fetch()
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.recordRenewal(keys, err)
+			c.renewing = false
 		}()
 	}
-	return k.changed || !k.usable()
+	return c.changed || !c.hasValidKeys()
 }
 
 // Retrieve returns the keys. It waits for new ones only if none are usable.
-func (k *keyring) Retrieve() (credentials.Value, error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if !k.usable() {
-		if k.store(k.fetch()); k.failure != nil && k.keys.AccessKeyID != "" {
-			return credentials.Value{}, fmt.Errorf("%w, and there are no new ones: %w", ErrExpired, k.failure)
-		} else if k.failure != nil {
-			return credentials.Value{}, k.failure
+func (c *credentialCache) Retrieve() (credentials.Value, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.hasValidKeys() {
+		if c.recordRenewal(c.fetch()); c.failure != nil && c.keys.AccessKeyID != "" {
+			return credentials.Value{}, fmt.Errorf("%w, and there are no new ones: %w", ErrExpired, c.failure)
+		} else if c.failure != nil {
+			return credentials.Value{}, c.failure
 		}
 	}
-	k.changed = false
-	return k.keys, nil
+	c.changed = false
+	return c.keys, nil
 }
 
 // RetrieveWithCredContext is Retrieve.
-func (k *keyring) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
-	return k.Retrieve()
+func (c *credentialCache) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+	return c.Retrieve()
 }
 
 // renewSoon lets the next request start a renewal, because the keys were refused before their end.
-func (k *keyring) renewSoon() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if soon := time.Now().Add(renewEvery); soon.Before(k.renewAt) {
-		k.renewAt = soon
+func (c *credentialCache) renewSoon() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if soon := time.Now().Add(renewInterval); soon.Before(c.renewAt) {
+		c.renewAt = soon
 	}
 }
 
-// explain adds to a refusal of the keys why there are no newer ones.
-func (k *keyring) explain(refusal error) error {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.failure == nil {
+// addRenewalFailure adds to a refusal of the keys why there are no newer ones.
+func (c *credentialCache) addRenewalFailure(refusal error) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.failure == nil {
 		return refusal
 	}
-	return fmt.Errorf("%w; they cannot be renewed: %w", refusal, k.failure)
+	return fmt.Errorf("%w; they cannot be renewed: %w", refusal, c.failure)
 }

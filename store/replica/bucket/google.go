@@ -21,15 +21,15 @@ import (
 // googleStorage is a bucket behind the JSON API of Google Cloud Storage. Google's S3 interface cannot be used, because it
 // ignores If-None-Match on writes, and Google's SDK would make the program half as large again.
 type googleStorage struct {
-	location
+	bucketLocation
 	endpoint string
 	client   *http.Client
-	tokens   *googleTokens // nil: requests have none
+	tokens   *googleTokenCache // nil: requests have none
 }
 
 func openGoogle(address string, o *Options) (Bucket, error) {
 	at, err := parseLocation("gs", address)
-	if err = cmp.Or(err, o.refuseThoseOfS3("gs")); err != nil {
+	if err = cmp.Or(err, o.rejectS3OnlyOptions("gs")); err != nil {
 		return nil, err
 	}
 	endpoint, ok := parseEndpoint(cmp.Or(o.Endpoint, "https://storage.googleapis.com"))
@@ -40,14 +40,14 @@ func openGoogle(address string, o *Options) (Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	tokens, err := o.googleTokens(transport)
+	tokens, err := o.loadGoogleCredentials(transport)
 	if err != nil {
 		return nil, err
 	}
 	if tokens == nil && endpoint.Scheme != "http" { // emulators need none
 		return nil, errors.New("there are no credentials for the bucket; set GOOGLE_APPLICATION_CREDENTIALS to the file with a service account's key, or give --bucket-credentials-file or --bucket-role")
 	}
-	return &googleStorage{location: at, endpoint: endpoint.String(), client: transport.client(0), tokens: tokens}, nil
+	return &googleStorage{bucketLocation: at, endpoint: endpoint.String(), client: transport.client(0), tokens: tokens}, nil
 }
 
 // googleRequest is a call of the API.
@@ -76,25 +76,25 @@ func (g *googleStorage) do(ctx context.Context, r *googleRequest) (*http.Respons
 	}
 	request.URL.RawQuery = r.query.Encode()
 	maps.Copy(request.Header, r.header)
-	token, err := g.tokens.current()
+	token, err := g.tokens.currentToken()
 	if err != nil {
 		return nil, err
 	}
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
-	answer, err := g.client.Do(request)
+	response, err := g.client.Do(request)
 	if failed, ok := errors.AsType[*url.Error](err); ok {
 		failed.URL = g.endpoint // whoever knows the URL of an upload can write to it
 	}
 	if err != nil {
-		return nil, hiding(err, token, r.query.Get(uploadID))
+		return nil, redactError(err, token, r.query.Get(uploadIDParam))
 	}
-	if answer.StatusCode/100 == 2 || answer.StatusCode == resumeIncomplete && r.query.Has(uploadID) {
-		return answer, nil
+	if response.StatusCode/100 == 2 || response.StatusCode == statusResumeIncomplete && r.query.Has(uploadIDParam) {
+		return response, nil
 	}
-	defer answer.Body.Close()
-	return nil, g.failure(r, answer, token)
+	defer response.Body.Close()
+	return nil, g.parseErrorResponse(r, response, token)
 }
 
 // googleObject describes an object, in a list or as the proof of a write.
@@ -104,48 +104,48 @@ type googleObject struct {
 	MD5Hash []byte // Google may leave it out for an encrypted object
 }
 
-// readMade returns the object that a write has made. It fails unless the answer describes one with that name.
-func (g *googleStorage) readMade(answer *http.Response, name string) (made googleObject, err error) {
-	if json.Unmarshal(readShort(answer), &made) != nil || made.Name != g.prefix+name {
-		return made, foreignAnswer(providerGoogle, answer.StatusCode)
+// readCreatedObject returns the object that a write has made. It fails unless the answer describes one with that name.
+func (g *googleStorage) readCreatedObject(response *http.Response, name string) (created googleObject, err error) {
+	if json.Unmarshal(readShortBody(response), &created) != nil || created.Name != g.prefix+name {
+		return created, newUnexpectedResponseError(providerGoogle, response.StatusCode)
 	}
-	return made, nil
+	return created, nil
 }
 
-// failure gives an answer its meaning.
-func (g *googleStorage) failure(r *googleRequest, answer *http.Response, token string) error {
-	var said struct {
+// parseErrorResponse gives an answer its meaning.
+func (g *googleStorage) parseErrorResponse(r *googleRequest, response *http.Response, token string) error {
+	var errorBody struct {
 		Error struct {
 			Code    int
 			Message string
 			Errors  []struct{ Reason string }
 		}
 	}
-	status, body := answer.StatusCode, readShort(answer)
-	inJSON := json.Unmarshal(body, &said) == nil && said.Error.Code != 0
-	message, reason := said.Error.Message, ""
-	if len(said.Error.Errors) > 0 {
-		reason = said.Error.Errors[0].Reason
+	status, body := response.StatusCode, readShortBody(response)
+	inJSON := json.Unmarshal(body, &errorBody) == nil && errorBody.Error.Code != 0
+	message, reason := errorBody.Error.Message, ""
+	if len(errorBody.Error.Errors) > 0 {
+		reason = errorBody.Error.Errors[0].Reason
 	}
 	// Downloads and parts of uploads fail in plain text. Only this header tells them from the answers of a proxy.
-	inText := !inJSON && answer.Header.Get("X-Guploader-Uploadid") != ""
+	inText := !inJSON && response.Header.Get("X-Guploader-Uploadid") != ""
 	if inText {
 		message = string(body)
 	}
-	text := fmt.Sprintf("status %d: %s", status, brief(message, token, r.query.Get(uploadID)))
+	text := fmt.Sprintf("status %d: %s", status, sanitizeMessage(message, token, r.query.Get(uploadIDParam)))
 	switch {
 	case status == 412 && reason == "orgPolicyConstraintFailed":
 		return fmt.Errorf("%w by a policy of the organization (%s)", ErrRefused, text)
 	case status == 412 && r.query.Has(ifGenerationMatch):
 		return maybeExistsError{text} // a policy, or an identity that needs uniform access, gets the same reason
-	case (status == 404 || status == 410) && r.query.Has(uploadID):
+	case (status == 404 || status == 410) && r.query.Has(uploadIDParam):
 		return fmt.Errorf("%w (%s)", errUploadGone, text)
 	case !inJSON && !inText:
-		return foreignAnswer(providerGoogle, status)
+		return newUnexpectedResponseError(providerGoogle, status)
 	case status == 412:
 		return fmt.Errorf("%w (%s)", ErrRefused, text)
 	case status == 403 && googleLockText.MatchString(reason+" "+message):
-		return locked(text)
+		return newRetentionLockError(text)
 	case status == 404 && strings.HasPrefix(message, "No such object"):
 		return ErrMissing
 	case status == 404 && strings.Contains(message, "bucket does not exist"):
@@ -156,7 +156,7 @@ func (g *googleStorage) failure(r *googleRequest, answer *http.Response, token s
 		return fmt.Errorf("%w (%s); none were sent: set GOOGLE_APPLICATION_CREDENTIALS", ErrDenied, text)
 	case status == 401:
 		g.tokens.keys.renewSoon()
-		return g.tokens.keys.explain(fmt.Errorf("%w (%s)", ErrDenied, text))
+		return g.tokens.keys.addRenewalFailure(fmt.Errorf("%w (%s)", ErrDenied, text))
 	case status == 403 && !strings.HasSuffix(reason, "LimitExceeded"):
 		return fmt.Errorf("%w (%s)", ErrDenied, text)
 	}
@@ -174,21 +174,21 @@ const ifGenerationMatch = "ifGenerationMatch"
 
 // Create implements [Bucket].
 func (g *googleStorage) Create(ctx context.Context, name string, content []byte) error {
-	sum := md5Of(content)
-	answer, err := g.do(ctx, &googleRequest{
+	sum := md5Sum(content)
+	response, err := g.do(ctx, &googleRequest{
 		method: http.MethodPost, path: "/upload" + g.objectsPath(), body: content, notFound: ErrNoBucket,
 		query: url.Values{"uploadType": {"media"}, "name": {g.prefix + name}, ifGenerationMatch: {"0"}},
 		header: http.Header{
-			"Content-Type": {binaryType},
+			"Content-Type": {binaryContentType},
 			"X-Goog-Hash":  {"md5=" + base64.StdEncoding.EncodeToString(sum)},
 		},
 	})
 	if err != nil {
-		return ofCreate(err)
+		return translateCreateError(err)
 	}
-	defer answer.Body.Close()
-	made, err := g.readMade(answer, name)
-	if err == nil && (made.Size != int64(len(content)) || len(made.MD5Hash) > 0 && !bytes.Equal(made.MD5Hash, sum)) {
+	defer response.Body.Close()
+	created, err := g.readCreatedObject(response, name)
+	if err == nil && (created.Size != int64(len(content)) || len(created.MD5Hash) > 0 && !bytes.Equal(created.MD5Hash, sum)) {
 		return errors.New("the endpoint has confirmed other content than it was sent")
 	}
 	return err
@@ -196,58 +196,58 @@ func (g *googleStorage) Create(ctx context.Context, name string, content []byte)
 
 // download uses the path for which Google documents no redirect. The client follows none.
 func (g *googleStorage) download(ctx context.Context, name string, header http.Header) (*http.Response, error) {
-	answer, err := g.do(ctx, &googleRequest{method: http.MethodGet, path: "/download" + g.objectPath(name), query: url.Values{"alt": {"media"}}, header: header})
+	response, err := g.do(ctx, &googleRequest{method: http.MethodGet, path: "/download" + g.objectPath(name), query: url.Values{"alt": {"media"}}, header: header})
 	if err != nil {
 		return nil, err
 	}
-	if h := answer.Header; cmp.Or(h.Get("X-Goog-Generation"), h.Get("Etag")) == "" || isWebPage(h.Get("Content-Type")) {
-		answer.Body.Close()
-		return nil, foreignAnswer(providerGoogle, answer.StatusCode)
+	if h := response.Header; cmp.Or(h.Get("X-Goog-Generation"), h.Get("Etag")) == "" || isWebPage(h.Get("Content-Type")) {
+		response.Body.Close()
+		return nil, newUnexpectedResponseError(providerGoogle, response.StatusCode)
 	}
-	return answer, nil
+	return response, nil
 }
 
 // Get implements [Bucket].
 func (g *googleStorage) Get(ctx context.Context, name string) (io.ReadCloser, int64, error) {
-	answer, err := g.download(ctx, name, nil)
+	response, err := g.download(ctx, name, nil)
 	if err != nil {
 		return nil, 0, err
 	}
-	return answer.Body, answer.ContentLength, nil
+	return response.Body, response.ContentLength, nil
 }
 
 // GetRange is like [S3.GetRange].
 func (g *googleStorage) GetRange(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
-	answer, err := g.download(ctx, name, http.Header{"Range": {byteRange(offset, length)}}) //nolint:bodyclose // the caller does
+	response, err := g.download(ctx, name, http.Header{"Range": {byteRange(offset, length)}}) //nolint:bodyclose // the caller does
 	if err != nil {
 		return nil, err
 	}
-	return fromOffset(answer.Body, offset, answer.StatusCode == http.StatusPartialContent)
+	return skipToOffsetIfRangeIgnored(response.Body, offset, response.StatusCode == http.StatusPartialContent)
 }
 
 // List implements [Bucket].
 func (g *googleStorage) List(ctx context.Context, prefix, after string, limit int) ([]Entry, error) {
-	return g.listPages(prefix, after, limit, func(q pageQuery) ([]Entry, string, error) {
+	return g.listPages(prefix, after, limit, func(q listPageQuery) ([]Entry, string, error) {
 		query := url.Values{
-			"prefix": {q.prefix}, "startOffset": {q.from}, "pageToken": {q.token}, "maxResults": {strconv.Itoa(q.most)},
+			"prefix": {q.prefix}, "startOffset": {q.from}, "pageToken": {q.token}, "maxResults": {strconv.Itoa(q.maxResults)},
 			"fields": {"kind,nextPageToken,items(name,size)"},
 		}
 		maps.DeleteFunc(query, func(_ string, values []string) bool { return values[0] == "" })
-		answer, err := g.do(ctx, &googleRequest{method: http.MethodGet, path: g.objectsPath(), query: query, notFound: ErrNoBucket})
+		response, err := g.do(ctx, &googleRequest{method: http.MethodGet, path: g.objectsPath(), query: query, notFound: ErrNoBucket})
 		if err != nil {
 			return nil, "", err
 		}
-		defer answer.Body.Close()
+		defer response.Body.Close()
 		var page struct {
 			NextPageToken string
 			Kind          string
 			Items         []googleObject
 		}
-		if err := json.NewDecoder(answer.Body).Decode(&page); err != nil {
+		if err := json.NewDecoder(response.Body).Decode(&page); err != nil {
 			return nil, "", fmt.Errorf("read a list of objects: %w", err)
 		}
 		if page.Kind != "storage#objects" {
-			return nil, "", foreignAnswer(providerGoogle, answer.StatusCode)
+			return nil, "", newUnexpectedResponseError(providerGoogle, response.StatusCode)
 		}
 		entries := make([]Entry, len(page.Items))
 		for i, item := range page.Items {
@@ -259,21 +259,21 @@ func (g *googleStorage) List(ctx context.Context, prefix, after string, limit in
 
 // Delete implements [Bucket].
 func (g *googleStorage) Delete(ctx context.Context, name string) error {
-	answer, err := g.do(ctx, &googleRequest{method: http.MethodDelete, path: g.objectPath(name), notFound: ErrMissing})
+	response, err := g.do(ctx, &googleRequest{method: http.MethodDelete, path: g.objectPath(name), notFound: ErrMissing})
 	if errors.Is(err, ErrMissing) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	readShort(answer) // so that the connection can be used again
-	if answer.Body.Close(); answer.StatusCode == http.StatusNoContent {
+	readShortBody(response) // so that the connection can be used again
+	if response.Body.Close(); response.StatusCode == http.StatusNoContent {
 		return nil
 	}
 	// An emulator answers 200, but so may a proxy, and erased records would then stay.
 	found, err := g.List(ctx, name, "", 1)
 	if len(found) > 0 && found[0].Name == name {
-		return foreignAnswer(providerGoogle, answer.StatusCode)
+		return newUnexpectedResponseError(providerGoogle, response.StatusCode)
 	}
 	return err
 }

@@ -22,55 +22,55 @@ import (
 
 const googleScope = "https://www.googleapis.com/auth/devstorage.read_write"
 
-// googleTokens has the current access token. It keeps it in a [keyring], which renews it in the background and long before
+// googleTokenCache has the current access token. It keeps it in a [keyring], which renews it in the background and long before
 // its end. Package oauth2 would do that during a request, and fail that request although the old token is still valid.
-type googleTokens struct {
-	keys  *keyring // the token is its AccessKeyID
+type googleTokenCache struct {
+	keys  *credentialCache // the token is its AccessKeyID
 	cache *credentials.Credentials
 }
 
-// googleTokens finds the credentials, and returns nil if there are none. It asks nobody for a token yet.
-func (o *Options) googleTokens(transport progressTransport) (*googleTokens, error) {
-	switch file := cmp.Or(o.CredentialsFile, o.variable("GOOGLE_APPLICATION_CREDENTIALS")); {
+// loadGoogleCredentials finds the credentials, and returns nil if there are none. It asks nobody for a token yet.
+func (o *Options) loadGoogleCredentials(transport progressTransport) (*googleTokenCache, error) {
+	switch file := cmp.Or(o.CredentialsFile, o.envValue("GOOGLE_APPLICATION_CREDENTIALS")); {
 	case o.Role && o.CredentialsFile != "":
 		return nil, errRoleAndFile
 	case o.Role:
-		return newGoogleTokens(func() oauth2.TokenSource { return google.ComputeTokenSource("", googleScope) }), nil
+		return newGoogleTokenCache(func() oauth2.TokenSource { return google.ComputeTokenSource("", googleScope) }), nil
 	case file != "":
 		key, err := readServiceAccountKey(file)
 		if err != nil {
 			return nil, err
 		}
-		return newGoogleTokens(func() oauth2.TokenSource {
+		return newGoogleTokenCache(func() oauth2.TokenSource {
 			return key.TokenSource(context.WithValue(context.Background(), oauth2.HTTPClient, transport.client(roleTimeout)))
 		}), nil
 	}
 	return nil, nil //nolint:nilnil // the caller decides whether that is an error
 }
 
-// newGoogleTokens makes a new source for each token, because a source returns the one that it has until that expires.
-func newGoogleTokens(source func() oauth2.TokenSource) *googleTokens {
-	keys := &keyring{fetch: func() (credentials.Value, error) {
+// newGoogleTokenCache makes a new source for each token, because a source returns the one that it has until that expires.
+func newGoogleTokenCache(source func() oauth2.TokenSource) *googleTokenCache {
+	keys := &credentialCache{fetch: func() (credentials.Value, error) {
 		token, err := source().Token()
 		if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
-			return credentials.Value{}, noTokenIssued(refused.Response.StatusCode, refused.Body)
+			return credentials.Value{}, parseTokenErrorResponse(refused.Response.StatusCode, refused.Body)
 		}
 		if refused, ok := errors.AsType[*metadata.Error](err); ok {
-			return credentials.Value{}, noTokenIssued(refused.Code, []byte(refused.Message))
+			return credentials.Value{}, parseTokenErrorResponse(refused.Code, []byte(refused.Message))
 		}
 		if err != nil {
-			return credentials.Value{}, noToken(err.Error())
+			return credentials.Value{}, newTokenFetchError(err.Error())
 		}
 		if token.AccessToken == "" {
-			return credentials.Value{}, noToken("the answer has none")
+			return credentials.Value{}, newTokenFetchError("the answer has none")
 		}
 		return credentials.Value{AccessKeyID: token.AccessToken, Expiration: cmp.Or(token.Expiry, time.Now().Add(time.Hour))}, nil
 	}}
-	return &googleTokens{keys: keys, cache: credentials.New(keys)}
+	return &googleTokenCache{keys: keys, cache: credentials.New(keys)}
 }
 
-// current returns "" for nil.
-func (t *googleTokens) current() (string, error) {
+// currentToken returns "" for nil.
+func (t *googleTokenCache) currentToken() (string, error) {
 	if t == nil {
 		return "", nil
 	}

@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// resumeIncomplete is the status with which Google accepts a part of an upload and asks for more.
-	resumeIncomplete = 308
-	// uploadID is the parameter that names an upload. It also authorizes writes to that upload, so it is a secret.
-	uploadID   = "upload_id"
-	binaryType = "application/octet-stream"
+	// statusResumeIncomplete is the status with which Google accepts a part of an upload and asks for more.
+	statusResumeIncomplete = 308
+	// uploadIDParam is the parameter that names an upload. It also authorizes writes to that upload, so it is a secret.
+	uploadIDParam     = "upload_id"
+	binaryContentType = "application/octet-stream"
 )
 
 // googleUpload is a resumable upload. Google takes its parts in order, and makes the object when it has the last byte.
@@ -32,24 +32,24 @@ type googleUpload struct {
 
 // Upload implements [Bucket]. It retries each request a few times, and begins a new upload if Google drops one.
 func (g *googleStorage) Upload(ctx context.Context, name string, content io.Reader, size int64) error {
-	return restartIfGone(content, size, func(content io.Reader) error { return g.uploadOnce(ctx, name, content, size) })
+	return restartUploadIfDropped(content, size, func(content io.Reader) error { return g.uploadOnce(ctx, name, content, size) })
 }
 
 func (g *googleStorage) uploadOnce(ctx context.Context, name string, content io.Reader, size int64) error {
 	u := &googleUpload{bucket: g, object: Entry{name, size}}
-	if err := persist(ctx, partStall, u.start); err != nil {
+	if err := retryUploadRequest(ctx, partStallTimeout, u.start); err != nil {
 		return err
 	}
-	buffer := make([]byte, min(size, leastPart)) // all parts but the last must be multiples of 256 KiB
+	buffer := make([]byte, min(size, minPartSize)) // all parts but the last must be multiples of 256 KiB
 	sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	for !u.done {
 		offset := u.stored
-		part := buffer[:min(size-offset, leastPart)]
+		part := buffer[:min(size-offset, minPartSize)]
 		if _, err := io.ReadFull(content, part); err != nil {
 			return err
 		}
 		sum.Write(part)
-		if err := persist(ctx, partStall, func(ctx context.Context) error { return u.send(ctx, offset, part, sum.Sum(nil)) }); err != nil {
+		if err := retryUploadRequest(ctx, partStallTimeout, func(ctx context.Context) error { return u.sendPart(ctx, offset, part, sum.Sum(nil)) }); err != nil {
 			return err
 		}
 	}
@@ -58,49 +58,49 @@ func (g *googleStorage) uploadOnce(ctx context.Context, name string, content io.
 
 func (u *googleUpload) start(ctx context.Context) error {
 	g := u.bucket
-	answer, err := g.do(ctx, &googleRequest{
+	response, err := g.do(ctx, &googleRequest{
 		method: http.MethodPost, path: "/upload" + g.objectsPath(), notFound: ErrNoBucket,
 		query:  url.Values{"uploadType": {"resumable"}, "name": {g.prefix + u.object.Name}},
-		header: http.Header{"X-Upload-Content-Type": {binaryType}, "X-Upload-Content-Length": {strconv.FormatInt(u.object.Size, 10)}},
+		header: http.Header{"X-Upload-Content-Type": {binaryContentType}, "X-Upload-Content-Length": {strconv.FormatInt(u.object.Size, 10)}},
 	})
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
+	defer response.Body.Close()
 	// Only its path and query are used, so that the token and the records go to no other host than the endpoint.
-	if u.session, err = answer.Location(); err != nil || !u.session.Query().Has(uploadID) {
+	if u.session, err = response.Location(); err != nil || !u.session.Query().Has(uploadIDParam) {
 		return errors.New("the endpoint has not started an upload as Google Cloud Storage does")
 	}
 	return nil
 }
 
-// send goes on until Google has confirmed the whole part, which begins at an offset. Google may keep less than it was sent,
+// sendPart goes on until Google has confirmed the whole part, which begins at an offset. Google may keep less than it was sent,
 // and ignores bytes that it has already. checksum is that of the object up to the end of the part.
-func (u *googleUpload) send(ctx context.Context, offset int64, part, checksum []byte) error {
+func (u *googleUpload) sendPart(ctx context.Context, offset int64, part, checksum []byte) error {
 	end := offset + int64(len(part))
 	last := end == u.object.Size
 	for !u.done && (last || u.stored < end) {
 		r := &googleRequest{
 			method: http.MethodPut, path: u.session.EscapedPath(), query: u.session.Query(), body: part[u.stored-offset:],
-			header: http.Header{"Content-Type": {binaryType}, "Content-Range": {contentRange(u.stored, end, u.object.Size)}},
+			header: http.Header{"Content-Type": {binaryContentType}, "Content-Range": {contentRange(u.stored, end, u.object.Size)}},
 		}
 		if last { // Google makes no object unless this fits
 			r.header.Set("X-Goog-Hash", "crc32c="+base64.StdEncoding.EncodeToString(checksum))
 		}
-		answer, err := u.bucket.do(ctx, r)
+		response, err := u.bucket.do(ctx, r)
 		if err != nil {
 			// If an earlier attempt has succeeded and its answer was lost, the upload may be unknown by now.
-			if u.done = last && has(ctx, u.bucket, u.object); u.done {
+			if u.done = last && objectExists(ctx, u.bucket, u.object); u.done {
 				return nil
 			}
 			return err
 		}
-		if answer.StatusCode == resumeIncomplete {
-			err = u.advance(answer, end)
+		if response.StatusCode == statusResumeIncomplete {
+			err = u.recordConfirmedBytes(response, end)
 		} else {
-			err = u.finish(ctx, answer, last)
+			err = u.checkFinalResponse(ctx, response, last)
 		}
-		if answer.Body.Close(); err != nil {
+		if response.Body.Close(); err != nil {
 			return err
 		}
 	}
@@ -114,10 +114,10 @@ func contentRange(from, to, size int64) string {
 	return fmt.Sprintf("bytes %d-%d/%d", from, to-1, size)
 }
 
-// advance notes how far Google has come with the bytes before end.
-func (u *googleUpload) advance(answer *http.Response, end int64) error {
-	readShort(answer)
-	lastByte, err := strconv.ParseInt(strings.TrimPrefix(answer.Header.Get("Range"), "bytes=0-"), 10, 64)
+// recordConfirmedBytes notes how far Google has come with the bytes before end.
+func (u *googleUpload) recordConfirmedBytes(response *http.Response, end int64) error {
+	readShortBody(response)
+	lastByte, err := strconv.ParseInt(strings.TrimPrefix(response.Header.Get("Range"), "bytes=0-"), 10, 64)
 	if err != nil || lastByte < u.stored || lastByte >= end {
 		return fmt.Errorf("the upload does not get past byte %d", u.stored)
 	}
@@ -125,15 +125,15 @@ func (u *googleUpload) advance(answer *http.Response, end int64) error {
 	return nil
 }
 
-// finish checks the object that the upload has made. One of another size is deleted, because a server would take it for the
+// checkFinalResponse checks the object that the upload has made. One of another size is deleted, because a server would take it for the
 // newest base. An emulator makes such an object when a part is repeated.
-func (u *googleUpload) finish(ctx context.Context, answer *http.Response, last bool) error {
-	made, err := u.bucket.readMade(answer, u.object.Name)
+func (u *googleUpload) checkFinalResponse(ctx context.Context, response *http.Response, last bool) error {
+	created, err := u.bucket.readCreatedObject(response, u.object.Name)
 	if err != nil {
 		return err
 	}
-	if made.Size != u.object.Size {
-		wrong := fmt.Errorf("the upload has made an object of %d bytes instead of %d", made.Size, u.object.Size)
+	if created.Size != u.object.Size {
+		wrong := fmt.Errorf("the upload has made an object of %d bytes instead of %d", created.Size, u.object.Size)
 		return errors.Join(wrong, u.bucket.Delete(ctx, u.object.Name))
 	}
 	if u.done = last; !last {

@@ -13,11 +13,11 @@ import (
 
 // Memory is a bucket in memory, for tests. Make one with [NewMemory].
 type Memory struct {
-	objects *objects
+	objects *objectMap
 	via     Network
 }
 
-type objects struct {
+type objectMap struct {
 	sync.Mutex
 	btree.Map[string, []byte]
 }
@@ -34,13 +34,13 @@ type Network func(ctx context.Context, r Request, do func() error) error
 
 // NewMemory returns an empty bucket.
 func NewMemory() *Memory {
-	return &Memory{objects: &objects{}, via: func(_ context.Context, _ Request, do func() error) error { return do() }}
+	return &Memory{objects: &objectMap{}, via: func(_ context.Context, _ Request, do func() error) error { return do() }}
 }
 
 // Via returns the same bucket behind a network.
 func (m *Memory) Via(n Network) *Memory { return &Memory{objects: m.objects, via: n} }
 
-func (m *Memory) call(ctx context.Context, method, name string, do func() error) error {
+func (m *Memory) callViaNetwork(ctx context.Context, method, name string, do func() error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func (m *Memory) call(ctx context.Context, method, name string, do func() error)
 // Create implements [Bucket].
 func (m *Memory) Create(ctx context.Context, name string, content []byte) error {
 	content = bytes.Clone(content)
-	return m.call(ctx, "Create", name, func() error {
+	return m.callViaNetwork(ctx, "Create", name, func() error {
 		if _, taken := m.objects.Get(name); taken {
 			return ErrExists
 		}
@@ -69,7 +69,7 @@ func (m *Memory) Upload(ctx context.Context, name string, content io.Reader, siz
 	if _, err := io.ReadFull(content, all); err != nil {
 		return err
 	}
-	return m.call(ctx, "Upload", name, func() error {
+	return m.callViaNetwork(ctx, "Upload", name, func() error {
 		m.objects.Set(name, all)
 		return nil
 	})
@@ -78,7 +78,7 @@ func (m *Memory) Upload(ctx context.Context, name string, content io.Reader, siz
 // Get implements [Bucket].
 func (m *Memory) Get(ctx context.Context, name string) (io.ReadCloser, int64, error) {
 	var content []byte
-	err := m.call(ctx, "Get", name, func() error {
+	err := m.callViaNetwork(ctx, "Get", name, func() error {
 		var found bool
 		if content, found = m.objects.Get(name); !found {
 			return ErrMissing
@@ -93,7 +93,7 @@ func (m *Memory) Get(ctx context.Context, name string) (io.ReadCloser, int64, er
 
 // List implements [Bucket].
 func (m *Memory) List(ctx context.Context, prefix, after string, limit int) (found []Entry, err error) {
-	err = m.call(ctx, "List", prefix, func() error {
+	err = m.callViaNetwork(ctx, "List", prefix, func() error {
 		found = nil
 		m.objects.Ascend(max(prefix, after+"\x00"), func(name string, content []byte) bool {
 			more := len(found) < limit && strings.HasPrefix(name, prefix)
@@ -109,7 +109,7 @@ func (m *Memory) List(ctx context.Context, prefix, after string, limit int) (fou
 
 // Delete implements [Bucket].
 func (m *Memory) Delete(ctx context.Context, name string) error {
-	return m.call(ctx, "Delete", name, func() error {
+	return m.callViaNetwork(ctx, "Delete", name, func() error {
 		m.objects.Delete(name)
 		return nil
 	})
@@ -117,7 +117,7 @@ func (m *Memory) Delete(ctx context.Context, name string) error {
 
 // AbortUploads implements [Bucket]. An upload to memory leaves no parts.
 func (m *Memory) AbortUploads(ctx context.Context, prefix string, _ time.Time) error {
-	return m.call(ctx, "AbortUploads", prefix, func() error { return nil })
+	return m.callViaNetwork(ctx, "AbortUploads", prefix, func() error { return nil })
 }
 
 // String implements [Bucket].

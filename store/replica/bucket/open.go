@@ -37,16 +37,16 @@ type Options struct {
 	Getenv func(string) string
 }
 
-// variable returns a variable without the white space and quotes that a .env file may have left around it.
-func (o *Options) variable(name string) string {
+// envValue returns a variable without the white space and quotes that a .env file may have left around it.
+func (o *Options) envValue(name string) string {
 	if o.Getenv == nil {
 		return textfile.Unquote(os.Getenv(name))
 	}
 	return textfile.Unquote(o.Getenv(name))
 }
 
-// refuseThoseOfS3 fails if an option is set that only S3 has.
-func (o *Options) refuseThoseOfS3(scheme string) error {
+// rejectS3OnlyOptions fails if an option is set that only S3 has.
+func (o *Options) rejectS3OnlyOptions(scheme string) error {
 	switch {
 	case o.Region != "":
 		return fmt.Errorf("--bucket-region is only for s3://, not for %s://", scheme)
@@ -72,22 +72,22 @@ func Open(address string, o Options) (Bucket, error) {
 		}
 		return s, nil
 	}
-	return nil, fmt.Errorf("%q is not the URL of a bucket; write s3://bucket/prefix, gs://bucket/prefix or az://container/prefix", withoutSecrets(address))
+	return nil, fmt.Errorf("%q is not the URL of a bucket; write s3://bucket/prefix, gs://bucket/prefix or az://container/prefix", redactURL(address))
 }
 
-// mayBeSecret matches the parts of a URL where other programs take a password or a SAS.
-var mayBeSecret = regexp.MustCompile(`[^/]*:[^/].*@|[?;].*`)
+// urlSecretPattern matches the parts of a URL where other programs take a password or a SAS.
+var urlSecretPattern = regexp.MustCompile(`[^/]*:[^/].*@|[?;].*`)
 
-func withoutSecrets(address string) string { return mayBeSecret.ReplaceAllString(address, "…") }
+func redactURL(address string) string { return urlSecretPattern.ReplaceAllString(address, "…") }
 
-// location is a prefix in a bucket.
-type location struct {
+// bucketLocation is a prefix in a bucket.
+type bucketLocation struct {
 	scheme, bucket string
 	prefix         string // empty, or with a slash at its end
 }
 
 // String implements [Bucket].
-func (l location) String() string {
+func (l bucketLocation) String() string {
 	return strings.TrimSuffix(l.scheme+"://"+l.bucket+"/"+l.prefix, "/")
 }
 
@@ -96,31 +96,31 @@ var (
 	azureContainerName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]+[a-z0-9]$`)
 )
 
-func parseLocation(scheme, address string) (location, error) {
+func parseLocation(scheme, address string) (bucketLocation, error) {
 	rest, ok := strings.CutPrefix(address, scheme+"://")
 	if !ok {
-		return location{}, fmt.Errorf("%q is not the URL of a bucket; write %s://bucket/prefix", withoutSecrets(address), scheme)
+		return bucketLocation{}, fmt.Errorf("%q is not the URL of a bucket; write %s://bucket/prefix", redactURL(address), scheme)
 	}
 	// The URL is shown in logs and on the status page, so it must not carry a SAS. At S3, a store may exist under such a prefix.
 	if scheme != "s3" && strings.Contains(rest, "?") {
-		return location{}, errors.New("the URL of a bucket takes no options after a ?; a SAS goes into AZURE_STORAGE_SAS_TOKEN")
+		return bucketLocation{}, errors.New("the URL of a bucket takes no options after a ?; a SAS goes into AZURE_STORAGE_SAS_TOKEN")
 	}
 	name, prefix, _ := strings.Cut(rest, "/")
-	shown, _, _ := strings.Cut(withoutSecrets(rest), "/")
+	shown, _, _ := strings.Cut(redactURL(rest), "/")
 	switch {
 	case scheme == "az" && !azureContainerName.MatchString(name):
-		return location{}, fmt.Errorf("%q is not the name of a container; write az://container/prefix, and give the account in AZURE_STORAGE_ACCOUNT", shown)
+		return bucketLocation{}, fmt.Errorf("%q is not the name of a container; write az://container/prefix, and give the account in AZURE_STORAGE_ACCOUNT", shown)
 	case scheme == "gs" && !googleBucketName.MatchString(name),
 		scheme == "s3" && (s3utils.CheckValidBucketName(name) != nil || strings.Contains(name, ":")):
-		return location{}, fmt.Errorf("%q is not the name of a bucket; write %s://bucket/prefix, and give a host with --bucket-endpoint", shown, scheme)
+		return bucketLocation{}, fmt.Errorf("%q is not the name of a bucket; write %s://bucket/prefix, and give a host with --bucket-endpoint", shown, scheme)
 	}
 	if prefix = strings.TrimSuffix(prefix, "/"); prefix == "" {
-		return location{scheme, name, ""}, nil
+		return bucketLocation{scheme, name, ""}, nil
 	}
 	if path.Clean("/"+prefix) != "/"+prefix || s3utils.CheckValidObjectName(prefix) != nil {
-		return location{}, fmt.Errorf(`%q cannot be a prefix in a bucket: it must be UTF-8, and no part of it may be empty, "." or ".."`, prefix)
+		return bucketLocation{}, fmt.Errorf(`%q cannot be a prefix in a bucket: it must be UTF-8, and no part of it may be empty, "." or ".."`, prefix)
 	}
-	return location{scheme, name, prefix + "/"}, nil
+	return bucketLocation{scheme, name, prefix + "/"}, nil
 }
 
 // parseEndpoint accepts an http or https URL without a user and a query, and removes the slashes at its end. If it does not,

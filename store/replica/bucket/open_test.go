@@ -19,7 +19,7 @@ import (
 
 // No test in this file opens a connection.
 
-func init() { partPause = time.Millisecond }
+func init() { partRetryDelay = time.Millisecond }
 
 func TestEndpointAndRegion(t *testing.T) {
 	t.Parallel()
@@ -86,7 +86,7 @@ func TestKeysOfARoleLastUntilTheyExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var away atomic.Bool
 		var fetches atomic.Int64
-		client := credentials.New(&keyring{fetch: func() (credentials.Value, error) {
+		client := credentials.New(&credentialCache{fetch: func() (credentials.Value, error) {
 			if fetches.Add(1); away.Load() {
 				return credentials.Value{}, errors.New("no answer")
 			}

@@ -21,62 +21,62 @@ const (
 	providerAzure  = "Azure Blob Storage"
 )
 
-// foreignAnswer is the error for an answer that the provider would not give. The request may have taken effect.
-func foreignAnswer(provider string, status int) error {
+// newUnexpectedResponseError is the error for an answer that the provider would not give. The request may have taken effect.
+func newUnexpectedResponseError(provider string, status int) error {
 	return fmt.Errorf("the endpoint answered with status %d, and not as %s does", status, provider)
 }
 
 // isWebPage recognises a page of a web server, which can have an ETag just as an object has.
 func isWebPage(contentType string) bool { return strings.HasPrefix(contentType, "text/html") }
 
-// s3Proofs fails each request whose success lacks S3's proof. It is a transport because the client hides the answers.
-type s3Proofs struct{ next http.RoundTripper }
+// s3ValidatingTransport fails each request whose success lacks S3's proof. It is a transport because the client hides the answers.
+type s3ValidatingTransport struct{ next http.RoundTripper }
 
 // RoundTrip implements [http.RoundTripper].
-func (t s3Proofs) RoundTrip(request *http.Request) (*http.Response, error) {
-	answer, err := t.next.RoundTrip(request)
-	if err != nil || answer.StatusCode/100 != 2 || hasS3Proof(request, answer) {
-		return answer, err
+func (t s3ValidatingTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := t.next.RoundTrip(request)
+	if err != nil || response.StatusCode/100 != 2 || isGenuineS3Response(request, response) {
+		return response, err
 	}
-	answer.Body.Close()
+	response.Body.Close()
 	if err := request.Context().Err(); err != nil { // the proof may have been on its way
 		return nil, err
 	}
-	return nil, foreignAnswer(providerS3, answer.StatusCode)
+	return nil, newUnexpectedResponseError(providerS3, response.StatusCode)
 }
 
-func hasS3Proof(request *http.Request, answer *http.Response) bool {
-	query, tag := request.URL.Query(), answer.Header.Get("Etag")
+func isGenuineS3Response(request *http.Request, response *http.Response) bool {
+	query, tag := request.URL.Query(), response.Header.Get("Etag")
 	switch {
 	case request.Method == http.MethodPut:
 		// With SSE-KMS the ETag is no MD5, so it cannot be compared. Web frameworks add weak ones to every answer.
-		return tag != "" && !strings.HasPrefix(tag, "W/") && isEmpty(answer)
+		return tag != "" && !strings.HasPrefix(tag, "W/") && hasEmptyBody(response)
 	case request.Method == http.MethodDelete:
-		return answer.StatusCode == http.StatusNoContent || answer.Header.Get("X-Amz-Request-Id") != "" && isEmpty(answer)
+		return response.StatusCode == http.StatusNoContent || response.Header.Get("X-Amz-Request-Id") != "" && hasEmptyBody(response)
 	case query.Has("list-type"):
-		return hasRoot(answer, "ListBucketResult", "ListBucketV2Result")
+		return hasXMLRoot(response, "ListBucketResult", "ListBucketV2Result")
 	case query.Has("uploads"):
-		return hasRoot(answer, "InitiateMultipartUploadResult", "ListMultipartUploadsResult")
+		return hasXMLRoot(response, "InitiateMultipartUploadResult", "ListMultipartUploadsResult")
 	case query.Has("uploadId"), query.Has("object-lock"):
 		return true // the client itself demands these documents
 	}
-	return tag != "" && !isWebPage(answer.Header.Get("Content-Type"))
+	return tag != "" && !isWebPage(response.Header.Get("Content-Type"))
 }
 
-// isEmpty reads the body of an answer, and reports whether it has ended with nothing but white space.
-func isEmpty(answer *http.Response) bool {
-	body, err := io.ReadAll(io.LimitReader(answer.Body, maxShortAnswer))
+// hasEmptyBody reads the body of an answer, and reports whether it has ended with nothing but white space.
+func hasEmptyBody(response *http.Response) bool {
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxShortBodyBytes))
 	return err == nil && len(bytes.TrimSpace(body)) == 0
 }
 
-// hasRoot reports whether an answer is XML with one of some root elements. The whole body can still be read afterwards.
-func hasRoot(answer *http.Response, names ...string) bool {
+// hasXMLRoot reports whether an answer is XML with one of some root elements. The whole body can still be read afterwards.
+func hasXMLRoot(response *http.Response, names ...string) bool {
 	var start bytes.Buffer
-	decoder := xml.NewDecoder(io.TeeReader(io.LimitReader(answer.Body, maxShortAnswer), &start))
-	answer.Body = struct {
+	decoder := xml.NewDecoder(io.TeeReader(io.LimitReader(response.Body, maxShortBodyBytes), &start))
+	response.Body = struct {
 		io.Reader
 		io.Closer
-	}{io.MultiReader(&start, answer.Body), answer.Body}
+	}{io.MultiReader(&start, response.Body), response.Body}
 	for {
 		token, err := decoder.Token()
 		if root, ok := token.(xml.StartElement); ok || err != nil {
@@ -85,11 +85,11 @@ func hasRoot(answer *http.Response, names ...string) bool {
 	}
 }
 
-// maxShortAnswer is how much is read of an answer that is neither an object nor a list.
-const maxShortAnswer = 64 << 10
+// maxShortBodyBytes is how much is read of an answer that is neither an object nor a list.
+const maxShortBodyBytes = 64 << 10
 
-// readShort returns as much of a short answer as arrives.
-func readShort(answer *http.Response) []byte {
-	body, _ := io.ReadAll(io.LimitReader(answer.Body, maxShortAnswer))
+// readShortBody returns as much of a short answer as arrives.
+func readShortBody(response *http.Response) []byte {
+	body, _ := io.ReadAll(io.LimitReader(response.Body, maxShortBodyBytes))
 	return body
 }

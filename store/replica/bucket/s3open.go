@@ -30,7 +30,7 @@ func OpenS3(address string, o S3Options) (*S3, error) {
 	if strings.HasSuffix(at.bucket, "--x-s3") {
 		return nil, fmt.Errorf("%s is a directory bucket of S3 Express, which cannot be used, because its lists are not sorted; use a general purpose bucket", at.bucket)
 	}
-	given := cmp.Or(o.Endpoint, o.variable("AWS_ENDPOINT_URL_S3"), o.variable("AWS_ENDPOINT_URL"))
+	given := cmp.Or(o.Endpoint, o.envValue("AWS_ENDPOINT_URL_S3"), o.envValue("AWS_ENDPOINT_URL"))
 	endpoint, ok := parseEndpoint(cmp.Or(given, "https://"+amazonHost))
 	if !ok || endpoint.Path != "" {
 		return nil, errors.New("the bucket's endpoint must be https:// or http:// and a host, without a user or a path, such as http://127.0.0.1:9000")
@@ -39,13 +39,13 @@ func OpenS3(address string, o S3Options) (*S3, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &S3{location: at}
-	s.region = cmp.Or(o.Region, s3utils.GetRegionFromURL(*endpoint), o.variable("AWS_REGION"), o.variable("AWS_DEFAULT_REGION"), "us-east-1")
-	if s.keys, err = o.keyring(transport); err != nil {
+	s := &S3{bucketLocation: at}
+	s.region = cmp.Or(o.Region, s3utils.GetRegionFromURL(*endpoint), o.envValue("AWS_REGION"), o.envValue("AWS_DEFAULT_REGION"), "us-east-1")
+	if s.keys, err = o.newS3CredentialCache(transport); err != nil {
 		return nil, err
 	}
 	options := &minio.Options{
-		Creds: credentials.New(s.keys), Region: s.region, Secure: endpoint.Scheme == "https", Transport: s3Proofs{transport},
+		Creds: credentials.New(s.keys), Region: s.region, Secure: endpoint.Scheme == "https", Transport: s3ValidatingTransport{transport},
 		BucketLookup: minio.BucketLookupPath,
 		MaxRetries:   1, // attempts; the caller has to know about each
 	}

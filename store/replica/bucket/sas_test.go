@@ -20,7 +20,7 @@ func FuzzSAS(f *testing.F) {
 			return
 		}
 		sent, err := url.ParseQuery(url.Values(first).Encode())
-		if again := sas(sent); err != nil || again.signature() == "" || again.signature() != first.signature() || !again.expiry().Equal(first.expiry()) {
+		if again := sharedAccessSignature(sent); err != nil || again.signature() == "" || again.signature() != first.signature() || !again.expiry().Equal(first.expiry()) {
 			t.Errorf("%v became %v, %v", first, again, err)
 		}
 	})
@@ -36,14 +36,14 @@ func (f identityFunc) GetToken(context.Context, policy.TokenRequestOptions) (azc
 func TestOnlyTheFirstTokenOfAManagedIdentityIsWaitedFor(t *testing.T) {
 	t.Parallel()
 	env := map[string]string{"AZURE_STORAGE_ACCOUNT": "acme", "AZURE_STORAGE_KEY": "a2V5"}
-	for role, want := range map[bool]time.Duration{false: 0, true: identityPatience} {
+	for role, want := range map[bool]time.Duration{false: 0, true: identityRetryTimeout} {
 		b, err := openAzure("az://logs", &Options{Role: role, Getenv: func(name string) string { return env[name] }})
 		if err != nil {
 			t.Fatal(err)
 		}
 		a := b.(*azureContainer)
 		after := func(answer error) time.Duration {
-			_, _ = explainedIdentity{identityFunc(func() error { return answer }), &a.awaitsIdentity}.GetToken(t.Context(), policy.TokenRequestOptions{})
+			_, _ = errorTranslatingCredential{identityFunc(func() error { return answer }), &a.awaitsIdentity}.GetToken(t.Context(), policy.TokenRequestOptions{})
 			return a.Patience()
 		}
 		if away, back := after(errors.New("connection refused")), after(nil); away != want || back != 0 {

@@ -18,7 +18,7 @@ func newTransport(secure bool) (progressTransport, error) {
 	if err != nil {
 		return progressTransport{}, err
 	}
-	next.ResponseHeaderTimeout = completeStall // only for callers without a limit of their own
+	next.ResponseHeaderTimeout = completeStallTimeout // only for callers without a limit of their own
 	return progressTransport{next}, nil
 }
 
@@ -35,25 +35,25 @@ func (t progressTransport) RoundTrip(request *http.Request) (*http.Response, err
 	ctx := request.Context()
 	if request.Body != nil && request.Body != http.NoBody { // a wrapped one would be sent without a length
 		request = request.WithContext(ctx) // a copy
-		request.Body = reportingBody{request.Body, func(n int) { stall.Sent(ctx, n) }}
+		request.Body = progressBody{request.Body, func(n int) { stall.Sent(ctx, n) }}
 	}
 	response, err := t.next.RoundTrip(request)
 	if ctx.Err() == nil { // after a failure, too, no bytes are under way any more
 		stall.Received(ctx)
 	}
 	if err == nil {
-		response.Body = reportingBody{response.Body, func(int) { stall.Received(ctx) }}
+		response.Body = progressBody{response.Body, func(int) { stall.Received(ctx) }}
 	}
 	return response, err
 }
 
-// reportingBody reports how many bytes each read has got.
-type reportingBody struct {
+// progressBody reports how many bytes each read has got.
+type progressBody struct {
 	io.ReadCloser
 	report func(n int)
 }
 
-func (b reportingBody) Read(p []byte) (int, error) {
+func (b progressBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if n > 0 {
 		b.report(n)

@@ -19,8 +19,8 @@ const (
 
 // Timer calls a function when there has been no progress for some time. It is safe for concurrent use.
 type Timer struct {
-	limit time.Duration
-	outer *Timer // also hears of the progress; may be nil
+	limit  time.Duration
+	parent *Timer // also hears of the progress; may be nil
 
 	mu       sync.Mutex
 	timer    *time.Timer
@@ -29,14 +29,14 @@ type Timer struct {
 
 type timerKey struct{}
 
-func timerOf(ctx context.Context) *Timer {
+func timerFromContext(ctx context.Context) *Timer {
 	t, _ := ctx.Value(timerKey{}).(*Timer)
 	return t
 }
 
 // Watch starts a timer, and returns the context in which to report progress to it and to the timers that ctx has already.
 func Watch(ctx context.Context, limit time.Duration, stalled func()) (context.Context, *Timer) {
-	t := &Timer{limit: limit, outer: timerOf(ctx), timer: time.AfterFunc(limit, stalled), deadline: time.Now().Add(limit)}
+	t := &Timer{limit: limit, parent: timerFromContext(ctx), timer: time.AfterFunc(limit, stalled), deadline: time.Now().Add(limit)}
 	return context.WithValue(ctx, timerKey{}, t), t
 }
 
@@ -73,20 +73,20 @@ func (t *Timer) Restart() {
 // Sent reports that the network has taken some bytes of a request.
 func Sent(ctx context.Context, bytes int) {
 	drainTime := time.Duration(bytes) * time.Second / slowBytesPerSecond
-	for t := timerOf(ctx); t != nil; t = t.outer {
-		t.postpone(func(left time.Duration) time.Duration { return min(max(left, t.limit)+drainTime, t.limit+maxDrainTime) })
+	for t := timerFromContext(ctx); t != nil; t = t.parent {
+		t.adjustDeadline(func(left time.Duration) time.Duration { return min(max(left, t.limit)+drainTime, t.limit+maxDrainTime) })
 	}
 }
 
 // Received reports that a part of an answer has arrived, and so that nothing is left in the buffers.
 func Received(ctx context.Context) {
-	for t := timerOf(ctx); t != nil; t = t.outer {
-		t.postpone(func(time.Duration) time.Duration { return t.limit })
+	for t := timerFromContext(ctx); t != nil; t = t.parent {
+		t.adjustDeadline(func(time.Duration) time.Duration { return t.limit })
 	}
 }
 
-// postpone changes the time that is left, unless the timer has fired or is stopped.
-func (t *Timer) postpone(change func(left time.Duration) time.Duration) {
+// adjustDeadline changes the time that is left, unless the timer has fired or is stopped.
+func (t *Timer) adjustDeadline(change func(left time.Duration) time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.timer.Stop() {
