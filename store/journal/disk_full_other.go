@@ -7,5 +7,5 @@ import (
 	"syscall"
 )
 
-// IsFull reports whether the system has refused a write because the disk is full or a quota is used up.
+// IsFull reports whether err means that the disk is full or a disk quota is exceeded.
 func IsFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }

@@ -16,12 +16,14 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// frameSize is the length of the frame for a payload, in whole pages.
+// frameSize returns the size in bytes of the frame for a payload of the given length: header plus payload,
+// rounded up to whole pages.
 func frameSize(payload int) int64 { return roundUp(headerSize+int64(payload), pageSize) }
 
 func roundUp(n, unit int64) int64 { return (n + unit - 1) / unit * unit }
 
-// finishFrame completes a frame with its header, and with zeros up to the end of the page.
+// finishFrame fills in a frame's header (store ID, commit group number, payload length and checksum), and pads
+// the frame with zeros to a page boundary.
 func (j *Journal) finishFrame(frame []byte, group uint64) []byte {
 	payload := len(frame) - headerSize
 	frame = append(frame, zeros[:frameSize(payload)-int64(len(frame))]...)
@@ -37,16 +39,17 @@ func frameChecksum(frame []byte, payload int) uint32 {
 	return crc32.Update(crc32.Checksum(frame[:28], castagnoli), castagnoli, frame[headerSize:headerSize+payload])
 }
 
-// frameLocation is the location of a valid frame.
+// A frameLocation says in which log file and at which offset the frame of a commit group is stored.
 type frameLocation struct {
 	group      uint64
 	file       int
 	off        int64
-	payloadLen int // of the payload
+	payloadLen int
 }
 
-// scanFrames returns all valid frames by group. It skips pages that cannot be read, and returns the first such
-// error.
+// scanFrames finds the valid frames in all log files, and returns them sorted by commit group number. It also
+// sets each file's lastGroup. Unreadable pages are skipped, and the first read error is returned together with
+// the frames.
 func (j *Journal) scanFrames() (found []frameLocation, readErr error) {
 	for i, f := range j.files {
 		f.lastGroup = 0
@@ -68,7 +71,8 @@ func (j *Journal) scanFrames() (found []frameLocation, readErr error) {
 	return found, readErr
 }
 
-// loadFrame reads the frame at an offset into the buffer, and reports whether it is valid.
+// loadFrame reads the frame at an offset into j.buf. ok reports whether its store ID, length and checksum are
+// valid.
 func (j *Journal) loadFrame(file int, off int64) (loc frameLocation, ok bool, err error) {
 	f := j.files[file]
 	if err := j.readIntoBuffer(f, off, pageSize); err != nil {
@@ -85,7 +89,7 @@ func (j *Journal) loadFrame(file int, off int64) (loc frameLocation, ok bool, er
 	return loc, frameChecksum(j.buf, loc.payloadLen) == binary.BigEndian.Uint32(j.buf[28:]), nil
 }
 
-// readIntoBuffer reads n bytes into the buffer.
+// readIntoBuffer reads n bytes at an offset into j.buf. It wraps a read error in ErrDamaged.
 func (j *Journal) readIntoBuffer(f *logFile, off, n int64) error {
 	j.buf = slices.Grow(j.buf[:0], int(n))[:n]
 	if _, err := f.ReadAt(j.buf, off); err != nil {
@@ -94,7 +98,8 @@ func (j *Journal) readIntoBuffer(f *logFile, off, n int64) error {
 	return nil
 }
 
-// readPayload reads a frame found by scan into the buffer, and returns its payload.
+// readPayload reads a frame that scanFrames has found, verifies it again, and returns its payload. The result
+// points into j.buf, so it is valid only until the next read or write.
 func (j *Journal) readPayload(loc frameLocation) ([]byte, error) {
 	got, ok, err := j.loadFrame(loc.file, loc.off)
 	if err != nil {

@@ -1,24 +1,26 @@
-// Package journal is a write-ahead log. It writes numbered groups of bytes to three files that are used
-// in turn, and syncs each group before anybody learns about it.
+// Package journal implements the storage engine's write-ahead log. Each entry is a commit group: the changes of
+// one group commit, as opaque bytes with a consecutive number. [Journal.Write] syncs each group to disk before
+// it returns, and [Journal.Replay] reads the groups back during recovery. Start reading at those two methods in
+// journal.go.
 //
-// The journal contains the changes that a database does not have yet. The database catches up by
-// checkpoints. With each checkpoint, the journal turns to the next file. A file is reused only after two
-// checkpoints, so the journal can also continue from the last checkpoint but one.
+// The log holds the changes that are not yet in the main database. A checkpoint writes them to the database,
+// and rotates the log to the next of its three files. A file is reused only after two checkpoints, so recovery
+// can also start from the second-newest checkpoint.
 //
-// # Files
+// # File format
 //
-// A file begins with a page of 4 KiB that contains the [ID] of the store. Frames follow, one for each
-// group. Each frame starts on a new page (numbers are big-endian):
+// A file starts with a 4 KiB page that contains the store's [ID]. One frame per commit group follows. Each
+// frame starts on a page boundary. Sizes are in bytes, and numbers are big-endian:
 //
-//	ID (16) · group (8) · length of the payload (4) · CRC32C of all the rest (4) · payload · zeros
+//	ID (16) · group number (8) · payload length (4) · CRC32C of those fields and the payload (4) · payload · zeros
 //
-// The newest frame may be followed by zeros, old frames, and parts of old frames. Group numbers rise by
-// one, which distinguishes new frames from old ones. Payloads contain data from clients, but clients do
-// not know the ID, so they cannot forge a frame.
+// Files are overwritten in place, so the newest frame may be followed by zeros, old frames and fragments of old
+// frames. The consecutive group numbers distinguish new frames from old ones. Payloads contain client data, but
+// a client cannot forge a frame inside a payload, because it does not know the ID.
 //
-// A frame is synced before the next one is written. So an invalid frame is damaged if a valid one with a
-// higher number exists. Otherwise its write was interrupted, or the last frame is damaged. These two
-// cases look the same.
+// Each frame is synced before the next one is written. An invalid frame is therefore corrupt if a valid frame
+// with a higher number exists. An invalid last frame is either a torn write or corrupt, and recovery cannot
+// tell which.
 package journal
 
 import (
@@ -28,10 +30,11 @@ import (
 	"path/filepath"
 )
 
-// ID identifies the store that a journal belongs to: 16 random bytes, which must stay secret.
+// ID identifies the store that a journal belongs to. It consists of 16 random bytes that start every frame. It
+// must stay secret, or a client could embed a forged frame in a record.
 type ID [16]byte
 
-// Errors to compare with errors.Is.
+// The journal wraps these errors, so test for them with [errors.Is].
 var (
 	ErrForeign = errors.New("journal of another store")
 	ErrDamaged = errors.New("damaged journal")
@@ -44,25 +47,29 @@ var (
 	errClosed      = fmt.Errorf("journal: %w", os.ErrClosed)
 )
 
-// Journal is an open journal. Only Size, StartWiping and Wiping may be called while another method runs.
+// Journal is an open write-ahead log. It is not safe for concurrent use, except that Size, StartWiping and
+// Wiping may be called while another method runs.
 type Journal struct {
 	id       ID
 	files    [len(Files)]*logFile
 	readOnly bool
-	writeErr error  // why nothing may be written
-	buf      []byte // for a frame
+	writeErr error  // if not nil, the journal rejects every write with this error
+	buf      []byte // reusable buffer for the frame that is being read or written
 
-	lastGroup   uint64 // the newest group
-	activeFile  int    // the file for the next one
-	writeOffset int64  // its offset in that file
+	lastGroup   uint64 // number of the newest commit group that was written or replayed
+	activeFile  int    // index of the file that receives the next write
+	writeOffset int64  // byte offset of the next write in the active file
 
-	// The newest group when each of the last two checkpoints began.
+	// checkpointGroups holds the newest commit group number at the start of each of the last two checkpoints,
+	// older first. It determines when a log file may be overwritten.
 	checkpointGroups [2]uint64
 }
 
-// Open opens the journal in dir. Call Replay before anything else. Open fails with ErrForeign if the
-// files belong to another store, and with ErrDamaged if only some of them exist. If there is no journal,
-// it creates one if create is true, and otherwise fails with [os.ErrNotExist].
+// Open opens the write-ahead log in dir. The caller must call [Journal.Replay] before it writes.
+//
+// If files are missing, Open creates them if create is true, and returns [os.ErrNotExist] otherwise. It returns
+// [ErrForeign] if a file belongs to another store, and [ErrDamaged] if the log contains data but one of its
+// files is new or has lost its first page.
 func Open(dir string, id ID, create bool) (*Journal, error) {
 	flag := os.O_RDWR
 	if create {
@@ -71,7 +78,7 @@ func Open(dir string, id ID, create bool) (*Journal, error) {
 	return open(dir, flag, &Journal{id: id, writeErr: errNotReplayed})
 }
 
-// View opens the journal in dir so that it can be replayed. It changes nothing.
+// View opens the write-ahead log in dir read-only. Replaying it does not modify any file.
 func View(dir string, id ID) (*Journal, error) {
 	return open(dir, os.O_RDONLY, &Journal{id: id, readOnly: true, writeErr: errReadOnly})
 }
@@ -90,7 +97,8 @@ func open(dir string, flag int, j *Journal) (*Journal, error) {
 	return j, nil
 }
 
-// checkOrInitFiles checks that the files belong to this store, and gives new ones their first page.
+// checkOrInitFiles verifies that every log file starts with this store's ID. Files without an ID are
+// initialized if create is true and the whole log is still empty.
 func (j *Journal) checkOrInitFiles(dir string, create bool) error {
 	var withoutID []*logFile
 	hasFrames := false
@@ -124,15 +132,17 @@ func (j *Journal) checkOrInitFiles(dir string, create bool) error {
 	return SyncDir(dir)
 }
 
-// Replay calls fn with the payload of each group above after, in order and without a gap. The payload is
-// valid until fn returns. Replay returns the number of the last group, or after if there is none.
+// Replay calls fn, in order, for each commit group whose number is greater than after, the last group that the
+// database already contains. The payload is valid only until fn returns. Replay returns the number of the last
+// group replayed, or after if there was none.
 //
-// If a group is missing although a later one exists, Replay stops there and returns ErrDamaged. It also
-// does if the journal ends before after, because then journal and database are from different times.
+// If a group is missing although a later one exists, Replay stops at the gap and returns [ErrDamaged]. It also
+// returns ErrDamaged if the log ends more than one group before after, because the log and the database are
+// then from different points in time.
 //
-// Before it returns, Replay writes the last frame again and syncs it: if the first sync failed, the
-// frame may be in the system's memory but not on disk. If this or anything else fails, last still counts
-// the groups that fn has accepted, and the journal accepts no writes.
+// Unless the journal is read-only, Replay finally rewrites and syncs the last frame that it replayed. If that
+// frame's original sync failed, the frame may be in the page cache but not on disk. After any error, last is
+// still the last group that fn accepted, and the journal rejects writes.
 func (j *Journal) Replay(after uint64, fn func(group uint64, payload []byte) error) (last uint64, err error) {
 	last, err = j.replay(after, fn)
 	if !j.readOnly {
@@ -148,7 +158,9 @@ func (j *Journal) replay(after uint64, fn func(group uint64, payload []byte) err
 		return after, readErr
 	}
 	newest := frames[len(frames)-1]
-	if newest.group+1 < after { // the last frame may be damaged, and the database has it
+	// The log may end one commit group before the database does. Its last frame may be corrupt, which is
+	// harmless if the database already contains that group.
+	if newest.group+1 < after {
 		return after, fmt.Errorf("%w: it ends with group %d, but the database goes up to group %d", ErrDamaged, newest.group, after)
 	}
 	for _, f := range frames {
@@ -168,7 +180,8 @@ func (j *Journal) replay(after uint64, fn func(group uint64, payload []byte) err
 		}
 		j.lastGroup = f.group
 	}
-	if readErr != nil { // the unreadable part may contain newer groups
+	// An unreadable page may hide newer commit groups, so the replay cannot be reported as complete.
+	if readErr != nil {
 		return j.lastGroup, readErr
 	}
 	j.activeFile, j.writeOffset = newest.file, newest.off+frameSize(newest.payloadLen)
@@ -178,19 +191,23 @@ func (j *Journal) replay(after uint64, fn func(group uint64, payload []byte) err
 	if _, err := j.readPayload(newest); err != nil {
 		return j.lastGroup, err
 	}
-	// Not with put, which deletes the frame if there is no room.
+	// Rewrite the last frame directly. writeAndSync would invalidate the frame on a full disk, and so destroy a
+	// commit that may have been acknowledged.
 	if _, err := j.files[newest.file].WriteAt(j.buf[:frameSize(newest.payloadLen)], newest.off); err != nil {
 		return j.lastGroup, err
 	}
 	return j.lastGroup, j.files[newest.file].sync()
 }
 
-// Begin returns a buffer for the next group, to which the caller appends the payload. Its memory is reused.
+// Begin returns a buffer for the next commit group, with space reserved for the frame header. The caller
+// appends the payload and passes the result to [Journal.Write]. Every call reuses the same memory.
 func (j *Journal) Begin() []byte { return append(j.buf[:0], zeros[:headerSize]...) }
 
-// Write writes the next group, with one write and one sync. frame is from Begin. ErrNoSpace means that
-// nothing was written, and the next group can be tried. After any other error it is unknown whether the
-// group exists, and the journal accepts no more writes until it is opened again.
+// Write appends a commit group to the log with one write and one sync, and returns the group's number. frame
+// must come from [Journal.Begin].
+//
+// [ErrNoSpace] means that the group was not stored, and the journal remains usable. After any other error it is
+// unknown whether the group is on disk, and the journal rejects writes until it is reopened.
 func (j *Journal) Write(frame []byte) (group uint64, err error) {
 	if err := j.Claim(len(frame) - headerSize); err != nil {
 		return 0, err
@@ -209,8 +226,9 @@ func (j *Journal) Write(frame []byte) (group uint64, err error) {
 	return j.lastGroup, nil
 }
 
-// Claim makes sure that the disk has room for a payload of n bytes until the next Turn. If it has not,
-// Claim returns ErrNoSpace and changes nothing.
+// Claim preallocates disk space for the next write, for a payload of up to n bytes. The reservation lasts until
+// [Journal.Turn] rotates the log. If the disk is full or n exceeds 1 GiB, Claim returns [ErrNoSpace] and
+// changes nothing.
 func (j *Journal) Claim(n int) error {
 	if j.writeErr != nil {
 		return j.writeErr
@@ -233,10 +251,11 @@ func (j *Journal) Claim(n int) error {
 	return err
 }
 
-// Turn makes the journal continue in the next file. Call it at the beginning of each checkpoint, when
-// the previous one is complete, but not again if a checkpoint is retried. The journal stays in the same
-// file if the next one still has groups that the last checkpoint but one does not cover, as after a
-// start.
+// Turn rotates the write-ahead log to its next file. Call it once at the start of each checkpoint, after the
+// previous checkpoint has completed. Do not call it again when a checkpoint is retried.
+//
+// Turn skips the rotation if the next file still holds commit groups that the second-newest checkpoint does not
+// cover, which can happen after startup.
 func (j *Journal) Turn() error {
 	if j.writeErr != nil {
 		return j.writeErr
@@ -244,15 +263,15 @@ func (j *Journal) Turn() error {
 	covered := j.checkpointGroups[0]
 	j.checkpointGroups = [2]uint64{j.checkpointGroups[1], j.lastGroup}
 	next := (j.activeFile + 1) % len(j.files)
-	// If nothing has been written to a file, the journal stays in it. Otherwise, after some idle
-	// checkpoints, the next write would overwrite the newest frames.
+	// Rotate only if the active file holds the newest commit group. Otherwise, several checkpoints without
+	// writes would cycle back to the file with the newest frames, and the next write would overwrite them.
 	if j.files[j.activeFile].lastGroup == j.lastGroup && j.files[next].lastGroup <= covered {
 		j.activeFile, j.writeOffset = next, pageSize
 	}
 	return nil
 }
 
-// Size returns the size of all files in bytes.
+// Size returns the total size of the log's files in bytes, including preallocated space.
 func (j *Journal) Size() int64 {
 	n := int64(0)
 	for _, f := range j.files {
@@ -261,7 +280,7 @@ func (j *Journal) Size() int64 {
 	return n
 }
 
-// Close closes the files. All groups are already synced.
+// Close closes the log's files. It does not sync them, because Write has already synced every commit group.
 func (j *Journal) Close() error {
 	j.writeErr = errClosed
 	var errs []error

@@ -6,8 +6,8 @@ import (
 	"syscall"
 )
 
-// sync waits until everything written is on disk. Unlike Sync, it does not write the time of the last
-// change, which would take another write.
+// sync flushes the file's data to disk with fdatasync. Unlike fsync, that skips the modification time, which
+// would cost a second disk write.
 func (f *logFile) sync() error {
 	for {
 		err := syscall.Fdatasync(int(f.Fd()))

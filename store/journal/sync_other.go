@@ -2,5 +2,5 @@
 
 package journal
 
-// sync waits until everything written is on disk.
+// sync flushes the file's data to disk.
 func (f *logFile) sync() error { return f.Sync() }

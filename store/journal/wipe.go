@@ -2,17 +2,21 @@ package journal
 
 import "fmt"
 
-// Old frames stay in the files until they happen to be overwritten, and with them records that were deleted long ago.
-// Wiping overwrites them on purpose. It takes three checkpoints, each after a group of its own, to reach all files.
+// Old frames stay in the write-ahead log's files until a new write happens to overwrite them, so deleted
+// records can linger on disk. Wiping removes them by overwriting obsolete files with zeros. Wiping all three
+// files takes three checkpoints, each preceded by at least one write.
 
-// StartWiping notes that each file has to be wiped once. It may be called while another method runs.
+// StartWiping marks every log file to be overwritten with zeros once recovery no longer needs it, which removes
+// old copies of deleted records. [Journal.Wiper] does the work. StartWiping may be called concurrently with
+// other methods.
 func (j *Journal) StartWiping() {
 	for _, f := range j.files {
 		f.needsWipe.Store(true)
 	}
 }
 
-// Wiping reports whether a file has not been wiped since StartWiping. It may be called while another method runs.
+// Wiping reports whether any file marked by StartWiping has yet to be overwritten with zeros. It may be called
+// concurrently with other methods.
 func (j *Journal) Wiping() bool {
 	for _, f := range j.files {
 		if f.needsWipe.Load() {
@@ -22,14 +26,17 @@ func (j *Journal) Wiping() bool {
 	return false
 }
 
-// Wiper returns a function that wipes the files that a checkpoint makes needless. Call Wiper when the checkpoint
-// begins, after Turn. Call the function when it is complete, and before the next Turn; groups may be written meanwhile.
-// If it fails with ErrNoSpace, a later checkpoint can try again.
+// Wiper returns a function that zeroes the log files that StartWiping has marked and that the current
+// checkpoint makes obsolete.
+//
+// Call Wiper at the start of a checkpoint, after [Journal.Turn] has rotated the log. Call the returned function
+// after the checkpoint has completed and before the next Turn. It may run concurrently with Write. If it
+// returns [ErrNoSpace], a later checkpoint can try again.
 func (j *Journal) Wiper() func() error {
 	var obsolete []*logFile
 	for i, f := range j.files {
-		// The newest frame stays even if it is covered. Without it, older frames in the current file would make
-		// the journal seem to end before the database does.
+		// Never wipe the file with the newest frame, even if a checkpoint covers it. Recovery would find only
+		// stale frames in the active file, and report that the log ends before the database does.
 		if f.needsWipe.Load() && i != j.activeFile && f.lastGroup <= j.checkpointGroups[0] && f.lastGroup < j.lastGroup {
 			obsolete = append(obsolete, f)
 		}
@@ -44,8 +51,8 @@ func (j *Journal) Wiper() func() error {
 	}
 }
 
-// wipe overwrites all but the first page with zeros. It syncs often, so that the sync of a group never waits behind
-// much of it.
+// wipe overwrites the file with zeros, except for the first page with the store ID. It syncs after each MiB, so
+// that a concurrent commit's sync never waits behind a large amount of dirty data.
 func (f *logFile) wipe() error {
 	for off, size := int64(pageSize), f.size.Load(); off < size; off += growthStep {
 		_, err := f.WriteAt(zeros[:min(growthStep, size-off)], off)

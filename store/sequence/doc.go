@@ -1,18 +1,21 @@
-// Package sequence holds the append rule of an idempotent, partitioned log:
-// what becomes of a batch that names a producer epoch and a base sequence, given
-// what the partition remembers of that producer.
+// Package sequence implements the sequence check of an idempotent producer. Given a batch's producer epoch
+// and base sequence, and the state that a partition keeps for that producer, the check decides whether to
+// append the batch, acknowledge it as a duplicate, or reject it.
 //
-// The rule is a pure function. It knows no disk, no clock and no lock: [Check]
-// takes a [State] and an [Attempt] and gives a [Verdict]; [State.Apply] and
-// [State.Expire] give the state that follows. A State is a comparable value, so an
-// engine keeps the old one until its commit has succeeded, and a batch that is
-// refused cannot have changed anything.
+// Start reading at [Check] in sequence.go. state.go holds the producer state with its last five batches, and
+// encode.go holds the state's binary format.
 //
-// # The rule
+// The check is a pure function that uses no disk, clock or lock. [Check] takes a [State] and an [Attempt] and
+// returns a [Verdict]. [State.Apply] and [State.Expire] return a new state and leave the old one unchanged. A
+// storage engine can therefore keep the old state until its commit has succeeded, and a rejected batch cannot
+// change anything.
 //
-// next is the sequence that the partition expects, first the base sequence of the
-// oldest remembered batch, and last = BaseSeq + Count − 1 that of the attempt.
-// Lines are tried from the top.
+// # The rules
+//
+// In the tables, the first matching row applies. The "window" holds the producer's last five batches, and a
+// "remembered range" is the exact sequence range of one of them. "next" is the sequence that the partition
+// expects, "first" is the base sequence of the oldest batch in the window, and "last" is the last sequence of
+// the incoming batch, BaseSeq + Count − 1.
 //
 //	state                attempt                              verdict
 //	nothing known        BaseSeq = 0                          Append
@@ -32,9 +35,12 @@
 //	                                                          offsets are gone              (D2)
 //	known, same epoch    anything else                        Overlap                       (D10)
 //
-// A producer with a name keeps its place when another program claims the name: sequences go
-// on over epochs, and only the claimed epoch may write. It never expires. mine is the first
-// sequence that the attempt's epoch has written itself.
+// # Named producers
+//
+// A named producer gets a new epoch each time a program claims its name, much like a transactional ID in
+// Kafka. Only the most recently claimed epoch may write. Sequences continue across epochs instead of
+// restarting at 0, and the state never expires. "mine" is the first sequence that the incoming batch's epoch
+// has written itself.
 //
 //	state of a name      attempt                              verdict
 //	any                  Epoch ≠ the claimed one              Fenced
@@ -48,16 +54,27 @@
 //	known                mine ≤ BaseSeq < first               Forgotten
 //	known                anything else                        Overlap
 //
-// A fenced batch may have been stored before its epoch was replaced. The verdict says so if
-// the batch is remembered: those of the epoch before the current one are, while they are
-// among the last five. Else the outcome is unknown for a batch below what its epoch had
-// stored. How far a still older epoch had come is not remembered, nor which batches it wrote.
+// # Fenced batches
 //
-// It is Kafka's rule (KIP-98, KIP-360; ProducerAppendInfo), with deliberate
-// differences that are marked D1 to D10. Kafka lets the first batch of a producer
-// that it does not know start anywhere, which loses an overtaken batch for good
-// (KAFKA-15591); it compares no payload, so that a sequence used twice loses the
-// second record silently (franz-go issue 1217); it knows duplicates only among the
-// last five batches; its sequences wrap at 2³¹. Here a sequence and an epoch go up
-// to 2⁵³−1, the largest integer that every JSON reader keeps exact, and never wrap.
+// A fenced batch may be the retry of a batch that was stored before its epoch was replaced. The window keeps
+// the previous epoch's batches while they are among the last five, and the verdict reports those as
+// [Applied]. Any other batch within the sequences that its epoch had stored has the outcome [Unknown]. For
+// still older epochs, the state records neither how far they got nor which batches they wrote.
+//
+// # Differences from Kafka
+//
+// The rules follow Kafka's (KIP-98, KIP-360, ProducerAppendInfo). Deliberate differences are marked in the
+// first table:
+//   - D1: An unknown producer must start at sequence 0. Kafka lets it start anywhere, which permanently loses
+//     a first batch that a later one has overtaken (KAFKA-15591).
+//   - D2: A retry that is older than the window is still a duplicate. Kafka recognises duplicates only among
+//     the last five batches.
+//   - D3: Payload digests are compared. Kafka compares no payload, so a producer that uses a sequence twice
+//     silently loses the second record (franz-go issue 1217).
+//   - D6: An expired producer leaves a tombstone, so that a late retry is rejected instead of stored again.
+//   - D10: A batch that overlaps stored sequences without being a retry has its own verdict, distinct from
+//     OutOfOrder.
+//
+// In addition, Kafka's sequences wrap at 2³¹. Here, sequences and epochs never wrap. They go up to 2⁵³−1, the
+// largest integer that every JSON parser represents exactly.
 package sequence

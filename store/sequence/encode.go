@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// ErrEncoding means that bytes are not the encoding of a [State].
+// ErrEncoding is returned by [DecodeState] if its input is not a valid encoding of a [State].
 var ErrEncoding = errors.New("sequence: not an encoded state")
 
 // encodingVersion is the first byte of every encoded state.
@@ -16,13 +16,15 @@ const (
 	knownFlags  = flagExpired
 )
 
-// AppendBinary appends the encoding of s to b: a version byte, a flag byte, then
-// unsigned varints and digests. A tombstone is its epoch, next sequence and expiry
-// time; a live state its epoch and next sequence, one more than the prior epoch, the
-// sequence that the prior epoch had come to, the number of remembered batches, how many of
-// them are of the prior epoch, and for each, oldest first, base offset, arrival time, count
-// and digest. Each state has exactly one encoding. A state that does not exist has none and
-// must not be passed.
+// AppendBinary appends the binary encoding of s to b. Each state has exactly one encoding. The zero State has
+// none, and AppendBinary returns an error for it.
+//
+// The encoding starts with a version byte and a flag byte. Numbers are unsigned varints unless noted. A
+// tombstone continues with its epoch, next sequence and expiry time. A live state continues with:
+//   - its epoch and next sequence
+//   - the previous epoch plus one, and that epoch's next sequence
+//   - the number of recent batches, and how many of them belong to the previous epoch (one byte each)
+//   - for each recent batch, oldest first: base offset, arrival time, record count and 16-byte digest
 func (s *State) AppendBinary(b []byte) ([]byte, error) {
 	if !s.exists {
 		return b, errors.New("sequence: nothing to encode")
@@ -48,8 +50,8 @@ func (s *State) AppendBinary(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// DecodeState reads one state from the front of b and returns the rest. It accepts
-// exactly what [State.AppendBinary] writes and fails with [ErrEncoding] otherwise.
+// DecodeState decodes one state from the front of b, and also returns the remaining bytes. It accepts only the
+// canonical encoding that [State.AppendBinary] writes, and returns [ErrEncoding] for anything else.
 func DecodeState(b []byte) (State, []byte, error) {
 	if len(b) < 2 || b[0] != encodingVersion || b[1]&^knownFlags != 0 {
 		return State{}, nil, ErrEncoding
@@ -71,13 +73,15 @@ func DecodeState(b []byte) (State, []byte, error) {
 	return s, d.rest, nil
 }
 
-// stateDecoder takes fields from the front of a byte slice and remembers the first fault.
+// A stateDecoder consumes the fields of an encoded State from a byte slice. Its error is sticky, so the caller
+// checks err once after reading all fields.
 type stateDecoder struct {
 	rest []byte
 	err  error
 }
 
-// readRecentBatches reads the remembered batches of a live state.
+// readRecentBatches decodes the metadata of a live producer's last batches into s, and checks that it is
+// consistent with the epochs and sequences already in s.
 func (d *stateDecoder) readRecentBatches(s *State) {
 	s.numBatches, s.numPrevEpochBatches = d.readByte(), d.readByte()
 	if s.numBatches == 0 || s.numBatches > Window || s.numPrevEpochBatches >= s.numBatches {
@@ -111,7 +115,8 @@ func (d *stateDecoder) readByte() byte {
 	return c
 }
 
-// readUvarint reads a varint of the shortest form that is at most limit.
+// readUvarint decodes an unsigned varint. It sets d.err if the value exceeds limit or is not in its shortest
+// form.
 func (d *stateDecoder) readUvarint(limit uint64) int64 {
 	v, n := binary.Uvarint(d.rest)
 	if n <= 0 || v > limit || (n > 1 && d.rest[n-1] == 0) {

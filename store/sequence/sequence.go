@@ -1,19 +1,19 @@
 package sequence
 
-// Window is how many batches of a producer a partition remembers with their
-// payload digests and offsets, as Kafka does. A client may have that many batches
-// undecided, counted from the lowest undecided one (Apache Fluss issue 2826).
+// Window is the number of recent batches per producer whose offsets and payload digests a partition keeps for
+// deduplication. Kafka keeps five too. A client may have this many batches in flight, counted from its oldest
+// unacknowledged batch (Apache Fluss issue 2826).
 const Window = 5
 
-// Max is the largest sequence, epoch and producer id: 2^53 − 1.
+// Max is the largest valid sequence, epoch and producer ID: 2^53 − 1.
 const Max = 1<<53 - 1
 
-// Digest identifies the payload of a batch: the first 128 bits of the SHA-256 over
-// what the client sent (package batch says over which bytes). The zero digest is a
-// digest like any other.
+// Digest identifies the payload of a batch. It is the first 128 bits of the SHA-256 of the data that the client
+// sent; package batch defines exactly which bytes are hashed. The zero digest has no special meaning in this
+// package.
 type Digest [16]byte
 
-// Plus returns a digest of both payloads.
+// Plus combines two digests with XOR into one that depends on both payloads.
 func (d Digest) Plus(other Digest) Digest {
 	for i := range d {
 		d[i] ^= other[i]
@@ -21,42 +21,57 @@ func (d Digest) Plus(other Digest) Digest {
 	return d
 }
 
-// Attempt is a batch that asks to be appended. Nothing here checks its ranges; whoever
-// takes it from outside does, and sees to it that LastSeq is at most [Max].
+// Attempt describes an incoming batch for the sequence check. This package does not validate the fields. The
+// caller must check the ranges of values that come from a client, and that LastSeq is at most [Max].
 type Attempt struct {
-	Epoch   int64 // 0 … Max
-	BaseSeq int64 // sequence of the first record, 0 … Max
-	Count   int32 // records in the batch, at least 1
+	Epoch   int64 // producer epoch, from 0 to Max
+	BaseSeq int64 // sequence number of the batch's first record, from 0 to Max
+	Count   int32 // number of records in the batch, at least 1
 	Digest  Digest
-	// Named says that the producer has a name: its sequences go on over epochs, and Claimed
-	// is the only epoch that may write.
+	// Named is true if the producer has a persistent name, similar to Kafka's transactional ID. Its sequences
+	// then continue across epochs, and Claimed is the name's current epoch, the only one that may write.
 	Named   bool
 	Claimed int64
 }
 
-// LastSeq is the sequence of the last record of the batch.
+// LastSeq returns the sequence number of the batch's last record.
 func (a Attempt) LastSeq() int64 { return a.BaseSeq + int64(a.Count) - 1 }
 
-// Kind says what becomes of an attempt.
+// Kind classifies the result of the sequence check: append the batch, treat it as a duplicate, or reject it for
+// a specific reason.
 type Kind uint8
 
-// The kinds of verdict. Only Append changes the log and the state.
+// These are the possible results of the sequence check. Only Append leads to a change of the log and the
+// producer state.
 const (
-	Append     Kind = iota // in order: to be written
-	Duplicate              // written before; Verdict.Original says where
-	Forgotten              // written before, too long ago for its offsets to be known
-	Reused                 // the sequences of a remembered batch with another payload
-	Overlap                // covers stored sequences without being a stored batch
-	OutOfOrder             // ahead of the expected sequence
-	Fenced                 // from an epoch that a newer one has replaced
-	Expired                // the producer's state has expired; a higher epoch may go on
+	// Append means that the batch starts at the expected sequence and should be written.
+	Append Kind = iota
+	// Duplicate means that the batch is a retry of one of the producer's last five batches. Verdict.Original
+	// holds the offsets at which it was stored.
+	Duplicate
+	// Forgotten means that the batch is a duplicate, but is older than the producer's last five batches, so its
+	// original offsets are no longer known.
+	Forgotten
+	// Reused means that the batch has the same sequence range as a recently stored batch, but a different
+	// payload.
+	Reused
+	// Overlap means that the batch includes sequence numbers that are already stored, but cannot be a retry of
+	// a stored batch.
+	Overlap
+	// OutOfOrder means that the batch starts beyond the expected sequence, which would leave a gap.
+	OutOfOrder
+	// Fenced means that a newer producer epoch has replaced the batch's epoch.
+	Fenced
+	// Expired means that the producer's state has expired. The producer can continue with a higher epoch,
+	// starting at sequence 0.
+	Expired
 )
 
 var kindNames = [...]string{
 	"append", "duplicate", "forgotten", "reused", "overlap", "out-of-order", "fenced", "expired",
 }
 
-// String names the kind in lower case.
+// String returns the name of the kind in lower case, such as "out-of-order".
 func (k Kind) String() string {
 	if int(k) < len(kindNames) {
 		return kindNames[k]
@@ -64,33 +79,34 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
-// Verdict is the answer to an [Attempt].
+// Verdict is the result of running the sequence check, [Check], on an incoming batch.
 type Verdict struct {
 	Kind Kind
-	// Expected is the only base sequence that the attempt's epoch could append
-	// with: 0 for an epoch that would start anew, else the next sequence. It is set
-	// for Append, OutOfOrder and Overlap.
+	// Expected is the base sequence that the partition would accept from the batch's epoch: 0 if that epoch
+	// starts its own numbering, and otherwise the producer's next sequence. It is set for Append, OutOfOrder
+	// and Overlap.
 	Expected int64
-	// Original is the remembered batch that the attempt repeats (Duplicate) or
-	// collides with (Reused), or that was stored before the epoch was replaced (Fenced,
-	// with Outcome Applied).
+	// Original is the stored batch that has the same sequence range as the incoming one. It is set for
+	// Duplicate and Reused, and for Fenced if Outcome is Applied.
 	Original Remembered
-	// Outcome says what became of a batch whose epoch has been replaced. All other refused
-	// batches have not been stored.
+	// Outcome reports, for a Fenced batch, whether an earlier send of the batch was stored before its epoch was
+	// replaced. For every other Kind it is NotApplied, the zero value.
 	Outcome Outcome
 }
 
-// Outcome is what an earlier try of a refused batch came to.
+// Outcome says whether an earlier send of a rejected batch was stored.
 type Outcome uint8
 
-// The outcomes.
+// An earlier send of a rejected batch was either not stored (NotApplied), stored (Applied), or possibly stored
+// (Unknown).
 const (
 	NotApplied Outcome = iota
 	Applied
-	Unknown // too long ago to be known
+	Unknown // the batch is too old for the producer state to show whether it was stored
 )
 
-// Check decides what becomes of a in state s. The package comment holds the table.
+// Check validates the epoch and sequence of batch a against the producer state s, and decides whether the batch
+// is new, a duplicate, or must be rejected. It does not modify s. The package comment lists all rules.
 func Check(s *State, a Attempt) Verdict {
 	switch {
 	case a.Named && a.Epoch != a.Claimed:
@@ -111,7 +127,8 @@ func Check(s *State, a Attempt) Verdict {
 	return s.checkDuplicate(a)
 }
 
-// checkBaseSequence appends the attempt if it begins exactly at expected.
+// checkBaseSequence returns Append if the batch starts exactly at the expected sequence, and OutOfOrder
+// otherwise.
 func checkBaseSequence(a Attempt, expected int64) Verdict {
 	if a.BaseSeq != expected {
 		return Verdict{Kind: OutOfOrder, Expected: expected}
@@ -119,7 +136,8 @@ func checkBaseSequence(a Attempt, expected int64) Verdict {
 	return Verdict{Kind: Append, Expected: expected}
 }
 
-// checkDuplicate judges an attempt of the current epoch that begins below next.
+// checkDuplicate classifies a batch of the current epoch that starts below the next expected sequence. Such a
+// batch is either a retry (Duplicate, Forgotten) or a conflict with stored records (Reused, Overlap).
 func (s *State) checkDuplicate(a Attempt) Verdict {
 	if a.LastSeq() >= s.nextSeq {
 		return Verdict{Kind: Overlap, Expected: s.nextSeq}
@@ -136,20 +154,21 @@ func (s *State) checkDuplicate(a Attempt) Verdict {
 	return Verdict{Kind: Overlap, Expected: s.nextSeq}
 }
 
-// firstSeqOfEpoch is the first sequence that the attempt's epoch has written itself.
+// firstSeqOfEpoch returns the sequence number at which the batch's epoch started writing. That is 0 except for
+// a named producer, whose sequences continue across epochs.
 func (s *State) firstSeqOfEpoch(a Attempt) int64 {
 	switch {
 	case !a.Named:
 		return 0
 	case a.Epoch != s.epoch:
-		return s.nextSeq // it has written nothing yet
+		return s.nextSeq // the batch's epoch has not written to this partition yet
 	}
 	return s.prevEpochNextSeq
 }
 
-// findRecentBatch looks for the remembered batch with the attempt's range among those from index from
-// to below to, the last of which ends below next. It also returns the base sequence of the
-// first of them.
+// findRecentBatch searches the producer's recent batches at indexes [from, to) for one with the same sequence
+// range as a. Base sequences are not stored, so they are computed backwards from next, the sequence that
+// follows batch to-1. The result first is the base sequence of the oldest batch searched.
 func (s *State) findRecentBatch(from, to int, next int64, a Attempt) (b Remembered, found bool, first int64) {
 	for i := to - 1; i >= from; i-- {
 		next -= int64(s.recordCounts[i])
@@ -160,21 +179,22 @@ func (s *State) findRecentBatch(from, to int, next int64, a Attempt) (b Remember
 	return b, found, next
 }
 
-// fencedVerdict refuses an attempt whose epoch has been replaced, and says whether that epoch had
-// stored the batch.
+// fencedVerdict builds the rejection for a batch whose epoch has been replaced. The verdict's Outcome tells the
+// producer whether the batch was stored before it was fenced.
 func (s *State) fencedVerdict(a Attempt) Verdict {
 	v := Verdict{Kind: Fenced}
 	if !s.exists {
 		return v
 	}
-	// The batches of a successor do not count, even if they look the same.
+	// Search only the recent batches that the fenced epoch can have written. A batch from a newer epoch must
+	// not count as a match, even if its sequences and payload are identical.
 	var to int
 	var next int64
 	switch {
 	case !a.Named && a.Epoch == s.prevEpoch:
 		to, next = int(s.numPrevEpochBatches), s.prevEpochNextSeq
 	case a.Named && (a.Epoch >= s.epoch || a.Epoch >= s.prevEpoch && a.LastSeq() < s.prevEpochNextSeq):
-		to, next = int(s.numBatches), s.nextSeq // its window goes on over epochs
+		to, next = int(s.numBatches), s.nextSeq // a named producer's recent batches are contiguous across epochs
 	}
 	if b, found, _ := s.findRecentBatch(0, to, next, a); found && b.Digest == a.Digest {
 		v.Outcome, v.Original = Applied, b
@@ -184,16 +204,19 @@ func (s *State) fencedVerdict(a Attempt) Verdict {
 	return v
 }
 
-// nextSeqOfFencedEpoch is the next sequence of the attempt's epoch when it was replaced, or above that
-// if it is no longer known.
+// nextSeqOfFencedEpoch returns the next sequence that the batch's epoch had when it was fenced, so no sequence
+// at or above the result was stored in that epoch. If the exact value is no longer known, it returns an upper
+// bound.
 func (s *State) nextSeqOfFencedEpoch(a Attempt) int64 {
 	switch {
-	case a.Epoch == s.epoch: // its successor, who claimed the name, has written nothing yet
+	case a.Epoch == s.epoch:
+		// A newer epoch has claimed the producer's name but has not written to this partition yet, so the state
+		// still describes the fenced epoch.
 		return s.nextSeq
 	case a.Epoch > s.prevEpoch:
-		return 0 // it has written nothing here
+		return 0 // the fenced epoch never wrote to this partition
 	case a.Epoch < s.prevEpoch && !a.Named:
-		return Max + 1 // nothing is known of it
+		return Max + 1 // the epoch is too old to be tracked, so it may have stored any sequence
 	}
 	return s.prevEpochNextSeq
 }

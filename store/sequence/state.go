@@ -1,47 +1,49 @@
 package sequence
 
-// State is what a partition knows of one producer. The zero value knows nothing.
-// States are values: compare them with ==, copy them freely.
+// State is the deduplication state that one partition keeps for one producer: the epoch, the next expected
+// sequence, and the metadata of the last five batches. It corresponds to Kafka's ProducerStateEntry. The zero
+// value represents an unknown producer. States can be copied freely and compared with ==.
 //
-// A partition may know a million producers, so the window is kept as arrays: a slice of
-// structs would be padded, a slice would need memory of its own. Of the batches of an
-// epoch, oldest first, no base sequences are kept: sequences are contiguous, so they
-// follow from next and the counts.
+// A partition may track a million producers, so the recent batches are stored in parallel arrays, oldest first.
+// Structs would add padding, and a slice would need its own allocation. Base sequences are not stored:
+// sequences are contiguous, so they can be computed from the next sequence and the record counts.
 type State struct {
 	epoch               int64
-	nextSeq             int64          // the sequence expected next; the window ends just below it
-	prevEpoch           int64          // the epoch before, −1 if there was none
-	prevEpochNextSeq    int64          // the sequence that it had come to
-	baseOffsets         [Window]int64  // base offsets
-	timestamps          [Window]int64  // arrivals; of a tombstone the first is when it expired (ms)
-	digests             [Window]Digest // of the payloads
-	recordCounts        [Window]int32  // records
-	numBatches          uint8          // batches in the window
-	numPrevEpochBatches uint8          // of them, those of the prior epoch, which come first
+	nextSeq             int64          // base sequence expected of the producer's next batch
+	prevEpoch           int64          // the producer's previous epoch, or −1 if there was none
+	prevEpochNextSeq    int64          // next expected sequence of prevEpoch when it was replaced; Max+1 if unknown
+	baseOffsets         [Window]int64  // log offset of each recent batch's first record
+	timestamps          [Window]int64  // arrival of each recent batch in Unix ms; a tombstone keeps its expiry time at index 0
+	digests             [Window]Digest // payload digest of each recent batch
+	recordCounts        [Window]int32  // number of records in each recent batch
+	numBatches          uint8          // number of recent batches stored in the arrays, at most Window
+	numPrevEpochBatches uint8          // how many of the oldest recent batches belong to prevEpoch; 0 for a named producer
 	exists              bool
-	expired             bool // a tombstone: the epochs, the sequences and the time are all that is left
+	expired             bool // marks an expired producer's tombstone, which keeps only epoch, nextSeq and the expiry time
 }
 
-// Reached is the state of a producer of which nothing is known but how far it has come: a
-// live one without a window.
+// Reached returns the state of a live producer for which only the epoch and the next sequence are known, as
+// when a Kafka broker reports them. The state contains no recent batches.
 func Reached(epoch, next int64) State {
 	return State{exists: true, epoch: epoch, nextSeq: next, prevEpoch: epoch - 1, prevEpochNextSeq: Max + 1}
 }
 
-// Remembered is a batch in the window of a [State].
+// Remembered is the metadata of one of a producer's last five batches, which a [State] keeps to recognise
+// retries.
 type Remembered struct {
 	BaseSeq    int64
 	LastSeq    int64
 	BaseOffset int64
 	LastOffset int64
-	AppendedAt int64 // arrival, milliseconds since 1970
+	AppendedAt int64 // arrival time in Unix milliseconds
 	Digest     Digest
 }
 
-// Count is the number of records of the batch.
+// Count returns the number of records in the batch.
 func (r Remembered) Count() int32 { return int32(r.LastSeq - r.BaseSeq + 1) }
 
-// recentBatchAt is the i-th batch of the window, which begins at baseSeq.
+// recentBatchAt returns the metadata of the producer's i-th recent batch, counted from the oldest. The caller
+// supplies the batch's base sequence, because the state does not store it.
 func (s *State) recentBatchAt(i int, baseSeq int64) Remembered {
 	count := int64(s.recordCounts[i])
 	return Remembered{
@@ -54,14 +56,15 @@ func (s *State) recentBatchAt(i int, baseSeq int64) Remembered {
 	}
 }
 
-// Exists reports whether anything is known of the producer, be it a tombstone.
+// Exists reports whether the partition has any state for the producer. The tombstone of an expired producer
+// counts.
 func (s *State) Exists() bool { return s.exists }
 
 // Live reports whether the producer is known and not expired.
 func (s *State) Live() bool { return s.exists && !s.expired }
 
-// Expired reports whether the state is a tombstone, and since when (milliseconds
-// since 1970).
+// Expired reports whether the state is the tombstone of an expired producer. If so, at is the expiry time in
+// Unix milliseconds.
 func (s *State) Expired() (at int64, ok bool) {
 	if !s.expired {
 		return 0, false
@@ -69,17 +72,18 @@ func (s *State) Expired() (at int64, ok bool) {
 	return s.timestamps[0], true
 }
 
-// Epoch is the producer's current epoch, or the last one of a tombstone.
+// Epoch returns the producer's current epoch. For an expired producer, it returns the last epoch before the
+// expiry.
 func (s *State) Epoch() int64 { return s.epoch }
 
-// NextSeq is the sequence that the current epoch must go on with.
+// NextSeq returns the base sequence that the producer's next batch must have in the current epoch.
 func (s *State) NextSeq() int64 { return s.nextSeq }
 
-// LastSeq is the last stored sequence of the current epoch, −1 when nothing is known.
+// LastSeq returns the last stored sequence of the current epoch, or −1 for an unknown producer.
 func (s *State) LastSeq() int64 { return s.nextSeq - 1 }
 
-// FirstSeq is the base sequence of the oldest remembered batch, NextSeq when there
-// is none.
+// FirstSeq returns the base sequence of the oldest batch in [State.Recent], or NextSeq if there are no recent
+// batches.
 func (s *State) FirstSeq() int64 {
 	first := s.nextSeq
 	for _, n := range s.recordCounts[s.numPrevEpochBatches:s.numBatches] {
@@ -88,7 +92,7 @@ func (s *State) FirstSeq() int64 {
 	return first
 }
 
-// LastOffset is the offset of the producer's newest record, −1 when none is remembered.
+// LastOffset returns the offset of the producer's newest record, or −1 if the state holds no recent batches.
 func (s *State) LastOffset() int64 {
 	if s.numBatches == 0 {
 		return -1
@@ -96,8 +100,8 @@ func (s *State) LastOffset() int64 {
 	return s.baseOffsets[s.numBatches-1] + int64(s.recordCounts[s.numBatches-1]) - 1
 }
 
-// LastTimestamp is when the producer's newest batch arrived, in milliseconds since
-// 1970, 0 when none is remembered.
+// LastTimestamp returns the arrival time of the producer's newest batch in Unix milliseconds, or 0 if the state
+// holds no recent batches.
 func (s *State) LastTimestamp() int64 {
 	if s.numBatches == 0 {
 		return 0
@@ -105,7 +109,7 @@ func (s *State) LastTimestamp() int64 {
 	return s.timestamps[s.numBatches-1]
 }
 
-// LargestBatch is the record count of the largest remembered batch, 0 when there is none.
+// LargestBatch returns the highest record count among the batches in [State.Recent], or 0 if there are none.
 func (s *State) LargestBatch() int32 {
 	var largest int32
 	for _, n := range s.recordCounts[s.numPrevEpochBatches:s.numBatches] {
@@ -114,8 +118,8 @@ func (s *State) LargestBatch() int32 {
 	return largest
 }
 
-// Recent lists the remembered batches, oldest first, without those of an epoch that has
-// been replaced.
+// Recent returns the producer's last batches, at most five and oldest first. Batches from an earlier epoch are
+// included only for a named producer, whose sequences continue across epochs.
 func (s *State) Recent() []Remembered {
 	out := make([]Remembered, s.numBatches-s.numPrevEpochBatches)
 	base := s.nextSeq
@@ -126,10 +130,12 @@ func (s *State) Recent() []Remembered {
 	return out
 }
 
-// Apply gives the state after a was stored at baseOffset, having arrived at the
-// given time (milliseconds since 1970). It does not judge: an engine calls it after
-// [Check] said Append, and recovery calls it for whatever the log holds, because a
-// replay that validates gets stuck where the live path did not (KAFKA-6003).
+// Apply returns the producer state after batch a has been stored at baseOffset. at is the batch's arrival time
+// in Unix milliseconds. s is not modified.
+//
+// Apply does not validate the batch. An engine calls it after [Check] has returned Append, and recovery calls
+// it for every batch in the log. If replay validated batches, recovery could get stuck on one that was accepted
+// when it was written (KAFKA-6003).
 func (s *State) Apply(a Attempt, baseOffset, at int64) State {
 	next := *s
 	switch {
@@ -138,7 +144,8 @@ func (s *State) Apply(a Attempt, baseOffset, at int64) State {
 	case s.expired || a.Epoch != s.epoch:
 		next.startNewEpoch(a)
 	case a.BaseSeq != s.nextSeq:
-		next.dropOldestBatches(int(s.numBatches)) // the window has no gaps
+		// The recent batches must have contiguous sequences, so a jump in the sequence discards all of them.
+		next.dropOldestBatches(int(s.numBatches))
 	}
 	if next.numBatches == Window {
 		next.dropOldestBatches(1)
@@ -150,28 +157,31 @@ func (s *State) Apply(a Attempt, baseOffset, at int64) State {
 	return next
 }
 
-// startNewEpoch begins the epoch of a. The batches of the epoch before stay in the window, so
-// that whoever still repeats them learns that they are stored. A named producer goes on with
-// the same sequences, so for it they remain like all others.
+// startNewEpoch switches the state to the epoch of batch a. The outgoing epoch's recent batches are kept, so
+// that a fenced producer that retries one of them learns that it was stored. A named producer's sequences
+// continue across epochs, so its batches are not marked as belonging to the previous epoch.
 func (s *State) startNewEpoch(a Attempt) {
 	s.prevEpoch, s.prevEpochNextSeq, s.epoch = s.epoch, s.nextSeq, a.Epoch
 	s.expired = false
 	switch {
 	case !a.Named:
-		if s.nextSeq == 0 { // a tombstone that stands for many
+		// A next sequence of 0 marks a tombstone that is shared by many expired producers. It does not record
+		// how far this producer got, so assume that any sequence may have been stored.
+		if s.nextSeq == 0 {
 			s.prevEpochNextSeq = Max + 1
 		}
 		s.dropOldestBatches(int(s.numPrevEpochBatches))
 		s.numPrevEpochBatches = s.numBatches
 	case a.BaseSeq != s.nextSeq:
-		s.dropOldestBatches(int(s.numBatches)) // the window has no gaps
+		// The recent batches must have contiguous sequences, so a jump in the sequence discards all of them.
+		s.dropOldestBatches(int(s.numBatches))
 	default:
 		s.dropOldestBatches(0)
 	}
 }
 
-// dropOldestBatches drops the n oldest batches of the window, and clears what is unused: equal states
-// are equal values.
+// dropOldestBatches removes the n oldest of the producer's recent batches. It zeroes the unused array elements,
+// so that equivalent states compare equal with ==.
 func (s *State) dropOldestBatches(n int) {
 	kept := int(s.numBatches) - n
 	copy(s.baseOffsets[:], s.baseOffsets[n:])
@@ -186,8 +196,8 @@ func (s *State) dropOldestBatches(n int) {
 	s.numPrevEpochBatches -= uint8(min(n, int(s.numPrevEpochBatches)))
 }
 
-// Expire gives the tombstone that is left of the producer when its state expires at
-// the given time (milliseconds since 1970). Nothing known stays nothing known.
+// Expire returns the tombstone that replaces the producer's state when it expires. at is the expiry time in
+// Unix milliseconds. For an unknown producer, Expire returns the zero State.
 func (s *State) Expire(at int64) State {
 	if !s.exists {
 		return State{}
@@ -195,9 +205,9 @@ func (s *State) Expire(at int64) State {
 	return Tombstone(s.epoch, s.nextSeq, at)
 }
 
-// Tombstone is what is left of a producer whose state expired at the given time
-// (milliseconds since 1970) in that epoch, when it was expected to go on with next. One
-// that stands for several producers has next 0 and the highest of their epochs.
+// Tombstone returns the state of an expired producer, given its last epoch, its next expected sequence and the
+// expiry time in Unix milliseconds. An engine may represent many expired producers by one shared tombstone,
+// which has next 0 and the highest of their epochs.
 func Tombstone(epoch, next, at int64) State {
 	s := State{exists: true, expired: true, epoch: epoch, nextSeq: next, prevEpoch: -1}
 	s.timestamps[0] = at
