@@ -17,7 +17,8 @@ import (
 
 const basePrefix = "base/"
 
-// baseBackup is a backup in the bucket. It is as old as its slot.
+// A baseBackup identifies a full backup of the store in the bucket. slot is the position in the replication log
+// from which replay continues. The timestamp of that log object serves as the backup's time.
 type baseBackup struct {
 	slot uint64
 	sum  [sha256.Size]byte
@@ -26,17 +27,21 @@ type baseBackup struct {
 
 func (b *baseBackup) objectName() string { return fmt.Sprintf("%s%020d-%x", basePrefix, b.slot, b.sum) }
 
-// parseBaseBackupEntry reports false for an object that is not a base.
+// parseBaseBackupEntry parses an entry of a bucket listing whose name has the form base/<slot>-<sha256>. It
+// returns false for any other name.
 func parseBaseBackupEntry(e bucket.Entry) (baseBackup, bool) {
 	b := baseBackup{size: e.Size}
 	slot, sum, _ := strings.Cut(strings.TrimPrefix(e.Name, basePrefix), "-")
-	b.slot, _ = strconv.ParseUint(slot, 10, 64) // the name is compared below
+	// Parse errors can be ignored, because the result is validated by formatting it again and comparing it with
+	// e.Name.
+	b.slot, _ = strconv.ParseUint(slot, 10, 64)
 	raw, _ := hex.DecodeString(sum)
 	copy(b.sum[:], raw)
 	return b, b.objectName() == e.Name
 }
 
-// listBaseBackups lists the bases, oldest first. There is at least one, or it fails with [ErrDamaged].
+// listBaseBackups returns the base backups in the bucket, oldest first. It returns [ErrDamaged] if there are
+// none.
 func (c *bucketClient) listBaseBackups(ctx context.Context) (all []baseBackup, err error) {
 	for after := ""; ; {
 		page, err := c.list(ctx, basePrefix, after, listPageSize)
@@ -61,8 +66,9 @@ func (c *bucketClient) listBaseBackups(ctx context.Context) (all []baseBackup, e
 
 var errNoBase = fmt.Errorf("%w: the bucket has no base (full copy) to start from", ErrDamaged)
 
-// findNewestBackupAsOf returns the index of the newest base that is not from after a time, or -1. A base whose slot is gone counts
-// as old, since the log is deleted from its start.
+// findNewestBackupAsOf returns the index of the newest base backup taken at or before the given time, or -1. A
+// backup's time comes from its log object. If that object is missing, the backup counts as old enough, because
+// cleanup deletes the oldest log objects first.
 func (c *bucketClient) findNewestBackupAsOf(ctx context.Context, all []baseBackup, at time.Time) (int, error) {
 	var failure error
 	n := sort.Search(len(all), func(i int) bool {
@@ -75,7 +81,8 @@ func (c *bucketClient) findNewestBackupAsOf(ctx context.Context, all []baseBacku
 	return n - 1, failure
 }
 
-// uploadBaseBackup makes one attempt to store a copy as the base of a slot.
+// uploadBaseBackup makes one attempt to upload a full backup of the store that was taken at the given position
+// in the replication log.
 func (c *bucketClient) uploadBaseBackup(ctx context.Context, slot uint64, from *bolt.Base, progress *progressReporter) error {
 	b := baseBackup{slot: slot, sum: from.SHA256}
 	err := c.recordRequestOutcome(ctx, "upload", c.bucket.Upload(ctx, b.objectName(), progress.wrapReader(ctx, stepUpload, from.Content, from.Size), from.Size))

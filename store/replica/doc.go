@@ -1,15 +1,23 @@
-// Package replica keeps a second copy of a [bolt.Store] in a bucket. It makes one promise: a success is in the bucket,
-// and so is every record that a reader has seen. That rests on conditional writes and consistent reads, never on a clock.
+// Package replica replicates a [bolt.Store] synchronously to a bucket in an object store, and lets a standby
+// take over when the primary fails. It guarantees that every acknowledged write, and every record that a reader
+// has seen, is in the bucket. The guarantee relies on conditional writes and consistent reads, never on clocks.
+// The API and the manual call the primary the "writer".
 //
-// The bucket has a log of the store's groups, and bases from which to replay it:
+// The bucket holds a replication log of the store's commit groups, and base backups from which to replay that
+// log. The number of a log object is called its slot.
 //
-//	log/<slot>             consecutive numbers; no object is ever overwritten
-//	base/<slot>-<sha256>   a backup, which has no group beyond that slot
-//	probe/<random>         for a moment, to test the bucket
+//	log/<slot>             log objects, numbered consecutively and never overwritten
+//	base/<slot>-<sha256>   a base backup, which contains no commit group beyond that slot
+//	probe/<random>         temporary objects that test the bucket
 //
-// Every [Server] begins as a follower of the log (follow.go). It takes over by creating a fence in the next slot, which
-// is the one that the old writer needs, and fences are never deleted (server.go). The writer copies groups in rounds
-// (rounds.go), and its [Gate] holds each result until a round has made it safe (gate.go). Now and then it uploads a base
-// (newbase.go) and deletes what no restore needs any more (cleanup.go). In case the bucket breaks its promise, the writer
-// also reads its slots back (verify.go), and after a kill it keeps its journal until the log has all of it (journal.go).
+// Start reading at [Server.Lead] in server.go. Every [Server] starts as a standby that replays the log
+// (follower.go). It takes over by creating a fence object in the next slot. The old primary needs that same
+// slot for its next write, which therefore fails. Fence objects are never deleted.
+//
+// The primary uploads commit groups one log object at a time (uploader.go), and its [Gate] delays each result
+// until the data behind it is replicated (gate.go, gate_wait.go). In the background, it uploads base backups
+// (maintenance_backup.go) and deletes expired objects (maintenance_cleanup.go).
+//
+// Two safeguards limit the harm from a faulty object store. The primary reads its log objects back (verify.go).
+// After a crash, it keeps its write-ahead log until the bucket contains all of it (follower_journal.go).
 package replica

@@ -9,43 +9,45 @@ import (
 	"github.com/oncelog/oncelog/store/replica/internal/stall"
 )
 
-// wholeObject is the length of a download that ends with its object.
+// wholeObject, given as the length of a download, means to read to the end of the object.
 const wholeObject = -1
 
-// resumableDownload reads an object. Where the connection breaks or stalls, it goes on from the same byte with a new request.
+// A resumableDownload reads an object from the bucket. If the connection breaks or stalls, it sends a new
+// request and resumes at the same byte.
 type resumableDownload struct {
 	client  *bucketClient
-	ctx     context.Context //nolint:containedctx // Read has none
+	ctx     context.Context //nolint:containedctx // io.Reader.Read has no context parameter
 	name    string
-	offset  int64 // of the next byte
-	size    int64 // of what is to be read
-	failure error // that has ended the download
+	offset  int64 // position in the object of the next byte to read
+	size    int64 // total number of bytes to read, or wholeObject while that is unknown
+	failure error // the error that ended the download, if retrying did not help
 
-	// The current request. content is nil if there is none.
+	// content, timer and cancel belong to the request in flight. content is its response body, or nil if no
+	// request is open.
 	content io.ReadCloser
 	timer   *stall.Timer
 	cancel  context.CancelFunc
 }
 
-// rangeGetter is a bucket that can read a part of an object.
+// rangeGetter is implemented by buckets that can read a byte range of an object.
 type rangeGetter interface {
 	GetRange(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error)
 }
 
 var _ rangeGetter = (*bucket.S3)(nil)
 
-// openDownload opens an object, of which it reads at most the first length bytes. It fails with [bucket.ErrMissing], and so
-// can reading.
+// openDownload opens an object for reading at most its first length bytes. If the object does not exist,
+// openDownload returns [bucket.ErrMissing]. A later Read can return that error too, when it has to resume.
 func (c *bucketClient) openDownload(ctx context.Context, name string, length int64) (*resumableDownload, error) {
 	d := &resumableDownload{client: c, ctx: ctx, name: name, size: length}
 	return d, c.retry(ctx, d.startRequest)
 }
 
-// startRequest makes one attempt to get the rest.
+// startRequest makes one attempt to request the bytes that have not been read yet.
 func (d *resumableDownload) startRequest(ctx context.Context) error {
 	limited, cancel := context.WithCancel(ctx)
 	limited, d.timer = stall.Watch(limited, stallTimeout, cancel)
-	defer d.timer.Stop() // the reader may take its time
+	defer d.timer.Stop() // time that the caller spends between reads must not count as a stalled download
 	content, err := d.getRemainingBytes(limited)
 	if err == nil {
 		d.content, d.cancel = content, cancel
@@ -72,9 +74,9 @@ func (d *resumableDownload) getRemainingBytes(ctx context.Context) (io.ReadClose
 	return content, nil
 }
 
-// Read implements [io.Reader]. Each call has the whole patience of the policy.
+// Read implements [io.Reader]. It retries failed requests, and the retry timeout starts anew with each call.
 func (d *resumableDownload) Read(p []byte) (n int, err error) {
-	if d.size != wholeObject { // which it still is if the bucket has not told the size
+	if d.size != wholeObject { // the size is still unknown if the response had no Content-Length
 		p = p[:min(int64(len(p)), d.size-d.offset)]
 	}
 	if d.offset == d.size {
@@ -108,7 +110,7 @@ func (d *resumableDownload) Read(p []byte) (n int, err error) {
 
 func (d *resumableDownload) close() {
 	if d.content != nil {
-		d.content.Close() // it was only read
+		d.content.Close() // an error from closing a response body cannot lose data
 		d.cancel()
 		d.content = nil
 	}

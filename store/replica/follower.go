@@ -13,34 +13,38 @@ import (
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
-// A follower that is behind fetches up to mostAhead slots at once, with mostAheadBytes together.
+// A follower that is catching up downloads up to maxPrefetchObjects log objects concurrently, and divides
+// maxPrefetchBytes of memory among them.
 const (
 	maxPrefetchObjects = 32
 	maxPrefetchBytes   = 64 << 20
 )
 
-// follower brings a directory up to date with the log, for a server and for a restore.
+// A follower replays the bucket's replication log into a local data directory. Both standby servers and
+// restores use it.
 type follower struct {
 	*bucketClient
 	dir      string
 	engine   bolt.Options
 	tokens   tokenFile
 	progress *progressReporter
-	until    time.Time // later objects are left out; zero: none are
+	until    time.Time // target time of a point-in-time restore; zero means to replay the whole log
 
-	storeID    string           // the log's id
-	local      *bolt.Follower   // nil while the directory is closed
-	last       *logObject       // that the directory has
-	loadedBase bool             // whether a base has been loaded
-	onApplied  func(*logObject) // may be nil
+	storeID    string           // ID of the store that the bucket's log belongs to
+	local      *bolt.Follower   // the local store that the log is applied to; nil while the data directory is closed
+	last       *logObject       // the newest log object that the data directory contains
+	loadedBase bool             // whether the data directory has been filled from a base backup
+	onApplied  func(*logObject) // optional callback that runs after each log object is applied
 }
 
-// errRestorePointReached means that the next object is from after the time to restore.
+// errRestorePointReached ends the replay when the next log object is newer than the target time of a
+// point-in-time restore.
 var errRestorePointReached = errors.New("the time has been reached")
 
 var errBrokenChain = errors.New("this object does not follow from the one before it")
 
-// loadStoreID finds out which store the bucket has. It fails with [ErrNoStore].
+// loadStoreID reads the store's ID from the first log object into f.storeID. It returns [ErrNoStore] if the
+// bucket contains no fully initialized store.
 func (f *follower) loadStoreID(ctx context.Context) error {
 	o, err := f.readLogObject(ctx, 0, noSizeLimit)
 	if errors.Is(err, bucket.ErrNoBucket) {
@@ -55,7 +59,9 @@ func (f *follower) loadStoreID(ctx context.Context) error {
 		return errBases
 	case o == nil && none:
 		return fmt.Errorf("%w; check the prefix, or create a store with oncelog bucket init", ErrNoStore)
-	case o == nil: // or init has run just now
+	case o == nil:
+		// A base backup exists, but log object 0 was not found. Init may have created both between the two
+		// requests, so read the object again before reporting corruption.
 		if o, err = f.readLogObject(ctx, 0, noSizeLimit); err != nil {
 			return treatMissingAsCorrupt(0, err)
 		}
@@ -76,21 +82,25 @@ func treatMissingAsCorrupt(slot uint64, err error) error {
 	return err
 }
 
-// readBucketAttachment describes the directory, or returns nil if it is empty. It fails if it has another store.
+// readBucketAttachment returns the metadata that links the data directory to a replication log, or nil if the
+// directory is empty. It returns an error if the directory belongs to a different store than the bucket.
 func (f *follower) readBucketAttachment() (*bolt.Attachment, error) {
 	at, err := bolt.Attached(f.dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return nil, nil //nolint:nilnil // an empty directory is no error
+		return nil, nil //nolint:nilnil // an empty data directory is not an error
 	case err == nil && at.Store != f.storeID:
 		return nil, fmt.Errorf("data directory %s: %w, but to another bucket or prefix; check --bucket, or use an empty directory", f.dir, bolt.ErrNotAttached)
 	}
 	return &at, err
 }
 
-// openDataDir opens the directory, or loads a base if the directory is empty. Opening deletes the journal. So open first checks
-// that the bucket has the very slot at which the main file ends, and then that it has what the journal adds. If a check
-// fails, only a newer base may replace the directory.
+// openDataDir opens the data directory for replay, or fills it from a base backup if it is empty (at is nil).
+//
+// Opening discards the local write-ahead log, so two checks come first. The bucket must contain the exact log
+// object at which the bbolt file ends, and the write-ahead log must no longer be needed
+// (ensureJournalReplicated). If a check fails, the directory stays untouched unless a newer base backup can
+// replace it.
 func (f *follower) openDataDir(ctx context.Context, at *bolt.Attachment) error {
 	if at == nil {
 		return f.loadNewestBaseBackup(ctx)
@@ -109,7 +119,8 @@ func (f *follower) openDataDir(ctx context.Context, at *bolt.Attachment) error {
 	return f.openStoreAndApply(o)
 }
 
-// openStoreAndApply opens the directory, which may have only a part of its last object.
+// openStoreAndApply opens the local store and applies o, the log object at which the store ends. o is applied
+// again because the store may contain only some of its commit groups.
 func (f *follower) openStoreAndApply(o *logObject) (err error) {
 	if f.local, err = bolt.OpenFollower(f.dir, f.engine); err != nil {
 		return err
@@ -125,7 +136,8 @@ func (f *follower) close() error {
 	return f.local.Close()
 }
 
-// chooseBaseBackup returns the newest base that is not too new.
+// chooseBaseBackup returns the newest base backup, or for a point-in-time restore the newest one that is not
+// after f.until. It returns [ErrTooEarly] if all backups are later than that.
 func (f *follower) chooseBaseBackup(ctx context.Context) (baseBackup, error) {
 	all, err := f.listBaseBackups(ctx)
 	i := len(all) - 1
@@ -142,13 +154,15 @@ func (f *follower) chooseBaseBackup(ctx context.Context) (baseBackup, error) {
 	if err != nil {
 		return baseBackup{}, errors.Join(ErrTooEarly, err)
 	}
-	// Rounded up, so that the time in the message works.
+	// The oldest restorable time is rounded up to a millisecond, so that a restore succeeds if the user copies
+	// the time from the message.
 	return baseBackup{}, fmt.Errorf("%w, which is from %s", ErrTooEarly, oldest.time().Truncate(time.Millisecond).Add(time.Millisecond).Format(time.RFC3339Nano))
 }
 
-// loadNewestBaseBackup replaces the directory with a base. If that is cleaned up meanwhile, there is a newer one.
+// loadNewestBaseBackup replaces the data directory with the newest suitable base backup. If the primary's
+// cleanup deletes that backup during the download, a newer one must exist, so it chooses again.
 func (f *follower) loadNewestBaseBackup(ctx context.Context) error {
-	f.close() //nolint:errcheck // its contents are being replaced
+	f.close() //nolint:errcheck // the local store is about to be replaced
 	for tried := ""; ; {
 		b, err := f.chooseBaseBackup(ctx)
 		if err != nil {
@@ -172,7 +186,7 @@ func (f *follower) loadBaseBackup(ctx context.Context, b *baseBackup) error {
 	d, err := f.openDownload(ctx, b.objectName(), wholeObject)
 	if err == nil {
 		err = bolt.Load(ctx, f.dir, f.progress.wrapReader(ctx, stepLoad, d, b.size), options)
-		err = cmp.Or(d.failure, err) // which is no damage
+		err = cmp.Or(d.failure, err) // prefer the download's error, so that a network failure is not reported as corruption
 		d.close()
 	}
 	if err != nil {
@@ -182,7 +196,9 @@ func (f *follower) loadBaseBackup(ctx context.Context, b *baseBackup) error {
 	return f.openStoreAndApply(o)
 }
 
-// recoverFromLaterBackup goes on from a base at or after a slot, if a failure is damage and there is one. Otherwise it returns the failure.
+// recoverFromLaterBackup gets past a missing or corrupt log object by loading a base backup taken at or after
+// that position in the log. It returns failure unchanged if there is no such backup, or if failure is not
+// [ErrDamaged].
 func (f *follower) recoverFromLaterBackup(ctx context.Context, slot uint64, failure error) error {
 	if !errors.Is(failure, ErrDamaged) {
 		return failure
@@ -196,7 +212,7 @@ func (f *follower) recoverFromLaterBackup(ctx context.Context, slot uint64, fail
 	return f.loadNewestBaseBackup(ctx)
 }
 
-// apply adds an object to the directory.
+// apply applies the commit groups of a log object to the local store, and advances f.last.
 func (f *follower) apply(o *logObject) error {
 	if o.storeID != f.storeID {
 		return newCorruptObjectError(o.Slot, errors.New("it belongs to another store"))
@@ -207,7 +223,9 @@ func (f *follower) apply(o *logObject) error {
 	}
 	save := f.tokens.write
 	if f.wasWrittenLocally(o) {
-		save = nil // the file is where the change came from, and may be newer
+		// This server wrote the log object, so any access tokens in it came from the local token file. Do not
+		// overwrite that file, which may have been changed since.
+		save = nil
 	}
 	if err := f.local.Follow(o.logPosition(), groups, save); err != nil {
 		return err
@@ -219,13 +237,13 @@ func (f *follower) apply(o *logObject) error {
 	return nil
 }
 
-// wasWrittenLocally reports whether an object comes from this directory.
+// wasWrittenLocally reports whether a log object was written by a server that ran on this data directory.
 func (f *follower) wasWrittenLocally(o *logObject) bool {
 	return o.author.directory == f.local.Attachment().Directory
 }
 
-// catchUp follows the log up to a slot that is missing, which need not be the end; see survey. step, unless it is nil, is
-// called after each object.
+// catchUp replays the log until the next object is missing. That can be the end of the log or a gap, and
+// resolveMissingLogObject tells which. If step is not nil, it is called after each object.
 func (f *follower) catchUp(ctx context.Context, step func()) error {
 	for {
 		err := f.replayLog(ctx, step)
@@ -238,7 +256,8 @@ func (f *follower) catchUp(ctx context.Context, step func()) error {
 	}
 }
 
-// replayLog applies objects until something fails. The more it finds, the more it fetches at once.
+// replayLog applies log objects in order until an error occurs, which at the end of the log is
+// [bucket.ErrMissing]. It prefetches more objects concurrently the longer it keeps finding new ones.
 func (f *follower) replayLog(ctx context.Context, step func()) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -279,16 +298,17 @@ func (f *follower) replayLog(ctx context.Context, step func()) error {
 	}
 }
 
-// missReason is why the next slot was missing.
+// A missReason explains why a follower did not find the next log object in the bucket.
 type missReason int
 
 const (
-	missAtEndOfLog    missReason = iota // the log had nothing after it, so there is no gap
-	missLogHasGrown                     // the log has grown since, and what comes after the slot is unknown
-	missSkippedToBase                   // the slot was cleaned up, and a later base has been loaded
+	missAtEndOfLog    missReason = iota // no later log object existed, so the follower had reached the end and not a gap
+	missLogHasGrown                     // the missing log object and later ones exist by now, and have not been checked for gaps
+	missSkippedToBase                   // the log object was deleted, and the follower has loaded a later base backup instead
 )
 
-// resolveMissingLogObject finds out why the next slot was missing. It fails with [ErrDamaged] for a gap that no base has replaced.
+// resolveMissingLogObject determines why the next log object was not found. At a gap in the log it loads a
+// later base backup, or returns [ErrDamaged] if there is none.
 func (f *follower) resolveMissingLogObject(ctx context.Context) (missReason, error) {
 	slot := f.last.Slot + 1
 	reason, err := f.classifyMissingLogObject(ctx, slot)
@@ -298,8 +318,9 @@ func (f *follower) resolveMissingLogObject(ctx context.Context) (missReason, err
 	return reason, nil
 }
 
-// classifyMissingLogObject fails with [ErrDamaged] if a missing slot is not the end of the log. The order matters: a later object
-// proves that only if the slot is missing after that object was seen.
+// classifyMissingLogObject checks whether a log object that was not found marks the end of the log, and returns
+// [ErrDamaged] if it is a gap. It lists later objects first, and then reads the missing one again. In the
+// opposite order, the primary could write both in between, which would look like a gap.
 func (f *follower) classifyMissingLogObject(ctx context.Context, slot uint64) (missReason, error) {
 	later, err := f.list(ctx, logPrefix, logObjectName(slot), 1)
 	if err != nil {
@@ -324,7 +345,8 @@ func (f *follower) classifyMissingLogObject(ctx context.Context, slot uint64) (m
 	return 0, newCorruptObjectError(slot, errors.New("this object is missing, although later ones exist"))
 }
 
-// replayToEndOfLog follows the log to an end that it had during the call, and reports its progress.
+// replayToEndOfLog replays at least the log objects that existed when it was called, or up to f.until for a
+// point-in-time restore. It reports its progress.
 func (f *follower) replayToEndOfLog(ctx context.Context) error {
 	for {
 		from := f.last.Slot
@@ -332,10 +354,10 @@ func (f *follower) replayToEndOfLog(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		total := int64(end - from) // far below the limit
+		total := int64(end - from) // a count of log objects cannot overflow int64
 		step := func() {
 			if f.last.Slot < end {
-				f.progress.report(ctx, stepReplay, int64(f.last.Slot-from), total) // below total
+				f.progress.report(ctx, stepReplay, int64(f.last.Slot-from), total)
 			}
 		}
 		step()
@@ -355,7 +377,8 @@ func (f *follower) replayToEndOfLog(ctx context.Context) error {
 	}
 }
 
-// estimateEndOfLog finds the last slot to within an eighth, with a few requests. It is only good for showing progress.
+// estimateEndOfLog estimates the number of the last log object with a few list requests. The distance to the
+// end can be off by an eighth, so the result is only suitable for showing progress.
 func (f *follower) estimateEndOfLog(ctx context.Context) (uint64, error) {
 	from := f.last.Slot
 	end := from

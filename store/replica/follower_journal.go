@@ -10,15 +10,18 @@ import (
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
-// A writer that was killed has its newest groups in its journal, which is deleted when the directory follows the log
-// again. If the bucket has lost a slot, that journal is the last copy of acknowledged records. Nothing in it tells which
-// groups were acknowledged, so all of them are treated as if they were.
+// After a primary crashes, its newest commit groups are in its local write-ahead log (the journal), which is
+// discarded when the server restarts as a follower. If the bucket has lost a log object, the journal is the
+// last copy of acknowledged records. It does not record which groups were acknowledged, so this file treats all
+// of them as acknowledged.
 
-// ensureJournalReplicated returns when the directory's journal is no longer needed: the log has all of its groups, or another
-// writer has taken over without them. If the log ends before the journal does, it adds the rest, as the killed writer
-// would have. It begins with f.last, the slot at which the main file ends.
+// ensureJournalReplicated returns once the local write-ahead log can be discarded: either the bucket contains
+// all its commit groups, or another primary has taken over without them. If the bucket's log ends earlier, it
+// uploads the remaining groups, as the crashed primary would have. On entry, f.last must be the log object at
+// which the bbolt file ends.
 //
-// At a gap it fails with [ErrDamaged] and leaves the directory as it is, unless it can load a later base.
+// At a gap in the bucket's log, it loads a later base backup if there is one. Otherwise it returns [ErrDamaged]
+// and leaves the data directory unchanged.
 func (f *follower) ensureJournalReplicated(ctx context.Context, at *bolt.Attachment) error {
 	rest, err := bolt.JournalGroups(f.dir)
 	if err != nil || f.last.author.directory != at.Directory {
@@ -47,7 +50,8 @@ func (f *follower) ensureJournalReplicated(ctx context.Context, at *bolt.Attachm
 	return nil
 }
 
-// readOrWriteNextLogObject returns the object after f.last. At the end of the log, it first writes one with some of the groups.
+// readOrWriteNextLogObject returns the log object that follows f.last. If the log ends at f.last, it first
+// tries to create that object from as many of the commit groups as fit.
 func (f *follower) readOrWriteNextLogObject(ctx context.Context, groups []bolt.Group) (*logObject, error) {
 	slot := f.last.Slot + 1
 	next, err := f.readLogObject(ctx, slot, noSizeLimit)

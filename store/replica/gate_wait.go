@@ -9,15 +9,19 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// This file has the rules by which the gate holds a call. They read what the rounds know.
+// This file decides how long an engine call must wait for replication before the Gate may return its result.
+// The decisions are based on the uploader's progress.
 
-// readBarrier says what had happened when a call began.
+// A readBarrier is a snapshot of the uploader's counters at the start of an engine call. It determines how far
+// replication must advance before the call's result may be returned.
 type readBarrier struct {
-	lastStartedRound  uint64 // the last one that had begun
+	lastStartedRound  uint64 // number of the last replication round that started before the engine call
 	lastMetadataGroup uint64
 }
 
-// admitCall admits a call. Only here may it be refused as not-ready, which says that nothing was carried out.
+// admitCall checks that the primary can accept an engine call, and returns a snapshot of the replication
+// progress at the call's start. Only this check may reject the call with CodeNotReady, because that code
+// promises the client that nothing was executed.
 func (u *uploader) admitCall() (readBarrier, error) {
 	u.mu.RLock()
 	defer u.mu.RUnlock()
@@ -29,7 +33,8 @@ func (u *uploader) admitCall() (readBarrier, error) {
 
 func newDrainingError() error { return store.Errorf(store.CodeDraining, "the server is shutting down") }
 
-// unavailableError returns an error with a code if no round is going to succeed soon. The caller holds mu.
+// unavailableError returns an error with the given code if the uploader has stopped or the bucket is in an
+// outage, and nil otherwise. The caller must hold u.mu.
 func (u *uploader) unavailableError(code store.Code) error {
 	switch {
 	case u.ctx.Err() != nil:
@@ -40,7 +45,8 @@ func (u *uploader) unavailableError(code store.Code) error {
 	return nil
 }
 
-// awaitCondition waits until a condition holds, which is tested under mu.
+// awaitCondition blocks until condition, which is called with u.mu read-locked, returns true. It returns an
+// error if ctx ends, the uploader stops, or the bucket is in an outage.
 func (u *uploader) awaitCondition(ctx context.Context, condition func() bool) error {
 	for {
 		u.mu.RLock()
@@ -61,9 +67,12 @@ func (u *uploader) awaitCondition(ctx context.Context, condition func() bool) er
 	}
 }
 
-// awaitReplication holds the result of a call that has just ended with err, and returns the error that the caller gets. It waits
-// until the log has every group so far, because the result may depend on any of them. And it waits for a round that began
-// after the call did: a writer that has been replaced must not deny what its successor has stored.
+// awaitReplication blocks until the result of an engine call that has just returned err is safe to show to a
+// client. It returns err, or its own error if the wait fails. It waits for two things:
+//   - All commit groups so far are in the bucket, because the result may depend on any of them.
+//   - A replication round that started after the call did has succeeded, which proves that this server was
+//     still the primary. Otherwise, a fenced primary could report that something does not exist although its
+//     successor has stored it.
 func (u *uploader) awaitReplication(ctx context.Context, barrier readBarrier, err error) error {
 	if isCanceledOrDraining(err) {
 		return err
@@ -88,7 +97,8 @@ func (u *uploader) awaitReplication(ctx context.Context, barrier readBarrier, er
 	return err
 }
 
-// isCanceledOrDraining reports whether an error is independent of what the store has.
+// isCanceledOrDraining reports whether err comes from an ended context or from a shutdown. Such an error
+// reveals nothing about stored data, so it need not wait for replication.
 func isCanceledOrDraining(err error) bool {
 	if refusal, ok := errors.AsType[*store.Error](err); ok {
 		return refusal.Code == store.CodeDraining
@@ -96,14 +106,17 @@ func isCanceledOrDraining(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// noOffsetLimit is the end of a partition whose records are all in the log.
+// noOffsetLimit is the visible end offset for a read that saw only replicated records, so that nothing has to
+// be dropped from its result.
 const noOffsetLimit = 1<<63 - 1
 
-// awaitVisibleEndOffset is like release, for a call that has read a partition from an offset on, or only a topic. A success needs no
-// round: what the log has stays true, whoever writes. It returns the offset at which the result has to be cut off.
+// awaitVisibleEndOffset returns the offset at which the result of a read must be truncated to hide unreplicated
+// records. A successful read normally returns at once, because replicated records stay valid whichever server
+// is the primary. A failed read (err is not nil) goes through awaitReplication.
 //
-// Cutting cannot hide a change to a topic or a trim, nor serve a read from beyond the cut. Such a result waits until the
-// log has all that it can have seen.
+// Truncation cannot hide an unreplicated topic change, trim or erasure, and cannot serve a read that starts
+// beyond the replicated offset. In those cases, the method waits until everything that the read can have seen
+// is in the bucket.
 func (u *uploader) awaitVisibleEndOffset(ctx context.Context, barrier readBarrier, p store.Partition, offset int64, err error) (int64, error) {
 	if err != nil {
 		return 0, u.awaitReplication(ctx, barrier, err)
@@ -121,12 +134,15 @@ func (u *uploader) awaitVisibleEndOffset(ctx context.Context, barrier readBarrie
 	return noOffsetLimit, nil
 }
 
-// isMetadataReplicated reports whether the log has all groups that reshape, and none has come since a call began. The caller holds mu.
+// isMetadataReplicated reports whether all topic changes, trims and erasures are in the bucket, and none was
+// committed since barrier was taken. The caller must hold u.mu.
 func (u *uploader) isMetadataReplicated(barrier readBarrier) bool {
 	return u.lastMetadataGroup == barrier.lastMetadataGroup && u.lastMetadataGroup <= u.lastReplicatedGroup
 }
 
-// awaitNewRecordsReplicated is like reveal, for a call that has seen one of some partitions grow beyond its offset.
+// awaitNewRecordsReplicated is called when a long poll has seen new local records, and blocks until some of
+// them are replicated and so visible to readers. offsets holds the reader's offsets in consecutive partitions,
+// starting with from.
 func (u *uploader) awaitNewRecordsReplicated(ctx context.Context, barrier readBarrier, from store.Partition, offsets []int64) error {
 	u.mu.RLock()
 	group := u.lastLocalGroup

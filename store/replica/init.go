@@ -12,23 +12,26 @@ import (
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
-// Find returns nil if a prefix has a store, and [ErrNoStore] if it has none, or if [Init] has not finished. It only reads.
+// Find checks whether the bucket's prefix contains a store, without writing anything. It returns nil if so, and
+// [ErrNoStore] if there is none or [Init] has not finished.
 func Find(ctx context.Context, b bucket.Bucket) error {
 	f := &follower{bucketClient: newBucketClient(b, new(Options).logger())}
 	return f.loadStoreID(ctx)
 }
 
-// Init makes a store at an empty prefix, or fails with [ErrUsed]. It refuses a bucket that cannot delete with
-// [bucket.ErrLocked]. If from is "", the store is empty. Otherwise it is that
-// of the data directory from, which no server may be using, and which is attached afterwards. The tokens in o.TokenFile go
-// with it.
+// Init creates a store under the bucket's prefix. It returns [ErrUsed] if the prefix is not empty, and
+// [bucket.ErrLocked] if a retention policy prevents deletes.
+//
+// If from is "", the new store is empty. Otherwise, Init uploads the data directory from, which no server may
+// be using, and marks that directory as replicated to this bucket. The access tokens in o.TokenFile are
+// uploaded too.
 func Init(ctx context.Context, b bucket.Bucket, from string, o Options) error {
 	if from == "" {
 		dir, err := os.MkdirTemp("", "oncelog-init-")
 		if err != nil {
 			return err
 		}
-		defer os.RemoveAll(dir) //nolint:errcheck // it has nothing of value
+		defer os.RemoveAll(dir) //nolint:errcheck // a leftover temporary directory is harmless
 		from, o.Engine.DiskReserve = dir, -1
 	} else if err := checkHasStandaloneStore(from); err != nil {
 		return err
@@ -39,7 +42,8 @@ func Init(ctx context.Context, b bucket.Bucket, from string, o Options) error {
 	return nil
 }
 
-// checkHasStandaloneStore fails unless a directory has a store of its own.
+// checkHasStandaloneStore returns an error unless dir contains a store that is not yet replicated to any
+// bucket.
 func checkHasStandaloneStore(dir string) error {
 	switch _, err := bolt.Attached(dir); {
 	case err == nil:
@@ -60,7 +64,9 @@ func initFromDataDir(ctx context.Context, c *bucketClient, dir string, o *Option
 		return err
 	}
 	for _, e := range found {
-		if e.Name != "" && !strings.HasPrefix(e.Name, probePrefix) { // consoles make an object for a folder, and a probe may be killed
+		// Two kinds of object do not count as data: the folder placeholder that cloud consoles create, whose
+		// relative name is empty, and leftovers of an interrupted bucket probe.
+		if e.Name != "" && !strings.HasPrefix(e.Name, probePrefix) {
 			return fmt.Errorf("%w: it has %q", ErrUsed, e.Name)
 		}
 	}

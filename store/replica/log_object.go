@@ -16,25 +16,31 @@ import (
 	"github.com/oncelog/oncelog/store/bolt"
 )
 
-// An object of the log is, with numbers in big-endian order:
+// A log object has the following binary layout, with big-endian numbers:
 //
-//	"oncelog\n", the format (2 bytes), the fields of head
-//	the ids of the store and of the writer's directory, and the writer's name, each after its length (1 byte)
-//	only in data: an S2 block of groups, each after its number and its length (varints)
-//	the SHA-256 of all that
+//	"oncelog\n", the format version (2 bytes), and the fields of logObjectHeader
+//	the store ID, the primary's directory ID and the primary's name, each prefixed with its length (1 byte)
+//	for kindData only: an S2-compressed block of commit groups, each prefixed with its number and length (varints)
+//	the SHA-256 of all preceding bytes
 //
-// Every later format has to keep the first ten bytes and the checksum, so that damage can be told from a newer format.
+// Future formats must keep the layout of the first ten bytes and the checksum, so that an older release can
+// tell a newer format from corruption.
 const (
 	magic = "oncelog\n"
-	// currentFormat rises with that of the records and rows in the groups. Add 1 with each change to the objects themselves.
+	// currentFormat is the format version written to new log objects. It follows the storage engine's disk
+	// format, which defines the contents of the commit groups. Add 1 for each change to the layout of the log
+	// objects themselves.
 	currentFormat = uint16(bolt.Format)
 
 	maxStringBytes = 255
-	// maxEmptyObjectBytes is above the size of any object without groups.
+	// maxEmptyObjectBytes is an upper bound on the size of a log object that contains no commit groups, such as
+	// a heartbeat.
 	maxEmptyObjectBytes = 1 << 10
-	// maxGroupBytes is far above what an engine lets wait for one round.
+	// maxGroupBytes limits the uncompressed size of the commit groups in one log object. It is far more than
+	// the storage engine ever queues for one upload.
 	maxGroupBytes = 1 << 30
-	// objectOverheadBytes is what an object adds to the size of the log besides its groups, for the request that fetches it.
+	// objectOverheadBytes is added to the accounted log size for each object, to represent the cost of the
+	// request that fetches it during replay.
 	objectOverheadBytes = 16 << 10
 )
 
@@ -42,30 +48,32 @@ type logObjectKind uint8
 
 const (
 	kindData   logObjectKind = iota + 1
-	kindClosed               // the writer has stopped, so another may take over at once
-	kindFence                // a new writer begins
+	kindClosed               // the primary has shut down cleanly, so a standby may take over immediately
+	kindFence                // a new primary has taken over, and this object blocks the old primary's next write
 )
 
-// logObjectHeader has the fields of a fixed size.
+// logObjectHeader holds the fixed-size fields of a log object, in the order in which they are encoded. Slot is
+// the object's number, and Previous is the hash of the preceding object.
 type logObjectHeader struct {
 	Kind     logObjectKind
 	Slot     uint64
-	Time     int64    // in nanoseconds; it never goes back
-	LogSize  int64    // up to and including this object
-	Random   [16]byte // so that no two attempts to take a slot have the same bytes
+	Time     int64    // creation time in Unix nanoseconds; never less than the previous object's
+	LogSize  int64    // cumulative uncompressed size of the log including this object; used to schedule base backups
+	Random   [16]byte // nonce that lets a server tell its own object from a competing write to the same name
 	Previous [sha256.Size]byte
 }
 
-// writerIdentity is who writes an object.
+// A writerIdentity identifies the server that wrote a log object, by its data directory's random ID and its
+// display name.
 type writerIdentity struct{ directory, name string }
 
-// logObject is a slot of the log.
+// A logObject is one numbered entry of the replication log, stored as one object in the bucket.
 type logObject struct {
 	logObjectHeader
 	format           uint16
 	storeID          string
 	author           writerIdentity
-	compressedGroups []byte // the groups
+	compressedGroups []byte // the commit groups as an S2 block; set by parseLogObject, and released once applied
 	hash             [sha256.Size]byte
 }
 
@@ -73,13 +81,14 @@ func (o *logObject) logPosition() bolt.Place { return bolt.Place{Slot: o.Slot, H
 
 func (h *logObjectHeader) time() time.Time { return time.Unix(0, h.Time).UTC() }
 
-// newFirstLogObject returns slot 0 of a new log, and its bytes.
+// newFirstLogObject builds object 0 of a new replication log, and returns it with its encoding.
 func newFirstLogObject(store string, by writerIdentity) (*logObject, []byte) {
 	o := &logObject{logObjectHeader: logObjectHeader{Kind: kindFence, Time: time.Now().UnixNano()}, storeID: store, author: by}
 	return o, o.encode(nil)
 }
 
-// newSuccessor returns an object for the slot after o, and its bytes.
+// newSuccessor builds the log object that follows o and contains the given commit groups, and returns it with
+// its encoding.
 func (o *logObject) newSuccessor(k logObjectKind, by writerIdentity, groups []bolt.Group) (*logObject, []byte) {
 	size := 0
 	for i := range groups {
@@ -97,18 +106,20 @@ func (o *logObject) newSuccessor(k logObjectKind, by writerIdentity, groups []bo
 	return n, n.encode(plain)
 }
 
-// encode completes a new object and returns its bytes.
+// encode serializes a new log object, compressing the already encoded commit groups. It also sets the object's
+// format, nonce and hash.
 func (o *logObject) encode(groups []byte) []byte {
 	o.format = currentFormat
 	rand.Read(o.Random[:])
 	b := append(make([]byte, 0, maxEmptyObjectBytes+s2.MaxEncodedLen(len(groups))), magic...)
-	b, _ = binary.Append(binary.BigEndian.AppendUint16(b, currentFormat), binary.BigEndian, &o.logObjectHeader) // head has a fixed size
+	// binary.Append cannot fail, because the header is a fixed-size struct.
+	b, _ = binary.Append(binary.BigEndian.AppendUint16(b, currentFormat), binary.BigEndian, &o.logObjectHeader)
 	for _, text := range []string{o.storeID, o.author.directory, o.author.name} {
 		text = strings.ToValidUTF8(text[:min(len(text), maxStringBytes)], "")
-		b = append(append(b, byte(len(text))), text...) // at most mostText
+		b = append(append(b, byte(len(text))), text...) // the length fits in a byte, because text was truncated to maxStringBytes
 	}
 	if len(groups) > 0 {
-		b = b[:len(b)+len(s2.Encode(b[len(b):cap(b)], groups))] // in place, as there is room for the worst case
+		b = b[:len(b)+len(s2.Encode(b[len(b):cap(b)], groups))] // compresses directly into b, which has capacity for the worst case
 	}
 	o.hash = sha256.Sum256(b)
 	return append(b, o.hash[:]...)
@@ -116,7 +127,8 @@ func (o *logObject) encode(groups []byte) []byte {
 
 var errMalformed = errors.New("it is not an object of the log")
 
-// parseLogObject checks and decodes the object of a slot. It fails with [ErrDamaged] and [bolt.ErrNewer].
+// parseLogObject verifies and decodes the log object with the given number. It returns [ErrDamaged] if the
+// object is corrupt, and [bolt.ErrNewer] if its format is too new for this release.
 func parseLogObject(slot uint64, b []byte) (*logObject, error) {
 	end := len(b) - sha256.Size
 	if end < len(magic)+2 || !bytes.HasPrefix(b, []byte(magic)) {
@@ -151,7 +163,8 @@ func parseLogObject(slot uint64, b []byte) (*logObject, error) {
 	return o, nil
 }
 
-// decodeCommitGroups unpacks the groups of a parsed object. It fails with [ErrDamaged].
+// decodeCommitGroups decompresses and decodes the commit groups of a parsed log object. It returns [ErrDamaged]
+// if they are malformed.
 func (o *logObject) decodeCommitGroups() (groups []bolt.Group, err error) {
 	if len(o.compressedGroups) == 0 {
 		return nil, nil

@@ -16,15 +16,18 @@ import (
 
 const (
 	maintenanceInterval = time.Second
-	// hungDiskTimeout is how long a write to the disk may be overdue before the writer makes way for a standby.
+	// hungDiskTimeout is how long the local store may report a stuck disk write before the primary steps down,
+	// so that a standby can take over.
 	hungDiskTimeout = 30 * time.Second
 )
 
-// maintenance is what a writer does besides rounds. It copies the tokens and watches the disk, uploads bases (newbase.go),
-// cleans up (cleanup.go), and reads its slots back (verify.go). Each has a goroutine, so that none can hold up another.
+// maintenance runs the primary's background tasks. It replicates the access tokens and watches the disk,
+// uploads base backups (maintenance_backup.go), deletes expired objects (maintenance_cleanup.go), and reads log
+// objects back (verify.go). Each of the four has its own goroutine, so that a slow task cannot block the
+// others.
 type maintenance struct {
 	*Server
-	*bucketClient // with a policy of its own
+	*bucketClient // shadows the Server's client with one that eventually stops retrying
 	uploader      *uploader
 	store         *bolt.Store
 	stop          context.CancelFunc
@@ -33,13 +36,13 @@ type maintenance struct {
 	replicatedTokens []byte
 	lastTokenError   string
 
-	baseUploaded chan struct{} // wakes the clean-up
-	cleanedTo    string        // the log has only fences up to this name
+	baseUploaded chan struct{} // wakes cleanUpLoop after a new base backup has been uploaded
+	cleanedTo    string        // name of the last log object that cleanup has processed; its next listing starts after it
 
-	// These are guarded by Server.mu.
-	newest                      *newestBackupInfo // nil until the bases have been listed
-	dueSince                    time.Time         // of the next base; zero: it is not due
-	baseStep                    string            // what the next base is waiting for
+	// The following fields are guarded by Server.mu.
+	newest                      *newestBackupInfo // the newest base backup; nil until the bucket has been listed
+	dueSince                    time.Time         // when the next base backup became due; zero if none is due
+	baseStep                    string            // what the pending base backup is waiting for, shown if it becomes overdue
 	baseFailure, cleanUpFailure error
 }
 
@@ -49,14 +52,16 @@ func newMaintenance(s *Server, u *uploader, st *bolt.Store) *maintenance {
 
 func (m *maintenance) start(ctx context.Context) {
 	ctx, m.stop = context.WithCancel(ctx)
-	context.AfterFunc(m.uploader.ctx, m.stop) //nolint:contextcheck // it ends with the rounds
+	context.AfterFunc(m.uploader.ctx, m.stop) //nolint:contextcheck // maintenance must stop when the uploader does
 	m.replicateAccessTokens(ctx)
 	for _, work := range []func(context.Context){m.watchDiskAndTokens, m.baseBackupLoop, m.cleanUpLoop, m.verifyWritesLoop} {
 		m.running.Go(func() { work(ctx) })
 	}
 }
 
-// watchDiskAndTokens copies the tokens, and ends the rounds if the disk fails. A full disk is no reason, so that topics can be trimmed.
+// watchDiskAndTokens runs once a second to replicate changed access tokens, refresh the status, and stop the
+// uploader if the local disk has failed. A full disk does not count as a failure, because the server must
+// remain the primary for an operator to free space by trimming topics.
 func (m *maintenance) watchDiskAndTokens(ctx context.Context) {
 	for lastHealthy := time.Now(); sleep(ctx, maintenanceInterval) == nil; m.replicateAccessTokens(ctx) {
 		m.updateBackupStatus()
@@ -64,7 +69,9 @@ func (m *maintenance) watchDiskAndTokens(ctx context.Context) {
 		switch {
 		case failure == nil || failure.Code != store.CodeStorageFailed:
 			lastHealthy = time.Now()
-		case failure.Err != nil || time.Since(lastHealthy) >= hungDiskTimeout: // without a cause, it is only slow so far
+		case failure.Err != nil || time.Since(lastHealthy) >= hungDiskTimeout:
+			// An I/O error stops the primary immediately. A failure without an underlying error means only that
+			// a disk write is slow, which is tolerated for hungDiskTimeout.
 			m.uploader.stop(fmt.Errorf("this server stops writing, because its disk has failed: %w", failure))
 		}
 	}
@@ -87,10 +94,11 @@ func (m *maintenance) replicateAccessTokens(ctx context.Context) {
 	}
 }
 
-// backoff is the time before a base or a clean-up that has failed is tried again.
+// backoff computes the exponential delay before a failed base backup or cleanup is retried.
 type backoff struct{ last time.Duration }
 
-// nextDelay returns how long to wait after an attempt: nothing after a success, and then longer and longer.
+// nextDelay returns how long to wait after an attempt that returned err. The delay is 0 after a success, and
+// doubles from one minute up to one hour with consecutive failures.
 func (b *backoff) nextDelay(err error) time.Duration {
 	if b.last = min(max(2*b.last, time.Minute), time.Hour); err == nil {
 		b.last = 0
@@ -98,10 +106,11 @@ func (b *backoff) nextDelay(err error) time.Duration {
 	return b.last
 }
 
-// recordTaskResult publishes the result of a base or a clean-up.
+// recordTaskResult stores the error of a base backup or a cleanup in *result, logs it if it is not nil, and
+// refreshes the server's status.
 func (m *maintenance) recordTaskResult(ctx context.Context, result *error, err error) {
 	if ctx.Err() != nil {
-		return // the server is stopping
+		return // errors caused by the server shutting down are not reported
 	}
 	if err != nil {
 		m.log.WarnContext(ctx, "a base could not be uploaded, or old objects could not be deleted from the bucket; the server will try again", slog.Any("error", err))
@@ -110,7 +119,8 @@ func (m *maintenance) recordTaskResult(ctx context.Context, result *error, err e
 	m.updateBackupStatus()
 }
 
-// updateBackupStatus brings the status up to date. It does not depend on the work that it describes, which may hang.
+// updateBackupStatus refreshes the time of the newest base backup, and any backup or cleanup error, in the
+// server's status. It does not wait for those tasks, so it can report a backup that hangs.
 func (m *maintenance) updateBackupStatus() {
 	due := m.isBaseBackupDue()
 	m.withLock(func() {

@@ -12,34 +12,39 @@ import (
 )
 
 const (
-	// A base is due when the log since the last one is as large as that base, and at least leastLog. So each byte goes up
-	// about three times at most. After baseAge one is due anyway, so that deleted records leave the bucket.
+	// A new base backup is due when the log written since the last backup is as large as that backup, and at
+	// least minLogBytesPerBase. This limits write amplification to about three. After maxBaseAge a backup is
+	// due regardless, so that deleted records eventually leave the bucket.
 	minLogBytesPerBase = 64 << 20
 	maxBaseAge         = 30 * 24 * time.Hour
 
-	// After an erasure, a base is due when the newest is older than this and than Options.Keep. So erased records leave
-	// the bucket within twice that time, and many erasures share a base.
+	// After records are erased, a new base backup is due once the newest one is older than both
+	// minBaseAgeAfterErasure and Options.Keep. Erased records thus leave the bucket within twice that time, and
+	// many erasures share one backup.
 	minBaseAgeAfterErasure = 30 * time.Second
 
-	// A base is overdue if it has been due for overdueAfter, and for the time that its size takes at a modest rate.
+	// A base backup is reported as overdue once it has been due for overdueAfter plus the time that its upload
+	// would take at overdueBytesPerSecond.
 	overdueAfter          = 20 * time.Second
 	overdueBytesPerSecond = 4 << 20
 
-	// listBasesInterval is how often the writer makes sure that the newest base and the slots after it are still there.
+	// listBasesInterval is how often the primary verifies that the newest base backup and all later log objects
+	// still exist.
 	listBasesInterval = time.Hour
 )
 
-// newestBackupInfo is the base from which a restore would begin. It is zero if there is none that can be used.
+// newestBackupInfo describes the base backup from which a restore would start. The zero value means that there
+// is no usable backup.
 type newestBackupInfo struct {
 	size int64
-	// header and format are those of its slot.
+	// header and format are copied from the log object at which the backup was taken.
 	header logObjectHeader
 	format uint16
 }
 
 func (b *newestBackupInfo) exists() bool { return b.header.Time != 0 }
 
-// baseBackupLoop uploads a base whenever one is due.
+// baseBackupLoop uploads a new base backup whenever one is due, until ctx ends.
 func (m *maintenance) baseBackupLoop(ctx context.Context) {
 	var listed time.Time
 	var retry backoff
@@ -64,6 +69,8 @@ func (m *maintenance) baseBackupLoop(ctx context.Context) {
 
 func (m *maintenance) setBaseBackupStep(step string) { m.withLock(func() { m.baseStep = step }) }
 
+// refreshNewestBackup looks up the newest base backup in the bucket and stores it in m.newest. If the log after
+// that backup has a gap, it records that there is no usable backup, which makes a new one due.
 func (m *maintenance) refreshNewestBackup(ctx context.Context) error {
 	m.setBaseBackupStep("the bucket has not yet listed its bases")
 	var newest newestBackupInfo
@@ -100,28 +107,33 @@ func (m *maintenance) isBaseBackupDue() bool {
 		age >= max(m.opts.Keep, minBaseAgeAfterErasure) && m.mayContainErasedRecords(b)
 }
 
-// mayContainErasedRecords reports whether a base may have records that have been erased.
+// mayContainErasedRecords reports whether a base backup may still contain records that have since been erased
+// from the store.
 func (m *maintenance) mayContainErasedRecords(b *newestBackupInfo) bool {
-	const leakyFormat = 3 // the format of release 0.4, which could leave erased records in all later bases
+	// Release 0.4, which wrote format 3, could leave erased records in base backups taken after the erasure.
+	const leakyFormat = 3
 	return !b.header.time().After(m.safeTimeAfterLastErasure()) || b.format == leakyFormat && !m.store.ErasedAt().IsZero()
 }
 
-// safeTimeAfterLastErasure returns a time after which slots are written later than the one with the last erasure. A base's own slot
-// stays in the bucket, so it must not be that one, which may also have the records.
+// safeTimeAfterLastErasure returns a time such that any log object with a later timestamp comes after the
+// object that recorded the last erasure. A base backup must be taken at such a later object. Cleanup keeps the
+// log object at which a backup was taken, and the object with the erasure may also contain the erased records.
 func (m *maintenance) safeTimeAfterLastErasure() time.Time {
 	return m.store.ErasedAt().Add(m.opts.Every + time.Second)
 }
 
-// awaitLogObjectAfterErasure waits until a new base would count as free of the erased records, which takes at most a heartbeat.
-// It does not rely on that, because the clock may have been set back.
+// awaitLogObjectAfterErasure waits until the log has advanced far enough past the last erasure that a new base
+// backup counts as free of erased records. That normally takes about one heartbeat. The wait has a timeout,
+// because the clock may have been set back.
 func (m *maintenance) awaitLogObjectAfterErasure(ctx context.Context) {
 	past := m.safeTimeAfterLastErasure()
 	ctx, cancel := context.WithTimeout(ctx, 2*(m.opts.Every+heartbeatInterval))
 	defer cancel()
-	m.uploader.awaitCondition(ctx, func() bool { return m.uploader.last.time().After(past) }) //nolint:errcheck // then another base follows
+	m.uploader.awaitCondition(ctx, func() bool { return m.uploader.last.time().After(past) }) //nolint:errcheck // a timeout only costs an extra backup
 }
 
-// checkBackupOverdue is told whether a base is due, and fails if it has been for too long. The caller holds Server.mu.
+// checkBackupOverdue tracks how long a base backup has been due, and returns an error if that is too long. The
+// caller must hold Server.mu.
 func (m *maintenance) checkBackupOverdue(due bool) error {
 	if !due {
 		m.dueSince = time.Time{}

@@ -12,13 +12,15 @@ import (
 )
 
 const (
-	// cleanUpInterval is the longest time between two clean-ups.
+	// cleanUpInterval is the longest time between two runs of the cleanup that deletes expired objects from the
+	// bucket.
 	cleanUpInterval      = time.Hour
 	abandonedUploadAge   = 7 * 24 * time.Hour
 	maxConcurrentDeletes = 16
 )
 
-// cleanUpLoop cleans up after each base, and hourly. It also looks hourly whether the bucket is locked.
+// cleanUpLoop deletes expired objects from the bucket after each new base backup, and at least hourly. Once an
+// hour it also checks whether a retention policy prevents deletes.
 func (m *maintenance) cleanUpLoop(ctx context.Context) {
 	var retry backoff
 	lastLockCheck := time.Now()
@@ -32,7 +34,9 @@ func (m *maintenance) cleanUpLoop(ctx context.Context) {
 			m.probeRetentionLock(ctx)
 		}
 		wait := cleanUpInterval
-		if bases > 1 { // with a short Keep, the oldest one is soon no longer needed
+		// With several base backups and a short retention period (Options.Keep), the oldest backup expires
+		// soon, so run the cleanup again earlier.
+		if bases > 1 {
 			wait = min(wait, max(m.opts.Keep/4, heartbeatInterval))
 		}
 		select {
@@ -44,8 +48,10 @@ func (m *maintenance) cleanUpLoop(ctx context.Context) {
 	}
 }
 
-// deleteExpiredObjects deletes what no restore within Options.Keep needs, and returns how many bases are left. That is safe even if
-// this server has been replaced. Bases go first, so that none is left without its log.
+// deleteExpiredObjects deletes the base backups and log objects that are not needed to restore to any time
+// within Options.Keep, and aborts abandoned uploads. It returns the number of remaining backups. It is safe to
+// run even after this server has been fenced. Backups are deleted first, so that an interruption leaves no
+// backup without its log.
 func (m *maintenance) deleteExpiredObjects(ctx context.Context) (int, error) {
 	all, err := m.listBaseBackups(ctx)
 	if err != nil {
@@ -57,7 +63,9 @@ func (m *maintenance) deleteExpiredObjects(ctx context.Context) (int, error) {
 	}
 	keep = max(keep, 0)
 	oldest, err := m.readLogObject(ctx, all[keep].slot, noSizeLimit)
-	for errors.Is(err, bucket.ErrMissing) && keep < len(all)-1 { // a replaced writer has uploaded it after its log was gone
+	// Skip base backups whose log object is missing, because they cannot be restored. A fenced primary can
+	// finish uploading such a backup after cleanup has deleted that part of the log.
+	for errors.Is(err, bucket.ErrMissing) && keep < len(all)-1 {
 		keep++
 		oldest, err = m.readLogObject(ctx, all[keep].slot, noSizeLimit)
 	}
@@ -80,7 +88,9 @@ func (m *maintenance) deleteExpiredObjects(ctx context.Context) (int, error) {
 	})
 }
 
-// deleteLogObjectsBefore deletes the slots before one, except fences: a writer may wake up at any time, and must find its next slot taken.
+// deleteLogObjectsBefore deletes the log objects with numbers below before, except for the fence objects that
+// mark takeovers. A paused former primary may resume at any time, and its next conditional write must still
+// collide with the fence.
 func (m *maintenance) deleteLogObjectsBefore(ctx context.Context, before uint64) error {
 	for {
 		page, err := m.list(ctx, logPrefix, m.cleanedTo, listPageSize)
@@ -108,7 +118,9 @@ func (m *maintenance) deleteUnlessFenceObject(ctx context.Context, e bucket.Entr
 	if !ok {
 		return nil
 	}
-	if e.Size <= maxEmptyObjectBytes { // a larger one has groups, so it is no fence
+	// Only a small object can be a fence (a takeover marker), which must be kept. A larger one contains data,
+	// and is deleted without being read.
+	if e.Size <= maxEmptyObjectBytes {
 		switch o, err := m.readLogObject(ctx, slot, noSizeLimit); {
 		case errors.Is(err, bucket.ErrMissing), errors.Is(err, ErrDamaged), err == nil && o.Kind == kindFence:
 			return nil

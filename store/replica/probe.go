@@ -18,26 +18,32 @@ import (
 
 const (
 	probePrefix = "probe/"
-	// A MinIO with two pools checks the condition only in the pool that it picks for a write. It gets through one race of
-	// eight writes about one time in three, so there are many.
+	// The bucket probe races writersPerRace conditional writes for one object name, and repeats that raceCount
+	// times. One race is not enough: MinIO with two storage pools checks the condition only in the pool that it
+	// picks for a write, and still passes a single race about one time in three.
 	writersPerRace     = 8
 	raceCount          = 20
 	maxConcurrentRaces = 2
-	// raceStallTimeout is long, because racers queue for their name, and the bucket has just shown that it can be reached.
+	// raceStallTimeout is the timeout for each of the probe's competing writes. It is generous because the
+	// object store queues writes to the same name, and earlier checks have just shown that the bucket is
+	// reachable.
 	raceStallTimeout = 30 * time.Second
-	// slowProbeWarningDelay is how long the test of a bucket may take before a warning explains the delay.
+	// slowProbeWarningDelay is how long the startup test of the bucket may run before a warning is logged to
+	// explain the delay.
 	slowProbeWarningDelay = 15 * time.Second
 )
 
-// bucketProber tests a bucket.
+// A bucketProber tests whether a bucket provides conditional writes and read-after-write consistency.
 type bucketProber struct {
 	*bucketClient
 	mu    sync.Mutex
-	names []string // that it may have written
+	names []string // test objects that may have been created and must be deleted afterwards
 }
 
-// probeConditionalWrites tests what safety rests on, because some object stores accept a condition and ignore it. It fails with
-// [bucket.ErrUnsafe]. It leaves nothing behind, unless the bucket is locked: then locked is a [bucket.ErrLocked].
+// probeConditionalWrites tests the conditional writes and consistent reads that fencing depends on, because
+// some object stores accept a write condition and then ignore it. If the bucket fails the test, err wraps
+// [bucket.ErrUnsafe]. The test objects are deleted afterwards. If a retention policy prevents that, locked
+// wraps [bucket.ErrLocked].
 func (c *bucketClient) probeConditionalWrites(ctx context.Context) (locked, err error) {
 	c.log.InfoContext(ctx, "testing the bucket's conditional writes")
 	warning := time.AfterFunc(slowProbeWarningDelay, func() {
@@ -47,7 +53,9 @@ func (c *bucketClient) probeConditionalWrites(ctx context.Context) (locked, err 
 	p := &bucketProber{bucketClient: c}
 	err = p.run(ctx)
 	cleaning := context.WithoutCancel(ctx)
-	if err != nil { // the bucket may be gone, or the user may have interrupted
+	// After a failed probe, limit the time spent deleting test objects. The bucket may be unreachable, or the
+	// user may have interrupted the command.
+	if err != nil {
 		var cancel context.CancelFunc
 		cleaning, cancel = context.WithTimeout(cleaning, stallTimeout)
 		defer cancel()
@@ -86,7 +94,8 @@ func (p *bucketProber) newObjectName() string {
 	return p.names[len(p.names)-1]
 }
 
-// cleanUp fails only if deleting is refused. An object that a busy bucket keeps does no harm.
+// cleanUp deletes the probe's test objects. It returns an error only if the bucket refuses a delete. Transient
+// failures are ignored, because a leftover test object is harmless.
 func (p *bucketProber) cleanUp(ctx context.Context) error {
 	deleting, ctx := errgroup.WithContext(ctx)
 	deleting.SetLimit(maxConcurrentDeletes)
@@ -103,7 +112,9 @@ func newUnsafeBucketError(what string) error {
 	return fmt.Errorf("the bucket is unsafe and cannot be used: %s, so %w", what, bucket.ErrUnsafe)
 }
 
-// checkOverwriteIsRejected repeats each write under the same name, since a store may allow only one write a second to a name.
+// checkOverwriteIsRejected creates an object and verifies that a second conditional write to it fails. Retries
+// keep the same object name, because some object stores allow only one write per second to a name, and starting
+// over with a new name would hit that limit every time.
 func (p *bucketProber) checkOverwriteIsRejected(ctx context.Context) error {
 	name := p.newObjectName()
 	err := p.retry(ctx, func(ctx context.Context) error {
@@ -111,7 +122,8 @@ func (p *bucketProber) checkOverwriteIsRejected(ctx context.Context) error {
 		if !errors.Is(exists, bucket.ErrExists) {
 			return exists
 		}
-		// The name is new, so the request has been repeated, or else it has been refused.
+		// The object name is new, so ErrExists means either that an earlier attempt of this write succeeded, or
+		// that the bucket refused the write with an ambiguous status. Reading the object tells which.
 		_, err := p.get(ctx, name, maxEmptyObjectBytes)
 		if errors.Is(err, bucket.ErrMissing) {
 			return p.newExistsButMissingError(ctx, exists)
@@ -130,7 +142,8 @@ func (p *bucketProber) checkOverwriteIsRejected(ctx context.Context) error {
 	return nil
 }
 
-// checkReadOfMissingObject tests what every server does to find the end of the log. Without the right to list, S3 answers 403.
+// checkReadOfMissingObject verifies that reading a nonexistent object returns "not found", which is how servers
+// detect the end of the log. S3 responds with 403 instead if the credentials lack the list permission.
 func (p *bucketProber) checkReadOfMissingObject(ctx context.Context) error {
 	switch _, err := p.get(ctx, probePrefix+rand.Text(), maxEmptyObjectBytes); {
 	case errors.Is(err, bucket.ErrMissing):
@@ -144,7 +157,9 @@ func (p *bucketProber) checkReadOfMissingObject(ctx context.Context) error {
 	}
 }
 
-// checkConcurrentCreates writes a new name several times at once. If readBack is set, it also looks for the winner's object.
+// checkConcurrentCreates sends concurrent conditional writes for one new object name, and verifies that only
+// one succeeds. If readBack is true, it also verifies that a read and a listing immediately show the winning
+// write.
 func (p *bucketProber) checkConcurrentCreates(ctx context.Context, readBack bool) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -153,13 +168,16 @@ func (p *bucketProber) checkConcurrentCreates(ctx context.Context, readBack bool
 	var results [writersPerRace]error
 	var racing sync.WaitGroup
 	for i := range byte(writersPerRace) {
-		// A write that is canceled could arrive after the clean-up.
+		// The test writes ignore cancellation, because a canceled write could still reach the bucket after the
+		// probe has deleted its test objects.
 		racing.Go(func() { results[i] = p.createIfAbsent(context.WithoutCancel(ctx), raceStallTimeout, name, []byte{i}) })
 	}
 	racing.Wait()
 	winner := slices.Index(results[:], nil)
 	switch {
-	case winner < 0: // its answer was lost
+	case winner < 0:
+		// No write reported success, perhaps because the winner's response was lost. The caller retries the
+		// race with a new object name.
 		return retryableError{results[0]}
 	case slices.Contains(results[winner+1:], nil):
 		return newUnsafeBucketError("it ignores the condition If-None-Match when writes come at the same time, as a MinIO with several pools does")
@@ -167,7 +185,7 @@ func (p *bucketProber) checkConcurrentCreates(ctx context.Context, readBack bool
 		return nil
 	}
 	content, err := p.get(ctx, name, noSizeLimit)
-	if errors.Is(err, bucket.ErrMissing) || err == nil && !bytes.Equal(content, []byte{byte(winner)}) { // below racers
+	if errors.Is(err, bucket.ErrMissing) || err == nil && !bytes.Equal(content, []byte{byte(winner)}) {
 		return newUnsafeBucketError("a read does not show what was just written")
 	}
 	if err != nil {

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// Progress is told how far a long step has come: "uploading the base" or "loading the base" in bytes, or "replaying the
-// log" in slots. Calls come often, and one at a time. A step that succeeds ends with done == total.
+// Progress is a callback that receives the progress of a long-running step. For the steps "uploading the base"
+// and "loading the base", done and total count bytes of the base backup. For "replaying the log", they count
+// log objects. Calls are frequent but never concurrent. A successful step ends with done == total.
 type Progress func(step string, done, total int64)
 
 const (
@@ -19,9 +20,9 @@ const (
 	progressLogInterval = 10 * time.Second
 )
 
-// progressReporter reports progress to a function, and now and then to the log.
+// A progressReporter passes every progress update to a callback, and logs one every progressLogInterval.
 type progressReporter struct {
-	callback     Progress // may be nil
+	callback     Progress // receives every progress update; may be nil
 	log          *slog.Logger
 	lastLoggedAt time.Time
 }
@@ -39,7 +40,8 @@ func (r *progressReporter) report(ctx context.Context, step string, done, total 
 	}
 }
 
-// wrapReader reports what is read from another. It can seek if that one can, so that an upload can begin anew.
+// wrapReader returns a reader that reports the number of bytes read as progress. If from is an [io.Seeker], so
+// is the result, which lets a failed upload rewind and start over.
 func (r *progressReporter) wrapReader(ctx context.Context, step string, from io.Reader, total int64) io.Reader {
 	done := int64(0)
 	r.report(ctx, step, 0, total)

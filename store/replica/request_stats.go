@@ -9,21 +9,22 @@ import (
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
-// requestStats remembers how the requests to a bucket have ended.
+// requestStats counts the requests to a bucket by operation and outcome, and remembers the most recent failure.
 type requestStats struct {
 	mu       sync.Mutex
-	requests map[[2]string]int64 // by operation and outcome
-	failure  failedRequest       // the last one
+	requests map[[2]string]int64 // request counts, keyed by operation and outcome, such as {"put", "ok"}
+	failure  failedRequest       // the most recent failed request
 }
 
-// failedRequest is a request that got no answer, or an error.
+// A failedRequest describes a bucket request that timed out or returned an error.
 type failedRequest struct {
 	err     error
 	at      time.Time
-	ongoing bool // no request has been answered since
+	ongoing bool // true until a later request to the bucket succeeds
 }
 
-// recordRequest notes a request, which has failed unless err is nil. It returns the last failure before it.
+// recordRequest counts a bucket request, and remembers it as the latest failure if err is not nil. It returns
+// the previous failure.
 func (s *requestStats) recordRequest(operation, outcome string, err error) failedRequest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -41,7 +42,8 @@ func (s *requestStats) lastFailure() failedRequest {
 	return s.failure
 }
 
-// requestCounts returns the requests for [store.ReplicaStatus].
+// requestCounts returns the bucket request counters for [store.ReplicaStatus], in a fixed order and including
+// zeros.
 func (s *requestStats) requestCounts() (out []store.BucketRequests) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -64,15 +66,16 @@ func (s *requestStats) requestCounts() (out []store.BucketRequests) {
 	return out
 }
 
-// errNoResponse is the failure of a request that has stalled.
+// errNoResponse is the error reported for a bucket request that stalled until it timed out.
 var errNoResponse = errors.New("it does not answer")
 
-// setOutageStatus adds the cause of an outage to a status.
+// setOutageStatus records the cause of a bucket outage in status.
 func setOutageStatus(status *store.ReplicaStatus, cause error) {
 	status.Outage, status.BadCredentials = cause.Error(), describeCredentialsError(cause)
 }
 
-// describeCredentialsError says what is wrong with the credentials, in words that strangers may see; "": the cause is another one.
+// describeCredentialsError returns a fixed message if cause means that the bucket's credentials are expired or
+// denied, and "" otherwise. The message contains no details, so it is safe to show to unauthenticated clients.
 func describeCredentialsError(cause error) string {
 	for _, known := range []error{bucket.ErrExpired, bucket.ErrDenied} {
 		if errors.Is(cause, known) {

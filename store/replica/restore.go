@@ -13,17 +13,18 @@ import (
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
-// Restored is the last slot that a restore has replayed, and its time.
+// Restored holds the number and the timestamp of the last log object that [Restore] replayed.
 type Restored struct {
 	Slot uint64
 	At   time.Time
 }
 
-// Restore makes a data directory with what the bucket had at a time, or with all of it if at is zero. The directory is not
-// attached, and begins a new history like one from a backup. Its tokens go to o.TokenFile.
+// Restore creates a data directory with the state that the bucket had at the given time, or with its latest
+// state if at is zero. The restored store is independent of the bucket, like one restored from a backup file.
+// Its access tokens are written to o.TokenFile.
 //
-// It only reads the bucket. It fails if dir has a store, and with [ErrNoStore], [ErrTooEarly] and [ErrDamaged], and then
-// leaves nothing in dir.
+// Restore never writes to the bucket. It fails if dir already contains a store, and can return [ErrNoStore],
+// [ErrTooEarly] and [ErrDamaged]. After a failure, it removes the files that it created in dir.
 func Restore(ctx context.Context, b bucket.Bucket, dir string, at time.Time, o Options) (Restored, error) {
 	if _, err := bolt.Attached(dir); err == nil || errors.Is(err, bolt.ErrNotAttached) {
 		return Restored{}, fmt.Errorf("there is already a store, which has not been changed: %s; choose another directory", dir)
@@ -36,12 +37,12 @@ func Restore(ctx context.Context, b bucket.Bucket, dir string, at time.Time, o O
 	if err == nil {
 		return Restored{f.last.Slot, f.last.time()}, nil
 	}
-	f.close() //nolint:errcheck // it is being deleted
+	f.close() //nolint:errcheck // the partly restored store is about to be deleted
 	if f.loadedBase {
 		err = errors.Join(err, removeNewDirEntries(dir, before))
 	}
 	if errBefore != nil {
-		os.Remove(dir) //nolint:errcheck // if it is not empty, the rest is not ours
+		os.Remove(dir) //nolint:errcheck // a directory that still contains other files must stay
 	}
 	return Restored{}, fmt.Errorf("%s: %w", b, err)
 }
@@ -56,14 +57,15 @@ func (f *follower) restore(ctx context.Context, tokens tokenFile) error {
 	if err := f.replayToEndOfLog(ctx); err != nil {
 		return err
 	}
-	// The tokens come first, so that the store can never be served without them.
+	// Write the access tokens before the restored store becomes usable, so that a crash in between cannot leave
+	// a store that is served without authentication.
 	if err := errors.Join(tokens.write(f.local.Tokens()), f.close()); err != nil {
 		return err
 	}
 	return bolt.Leave(f.dir, f.engine)
 }
 
-// removeNewDirEntries deletes what a directory did not have before.
+// removeNewDirEntries deletes every file and subdirectory of dir that is not listed in before.
 func removeNewDirEntries(dir string, before []os.DirEntry) error {
 	now, err := os.ReadDir(dir)
 	for _, e := range now {

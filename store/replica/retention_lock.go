@@ -11,10 +11,12 @@ import (
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
-// A retention policy or a hold locks a bucket: it takes objects, but does not let them go. That loses no record, so a
-// server goes on, and only reports it. But erased records would stay, so no new store is made there.
+// A bucket with a retention policy or a legal hold is "locked": it accepts new objects but does not delete
+// them. No record is lost that way, so a running server only reports the lock. Creating a new store in a locked
+// bucket is refused, because erased records could not be removed from it.
 
-// probeBucketForNewStore is probe for a bucket that is to get a store.
+// probeBucketForNewStore tests the bucket's conditional writes before a store is created in it, and rejects a
+// bucket whose retention policy prevents deletes.
 func (c *bucketClient) probeBucketForNewStore(ctx context.Context) error {
 	locked, err := c.probeConditionalWrites(ctx)
 	if err != nil {
@@ -31,8 +33,9 @@ func (c *bucketClient) probeBucketForNewStore(ctx context.Context) error {
 	return nil
 }
 
-// checkObjectLockConfig asks a bucket that hides its lock from a delete, as S3 does. Not all credentials may ask, so a failure is
-// neither repeated nor counted as an outage.
+// checkObjectLockConfig queries the bucket's Object Lock configuration, if the provider has one. On S3 a test
+// delete does not reveal the lock, because the delete appears to succeed. The credentials may lack the
+// permission for this query, so a failure is neither retried nor counted as an outage.
 func (c *bucketClient) checkObjectLockConfig(ctx context.Context) error {
 	b, ok := c.bucket.(interface {
 		CheckUnlocked(ctx context.Context) error
@@ -45,7 +48,8 @@ func (c *bucketClient) checkObjectLockConfig(ctx context.Context) error {
 	return b.CheckUnlocked(ctx)
 }
 
-// probeRetentionLock writes an object and deletes it. A clean-up alone would not tell, because it often has nothing to delete.
+// probeRetentionLock detects a retention policy by writing a test object and deleting it. The regular cleanup
+// is not enough for that, because it often has nothing to delete.
 func (m *maintenance) probeRetentionLock(ctx context.Context) {
 	name := probePrefix + rand.Text()
 	if m.createIfAbsent(ctx, stallTimeout, name, []byte("lock")) == nil {
@@ -53,12 +57,16 @@ func (m *maintenance) probeRetentionLock(ctx context.Context) {
 	}
 }
 
-// recordRetentionLockStatus takes in the result of a look for a lock. A look that has failed for another reason changes nothing.
+// recordRetentionLockStatus updates the server's status with err, the result of checking the bucket for a
+// retention lock, and logs a warning when a lock first appears. If the check failed for an unrelated reason,
+// the status is unchanged.
 func (s *Server) recordRetentionLockStatus(ctx context.Context, err error) {
 	var cause, before string
 	if errors.Is(err, bucket.ErrLocked) {
 		cause = err.Error()
-	} else if err != nil && !errors.Is(err, bucket.ErrDenied) { // credentials that may not ask never learn more
+	} else if err != nil && !errors.Is(err, bucket.ErrDenied) {
+		// The check for a retention lock was inconclusive, so keep the previous status. ErrDenied instead
+		// counts as "not locked", because credentials without the permission will never get a better result.
 		return
 	}
 	s.withLock(func() { before, s.status.Locked = s.status.Locked, cause })

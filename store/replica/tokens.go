@@ -14,11 +14,11 @@ import (
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
-// tokenFile is the path of the file with the access tokens; "": they are not copied.
+// A tokenFile is the path of the file with the access tokens. An empty path disables the replication of tokens.
 type tokenFile string
 
-// read returns the tokens, or nil if there are none. It refuses a file that is half written, which would replace the good
-// ones of all other servers.
+// read returns the contents of the token file, or nil if there is no file. It rejects invalid JSON, because
+// replicating a half-written file would overwrite the valid tokens on all other servers.
 func (f tokenFile) read() ([]byte, error) {
 	if f == "" {
 		return nil, nil
@@ -33,7 +33,8 @@ func (f tokenFile) read() ([]byte, error) {
 	return content, err
 }
 
-// write replaces the file in one durable step. Without content it does nothing: losing the file would let everybody in.
+// write replaces the token file atomically and durably. It ignores empty content, because losing the file would
+// turn authentication off.
 func (f tokenFile) write(content []byte) error {
 	if f == "" || len(content) == 0 {
 		return nil
@@ -42,11 +43,11 @@ func (f tokenFile) write(content []byte) error {
 	if err != nil {
 		path = string(f)
 	}
-	next, err := os.CreateTemp(filepath.Dir(path), "incomplete-*.tmp") // a name that the engine clears away
+	next, err := os.CreateTemp(filepath.Dir(path), "incomplete-*.tmp") // the storage engine deletes leftover files with this name pattern
 	if err != nil {
 		return fmt.Errorf("save the tokens: %w", err)
 	}
-	defer os.Remove(next.Name()) //nolint:errcheck // it is gone if all went well
+	defer os.Remove(next.Name()) //nolint:errcheck // the temporary file no longer exists after a successful rename
 	_, err = next.Write(content)
 	if err = errors.Join(err, next.Sync(), next.Close()); err == nil {
 		err = robustio.Rename(next.Name(), path) // Windows refuses a rename while the server is reading the file.
@@ -57,10 +58,10 @@ func (f tokenFile) write(content []byte) error {
 	return journal.SyncDir(filepath.Dir(path))
 }
 
-// writeIfMissing writes the file if it is missing.
+// writeIfMissing creates the token file, but leaves an existing one unchanged.
 func (f tokenFile) writeIfMissing(content []byte) error {
 	if _, err := os.Stat(string(f)); !errors.Is(err, fs.ErrNotExist) {
-		return nil // whoever reads the file reports what is wrong with it
+		return nil // the file exists, or has a problem that is reported when it is read
 	}
 	return f.write(content)
 }

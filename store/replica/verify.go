@@ -13,13 +13,16 @@ import (
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
-// A bucket can pass the probe and still let two conditional writes win: a MinIO that gets a second pool later does. Both
-// servers then take the slot for theirs, and would go on acknowledging records that no restore finds. So a writer reads
-// the head of each of its slots back a moment later, and its fence again and again. Nothing waits for that, so it limits
-// the loss and does not prevent it. The same goes for a bucket that confirms a write and then loses the object.
+// A bucket can pass the startup probe and later accept two conditional writes to the same name, as MinIO does
+// after a second storage pool is added. Two servers then both act as the primary, and acknowledge records that
+// no restore will find. A bucket may also confirm a write and then lose the object.
+//
+// To detect both faults, the primary reads back the header of each log object shortly after writing it, and
+// periodically rereads the fence object with which it took over. Acknowledgements do not wait for these checks,
+// so the checks limit the data loss but cannot prevent it.
 
 const (
-	maxUnverified         = 1000 // slots beyond that are not read back
+	maxUnverified         = 1000 // limit on the log objects queued for reading back; further ones are not verified
 	maxConcurrentVerifies = 8
 )
 
@@ -30,10 +33,12 @@ func newSplitBrainError(slot uint64) error {
 		"stop all servers and keep their directories, because %w", slot, bucket.ErrUnsafe)
 }
 
-// verifyWritesLoop ends the rounds if a slot that they have written is missing, or has another server's object.
+// verifyWritesLoop reads back the log objects that this primary has written. It stops the uploader if one is
+// missing or has been replaced by another server's object.
 func (m *maintenance) verifyWritesLoop(ctx context.Context) {
 	fence, fenceVerified := m.Server.last.logObjectHeader, time.Time{}
-	// Each slot waits for one turn, so that a write that has won beside it has arrived.
+	// Each log object is verified one iteration after it is taken from the queue. The delay gives a competing
+	// write from another server time to become visible.
 	for due := []logObjectHeader(nil); sleep(ctx, maintenanceInterval) == nil; {
 		if time.Since(fenceVerified) >= heartbeatInterval {
 			due, fenceVerified = append(due, fence), time.Now()
@@ -45,26 +50,27 @@ func (m *maintenance) verifyWritesLoop(ctx context.Context) {
 				if err := m.verifyWritten(ctx, &due[i]); errors.Is(err, bucket.ErrUnsafe) || errors.Is(err, ErrDamaged) {
 					m.uploader.stop(err)
 				}
-				return nil // the rounds report an outage
+				return nil // a failed read is ignored here, because the uploader reports bucket outages
 			})
 		}
-		verifying.Wait() //nolint:errcheck // none fails
+		verifying.Wait() //nolint:errcheck // every goroutine returns nil
 		m.uploader.mu.Lock()
 		due, m.uploader.unverified = m.uploader.unverified, nil
 		m.uploader.mu.Unlock()
 	}
 }
 
-// verifyWritten fails with [bucket.ErrUnsafe] if a slot that this server has written has another object, and with
-// [ErrDamaged] if it has none.
+// verifyWritten reads back the header of a log object that this server has written. It returns
+// [bucket.ErrUnsafe] if the bucket holds a different object under that name, and [ErrDamaged] if the object is
+// missing.
 func (c *bucketClient) verifyWritten(ctx context.Context, written *logObjectHeader) error {
 	found, err := c.readLogObjectHeader(ctx, written.Slot)
 	missing := errors.Is(err, bucket.ErrMissing)
 	if !missing && (err != nil || found == *written) {
 		return err
 	}
-	// The slot may have been cleaned up, and a late write may have filled it again. Then a base lies beyond it, and nobody
-	// reads it any more.
+	// A missing or different log object is harmless if a later base backup exists, because replay no longer
+	// needs the object. Cleanup may have deleted it, and a delayed write may then have recreated its name.
 	switch all, err := c.listBaseBackups(ctx); {
 	case err != nil || all[len(all)-1].slot > written.Slot:
 		return err
@@ -74,18 +80,20 @@ func (c *bucketClient) verifyWritten(ctx context.Context, written *logObjectHead
 	return newSplitBrainError(written.Slot)
 }
 
-// writeGapMarkerIfObjectLost adds an empty slot if the rounds have ended because one was lost. If the lost slot was the last, a standby
-// would otherwise take it for the end of the log, and go on without its records.
+// writeGapMarkerIfObjectLost appends an empty log object if the uploader stopped because the bucket lost one.
+// This makes the loss visible as a gap. If the lost object was the newest, a standby would otherwise see a
+// normal end of the log, and take over without the lost records.
 func (u *uploader) writeGapMarkerIfObjectLost() {
 	if !errors.Is(context.Cause(u.ctx), errObjectLost) {
 		return
 	}
 	ctx := context.WithoutCancel(u.ctx)
 	next, content := u.last.newSuccessor(kindData, u.author, nil)
-	_ = u.client.createIfAbsent(ctx, stallTimeout, logObjectName(next.Slot), content) // the loss is reported in any case
+	_ = u.client.createIfAbsent(ctx, stallTimeout, logObjectName(next.Slot), content) // best effort; the lost object is reported either way
 }
 
-// checkLogHasNoGap fails with [ErrDamaged] unless the log has all slots after one, up to last.
+// checkLogHasNoGap returns [ErrDamaged] unless the bucket contains all log objects numbered from slot+1 to
+// last.
 func (c *bucketClient) checkLogHasNoGap(ctx context.Context, slot, last uint64) error {
 	for after := logObjectName(slot); slot < last; {
 		page, err := c.list(ctx, logPrefix, after, listPageSize)
@@ -104,9 +112,10 @@ func (c *bucketClient) checkLogHasNoGap(ctx context.Context, slot, last uint64) 
 	return nil
 }
 
-// readLogObjectHeader fetches only the head of a slot's object, and does not check it. It is zero if the object is too short.
+// readLogObjectHeader downloads only the header of a log object, without verifying the checksum. It returns the
+// zero header if the object is too short.
 func (c *bucketClient) readLogObjectHeader(ctx context.Context, slot uint64) (h logObjectHeader, err error) {
-	const start = len(magic) + 2 // after the format
+	const start = len(magic) + 2 // the header follows the magic string and the 2-byte format version
 	d, err := c.openDownload(ctx, logObjectName(slot), int64(start+binary.Size(&h)))
 	if err != nil {
 		return h, err

@@ -23,19 +23,22 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
 )
 
-// azureContainer is a container of Azure Blob Storage.
+// azureContainer implements [Bucket] for a container in Azure Blob Storage.
 type azureContainer struct {
 	bucketLocation
 	client *container.Client
-	sas    sharedAccessSignature // the zero value if requests have none
-	// awaitsIdentity is set from the start until a managed identity has its first token.
+	sas    sharedAccessSignature // nil unless requests are authorized with a shared access signature
+	// awaitsIdentity is true while a managed identity is configured but has not yet obtained its first access
+	// token.
 	awaitsIdentity atomic.Bool
 }
 
-// identityRetryTimeout is longer than the 70 seconds for which Azure's service for managed identities may be away.
+// identityRetryTimeout is how long to retry while waiting for a managed identity's first token. It exceeds the
+// 70 seconds for which Azure's identity service may be unavailable.
 const identityRetryTimeout = 80 * time.Second
 
-// Patience returns for how long requests that fail should at least be repeated.
+// Patience returns the minimum time for which the caller should retry failed requests. It is 0 except while a
+// managed identity is waiting for its first token.
 func (a *azureContainer) Patience() time.Duration {
 	if a.awaitsIdentity.Load() {
 		return identityRetryTimeout
@@ -56,7 +59,8 @@ func (a *azureContainer) Create(ctx context.Context, name string, content []byte
 	return translateCreateError(a.checkWriteResponse(created.ETag, err))
 }
 
-// checkWriteResponse returns the result of a write. The SDK has checked only that its status is 201.
+// checkWriteResponse translates the error of a write, and rejects a success response without an ETag. The SDK
+// checks only for status 201, which a misconfigured proxy could send too.
 func (a *azureContainer) checkWriteResponse(tag *azcore.ETag, err error) error {
 	if err == nil && tag == nil {
 		return newUnexpectedResponseError(providerAzure, 201)
@@ -67,9 +71,10 @@ func (a *azureContainer) checkWriteResponse(tag *azcore.ETag, err error) error {
 // Upload implements [Bucket]. It retries each request a few times.
 func (a *azureContainer) Upload(ctx context.Context, name string, content io.Reader, size int64) error {
 	to, layout := a.blobClient(name), splitIntoParts(size, blockblob.MaxBlocks)
-	// All uploads to a name share its blocks, so the ids are random. They must all have the same length.
+	// Block IDs get a random prefix, because concurrent uploads to the same blob share one namespace of blocks.
+	// Azure requires all IDs to have the same length.
 	ids, upload := make([]string, layout.count), rand.Text()
-	if size == 0 { // Azure takes no empty block
+	if size == 0 { // Azure rejects empty blocks, so an empty blob is committed with none
 		ids, layout.count = []string{}, 0
 	}
 	err := layout.sendParts(ctx, content, func(ctx context.Context, i int, part []byte) error {
@@ -84,12 +89,12 @@ func (a *azureContainer) Upload(ctx context.Context, name string, content io.Rea
 		return err
 	}
 	return retryUploadRequest(ctx, completeStallTimeout, func(ctx context.Context) error {
-		created, err := to.CommitBlockList(ctx, ids, nil) // a repeat finds the blocks among the committed ones
+		created, err := to.CommitBlockList(ctx, ids, nil) // safe to retry, because Azure also looks up the IDs among committed blocks
 		return a.checkWriteResponse(created.ETag, err)
 	})
 }
 
-// download opens a part of a blob, or all of it for the zero range.
+// download opens a byte range of a blob, or the whole blob if part is the zero range.
 func (a *azureContainer) download(ctx context.Context, name string, part blob.HTTPRange) (blob.DownloadStreamResponse, error) {
 	response, err := a.blobClient(name).DownloadStream(ctx, &blob.DownloadStreamOptions{Range: part})
 	if err == nil && (response.ETag == nil || isWebPage(valueOr(response.ContentType, ""))) {
@@ -108,7 +113,8 @@ func (a *azureContainer) Get(ctx context.Context, name string) (io.ReadCloser, i
 	return response.Body, valueOr(response.ContentLength, -1), nil
 }
 
-// GetRange is like [S3.GetRange].
+// GetRange opens length bytes of an object, starting at offset. The reader may return more if the server
+// ignores the range.
 func (a *azureContainer) GetRange(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
 	response, err := a.download(ctx, name, blob.HTTPRange{Offset: offset, Count: length})
 	if err != nil {
@@ -164,11 +170,13 @@ func (a *azureContainer) Delete(ctx context.Context, name string) error {
 // AbortUploads implements [Bucket]. Azure drops the blocks of an unfinished upload by itself after a week.
 func (*azureContainer) AbortUploads(context.Context, string, time.Time) error { return nil }
 
-// validityPeriodPattern matches what Azure says of a SAS, or of the key behind it, that is not valid yet or not any more.
+// validityPeriodPattern matches Azure's error detail for a shared access signature, or its signing key, that
+// has expired or is not valid yet.
 var validityPeriodPattern = regexp.MustCompile(`(?i)^[\w\s]*(time frame|expiry time)`)
 
-// translateError gives the SDK's errors their meaning. Of the details of a refusal, it shows only those about times, because
-// the others quote the signature.
+// translateError maps an Azure SDK error to this package's errors, such as [ErrMissing]. It includes Azure's
+// authentication details only if they concern the validity period, because other details quote the secret
+// signature.
 func (a *azureContainer) translateError(err error) error {
 	response, ok := errors.AsType[*azcore.ResponseError](err)
 	if !ok {
@@ -179,9 +187,9 @@ func (a *azureContainer) translateError(err error) error {
 		Message, AuthenticationErrorDetail string
 	}
 	if body, err := runtime.Payload(response.RawResponse); err == nil {
-		_ = xml.Unmarshal(body, &errorBody) // the code alone will do
+		_ = xml.Unmarshal(body, &errorBody) // if the body cannot be parsed, the error code is enough
 	}
-	message, _, _ := strings.Cut(errorBody.Message, "\n") // the other lines have the time and the id of the request
+	message, _, _ := strings.Cut(errorBody.Message, "\n") // later lines hold only a timestamp and the request ID
 	status, code := response.StatusCode, bloberror.Code(response.ErrorCode)
 	text := strings.TrimSuffix(sanitizeMessage(response.ErrorCode+": "+message, a.sas.signature()), ":")
 	times := ""
@@ -197,7 +205,7 @@ func (a *azureContainer) translateError(err error) error {
 		return ErrMissing
 	case code == bloberror.ContainerNotFound:
 		return ErrNoBucket
-	case strings.HasPrefix(string(code), "BlobImmutableDueTo"): // Policy or LegalHold
+	case strings.HasPrefix(string(code), "BlobImmutableDueTo"): // matches BlobImmutableDueToPolicy and BlobImmutableDueToLegalHold
 		return newRetentionLockError(text)
 	case code == bloberror.BlobArchived:
 		return fmt.Errorf("%w with %s; the object has been archived: rehydrate it, and remove the lifecycle rule", ErrRefused, text)

@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http" //nolint:depguard // this is the client's side of the object store's API
+	"net/http" //nolint:depguard // this package is an HTTP client of the object store
 	"net/url"
 	"os"
 	"regexp"
@@ -19,30 +19,33 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
 )
 
-// azureVersion is the first version of the API whose lists can start from a name. The SDK would ask for its newest, which
-// an account refuses until that version has reached its region.
+// azureVersion is the oldest Blob Storage API version that can start a listing at a given name. It is pinned
+// because the SDK would request its newest version, which an account rejects until Azure has rolled it out to
+// the account's region.
 const azureVersion = "2026-02-06"
 
-// listStartContextKey is the key under which a context has the first name of a list.
+// listStartContextKey is the context key for the blob name at which a listing should start.
 type listStartContextKey struct{}
 
-// azureRequestPolicy pins the version, and adds the first name to a list. It runs before a request is signed.
+// azureRequestPolicy is an SDK pipeline policy that pins the API version and adds the startFrom parameter to
+// list requests. It runs before a request is signed.
 //
-// azblob 1.8.0 silently drops its own option StartFrom, so each look at the end of the log would go through all of it.
-// Later releases pass the option on, but bring Apache Arrow into the program.
+// azblob 1.8.0 silently drops its own StartFrom option, so every check for the end of the log would list the
+// whole log. Later releases send the option, but add Apache Arrow to the binary.
 type azureRequestPolicy struct{}
 
 // Do implements [policy.Policy].
 func (azureRequestPolicy) Do(r *policy.Request) (*http.Response, error) {
 	raw := r.Raw()
-	raw.Header["x-ms-version"] = []string{azureVersion} // not with Set, because the SDK has set it in lower case
+	raw.Header["x-ms-version"] = []string{azureVersion} // Header.Set would not replace the SDK's lower-case key
 	if from, _ := raw.Context().Value(listStartContextKey{}).(string); from != "" {
 		raw.URL.RawQuery += "&startFrom=" + strings.ReplaceAll(url.QueryEscape(from), "+", "%20")
 	}
 	return r.Next()
 }
 
-// noRetries is for the SDK's clients, because the caller has to know about each attempt.
+// noRetries disables the Azure SDK's own retries. The caller retries instead, and must know about every
+// attempt, because a failed write may have taken effect.
 var noRetries = policy.RetryOptions{MaxRetries: -1}
 
 func openAzure(address string, o *Options) (Bucket, error) {
@@ -57,7 +60,7 @@ func openAzure(address string, o *Options) (Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport, err := newTransport(true) // tokens come over TLS, whatever the endpoint is
+	transport, err := newTransport(true) // access tokens are fetched over TLS even if the storage endpoint is plain HTTP
 	if err != nil {
 		return nil, err
 	}
@@ -100,12 +103,13 @@ func openAzure(address string, o *Options) (Bucket, error) {
 
 var (
 	azureAccountName = regexp.MustCompile(`^[a-z0-9]+$`)
-	// secondaryRegion matches the host or the path at which an account's copy in its second region can be read.
+	// secondaryRegion matches the host or path of a storage account's read-only secondary endpoint, which lags
+	// behind the primary region.
 	secondaryRegion = regexp.MustCompile(`(?i)^[a-z0-9]+-secondary(\.|:|$)`)
 )
 
-// azureAccount returns the name of the storage account and its endpoint. Its errors quote no value, because people mix up
-// the name with the key or the connection string.
+// azureAccount returns the name and the endpoint of the storage account. Its errors never quote the configured
+// value, because users sometimes put the secret key or the connection string there by mistake.
 func (o *Options) azureAccount() (string, *url.URL, error) {
 	account := strings.ToLower(stripQuotesAndComment(o.envValue("AZURE_STORAGE_ACCOUNT")))
 	errSecondary := errors.New("an account's -secondary endpoint cannot be used, because it lags behind and lacks acknowledged records; use the primary one")
@@ -131,7 +135,8 @@ func (o *Options) azureAccount() (string, *url.URL, error) {
 	return account, endpoint, nil
 }
 
-// azureIdentity returns the identity of the pod, or else that of the machine. It asks nobody yet.
+// azureIdentity returns the pod's workload identity if one is configured, and otherwise the machine's managed
+// identity. It sends no request.
 func (o *Options) azureIdentity(transport progressTransport) (azcore.TokenCredential, error) {
 	client := policy.ClientOptions{Transport: transport.client(roleTimeout), Retry: noRetries}
 	clientID, file := o.envValue("AZURE_CLIENT_ID"), o.envValue("AZURE_FEDERATED_TOKEN_FILE")
@@ -146,21 +151,24 @@ func (o *Options) azureIdentity(transport progressTransport) (azcore.TokenCreden
 	if clientID == "" || tenantID == "" {
 		return nil, errors.New("with AZURE_FEDERATED_TOKEN_FILE, AZURE_CLIENT_ID and AZURE_TENANT_ID must be set too")
 	}
-	if _, err := os.Stat(file); err != nil { // without the name, which may be the token itself
+	// The error omits the file name, because the variable may hold the secret token itself by mistake.
+	if _, err := os.Stat(file); err != nil {
 		return nil, fmt.Errorf("AZURE_FEDERATED_TOKEN_FILE must name a file: %w", errors.Unwrap(err))
 	}
 	client.Cloud.ActiveDirectoryAuthorityHost = o.envValue("AZURE_AUTHORITY_HOST")
 	return azidentity.NewWorkloadIdentityCredential(&azidentity.WorkloadIdentityCredentialOptions{
 		ClientOptions: client, ClientID: clientID, TenantID: tenantID, TokenFilePath: file,
-		// Otherwise the SDK asks Microsoft's public cloud about the authority, which a private cloud cannot reach.
+		// Instance discovery would validate the authority host with Microsoft's public cloud, which is
+		// unreachable from a private cloud.
 		DisableInstanceDiscovery: true,
 	})
 }
 
-// errorTranslatingCredential turns the SDK's reports of several lines into errors of this package.
+// errorTranslatingCredential wraps an Azure credential, and converts the SDK's multi-line token errors into
+// this package's one-line errors.
 type errorTranslatingCredential struct {
 	azcore.TokenCredential
-	awaitsFirstToken *atomic.Bool // cleared by the first token
+	awaitsFirstToken *atomic.Bool // set to false once an access token has been obtained
 }
 
 // GetToken implements [azcore.TokenCredential].
@@ -171,7 +179,7 @@ func (e errorTranslatingCredential) GetToken(ctx context.Context, o policy.Token
 		return token, nil
 	}
 	if failed, ok := errors.AsType[*azidentity.AuthenticationFailedError](err); ok && failed.RawResponse != nil {
-		body, _ := runtime.Payload(failed.RawResponse) // the status alone will do
+		body, _ := runtime.Payload(failed.RawResponse) // if the body cannot be read, the status code is enough
 		return token, parseTokenErrorResponse(failed.RawResponse.StatusCode, body)
 	}
 	if ctx.Err() != nil {

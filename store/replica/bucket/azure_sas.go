@@ -2,47 +2,54 @@ package bucket
 
 import (
 	"errors"
-	"net/http" //nolint:depguard // this is the client's side of the object store's API
+	"net/http" //nolint:depguard // this package is an HTTP client of the object store
 	"net/url"
 	"regexp"
 	"strings"
 	"time"
 )
 
-// sharedAccessSignature is a shared access signature: the parameters that authorize a request to Azure.
+// A sharedAccessSignature (SAS) is the set of query parameters that authorizes a request to Azure.
 type sharedAccessSignature url.Values
 
-// connectionString matches the parts of a connection string that say where an account is, or have its key.
+// connectionString recognises an Azure connection string by its fields for the endpoint, the account name or
+// the account key.
 var connectionString = regexp.MustCompile(`(?i)(^|;)\s*(\w*Endpoint\w*|Account(Name|Key)|UseDevelopmentStorage)=`)
 
 const connectionStringAdvice = "of a connection string, put the account's name into AZURE_STORAGE_ACCOUNT, and the value of SharedAccessSignature " +
 	"into AZURE_STORAGE_SAS_TOKEN or that of AccountKey into AZURE_STORAGE_KEY"
 
-// sasLabel matches the name that a SAS has in a connection string.
+// sasLabel matches the "SharedAccessSignature=" prefix that precedes a SAS in a connection string.
 var sasLabel = regexp.MustCompile(`(?i)^SharedAccessSignature\s*[=: ]\s*`)
 
-// parseSAS takes a SAS as Azure's portal and commands print it: bare, after a ? or its name, or at the end of a URL.
+// parseSAS parses a shared access signature in any form that Azure's portal and CLI print: a bare query string,
+// one prefixed with "?" or "SharedAccessSignature=", or a full URL.
 func parseSAS(text string) (sharedAccessSignature, error) {
-	if connectionString.MatchString(text) { // it names an account too, which need not be the one that would be used
+	// A full connection string is rejected because it also names an account, which may differ from the
+	// configured one.
+	if connectionString.MatchString(text) {
 		return nil, errors.New("AZURE_STORAGE_SAS_TOKEN must be only a SAS; " + connectionStringAdvice)
 	}
 	text = strings.TrimSuffix(sasLabel.ReplaceAllString(text, ""), ";")
 	if _, query, found := strings.Cut(text, "?"); found {
 		text = query
 	}
-	// A + is a digit of the signature that somebody has decoded, and no space. &amp; comes from a copy out of XML or HTML.
+	// Repair two copy-and-paste mistakes. A literal + is a Base64 character of a signature that was already
+	// URL-decoded, and must not become a space. &amp; appears when the token is copied from XML or HTML.
 	values, err := url.ParseQuery(strings.NewReplacer("+", "%2B", "&amp;", "&").Replace(text))
 	if err != nil || values.Get("sig") == "" {
 		return nil, errors.New("AZURE_STORAGE_SAS_TOKEN is not a whole SAS, such as sv=…&sig=…; in a shell, put it in quotes, because it has an &")
 	}
-	// With a SAS, this parameter chooses the version of the API. Without it, Azure may take that of the signature.
+	// In a request with a SAS, the api-version parameter selects the API version. Without it, Azure may use the
+	// version with which the SAS was signed.
 	values.Set("api-version", azureVersion)
 	return sharedAccessSignature(values), nil
 }
 
 func (s sharedAccessSignature) signature() string { return url.Values(s).Get("sig") }
 
-// expiry returns the zero time if the SAS does not tell it, as when a stored access policy has it.
+// expiry returns when the SAS expires. It returns the zero time if the SAS does not say, for example because a
+// stored access policy defines the expiry.
 func (s sharedAccessSignature) expiry() time.Time {
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", time.DateOnly} {
 		if t, err := time.Parse(layout, url.Values(s).Get("se")); err == nil {
@@ -57,8 +64,8 @@ func (s sharedAccessSignature) expired() bool {
 	return !end.IsZero() && time.Now().After(end)
 }
 
-// sasTransport adds a SAS to each request at the last moment. The errors of package http and of the SDK quote the URL, but
-// thus never get to see the secret.
+// sasTransport adds the SAS to each request's URL just before it is sent. The HTTP client and the SDK quote
+// URLs in their errors, and this way they never see the secret.
 type sasTransport struct {
 	sas  sharedAccessSignature
 	next http.RoundTripper

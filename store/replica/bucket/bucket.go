@@ -1,5 +1,6 @@
-// Package bucket has the little that package replica needs of an object store, for S3, Google Cloud Storage, Azure
-// Blob Storage and in memory.
+// Package bucket provides the small object store interface that replication needs, with implementations for
+// Amazon S3 (s3.go), Google Cloud Storage (google.go), Azure Blob Storage (azure.go) and tests (memory.go).
+// Start reading at [Bucket] and [Open].
 package bucket
 
 import (
@@ -9,49 +10,58 @@ import (
 	"time"
 )
 
-// Bucket is a prefix in an object store. Names are relative to it. Reads and lists must show every write that has
-// ended. A write that fails may still take effect, even later. A call succeeds only if the object store itself has
-// confirmed it. All methods are safe for concurrent use.
+// Bucket gives access to the objects under one prefix in an object store. Object names are relative to that
+// prefix. All methods are safe for concurrent use.
+//
+// Reads and listings must reflect every completed write. A write that returns an error may still take effect,
+// even after the call has returned. A call succeeds only if the object store itself has confirmed it.
 type Bucket interface {
-	// Create stores an object unless the name is taken, and then fails with [ErrExists]. It does not retry.
+	// Create is a conditional write: it stores an object only if the name is unused, and returns [ErrExists]
+	// otherwise. It does not retry.
 	Create(ctx context.Context, name string, content []byte) error
-	// Upload stores an object of any size, which appears whole or not at all. If content is an [io.Seeker], it may be
-	// read more than once.
+	// Upload stores an object of any size atomically. If content is an [io.Seeker], Upload may rewind it to
+	// start over.
 	Upload(ctx context.Context, name string, content io.Reader, size int64) error
-	// Get opens an object, which can be read until ctx ends. It fails with [ErrMissing].
+	// Get opens an object, which can be read until ctx ends. It returns [ErrMissing] if the object does not
+	// exist.
 	Get(ctx context.Context, name string) (content io.ReadCloser, size int64, err error)
 	// List returns at most limit objects whose names begin with prefix and sort after the name after, sorted by name.
 	List(ctx context.Context, prefix, after string, limit int) ([]Entry, error)
-	// Delete succeeds if there is no such object, too. It fails with [ErrLocked].
+	// Delete removes an object, and also succeeds if the object does not exist. It returns [ErrLocked] if a
+	// retention policy or a hold protects the object.
 	Delete(ctx context.Context, name string) error
-	// AbortUploads frees the parts of unfinished uploads that began before a time, and whose names begin with prefix.
+	// AbortUploads discards the unfinished multipart uploads under prefix that started before the given time.
 	AbortUploads(ctx context.Context, prefix string, before time.Time) error
-	// String returns the URL, for messages.
+	// String returns the bucket's URL, for use in logs and error messages.
 	String() string
 }
 
-// Entry is an object in a list.
+// Entry describes one object in the result of [Bucket.List].
 type Entry struct {
 	Name string
 	Size int64
 }
 
-// Errors of a bucket.
+// These errors describe the failures of a [Bucket], whatever its provider. Test for them with [errors.Is].
 var (
-	// ErrExists means that the condition of Create has failed.
+	// ErrExists means that [Bucket.Create] failed because an object with that name already exists.
 	ErrExists = errors.New("the object exists")
-	// ErrMissing means that the object store itself has said that there is no such object.
+	// ErrMissing means that the object store reported that the object does not exist. A 404 from a proxy does
+	// not count.
 	ErrMissing = errors.New("there is no such object")
 	// ErrNoBucket means that the bucket does not exist.
 	ErrNoBucket = errors.New("the bucket does not exist")
-	// ErrRefused means that the credentials, the permissions or the region are wrong.
+	// ErrRefused means that a request was rejected because of the configuration, such as wrong credentials,
+	// missing permissions or the wrong region.
 	ErrRefused = errors.New("the request was refused")
-	// ErrDenied is the [ErrRefused] for credentials that are wrong, or that lack a permission.
+	// ErrDenied means that the credentials are wrong or lack a permission. It wraps [ErrRefused].
 	ErrDenied error = refusedError("the bucket has refused the credentials")
-	// ErrExpired is the [ErrRefused] for credentials that were valid for a limited time.
+	// ErrExpired means that temporary credentials have expired. It wraps [ErrRefused].
 	ErrExpired error = refusedError("the credentials for the bucket have expired")
-	// ErrLocked is the [ErrRefused] for an object that a retention policy or a hold protects.
+	// ErrLocked means that a retention policy or a legal hold protects an object from deletion. It wraps
+	// [ErrRefused].
 	ErrLocked error = refusedError("a retention policy or a hold keeps the bucket's objects from being deleted")
-	// ErrUnsafe means that a bucket does not behave as [Bucket] requires.
+	// ErrUnsafe means that an object store lacks the conditional writes or the consistent reads that [Bucket]
+	// requires.
 	ErrUnsafe = errors.New("two servers could overwrite each other's records there")
 )

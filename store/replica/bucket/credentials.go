@@ -18,29 +18,31 @@ import (
 )
 
 const (
-	// renewInterval is how often a credentials file is read, and a renewal that has failed is tried again.
+	// renewInterval is how often a credentials file is reread, and how soon a failed renewal of credentials is
+	// retried.
 	renewInterval = time.Second
-	// roleTimeout limits a request for the keys of a role.
+	// roleTimeout is the timeout for fetching temporary credentials from a metadata service or a token service.
 	roleTimeout = 10 * time.Second
 )
 
 var errRoleAndFile = errors.New("give --bucket-role or --bucket-credentials-file, not both")
 
-// credentialCache has the current keys for a bucket. It renews them in the background, and keeps the old ones for as long as that
-// fails: a file that is half written, or a metadata service that is away for a moment, must not become an outage. It
-// implements [credentials.Provider].
+// A credentialCache holds the current credentials for a bucket, and renews them in the background. It keeps the
+// old credentials while renewal fails, so that a half-written file or a briefly unavailable metadata service
+// does not cause an outage. It implements [credentials.Provider].
 type credentialCache struct {
-	fetch func() (credentials.Value, error) // nil: the keys never change
+	fetch func() (credentials.Value, error) // obtains fresh credentials; nil if the credentials are static
 
 	mu       sync.Mutex
 	keys     credentials.Value
 	renewAt  time.Time
 	renewing bool
-	changed  bool  // since the client has retrieved the keys
-	failure  error // of the last renewal
+	changed  bool  // whether the credentials were renewed since the last call of Retrieve
+	failure  error // error of the last renewal, or nil if it succeeded
 }
 
-// newS3CredentialCache finds the credentials. It asks no metadata service yet.
+// newS3CredentialCache selects the source of the S3 credentials: an IAM role, a credentials file or environment
+// variables. It does not contact a metadata service yet.
 func (o *Options) newS3CredentialCache(transport progressTransport) (*credentialCache, error) {
 	switch {
 	case o.Role && o.CredentialsFile != "":
@@ -63,7 +65,8 @@ func (o *Options) newS3CredentialCache(transport progressTransport) (*credential
 	return &credentialCache{keys: keys}, nil
 }
 
-// lookupAWSKeys takes keys from variables or from the settings of a profile.
+// lookupAWSKeys reads AWS credentials through value, which looks up an environment variable or a profile
+// setting. complete reports whether both the access key ID and the secret key are set.
 func lookupAWSKeys(value func(name string) string) (keys credentials.Value, complete bool) {
 	keys = credentials.Value{
 		AccessKeyID: value("AWS_ACCESS_KEY_ID"), SecretAccessKey: value("AWS_SECRET_ACCESS_KEY"),
@@ -79,8 +82,9 @@ func newFileCredentialCache(file, profile string) (*credentialCache, error) {
 	}
 	c := &credentialCache{}
 	c.recordRenewal(keys, nil)
-	if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() { // a pipe can be read only once
-		if absolute, err := filepath.Abs(file); err == nil { // the working directory may change
+	// Only a regular credentials file is reread later, because a pipe can be read only once.
+	if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
+		if absolute, err := filepath.Abs(file); err == nil { // the working directory may change before the file is reread
 			file = absolute
 		}
 		c.fetch = func() (credentials.Value, error) { return readCredentials(file, profile) }
@@ -88,15 +92,17 @@ func newFileCredentialCache(file, profile string) (*credentialCache, error) {
 	return c, nil
 }
 
-// readCredentials takes only keys from a profile. The client's own reader would also run programs and sign in elsewhere.
-// The lines of a .env file, which has no sections, are the profile "default".
+// readCredentials reads the static keys of a profile from an AWS credentials file. The MinIO client's own
+// reader is avoided, because it would also run external programs and sign in to other services. A .env file,
+// which has no sections, is treated as the profile "default".
 func readCredentials(file, profile string) (credentials.Value, error) {
 	content, err := textfile.Read(file)
 	if err != nil {
 		return credentials.Value{}, fmt.Errorf("read the credentials for the bucket: %w", err)
 	}
 	parsed, err := ini.LoadSources(ini.LoadOptions{IgnoreInlineComment: true, IgnoreContinuation: true, PreserveSurroundedQuote: true}, content)
-	if err != nil { // which would quote a line, and so perhaps a secret
+	// The parser's error is dropped, because it quotes a line of the file, which may contain a secret.
+	if err != nil {
 		return credentials.Value{}, fmt.Errorf("%s is not a credentials file in AWS's format", file)
 	}
 	sections := []string{profile, "profile " + profile}
@@ -118,7 +124,7 @@ func readCredentials(file, profile string) (credentials.Value, error) {
 
 var trailingComment = regexp.MustCompile(`\s+[#;].*$`)
 
-// stripQuotesAndComment returns a setting without quotes and without a comment after it.
+// stripQuotesAndComment removes surrounding quotes and a trailing comment from a configuration value.
 func stripQuotesAndComment(value string) string {
 	if bare := textfile.Unquote(value); bare != value {
 		return bare
@@ -126,7 +132,9 @@ func stripQuotesAndComment(value string) string {
 	return textfile.Unquote(trailingComment.ReplaceAllString(value, ""))
 }
 
-// recordRenewal notes the result of a renewal. The caller holds mu, unless the keyring is new.
+// recordRenewal stores the result of fetching credentials, and schedules the next renewal. Credentials that
+// expire are renewed after 80% of their remaining lifetime. The caller must hold c.mu, unless c is not shared
+// yet.
 func (c *credentialCache) recordRenewal(keys credentials.Value, err error) {
 	wait := renewInterval
 	if c.failure = err; err == nil {
@@ -138,12 +146,13 @@ func (c *credentialCache) recordRenewal(keys credentials.Value, err error) {
 	c.renewAt = time.Now().Add(wait)
 }
 
-// hasValidKeys reports whether there are keys that have not expired. The caller holds mu.
+// hasValidKeys reports whether the cache holds credentials that have not expired. The caller must hold c.mu.
 func (c *credentialCache) hasValidKeys() bool {
 	return c.keys.AccessKeyID != "" && (c.keys.Expiration.IsZero() || time.Now().Before(c.keys.Expiration))
 }
 
-// IsExpired is called before each request. It starts a renewal if one is due.
+// IsExpired reports whether the MinIO client must call Retrieve again. The client calls it before each request,
+// so it also starts a background renewal if one is due.
 func (c *credentialCache) IsExpired() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -160,7 +169,7 @@ func (c *credentialCache) IsExpired() bool {
 	return c.changed || !c.hasValidKeys()
 }
 
-// Retrieve returns the keys. It waits for new ones only if none are usable.
+// Retrieve returns the cached credentials. It blocks to fetch new ones only if they are missing or expired.
 func (c *credentialCache) Retrieve() (credentials.Value, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -175,12 +184,13 @@ func (c *credentialCache) Retrieve() (credentials.Value, error) {
 	return c.keys, nil
 }
 
-// RetrieveWithCredContext is Retrieve.
+// RetrieveWithCredContext implements [credentials.Provider] by calling Retrieve.
 func (c *credentialCache) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
 	return c.Retrieve()
 }
 
-// renewSoon lets the next request start a renewal, because the keys were refused before their end.
+// renewSoon makes the next renewal due within renewInterval. It is called when the object store rejects
+// credentials that have not expired yet.
 func (c *credentialCache) renewSoon() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -189,7 +199,8 @@ func (c *credentialCache) renewSoon() {
 	}
 }
 
-// addRenewalFailure adds to a refusal of the keys why there are no newer ones.
+// addRenewalFailure extends an error about rejected credentials with the reason why their last renewal failed,
+// if it did.
 func (c *credentialCache) addRenewalFailure(refusal error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -15,25 +15,29 @@ import (
 // errNotImplemented means that the object store lacks a part of S3's API.
 var errNotImplemented = fmt.Errorf("%w, because the object store lacks a part of S3's API", ErrRefused)
 
-// Codes of S3's errors that concern the credentials, although their status is 400.
+// These S3 error codes mean that the credentials are expired or invalid, even when the HTTP status is 400.
 var (
 	expiredCodes = []string{"ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired"}
 	deniedCodes  = []string{"InvalidToken", "InvalidTokenId", "InvalidSecurity"}
 )
 
-// unusableKeyCode matches the errors of KMS that last until somebody acts. The others, such as throttling, pass.
+// unusableKeyCode matches the KMS error codes that persist until an operator fixes the encryption key. Other
+// KMS errors, such as throttling, are transient.
 var unusableKeyCode = regexp.MustCompile(`^KMS\.(KMS)?(Disabled|InvalidState|NotFound|InvalidKeyUsage|IncorrectKey|InvalidArn|AccessDenied)`)
 
-// objectLockText matches what Amazon and MinIO say of an object under Object Lock. Their codes do not tell.
+// objectLockText matches the messages that Amazon S3 and MinIO return for an object protected by Object Lock.
+// Their error codes alone do not identify that cause.
 var objectLockText = regexp.MustCompile(`(?i)^ObjectLocked|protected by object lock|WORM protected`)
 
-// translateError gives the client's errors their meaning.
+// translateError maps an error of the MinIO client to this package's errors, such as [ErrMissing], and adds
+// advice for configuration mistakes.
 func (s *S3) translateError(err error) error {
 	response, ok := errors.AsType[minio.ErrorResponse](err)
 	if !ok {
 		return err
 	}
-	// The client makes up NoSuchKey for any 404, also for that of a proxy which has lost its way to the bucket.
+	// Trust the error code only if the response contained S3's XML error document. The MinIO client synthesizes
+	// NoSuchKey for any 404, including one from a misrouted proxy.
 	fromS3 := response.XMLName.Local == "Error"
 	text := response.Code + ": " + sanitizeMessage(response.Message)
 	status, code := response.StatusCode, response.Code
@@ -69,25 +73,29 @@ func (s *S3) translateError(err error) error {
 	return errors.New(text)
 }
 
-// sanitizeMessage makes one short line of what another program has said, and leaves out the secrets, which that may have quoted.
+// sanitizeMessage reduces a remote service's message to one line of at most 300 characters, and redacts any of
+// the given secrets in it.
 func sanitizeMessage(message string, secrets ...string) string {
 	return fmt.Sprintf("%.300s", strings.TrimSuffix(strings.Join(strings.Fields(redactSecrets(message, secrets)), " "), "."))
 }
 
-// quotedSignature matches the secret of a SAS in a URL, however often that has been escaped.
+// quotedSignature matches the secret sig parameter of an Azure SAS in a URL, even if the URL was
+// percent-encoded several times.
 var quotedSignature = regexp.MustCompile(`(?i)(sig(?:=|%(?:25)*3D))[^&\s"<…]+`)
 
 func redactSecrets(text string, secrets []string) string {
 	for _, secret := range secrets {
-		if secret != "" { // whoever decodes a + makes a space of it
+		// Redact the secret in three forms: literal, URL-encoded, and URL-decoded, which turns each + into a
+		// space.
+		if secret != "" {
 			text = strings.NewReplacer(secret, "…", url.QueryEscape(secret), "…", strings.ReplaceAll(secret, "+", " "), "…").Replace(text)
 		}
 	}
 	return quotedSignature.ReplaceAllString(text, "${1}…")
 }
 
-// redactError takes secrets out of an error. Package http quotes an answer that it cannot parse, and an endpoint that is no
-// object store may send the request back.
+// redactError removes secrets from an error's message. They can get there because net/http quotes a response
+// that it cannot parse, and a wrong endpoint may echo the request.
 func redactError(err error, secrets ...string) error {
 	if err == nil {
 		return nil
@@ -100,17 +108,21 @@ func redactError(err error, secrets ...string) error {
 
 func newRetentionLockError(text string) error { return fmt.Errorf("%w (%s)", ErrLocked, text) }
 
-// maybeExistsError is the [ErrExists] for an answer that can also be a refusal. Only a read tells which it was.
+// A maybeExistsError wraps [ErrExists] for an ambiguous response to a conditional write: either the object
+// exists, or the write was refused. The caller must read the object to find out which.
 type maybeExistsError struct{ text string }
 
 func (maybeExistsError) Error() string { return ErrExists.Error() }
 
 func (maybeExistsError) Unwrap() error { return ErrExists }
 
-// IfMissing returns what the answer means if there is no such object.
+// IfMissing returns the error to report if the object turns out not to exist, which means that the write was
+// refused.
 func (e maybeExistsError) IfMissing() error { return fmt.Errorf("%w (%s)", ErrRefused, e.text) }
 
-// translateCreateError is for the result of a conditional write. A locked bucket may name the lock before it looks at the condition.
+// translateCreateError turns [ErrLocked] from a conditional write into an error that says the object may
+// already exist. A bucket with a retention policy may report the lock on an existing object before it evaluates
+// the write's condition.
 func translateCreateError(err error) error {
 	if errors.Is(err, ErrLocked) {
 		return maybeExistsError{err.Error()}
@@ -118,14 +130,15 @@ func translateCreateError(err error) error {
 	return err
 }
 
-// newTokenFetchError is the error for an access token that could not be had.
+// newTokenFetchError returns the error for a failure to obtain an access token.
 func newTokenFetchError(why string) error {
 	return errors.New("get a token for the bucket: " + sanitizeMessage(why))
 }
 
-// parseTokenErrorResponse is noToken for the answer of a service that issues tokens.
+// parseTokenErrorResponse converts the error response of a token service into an error. For the statuses 400,
+// 401 and 403, the error wraps [ErrDenied].
 func parseTokenErrorResponse(status int, body []byte) error {
-	var errorBody struct { // as in OAuth 2.0
+	var errorBody struct { // the error response format of OAuth 2.0
 		Error       string `json:"error"`
 		Description string `json:"error_description"`
 	}
@@ -139,7 +152,7 @@ func parseTokenErrorResponse(status int, body []byte) error {
 	return newTokenFetchError(text)
 }
 
-// refusedError is a kind of [ErrRefused].
+// A refusedError has its own message, but matches [ErrRefused] in errors.Is.
 type refusedError string
 
 func (r refusedError) Error() string { return string(r) }

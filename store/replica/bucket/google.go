@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/http" //nolint:depguard // this is the client's side of the object store's API
+	"net/http" //nolint:depguard // this package is an HTTP client of the object store
 	"net/url"
 	"regexp"
 	"strconv"
@@ -18,13 +18,14 @@ import (
 	"time"
 )
 
-// googleStorage is a bucket behind the JSON API of Google Cloud Storage. Google's S3 interface cannot be used, because it
-// ignores If-None-Match on writes, and Google's SDK would make the program half as large again.
+// googleStorage implements [Bucket] directly on the JSON API of Google Cloud Storage. Google's S3-compatible
+// API cannot be used, because it ignores If-None-Match on writes. Google's SDK would make the binary 50%
+// larger.
 type googleStorage struct {
 	bucketLocation
 	endpoint string
 	client   *http.Client
-	tokens   *googleTokenCache // nil: requests have none
+	tokens   *googleTokenCache // nil if requests are sent without credentials, as to an emulator
 }
 
 func openGoogle(address string, o *Options) (Bucket, error) {
@@ -36,7 +37,7 @@ func openGoogle(address string, o *Options) (Bucket, error) {
 	if !ok || endpoint.Path != "" {
 		return nil, errors.New("the bucket's endpoint must be https:// or http:// and a host, without a user or a path, such as http://127.0.0.1:4443")
 	}
-	transport, err := newTransport(true) // tokens come over TLS, whatever the endpoint is
+	transport, err := newTransport(true) // access tokens are fetched over TLS even if the storage endpoint is plain HTTP
 	if err != nil {
 		return nil, err
 	}
@@ -44,31 +45,34 @@ func openGoogle(address string, o *Options) (Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	if tokens == nil && endpoint.Scheme != "http" { // emulators need none
+	if tokens == nil && endpoint.Scheme != "http" { // a plain HTTP endpoint is taken to be an emulator, which needs no credentials
 		return nil, errors.New("there are no credentials for the bucket; set GOOGLE_APPLICATION_CREDENTIALS to the file with a service account's key, or give --bucket-credentials-file or --bucket-role")
 	}
 	return &googleStorage{bucketLocation: at, endpoint: endpoint.String(), client: transport.client(0), tokens: tokens}, nil
 }
 
-// googleRequest is a call of the API.
+// A googleRequest describes one HTTP request to the JSON API of Google Cloud Storage.
 type googleRequest struct {
 	method string
-	path   string // escaped
+	path   string // URL path, already percent-encoded
 	query  url.Values
 	header http.Header
 	body   []byte
-	// notFound is what a 404 of the API means if it names neither the object nor the bucket; nil: nothing in particular.
+	// notFound is the error to return for a 404 whose message does not say whether the object or the bucket is
+	// missing. If it is nil, such a 404 becomes a generic error.
 	notFound error
 }
 
-// objectsPath is the path of the bucket's objects. With /upload before it, it is the path for writing them.
+// objectsPath returns the URL path of the bucket's object collection. Writes use the same path with the prefix
+// /upload.
 func (g *googleStorage) objectsPath() string { return "/storage/v1/b/" + g.bucket + "/o" }
 
 func (g *googleStorage) objectPath(name string) string {
 	return g.objectsPath() + "/" + url.PathEscape(g.prefix+name)
 }
 
-// do makes one request. It returns only answers that report a success, or that an upload is incomplete.
+// do sends one request with the current access token. It returns the response if the status is 2xx, or 308 for
+// an incomplete resumable upload. Any other status becomes an error.
 func (g *googleStorage) do(ctx context.Context, r *googleRequest) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, r.method, g.endpoint+r.path, bytes.NewReader(r.body))
 	if err != nil {
@@ -85,7 +89,7 @@ func (g *googleStorage) do(ctx context.Context, r *googleRequest) (*http.Respons
 	}
 	response, err := g.client.Do(request)
 	if failed, ok := errors.AsType[*url.Error](err); ok {
-		failed.URL = g.endpoint // whoever knows the URL of an upload can write to it
+		failed.URL = g.endpoint // keep the full URL out of the error, because an upload's URL grants write access
 	}
 	if err != nil {
 		return nil, redactError(err, token, r.query.Get(uploadIDParam))
@@ -97,14 +101,15 @@ func (g *googleStorage) do(ctx context.Context, r *googleRequest) (*http.Respons
 	return nil, g.parseErrorResponse(r, response, token)
 }
 
-// googleObject describes an object, in a list or as the proof of a write.
+// googleObject is the object metadata that Google returns in a listing or in the response to a write.
 type googleObject struct {
 	Name    string
 	Size    int64  `json:",string"`
-	MD5Hash []byte // Google may leave it out for an encrypted object
+	MD5Hash []byte // Google may omit the hash for an encrypted object
 }
 
-// readCreatedObject returns the object that a write has made. It fails unless the answer describes one with that name.
+// readCreatedObject parses the object metadata in the response to a write. It returns an error unless the
+// response describes an object with the given name.
 func (g *googleStorage) readCreatedObject(response *http.Response, name string) (created googleObject, err error) {
 	if json.Unmarshal(readShortBody(response), &created) != nil || created.Name != g.prefix+name {
 		return created, newUnexpectedResponseError(providerGoogle, response.StatusCode)
@@ -112,7 +117,8 @@ func (g *googleStorage) readCreatedObject(response *http.Response, name string) 
 	return created, nil
 }
 
-// parseErrorResponse gives an answer its meaning.
+// parseErrorResponse maps an error response from Google Cloud Storage to this package's errors, such as
+// [ErrMissing], with secrets redacted.
 func (g *googleStorage) parseErrorResponse(r *googleRequest, response *http.Response, token string) error {
 	var errorBody struct {
 		Error struct {
@@ -127,7 +133,8 @@ func (g *googleStorage) parseErrorResponse(r *googleRequest, response *http.Resp
 	if len(errorBody.Error.Errors) > 0 {
 		reason = errorBody.Error.Errors[0].Reason
 	}
-	// Downloads and parts of uploads fail in plain text. Only this header tells them from the answers of a proxy.
+	// Google reports errors of downloads and upload parts in plain text instead of JSON. Only the
+	// X-Guploader-Uploadid header distinguishes them from a proxy's error responses.
 	inText := !inJSON && response.Header.Get("X-Guploader-Uploadid") != ""
 	if inText {
 		message = string(body)
@@ -137,7 +144,9 @@ func (g *googleStorage) parseErrorResponse(r *googleRequest, response *http.Resp
 	case status == 412 && reason == "orgPolicyConstraintFailed":
 		return fmt.Errorf("%w by a policy of the organization (%s)", ErrRefused, text)
 	case status == 412 && r.query.Has(ifGenerationMatch):
-		return maybeExistsError{text} // a policy, or an identity that needs uniform access, gets the same reason
+		// A 412 does not prove that the object exists. Google sends the same reason if a policy forbids the
+		// write, or if the caller's identity requires uniform bucket-level access.
+		return maybeExistsError{text}
 	case (status == 404 || status == 410) && r.query.Has(uploadIDParam):
 		return fmt.Errorf("%w (%s)", errUploadGone, text)
 	case !inJSON && !inText:
@@ -160,16 +169,18 @@ func (g *googleStorage) parseErrorResponse(r *googleRequest, response *http.Resp
 	case status == 403 && !strings.HasSuffix(reason, "LimitExceeded"):
 		return fmt.Errorf("%w (%s)", ErrDenied, text)
 	}
-	// This includes 429. A name takes one write a second, so the loser of a race may get that instead of 412, but so may
-	// a write to a name that is free.
+	// All other statuses, including 429, become generic errors that the caller retries. Google allows one write
+	// per second to an object name, so the loser of a race may get 429 instead of 412. A write to an unused
+	// name may get 429 too, so that status does not prove that the object exists.
 	return errors.New(text)
 }
 
-// googleLockText matches the reason and the message for an object that is retained or on hold. The reason may also be
-// "forbidden", as for a missing permission.
+// googleLockText matches Google's error reason or message for an object under a retention policy or a hold. The
+// message is needed because the reason may just be "forbidden", as for a missing permission.
 var googleLockText = regexp.MustCompile(`(?i)^(retentionPolicyNotMet|objectUnderActiveHold) |is subject to .*retention|is under active .*hold`)
 
-// ifGenerationMatch is the parameter that with the value 0 lets a write succeed only if there is no such object.
+// ifGenerationMatch is the query parameter for conditional writes. With the value 0, a write succeeds only if
+// the object does not exist.
 const ifGenerationMatch = "ifGenerationMatch"
 
 // Create implements [Bucket].
@@ -194,7 +205,8 @@ func (g *googleStorage) Create(ctx context.Context, name string, content []byte)
 	return err
 }
 
-// download uses the path for which Google documents no redirect. The client follows none.
+// download requests an object's content. It uses the /download path, for which Google documents no redirect,
+// because the HTTP client does not follow redirects.
 func (g *googleStorage) download(ctx context.Context, name string, header http.Header) (*http.Response, error) {
 	response, err := g.do(ctx, &googleRequest{method: http.MethodGet, path: "/download" + g.objectPath(name), query: url.Values{"alt": {"media"}}, header: header})
 	if err != nil {
@@ -216,9 +228,10 @@ func (g *googleStorage) Get(ctx context.Context, name string) (io.ReadCloser, in
 	return response.Body, response.ContentLength, nil
 }
 
-// GetRange is like [S3.GetRange].
+// GetRange opens length bytes of an object, starting at offset. The reader may return more if the server
+// ignores the range.
 func (g *googleStorage) GetRange(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
-	response, err := g.download(ctx, name, http.Header{"Range": {byteRange(offset, length)}}) //nolint:bodyclose // the caller does
+	response, err := g.download(ctx, name, http.Header{"Range": {byteRange(offset, length)}}) //nolint:bodyclose // the caller closes the body
 	if err != nil {
 		return nil, err
 	}
@@ -266,11 +279,12 @@ func (g *googleStorage) Delete(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	readShortBody(response) // so that the connection can be used again
+	readShortBody(response) // drain the body, so that the connection can be reused
 	if response.Body.Close(); response.StatusCode == http.StatusNoContent {
 		return nil
 	}
-	// An emulator answers 200, but so may a proxy, and erased records would then stay.
+	// Google confirms a delete with 204. An emulator responds with 200, but so may a misrouted proxy that has
+	// deleted nothing. Check that the object is gone, or erased records could stay in the bucket.
 	found, err := g.List(ctx, name, "", 1)
 	if len(found) > 0 && found[0].Name == name {
 		return newUnexpectedResponseError(providerGoogle, response.StatusCode)

@@ -22,14 +22,16 @@ import (
 
 const googleScope = "https://www.googleapis.com/auth/devstorage.read_write"
 
-// googleTokenCache has the current access token. It keeps it in a [keyring], which renews it in the background and long before
-// its end. Package oauth2 would do that during a request, and fail that request although the old token is still valid.
+// A googleTokenCache holds the current OAuth access token in a [credentialCache], which renews it in the
+// background well before it expires. Package oauth2 would renew it during a request, and a failed renewal would
+// fail that request although the old token is still valid.
 type googleTokenCache struct {
-	keys  *credentialCache // the token is its AccessKeyID
+	keys  *credentialCache // stores the access token in the AccessKeyID field of its credentials
 	cache *credentials.Credentials
 }
 
-// loadGoogleCredentials finds the credentials, and returns nil if there are none. It asks nobody for a token yet.
+// loadGoogleCredentials returns a token cache for the machine's identity or for a service account key, or nil
+// if neither is configured. It does not request a token yet.
 func (o *Options) loadGoogleCredentials(transport progressTransport) (*googleTokenCache, error) {
 	switch file := cmp.Or(o.CredentialsFile, o.envValue("GOOGLE_APPLICATION_CREDENTIALS")); {
 	case o.Role && o.CredentialsFile != "":
@@ -45,10 +47,11 @@ func (o *Options) loadGoogleCredentials(transport progressTransport) (*googleTok
 			return key.TokenSource(context.WithValue(context.Background(), oauth2.HTTPClient, transport.client(roleTimeout)))
 		}), nil
 	}
-	return nil, nil //nolint:nilnil // the caller decides whether that is an error
+	return nil, nil //nolint:nilnil // the caller decides whether missing credentials are an error
 }
 
-// newGoogleTokenCache makes a new source for each token, because a source returns the one that it has until that expires.
+// newGoogleTokenCache returns a cache that calls source for every renewal. A reused oauth2.TokenSource would
+// keep returning its old token until that expires.
 func newGoogleTokenCache(source func() oauth2.TokenSource) *googleTokenCache {
 	keys := &credentialCache{fetch: func() (credentials.Value, error) {
 		token, err := source().Token()
@@ -69,7 +72,8 @@ func newGoogleTokenCache(source func() oauth2.TokenSource) *googleTokenCache {
 	return &googleTokenCache{keys: keys, cache: credentials.New(keys)}
 }
 
-// currentToken returns "" for nil.
+// currentToken returns the access token for a request. If t is nil, there are no credentials, and it returns
+// "".
 func (t *googleTokenCache) currentToken() (string, error) {
 	if t == nil {
 		return "", nil
@@ -78,10 +82,12 @@ func (t *googleTokenCache) currentToken() (string, error) {
 	return keys.AccessKeyID, err
 }
 
-// readServiceAccountKey refuses Google's other kinds of credentials, some of which run programs or ask a metadata service.
-// Its errors quote nothing from the file.
+// readServiceAccountKey reads the JSON key file of a service account. It rejects Google's other credential
+// types, because some of them run programs or contact a metadata service. Its errors quote no secret from the
+// file.
 func readServiceAccountKey(file string) (*jwt.Config, error) {
-	// Other programs take the key itself, as it is or in Base64. The error of opening such a file would show it.
+	// Detect a key, plain or in Base64, that was given in place of a file name, as other programs allow. Trying
+	// to open it would print the secret key in the error.
 	if strings.Contains(file, "private_key") || len(file) > 1000 {
 		return nil, errors.New("GOOGLE_APPLICATION_CREDENTIALS and --bucket-credentials-file take the name of a file, not the key itself")
 	}
@@ -103,7 +109,8 @@ func readServiceAccountKey(file string) (*jwt.Config, error) {
 	return config, nil
 }
 
-// isPrivateKey lets a damaged key fail at the start, instead of as a bucket that cannot be reached.
+// isPrivateKey reports whether text is a PEM-encoded private key. The check makes a corrupt key fail clearly at
+// startup, instead of looking like an unreachable bucket later.
 func isPrivateKey(text []byte) bool {
 	block, _ := pem.Decode(text)
 	if block == nil {

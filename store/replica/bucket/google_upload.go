@@ -7,21 +7,24 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"net/http" //nolint:depguard // this is the client's side of the object store's API
+	"net/http" //nolint:depguard // this package is an HTTP client of the object store
 	"net/url"
 	"strconv"
 	"strings"
 )
 
 const (
-	// statusResumeIncomplete is the status with which Google accepts a part of an upload and asks for more.
+	// statusResumeIncomplete is the HTTP status with which Google accepts a part of a resumable upload and asks
+	// for more.
 	statusResumeIncomplete = 308
-	// uploadIDParam is the parameter that names an upload. It also authorizes writes to that upload, so it is a secret.
+	// uploadIDParam is the query parameter that identifies a resumable upload. Its value also authorizes writes
+	// to that upload, so it is a secret.
 	uploadIDParam     = "upload_id"
 	binaryContentType = "application/octet-stream"
 )
 
-// googleUpload is a resumable upload. Google takes its parts in order, and makes the object when it has the last byte.
+// A googleUpload is the state of one resumable upload. The parts must be sent in order, and Google creates the
+// object when it receives the last byte.
 type googleUpload struct {
 	bucket  *googleStorage
 	object  Entry
@@ -67,15 +70,17 @@ func (u *googleUpload) start(ctx context.Context) error {
 		return err
 	}
 	defer response.Body.Close()
-	// Only its path and query are used, so that the token and the records go to no other host than the endpoint.
+	// Only the path and query of the returned session URL are used, so that the access token and the data are
+	// never sent to a host other than the configured endpoint.
 	if u.session, err = response.Location(); err != nil || !u.session.Query().Has(uploadIDParam) {
 		return errors.New("the endpoint has not started an upload as Google Cloud Storage does")
 	}
 	return nil
 }
 
-// sendPart goes on until Google has confirmed the whole part, which begins at an offset. Google may keep less than it was sent,
-// and ignores bytes that it has already. checksum is that of the object up to the end of the part.
+// sendPart uploads the part that starts at offset, and resends its remainder until Google has confirmed all of
+// it. Google may store fewer bytes than were sent, and ignores bytes that it already has. checksum is the
+// CRC32C of the object up to the end of this part.
 func (u *googleUpload) sendPart(ctx context.Context, offset int64, part, checksum []byte) error {
 	end := offset + int64(len(part))
 	last := end == u.object.Size
@@ -84,12 +89,13 @@ func (u *googleUpload) sendPart(ctx context.Context, offset int64, part, checksu
 			method: http.MethodPut, path: u.session.EscapedPath(), query: u.session.Query(), body: part[u.stored-offset:],
 			header: http.Header{"Content-Type": {binaryContentType}, "Content-Range": {contentRange(u.stored, end, u.object.Size)}},
 		}
-		if last { // Google makes no object unless this fits
+		if last { // the last part carries the checksum, and Google creates the object only if it matches
 			r.header.Set("X-Goog-Hash", "crc32c="+base64.StdEncoding.EncodeToString(checksum))
 		}
 		response, err := u.bucket.do(ctx, r)
 		if err != nil {
-			// If an earlier attempt has succeeded and its answer was lost, the upload may be unknown by now.
+			// If an earlier attempt completed the upload but its response was lost, Google may no longer know
+			// the session. The upload has then succeeded if the object exists.
 			if u.done = last && objectExists(ctx, u.bucket, u.object); u.done {
 				return nil
 			}
@@ -114,7 +120,8 @@ func contentRange(from, to, size int64) string {
 	return fmt.Sprintf("bytes %d-%d/%d", from, to-1, size)
 }
 
-// recordConfirmedBytes notes how far Google has come with the bytes before end.
+// recordConfirmedBytes updates u.stored from the Range header of a 308 response. It returns an error if Google
+// confirms no new bytes, or bytes beyond end, which were never sent.
 func (u *googleUpload) recordConfirmedBytes(response *http.Response, end int64) error {
 	readShortBody(response)
 	lastByte, err := strconv.ParseInt(strings.TrimPrefix(response.Header.Get("Range"), "bytes=0-"), 10, 64)
@@ -125,8 +132,9 @@ func (u *googleUpload) recordConfirmedBytes(response *http.Response, end int64) 
 	return nil
 }
 
-// checkFinalResponse checks the object that the upload has made. One of another size is deleted, because a server would take it for the
-// newest base. An emulator makes such an object when a part is repeated.
+// checkFinalResponse verifies the object that a finished upload has created. An object of the wrong size is
+// deleted, because servers would otherwise use it as the newest base backup. An emulator creates such an object
+// when a part is retried.
 func (u *googleUpload) checkFinalResponse(ctx context.Context, response *http.Response, last bool) error {
 	created, err := u.bucket.readCreatedObject(response, u.object.Name)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// Memory is a bucket in memory, for tests. Make one with [NewMemory].
+// Memory is an in-memory [Bucket] for tests. Create one with [NewMemory].
 type Memory struct {
 	objects *objectMap
 	via     Network
@@ -22,14 +22,15 @@ type objectMap struct {
 	btree.Map[string, []byte]
 }
 
-// Request describes a call of a [Memory].
+// Request describes one method call on a [Memory] bucket, so that a [Network] can decide which fault to inject.
 type Request struct {
-	Method string // of [Bucket]
-	Name   string // of the object, or the prefix of a list
+	Method string // name of the [Bucket] method, such as "Create"
+	Name   string // the object's name, or the prefix for List and AbortUploads
 }
 
-// Network stands between a caller and a [Memory]. It carries a request out by calling do: late, twice, or not at all.
-// What it returns is the caller's error. Only for Create and Delete may it call do after it has returned.
+// Network is a hook that simulates network faults between a caller and a [Memory] bucket. It executes the
+// request by calling do, which it may delay, repeat or skip. The error that it returns goes to the caller. Only
+// for Create and Delete may it call do after it has returned.
 type Network func(ctx context.Context, r Request, do func() error) error
 
 // NewMemory returns an empty bucket.
@@ -37,7 +38,7 @@ func NewMemory() *Memory {
 	return &Memory{objects: &objectMap{}, via: func(_ context.Context, _ Request, do func() error) error { return do() }}
 }
 
-// Via returns the same bucket behind a network.
+// Via returns a view of the same objects whose calls all pass through the fault injection hook n.
 func (m *Memory) Via(n Network) *Memory { return &Memory{objects: m.objects, via: n} }
 
 func (m *Memory) callViaNetwork(ctx context.Context, method, name string, do func() error) error {
@@ -115,7 +116,7 @@ func (m *Memory) Delete(ctx context.Context, name string) error {
 	})
 }
 
-// AbortUploads implements [Bucket]. An upload to memory leaves no parts.
+// AbortUploads implements [Bucket]. It has nothing to remove, because in-memory uploads have no parts.
 func (m *Memory) AbortUploads(ctx context.Context, prefix string, _ time.Time) error {
 	return m.callViaNetwork(ctx, "AbortUploads", prefix, func() error { return nil })
 }

@@ -14,30 +14,40 @@ import (
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
-// Options say how to reach a bucket.
+// Options configures the endpoint and the credentials of a bucket.
 type Options struct {
-	// Endpoint is an http or https URL, which only at Azure may have a path. "": the provider's own, but for S3 first
-	// AWS_ENDPOINT_URL_S3 and AWS_ENDPOINT_URL.
+	// Endpoint is the http or https URL of the object store. It may include a path only for Azure. If it is
+	// empty, the provider's public endpoint is used, except that S3 first tries AWS_ENDPOINT_URL_S3 and
+	// AWS_ENDPOINT_URL.
 	Endpoint string
-	// InHost puts the bucket's name into the host instead of the path, as always for Amazon. It is only for S3.
+	// InHost selects virtual-hosted-style S3 URLs, which have the bucket's name in the host instead of the
+	// path. That is already the default if no endpoint is set. InHost applies only to S3.
 	InHost bool
-	// Region is the region to sign for, only for S3. "": that in the name of an endpoint at Amazon, else AWS_REGION, else
-	// AWS_DEFAULT_REGION, else us-east-1.
+	// Region is the region for signing S3 requests. If it is empty, the region is taken from the host name of
+	// an Amazon endpoint, then from AWS_REGION, then from AWS_DEFAULT_REGION, and defaults to us-east-1. It
+	// applies only to S3.
 	Region string
-	// CredentialsFile has AWS's format for S3, and AWS_PROFILE chooses from it. It is read again while the bucket is in use.
-	// "": AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN.
+	// CredentialsFile is the path of a file with credentials.
 	//
-	// For Google, it is the JSON key of a service account, and is read once. "": GOOGLE_APPLICATION_CREDENTIALS.
+	// For S3, it is an AWS credentials file, in which AWS_PROFILE selects the profile. The file is reread while
+	// the bucket is in use. If the path is empty, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and
+	// AWS_SESSION_TOKEN are used.
 	//
-	// Azure has none. It takes AZURE_STORAGE_ACCOUNT, and AZURE_STORAGE_SAS_TOKEN or else AZURE_STORAGE_KEY.
+	// For Google, it is the JSON key of a service account, and is read once. The default is
+	// GOOGLE_APPLICATION_CREDENTIALS.
+	//
+	// For Azure, it must be empty. Azure uses AZURE_STORAGE_ACCOUNT with AZURE_STORAGE_SAS_TOKEN or else
+	// AZURE_STORAGE_KEY.
 	CredentialsFile string
-	// Role uses the role or the identity of the instance or the pod. Nothing else asks a metadata service.
+	// Role authenticates with the IAM role or managed identity of the instance or pod. A metadata service is
+	// contacted only if Role is set.
 	Role bool
-	// Getenv reads the variables. Nil: os.Getenv.
+	// Getenv looks up environment variables. If it is nil, [os.Getenv] is used.
 	Getenv func(string) string
 }
 
-// envValue returns a variable without the white space and quotes that a .env file may have left around it.
+// envValue returns an environment variable without the white space and quotes that a .env file may have left
+// around it.
 func (o *Options) envValue(name string) string {
 	if o.Getenv == nil {
 		return textfile.Unquote(os.Getenv(name))
@@ -45,7 +55,7 @@ func (o *Options) envValue(name string) string {
 	return textfile.Unquote(o.Getenv(name))
 }
 
-// rejectS3OnlyOptions fails if an option is set that only S3 has.
+// rejectS3OnlyOptions returns an error if an option that applies only to S3 is set for another provider.
 func (o *Options) rejectS3OnlyOptions(scheme string) error {
 	switch {
 	case o.Region != "":
@@ -68,22 +78,23 @@ func Open(address string, o Options) (Bucket, error) {
 	case "s3":
 		s, err := OpenS3(address, o)
 		if err != nil {
-			return nil, err // not a nil *S3
+			return nil, err // returning s would yield a non-nil Bucket that holds a nil *S3
 		}
 		return s, nil
 	}
 	return nil, fmt.Errorf("%q is not the URL of a bucket; write s3://bucket/prefix, gs://bucket/prefix or az://container/prefix", redactURL(address))
 }
 
-// urlSecretPattern matches the parts of a URL where other programs take a password or a SAS.
+// urlSecretPattern matches the parts of a URL that may contain a password or an Azure SAS: the user
+// information, and everything from a ? or ; on.
 var urlSecretPattern = regexp.MustCompile(`[^/]*:[^/].*@|[?;].*`)
 
 func redactURL(address string) string { return urlSecretPattern.ReplaceAllString(address, "…") }
 
-// bucketLocation is a prefix in a bucket.
+// A bucketLocation is a parsed bucket URL of the form scheme://bucket/prefix.
 type bucketLocation struct {
 	scheme, bucket string
-	prefix         string // empty, or with a slash at its end
+	prefix         string // prepended to every object name; either empty or ending in a slash
 }
 
 // String implements [Bucket].
@@ -101,7 +112,8 @@ func parseLocation(scheme, address string) (bucketLocation, error) {
 	if !ok {
 		return bucketLocation{}, fmt.Errorf("%q is not the URL of a bucket; write %s://bucket/prefix", redactURL(address), scheme)
 	}
-	// The URL is shown in logs and on the status page, so it must not carry a SAS. At S3, a store may exist under such a prefix.
+	// Reject a query string, because it may be a secret Azure SAS, and the URL appears in logs and on the
+	// status page. S3 is exempt, because an existing store may have a ? in its prefix.
 	if scheme != "s3" && strings.Contains(rest, "?") {
 		return bucketLocation{}, errors.New("the URL of a bucket takes no options after a ?; a SAS goes into AZURE_STORAGE_SAS_TOKEN")
 	}
@@ -123,8 +135,9 @@ func parseLocation(scheme, address string) (bucketLocation, error) {
 	return bucketLocation{scheme, name, prefix + "/"}, nil
 }
 
-// parseEndpoint accepts an http or https URL without a user and a query, and removes the slashes at its end. If it does not,
-// keep the text out of the error, because it may have a password or a SAS.
+// parseEndpoint parses an http or https URL that has no user information and no query, and strips trailing
+// slashes. If it returns false, the caller must not quote text in its error, because text may contain a
+// password or a SAS.
 func parseEndpoint(text string) (*url.URL, bool) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" {

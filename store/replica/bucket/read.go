@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// byteRange returns a value for the header Range.
+// byteRange formats the HTTP Range header for length bytes starting at offset.
 func byteRange(offset, length int64) string {
 	return fmt.Sprintf("bytes=%d-%d", offset, offset+length-1)
 }
 
-// skipToOffsetIfRangeIgnored returns the answer to a request for a range from its offset on. A server may ignore the range, and send the
-// whole object.
+// skipToOffsetIfRangeIgnored returns the response body of a range request, positioned at offset. If the server
+// ignored the range and sent the whole object (isRange is false), the first offset bytes are discarded.
 func skipToOffsetIfRangeIgnored(content io.ReadCloser, offset int64, isRange bool) (io.ReadCloser, error) {
 	if !isRange {
 		if _, err := io.CopyN(io.Discard, content, offset); err != nil {
@@ -23,19 +23,22 @@ func skipToOffsetIfRangeIgnored(content io.ReadCloser, offset int64, isRange boo
 	return content, nil
 }
 
-// maxEntries is the largest page of a list.
+// maxEntries is the largest number of objects requested in one page of a listing.
 const maxEntries = 1000
 
-// listPageQuery asks Google or Azure for a page of a list. Its names, and those in the page, include the location's prefix.
+// A listPageQuery requests one page of an object listing from Google or Azure. The names in the query and in
+// the returned page are full names, which include the prefix from the bucket's URL.
 type listPageQuery struct {
 	prefix     string
-	from       string // the first name, inclusive; may be empty
-	token      string // from the page before; empty for the first one
+	from       string // object name at which the listing starts, inclusive; empty to start at the beginning
+	token      string // continuation token from the previous page; empty for the first page
 	maxResults int
 }
 
-// listPages is [Bucket.List] for Google and Azure. Their lists begin with the name after, not behind it, and an emulator
-// may ignore that name altogether. A page may be short or empty although more follow: only an empty token ends a list.
+// listPages implements [Bucket.List] for Google and Azure, and calls get for each page. It filters out the
+// names up to and including after, because both providers treat the start name as inclusive, and an emulator
+// may ignore it. Only an empty continuation token ends the listing, because a short or empty page may be
+// followed by more.
 func (l bucketLocation) listPages(prefix, after string, limit int, get func(listPageQuery) (page []Entry, next string, err error)) (found []Entry, err error) {
 	q := listPageQuery{prefix: l.prefix + prefix, maxResults: min(limit, maxEntries-1) + 1}
 	if after != "" {

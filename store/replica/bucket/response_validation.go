@@ -5,31 +5,35 @@ import (
 	"encoding/xml"
 	"fmt"
 	"io"
-	"net/http" //nolint:depguard // this is the client's side of the object store's API
+	"net/http" //nolint:depguard // this package is an HTTP client of the object store
 	"slices"
 	"strings"
 )
 
-// A status of 200 proves nothing. A proxy that has lost its route may send one for every request, and S3 can put an error
-// under one. Records would then be acknowledged that no bucket has. So a success counts only with what the provider
-// documents for it, and any other answer is treated like one that never came.
+// Status 200 alone does not prove that a request succeeded. A misrouted proxy may return it for every request,
+// and S3 can send an error in the body of a 200 response. Trusting the status would acknowledge records that
+// are in no bucket. A success therefore counts only if it has the headers or body that the provider documents.
+// Any other response is treated as lost.
 
-// The providers, for messages.
+// These are the providers' names as they appear in error messages.
 const (
 	providerS3     = "S3"
 	providerGoogle = "Google Cloud Storage"
 	providerAzure  = "Azure Blob Storage"
 )
 
-// newUnexpectedResponseError is the error for an answer that the provider would not give. The request may have taken effect.
+// newUnexpectedResponseError returns the error for a response that the provider would never send, such as a
+// proxy's error page. The request may still have taken effect.
 func newUnexpectedResponseError(provider string, status int) error {
 	return fmt.Errorf("the endpoint answered with status %d, and not as %s does", status, provider)
 }
 
-// isWebPage recognises a page of a web server, which can have an ETag just as an object has.
+// isWebPage reports whether a response is HTML. An ETag alone does not identify a stored object, because a web
+// server's page can have one too.
 func isWebPage(contentType string) bool { return strings.HasPrefix(contentType, "text/html") }
 
-// s3ValidatingTransport fails each request whose success lacks S3's proof. It is a transport because the client hides the answers.
+// s3ValidatingTransport turns a 2xx response into an error if it lacks the headers or body that S3 would send.
+// The check is in the transport because the MinIO client does not expose raw responses.
 type s3ValidatingTransport struct{ next http.RoundTripper }
 
 // RoundTrip implements [http.RoundTripper].
@@ -39,7 +43,9 @@ func (t s3ValidatingTransport) RoundTrip(request *http.Request) (*http.Response,
 		return response, err
 	}
 	response.Body.Close()
-	if err := request.Context().Err(); err != nil { // the proof may have been on its way
+	// If the request was canceled, the body of a valid response may have been cut short, so report the
+	// cancellation instead of blaming the endpoint.
+	if err := request.Context().Err(); err != nil {
 		return nil, err
 	}
 	return nil, newUnexpectedResponseError(providerS3, response.StatusCode)
@@ -49,7 +55,9 @@ func isGenuineS3Response(request *http.Request, response *http.Response) bool {
 	query, tag := request.URL.Query(), response.Header.Get("Etag")
 	switch {
 	case request.Method == http.MethodPut:
-		// With SSE-KMS the ETag is no MD5, so it cannot be compared. Web frameworks add weak ones to every answer.
+		// S3 confirms a PUT with a strong ETag and an empty body. The ETag's value cannot be checked, because
+		// with SSE-KMS it is not the content's MD5. Weak ETags do not count, because web frameworks add them to
+		// every response.
 		return tag != "" && !strings.HasPrefix(tag, "W/") && hasEmptyBody(response)
 	case request.Method == http.MethodDelete:
 		return response.StatusCode == http.StatusNoContent || response.Header.Get("X-Amz-Request-Id") != "" && hasEmptyBody(response)
@@ -58,18 +66,20 @@ func isGenuineS3Response(request *http.Request, response *http.Response) bool {
 	case query.Has("uploads"):
 		return hasXMLRoot(response, "InitiateMultipartUploadResult", "ListMultipartUploadsResult")
 	case query.Has("uploadId"), query.Has("object-lock"):
-		return true // the client itself demands these documents
+		return true // the MinIO client validates these XML responses itself
 	}
 	return tag != "" && !isWebPage(response.Header.Get("Content-Type"))
 }
 
-// hasEmptyBody reads the body of an answer, and reports whether it has ended with nothing but white space.
+// hasEmptyBody consumes the response body, and reports whether it was read without error and contains only
+// white space.
 func hasEmptyBody(response *http.Response) bool {
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxShortBodyBytes))
 	return err == nil && len(bytes.TrimSpace(body)) == 0
 }
 
-// hasXMLRoot reports whether an answer is XML with one of some root elements. The whole body can still be read afterwards.
+// hasXMLRoot reports whether the response body is XML whose root element has one of the given names. The whole
+// body can still be read afterwards.
 func hasXMLRoot(response *http.Response, names ...string) bool {
 	var start bytes.Buffer
 	decoder := xml.NewDecoder(io.TeeReader(io.LimitReader(response.Body, maxShortBodyBytes), &start))
@@ -85,10 +95,12 @@ func hasXMLRoot(response *http.Response, names ...string) bool {
 	}
 }
 
-// maxShortBodyBytes is how much is read of an answer that is neither an object nor a list.
+// maxShortBodyBytes limits how much is read of a response body that should be small, such as an error or the
+// confirmation of a write.
 const maxShortBodyBytes = 64 << 10
 
-// readShortBody returns as much of a short answer as arrives.
+// readShortBody reads up to maxShortBodyBytes of a response body. After a read error, it returns the bytes
+// received so far.
 func readShortBody(response *http.Response) []byte {
 	body, _ := io.ReadAll(io.LimitReader(response.Body, maxShortBodyBytes))
 	return body

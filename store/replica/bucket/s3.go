@@ -15,7 +15,7 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// S3 is a bucket behind the API of Amazon S3. Make one with [OpenS3].
+// S3 implements [Bucket] for Amazon S3 and compatible object stores. Create one with [OpenS3].
 type S3 struct {
 	bucketLocation
 	core   *minio.Core
@@ -23,7 +23,7 @@ type S3 struct {
 	region string
 }
 
-// maxParts is how many parts an upload may have.
+// maxParts is S3's limit on the number of parts in a multipart upload.
 const maxParts = 10_000
 
 // String implements [Bucket].
@@ -31,7 +31,7 @@ func (s *S3) String() string { return s.bucketLocation.String() }
 
 // Create implements [Bucket].
 func (s *S3) Create(ctx context.Context, name string, content []byte) error {
-	o := minio.PutObjectOptions{DisableContentSha256: true} // in chunks; the whole is signed instead
+	o := minio.PutObjectOptions{DisableContentSha256: true} // disables chunked signing; the SHA-256 of the whole body is signed instead
 	o.SetMatchETagExcept("*")
 	_, err := s.core.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(content), int64(len(content)), contentMD5(content), sha256Hex(content), o)
 	if err = s.translateError(err); errors.Is(err, errNotImplemented) {
@@ -40,13 +40,14 @@ func (s *S3) Create(ctx context.Context, name string, content []byte) error {
 	return translateCreateError(err)
 }
 
-// sha256Hex lets the object store refuse what was damaged on the way.
+// sha256Hex returns the hex SHA-256 of a request body, which lets the object store reject data that was
+// corrupted in transit.
 func sha256Hex(content []byte) string {
 	sum := sha256.Sum256(content)
 	return hex.EncodeToString(sum[:])
 }
 
-// contentMD5 is the header Content-MD5, without which a bucket with Object Lock refuses an upload.
+// contentMD5 returns the value of the Content-MD5 header, which a bucket with Object Lock requires on uploads.
 func contentMD5(content []byte) string { return base64.StdEncoding.EncodeToString(md5Sum(content)) }
 
 // Upload implements [Bucket]. It retries each request a few times, and begins a new upload if S3 drops one.
@@ -69,7 +70,8 @@ func (s *S3) uploadOnce(ctx context.Context, name string, content io.Reader, siz
 	if err == nil {
 		err = s.retryUploadRequest(ctx, completeStallTimeout, func(ctx context.Context) error {
 			err := s.completeMultipartUpload(ctx, key, id, parts)
-			// If an earlier attempt has succeeded and its answer was lost, the store may not know the upload any more.
+			// If an earlier attempt completed the upload but its response was lost, S3 may no longer know the
+			// upload ID. The upload has then succeeded if the object exists.
 			if completed = err == nil; completed || objectExists(ctx, s, Entry{name, size}) {
 				return nil
 			}
@@ -79,12 +81,14 @@ func (s *S3) uploadOnce(ctx context.Context, name string, content io.Reader, siz
 	if !completed {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
-		s.core.AbortMultipartUpload(ctx, s.bucket, key, id) //nolint:errcheck // AbortUploads gets what is left
+		s.core.AbortMultipartUpload(ctx, s.bucket, key, id) //nolint:errcheck // AbortUploads removes leftover parts later
 	}
 	return err
 }
 
-// completeMultipartUpload ends an upload. It first tries with a condition, only because a bucket's policy may demand one of every write.
+// completeMultipartUpload assembles the uploaded parts into the object. It first sends If-None-Match, only
+// because a bucket policy may require that header on every write. If the object exists or the condition is
+// unsupported, it tries again without the header.
 func (s *S3) completeMultipartUpload(ctx context.Context, key, id string, parts []minio.CompletePart) error {
 	var conditional minio.PutObjectOptions
 	conditional.SetMatchETagExcept("*")
@@ -111,7 +115,8 @@ func (s *S3) uploadParts(ctx context.Context, name, id string, content io.Reader
 func (s *S3) retryUploadRequest(ctx context.Context, limit time.Duration, request func(context.Context) error) error {
 	return retryUploadRequest(ctx, limit, func(ctx context.Context) error {
 		err := request(ctx)
-		// After a conflict, Amazon refuses every further attempt to complete the same upload.
+		// After ConditionalRequestConflict, Amazon rejects every further attempt to complete the same multipart
+		// upload, so the upload must start over.
 		if code := minio.ToErrorResponse(err).Code; code == minio.NoSuchUpload || code == "ConditionalRequestConflict" {
 			return fmt.Errorf("%w (%w)", errUploadGone, s.translateError(err))
 		}
@@ -125,7 +130,8 @@ func (s *S3) Get(ctx context.Context, name string) (io.ReadCloser, int64, error)
 	return content, info.Size, s.translateError(err)
 }
 
-// GetRange is like Get, for length bytes from an offset on. The content may go on after them.
+// GetRange opens length bytes of an object, starting at offset. The reader may return more if the server
+// ignores the range.
 func (s *S3) GetRange(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
 	var o minio.GetObjectOptions
 	o.Set("Range", byteRange(offset, length))
@@ -150,7 +156,7 @@ func (s *S3) List(ctx context.Context, prefix, after string, limit int) (found [
 			break
 		}
 	}
-	return found, ctx.Err() // the client ends a list without a word when ctx does
+	return found, ctx.Err() // the MinIO client silently truncates the listing when ctx ends
 }
 
 // Delete implements [Bucket].
@@ -162,16 +168,17 @@ func (s *S3) Delete(ctx context.Context, name string) error {
 	return err
 }
 
-// CheckUnlocked fails with [ErrLocked] if Object Lock retains each new object. Delete does not reveal that, because it
-// succeeds, and only hides the object. The check needs the permission s3:GetBucketObjectLockConfiguration.
+// CheckUnlocked returns [ErrLocked] if the bucket has an Object Lock rule that retains every new object. Delete
+// cannot detect such a rule, because it succeeds by only adding a delete marker. The check needs the permission
+// s3:GetBucketObjectLockConfiguration.
 func (s *S3) CheckUnlocked(ctx context.Context) error {
 	_, mode, length, unit, err := s.core.GetObjectLockConfig(ctx, s.bucket)
 	switch status := minio.ToErrorResponse(err).StatusCode; {
-	case status == 404 || status == 501: // the bucket, or the whole object store, has no Object Lock
+	case status == 404 || status == 501: // Object Lock is not configured (404) or not supported (501)
 		return nil
 	case err != nil:
 		return s.translateError(err)
-	case mode == nil: // there is no rule
+	case mode == nil: // Object Lock has no default retention rule
 		return nil
 	case length == nil:
 		return newRetentionLockError("Object Lock has a rule for each new object, such as a default event hold")
@@ -179,14 +186,14 @@ func (s *S3) CheckUnlocked(ctx context.Context) error {
 	return newRetentionLockError(sanitizeMessage(fmt.Sprintf("Object Lock retains each object; its mode is %s, and its period in %s is %d", *mode, strings.ToLower(string(*unit)), *length)))
 }
 
-// AbortUploads implements [Bucket]. It looks at the first thousand.
+// AbortUploads implements [Bucket]. One call examines at most 1,000 unfinished uploads.
 func (s *S3) AbortUploads(ctx context.Context, prefix string, before time.Time) error {
 	list, err := s.core.ListMultipartUploads(ctx, s.bucket, s.prefix+prefix, "", "", "", 1000)
 	for i := 0; i < len(list.Uploads) && err == nil; i++ {
 		if u := &list.Uploads[i]; u.Initiated.Before(before) {
 			err = s.core.AbortMultipartUpload(ctx, s.bucket, u.Key, u.UploadID)
 		}
-		if minio.ToErrorResponse(err).Code == minio.NoSuchUpload { // somebody else was faster
+		if minio.ToErrorResponse(err).Code == minio.NoSuchUpload { // the upload was completed or aborted since it was listed
 			err = nil
 		}
 	}

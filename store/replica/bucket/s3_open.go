@@ -17,7 +17,7 @@ import (
 // S3Options are the [Options] of [OpenS3].
 type S3Options = Options
 
-// amazonHost is Amazon's endpoint for all regions.
+// amazonHost is the global endpoint of Amazon S3.
 const amazonHost = "s3.amazonaws.com"
 
 // OpenS3 returns the bucket with a URL such as s3://bucket/prefix. It sends no request, so it only fails if the URL or
@@ -47,13 +47,17 @@ func OpenS3(address string, o S3Options) (*S3, error) {
 	options := &minio.Options{
 		Creds: credentials.New(s.keys), Region: s.region, Secure: endpoint.Scheme == "https", Transport: s3ValidatingTransport{transport},
 		BucketLookup: minio.BucketLookupPath,
-		MaxRetries:   1, // attempts; the caller has to know about each
+		// MaxRetries counts attempts, so 1 disables the MinIO client's retries. The caller retries instead, and
+		// must know about every attempt.
+		MaxRetries: 1,
 	}
 	switch {
 	case o.InHost:
 		options.BucketLookup = minio.BucketLookupDNS
 	case given == "":
-		options.BucketLookup = minio.BucketLookupAuto // the host, unless the name has dots, which no certificate covers
+		// On Amazon's default endpoint, use virtual-hosted-style URLs unless the bucket's name contains dots,
+		// which Amazon's TLS certificate does not cover.
+		options.BucketLookup = minio.BucketLookupAuto
 	}
 	if err := s.checkAmazonHost(endpoint.Host, given != "", *options); err != nil {
 		return nil, err
@@ -64,7 +68,7 @@ func OpenS3(address string, o S3Options) (*S3, error) {
 	return s, nil
 }
 
-// newClient returns a client for a host. given says that the user has chosen the host.
+// newClient returns a MinIO client for host. given is true if the user configured the endpoint explicitly.
 func (s *S3) newClient(host string, given bool, options *minio.Options) (*minio.Core, error) {
 	core, err := minio.NewCore(host, options)
 	if err != nil {
@@ -74,8 +78,9 @@ func (s *S3) newClient(host string, given bool, options *minio.Options) (*minio.
 	return core, nil
 }
 
-// checkAmazonHost fails if the client would send another region's records to us-east-1, as it does when its table lacks
-// the region. Only a signed URL reveals the client's choice. Signing with fixed keys sends no request.
+// checkAmazonHost returns an error if the MinIO client would send requests for another region to us-east-1, its
+// fallback for regions missing from its built-in table. The client reveals its chosen host only in a presigned
+// URL, so the check presigns one with dummy keys, which sends no request.
 func (s *S3) checkAmazonHost(host string, given bool, options minio.Options) error {
 	const fallback = ".us-east-1.amazonaws.com"
 	if s.region == "us-east-1" || strings.HasSuffix(host, fallback) {
@@ -95,13 +100,13 @@ func (s *S3) checkAmazonHost(host string, given bool, options minio.Options) err
 	return fmt.Errorf("oncelog does not know Amazon's host for the region %.64q; check --bucket-region, or give the region's address with --bucket-endpoint", s.region)
 }
 
-// ordinaryRegion matches Amazon's regions that are neither for a government nor sovereign. All but China's are at
-// amazonaws.com.
+// ordinaryRegion matches the names of AWS regions other than government and sovereign clouds. All of them use
+// the domain amazonaws.com, except those in China.
 var ordinaryRegion = regexp.MustCompile(`^[a-z]{2}-[a-z]+-\d+$`)
 
-// pinAmazonHost keeps the client from replacing a host at Amazon with one from its own table. That would be a dual-stack
-// name, which the private DNS of a VPC may not cover, or that of us-east-1 for a region which the table lacks. For other
-// object stores it does nothing.
+// pinAmazonHost stops the MinIO client from replacing an Amazon host name with one from its built-in region
+// table. The replacement would be a dual-stack name, which a VPC's private DNS may not cover, or the host of
+// us-east-1 for a region missing from the table. It has no effect on other object stores.
 func (s *S3) pinAmazonHost(core *minio.Core, host string, given bool) {
 	core.SetS3EnableDualstack(!given || strings.Contains(host, ".dualstack."))
 	switch {
@@ -113,8 +118,9 @@ func (s *S3) pinAmazonHost(core *minio.Core, host string, given bool) {
 	default:
 		host = "s3.dualstack." + s.region + ".amazonaws.com"
 	}
-	// This is the client's only way to set the host, and changes nothing else. It refuses names with dots, which are left to
-	// the table.
+	// SetS3TransferAccelerate is the MinIO client's only way to override an Amazon host, and has no other
+	// effect. The client rejects the override for bucket names with dots, so those keep using its built-in
+	// region table.
 	if !strings.Contains(s.bucket, ".") {
 		core.SetS3TransferAccelerate(host)
 	}

@@ -2,7 +2,7 @@ package bucket
 
 import (
 	"io"
-	"net/http" //nolint:depguard // this is the client's side of the object store's API
+	"net/http" //nolint:depguard // this package is an HTTP client of the object store
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -18,11 +18,12 @@ func newTransport(secure bool) (progressTransport, error) {
 	if err != nil {
 		return progressTransport{}, err
 	}
-	next.ResponseHeaderTimeout = completeStallTimeout // only for callers without a limit of their own
+	next.ResponseHeaderTimeout = completeStallTimeout // a fallback for callers that set no timeout of their own
 	return progressTransport{next}, nil
 }
 
-// client returns a client that gives up after some time, or never for 0, and follows no redirects.
+// client returns an HTTP client that uses this transport and follows no redirects. A timeout of 0 means no
+// timeout.
 func (t progressTransport) client(timeout time.Duration) *http.Client {
 	return &http.Client{
 		Transport: t, Timeout: timeout,
@@ -33,12 +34,14 @@ func (t progressTransport) client(timeout time.Duration) *http.Client {
 // RoundTrip implements [http.RoundTripper].
 func (t progressTransport) RoundTrip(request *http.Request) (*http.Response, error) {
 	ctx := request.Context()
-	if request.Body != nil && request.Body != http.NoBody { // a wrapped one would be sent without a length
-		request = request.WithContext(ctx) // a copy
+	if request.Body != nil && request.Body != http.NoBody { // a wrapped http.NoBody would be sent without a Content-Length
+		request = request.WithContext(ctx) // makes a copy, because a RoundTripper must not modify the caller's request
 		request.Body = progressBody{request.Body, func(n int) { stall.Sent(ctx, n) }}
 	}
 	response, err := t.next.RoundTrip(request)
-	if ctx.Err() == nil { // after a failure, too, no bytes are under way any more
+	// Reset the stall timers even if the request failed, because none of its bytes are waiting in network
+	// buffers any more.
+	if ctx.Err() == nil {
 		stall.Received(ctx)
 	}
 	if err == nil {
@@ -47,7 +50,7 @@ func (t progressTransport) RoundTrip(request *http.Request) (*http.Response, err
 	return response, err
 }
 
-// progressBody reports how many bytes each read has got.
+// progressBody wraps a request or response body, and calls report with the number of bytes of each read.
 type progressBody struct {
 	io.ReadCloser
 	report func(n int)

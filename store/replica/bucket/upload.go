@@ -3,7 +3,7 @@ package bucket
 import (
 	"cmp"
 	"context"
-	"crypto/md5" //nolint:gosec // the object stores prescribe it
+	"crypto/md5" //nolint:gosec // the object store APIs require MD5 checksums
 	"errors"
 	"io"
 	"time"
@@ -17,28 +17,32 @@ const (
 	minPartSize        = 8 << 20
 	maxConcurrentParts = 4
 	maxPartAttempts    = 5
-	// How long a request of an upload may make no progress. Each further attempt gets as much again. Completing an upload
-	// can take minutes.
+	// These timeouts limit how long a request of a multipart upload may go without progress. The n-th attempt
+	// gets n times as long. The request that completes an upload has a longer timeout, because it can take
+	// minutes.
 	partStallTimeout     = time.Minute
 	completeStallTimeout = 5 * time.Minute
 )
 
-// partRetryDelay is the pause after the first failure of a request. Only tests change it.
+// partRetryDelay is the backoff after the first failure of an upload request, and grows linearly with further
+// failures. Only tests change it.
 var partRetryDelay = time.Second
 
-// multipartLayout says how an object is cut into parts. An empty one has one empty part.
+// A multipartLayout describes how an object is split into parts for upload. An empty object has one empty part.
 type multipartLayout struct {
 	size, partSize int64
 	count          int
 }
 
-// splitIntoParts returns a cut with at most so many parts.
+// splitIntoParts chooses a part size of at least minPartSize that splits an object of size bytes into at most
+// maxCount parts.
 func splitIntoParts(size, maxCount int64) multipartLayout {
 	partSize := max(minPartSize, size/maxCount+1)
 	return multipartLayout{size, partSize, int(max(1, (size+partSize-1)/partSize))}
 }
 
-// sendParts reads the parts, and calls put for several of them at once. It fails if the content ends early.
+// sendParts reads content part by part, and calls put for up to maxConcurrentParts parts concurrently. It
+// returns an error if content is shorter than expected.
 func (l multipartLayout) sendParts(ctx context.Context, content io.Reader, put func(ctx context.Context, i int, part []byte) error) error {
 	sending, running := errgroup.WithContext(ctx)
 	sending.SetLimit(maxConcurrentParts)
@@ -52,13 +56,15 @@ func (l multipartLayout) sendParts(ctx context.Context, content io.Reader, put f
 	return cmp.Or(sending.Wait(), ctx.Err())
 }
 
-// errUploadGone means that the object store has dropped an upload with all its parts. No retry brings it back.
+// errUploadGone means that the object store has discarded a multipart upload with all its parts. Retrying the
+// request cannot help, so the whole upload must start over.
 var errUploadGone = errors.New("the upload is gone")
 
-// maxUploadAttempts is how often an upload is begun.
+// maxUploadAttempts limits how many times a multipart upload is started from the beginning.
 const maxUploadAttempts = 3
 
-// restartUploadIfDropped calls upload, and again after errUploadGone if the content can be rewound.
+// restartUploadIfDropped calls upload. If the object store discards the upload (errUploadGone) and content is
+// seekable, it rewinds content and starts over, for up to maxUploadAttempts in total.
 func restartUploadIfDropped(content io.Reader, size int64, upload func(io.Reader) error) error {
 	for attempt := 1; ; attempt++ {
 		limited := &io.LimitedReader{R: content, N: size}
@@ -73,7 +79,8 @@ func restartUploadIfDropped(content io.Reader, size int64, upload func(io.Reader
 	}
 }
 
-// retryUploadRequest repeats a request of an upload, so that one failure does not waste all the others.
+// retryUploadRequest tries one request of a multipart upload up to maxPartAttempts times, so that a transient
+// failure does not waste the parts already uploaded.
 func retryUploadRequest(ctx context.Context, limit time.Duration, request func(context.Context) error) error {
 	for attempt := 1; ; attempt++ {
 		step, cancel := stall.Limit(ctx, time.Duration(attempt)*limit)
@@ -90,14 +97,16 @@ func retryUploadRequest(ctx context.Context, limit time.Duration, request func(c
 	}
 }
 
-// objectExists reports whether an object is known to exist with a size.
+// objectExists reports whether the bucket lists an object with the given name and size. It returns false if the
+// listing fails.
 func objectExists(ctx context.Context, b Bucket, object Entry) bool {
 	found, err := b.List(ctx, object.Name, "", 1)
 	return err == nil && len(found) == 1 && found[0] == object
 }
 
-// md5Sum lets the object store refuse what was damaged on the way.
+// md5Sum returns the MD5 of a request body, which lets the object store reject data that was corrupted in
+// transit.
 func md5Sum(content []byte) []byte {
-	sum := md5.Sum(content) //nolint:gosec // the object stores prescribe it
+	sum := md5.Sum(content) //nolint:gosec // the object store APIs require MD5 checksums
 	return sum[:]
 }

@@ -1,7 +1,9 @@
-// Package stall limits how long a request may go without progress, instead of how long it may take. A limit on the whole
-// makes a slow link a dead one: each attempt runs out of time, and the next one starts over.
+// Package stall provides idle timeouts, which limit how long a request may go without progress instead of how
+// long it may take in total. With a total timeout, a large transfer over a slow link never finishes, because
+// every attempt times out and starts over.
 //
-// A timer travels in a context, and whoever moves the request's bytes reports to it.
+// [Watch] and [Limit] attach a timer to a context. The HTTP transport reports progress to that timer with
+// [Sent] and [Received].
 package stall
 
 import (
@@ -10,17 +12,18 @@ import (
 	"time"
 )
 
-// Bytes that have been sent may still be in the buffers of the network, where their progress cannot be seen. So each byte
-// extends the limit by the time that it takes on a slow link, up to maxDrainTime.
+// Bytes that have been sent may still be in network buffers, where their progress is invisible. Each sent byte
+// therefore extends the timeout by its transfer time at slowBytesPerSecond, up to a total of maxDrainTime.
 const (
 	slowBytesPerSecond = 256 << 10
 	maxDrainTime       = 15 * time.Second
 )
 
-// Timer calls a function when there has been no progress for some time. It is safe for concurrent use.
+// Timer is an idle timer: it calls a function when no progress has been reported for a set duration. It is safe
+// for concurrent use.
 type Timer struct {
 	limit  time.Duration
-	parent *Timer // also hears of the progress; may be nil
+	parent *Timer // the parent context's timer, which receives the same progress reports; may be nil
 
 	mu       sync.Mutex
 	timer    *time.Timer
@@ -34,13 +37,14 @@ func timerFromContext(ctx context.Context) *Timer {
 	return t
 }
 
-// Watch starts a timer, and returns the context in which to report progress to it and to the timers that ctx has already.
+// Watch starts a timer that calls stalled after the duration limit without progress. Progress reported on the
+// returned context extends this timer and any timers that ctx already carries.
 func Watch(ctx context.Context, limit time.Duration, stalled func()) (context.Context, *Timer) {
 	t := &Timer{limit: limit, parent: timerFromContext(ctx), timer: time.AfterFunc(limit, stalled), deadline: time.Now().Add(limit)}
 	return context.WithValue(ctx, timerKey{}, t), t
 }
 
-// Limit returns a context that is canceled after some time without progress.
+// Limit returns a context that is canceled once no progress has been reported on it for the duration limit.
 func Limit(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	ctx, t := Watch(ctx, limit, cancel)
@@ -50,19 +54,20 @@ func Limit(ctx context.Context, limit time.Duration) (context.Context, context.C
 	}
 }
 
-// Detach returns a context whose progress the timers of ctx do not hear of. Sending the same bytes again is no progress.
+// Detach returns a context whose progress reports do not reach the timers in ctx. Retries use it, because
+// resending the same bytes is not progress for the overall operation.
 func Detach(ctx context.Context) context.Context {
 	return context.WithValue(ctx, timerKey{}, (*Timer)(nil))
 }
 
-// Stop stops the timer until [Timer.Restart].
+// Stop suspends the timer until [Timer.Restart] is called.
 func (t *Timer) Stop() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.timer.Stop()
 }
 
-// Restart starts the timer again, with its whole limit.
+// Restart starts the timer again with its full timeout.
 func (t *Timer) Restart() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -70,7 +75,8 @@ func (t *Timer) Restart() {
 	t.timer.Reset(t.limit)
 }
 
-// Sent reports that the network has taken some bytes of a request.
+// Sent reports that some bytes of a request were handed to the network. It extends the timers in ctx, and
+// allows extra time for those bytes to drain from network buffers.
 func Sent(ctx context.Context, bytes int) {
 	drainTime := time.Duration(bytes) * time.Second / slowBytesPerSecond
 	for t := timerFromContext(ctx); t != nil; t = t.parent {
@@ -78,14 +84,16 @@ func Sent(ctx context.Context, bytes int) {
 	}
 }
 
-// Received reports that a part of an answer has arrived, and so that nothing is left in the buffers.
+// Received reports that part of a response has arrived. It resets the timers in ctx to their normal timeout,
+// because the request's bytes are no longer waiting in network buffers.
 func Received(ctx context.Context) {
 	for t := timerFromContext(ctx); t != nil; t = t.parent {
 		t.adjustDeadline(func(time.Duration) time.Duration { return t.limit })
 	}
 }
 
-// adjustDeadline changes the time that is left, unless the timer has fired or is stopped.
+// adjustDeadline replaces the timer's remaining time with the result of change. It does nothing if the timer
+// has fired or is stopped.
 func (t *Timer) adjustDeadline(change func(left time.Duration) time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
