@@ -18,13 +18,13 @@ import (
 
 // These replace a worker's error in the description of a dead letter.
 const (
-	erasedError  = "not shown, because the record was erased"
-	differsError = "not shown, because the record may have been erased on another server"
+	erasedErrorPlaceholder   = "not shown, because the record was erased"
+	mismatchErrorPlaceholder = "not shown, because the record may have been erased on another server"
 )
 
-// hideAnswersOfDeleted removes the answers from the attempts whose records are no longer stored. That includes
+// redactResponsesOfDeletedRecords removes the answers from the attempts whose records are no longer stored. That includes
 // trimmed records, because a person who is erased after a trim can only be found in the dead-letter topic.
-func (s *Service) hideAnswersOfDeleted(ctx context.Context, topic string, attempts []openapi.PushAttempt) {
+func (s *Service) redactResponsesOfDeletedRecords(ctx context.Context, topic string, attempts []openapi.PushAttempt) {
 	records := s.pages.Lookup(topic)
 	for i := range attempts {
 		if a := &attempts[i]; a.Answer != nil && records.Of(ctx, a.Partition, a.Offset) != pages.Stored {
@@ -33,19 +33,19 @@ func (s *Service) hideAnswersOfDeleted(ctx context.Context, topic string, attemp
 	}
 }
 
-// keyOf returns the key of a failing record, unless that is no longer stored.
-func keyOf(ctx context.Context, records *pages.Lookup, f *push.Failure) string {
+// recordKeyIfStillStored returns the key of a failing record, unless that is no longer stored.
+func recordKeyIfStillStored(ctx context.Context, records *pages.Lookup, f *push.Failure) string {
 	if f.Key == "" || records.Of(ctx, f.Last.Partition, f.Offset) != pages.Stored {
 		return ""
 	}
 	return f.Key
 }
 
-// hideQuotes removes what may quote the record from the description of its dead letter.
-func hideQuotes(l *openapi.DeadLetter, instead string) {
+// redactDeadLetter removes what may quote the record from the description of its dead letter.
+func redactDeadLetter(l *openapi.DeadLetter, placeholder string) {
 	l.Answer = nil
 	if l.ID == nil { // a worker has written the error; that of a push is only a status
-		l.Error = instead
+		l.Error = placeholder
 	}
 }
 
@@ -57,35 +57,35 @@ func (s *Service) ForgetErased(ctx context.Context, e *store.Erasure) {
 	for i, offset := range e.Offsets {
 		erased[i] = letters.Position{Partition: e.Partition.Number, Offset: offset}
 	}
-	if index := s.letters.existingIndex(e.Partition.Topic); index != nil {
+	if index := s.deadLetters.existingIndex(e.Partition.Topic); index != nil {
 		index.Forget(erased)
-		s.letters.readSoon()
+		s.deadLetters.requestEarlyPoll()
 	}
-	if err := s.noteErased(ctx, e.Partition.Topic, erased); err != nil { // as in a full store, which must not fail the erasure
-		s.o.Logger.WarnContext(ctx, "dead letters of erased records will show their answers again after the records' offsets are trimmed; "+
+	if err := s.markDeadLettersOfErasedRecords(ctx, e.Partition.Topic, erased); err != nil { // as in a full store, which must not fail the erasure
+		s.opts.Logger.WarnContext(ctx, "dead letters of erased records will show their answers again after the records' offsets are trimmed; "+
 			"erase those letters too", slog.String("topic", e.Partition.Topic), slog.Any("error", err))
 	}
-	if err := s.forgetFormerFilters(ctx, e.Partition.Topic); err != nil {
-		s.o.Logger.WarnContext(ctx, "the former filters of pushes stay until the next erasure in their topic",
+	if err := s.purgeOldFilterValues(ctx, e.Partition.Topic); err != nil {
+		s.opts.Logger.WarnContext(ctx, "the former filters of pushes stay until the next erasure in their topic",
 			slog.String("topic", e.Partition.Topic), slog.Any("error", err))
 	}
 }
 
-// noteErased marks the dead letters of erased records. After a trim, the log no longer tells that a record was erased.
+// markDeadLettersOfErasedRecords marks the dead letters of erased records. After a trim, the log no longer tells that a record was erased.
 // Without the mark, its letter would then show the answer again, and a resend would send the letter's copy of it.
-func (s *Service) noteErased(ctx context.Context, topic string, erased []letters.Position) error {
+func (s *Service) markDeadLettersOfErasedRecords(ctx context.Context, topic string, erased []letters.Position) error {
 	if s.settings == nil {
 		return nil
 	}
-	t, v, err := s.find(store.Peek(ctx), topic)
+	t, cache, err := s.findTopicAndSettings(store.Peek(ctx), topic)
 	if err != nil {
 		return err
 	}
-	consumers, _ := v.consumersWithLetters()
+	consumers, _ := cache.consumersWithDeadLetterTopics()
 	for id := range consumers {
 		if id.topicID == t.ID {
-			snapshot := s.readLetters(ctx, v, &t, id.consumer)
-			err = errors.Join(err, s.markLetters(ctx, &t, id.consumer, snapshot, func(box letters.Mailbox) *letters.Marks { return box.NoteErased(erased) }))
+			snapshot := s.readDeadLetters(ctx, cache, &t, id.consumer)
+			err = errors.Join(err, s.markDeadLetters(ctx, &t, id.consumer, snapshot, func(box letters.Mailbox) *letters.Marks { return box.NoteErased(erased) }))
 		}
 	}
 	return err
@@ -94,8 +94,8 @@ func (s *Service) noteErased(ctx context.Context, topic string, erased []letters
 // Erased makes the server read a dead-letter topic again, and so forget its erased letters. It is for an erasure
 // whose outcome is unknown; [Service.ForgetErased] is much cheaper.
 func (s *Service) Erased(ctx context.Context, topic string) {
-	if index := s.letters.existingIndex(topic); index != nil {
+	if index := s.deadLetters.existingIndex(topic); index != nil {
 		index.Invalidate()
-		catchUp(ctx, index)
+		catchUpWithTimeout(ctx, index)
 	}
 }

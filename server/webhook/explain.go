@@ -17,52 +17,52 @@ import (
 )
 
 const (
-	namedKeys = 3
-	// keyBytes is how much of a key a finding has, as for a failing record.
-	keyBytes = 200
+	maxKeysInFinding = 3
+	// maxKeyBytesInFinding is how much of a key a finding has, as for a failing record.
+	maxKeyBytesInFinding = 200
 	// The pace of a target is measured over the attempts of the last paceTime, if they span at least shortestPace.
-	paceTime     = 20 * time.Second
-	shortestPace = 3 * time.Second
+	throughputWindow  = 20 * time.Second
+	minThroughputSpan = 3 * time.Second
 )
 
 // ExplainPush says why a push does not deliver faster. It fills in only Cause, Key, Advice and Sentence, which may be
 // empty. It returns the zero value if this server is not sending the push's records.
 func (s *Service) ExplainPush(ctx context.Context, topic, consumer string) openapi.Finding {
-	t, setting, err := s.push(ctx, topic, consumer)
+	t, setting, err := s.findPush(ctx, topic, consumer)
 	if err != nil {
 		return openapi.Finding{}
 	}
-	w := s.worker(pushID{t.ID, consumer})
+	w := s.getWorker(consumerID{t.ID, consumer})
 	if w == nil {
 		return openapi.Finding{}
 	}
 	c := w.Condition()
-	if len(c.Partitions) == 0 && time.Since(c.LastAccepted) > paceTime {
+	if len(c.Partitions) == 0 && time.Since(c.LastAccepted) > throughputWindow {
 		return openapi.Finding{}
 	}
-	oldest, _ := w.longestFailing()
-	v := s.facts(ctx, w, setting, &c, oldest).Diagnose()
-	return openapi.Finding{Cause: v.Cause, Key: v.Key, Sentence: v.Reason, Advice: v.Advice}
+	oldest, _ := w.longestFailingRecord()
+	verdict := s.collectDiagnosisInput(ctx, w, setting, &c, oldest).Diagnose()
+	return openapi.Finding{Cause: verdict.Cause, Key: verdict.Key, Sentence: verdict.Reason, Advice: verdict.Advice}
 }
 
-// facts gathers what a diagnosis needs. oldest is the record that has failed for longest, or nil.
-func (s *Service) facts(ctx context.Context, w *worker, setting *pushSetting, c *push.Condition, oldest *push.Failure) *diagnosis.Push {
-	set, numbers := &setting.shown.Settings, slices.Sorted(maps.Keys(c.Partitions))
+// collectDiagnosisInput gathers what a diagnosis needs. oldest is the record that has failed for longest, or nil.
+func (s *Service) collectDiagnosisInput(ctx context.Context, w *pushWorker, setting *pushSetting, c *push.Condition, oldest *push.Failure) *diagnosis.Push {
+	set, numbers := &setting.public.Settings, slices.Sorted(maps.Keys(c.Partitions))
 	keys := func(in []int, of func(push.PartitionCondition) []window.Key) func() []diagnosis.Key {
-		return func() []diagnosis.Key { return s.busiestKeys(ctx, w, c, in, of) }
+		return func() []diagnosis.Key { return s.keysWithLargestBacklog(ctx, w, c, in, of) }
 	}
 	all := func(p push.PartitionCondition) []window.Key { return p.Busiest }
 	p := &diagnosis.Push{
 		Topic: w.name.Topic, Consumer: w.name.Consumer, Concurrency: *set.Concurrency, Limit: c.Limit, Rate: set.Rate,
-		LastAccepted: c.LastAccepted, LastFailure: failureOf(&c.LastFailure), LastOverload: failureOf(&c.LastOverload),
+		LastAccepted: c.LastAccepted, LastFailure: attemptToDiagnosisFailure(&c.LastFailure), LastOverload: attemptToDiagnosisFailure(&c.LastOverload),
 		Overloaded: c.Overloaded, AtRate: c.AtRate, Starved: c.Starved, FailedSince: c.FailedSince,
 		Busiest: keys(numbers, all), BusiestFailing: keys(numbers, func(p push.PartitionCondition) []window.Key { return p.BusiestFailing }),
 	}
 	if set.DeadLetterTopic != "" {
 		p.MaxAttempts = *set.MaxAttempts
 	}
-	measured := paceOf(w.attempts.list(), time.Now())
-	if p.Accepts, p.Takes = measured.accepts, measured.takes; !measured.known {
+	measured := measureThroughput(w.attempts.newestFirst(), time.Now())
+	if p.Accepts, p.Takes = measured.acceptedPerSecond, measured.meanLatency; !measured.rateKnown {
 		p.Accepts = c.Accepted
 	}
 	for _, n := range numbers {
@@ -75,42 +75,42 @@ func (s *Service) facts(ctx context.Context, w *worker, setting *pushSetting, c 
 	if f := oldest; f != nil {
 		p.Failing = max(p.Failing, 1) // the worker may be between two leases
 		p.Record = &diagnosis.Record{
-			Partition: f.Last.Partition, Offset: f.Offset, Key: keyOf(ctx, s.pages.Lookup(p.Topic), f), Times: f.Times, Since: f.Since,
-			Last: failureOf(&f.Last), WillGiveUp: f.WillGiveUp(), LetterRefused: f.LetterRefused(), BehindOpen: f.BehindOpen(),
+			Partition: f.Last.Partition, Offset: f.Offset, Key: recordKeyIfStillStored(ctx, s.pages.Lookup(p.Topic), f), Times: f.Times, Since: f.Since,
+			Last: attemptToDiagnosisFailure(&f.Last), WillGiveUp: f.WillGiveUp(), LetterRefused: f.LetterRefused(), BehindOpen: f.BehindOpen(),
 		}
 	}
 	return p
 }
 
-func failureOf(a *push.Attempt) diagnosis.Failure {
+func attemptToDiagnosisFailure(a *push.Attempt) diagnosis.Failure {
 	return diagnosis.Failure{At: a.At.Add(a.Duration), Status: a.Status, Result: a.Result(), Counts: a.Counts()}
 }
 
-// busiestKeys returns the keys with the most waiting records in some partitions, without those whose records are gone.
-func (s *Service) busiestKeys(ctx context.Context, w *worker, c *push.Condition, in []int, of func(push.PartitionCondition) []window.Key) (keys []diagnosis.Key) {
+// keysWithLargestBacklog returns the keys with the most waiting records in some partitions, without those whose records are gone.
+func (s *Service) keysWithLargestBacklog(ctx context.Context, w *pushWorker, c *push.Condition, partitions []int, selectKeys func(push.PartitionCondition) []window.Key) (keys []diagnosis.Key) {
 	type candidate struct {
 		window.Key
 		partition int
 	}
 	var all []candidate
-	for _, n := range in {
-		for _, k := range of(c.Partitions[n]) {
+	for _, n := range partitions {
+		for _, k := range selectKeys(c.Partitions[n]) {
 			all = append(all, candidate{k, n})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b candidate) int { return cmp.Compare(b.Records, a.Records) })
-	for _, k := range all[:min(len(all), namedKeys)] {
-		if text := s.keyAt(ctx, w, k.partition, k.First); text != "" {
+	for _, k := range all[:min(len(all), maxKeysInFinding)] {
+		if text := s.readRecordKeyPrefix(ctx, w, k.partition, k.First); text != "" {
 			keys = append(keys, diagnosis.Key{Text: text, Records: k.Records})
 		}
 	}
 	return keys
 }
 
-// keyAt returns the beginning of a record's key, or "" if the record is gone or cannot be read.
-func (s *Service) keyAt(ctx context.Context, w *worker, partition int, offset int64) string {
+// readRecordKeyPrefix returns the beginning of a record's key, or "" if the record is gone or cannot be read.
+func (s *Service) readRecordKeyPrefix(ctx context.Context, w *pushWorker, partition int, offset int64) string {
 	if f, failing := w.FailureOf(partition, offset); failing && f.Key != "" {
-		return keyOf(ctx, s.pages.Lookup(w.name.Topic), &f)
+		return recordKeyIfStillStored(ctx, s.pages.Lookup(w.name.Topic), &f)
 	}
 	page, release, err := s.pages.Read(ctx, w.name.Topic, store.Partition{Topic: w.name.Topic, Number: partition}, offset)
 	if err != nil {
@@ -121,35 +121,35 @@ func (s *Service) keyAt(ctx context.Context, w *worker, partition int, offset in
 	if err != nil || r == nil {
 		return ""
 	}
-	return strings.ToValidUTF8(string(r.Key[:min(len(r.Key), keyBytes)]), "\uFFFD")
+	return strings.ToValidUTF8(string(r.Key[:min(len(r.Key), maxKeyBytesInFinding)]), "\uFFFD")
 }
 
-// pace is how fast a target is.
-type pace struct {
-	known   bool    // accepts is
-	accepts float64 // requests a second
-	takes   time.Duration
+// targetThroughput is how fast a target is.
+type targetThroughput struct {
+	rateKnown         bool    // accepts is
+	acceptedPerSecond float64 // requests a second
+	meanLatency       time.Duration
 }
 
-// paceOf measures attempts, of which the newest comes first. It counts from the first failure on: the quiet time
+// measureThroughput measures attempts, of which the newest comes first. It counts from the first failure on: the quiet time
 // before a burst would make the target seem slower than it is, and the advised rate too low.
-func paceOf(attempts []openapi.PushAttempt, now time.Time) (p pace) {
+func measureThroughput(attempts []openapi.PushAttempt, now time.Time) (p targetThroughput) {
 	var accepted int
 	var took, span time.Duration
 	for i := range attempts {
 		a := &attempts[i]
 		at, _ := time.Parse(time.RFC3339, a.At)
-		if now.Sub(at) > paceTime+time.Duration(a.DurationMs)*time.Millisecond {
+		if now.Sub(at) > throughputWindow+time.Duration(a.DurationMs)*time.Millisecond {
 			break
 		}
 		span = max(span, now.Sub(at), time.Millisecond)
 		delivered := a.Status != nil && *a.Status/100 == 2
 		if delivered {
 			accepted, took = accepted+1, took+time.Duration(a.DurationMs)*time.Millisecond
-			p.takes = took / time.Duration(accepted)
+			p.meanLatency = took / time.Duration(accepted)
 		}
-		if !delivered && span >= shortestPace || !p.known && i == attemptsKept-1 {
-			p.known, p.accepts = true, float64(accepted)/span.Seconds()
+		if !delivered && span >= minThroughputSpan || !p.rateKnown && i == maxAttemptsKept-1 {
+			p.rateKnown, p.acceptedPerSecond = true, float64(accepted)/span.Seconds()
 		}
 	}
 	return p

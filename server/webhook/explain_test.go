@@ -17,13 +17,13 @@ func TestPaceLeavesOutTheQuietTimeBeforeABurst(t *testing.T) {
 	for n := range 40 { // ten a second
 		add(time.Duration(n)*100*time.Millisecond, 200)
 	}
-	if p := paceOf(attempts, now); p.known || p.takes != 50*time.Millisecond {
+	if p := measureThroughput(attempts, now); p.rateKnown || p.meanLatency != 50*time.Millisecond {
 		t.Errorf("without a refusal: %+v", p)
 	}
 	add(4*time.Second, 429)
 	add(15*time.Second, 200)
 	add(time.Hour, 429)
-	if p := paceOf(attempts, now); !p.known || p.accepts != 10 {
+	if p := measureThroughput(attempts, now); !p.rateKnown || p.acceptedPerSecond != 10 {
 		t.Errorf("%+v", p)
 	}
 }

@@ -8,19 +8,19 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// recent keeps the last few of something.
-type recent[T any] struct {
-	keep int // how many; 0: 20
+// ringBuffer keeps the last few of something.
+type ringBuffer[T any] struct {
+	capacity int // how many; 0: 20
 
 	mu    sync.Mutex
 	ring  []T
 	added int
 }
 
-func (r *recent[T]) add(v T) {
+func (r *ringBuffer[T]) add(v T) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.ring) < cmp.Or(r.keep, 20) {
+	if len(r.ring) < cmp.Or(r.capacity, 20) {
 		r.ring = append(r.ring, v)
 	} else {
 		r.ring[r.added%len(r.ring)] = v
@@ -28,8 +28,8 @@ func (r *recent[T]) add(v T) {
 	r.added++
 }
 
-// list returns the newest first.
-func (r *recent[T]) list() []T {
+// newestFirst returns the newest first.
+func (r *ringBuffer[T]) newestFirst() []T {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	out := make([]T, len(r.ring))
@@ -39,8 +39,8 @@ func (r *recent[T]) list() []T {
 	return out
 }
 
-// detailOf returns what may be shown of an engine's error.
-func detailOf(err error) string {
+// publicErrorDetail returns what may be shown of an engine's error.
+func publicErrorDetail(err error) string {
 	if e, ok := errors.AsType[*store.Error](err); ok && e.Detail != "" {
 		return e.Detail
 	}

@@ -32,12 +32,12 @@ type Hook struct {
 
 // Hook finds the source of a topic. It does not reveal whether a topic without one exists.
 func (s *Service) Hook(ctx context.Context, topic string) (Hook, error) {
-	t, src, err := s.source(ctx, topic)
+	t, src, err := s.findSource(ctx, topic)
 	if code := store.CodeOf(err); code == store.CodeUnknownTopic || code == store.CodeTopicDeleting {
-		err = unknownSource(topic)
+		err = newUnknownSourceError(topic)
 	}
-	h := Hook{MaxBytes: s.maxBytes(&t), service: s, topic: t, source: src}
-	if err == nil && src.locked() {
+	h := Hook{MaxBytes: s.maxWebhookBodyBytes(&t), service: s, topic: t, source: src}
+	if err == nil && src.isUndecryptable() {
 		err = store.Errorf(store.CodeNotReady, "the server's secret key cannot decrypt the secrets of this source; start the server with the right --secret-key-file, or set the source again")
 	}
 	return h, err
@@ -50,7 +50,7 @@ func (h *Hook) Probe(method string, header http.Header) (*signature.Reply, error
 
 // ProbeRequest answers a GET or a HEAD, with which senders test a URL.
 func (h *Hook) ProbeRequest(method string, req signature.Request) (*signature.Reply, error) {
-	r := h.source.reader
+	r := h.source.parser
 	req.Header = r.Normalize(req.Header)
 	switch reply, err := r.Subscribe(&req); {
 	case err != nil:
@@ -75,16 +75,16 @@ type Delivery struct {
 	// Reply is the answer, after the units are committed. Nil: the sender takes the usual answer to an append.
 	Reply *signature.Reply
 
-	hashes []uint64 // of the bytes of each event, for [Hook.Repeated]
+	eventHashes []uint64 // of the bytes of each event, for [Hook.Repeated]
 }
 
 // Repeated records that all events of a delivery were stored before.
 func (h *Hook) Repeated(d *Delivery) {
-	for i, hash := range d.hashes {
+	for i, hash := range d.eventHashes {
 		if key := d.Events.Units[0].Key; key != nil {
-			h.repeatedID(key.Text, hash)
+			h.checkEventIDReuse(key.Text, hash)
 		} else {
-			h.repeatedID(d.Events.Keys[i], hash)
+			h.checkEventIDReuse(d.Events.Keys[i], hash)
 		}
 	}
 }
@@ -92,34 +92,34 @@ func (h *Hook) Repeated(d *Delivery) {
 // Accept verifies a POST, and says what to store and what to answer. It stores nothing itself. A list of events can take
 // many times the memory of its body, so Accept calls reserve with the number of bytes before it makes their records.
 func (h *Hook) Accept(req signature.Request, reserve func(bytes int) error) (Delivery, error) {
-	return h.accept(&req, reserve, false)
+	return h.verifyAndParse(&req, reserve, false)
 }
 
 // Receive is [Hook.Accept] for a caller that commits a single unit.
 //
 // Deprecated: It puts all events of a request into the partition of the first, whatever their record keys. Use Accept.
 func (h *Hook) Receive(req signature.Request) (Delivery, error) {
-	d, err := h.accept(&req, func(int) error { return nil }, true)
+	d, err := h.verifyAndParse(&req, func(int) error { return nil }, true)
 	if len(d.Events.Units) > 0 {
 		d.Unit = d.Events.Units[0]
 	}
 	return d, err
 }
 
-// accept is Accept. oneUnit keeps all events in one partition, even if they have record keys of their own.
-func (h *Hook) accept(req *signature.Request, reserve func(bytes int) error, oneUnit bool) (Delivery, error) {
-	r := h.source.reader
+// verifyAndParse is Accept. oneUnit keeps all events in one partition, even if they have record keys of their own.
+func (h *Hook) verifyAndParse(req *signature.Request, reserve func(bytes int) error, oneUnit bool) (Delivery, error) {
+	r := h.source.parser
 	req.Header = r.Normalize(req.Header)
 	if reply := r.Greet(req); reply != nil {
 		return Delivery{Reply: reply}, nil
 	}
-	if err := r.Verify(req, h.service.o.Now()); err != nil {
+	if err := r.Verify(req, h.service.opts.Now()); err != nil {
 		return Delivery{}, &store.Error{Code: store.CodeBadSignature, Detail: err.Error()}
 	}
 	if reply := r.Confirm(req); reply != nil {
 		return Delivery{Reply: reply}, nil
 	}
-	rules := r.rules(h.topic.Name)
+	rules := r.intakeRules(h.topic.Name)
 	rules.KeepTogether = rules.KeepTogether || oneUnit
 	bodyType, _ := place.ParseType(req.Header.Get("Content-Type")) // a faulty one counts as none
 	in := intake.Request{Header: req.Header, Type: bodyType, Body: req.Body, Topic: h.topic}
@@ -127,9 +127,9 @@ func (h *Hook) accept(req *signature.Request, reserve func(bytes int) error, one
 	if err != nil {
 		return Delivery{}, err
 	}
-	d := Delivery{Events: events.Bulk, Reply: r.Receipt, hashes: make([]uint64, len(events.Values))}
+	d := Delivery{Events: events.Bulk, Reply: r.Receipt, eventHashes: make([]uint64, len(events.Values))}
 	for i, value := range events.Values {
-		d.hashes[i] = maphash.Bytes(bodySeed, value)
+		d.eventHashes[i] = maphash.Bytes(bodyHashSeed, value)
 	}
 	return d, nil
 }

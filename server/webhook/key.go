@@ -28,7 +28,7 @@ const minKeyBytes = 32
 
 // Key seals the secrets of sources and pushes with AES-256-GCM. A nil Key seals nothing and opens nothing.
 type Key struct {
-	create string // the file to create at the first use; "": none
+	fileToCreate string // the file to create at the first use; "": none
 
 	mu      sync.Mutex
 	derived *derivedKeys // nil until there is a file; a pointer, so that Key stays comparable
@@ -45,12 +45,12 @@ type derivedKeys struct {
 func NewKey(material []byte) (*Key, error) { return newKey(material, nil) }
 
 // newKey returns a key that seals with material, and also opens what was sealed with one of the others.
-func newKey(material []byte, others [][]byte) (*Key, error) {
+func newKey(material []byte, fallbacks [][]byte) (*Key, error) {
 	if len(material) < minKeyBytes {
 		return nil, fmt.Errorf("has %d bytes, but needs at least %d; this makes a key: openssl rand -hex 32", len(material), minKeyBytes)
 	}
 	d := &derivedKeys{}
-	for _, m := range slices.Insert(others, 0, material) {
+	for _, m := range slices.Insert(fallbacks, 0, material) {
 		sum := sha256.Sum256(m)
 		block, err := aes.NewCipher(sum[:])
 		if err != nil {
@@ -60,7 +60,7 @@ func newKey(material []byte, others [][]byte) (*Key, error) {
 		if err != nil {
 			return nil, err
 		}
-		d.ciphers, d.signingKeys = append(d.ciphers, aead), append(d.signingKeys, signingKey(sum[:]))
+		d.ciphers, d.signingKeys = append(d.ciphers, aead), append(d.signingKeys, deriveSigningKey(sum[:]))
 	}
 	return &Key{derived: d}, nil
 }
@@ -74,20 +74,20 @@ func ReadKey(file string) (*Key, error) {
 	}
 	// Release 0.3 takes the exact bytes as the key. Sealing with them lets it share a store with this release, but
 	// is right only if a server with another copy of the file tries those bytes too.
-	material, usual := exact, usualSavings(keyText(exact))
-	if len(usual) > 0 && !slices.ContainsFunc(usual, func(saved []byte) bool { return bytes.Equal(saved, exact) }) {
-		material = usual[0]
+	material, variants := exact, keyFileVariants(extractKeyText(exact))
+	if len(variants) > 0 && !slices.ContainsFunc(variants, func(saved []byte) bool { return bytes.Equal(saved, exact) }) {
+		material = variants[0]
 	}
-	k, err := newKey(material, append(usual, exact))
+	k, err := newKey(material, append(variants, exact))
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", file, err)
 	}
 	return k, nil
 }
 
-// keyText returns the key in a file without what editors and people put around it, or "" if too little would be
+// extractKeyText returns the key in a file without what editors and people put around it, or "" if too little would be
 // left. A key that merely looks like NAME=x or a comment thus keeps its strength.
-func keyText(file []byte) string {
+func extractKeyText(file []byte) string {
 	text, err := textfile.Clean(file)
 	lines := textfile.Lines(string(text))
 	if err != nil || !utf8.Valid(text) { // random bytes
@@ -105,8 +105,8 @@ func keyText(file []byte) string {
 	return ""
 }
 
-// usualSavings returns the files that editors and shells make of a key's text. The first ends with a line feed.
-func usualSavings(text string) (files [][]byte) {
+// keyFileVariants returns the files that editors and shells make of a key's text. The first ends with a line feed.
+func keyFileVariants(text string) (files [][]byte) {
 	if text == "" {
 		return nil
 	}
@@ -124,21 +124,21 @@ func KeyIn(dir string) (*Key, error) {
 	file := filepath.Join(dir, KeyFile)
 	k, err := ReadKey(file)
 	if errors.Is(err, fs.ErrNotExist) {
-		return &Key{create: file}, nil
+		return &Key{fileToCreate: file}, nil
 	}
 	return k, err
 }
 
-// seal encrypts a secret. It opens only with the same context, which need not be secret.
-func (k *Key) seal(secret, context []byte) ([]byte, error) {
-	if err := k.ensure(); err != nil {
+// encrypt encrypts a secret. It opens only with the same context, which need not be secret.
+func (k *Key) encrypt(secret, associatedData []byte) ([]byte, error) {
+	if err := k.ensureKeyFile(); err != nil {
 		return nil, err
 	}
-	return k.derived.ciphers[0].Seal(nil, nil, secret, context), nil //nolint:gosec // the AEAD chooses a random nonce
+	return k.derived.ciphers[0].Seal(nil, nil, secret, associatedData), nil //nolint:gosec // the AEAD chooses a random nonce
 }
 
-// ensure creates the key's file if there is none yet. After it has succeeded, the key no longer changes.
-func (k *Key) ensure() error {
+// ensureKeyFile creates the key's file if there is none yet. After it has succeeded, the key no longer changes.
+func (k *Key) ensureKeyFile() error {
 	if k == nil {
 		return store.Errorf(store.CodeUnsupported,
 			"this server has no key to seal secrets with; start it with --secret-key-file, and give all servers of this store the same file")
@@ -146,7 +146,7 @@ func (k *Key) ensure() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.derived == nil {
-		made, err := createKey(k.create)
+		made, err := createKeyFile(k.fileToCreate)
 		if err != nil {
 			return &store.Error{Code: store.CodeInternal, Detail: "cannot create " + KeyFile, Err: err}
 		}
@@ -155,7 +155,7 @@ func (k *Key) ensure() error {
 	return nil
 }
 
-func (k *Key) open(sealed, context []byte) (secret []byte, ok bool) {
+func (k *Key) decrypt(sealed, associatedData []byte) (secret []byte, ok bool) {
 	if k == nil {
 		return nil, false
 	}
@@ -165,16 +165,16 @@ func (k *Key) open(sealed, context []byte) (secret []byte, ok bool) {
 		return nil, false
 	}
 	for _, aead := range k.derived.ciphers {
-		if secret, err := aead.Open(nil, nil, sealed, context); err == nil {
+		if secret, err := aead.Open(nil, nil, sealed, associatedData); err == nil {
 			return secret, true
 		}
 	}
 	return nil, false
 }
 
-// createKey writes a random key, unless somebody has put one there since the start. The file is whole and durable
+// createKeyFile writes a random key, unless somebody has put one there since the start. The file is whole and durable
 // before anything is sealed with it.
-func createKey(file string) (*Key, error) {
+func createKeyFile(file string) (*Key, error) {
 	if k, err := ReadKey(file); !errors.Is(err, fs.ErrNotExist) {
 		return k, err
 	}

@@ -24,11 +24,11 @@ func keyFromFile(t *testing.T, content string) *Key {
 
 func opensSealOf(t *testing.T, opener, sealer *Key) bool {
 	t.Helper()
-	sealed, err := sealer.seal([]byte("secret"), nil)
+	sealed, err := sealer.encrypt([]byte("secret"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	secret, ok := opener.open(sealed, nil)
+	secret, ok := opener.decrypt(sealed, nil)
 	return ok && string(secret) == "secret"
 }
 

@@ -16,59 +16,59 @@ import (
 )
 
 const (
-	// watchEvery is how often the dead-letter topics are read. A push's new letter brings that forward to watchSoonest.
-	watchEvery   = 5 * time.Second
-	watchSoonest = 500 * time.Millisecond
-	// watchTurn is how long one topic is read at a time, because requests for its letters wait meanwhile.
-	watchTurn = 2 * time.Second
-	// incompleteAfter is how long letters may be unread without a finding, as after a start.
-	incompleteAfter = 30 * time.Second
+	// deadLetterPollInterval is how often the dead-letter topics are read. A push's new letter brings that forward to watchSoonest.
+	deadLetterPollInterval    = 5 * time.Second
+	minDeadLetterPollInterval = 500 * time.Millisecond
+	// deadLetterPollTimeout is how long one topic is read at a time, because requests for its letters wait meanwhile.
+	deadLetterPollTimeout = 2 * time.Second
+	// incompleteIndexGracePeriod is how long letters may be unread without a finding, as after a start.
+	incompleteIndexGracePeriod = 30 * time.Second
 )
 
-// letterWatch keeps an index of each dead-letter topic, and knows whose letters they are.
-type letterWatch struct {
+// deadLetterWatcher keeps an index of each dead-letter topic, and knows whose letters they are.
+type deadLetterWatcher struct {
 	source *letters.Source
-	hurry  chan struct{} // there is something to read
+	wake   chan struct{} // there is something to read
 
-	mu       sync.Mutex
-	running  bool
-	indexes  map[string]*letters.Index // by the name of the dead-letter topic
-	watching map[pushID]*watchedConsumer
+	mu        sync.Mutex
+	running   bool
+	indexes   map[string]*letters.Index // by the name of the dead-letter topic
+	consumers map[consumerID]*watchedConsumer
 }
 
 // watchedConsumer is a consumer that has a dead-letter topic. letterWatch.mu guards it.
 type watchedConsumer struct {
 	owner letters.Owner
 	// Counting takes milliseconds if there are many letters, so it is repeated only for another mailbox.
-	counted letters.Mailbox
-	open    int
-	sinceMs int64
+	countedMailbox letters.Mailbox
+	open           int
+	oldestOpenMs   int64
 }
 
-func (c *watchedConsumer) count(box letters.Mailbox) {
-	if box != c.counted {
-		c.counted = box
-		c.open, c.sinceMs = box.Count()
+func (c *watchedConsumer) refreshDeadLetterCount(box letters.Mailbox) {
+	if box != c.countedMailbox {
+		c.countedMailbox = box
+		c.open, c.oldestOpenMs = box.Count()
 	}
 }
 
-func newLetterWatch(engine store.Engine, memory int64) *letterWatch {
-	return &letterWatch{
-		source: letters.NewSource(engine, memory), hurry: make(chan struct{}, 1), indexes: map[string]*letters.Index{},
+func newDeadLetterWatcher(engine store.Engine, memory int64) *deadLetterWatcher {
+	return &deadLetterWatcher{
+		source: letters.NewSource(engine, memory), wake: make(chan struct{}, 1), indexes: map[string]*letters.Index{},
 	}
 }
 
 // existingIndex returns the index of a dead-letter topic; nil if it has none yet.
-func (w *letterWatch) existingIndex(topic string) *letters.Index {
+func (w *deadLetterWatcher) existingIndex(topic string) *letters.Index {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.indexes[topic]
 }
 
-// letterIndex returns the index of a consumer's dead-letter topic. The memory of a new index counts for the owner of
+// getOrCreateDeadLetterIndex returns the index of a consumer's dead-letter topic. The memory of a new index counts for the owner of
 // that consumer, and not for whoever is the first to ask for its letters.
-func (s *Service) letterIndex(ctx context.Context, topic, consumer, deadLetterTopic string) *letters.Index {
-	w := s.letters
+func (s *Service) getOrCreateDeadLetterIndex(ctx context.Context, topic, consumer, deadLetterTopic string) *letters.Index {
+	w := s.deadLetters
 	if index := w.existingIndex(deadLetterTopic); index != nil {
 		return index
 	}
@@ -81,88 +81,88 @@ func (s *Service) letterIndex(ctx context.Context, topic, consumer, deadLetterTo
 	return w.indexes[deadLetterTopic]
 }
 
-// countOpen returns the number of open letters in a consumer's mailbox, without counting them again for each page
+// countOpenDeadLetters returns the number of open letters in a consumer's mailbox, without counting them again for each page
 // of their list.
-func (w *letterWatch) countOpen(id pushID, box letters.Mailbox) int {
+func (w *deadLetterWatcher) countOpenDeadLetters(id consumerID, box letters.Mailbox) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	c := cmp.Or(w.watching[id], &watchedConsumer{})
-	c.count(box)
+	c := cmp.Or(w.consumers[id], &watchedConsumer{})
+	c.refreshDeadLetterCount(box)
 	return c.open
 }
 
-func (w *letterWatch) readSoon() {
+func (w *deadLetterWatcher) requestEarlyPoll() {
 	select {
-	case w.hurry <- struct{}{}:
+	case w.wake <- struct{}{}:
 	default:
 	}
 }
 
-func (v *view) mayHaveLetters() bool {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	return len(v.pushes)+len(v.letters) > 0
+func (c *settingsCache) mayHaveDeadLetters() bool {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return len(c.pushes)+len(c.marks) > 0
 }
 
-// watchLetters starts to read the dead-letter topics in the background, unless that is under way or needless.
-func (s *Service) watchLetters(v *view) {
-	w := s.letters
+// startDeadLetterWatcher starts to read the dead-letter topics in the background, unless that is under way or needless.
+func (s *Service) startDeadLetterWatcher(cache *settingsCache) {
+	w := s.deadLetters
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.running || !v.mayHaveLetters() {
+	if w.running || !cache.mayHaveDeadLetters() {
 		return
 	}
 	w.running = true
 	s.running.Go(func() {
-		for s.readAllLetters(s.alive) {
+		for s.pollDeadLetterTopics(s.lifetime) {
 			select {
-			case <-time.After(watchSoonest):
-			case <-s.alive.Done():
+			case <-time.After(minDeadLetterPollInterval):
+			case <-s.lifetime.Done():
 			}
 			select {
-			case <-time.After(watchEvery - watchSoonest):
-			case <-w.hurry:
-			case <-s.alive.Done():
+			case <-time.After(deadLetterPollInterval - minDeadLetterPollInterval):
+			case <-w.wake:
+			case <-s.lifetime.Done():
 			}
 		}
 	})
 }
 
-// readAllLetters brings the indexes up to date, and reports whether the watch goes on.
-func (s *Service) readAllLetters(ctx context.Context) bool {
-	v, err := s.view(ctx)
+// pollDeadLetterTopics brings the indexes up to date, and reports whether the watch goes on.
+func (s *Service) pollDeadLetterTopics(ctx context.Context) bool {
+	cache, err := s.currentSettings(ctx)
 	if err != nil || ctx.Err() != nil {
 		return ctx.Err() == nil && store.CodeOf(err) != store.CodeDraining
 	}
-	if !s.letters.closeUnused(v) {
+	if !s.deadLetters.closeUnusedIndexes(cache) {
 		return false
 	}
-	consumers, needed := v.consumersWithLetters()
-	s.findOwners(ctx, consumers)
+	consumers, needed := cache.consumersWithDeadLetterTopics()
+	s.refreshWatchedConsumers(ctx, consumers)
 	for dead, id := range needed {
-		turn, cancel := context.WithTimeout(ctx, watchTurn)
-		if _, why := s.letterIndex(turn, consumers[id], id.consumer, dead).CatchUp(turn).Unread(); errors.Is(why, context.DeadlineExceeded) {
-			s.letters.readSoon()
+		pollCtx, cancel := context.WithTimeout(ctx, deadLetterPollTimeout)
+		if _, why := s.getOrCreateDeadLetterIndex(pollCtx, consumers[id], id.consumer, dead).CatchUp(pollCtx).Unread(); errors.Is(why, context.DeadlineExceeded) {
+			s.deadLetters.requestEarlyPoll()
 		}
 		cancel()
 	}
 	return true
 }
 
-// consumersWithLetters returns the name of the topic of each consumer that has a dead-letter topic, and for each
+// consumersWithDeadLetterTopics returns the name of the topic of each consumer that has a dead-letter topic, and for each
 // dead-letter topic one consumer that uses it.
-func (v *view) consumersWithLetters() (consumers map[pushID]string, deadLetterTopics map[string]pushID) {
-	consumers, deadLetterTopics = map[pushID]string{}, map[string]pushID{}
-	v.mu.RLock()
-	for id, p := range v.pushes {
+func (c *settingsCache) consumersWithDeadLetterTopics() (consumers map[consumerID]string, deadLetterTopics map[string]consumerID) {
+	consumers, deadLetterTopics = map[consumerID]string{}, map[string]consumerID{}
+	c.mu.RLock()
+	for id, p := range c.pushes {
 		consumers[id] = p.stored.Topic
 	}
-	for id, setting := range v.letters {
+	for id, setting := range c.marks {
 		consumers[id] = setting.topic
 	}
-	v.mu.RUnlock()
+	c.mu.RUnlock()
 	for id := range consumers {
-		if dead := v.deadLetterTopic(id); dead != "" {
+		if dead := c.deadLetterTopic(id); dead != "" {
 			deadLetterTopics[dead] = id
 		} else {
 			delete(consumers, id)
@@ -171,35 +171,35 @@ func (v *view) consumersWithLetters() (consumers map[pushID]string, deadLetterTo
 	return consumers, deadLetterTopics
 }
 
-// closeUnused closes the indexes that no consumer needs, and reports whether the watch goes on. It does not if
+// closeUnusedIndexes closes the indexes that no consumer needs, and reports whether the watch goes on. It does not if
 // there is nothing to watch, so that such a server need not be closed.
-func (w *letterWatch) closeUnused(v *view) (goOn bool) {
+func (w *deadLetterWatcher) closeUnusedIndexes(cache *settingsCache) (keepRunning bool) {
 	var unused []*letters.Index
 	w.mu.Lock()
-	_, needed := v.consumersWithLetters() // under the lock, or a request could add an index that it lacks
+	_, needed := cache.consumersWithDeadLetterTopics() // under the lock, or a request could add an index that it lacks
 	for topic, index := range w.indexes {
 		if _, used := needed[topic]; !used {
 			unused = append(unused, index)
 			delete(w.indexes, topic)
 		}
 	}
-	goOn = v.mayHaveLetters()
-	w.running = goOn
+	keepRunning = cache.mayHaveDeadLetters()
+	w.running = keepRunning
 	w.mu.Unlock()
 	for _, index := range unused {
 		index.Close()
 	}
-	return goOn
+	return keepRunning
 }
 
-// findOwners replaces the watched consumers with those that still exist.
-func (s *Service) findOwners(ctx context.Context, consumers map[pushID]string) {
-	ctx, cancel := context.WithTimeout(store.Peek(ctx), catchUpTime)
+// refreshWatchedConsumers replaces the watched consumers with those that still exist.
+func (s *Service) refreshWatchedConsumers(ctx context.Context, consumers map[consumerID]string) {
+	ctx, cancel := context.WithTimeout(store.Peek(ctx), indexCatchUpTimeout)
 	defer cancel()
-	s.letters.mu.Lock()
-	before := s.letters.watching
-	s.letters.mu.Unlock()
-	now := map[pushID]*watchedConsumer{}
+	s.deadLetters.mu.Lock()
+	before := s.deadLetters.consumers
+	s.deadLetters.mu.Unlock()
+	now := map[consumerID]*watchedConsumer{}
 	for id, topic := range consumers {
 		t, _, err := s.findConsumer(ctx, topic, id.consumer)
 		switch code := store.CodeOf(err); {
@@ -207,12 +207,12 @@ func (s *Service) findOwners(ctx context.Context, consumers map[pushID]string) {
 		case before[id] != nil: // also while a cluster is away
 			now[id] = before[id]
 		case err == nil:
-			now[id] = &watchedConsumer{owner: letterOwner(&t, id.consumer)}
+			now[id] = &watchedConsumer{owner: deadLetterOwner(&t, id.consumer)}
 		}
 	}
-	s.letters.mu.Lock()
-	defer s.letters.mu.Unlock()
-	s.letters.watching = now
+	s.deadLetters.mu.Lock()
+	defer s.deadLetters.mu.Unlock()
+	s.deadLetters.consumers = now
 }
 
 // OpenLetters is the state of one consumer's dead letters.
@@ -227,19 +227,19 @@ type OpenLetters struct {
 // called every second.
 func (s *Service) OpenLetters(ctx context.Context) (all []OpenLetters) {
 	if s.settings != nil {
-		_, _ = s.view(ctx) // if it fails, the last one has to do
+		_, _ = s.currentSettings(ctx) // if it fails, the last one has to do
 	}
-	v, w := s.loaded, s.letters
+	cache, w := s.cache, s.deadLetters
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for id, c := range w.watching {
-		index := w.indexes[v.deadLetterTopic(id)]
+	for id, c := range w.consumers {
+		index := w.indexes[cache.deadLetterTopic(id)]
 		if index == nil {
 			continue
 		}
 		snapshot := index.Snapshot()
-		c.count(snapshot.Mailbox(c.owner, v.marks(id)))
-		all = append(all, OpenLetters{Topic: c.owner.Topic, Consumer: c.owner.Consumer, Open: c.open, Finding: c.finding(snapshot, v.push(id) != nil)})
+		c.refreshDeadLetterCount(snapshot.Mailbox(c.owner, cache.deadLetterMarks(id)))
+		all = append(all, OpenLetters{Topic: c.owner.Topic, Consumer: c.owner.Consumer, Open: c.open, Finding: c.deadLetterFinding(snapshot, cache.getPush(id) != nil)})
 	}
 	slices.SortFunc(all, func(a, b OpenLetters) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Consumer, b.Consumer))
@@ -247,17 +247,17 @@ func (s *Service) OpenLetters(ctx context.Context) (all []OpenLetters) {
 	return all
 }
 
-// finding says what needs attention in a consumer's letters; nil if nothing does.
-func (c *watchedConsumer) finding(snapshot *letters.Snapshot, pushed bool) *openapi.Finding {
-	topic, consumer, dead := c.owner.Topic, c.owner.Consumer, c.counted.Topic()
+// deadLetterFinding says what needs attention in a consumer's letters; nil if nothing does.
+func (c *watchedConsumer) deadLetterFinding(snapshot *letters.Snapshot, pushed bool) *openapi.Finding {
+	topic, consumer, dead := c.owner.Topic, c.owner.Consumer, c.countedMailbox.Topic()
 	f := openapi.Finding{Level: status.LevelAttention, Code: status.CodeDeadLetters, Topic: topic, Consumer: consumer, Times: int64(c.open)}
 	since, why := snapshot.Unread()
 	full := errors.Is(why, letters.ErrTooMany) || errors.Is(why, letters.ErrNoMemory)
-	incomplete := full || why != nil && time.Since(since) >= incompleteAfter
+	incomplete := full || why != nil && time.Since(since) >= incompleteIndexGracePeriod
 	switch {
 	case c.open > 0:
-		since = time.UnixMilli(c.sinceMs)
-		f.Sentence = fmt.Sprintf("The consumer %s of %s has %s.", consumer, topic, counted(int64(c.open), "open dead letter", "open dead letters"))
+		since = time.UnixMilli(c.oldestOpenMs)
+		f.Sentence = fmt.Sprintf("The consumer %s of %s has %s.", consumer, topic, pluralize(int64(c.open), "open dead letter", "open dead letters"))
 		then := fmt.Sprintf("and retry the letters with the lines that the status page shows for this consumer. "+
 			"Do not simply run the handler on %s, which may have the letters of other consumers too", dead)
 		if pushed {

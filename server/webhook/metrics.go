@@ -20,9 +20,9 @@ const (
 
 // The outcomes of a push's attempts.
 const (
-	delivered  = "delivered"
-	failed     = "failed"
-	deadLetter = "dead-letter"
+	outcomeDelivered  = "delivered"
+	outcomeFailed     = "failed"
+	outcomeDeadLetter = "dead-letter"
 )
 
 // Metrics count webhooks and pushes. They have no label for topics, so their number is small; findings name
@@ -52,7 +52,7 @@ func NewMetrics() *Metrics {
 	} {
 		m.requests.WithLabelValues(outcome)
 	}
-	for _, outcome := range []string{delivered, failed, deadLetter} {
+	for _, outcome := range []string{outcomeDelivered, outcomeFailed, outcomeDeadLetter} {
 		m.attempts.WithLabelValues(outcome)
 	}
 	return m
@@ -72,12 +72,12 @@ func (m *Metrics) Totals(t *openapi.EventTotals) {
 // Requested counts a request at /hooks/.
 func (m *Metrics) Requested(outcome string) { m.requests.WithLabelValues(outcome).Inc() }
 
-func (m *Metrics) attempted(a *push.Attempt) {
-	outcome, total := failed, &m.failed
+func (m *Metrics) recordAttempt(a *push.Attempt) {
+	outcome, total := outcomeFailed, &m.failed
 	if a.Delivered() {
-		outcome, total = delivered, &m.delivered
+		outcome, total = outcomeDelivered, &m.delivered
 	} else if a.GivenUp {
-		outcome, total = deadLetter, &m.deadLetters
+		outcome, total = outcomeDeadLetter, &m.deadLetters
 	}
 	m.attempts.WithLabelValues(outcome).Inc()
 	total.Add(1)

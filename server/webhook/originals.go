@@ -10,13 +10,13 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// compareTime is how long a list of letters may take to read their records.
-const compareTime = 5 * time.Second
+// compareOriginalsTimeout is how long a list of letters may take to read their records.
+const compareOriginalsTimeout = 5 * time.Second
 
-// findDiffering returns those of a topic's letters whose record is not at their origin. The letters are sorted by origin.
+// findMismatchedDeadLetters returns those of a topic's letters whose record is not at their origin. The letters are sorted by origin.
 // If a record cannot be read, its letter counts like one whose record has been trimmed.
-func (s *Service) findDiffering(ctx context.Context, t *store.Topic, sorted []*letters.Letter) map[*letters.Letter]bool {
-	ctx, cancel := context.WithTimeout(ctx, compareTime)
+func (s *Service) findMismatchedDeadLetters(ctx context.Context, t *store.Topic, sorted []*letters.Letter) map[*letters.Letter]bool {
+	ctx, cancel := context.WithTimeout(ctx, compareOriginalsTimeout)
 	defer cancel()
 	differing := map[*letters.Letter]bool{}
 	bounds := map[int]store.Bounds{}
@@ -31,11 +31,11 @@ func (s *Service) findDiffering(ctx context.Context, t *store.Topic, sorted []*l
 				bounds[at.Partition] = b
 			}
 			if differing[l] = at.Offset >= b.HighWatermark; !differing[l] && at.Offset >= b.Earliest {
-				s.compareOnePage(ctx, t, sorted[i:])
+				s.compareWithPageOfOriginals(ctx, t, sorted[i:])
 			}
 		}
-		if v := l.Remembered(t.ID); v != nil {
-			differing[l] = !v.StandsFor
+		if verdict := l.Remembered(t.ID); verdict != nil {
+			differing[l] = !verdict.StandsFor
 		} else if !l.StandsFor(nil) {
 			differing[l] = true
 		}
@@ -43,8 +43,8 @@ func (s *Service) findDiffering(ctx context.Context, t *store.Topic, sorted []*l
 	return differing
 }
 
-// compareOnePage reads from the origin of the first letter on, and gives a verdict to each letter whose origin it covers.
-func (s *Service) compareOnePage(ctx context.Context, t *store.Topic, sorted []*letters.Letter) {
+// compareWithPageOfOriginals reads from the origin of the first letter on, and gives a verdict to each letter whose origin it covers.
+func (s *Service) compareWithPageOfOriginals(ctx context.Context, t *store.Topic, sorted []*letters.Letter) {
 	from := sorted[0].Original
 	page, release, err := s.pages.Read(ctx, t.Name, store.Partition{Topic: t.Name, Number: from.Partition}, from.Offset)
 	if err != nil {
@@ -53,7 +53,7 @@ func (s *Service) compareOnePage(ctx context.Context, t *store.Topic, sorted []*
 	defer release()
 	verdicts := map[bool]*letters.Verdict{false: {TopicID: t.ID}, true: {TopicID: t.ID, StandsFor: true}}
 	// judge takes the letters whose origin is before an offset. Only that of the record, if any, is not a hole.
-	judge := func(before int64, r *pages.Record) {
+	compareUpTo := func(before int64, r *pages.Record) {
 		for ; len(sorted) > 0 && sorted[0].Original.Partition == from.Partition && sorted[0].Original.Offset < before; sorted = sorted[1:] {
 			if l := sorted[0]; r != nil && r.Offset == l.Original.Offset {
 				l.Remember(verdicts[l.StandsFor(&r.Record)])
@@ -62,7 +62,7 @@ func (s *Service) compareOnePage(ctx context.Context, t *store.Topic, sorted []*
 			}
 		}
 	}
-	if all, _ := pages.Each(&page, from.Offset, func(r *pages.Record) bool { judge(r.Offset+1, r); return true }); all {
-		judge(page.End(from.Offset), nil)
+	if all, _ := pages.Each(&page, from.Offset, func(r *pages.Record) bool { compareUpTo(r.Offset+1, r); return true }); all {
+		compareUpTo(page.End(from.Offset), nil)
 	}
 }

@@ -12,48 +12,48 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// namedTopics is how many topics the finding of an outage names. It only counts the others.
-const namedTopics = 20
+// maxTopicsInOutageFinding is how many topics the finding of an outage names. It only counts the others.
+const maxTopicsInOutageFinding = 20
 
-// missed is the period that a sender should redeliver: from the start of the first outage that it did not ride out to
+// redeliveryPeriod is the period that a sender should redeliver: from the start of the first outage that it did not ride out to
 // the end of the last. Times are in milliseconds since 1970.
-type missed struct {
-	from, to int64
-	several  bool // there was more than one outage
+type redeliveryPeriod struct {
+	from, to        int64
+	multipleOutages bool // there was more than one outage
 }
 
 // outageFindings tells for each source which outages of the last day its sender should redeliver. Sources with the same
 // answer share a finding. It looks at all outages, because a quick restart must not hide a long outage before it.
 func (s *Service) outageFindings(ctx context.Context, now time.Time) []openapi.Finding {
-	alive := s.outages.durable.Load()
-	if alive == nil {
+	heartbeat := s.outages.durable.Load()
+	if heartbeat == nil {
 		return nil
 	}
-	since := now.Add(-outageListed)
-	listed := endedAfter(alive.Outages, since)
-	if len(listed) == 0 && !s.loaded.lockoutEndedAfter(since) {
+	since := now.Add(-outageFindingRetention)
+	listed := outagesEndedAfter(heartbeat.Outages, since)
+	if len(listed) == 0 && !s.cache.anyLockoutEndedAfter(since) {
 		return nil
 	}
-	sources := s.loaded.allSources()
+	sources := s.cache.allSources()
 	clockAhead := status.ClockAhead(s.engine)
 	// A start with the clock far ahead looks like an outage that ends in the future, and would need attention until then.
 	inFuture := func(o outage) bool { return o.To > now.Add(status.ClockTolerance).UnixMilli() }
 	listed = slices.DeleteFunc(slices.Clone(listed), inFuture)
-	var recent, older redeliveries
+	var recent, older topicsByRedeliveryPeriod
 	for _, src := range sources {
-		if src.locked() { // its outage has no end yet, and the finding about the key says what to do
+		if src.isUndecryptable() { // its outage has no end yet, and the finding about the key says what to do
 			continue
 		}
 		topic, _ := s.engine.Topic(store.Peek(ctx), src.stored.Topic) // if that fails, the topic counts as older than any outage
-		all := endedAfter(s.loaded.outagesOf(src.stored.TopicID, alive.Outages, now.UnixMilli()), since)
+		all := outagesEndedAfter(s.cache.sourceOutages(src.stored.TopicID, heartbeat.Outages, now.UnixMilli()), since)
 		all = slices.DeleteFunc(slices.Clone(all), inFuture)
 		created := topic.CreatedAt.Add(-clockAhead)
-		calm := len(endedAfter(all, now.Add(-calmAfter)))
-		recent.add(src, missedBy(src, created, all[:calm]))
-		older.add(src, missedBy(src, created, all[calm:]))
+		recentCount := len(outagesEndedAfter(all, now.Add(-incidentAttentionPeriod)))
+		recent.add(src, computeRedeliveryPeriod(src, created, all[:recentCount]))
+		older.add(src, computeRedeliveryPeriod(src, created, all[recentCount:]))
 	}
-	findings := slices.Concat(recent.findings(status.LevelAttention), older.findings(status.LevelOver))
-	if len(findings) > 0 || len(listed) == 0 || len(sources) == 0 || slices.ContainsFunc(sources, (*Source).locked) {
+	findings := slices.Concat(recent.toFindings(status.LevelAttention), older.toFindings(status.LevelOver))
+	if len(findings) > 0 || len(listed) == 0 || len(sources) == 0 || slices.ContainsFunc(sources, (*Source).isUndecryptable) {
 		return findings
 	}
 	from, to := formatMillis(listed[0].From), formatMillis(listed[0].To)
@@ -64,64 +64,64 @@ func (s *Service) outageFindings(ctx context.Context, now time.Time) []openapi.F
 	}}
 }
 
-// endedAfter returns those of the outages, which are listed newest first, that ended after a time.
-func endedAfter(outages []outage, t time.Time) []outage {
+// outagesEndedAfter returns those of the outages, which are listed newest first, that ended after a time.
+func outagesEndedAfter(outages []outage, t time.Time) []outage {
 	if at := slices.IndexFunc(outages, func(o outage) bool { return o.To <= t.UnixMilli() }); at >= 0 {
 		return outages[:at]
 	}
 	return outages
 }
 
-// redeliveries groups topics by the period that their sources have missed.
-type redeliveries struct {
-	periods []missed // in the order of their first topic
-	topics  map[missed][]string
+// topicsByRedeliveryPeriod groups topics by the period that their sources have missed.
+type topicsByRedeliveryPeriod struct {
+	periods []redeliveryPeriod // in the order of their first topic
+	topics  map[redeliveryPeriod][]string
 }
 
-func (r *redeliveries) add(src *Source, m missed) {
-	if m == (missed{}) {
+func (r *topicsByRedeliveryPeriod) add(src *Source, period redeliveryPeriod) {
+	if period == (redeliveryPeriod{}) {
 		return
 	}
 	if r.topics == nil {
-		r.topics = map[missed][]string{}
+		r.topics = map[redeliveryPeriod][]string{}
 	}
-	if r.topics[m] == nil {
-		r.periods = append(r.periods, m)
+	if r.topics[period] == nil {
+		r.periods = append(r.periods, period)
 	}
-	r.topics[m] = append(r.topics[m], src.stored.Topic)
+	r.topics[period] = append(r.topics[period], src.stored.Topic)
 }
 
-// findings returns one finding for each missed period, which names all topics whose sources have missed it.
-func (r *redeliveries) findings(level string) (findings []openapi.Finding) {
-	for _, m := range r.periods {
-		findings = append(findings, m.finding(level, r.topics[m]))
+// toFindings returns one finding for each missed period, which names all topics whose sources have missed it.
+func (r *topicsByRedeliveryPeriod) toFindings(level string) (findings []openapi.Finding) {
+	for _, period := range r.periods {
+		findings = append(findings, period.toFinding(level, r.topics[period]))
 	}
 	return findings
 }
 
-// missedBy returns the period that a source has missed in some outages, or the zero value if it has missed nothing.
-func missedBy(src *Source, topicCreated time.Time, outages []outage) (m missed) {
+// computeRedeliveryPeriod returns the period that a source has missed in some outages, or the zero value if it has missed nothing.
+func computeRedeliveryPeriod(src *Source, topicCreated time.Time, outages []outage) (period redeliveryPeriod) {
 	for _, o := range outages {
-		if src.retries() && o.short() || topicCreated.UnixMilli() >= o.To {
+		if src.senderRetries() && o.isShort() || topicCreated.UnixMilli() >= o.To {
 			continue
 		}
-		m = missed{from: o.From, to: max(m.to, o.To), several: m.to != 0 || o.Merged}
+		period = redeliveryPeriod{from: o.From, to: max(period.to, o.To), multipleOutages: period.to != 0 || o.Merged}
 	}
-	return m
+	return period
 }
 
-func (m missed) finding(level string, topics []string) openapi.Finding {
-	names := strings.Join(topics[:min(len(topics), namedTopics)], ", ")
-	if more := len(topics) - namedTopics; more > 0 {
-		names += " and " + counted(int64(more), "more topic", "more topics")
+func (period redeliveryPeriod) toFinding(level string, topics []string) openapi.Finding {
+	names := strings.Join(topics[:min(len(topics), maxTopicsInOutageFinding)], ", ")
+	if more := len(topics) - maxTopicsInOutageFinding; more > 0 {
+		names += " and " + pluralize(int64(more), "more topic", "more topics")
 	}
 	when := "from %s to %s"
-	if m.several {
+	if period.multipleOutages {
 		when = "several times between %s and %s"
 	}
-	when = fmt.Sprintf(when, formatMillis(m.from), formatMillis(m.to))
+	when = fmt.Sprintf(when, formatMillis(period.from), formatMillis(period.to))
 	f := openapi.Finding{
-		Code: status.CodeHookOutage, Level: level, Since: formatMillis(m.from),
+		Code: status.CodeHookOutage, Level: level, Since: formatMillis(period.from),
 		Sentence: fmt.Sprintf("Webhooks for %s may have been turned away %s, because no server was ready.", names, when),
 		Advice: "Have the senders redeliver that period: not all do by themselves. Events that have arrived are not stored again. " +
 			status.Command("source show", "", topics[0]) + " lists the outages.",

@@ -21,25 +21,25 @@ import (
 // earlier filter excluded would read as delivered. The time before a push, and a worker's former dead-letter topic, are
 // kept as such rules too.
 
-// formerPrefix begins the name of the setting with a consumer's former pushes. The consumer's name follows.
-const formerPrefix = "former/"
+// ruleHistoryPrefix begins the name of the setting with a consumer's former pushes. The consumer's name follows.
+const ruleHistoryPrefix = "former/"
 
 // Limits of that setting. Beyond them, the oldest pushes are forgotten.
 const (
-	maxFormerPushes = 8
-	maxFormerBytes  = 32 << 10
+	maxRuleHistoryEntries = 8
+	maxRuleHistoryBytes   = 32 << 10
 )
 
 // Rules are retired before the change is stored, and the push goes on following them until it hears of the change. They
 // therefore count for pendingFor at first, which also covers a crash and a write that lands late. Other gateways hear of
 // a stored change within gatewayLag.
 const (
-	pendingFor = time.Hour
-	gatewayLag = 5 * time.Second
+	provisionalRuleLifetime = time.Hour
+	gatewayPropagationDelay = 5 * time.Second
 )
 
-// formerPushes are the rules that a consumer's pushes no longer have. Times are in milliseconds since 1970.
-type formerPushes struct {
+// pushRuleHistory are the rules that a consumer's pushes no longer have. Times are in milliseconds since 1970.
+type pushRuleHistory struct {
 	// ForgottenUntil is when the newest of the forgotten pushes ended.
 	ForgottenUntil int64       `json:"forgottenUntil,omitzero"`
 	Pushes         []pushRules `json:"pushes"` // oldest first
@@ -52,20 +52,20 @@ type pushRules struct {
 	DeadLetterTopic string              `json:"deadLetterTopic,omitzero"`
 }
 
-// forgetOldest forgets some of the pushes.
-func (f *formerPushes) forgetOldest(n int) {
-	for _, r := range f.Pushes[:n] {
-		f.ForgottenUntil = max(f.ForgottenUntil, r.Until)
+// dropOldest forgets some of the pushes.
+func (h *pushRuleHistory) dropOldest(n int) {
+	for _, r := range h.Pushes[:n] {
+		h.ForgottenUntil = max(h.ForgottenUntil, r.Until)
 	}
-	f.Pushes = f.Pushes[n:]
+	h.Pushes = h.Pushes[n:]
 }
 
-func rulesOf(p *openapi.PushRequest) pushRules {
+func pushRulesFromSettings(p *openapi.PushRequest) pushRules {
 	return pushRules{Filter: p.Filter, DeadLetterTopic: p.DeadLetterTopic}
 }
 
-// matches reports whether the filter lets a record through.
-func (r *pushRules) matches(record *batch.Record) bool {
+// matchesFilter reports whether the filter lets a record through.
+func (r *pushRules) matchesFilter(record *batch.Record) bool {
 	var filter match.Filter
 	for place, texts := range r.Filter {
 		for _, text := range texts {
@@ -75,99 +75,99 @@ func (r *pushRules) matches(record *batch.Record) bool {
 	return filter.Matches(record)
 }
 
-// value returns the value of a setting, or nil if there is none.
-func (v *view) value(id settingID) []byte {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	return v.stored[id].Value
+// rawValue returns the value of a setting, or nil if there is none.
+func (c *settingsCache) rawValue(id settingID) []byte {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.stored[id].Value
 }
 
-func (v *view) formerPushes(id pushID) formerPushes {
-	return parseFormer(v.value(settingID{id.topicID, formerPrefix + id.consumer}))
+func (c *settingsCache) ruleHistory(id consumerID) pushRuleHistory {
+	return parseRuleHistory(c.rawValue(settingID{id.topicID, ruleHistoryPrefix + id.consumer}))
 }
 
-func parseFormer(value []byte) (former formerPushes) {
-	if value != nil && json.Unmarshal(value, &former) != nil {
-		return formerPushes{ForgottenUntil: time.Now().UnixMilli()}
+func parseRuleHistory(value []byte) (history pushRuleHistory) {
+	if value != nil && json.Unmarshal(value, &history) != nil {
+		return pushRuleHistory{ForgottenUntil: time.Now().UnixMilli()}
 	}
-	return former
+	return history
 }
 
-// storeTime returns the time by the store's clock, for comparisons with the arrival times of records.
-func (s *Service) storeTime() time.Time {
+// storeClockNow returns the time by the store's clock, for comparisons with the arrival times of records.
+func (s *Service) storeClockNow() time.Time {
 	ahead := status.ClockAhead(s.engine)
 	return time.Now().Add(ahead)
 }
 
-// changeFormer changes a consumer's former pushes. change reports whether there is anything to store.
-func (s *Service) changeFormer(ctx context.Context, t *store.Topic, consumer string, change func(*view, *formerPushes) bool) error {
-	unlock, err := s.lock(ctx, t.Name, formerPrefix+consumer)
+// updateRuleHistory changes a consumer's former pushes. change reports whether there is anything to store.
+func (s *Service) updateRuleHistory(ctx context.Context, t *store.Topic, consumer string, change func(*settingsCache, *pushRuleHistory) bool) error {
+	unlock, err := s.lockSetting(ctx, t.Name, ruleHistoryPrefix+consumer)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	return retryOutdated(ctx, func() error {
-		v, err := s.view(ctx)
+	return retryOnConflict(ctx, func() error {
+		cache, err := s.currentSettings(ctx)
 		if err != nil {
 			return err
 		}
-		setting := store.Setting{Topic: t.Name, TopicID: t.ID, Name: formerPrefix + consumer}
-		stored := v.value(idOf(&setting))
-		former := parseFormer(stored)
-		if !change(v, &former) {
+		setting := store.Setting{Topic: t.Name, TopicID: t.ID, Name: ruleHistoryPrefix + consumer}
+		stored := cache.rawValue(newSettingID(&setting))
+		history := parseRuleHistory(stored)
+		if !change(cache, &history) {
 			return nil
 		}
-		if setting.Value, err = former.encode(); err != nil {
+		if setting.Value, err = history.encode(); err != nil {
 			return err
 		}
-		return s.replace(ctx, setting, stored)
+		return s.compareAndSwapSetting(ctx, setting, stored)
 	})
 }
 
 // encode returns the value of the setting. It forgets the pushes that do not fit.
-func (f *formerPushes) encode() ([]byte, error) {
+func (h *pushRuleHistory) encode() ([]byte, error) {
 	for {
-		value, err := json.Marshal(f)
-		if err != nil || len(f.Pushes) <= maxFormerPushes && len(value) <= maxFormerBytes {
+		value, err := json.Marshal(h)
+		if err != nil || len(h.Pushes) <= maxRuleHistoryEntries && len(value) <= maxRuleHistoryBytes {
 			return value, err
 		}
-		f.forgetOldest(1)
+		h.dropOldest(1)
 	}
 }
 
-// retirePush remembers the rules of a consumer if next has others. next is nil if the push is deleted. Call it under the
+// archivePushRules remembers the rules of a consumer if next has others. next is nil if the push is deleted. Call it under the
 // push's lock, before the change is stored, and call endRetired once it is.
-func (s *Service) retirePush(ctx context.Context, t *store.Topic, consumer string, next *openapi.PushRequest) error {
-	return s.changeFormer(ctx, t, consumer, func(v *view, former *formerPushes) bool {
+func (s *Service) archivePushRules(ctx context.Context, t *store.Topic, consumer string, next *openapi.PushRequest) error {
+	return s.updateRuleHistory(ctx, t, consumer, func(cache *settingsCache, history *pushRuleHistory) bool {
 		var old pushRules
-		id := pushID{t.ID, consumer}
-		if p := v.push(id); p != nil {
-			old = rulesOf(&p.shown.Settings)
-			old.Until = s.storeTime().Add(pendingFor).UnixMilli()
+		id := consumerID{t.ID, consumer}
+		if p := cache.getPush(id); p != nil {
+			old = pushRulesFromSettings(&p.public.Settings)
+			old.Until = s.storeClockNow().Add(provisionalRuleLifetime).UnixMilli()
 		} else if next != nil {
-			old = pushRules{Until: s.storeTime().UnixMilli(), Filter: next.Filter, DeadLetterTopic: v.deadLetterTopic(id)}
+			old = pushRules{Until: s.storeClockNow().UnixMilli(), Filter: next.Filter, DeadLetterTopic: cache.deadLetterTopic(id)}
 		}
-		former.Pushes = append(former.Pushes, old)
+		history.Pushes = append(history.Pushes, old)
 		return next == nil || !maps.EqualFunc(old.Filter, next.Filter, slices.Equal) || old.DeadLetterTopic != next.DeadLetterTopic
 	})
 }
 
-// endRetired makes a push follow a change that has been stored, and notes that its retired rules end there. Call it under
+// finalizeArchivedRules makes a push follow a change that has been stored, and notes that its retired rules end there. Call it under
 // the push's lock. If it fails, stories are only less certain, so it returns no error.
-func (s *Service) endRetired(ctx context.Context, t *store.Topic, consumer string) {
-	if _, err := s.sync(ctx); err != nil {
+func (s *Service) finalizeArchivedRules(ctx context.Context, t *store.Topic, consumer string) {
+	if _, err := s.reconcileWorkers(ctx); err != nil {
 		return
 	}
-	end := s.storeTime().UnixMilli()
+	end := s.storeClockNow().UnixMilli()
 	if s.clustered {
-		end += gatewayLag.Milliseconds()
+		end += gatewayPropagationDelay.Milliseconds()
 	}
-	_ = s.changeFormer(ctx, t, consumer, func(_ *view, former *formerPushes) (changed bool) {
-		if former.ForgottenUntil > end {
-			former.ForgottenUntil, changed = end, true
+	_ = s.updateRuleHistory(ctx, t, consumer, func(_ *settingsCache, history *pushRuleHistory) (changed bool) {
+		if history.ForgottenUntil > end {
+			history.ForgottenUntil, changed = end, true
 		}
-		for i := range former.Pushes {
-			if r := &former.Pushes[i]; r.Until > end {
+		for i := range history.Pushes {
+			if r := &history.Pushes[i]; r.Until > end {
 				r.Until, changed = end, true
 			}
 		}
@@ -175,33 +175,33 @@ func (s *Service) endRetired(ctx context.Context, t *store.Topic, consumer strin
 	})
 }
 
-// retireLetterTopic remembers a dead-letter topic that a worker no longer uses.
-func (s *Service) retireLetterTopic(ctx context.Context, t *store.Topic, consumer, deadLetterTopic string) error {
-	return s.changeFormer(ctx, t, consumer, func(_ *view, former *formerPushes) bool {
-		former.Pushes = append(former.Pushes, pushRules{Until: s.storeTime().UnixMilli(), DeadLetterTopic: deadLetterTopic})
+// archiveDeadLetterTopic remembers a dead-letter topic that a worker no longer uses.
+func (s *Service) archiveDeadLetterTopic(ctx context.Context, t *store.Topic, consumer, deadLetterTopic string) error {
+	return s.updateRuleHistory(ctx, t, consumer, func(_ *settingsCache, history *pushRuleHistory) bool {
+		history.Pushes = append(history.Pushes, pushRules{Until: s.storeClockNow().UnixMilli(), DeadLetterTopic: deadLetterTopic})
 		return true
 	})
 }
 
-// forgetFormerFilters removes the texts that a topic's pushes once had in their filters, and no longer have. Such a text may
+// purgeOldFilterValues removes the texts that a topic's pushes once had in their filters, and no longer have. Such a text may
 // be the key of a person who is being erased, and no route shows or deletes it.
-func (s *Service) forgetFormerFilters(ctx context.Context, topic string) error {
+func (s *Service) purgeOldFilterValues(ctx context.Context, topic string) error {
 	if s.settings == nil {
 		return nil
 	}
-	t, v, err := s.find(store.Peek(ctx), topic)
+	t, cache, err := s.findTopicAndSettings(store.Peek(ctx), topic)
 	if err != nil {
 		return err
 	}
-	for _, consumer := range v.consumersWithFormer(t.ID) {
-		err = errors.Join(err, s.changeFormer(ctx, &t, consumer, func(v *view, former *formerPushes) bool {
+	for _, consumer := range cache.consumersWithRuleHistory(t.ID) {
+		err = errors.Join(err, s.updateRuleHistory(ctx, &t, consumer, func(cache *settingsCache, history *pushRuleHistory) bool {
 			var present map[string][]string
-			if p := v.push(pushID{t.ID, consumer}); p != nil {
-				present = p.shown.Settings.Filter
+			if p := cache.getPush(consumerID{t.ID, consumer}); p != nil {
+				present = p.public.Settings.Filter
 			}
-			for i, r := range slices.Backward(former.Pushes) {
-				if r.hasTextsBeyond(present) {
-					former.forgetOldest(i + 1)
+			for i, r := range slices.Backward(history.Pushes) {
+				if r.hasFilterValuesNotIn(present) {
+					history.dropOldest(i + 1)
 					return true
 				}
 			}
@@ -211,8 +211,8 @@ func (s *Service) forgetFormerFilters(ctx context.Context, topic string) error {
 	return err
 }
 
-// hasTextsBeyond reports whether the filter has a text that another filter lacks.
-func (r *pushRules) hasTextsBeyond(other map[string][]string) bool {
+// hasFilterValuesNotIn reports whether the filter has a text that another filter lacks.
+func (r *pushRules) hasFilterValuesNotIn(other map[string][]string) bool {
 	for place, texts := range r.Filter {
 		if slices.ContainsFunc(texts, func(text string) bool { return !slices.Contains(other[place], text) }) {
 			return true
@@ -221,12 +221,12 @@ func (r *pushRules) hasTextsBeyond(other map[string][]string) bool {
 	return false
 }
 
-// consumersWithFormer returns the consumers of a topic that have former pushes.
-func (v *view) consumersWithFormer(topicID string) (consumers []string) {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	for id := range v.stored {
-		if consumer, ok := strings.CutPrefix(id.name, formerPrefix); ok && id.topicID == topicID {
+// consumersWithRuleHistory returns the consumers of a topic that have former pushes.
+func (c *settingsCache) consumersWithRuleHistory(topicID string) (consumers []string) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for id := range c.stored {
+		if consumer, ok := strings.CutPrefix(id.name, ruleHistoryPrefix); ok && id.topicID == topicID {
 			consumers = append(consumers, consumer)
 		}
 	}
@@ -238,10 +238,10 @@ func (s *Service) ForgetPast(ctx context.Context, topic, consumer string) error 
 	if s.settings == nil {
 		return nil
 	}
-	t, v, err := s.find(ctx, topic)
-	for _, name := range []string{formerPrefix + consumer, resentPrefix + consumer} {
-		if err == nil && v.value(settingID{t.ID, name}) != nil {
-			err = s.remove(ctx, &t, name)
+	t, cache, err := s.findTopicAndSettings(ctx, topic)
+	for _, name := range []string{ruleHistoryPrefix + consumer, resentPrefix + consumer} {
+		if err == nil && cache.rawValue(settingID{t.ID, name}) != nil {
+			err = s.deleteSetting(ctx, &t, name)
 		}
 	}
 	return err

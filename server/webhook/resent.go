@@ -14,16 +14,16 @@ import (
 // resentPrefix begins the name of the setting with a consumer's [resentRecords]. The consumer's name follows.
 const resentPrefix = "resent/"
 
-// maxResent is the number of ranges in that setting.
-const maxResent = 1000
+// maxResentRanges is the number of ranges in that setting.
+const maxResentRanges = 1000
 
 // resentRecords are the records without a dead letter that a resend has delivered, by partition. A resend moves no
 // position, so the story of a skipped record would otherwise go on saying that it was skipped.
 type resentRecords map[int]offsets.Set
 
-func (v *view) resent(id pushID) resentRecords {
+func (c *settingsCache) resentRecords(id consumerID) resentRecords {
 	all := resentRecords{}
-	if value := v.value(settingID{id.topicID, resentPrefix + id.consumer}); value != nil && json.Unmarshal(value, &all) != nil {
+	if value := c.rawValue(settingID{id.topicID, resentPrefix + id.consumer}); value != nil && json.Unmarshal(value, &all) != nil {
 		return resentRecords{}
 	}
 	return all
@@ -35,28 +35,28 @@ func (all resentRecords) add(record letters.Position) {
 	for _, set := range all {
 		total += set.Len()
 	}
-	if total >= maxResent {
+	if total >= maxResentRanges {
 		fullest := slices.MaxFunc(slices.Sorted(maps.Keys(all)), func(a, b int) int { return all[a].Len() - all[b].Len() })
 		all[fullest] = offsets.Of(slices.Collect(all[fullest].Ranges())[1:]...)
 	}
 	all[record.Partition] = all[record.Partition].Union(offsets.Of(offsets.Range{First: record.Offset, Last: record.Offset}))
 }
 
-// noteResent remembers that a resend has delivered a record that has no dead letter. If it fails, the record has been
+// persistResentOffset remembers that a resend has delivered a record that has no dead letter. If it fails, the record has been
 // delivered all the same, so it returns no error; the story then knows of it only as long as it remembers the attempt.
-func (s *Service) noteResent(ctx context.Context, t *store.Topic, consumer string, record letters.Position) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), markTime)
+func (s *Service) persistResentOffset(ctx context.Context, t *store.Topic, consumer string, record letters.Position) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), markResentTimeout)
 	defer cancel()
-	unlock, err := s.lock(ctx, t.Name, resentPrefix+consumer)
+	unlock, err := s.lockSetting(ctx, t.Name, resentPrefix+consumer)
 	if err != nil {
 		return
 	}
 	defer unlock()
-	v, err := s.view(ctx)
+	cache, err := s.currentSettings(ctx)
 	if err != nil {
 		return
 	}
-	all := v.resent(pushID{t.ID, consumer})
+	all := cache.resentRecords(consumerID{t.ID, consumer})
 	if all[record.Partition].Contains(record.Offset) {
 		return
 	}

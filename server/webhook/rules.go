@@ -11,19 +11,19 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// keepIDs is how long event ids are remembered at least. Stripe resends events by hand for 30 days.
-const keepIDs = 31 * 24 * time.Hour
+// minEventIDRetention is how long event ids are remembered at least. Stripe resends events by hand for 30 days.
+const minEventIDRetention = 31 * 24 * time.Hour
 
-// rules returns how the requests of a topic's source become records.
-func (r *reader) rules(topic string) intake.Rules {
+// intakeRules returns how the requests of a topic's source become records.
+func (r *webhookParser) intakeRules(topic string) intake.Rules {
 	splits := r.idFrom[0].Kind == place.Each
 	return intake.Rules{
 		IdempotencyKeyFrom: r.idFrom[:1],
-		MissingKey:         r.missing,
+		MissingKey:         r.missingKeyPolicy,
 		Owner:              Principal(topic),
-		KeepKeys:           keepIDs,
+		KeepKeys:           minEventIDRetention,
 		RecordKeyFrom:      r.keyFrom,
-		KeepHeaders:        r.keep,
+		KeepHeaders:        r.keptHeaders,
 
 		OtherIDFrom:        r.idFrom[1:],
 		NoIDDetail:         "the signature is right, but there is no event id",
@@ -35,21 +35,21 @@ func (r *reader) rules(topic string) intake.Rules {
 		AssumeJSON:         splits,
 		KeepNull:           !splits,
 		DropUnfitHeaders:   true,
-		NeverKeep:          r.neverKeep,
+		NeverKeep:          r.isExcludedHeader,
 		Marker:             event.NewMarker(topic).Header,
 		CountOnlyBody:      true,
 	}
 }
 
-// neverKeep reports whether a header stays out of records. The sender must not supply the marker of an event itself, and
+// isExcludedHeader reports whether a header stays out of records. The sender must not supply the marker of an event itself, and
 // a pattern in keepHeaders must not catch a signature.
-func (r *reader) neverKeep(name string) bool {
-	return name == event.HeaderName || len(r.keep) > len(r.Kept) && r.IsSignature(name)
+func (r *webhookParser) isExcludedHeader(name string) bool {
+	return name == event.HeaderName || len(r.keptHeaders) > len(r.Kept) && r.IsSignature(name)
 }
 
-// checkSplitting fails if a source would split its requests, and the engine cannot store that. Otherwise its sender
+// checkPerEventIDsSupported fails if a source would split its requests, and the engine cannot store that. Otherwise its sender
 // would be the first to find out, and lose its events.
-func (s *Service) checkSplitting(in *openapi.SourceSettings) error {
+func (s *Service) checkPerEventIDsSupported(in *openapi.SourceSettings) error {
 	if p, _ := place.Parse(in.IdempotencyKeyFrom); p.Kind == place.Each && !slices.Contains(store.Capabilities(s.engine), "record-keys") {
 		return store.Errorf(store.CodeUnsupported, "this server's storage engine cannot give each event of a request an id of its own, as %s asks; use digest, which takes the whole request as one event", p)
 	}

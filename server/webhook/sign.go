@@ -6,10 +6,12 @@ import (
 	"slices"
 )
 
-// signingKey derives the key of Sign from the key that seals, so that no key serves two algorithms.
-func signingKey(sealingKey []byte) []byte { return mac(sealingKey, []byte("oncelog signing key")) }
+// deriveSigningKey derives the key of Sign from the key that seals, so that no key serves two algorithms.
+func deriveSigningKey(sealingKey []byte) []byte {
+	return hmacSHA256(sealingKey, []byte("oncelog signing key"))
+}
 
-func mac(key, message []byte) []byte {
+func hmacSHA256(key, message []byte) []byte {
 	h := hmac.New(sha256.New, key)
 	h.Write(message)
 	return h.Sum(nil)
@@ -18,10 +20,10 @@ func mac(key, message []byte) []byte {
 // Sign returns a signature of a message, which every server with this key accepts. Tickets are signed this way. Like
 // sealing, it creates the key's file if there is none yet.
 func (k *Key) Sign(message []byte) ([]byte, error) {
-	if err := k.ensure(); err != nil {
+	if err := k.ensureKeyFile(); err != nil {
 		return nil, err
 	}
-	return mac(k.derived.signingKeys[0], message), nil
+	return hmacSHA256(k.derived.signingKeys[0], message), nil
 }
 
 // Verify reports whether a signature of a message comes from [Key.Sign] with this key, however its file was saved.
@@ -35,5 +37,5 @@ func (k *Key) Verify(message, signature []byte) bool {
 		keys = k.derived.signingKeys
 	}
 	k.mu.Unlock()
-	return slices.ContainsFunc(keys, func(key []byte) bool { return hmac.Equal(signature, mac(key, message)) })
+	return slices.ContainsFunc(keys, func(key []byte) bool { return hmac.Equal(signature, hmacSHA256(key, message)) })
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // seekingLog skips a record with a seek, as the log of oncelog forward does.
-type seekingLog struct{ *engineLog }
+type seekingLog struct{ *pushEngineAdapter }
 
 func (l seekingLog) Skip(ctx context.Context, lease store.Lease, offset int64) error {
 	return l.Commit(ctx, store.Lease{Partition: lease.Partition}, offset+1, nil)
@@ -50,14 +50,14 @@ func TestSkippedRecordDoesNotCountAsHandled(t *testing.T) {
 	target.Skip = true
 
 	name, attempts := push.Name{Topic: "t", TopicID: topic.ID, Consumer: "c"}, make(chan int64, 100)
-	log := &engineLog{Name: name, engine: engine, consumers: engine, pages: pages.NewReader(engine, 1<<20)}
+	log := &pushEngineAdapter{Name: name, engine: engine, consumers: engine, pages: pages.NewReader(engine, 1<<20)}
 	log.owner.Store(new(""))
 	w := push.Start(push.Options{
 		Name: name, Log: seekingLog{log}, Client: push.NewClient(nil), Member: "m", Serial: true,
 		OnAttempt: func(a *push.Attempt) { attempts <- a.Offset }, OnError: func(err error) { t.Error(err) },
 	}, target)
 	sent := []int64{<-attempts, <-attempts, <-attempts}
-	<-w.Close(stopGrace)
+	<-w.Close(stopGracePeriod)
 	c, err := engine.Consumer(t.Context(), "t", "c")
 	must(err)
 	if handled := c.Partitions[0].Past.Handled.String(); handled != "0,2" || !slices.Equal(sent, []int64{0, 1, 2}) {

@@ -16,34 +16,34 @@ import (
 
 // UpdateSource changes the settings that change has, and resets those that cleared names as in JSON.
 func (s *Service) UpdateSource(ctx context.Context, topic string, change *openapi.UpdateSourceRequest, cleared []string) error {
-	return retryOutdated(ctx, func() error { return s.changeSource(ctx, topic, change, cleared) })
+	return retryOnConflict(ctx, func() error { return s.tryUpdateSource(ctx, topic, change, cleared) })
 }
 
-func (s *Service) changeSource(ctx context.Context, topic string, change *openapi.UpdateSourceRequest, cleared []string) error {
-	unlock, err := s.lockLatest(ctx, topic, sourceName)
+func (s *Service) tryUpdateSource(ctx context.Context, topic string, change *openapi.UpdateSourceRequest, cleared []string) error {
+	unlock, err := s.lockAndRefreshSetting(ctx, topic, sourceSettingName)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	t, src, err := s.source(ctx, topic)
+	t, src, err := s.findSource(ctx, topic)
 	if err != nil {
 		return err
 	}
 	var in openapi.SourceRequest
-	if !s.o.Key.unpack(&src.stored, &in.SourceSettings, &in.Secrets) {
-		return errLocked("source")
+	if !s.opts.Key.decryptSetting(&src.stored, &in.SourceSettings, &in.Secrets) {
+		return newUndecryptableError("source")
 	}
-	if err := merge(&in, change, cleared); err != nil {
+	if err := applyMergePatch(&in, change, cleared); err != nil {
 		return err
 	}
-	setting, err := s.packSource(&t, &in)
+	setting, err := s.encodeSourceSetting(&t, &in)
 	if err != nil {
 		return err
 	}
-	if err := s.replace(ctx, setting, src.stored.Value); err != nil {
+	if err := s.compareAndSwapSetting(ctx, setting, src.stored.Value); err != nil {
 		return err
 	}
-	s.writeAlive(ctx, true)
+	s.writeHeartbeat(ctx, true)
 	return nil
 }
 
@@ -52,7 +52,7 @@ func (s *Service) changeSource(ctx context.Context, topic string, change *openap
 func (s *Service) UpdatePush(ctx context.Context, topic, consumer string, change *openapi.UpdatePushRequest, cleared []string, by *access.Caller) error {
 	// A pause alone needs no key and no usable target, so that a push that is broken can always be stopped.
 	if onlyPause := len(cleared) == 0 && reflect.DeepEqual(*change, openapi.UpdatePushRequest{Paused: change.Paused}); !onlyPause {
-		if err := retryOutdated(ctx, func() error { return s.changePush(ctx, topic, consumer, change, cleared, by) }); err != nil {
+		if err := retryOnConflict(ctx, func() error { return s.tryUpdatePush(ctx, topic, consumer, change, cleared, by) }); err != nil {
 			return err
 		}
 	}
@@ -62,17 +62,17 @@ func (s *Service) UpdatePush(ctx context.Context, topic, consumer string, change
 	return s.PausePush(ctx, topic, consumer, *change.Paused)
 }
 
-func (s *Service) changePush(ctx context.Context, topic, consumer string, change *openapi.UpdatePushRequest, cleared []string, by *access.Caller) error {
-	unlock, err := s.lockLatest(ctx, topic, pushPrefix+consumer)
+func (s *Service) tryUpdatePush(ctx context.Context, topic, consumer string, change *openapi.UpdatePushRequest, cleared []string, by *access.Caller) error {
+	unlock, err := s.lockAndRefreshSetting(ctx, topic, pushPrefix+consumer)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	t, p, err := s.push(ctx, topic, consumer)
+	t, p, err := s.findPush(ctx, topic, consumer)
 	if err != nil {
 		return err
 	}
-	in, kept, err := s.changedPush(p, change, cleared)
+	in, kept, err := s.mergePushUpdate(p, change, cleared)
 	if err != nil {
 		return err
 	}
@@ -82,45 +82,45 @@ func (s *Service) changePush(ctx context.Context, topic, consumer string, change
 			return err
 		}
 	}
-	target, err := s.checkPush(ctx, topic, consumer, in)
+	target, err := s.validatePush(ctx, topic, consumer, in)
 	if err != nil {
 		return err
 	}
-	if !strings.EqualFold(target.Origin(), p.shown.Target) {
-		if err := kept.mayMove(by); err != nil {
+	if !strings.EqualFold(target.Origin(), p.public.Target) {
+		if err := kept.checkHostChangeAllowed(by); err != nil {
 			return err
 		}
 	}
-	setting, err := s.packPush(&t, consumer, in, target, p.shown.Owner)
+	setting, err := s.encodePushSetting(&t, consumer, in, target, p.public.Owner)
 	if err != nil {
 		return err
 	}
-	if err := s.retirePush(ctx, &t, consumer, in); err != nil {
+	if err := s.archivePushRules(ctx, &t, consumer, in); err != nil {
 		return err
 	}
-	defer s.syncNow(ctx)
+	defer s.applySettingsNow(ctx)
 	if change.Paused != nil && *change.Paused { // first, so that no record is sent with the new settings
-		if err := s.putPause(ctx, &t, consumer, true); err != nil {
+		if err := s.persistPauseState(ctx, &t, consumer, true); err != nil {
 			return err
 		}
 	}
-	if err := s.replace(ctx, setting, p.stored.Value); err != nil {
+	if err := s.compareAndSwapSetting(ctx, setting, p.stored.Value); err != nil {
 		return err
 	}
-	s.endRetired(ctx, &t, consumer)
+	s.finalizeArchivedRules(ctx, &t, consumer)
 	return nil
 }
 
-// changedPush returns all settings of a push as a change would leave them.
-func (s *Service) changedPush(p *pushSetting, change *openapi.UpdatePushRequest, cleared []string) (*openapi.PushRequest, keptSecrets, error) {
-	in, opened := s.unpackPush(&p.stored, new(shownPush)) // a copy, because p is shared
-	if !opened {
-		return nil, keptSecrets{}, errLocked("push")
+// mergePushUpdate returns all settings of a push as a change would leave them.
+func (s *Service) mergePushUpdate(p *pushSetting, change *openapi.UpdatePushRequest, cleared []string) (*openapi.PushRequest, retainedSecrets, error) {
+	in, decrypted := s.decodePushSetting(&p.stored, new(publicPushSettings)) // a copy, because p is shared
+	if !decrypted {
+		return nil, retainedSecrets{}, newUndecryptableError("push")
 	}
 	rest := *change
 	rest.Headers, rest.Filter = nil, nil // in these, null removes a member
-	if err := merge(&in, &rest, cleared); err != nil {
-		return nil, keptSecrets{}, err
+	if err := applyMergePatch(&in, &rest, cleared); err != nil {
+		return nil, retainedSecrets{}, err
 	}
 	for given := range change.Headers {
 		maps.DeleteFunc(in.Headers, func(name, _ string) bool { return strings.EqualFold(name, given) })
@@ -130,35 +130,35 @@ func (s *Service) changedPush(p *pushSetting, change *openapi.UpdatePushRequest,
 			maps.DeleteFunc(in.Filter, func(place string, _ []string) bool { return strings.EqualFold(place, given) })
 		}
 	}
-	kept := keptSecrets{headers: slices.Sorted(maps.Keys(in.Headers)), signing: len(in.Secrets) > 0 && change.Secrets == nil}
-	in.Headers, in.Filter = mergeMembers(in.Headers, change.Headers), mergeMembers(in.Filter, change.Filter)
+	kept := retainedSecrets{headers: slices.Sorted(maps.Keys(in.Headers)), signing: len(in.Secrets) > 0 && change.Secrets == nil}
+	in.Headers, in.Filter = applyMapPatch(in.Headers, change.Headers), applyMapPatch(in.Filter, change.Filter)
 	return &in, kept, nil
 }
 
-// keptSecrets are the stored secrets of a push that a change has neither replaced nor cleared.
-type keptSecrets struct {
+// retainedSecrets are the stored secrets of a push that a change has neither replaced nor cleared.
+type retainedSecrets struct {
 	headers []string // by name
 	signing bool
 }
 
-// mayMove fails if the secrets must not go with the push to another host. That host would read the headers, whose values
+// checkHostChangeAllowed fails if the secrets must not go with the push to another host. That host would read the headers, whose values
 // are promised never to be shown again. It would not learn the signing secret, but would get signatures of any record. If
 // the source of another topic has the same secret, a token with prefixes could thus forge that topic's webhooks.
-func (k keptSecrets) mayMove(by *access.Caller) error {
+func (r retainedSecrets) checkHostChangeAllowed(by *access.Caller) error {
 	const moved = "has another scheme, host or port, so "
 	switch {
-	case len(k.headers) > 0:
-		return invalid("url", moved+"the stored headers are not sent there ("+strings.Join(k.headers, ", ")+
+	case len(r.headers) > 0:
+		return newInvalidFieldError("url", moved+"the stored headers are not sent there ("+strings.Join(r.headers, ", ")+
 			"); give them again, or clear them: --header-file or --clear headers, which is headers in the API")
-	case k.signing && by.Limited():
-		return invalid("url", moved+"a token with topic prefixes must give the signing secret again, or clear it: "+
+	case r.signing && by.Limited():
+		return newInvalidFieldError("url", moved+"a token with topic prefixes must give the signing secret again, or clear it: "+
 			"--secret-file or --clear secret, which is secrets in the API")
 	}
 	return nil
 }
 
-// merge sets the members of settings that change has, after it has reset the cleared ones.
-func merge(settings, change any, cleared []string) error {
+// applyMergePatch sets the members of settings that change has, after it has reset the cleared ones.
+func applyMergePatch(settings, change any, cleared []string) error {
 	nulls := map[string]any{}
 	for _, name := range cleared {
 		nulls[name] = nil
@@ -175,28 +175,28 @@ func merge(settings, change any, cleared []string) error {
 	return nil
 }
 
-// mergeMembers sets the members that change has, and removes those that are nil there.
-func mergeMembers[V any](members map[string]V, change map[string]*V) map[string]V {
-	if members == nil {
-		members = map[string]V{}
+// applyMapPatch sets the members that change has, and removes those that are nil there.
+func applyMapPatch[V any](entries map[string]V, change map[string]*V) map[string]V {
+	if entries == nil {
+		entries = map[string]V{}
 	}
 	for name, value := range change {
-		if delete(members, name); value != nil {
-			members[name] = *value
+		if delete(entries, name); value != nil {
+			entries[name] = *value
 		}
 	}
-	return members
+	return entries
 }
 
-// lockLatest is lock for a change that builds on the stored setting. A gateway hears of other gateways' changes only
+// lockAndRefreshSetting is lock for a change that builds on the stored setting. A gateway hears of other gateways' changes only
 // after a moment, and would undo them. A write makes it read all that came before, so it deletes a setting that never exists.
-func (s *Service) lockLatest(ctx context.Context, topic, name string) (unlock func(), err error) {
-	if unlock, err = s.lock(ctx, topic, name); err != nil || !s.clustered {
+func (s *Service) lockAndRefreshSetting(ctx context.Context, topic, name string) (unlock func(), err error) {
+	if unlock, err = s.lockSetting(ctx, topic, name); err != nil || !s.clustered {
 		return unlock, err
 	}
-	t, _, err := s.find(ctx, topic)
+	t, _, err := s.findTopicAndSettings(ctx, topic)
 	if err == nil {
-		err = s.remove(ctx, &t, noName)
+		err = s.deleteSetting(ctx, &t, unusedSettingName)
 	}
 	if err != nil {
 		unlock()
@@ -204,10 +204,10 @@ func (s *Service) lockLatest(ctx context.Context, topic, name string) (unlock fu
 	return unlock, err
 }
 
-// noName is the name of no setting.
-const noName = "none"
+// unusedSettingName is the name of no setting.
+const unusedSettingName = "none"
 
-func errLocked(what string) error {
+func newUndecryptableError(what string) error {
 	return store.Errorf(store.CodeInvalidArgument,
 		"the server's secret key cannot decrypt the secrets of this %s, so they cannot be kept; start the server with the right --secret-key-file, or set the whole %[1]s again", what)
 }

@@ -14,12 +14,12 @@ import (
 // NoteDeadLetter remembers a worker's dead-letter topic if a unit stores dead letters there. Call it before the
 // commit, so that no crash leaves a letter that nobody knows of. Faults of the unit are left for the commit to report.
 func (s *Service) NoteDeadLetter(ctx context.Context, u *store.Unit) error {
-	originals, ok := givenUp(u)
+	originals, ok := deadLetteredOffsets(u)
 	if !ok || s.settings == nil || s.consumers == nil {
 		return nil
 	}
 	commit := &u.Positions[0]
-	err := s.noteDeadLetterTopic(ctx, u.Principal, commit, originals, u.Appends[0].Partition.Topic)
+	err := s.registerWorkerDeadLetterTopic(ctx, u.Principal, commit, originals, u.Appends[0].Partition.Topic)
 	switch store.CodeOf(err) { //nolint:exhaustive // only these are faults of the unit
 	case store.CodeUnknownTopic, store.CodeTopicDeleting, store.CodeUnknownConsumer, store.CodeOffsetOutOfRange, store.CodeRecordsTrimmed:
 		return nil
@@ -27,9 +27,9 @@ func (s *Service) NoteDeadLetter(ctx context.Context, u *store.Unit) error {
 	return err
 }
 
-// givenUp reports whether a unit has one commit, and appends nothing but dead letters to one topic, each about another
+// deadLetteredOffsets reports whether a unit has one commit, and appends nothing but dead letters to one topic, each about another
 // record of the commit's partition. It returns the offsets of those records.
-func givenUp(u *store.Unit) (originals offsets.Set, ok bool) {
+func deadLetteredOffsets(u *store.Unit) (originals offsets.Set, ok bool) {
 	if len(u.Positions) != 1 || len(u.Appends) == 0 {
 		return offsets.Set{}, false
 	}
@@ -56,38 +56,38 @@ func givenUp(u *store.Unit) (originals offsets.Set, ok bool) {
 	return originals, originals.Count() == int64(len(found))
 }
 
-func (s *Service) noteDeadLetterTopic(ctx context.Context, principal string, commit *store.PositionCommit, originals offsets.Set, name string) error {
-	t, v, err := s.find(ctx, commit.Partition.Topic)
+func (s *Service) registerWorkerDeadLetterTopic(ctx context.Context, principal string, commit *store.PositionCommit, originals offsets.Set, name string) error {
+	t, cache, err := s.findTopicAndSettings(ctx, commit.Partition.Topic)
 	if err != nil {
 		return err
 	}
 	dead, err := s.engine.Topic(ctx, name)
-	before := v.marks(pushID{t.ID, commit.Consumer})
+	before := cache.deadLetterMarks(consumerID{t.ID, commit.Consumer})
 	hadLetters := before != nil && before.Worker
 	if err != nil || hadLetters && before.TopicID == dead.ID {
 		return err
 	}
-	if passes, err := s.justPasses(ctx, principal, commit, originals); err != nil || !passes {
+	if passes, err := s.commitCompletesOnlyOffsets(ctx, principal, commit, originals); err != nil || !passes {
 		return err
 	}
 	if hadLetters {
-		if err := s.retireLetterTopic(ctx, &t, commit.Consumer, before.Topic); err != nil {
+		if err := s.archiveDeadLetterTopic(ctx, &t, commit.Consumer, before.Topic); err != nil {
 			return err
 		}
 	}
-	defer s.syncNow(ctx) // from now on there are letters to watch
-	return s.changeMarks(ctx, &t, commit.Consumer, func(v *view, id pushID) *letters.Marks {
+	defer s.applySettingsNow(ctx) // from now on there are letters to watch
+	return s.updateDeadLetterMarks(ctx, &t, commit.Consumer, func(cache *settingsCache, id consumerID) *letters.Marks {
 		marks := letters.Marks{Topic: dead.Name, TopicID: dead.ID, Worker: true}
-		if old := v.marks(id); old != nil && old.TopicID == dead.ID {
+		if old := cache.deadLetterMarks(id); old != nil && old.TopicID == dead.ID {
 			marks.Runs, marks.Erased = old.Runs, old.Erased
 		}
 		return &marks
 	})
 }
 
-// justPasses reports whether a commit is of the principal's own consumer, is not fenced, and finishes just the given
+// commitCompletesOnlyOffsets reports whether a commit is of the principal's own consumer, is not fenced, and finishes just the given
 // records: they are all that it has as done, or there is one, which is the last that it passes.
-func (s *Service) justPasses(ctx context.Context, principal string, commit *store.PositionCommit, originals offsets.Set) (bool, error) {
+func (s *Service) commitCompletesOnlyOffsets(ctx context.Context, principal string, commit *store.PositionCommit, originals offsets.Set) (bool, error) {
 	c, err := s.consumers.Consumer(store.Peek(ctx), commit.Partition.Topic, commit.Consumer)
 	if err != nil || c.Owner != "" && c.Owner != principal || commit.Partition.Number >= len(c.Partitions) {
 		return false, err

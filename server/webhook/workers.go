@@ -18,59 +18,59 @@ const memberPrefix = "push"
 
 // How many of a push's last attempts are kept for stories, and how many of those its description has.
 const (
-	attemptsKept  = 200
-	attemptsShown = 20
+	maxAttemptsKept  = 200
+	maxAttemptsShown = 20
 )
 
-// worker is the running part of a push, with what this server has seen of it.
-type worker struct {
+// pushWorker is the running part of a push, with what this server has seen of it.
+type pushWorker struct {
 	*push.Worker
-	name     push.Name
-	log      *slog.Logger
-	metrics  *Metrics
-	attempts recent[openapi.PushAttempt]
-	stalled  stall
+	name           push.Name
+	log            *slog.Logger
+	metrics        *Metrics
+	attempts       ringBuffer[openapi.PushAttempt]
+	engineFailures engineFailureStreak
 
 	// setting and pause are what it was last told. Service.syncing guards them.
 	setting *pushSetting
-	pause   pause
+	pause   pauseState
 
-	mu      sync.Mutex
-	because string // why it is paused
-	failing bool   // an attempt has failed, and the push has not recovered since
+	mu          sync.Mutex
+	pauseReason string // why it is paused
+	failing     bool   // an attempt has failed, and the push has not recovered since
 }
 
-func (s *Service) worker(id pushID) *worker {
+func (s *Service) getWorker(id consumerID) *pushWorker {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.workers[id]
 }
 
-// sync starts, changes and stops workers until they match the settings. It returns the view that it has followed,
+// reconcileWorkers starts, changes and stops workers until they match the settings. It returns the view that it has followed,
 // and an error if it has to be called again.
-func (s *Service) sync(ctx context.Context) (*view, error) {
-	s.syncing.Lock()
-	defer s.syncing.Unlock()
-	v, err := s.view(ctx)
+func (s *Service) reconcileWorkers(ctx context.Context) (*settingsCache, error) {
+	s.reconcileMu.Lock()
+	defer s.reconcileMu.Unlock()
+	cache, err := s.currentSettings(ctx)
 	if err != nil || s.closed || s.consumers == nil {
-		return v, err
+		return cache, err
 	}
-	s.watchLetters(v)
-	for id := range v.takeUnsynced() {
-		if failed := s.syncWorker(ctx, v, id); failed != nil {
-			v.syncAgain(id)
+	s.startDeadLetterWatcher(cache)
+	for id := range cache.takeDirtyPushes() {
+		if failed := s.reconcileWorker(ctx, cache, id); failed != nil {
+			cache.markPushDirty(id)
 			err = cmp.Or(err, failed)
 		}
 	}
-	return v, err
+	return cache, err
 }
 
-// syncWorker makes the worker of one push match its settings.
-func (s *Service) syncWorker(ctx context.Context, v *view, id pushID) error {
-	paused := v.pause(id) // first: a deletion removes it last, and a paused push must not run in between
-	p, w := v.push(id), s.workers[id]
+// reconcileWorker makes the worker of one push match its settings.
+func (s *Service) reconcileWorker(ctx context.Context, cache *settingsCache, id consumerID) error {
+	paused := cache.getPauseState(id) // first: a deletion removes it last, and a paused push must not run in between
+	p, w := cache.getPush(id), s.workers[id]
 	if p == nil {
-		s.dismiss(id, stopGrace)
+		s.stopWorker(id, stopGracePeriod)
 		return nil
 	}
 	if w != nil && w.setting == p && w.pause == paused {
@@ -81,15 +81,15 @@ func (s *Service) syncWorker(ctx context.Context, v *view, id pushID) error {
 		err = store.UnknownTopic(t.Name) // deleted through another gateway, or not known here yet
 	}
 	if err == nil {
-		s.direct(id, p, paused, &t)
+		s.startOrUpdateWorker(id, p, paused, &t)
 	} else if w != nil {
 		w.Set(nil) // what it was told is out of date
 	}
 	return err
 }
 
-// dismiss closes the worker of a push, if it has one. Its requests under way may take until the grace is over.
-func (s *Service) dismiss(id pushID, grace time.Duration) {
+// stopWorker closes the worker of a push, if it has one. Its requests under way may take until the grace is over.
+func (s *Service) stopWorker(id consumerID, grace time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if w := s.workers[id]; w != nil {
@@ -99,15 +99,15 @@ func (s *Service) dismiss(id pushID, grace time.Duration) {
 	}
 }
 
-// direct tells the worker of a push what to do, and starts it if there is none.
-func (s *Service) direct(id pushID, p *pushSetting, paused pause, t *store.Topic) {
-	target, because := p.target, paused.because(t)
-	if because != "" {
+// startOrUpdateWorker tells the worker of a push what to do, and starts it if there is none.
+func (s *Service) startOrUpdateWorker(id consumerID, p *pushSetting, paused pauseState, t *store.Topic) {
+	target, pauseReason := p.target, paused.reason(t)
+	if pauseReason != "" {
 		target = nil
 	}
 	w := s.workers[id]
 	if w == nil {
-		w = s.startWorker(push.Name{Topic: t.Name, TopicID: t.ID, Consumer: id.consumer}, p.shown.Owner, target)
+		w = s.startWorker(push.Name{Topic: t.Name, TopicID: t.ID, Consumer: id.consumer}, p.public.Owner, target)
 		s.mu.Lock()
 		s.workers[id] = w
 		s.mu.Unlock()
@@ -117,32 +117,32 @@ func (s *Service) direct(id pushID, p *pushSetting, paused pause, t *store.Topic
 	w.setting, w.pause = p, paused
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.because = because
+	w.pauseReason = pauseReason
 }
 
-func (s *Service) startWorker(name push.Name, owner string, target *push.Target) *worker {
-	w := &worker{name: name, metrics: s.o.Metrics, log: s.o.Logger.With(slog.String("topic", name.Topic), slog.String("consumer", name.Consumer))}
-	w.attempts.keep = attemptsKept
-	log := &engineLog{Name: name, engine: s.engine, consumers: s.consumers, pages: s.pages, clustered: s.clustered}
+func (s *Service) startWorker(name push.Name, owner string, target *push.Target) *pushWorker {
+	w := &pushWorker{name: name, metrics: s.opts.Metrics, log: s.opts.Logger.With(slog.String("topic", name.Topic), slog.String("consumer", name.Consumer))}
+	w.attempts.capacity = maxAttemptsKept
+	log := &pushEngineAdapter{Name: name, engine: s.engine, consumers: s.consumers, pages: s.pages, clustered: s.clustered}
 	log.owner.Store(&owner)
 	w.Worker = push.Start(push.Options{
-		Name: name, Log: log, Client: s.client, Gate: s.gate, Member: s.member,
+		Name: name, Log: log, Client: s.client, Gate: s.requestGate, Member: s.member,
 		// Other programs cannot commit any more. On a single server, a push's own lease is left from a crash.
 		Evict: func(holder string) bool { return !s.clustered || !strings.HasPrefix(holder, memberPrefix+"-") },
 		OnAttempt: func(a *push.Attempt) {
-			if w.attempted(a); a.GivenUp {
-				s.letters.readSoon()
+			if w.recordAttempt(a); a.GivenUp {
+				s.deadLetters.requestEarlyPoll()
 			}
 		},
 		OnError: func(err error) {
 			if code := store.CodeOf(err); err == nil || code == store.CodeUnknownTopic || code == store.CodeDraining {
-				w.stalled.clear()
-			} else if w.stalled.add(s.o.Now(), detailOf(err)) {
+				w.engineFailures.clear()
+			} else if w.engineFailures.recordFailure(s.opts.Now(), publicErrorDetail(err)) {
 				w.log.Warn("push cannot use its consumer", slog.Any("error", err))
 			}
 		},
 		OnTrimmed: func(partition int, records int64) {
-			if s.noteTrimmed(name, records) {
+			if s.reportTrimmedBeforeDelivery(name, records) {
 				w.log.Warn("records were deleted before they were pushed", slog.Int("partition", partition), slog.Int64("records", records))
 			}
 		},
@@ -150,26 +150,26 @@ func (s *Service) startWorker(name push.Name, owner string, target *push.Target)
 	return w
 }
 
-// attempted records an attempt. It logs only when a push begins to fail and when no record fails any more.
-func (w *worker) attempted(a *push.Attempt) {
-	w.metrics.attempted(a)
-	w.attempts.add(attemptBody(a))
+// recordAttempt records an attempt. It logs only when a push begins to fail and when no record fails any more.
+func (w *pushWorker) recordAttempt(a *push.Attempt) {
+	w.metrics.recordAttempt(a)
+	w.attempts.add(attemptToAPI(a))
 	w.mu.Lock()
-	was := w.failing
-	is := !a.Delivered() || was && a.OthersFailing
-	w.failing = is
+	wasFailing := w.failing
+	isFailing := !a.Delivered() || wasFailing && a.OthersFailing
+	w.failing = isFailing
 	w.mu.Unlock()
 	switch {
-	case !was && is:
+	case !wasFailing && isFailing:
 		w.log.Warn("push fails", slog.Int("partition", a.Partition), slog.Int64("offset", a.Offset), slog.String("reason", a.Result()))
-	case was && !is:
+	case wasFailing && !isFailing:
 		w.log.Info("push delivers again")
 	}
 }
 
-func attemptBody(a *push.Attempt) openapi.PushAttempt {
+func attemptToAPI(a *push.Attempt) openapi.PushAttempt {
 	return openapi.PushAttempt{
 		At: formatTime(a.At), ID: a.ID, Partition: a.Partition, Offset: a.Offset,
-		Status: orNil(a.Status), Error: orNil(a.Error), Answer: orNil(a.Answer), DurationMs: a.Duration.Milliseconds(),
+		Status: nilIfZero(a.Status), Error: nilIfZero(a.Error), Answer: nilIfZero(a.Answer), DurationMs: a.Duration.Milliseconds(),
 	}
 }

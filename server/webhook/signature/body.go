@@ -10,15 +10,15 @@ import (
 
 // These senders sign only the body.
 
-var github = signingBody(Preset{
+var github = newBodyHMACPreset(Preset{
 	Name:     "github",
 	Header:   "X-Hub-Signature-256",
 	IDFrom:   []string{"header:X-GitHub-Delivery"},
 	IDHeader: "X-GitHub-Delivery",
 	Kept:     []string{"x-github-delivery", "x-github-event"},
-}, "sha256=", inHex, sha256.New)
+}, "sha256=", hexEncoding, sha256.New)
 
-var shopify = signingBody(Preset{
+var shopify = newBodyHMACPreset(Preset{
 	Name:     "shopify",
 	Header:   "X-Shopify-Hmac-Sha256",
 	IDFrom:   []string{"header:X-Shopify-Webhook-Id"},
@@ -29,30 +29,30 @@ var shopify = signingBody(Preset{
 		// What Shopify calls events has these instead. They keep their names, by which handlers know them.
 		"shopify-event-id", "shopify-triggered-at", "shopify-action", "shopify-handle", "shopify-resource-id",
 	},
-	aliases: map[string]string{
+	headerAliases: map[string]string{
 		"Shopify-Hmac-Sha256": "X-Shopify-Hmac-Sha256", "Shopify-Webhook-Id": "X-Shopify-Webhook-Id",
 		"Shopify-Topic": "X-Shopify-Topic", "Shopify-Shop-Domain": "X-Shopify-Shop-Domain",
 		"Shopify-Api-Version": "X-Shopify-Api-Version",
 	},
-}, "", inBase64, sha256.New)
+}, "", base64Encoding, sha256.New)
 
-type encoding struct {
+type signatureEncoding struct {
 	encode func([]byte) string
 	decode func(string) ([]byte, error)
 }
 
 var (
-	inHex    = encoding{hex.EncodeToString, hex.DecodeString}
-	inBase64 = encoding{base64.StdEncoding.EncodeToString, base64.StdEncoding.DecodeString}
+	hexEncoding    = signatureEncoding{hex.EncodeToString, hex.DecodeString}
+	base64Encoding = signatureEncoding{base64.StdEncoding.EncodeToString, base64.StdEncoding.DecodeString}
 )
 
-// signingBody completes a preset whose header has a prefix and then the HMAC of the body.
-func signingBody(p Preset, prefix string, enc encoding, h func() hash.Hash) *Preset {
-	p.read = func(r *Request) (proof, error) {
-		return proof{hash: h, signatures: decoded(r.Header.Values(p.Header), prefix, enc.decode), texts: []text{{body: r.Body}}}, nil
+// newBodyHMACPreset completes a preset whose header has a prefix and then the HMAC of the body.
+func newBodyHMACPreset(p Preset, prefix string, enc signatureEncoding, h func() hash.Hash) *Preset {
+	p.parseSignatures = func(r *Request) (requestSignatures, error) {
+		return requestSignatures{hash: h, signatures: decodeSignatures(r.Header.Values(p.Header), prefix, enc.decode), payloads: []signedPayload{{body: r.Body}}}, nil
 	}
 	p.sign = func(header http.Header, keys [][]byte, _, _ string, body []byte) {
-		header.Set(p.Header, prefix+enc.encode(text{body: body}.mac(h, keys[0])))
+		header.Set(p.Header, prefix+enc.encode(signedPayload{body: body}.computeHMAC(h, keys[0])))
 	}
 	return &p
 }

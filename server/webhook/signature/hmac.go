@@ -15,8 +15,8 @@ import (
 
 // The placeholders in [Options.Signed].
 const (
-	bodyMark      = "{body}"
-	timestampMark = "{timestamp}"
+	bodyPlaceholder      = "{body}"
+	timestampPlaceholder = "{timestamp}"
 )
 
 // custom is for all senders that put an HMAC into a header and have no preset. The options say how they sign.
@@ -25,7 +25,7 @@ var custom = &Preset{
 	configure: func(p *Preset, o Options) error {
 		c := customHMAC{
 			header: o.Header, prefix: o.Prefix,
-			encoding: map[string]encoding{"": inHex, "hex": inHex, "base64": inBase64}[o.Encoding],
+			encoding: map[string]signatureEncoding{"": hexEncoding, "hex": hexEncoding, "base64": base64Encoding}[o.Encoding],
 			hash:     map[string]func() hash.Hash{"": sha256.New, "sha256": sha256.New, "sha1": sha1.New, "sha512": sha512.New}[o.Hash],
 		}
 		switch {
@@ -36,10 +36,10 @@ var custom = &Preset{
 		case c.hash == nil:
 			return &SettingError{"hash", "must be sha256, sha1 or sha512"}
 		}
-		if err := c.setSigned(cmp.Or(o.Signed, bodyMark), o.TimestampFrom); err != nil {
+		if err := c.parsePayloadTemplate(cmp.Or(o.Signed, bodyPlaceholder), o.TimestampFrom); err != nil {
 			return err
 		}
-		p.Header, p.verifyToken, p.read = o.Header, o.VerifyToken, c.read
+		p.Header, p.verifyToken, p.parseSignatures = o.Header, o.VerifyToken, c.parseSignatures
 		return nil
 	},
 }
@@ -47,18 +47,18 @@ var custom = &Preset{
 // customHMAC is how a sender of the preset hmac signs.
 type customHMAC struct {
 	header, prefix string
-	encoding       encoding
+	encoding       signatureEncoding
 	hash           func() hash.Hash
 	head, tail     string // the signed text before and after the body
 	// The time is in a header of its own, or in a part of the one with the signature. Both are "" if none is signed.
 	timeHeader, timePart string
 }
 
-func (c *customHMAC) setSigned(signed, timestampFrom string) error {
-	timed := strings.Contains(signed, timestampMark)
+func (c *customHMAC) parsePayloadTemplate(signed, timestampFrom string) error {
+	timed := strings.Contains(signed, timestampPlaceholder)
 	kind, name, _ := strings.Cut(timestampFrom, ":")
 	switch {
-	case strings.Count(signed, bodyMark) != 1 || strings.Count(signed, timestampMark) > 1:
+	case strings.Count(signed, bodyPlaceholder) != 1 || strings.Count(signed, timestampPlaceholder) > 1:
 		return &SettingError{"signed", "must have {body} once and {timestamp} at most once, such as {timestamp}.{body}"}
 	case !timed && timestampFrom != "":
 		return &SettingError{"timestampFrom", "needs {timestamp} in signed: anybody could change a time that is not signed"}
@@ -70,27 +70,27 @@ func (c *customHMAC) setSigned(signed, timestampFrom string) error {
 	default:
 		return &SettingError{"timestampFrom", "must say where {timestamp} is: header:NAME for another header, or part:NAME for NAME=… in the header with the signature"}
 	}
-	c.head, c.tail, _ = strings.Cut(signed, bodyMark)
+	c.head, c.tail, _ = strings.Cut(signed, bodyPlaceholder)
 	return nil
 }
 
-func (c *customHMAC) read(r *Request) (p proof, err error) {
-	p = proof{hash: c.hash, anyTime: true}
+func (c *customHMAC) parseSignatures(r *Request) (p requestSignatures, err error) {
+	p = requestSignatures{hash: c.hash, flexibleTimeFormat: true}
 	fields := r.Header.Values(c.header)
 	switch {
 	case c.timeHeader != "":
-		p.signedAt, err = required(r.Header, c.timeHeader)
+		p.signedAt, err = requireSingleHeader(r.Header, c.timeHeader)
 	case c.timePart != "":
 		fields = strings.FieldsFunc(strings.Join(fields, ","), func(r rune) bool { return r == ';' || r == ',' })
-		p.signedAt, err = c.timeIn(fields)
+		p.signedAt, err = c.findTimestamp(fields)
 	}
-	fill := func(text string) string { return strings.Replace(text, timestampMark, p.signedAt, 1) }
-	p.signatures = decoded(fields, c.prefix, c.encoding.decode)
-	p.texts = []text{{head: fill(c.head), body: r.Body, tail: fill(c.tail)}}
+	fill := func(text string) string { return strings.Replace(text, timestampPlaceholder, p.signedAt, 1) }
+	p.signatures = decodeSignatures(fields, c.prefix, c.encoding.decode)
+	p.payloads = []signedPayload{{head: fill(c.head), body: r.Body, tail: fill(c.tail)}}
 	return p, err
 }
 
-func (c *customHMAC) timeIn(fields []string) (string, error) {
+func (c *customHMAC) findTimestamp(fields []string) (string, error) {
 	for _, field := range fields {
 		if at, ok := strings.CutPrefix(strings.TrimSpace(field), c.timePart+"="); ok && at != "" {
 			return at, nil
@@ -106,7 +106,7 @@ func (s *Scheme) Subscribe(r *Request) (*Reply, error) {
 	switch {
 	case s.verifyToken == "" || !query.Has("hub.verify_token"):
 		return nil, nil
-	case !sameSecret([]byte(query.Get("hub.verify_token")), []byte(s.verifyToken)):
+	case !constantTimeEqual([]byte(query.Get("hub.verify_token")), []byte(s.verifyToken)):
 		return nil, errors.New("hub.verify_token is not the source's verifyToken")
 	}
 	return &Reply{Status: http.StatusOK, Header: http.Header{"Content-Type": {"text/plain; charset=utf-8"}}, Body: query.Get("hub.challenge")}, nil

@@ -33,23 +33,23 @@ type Preset struct {
 	// Receipt is what the sender wants to hear about a stored event. Nil: any success will do.
 	Receipt *Reply
 
-	// aliases maps other names of headers to the usual ones.
-	aliases map[string]string
-	// key turns a secret into the key of the HMAC. Nil: the secret's text is the key.
-	key func(secret string) ([]byte, error)
+	// headerAliases maps other names of headers to the usual ones.
+	headerAliases map[string]string
+	// decodeSecret turns a secret into the key of the HMAC. Nil: the secret's text is the key.
+	decodeSecret func(secret string) ([]byte, error)
 	// configure adapts a copy of the preset to the options that it takes.
 	configure func(p *Preset, o Options) error
-	// read finds what a request says about itself. The signature header is there.
-	read func(r *Request) (proof, error)
+	// parseSignatures finds what a request says about itself. The signature header is there.
+	parseSignatures func(r *Request) (requestSignatures, error)
 	// sign adds the signature to the headers. Nil: a push cannot use the preset.
 	sign func(h http.Header, keys [][]byte, id, seconds string, body []byte)
-	// greet answers an unsigned handshake, and confirm a signed one. They return nil for other requests.
-	greet   func(r *Request, key []byte) *Reply
-	confirm func(r *Request) *Reply
+	// unsignedHandshake answers an unsigned handshake, and confirm a signed one. They return nil for other requests.
+	unsignedHandshake func(r *Request, key []byte) *Reply
+	signedHandshake   func(r *Request) *Reply
 	// verifyToken is what [Scheme.Subscribe] expects; "": the sender has no such handshake.
 	verifyToken string
-	// plain means that the header has the secret itself. Then there is no read.
-	plain bool
+	// sendsPlainSecret means that the header has the secret itself. Then there is no read.
+	sendsPlainSecret bool
 }
 
 // Options are the settings that only some presets take.
@@ -82,27 +82,27 @@ type Reply struct {
 	Body   string
 }
 
-// proof is what a request offers: one of the signatures should be the HMAC of one of the texts.
-type proof struct {
-	hash       func() hash.Hash
-	signatures [][]byte
-	texts      []text
-	signedAt   string // the signed time, if the sender signs one
-	anyTime    bool   // signedAt may also be in milliseconds or as in RFC 3339
+// requestSignatures is what a request offers: one of the signatures should be the HMAC of one of the texts.
+type requestSignatures struct {
+	hash               func() hash.Hash
+	signatures         [][]byte
+	payloads           []signedPayload
+	signedAt           string // the signed time, if the sender signs one
+	flexibleTimeFormat bool   // signedAt may also be in milliseconds or as in RFC 3339
 }
 
-// text is what is signed. It has parts so that the body is not copied.
-type text struct {
+// signedPayload is what is signed. It has parts so that the body is not copied.
+type signedPayload struct {
 	head string
 	body []byte
 	tail string
 }
 
-func (t text) mac(h func() hash.Hash, key []byte) []byte {
+func (p signedPayload) computeHMAC(h func() hash.Hash, key []byte) []byte {
 	m := hmac.New(h, key)
-	m.Write([]byte(t.head))
-	m.Write(t.body)
-	m.Write([]byte(t.tail))
+	m.Write([]byte(p.head))
+	m.Write(p.body)
+	m.Write([]byte(p.tail))
 	return m.Sum(nil)
 }
 
@@ -117,10 +117,10 @@ type Scheme struct {
 func New(preset string, o Options, secrets []string) (*Scheme, error) {
 	at := slices.IndexFunc(presets, func(p *Preset) bool { return p.Name == preset })
 	if at < 0 {
-		return nil, &SettingError{"preset", "must be one of " + names(func(*Preset) bool { return true })}
+		return nil, &SettingError{"preset", "must be one of " + joinPresetNames(func(*Preset) bool { return true })}
 	}
 	s := &Scheme{Preset: *presets[at]}
-	if err := o.checkFor(preset); err != nil {
+	if err := o.checkSupportedByPreset(preset); err != nil {
 		return nil, err
 	}
 	if s.configure != nil {
@@ -132,7 +132,7 @@ func New(preset string, o Options, secrets []string) (*Scheme, error) {
 		return nil, &SettingError{"secrets", "must be at most two: the new one and the old one"}
 	}
 	for i, secret := range secrets {
-		key, err := s.keyOf(secret)
+		key, err := s.keyFromSecret(secret)
 		if err != nil {
 			return nil, &SettingError{"secrets/" + strconv.Itoa(i), err.Error()}
 		}
@@ -145,23 +145,23 @@ func New(preset string, o Options, secrets []string) (*Scheme, error) {
 func NewSigner(preset string, secrets []string) (*Scheme, error) {
 	signs := func(p *Preset) bool { return p.sign != nil }
 	if !slices.ContainsFunc(presets, func(p *Preset) bool { return p.Name == preset && signs(p) }) {
-		return nil, &SettingError{"preset", "must be one of " + names(signs)}
+		return nil, &SettingError{"preset", "must be one of " + joinPresetNames(signs)}
 	}
 	return New(preset, Options{}, secrets)
 }
 
-func names(of func(*Preset) bool) string {
+func joinPresetNames(include func(*Preset) bool) string {
 	var all []string
 	for _, p := range presets {
-		if of(p) {
+		if include(p) {
 			all = append(all, p.Name)
 		}
 	}
 	return strings.Join(all, ", ")
 }
 
-// checkFor refuses options that a preset would ignore.
-func (o Options) checkFor(preset string) error {
+// checkSupportedByPreset refuses options that a preset would ignore.
+func (o Options) checkSupportedByPreset(preset string) error {
 	for _, m := range []struct{ member, value, presets string }{
 		{"publicUrl", o.PublicURL, "twilio"},
 		{"header", o.Header, "hmac or token"},
@@ -179,12 +179,12 @@ func (o Options) checkFor(preset string) error {
 	return nil
 }
 
-func (p *Preset) keyOf(secret string) ([]byte, error) {
+func (p *Preset) keyFromSecret(secret string) ([]byte, error) {
 	switch {
 	case secret == "":
 		return nil, errors.New("is empty")
-	case p.key != nil:
-		return p.key(secret)
+	case p.decodeSecret != nil:
+		return p.decodeSecret(secret)
 	}
 	return []byte(secret), nil
 }
@@ -193,7 +193,7 @@ func (p *Preset) keyOf(secret string) ([]byte, error) {
 // change h. The other methods expect its result.
 func (p *Preset) Normalize(h http.Header) http.Header {
 	shared := true
-	for alias, name := range p.aliases {
+	for alias, name := range p.headerAliases {
 		if v := h[alias]; v != nil && h[name] == nil {
 			if shared {
 				h, shared = h.Clone(), false
@@ -233,18 +233,18 @@ func KeptHeaders() (all []string) {
 
 // Greet returns the answer to a handshake that has no signature, or nil for any other request.
 func (s *Scheme) Greet(r *Request) *Reply {
-	if s.greet == nil || len(s.keys) == 0 || s.Signed(r.Header) {
+	if s.unsignedHandshake == nil || len(s.keys) == 0 || s.Signed(r.Header) {
 		return nil
 	}
-	return s.greet(r, s.keys[0])
+	return s.unsignedHandshake(r, s.keys[0])
 }
 
 // Confirm returns the answer to a verified request that is a handshake, or nil if it is an event.
 func (s *Scheme) Confirm(r *Request) *Reply {
-	if s.confirm == nil {
+	if s.signedHandshake == nil {
 		return nil
 	}
-	return s.confirm(r)
+	return s.signedHandshake(r)
 }
 
 // Verify fails unless the request is signed with one of the secrets, at a time close to now. The error
@@ -256,28 +256,28 @@ func (s *Scheme) Verify(r *Request, now time.Time) error {
 		}
 		return fmt.Errorf("the request has no header %s", s.Header)
 	}
-	if s.plain {
-		return s.verifyPlain(r)
+	if s.sendsPlainSecret {
+		return s.verifyPlainSecret(r)
 	}
-	p, err := s.read(r)
+	p, err := s.parseSignatures(r)
 	switch {
 	case err != nil:
 		return err
 	case len(p.signatures) == 0:
 		return fmt.Errorf("the header %s has no signature in the form of the preset %s", s.Header, s.Name)
-	case !p.fits(s.keys):
+	case !p.matchesAnyKey(s.keys):
 		return errors.New("the signature fits none of the source's secrets")
 	case p.signedAt == "":
 		return nil
 	}
-	return p.checkTime(now)
+	return p.checkTimestamp(now)
 }
 
-func (p *proof) fits(keys [][]byte) bool {
+func (s *requestSignatures) matchesAnyKey(keys [][]byte) bool {
 	for _, key := range keys {
-		for _, t := range p.texts {
-			want := t.mac(p.hash, key)
-			if slices.ContainsFunc(p.signatures, func(got []byte) bool { return hmac.Equal(got, want) }) {
+		for _, t := range s.payloads {
+			want := t.computeHMAC(s.hash, key)
+			if slices.ContainsFunc(s.signatures, func(got []byte) bool { return hmac.Equal(got, want) }) {
 				return true
 			}
 		}
@@ -292,8 +292,8 @@ func (s *Scheme) Sign(h http.Header, id string, body []byte, now time.Time) {
 	}
 }
 
-// decoded returns the signatures among the fields: those that begin with the prefix and can be decoded.
-func decoded(fields []string, prefix string, decode func(string) ([]byte, error)) (signatures [][]byte) {
+// decodeSignatures returns the signatures among the fields: those that begin with the prefix and can be decoded.
+func decodeSignatures(fields []string, prefix string, decode func(string) ([]byte, error)) (signatures [][]byte) {
 	for _, field := range fields {
 		if rest, ok := strings.CutPrefix(strings.TrimSpace(field), prefix); ok {
 			if b, err := decode(rest); err == nil && len(b) > 0 {
@@ -304,8 +304,8 @@ func decoded(fields []string, prefix string, decode func(string) ([]byte, error)
 	return signatures
 }
 
-// required returns a header that is part of the signed text.
-func required(h http.Header, name string) (string, error) {
+// requireSingleHeader returns a header that is part of the signed text.
+func requireSingleHeader(h http.Header, name string) (string, error) {
 	if v := h.Values(name); len(v) == 1 && v[0] != "" {
 		return v[0], nil
 	}

@@ -15,20 +15,20 @@ var slack = &Preset{
 	IDFrom: []string{"body:/event_id", "digest"}, // commands and interactions have no id
 	// Slack would show a body to the user who typed a command.
 	Receipt: &Reply{Status: http.StatusOK},
-	read: func(r *Request) (proof, error) {
-		seconds, err := required(r.Header, "X-Slack-Request-Timestamp")
-		return proof{
-			hash: sha256.New, signatures: decoded(r.Header["X-Slack-Signature"], "v0=", hex.DecodeString),
-			texts: []text{slackText(seconds, r.Body)}, signedAt: seconds,
+	parseSignatures: func(r *Request) (requestSignatures, error) {
+		seconds, err := requireSingleHeader(r.Header, "X-Slack-Request-Timestamp")
+		return requestSignatures{
+			hash: sha256.New, signatures: decodeSignatures(r.Header["X-Slack-Signature"], "v0=", hex.DecodeString),
+			payloads: []signedPayload{slackSignedPayload(seconds, r.Body)}, signedAt: seconds,
 		}, err
 	},
 	sign: func(h http.Header, keys [][]byte, _, seconds string, body []byte) {
 		h.Set("X-Slack-Request-Timestamp", seconds)
-		h.Set("X-Slack-Signature", "v0="+hex.EncodeToString(slackText(seconds, body).mac(sha256.New, keys[0])))
+		h.Set("X-Slack-Signature", "v0="+hex.EncodeToString(slackSignedPayload(seconds, body).computeHMAC(sha256.New, keys[0])))
 	},
-	greet: func(r *Request, _ []byte) *Reply { return slackSSLCheck(r) },
-	confirm: func(r *Request) *Reply {
-		if reply := slackSSLCheck(r); reply != nil {
+	unsignedHandshake: func(r *Request, _ []byte) *Reply { return replyToSlackSSLCheck(r) },
+	signedHandshake: func(r *Request) *Reply {
+		if reply := replyToSlackSSLCheck(r); reply != nil {
 			return reply
 		}
 		const handshake = "url_verification"
@@ -43,14 +43,14 @@ var slack = &Preset{
 	},
 }
 
-func slackText(seconds string, body []byte) text {
-	return text{head: "v0:" + seconds + ":", body: body}
+func slackSignedPayload(seconds string, body []byte) signedPayload {
+	return signedPayload{head: "v0:" + seconds + ":", body: body}
 }
 
-// slackSSLCheck answers the form with which Slack tests the certificate of a command's URL. It need not be signed.
-func slackSSLCheck(r *Request) *Reply {
-	const longest = 1 << 10                                                             // it has only a token besides
-	if len(r.Body) > longest || bytes.HasPrefix(bytes.TrimSpace(r.Body), []byte("{")) { // the text of an event may look like a field
+// replyToSlackSSLCheck answers the form with which Slack tests the certificate of a command's URL. It need not be signed.
+func replyToSlackSSLCheck(r *Request) *Reply {
+	const maxFormBytes = 1 << 10                                                             // it has only a token besides
+	if len(r.Body) > maxFormBytes || bytes.HasPrefix(bytes.TrimSpace(r.Body), []byte("{")) { // the text of an event may look like a field
 		return nil
 	}
 	if form, _ := url.ParseQuery(string(r.Body)); form.Get("ssl_check") != "1" {

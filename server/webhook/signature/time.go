@@ -11,9 +11,9 @@ import (
 // Tolerance is how far a signed time may be from the receiver's clock, either way.
 const Tolerance = 5 * time.Minute
 
-// checkTime fails unless the signed time is close to now. The signature has been found right.
-func (p *proof) checkTime(now time.Time) error {
-	at, err := p.time()
+// checkTimestamp fails unless the signed time is close to now. The signature has been found right.
+func (s *requestSignatures) checkTimestamp(now time.Time) error {
+	at, err := s.parseTimestamp()
 	if err != nil {
 		return err
 	}
@@ -26,21 +26,21 @@ func (p *proof) checkTime(now time.Time) error {
 	return nil
 }
 
-func (p *proof) time() (time.Time, error) {
+func (s *requestSignatures) parseTimestamp() (time.Time, error) {
 	const millisecondDigits = 13
-	n, err := strconv.ParseUint(p.signedAt, 10, 44)
+	n, err := strconv.ParseUint(s.signedAt, 10, 44)
 	switch {
-	case !p.anyTime && err != nil:
+	case !s.flexibleTimeFormat && err != nil:
 		return time.Time{}, errors.New("the signature is right, but its time is not in seconds since 1970")
-	case !p.anyTime:
+	case !s.flexibleTimeFormat:
 		return time.Unix(int64(n), 0), nil
-	case err != nil || p.signedAt[0] == '0': // after {body}{timestamp}, a leading zero could have been taken from the body
-		at, err := time.Parse(time.RFC3339, strings.ToUpper(p.signedAt))
+	case err != nil || s.signedAt[0] == '0': // after {body}{timestamp}, a leading zero could have been taken from the body
+		at, err := time.Parse(time.RFC3339, strings.ToUpper(s.signedAt))
 		if err != nil {
 			err = errors.New("the signature is right, but its time is neither in seconds or milliseconds since 1970, nor as in RFC 3339")
 		}
 		return at, err
-	case len(p.signedAt) == millisecondDigits:
+	case len(s.signedAt) == millisecondDigits:
 		return time.UnixMilli(int64(n)), nil
 	}
 	return time.Unix(int64(n), 0), nil

@@ -9,8 +9,8 @@ import (
 
 // token is for senders that sign nothing, and put the secret itself into a header.
 var token = &Preset{
-	Name:  "token",
-	plain: true,
+	Name:             "token",
+	sendsPlainSecret: true,
 	configure: func(p *Preset, o Options) error {
 		if !ValidHeaderName(o.Header) || strings.EqualFold(o.Header, "Content-Type") { // that one is stored with each record
 			return &SettingError{"header", "must be the name of the header with the secret, such as X-Gitlab-Token"}
@@ -21,23 +21,25 @@ var token = &Preset{
 }
 
 // HasSecret reports whether the sender puts the secret itself into a header, so that nothing of it may be stored.
-func (p *Preset) HasSecret(header string) bool { return p.plain && strings.EqualFold(header, p.Header) }
+func (p *Preset) HasSecret(header string) bool {
+	return p.sendsPlainSecret && strings.EqualFold(header, p.Header)
+}
 
-func (s *Scheme) verifyPlain(r *Request) error {
-	got, err := required(r.Header, s.Header) // with several values, one request could make many guesses
+func (s *Scheme) verifyPlainSecret(r *Request) error {
+	got, err := requireSingleHeader(r.Header, s.Header) // with several values, one request could make many guesses
 	if err != nil {
 		return err
 	}
 	for _, key := range s.keys {
-		if sameSecret([]byte(got), key) {
+		if constantTimeEqual([]byte(got), key) {
 			return nil
 		}
 	}
 	return fmt.Errorf("the header %s has none of the source's secrets", s.Header)
 }
 
-// sameSecret compares in constant time. It compares hashes, so that the time does not reveal the length either.
-func sameSecret(a, b []byte) bool {
+// constantTimeEqual compares in constant time. It compares hashes, so that the time does not reveal the length either.
+func constantTimeEqual(a, b []byte) bool {
 	hashA, hashB := sha256.Sum256(a), sha256.Sum256(b)
 	return subtle.ConstantTimeCompare(hashA[:], hashB[:]) == 1
 }

@@ -22,18 +22,18 @@ var twilio = &Preset{
 	IDFrom:  []string{"header:I-Twilio-Idempotency-Token", "digest"}, // Twilio does not promise the header, and does not retry a refusal
 	Receipt: &Reply{Status: http.StatusOK, Header: http.Header{"Content-Type": {"text/xml"}}, Body: "<Response/>"},
 	configure: func(p *Preset, o Options) error {
-		urls, ok := twilioURLs(o.PublicURL)
+		urls, ok := twilioURLVariants(o.PublicURL)
 		if !ok {
 			return &SettingError{"publicUrl", "must be the URL that Twilio calls, without a query or a password, such as https://log.example/hooks/sms"}
 		}
-		p.read = func(r *Request) (proof, error) { return readTwilio(r, urls) }
+		p.parseSignatures = func(r *Request) (requestSignatures, error) { return parseTwilioSignatures(r, urls) }
 		return nil
 	},
 }
 
-// twilioURLs returns the spellings of a URL that Twilio may sign: with and without the port. For voice callbacks it
+// twilioURLVariants returns the spellings of a URL that Twilio may sign: with and without the port. For voice callbacks it
 // leaves out even one that is not the default.
-func twilioURLs(public string) (urls []string, ok bool) {
+func twilioURLVariants(public string) (urls []string, ok bool) {
 	u, err := url.Parse(public)
 	if err != nil || u.Hostname() == "" || u.User != nil || strings.ContainsAny(public, "?#") {
 		return nil, false
@@ -44,28 +44,28 @@ func twilioURLs(public string) (urls []string, ok bool) {
 	return []string{strings.Replace(public, origin, "://"+host, 1), strings.Replace(public, origin, "://"+withPort, 1)}, ok
 }
 
-func readTwilio(r *Request, urls []string) (proof, error) {
-	p := proof{hash: sha1.New, signatures: decoded(r.Header["X-Twilio-Signature"], "", base64.StdEncoding.DecodeString)}
+func parseTwilioSignatures(r *Request, urls []string) (requestSignatures, error) {
+	p := requestSignatures{hash: sha1.New, signatures: decodeSignatures(r.Header["X-Twilio-Signature"], "", base64.StdEncoding.DecodeString)}
 	for setting := range strings.SplitSeq(r.Header.Get("X-Twilio-Webhooks-Signature-Settings"), ",") {
 		if strings.TrimSpace(setting) == "algorithm=HMAC_SHA256" {
 			p.hash = sha256.New
 		}
 	}
-	fields, err := twilioFields(r)
+	fields, err := twilioSignedFormVariants(r)
 	for _, u := range urls {
 		if r.Query != "" {
 			u += "?" + r.Query
 		}
 		for _, f := range fields {
-			p.texts = append(p.texts, text{head: u, body: f})
+			p.payloads = append(p.payloads, signedPayload{head: u, body: f})
 		}
 	}
 	return p, err
 }
 
-// twilioFields returns what may follow the URL in the signed text. For a form, that is its sorted names and
+// twilioSignedFormVariants returns what may follow the URL in the signed text. For a form, that is its sorted names and
 // values. Any other body is signed through its hash in the query.
-func twilioFields(r *Request) ([][]byte, error) {
+func twilioSignedFormVariants(r *Request) ([][]byte, error) {
 	media, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	query, _ := url.ParseQuery(r.Query)
 	switch {
@@ -83,11 +83,11 @@ func twilioFields(r *Request) ([][]byte, error) {
 		return nil, errors.New("the body is not a valid form")
 	}
 	// Twilio's libraries sign a value that a name has twice only once.
-	all, distinct := joinFields(form, func(v []string) []string { return v }), joinFields(form, slices.Compact)
+	all, distinct := concatSortedFormFields(form, func(v []string) []string { return v }), concatSortedFormFields(form, slices.Compact)
 	return slices.CompactFunc([][]byte{all, distinct}, bytes.Equal), nil
 }
 
-func joinFields(form url.Values, choose func(sorted []string) []string) (joined []byte) {
+func concatSortedFormFields(form url.Values, choose func(sorted []string) []string) (joined []byte) {
 	for _, name := range slices.Sorted(maps.Keys(form)) {
 		for _, v := range choose(slices.Sorted(slices.Values(form[name]))) {
 			joined = append(append(joined, name...), v...)

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// severalRecords is how many different records must fail, with none accepted, before the target is blamed for all.
-const severalRecords = 3
+// minRecordsToBlameTarget is how many different records must fail, with none accepted, before the target is blamed for all.
+const minRecordsToBlameTarget = 3
 
 // Push is what a server knows of a push that it runs.
 type Push struct {
@@ -82,62 +82,62 @@ type Verdict struct {
 func (p *Push) Diagnose() Verdict {
 	switch {
 	case p.Record != nil && p.Record.LetterRefused:
-		return p.letterRefused()
-	case p.acceptsNothing() && p.LastFailure.Status == http.StatusTooManyRequests:
-		return p.overloaded(p.LastFailure)
-	case p.acceptsNothing():
-		return p.targetFails()
+		return p.explainRejectedDeadLetter()
+	case p.targetFailsAllRecords() && p.LastFailure.Status == http.StatusTooManyRequests:
+		return p.explainOverloadedTarget(p.LastFailure)
+	case p.targetFailsAllRecords():
+		return p.explainFailingTarget()
 	case p.Overloaded:
-		return p.overloaded(p.LastOverload)
-	case p.serial() && p.Record != nil && p.Record.Last.Status == http.StatusTooManyRequests:
-		return p.overloaded(p.Record.Last)
+		return p.explainOverloadedTarget(p.LastOverload)
+	case p.isSerial() && p.Record != nil && p.Record.Last.Status == http.StatusTooManyRequests:
+		return p.explainOverloadedTarget(p.Record.Last)
 	case p.Full != nil && (p.Starved || p.Record != nil):
-		return p.windowFull()
+		return p.explainFullWindow()
 	case p.Record != nil:
-		return p.recordsFail()
+		return p.explainFailingRecords()
 	case p.Limit < p.Concurrency:
-		return p.overloaded(p.LastOverload)
+		return p.explainOverloadedTarget(p.LastOverload)
 	case p.AtRate:
-		return p.atRate()
+		return p.explainRateLimitReached()
 	}
-	if p.Starved && !p.serial() {
+	if p.Starved && !p.isSerial() {
 		if keys := p.Busiest(); len(keys) > 0 && keys[0].Records > 1 {
-			return p.keyBusy(keys)
+			return p.explainHotKey(keys)
 		}
 	}
-	return p.slow()
+	return p.explainLowThroughput()
 }
 
-func (p *Push) serial() bool { return p.Concurrency <= 1 }
+func (p *Push) isSerial() bool { return p.Concurrency <= 1 }
 
-// acceptsOthers reports whether the target has accepted a request since the record first failed.
-func (p *Push) acceptsOthers() bool { return p.LastAccepted.After(p.Record.Since) }
+// targetAcceptsOtherRecords reports whether the target has accepted a request since the record first failed.
+func (p *Push) targetAcceptsOtherRecords() bool { return p.LastAccepted.After(p.Record.Since) }
 
-// acceptsNothing reports whether the target fails for all records, as far as anybody can tell. That it has accepted
+// targetFailsAllRecords reports whether the target fails for all records, as far as anybody can tell. That it has accepted
 // nothing lately is not enough: on a quiet day, the only requests are the retries for one failing customer.
-func (p *Push) acceptsNothing() bool {
+func (p *Push) targetFailsAllRecords() bool {
 	if p.Record == nil || !p.LastFailure.At.After(p.LastAccepted) {
 		return false
 	}
 	// Above concurrency 1, the records that fail at the same time have different keys. Those that fail one after the
 	// other may all be one customer's.
-	several := p.FailedSince >= severalRecords && (p.serial() || p.Failing >= severalRecords)
+	several := p.FailedSince >= minRecordsToBlameTarget && (p.isSerial() || p.Failing >= minRecordsToBlameTarget)
 	switch p.LastFailure.Status {
 	case 0:
 		if !p.LastFailure.Counts { // the request could not even be sent
 			return true
 		}
 	case http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		if !p.acceptsOthers() {
+		if !p.targetAcceptsOtherRecords() {
 			return true
 		}
 	}
-	return several && (p.Braked || !p.acceptsOthers())
+	return several && (p.Braked || !p.targetAcceptsOtherRecords())
 }
 
-// verdict names the first of the keys, if there is one.
-func verdict(cause string, keys []Key, reason string, advice ...string) Verdict {
-	v := Verdict{Cause: cause, Reason: reason, Advice: sentences(advice...)}
+// newVerdict names the first of the keys, if there is one.
+func newVerdict(cause string, keys []Key, reason string, advice ...string) Verdict {
+	v := Verdict{Cause: cause, Reason: reason, Advice: joinSentences(advice...)}
 	if len(keys) > 0 {
 		v.Key = keys[0].Text
 	}

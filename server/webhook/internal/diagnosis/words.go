@@ -15,151 +15,151 @@ import (
 
 const maxConcurrency = 64
 
-func (p *Push) targetFails() Verdict {
+func (p *Push) explainFailingTarget() Verdict {
 	since := "since the server started"
 	if !p.LastAccepted.IsZero() {
 		since = "since " + codec.FormatTime(p.LastAccepted)
 	}
-	return verdict(openapi.CauseTargetFails, nil,
+	return newVerdict(openapi.CauseTargetFails, nil,
 		fmt.Sprintf("Its target has accepted nothing %s. The last attempt failed at %s: %s.", since, codec.FormatTime(p.LastFailure.At), p.LastFailure.Result),
 		"Get the target working again, and check the push's URL and secrets. The push keeps trying, and goes on by itself.",
-		when(p.Braked, "Until an attempt succeeds, it makes only one a second."),
-		when(p.Full != nil, "Its window is full, so it tries no later records."),
-		fmt.Sprintf("To retry at once, run %s.", p.command("push resume")),
-		when(p.MaxAttempts > 0 && p.LastFailure.Counts, fmt.Sprintf("Meanwhile, each record that fails %s becomes a dead letter, unless you run %s.",
-			counted(p.MaxAttempts, "time"), p.command("push pause"))))
+		textIf(p.Braked, "Until an attempt succeeds, it makes only one a second."),
+		textIf(p.Full != nil, "Its window is full, so it tries no later records."),
+		fmt.Sprintf("To retry at once, run %s.", p.formatCLICommand("push resume")),
+		textIf(p.MaxAttempts > 0 && p.LastFailure.Counts, fmt.Sprintf("Meanwhile, each record that fails %s becomes a dead letter, unless you run %s.",
+			pluralize(p.MaxAttempts, "time"), p.formatCLICommand("push pause"))))
 }
 
-// overloaded advises the target's own limit first. What it accepts now is less than that, because the push slows down
+// explainOverloadedTarget advises the target's own limit first. What it accepts now is less than that, because the push slows down
 // after each refusal.
-func (p *Push) overloaded(last Failure) Verdict {
+func (p *Push) explainOverloadedTarget(last Failure) Verdict {
 	reason, start := "Its target is overloaded or limits the rate, and accepts nothing at the moment.", ""
 	if p.Accepts > 0 {
-		words, flag := pace(p.Accepts)
+		words, flag := formatRate(p.Accepts)
 		reason = fmt.Sprintf("Its target is overloaded or limits the rate: at the moment it accepts about %s.", words)
-		start = fmt.Sprintf("If you do not know it, start with %s, and raise that while nothing is refused.", p.command("push update", "--rate", flag))
+		start = fmt.Sprintf("If you do not know it, start with %s, and raise that while nothing is refused.", p.formatCLICommand("push update", "--rate", flag))
 	}
-	return verdict(openapi.CauseTargetOverloaded, nil,
-		sentences(reason, when(last.Result != "", fmt.Sprintf("It last turned a request away at %s: %s.", codec.FormatTime(last.At), last.Result))),
+	return newVerdict(openapi.CauseTargetOverloaded, nil,
+		joinSentences(reason, textIf(last.Result != "", fmt.Sprintf("It last turned a request away at %s: %s.", codec.FormatTime(last.At), last.Result))),
 		"The push has slowed down, and retries what the target turns away.",
-		when(p.Limit < p.Concurrency, fmt.Sprintf("It sends %d at a time instead of %d.", p.Limit, p.Concurrency)),
+		textIf(p.Limit < p.Concurrency, fmt.Sprintf("It sends %d at a time instead of %d.", p.Limit, p.Concurrency)),
 		"Give the push the target's limit as its --rate, so that it spaces its requests evenly.", start, "A higher --concurrency will not help.")
 }
 
-func (p *Push) windowFull() Verdict {
+func (p *Push) explainFullWindow() Verdict {
 	keys := p.Full.Busiest()
-	reason := fmt.Sprintf("Its window for partition %d is full, with %s.", p.Full.Partition, counted(p.Full.Records, "waiting record"))
+	reason := fmt.Sprintf("Its window for partition %d is full, with %s.", p.Full.Partition, pluralize(p.Full.Records, "waiting record"))
 	if len(keys) > 0 {
-		reason += fmt.Sprintf(" The largest share belongs to %s.", list(keys))
+		reason += fmt.Sprintf(" The largest share belongs to %s.", formatKeyList(keys))
 	}
 	const holdsUp = "While the window is full, all later records of the partition wait, whatever their key."
 	if p.Record == nil {
-		return verdict(openapi.CauseWindowFull, keys, reason, holdsUp, oneAfterTheOther)
+		return newVerdict(openapi.CauseWindowFull, keys, reason, holdsUp, perKeyOrderAdvice)
 	}
-	return verdict(openapi.CauseWindowFull, keys, sentences(reason, p.Record.describe()), holdsUp, p.remedy())
+	return newVerdict(openapi.CauseWindowFull, keys, joinSentences(reason, p.Record.describeFailures()), holdsUp, p.failingRecordAdvice())
 }
 
-func (p *Push) recordsFail() Verdict {
+func (p *Push) explainFailingRecords() Verdict {
 	r := p.Record
-	if p.serial() {
+	if p.isSerial() {
 		const holdsUp = "The push keeps trying, and the later records of the partition wait. With a --concurrency above 1, only those with the same key would."
-		if p.acceptsOthers() {
-			return Verdict{Cause: openapi.CauseKeysFail, Key: r.Key, Reason: r.describe(), Advice: sentences(holdsUp, p.remedy())}
+		if p.targetAcceptsOtherRecords() {
+			return Verdict{Cause: openapi.CauseKeysFail, Key: r.Key, Reason: r.describeFailures(), Advice: joinSentences(holdsUp, p.failingRecordAdvice())}
 		}
-		return Verdict{Reason: r.describe(), Advice: sentences(holdsUp, unsure, p.remedy())}
+		return Verdict{Reason: r.describeFailures(), Advice: joinSentences(holdsUp, mayFailForOthersAdvice, p.failingRecordAdvice())}
 	}
 	const holdsUp = "The push keeps trying, and only later records with the same key wait."
 	if p.LastAccepted.IsZero() {
-		return Verdict{Reason: r.describe(), Advice: sentences("The push keeps trying.", unsure, p.remedy())}
+		return Verdict{Reason: r.describeFailures(), Advice: joinSentences("The push keeps trying.", mayFailForOthersAdvice, p.failingRecordAdvice())}
 	}
 	keys := p.BusiestFailing()
-	reason := fmt.Sprintf("It fails for %s.", counted(p.Failing, "record"))
+	reason := fmt.Sprintf("It fails for %s.", pluralize(p.Failing, "record"))
 	switch {
 	case len(keys) == p.Failing:
-		reason = fmt.Sprintf("It fails for %s.", list(keys))
+		reason = fmt.Sprintf("It fails for %s.", formatKeyList(keys))
 	case len(keys) > 0:
-		reason += fmt.Sprintf(" The most records wait for %s.", list(keys))
+		reason += fmt.Sprintf(" The most records wait for %s.", formatKeyList(keys))
 	}
-	return verdict(openapi.CauseKeysFail, keys, sentences(reason, r.describe()), holdsUp, when(!p.acceptsOthers(), unsure), p.remedy())
+	return newVerdict(openapi.CauseKeysFail, keys, joinSentences(reason, r.describeFailures()), holdsUp, textIf(!p.targetAcceptsOtherRecords(), mayFailForOthersAdvice), p.failingRecordAdvice())
 }
 
 const (
-	unsure           = "The target has accepted nothing since this record first failed, so it may fail for others too."
-	oneAfterTheOther = "The records of one key go one after the other, so a higher --concurrency will not help. Make the target answer sooner, " +
+	mayFailForOthersAdvice = "The target has accepted nothing since this record first failed, so it may fail for others too."
+	perKeyOrderAdvice      = "The records of one key go one after the other, so a higher --concurrency will not help. Make the target answer sooner, " +
 		"or, if their order does not matter, let the sender give them finer keys."
 )
 
-func (p *Push) letterRefused() Verdict {
-	return Verdict{Reason: p.Record.describe(), Advice: fmt.Sprintf("Check that the dead-letter topic exists and takes records. Then run %s to retry at once.", p.command("push resume"))}
+func (p *Push) explainRejectedDeadLetter() Verdict {
+	return Verdict{Reason: p.Record.describeFailures(), Advice: fmt.Sprintf("Check that the dead-letter topic exists and takes records. Then run %s to retry at once.", p.formatCLICommand("push resume"))}
 }
 
-// remedy says what to do about a record that fails. It mentions skipping only if no dead letter will come.
-func (p *Push) remedy() string {
+// failingRecordAdvice says what to do about a record that fails. It mentions skipping only if no dead letter will come.
+func (p *Push) failingRecordAdvice() string {
 	r := p.Record
-	fix := fmt.Sprintf("Fix the target, and run %s to retry at once.", p.command("push resume"))
-	failures := counted(p.MaxAttempts, "such failure")
+	fix := fmt.Sprintf("Fix the target, and run %s to retry at once.", p.formatCLICommand("push resume"))
+	failures := pluralize(p.MaxAttempts, "such failure")
 	switch {
 	case r.WillGiveUp && r.Last.Counts:
-		return sentences(fix, fmt.Sprintf("Otherwise the record becomes a dead letter after %s, and you can resend it later.", failures))
+		return joinSentences(fix, fmt.Sprintf("Otherwise the record becomes a dead letter after %s, and you can resend it later.", failures))
 	case r.WillGiveUp:
-		return sentences(fix, fmt.Sprintf("The push puts the record aside only after %s with other records accepted in between.", failures))
+		return joinSentences(fix, fmt.Sprintf("The push puts the record aside only after %s with other records accepted in between.", failures))
 	}
 	letters := "The push never puts a record aside for such a failure."
 	if p.MaxAttempts == 0 {
-		letters = when(r.Last.Counts, fmt.Sprintf("Or let the push put such records aside in a dead-letter topic, with %s.", p.command("push update", "--dead-letter-topic TOPIC")))
+		letters = textIf(r.Last.Counts, fmt.Sprintf("Or let the push put such records aside in a dead-letter topic, with %s.", p.formatCLICommand("push update", "--dead-letter-topic TOPIC")))
 	}
-	return sentences(fix, letters, when(!r.BehindOpen, fmt.Sprintf(
+	return joinSentences(fix, letters, textIf(!r.BehindOpen, fmt.Sprintf(
 		"As a last resort, skip the record with %s. That leaves no copy to resend later.",
-		p.command("consumers seek", fmt.Sprintf("--partition %d --to %d", r.Partition, r.Offset+1)))))
+		p.formatCLICommand("consumers seek", fmt.Sprintf("--partition %d --to %d", r.Partition, r.Offset+1)))))
 }
 
-func (p *Push) keyBusy(keys []Key) Verdict {
-	return verdict(openapi.CauseKeyBusy, keys, fmt.Sprintf("The largest share belongs to %s.", list(keys)), p.pace(), oneAfterTheOther)
+func (p *Push) explainHotKey(keys []Key) Verdict {
+	return newVerdict(openapi.CauseKeyBusy, keys, fmt.Sprintf("The largest share belongs to %s.", formatKeyList(keys)), p.describeTargetLatency(), perKeyOrderAdvice)
 }
 
-func (p *Push) atRate() Verdict {
-	words, _ := pace(p.Rate)
+func (p *Push) explainRateLimitReached() Verdict {
+	words, _ := formatRate(p.Rate)
 	return Verdict{Advice: fmt.Sprintf("The push keeps to its rate of %s. If the target can take more, run oncelog push update with a higher --rate.", words)}
 }
 
-// slow says how a push can deliver more when nothing fails.
-func (p *Push) slow() Verdict {
+// explainLowThroughput says how a push can deliver more when nothing fails.
+func (p *Push) explainLowThroughput() Verdict {
 	advice := fmt.Sprintf("The push sends %d at a time, the highest --concurrency. Make the target answer sooner.", p.Concurrency)
 	switch {
-	case p.serial():
+	case p.isSerial():
 		advice = fmt.Sprintf("The push sends one at a time in each partition. If the records have different keys, run %s. "+
-			"Records with the same key then still arrive in order.", p.command("push update", "--concurrency 16"))
+			"Records with the same key then still arrive in order.", p.formatCLICommand("push update", "--concurrency 16"))
 	case p.Concurrency < maxConcurrency:
 		advice = fmt.Sprintf("The push sends at most %d at a time. If the target can take more, run %s.",
-			p.Concurrency, p.command("push update", "--concurrency", strconv.Itoa(min(2*p.Concurrency, maxConcurrency))))
+			p.Concurrency, p.formatCLICommand("push update", "--concurrency", strconv.Itoa(min(2*p.Concurrency, maxConcurrency))))
 	}
-	return Verdict{Advice: sentences(p.pace(), advice)}
+	return Verdict{Advice: joinSentences(p.describeTargetLatency(), advice)}
 }
 
-func (p *Push) pace() string {
-	return when(p.Takes > 0, fmt.Sprintf("The target takes about %s ms for each record.", status.Grouped(max(1, int64(p.Takes/time.Millisecond)))))
+func (p *Push) describeTargetLatency() string {
+	return textIf(p.Takes > 0, fmt.Sprintf("The target takes about %s ms for each record.", status.Grouped(max(1, int64(p.Takes/time.Millisecond)))))
 }
 
-func (p *Push) command(name string, flags ...string) string {
+func (p *Push) formatCLICommand(name string, flags ...string) string {
 	return status.Command(name, strings.Join(flags, " "), p.Topic, p.Consumer)
 }
 
-func (r *Record) describe() string {
+func (r *Record) describeFailures() string {
 	return fmt.Sprintf("Offset %d of partition %d%s has failed %s, last at %s: %s.", r.Offset, r.Partition,
-		when(r.Key != "", fmt.Sprintf(", with the key %.100q,", r.Key)), counted(r.Times, "time"), codec.FormatTime(r.Last.At), r.Last.Result)
+		textIf(r.Key != "", fmt.Sprintf(", with the key %.100q,", r.Key)), pluralize(r.Times, "time"), codec.FormatTime(r.Last.At), r.Last.Result)
 }
 
-// pace returns a rate in words, and as the value of --rate. It rounds down, so that advice stays below a limit.
-func pace(perSecond float64) (words, flag string) {
+// formatRate returns a rate in words, and as the value of --rate. It rounds down, so that advice stays below a limit.
+func formatRate(perSecond float64) (words, flag string) {
 	if perSecond >= 3 {
-		return counted(int(perSecond), "request") + " a second", strconv.Itoa(int(perSecond))
+		return pluralize(int(perSecond), "request") + " a second", strconv.Itoa(int(perSecond))
 	}
 	n := int(math.Max(1, 60*perSecond))
-	return counted(n, "request") + " a minute", fmt.Sprintf("%d/m", n)
+	return pluralize(n, "request") + " a minute", fmt.Sprintf("%d/m", n)
 }
 
-// list names keys, as in: the keys "anna" (12 waiting) and "ben" (3 waiting).
-func list(keys []Key) string {
+// formatKeyList names keys, as in: the keys "anna" (12 waiting) and "ben" (3 waiting).
+func formatKeyList(keys []Key) string {
 	names := make([]string, len(keys))
 	for i, k := range keys {
 		names[i] = fmt.Sprintf("%.100q (%s waiting)", k.Text, status.Grouped(int64(k.Records)))
@@ -170,18 +170,18 @@ func list(keys []Key) string {
 	return "the key " + names[0]
 }
 
-func counted(n int, thing string) string {
-	return status.Grouped(int64(n)) + " " + thing + when(n != 1, "s")
+func pluralize(n int, thing string) string {
+	return status.Grouped(int64(n)) + " " + thing + textIf(n != 1, "s")
 }
 
-func when(condition bool, text string) string {
+func textIf(condition bool, text string) string {
 	if condition {
 		return text
 	}
 	return ""
 }
 
-// sentences joins those that are not empty.
-func sentences(all ...string) string {
+// joinSentences joins those that are not empty.
+func joinSentences(all ...string) string {
 	return strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), " ")
 }

@@ -26,16 +26,16 @@ const (
 type Marker struct{ prefix string }
 
 // NewMarker returns the marker of the topic with a name.
-func NewMarker(topic string) Marker { return Marker{digest(topic, topicChars) + "."} }
+func NewMarker(topic string) Marker { return Marker{truncatedDigest(topic, topicChars) + "."} }
 
-func digest(text string, chars int) string {
+func truncatedDigest(text string, chars int) string {
 	sum := sha256.Sum256([]byte(text))
 	return base64.RawURLEncoding.EncodeToString(sum[:])[:chars]
 }
 
 // Header returns the header for an event id. It must be the last header of its record.
 func (m Marker) Header(id string) batch.Header {
-	return batch.Header{Name: HeaderName, Value: m.prefix + digest(id, idChars)}
+	return batch.Header{Name: HeaderName, Value: m.prefix + truncatedDigest(id, idChars)}
 }
 
 // Find returns the digest of the event id, if a record with these headers is an event of the topic's own source.

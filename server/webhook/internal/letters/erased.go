@@ -2,8 +2,8 @@ package letters
 
 import "slices"
 
-// mostErasedRuns limits [Marks.Erased], so that it leaves room in the setting for the marks that close letters.
-const mostErasedRuns = 2048
+// maxErasedRuns limits [Marks.Erased], so that it leaves room in the setting for the marks that close letters.
+const maxErasedRuns = 2048
 
 // RecordErased reports whether [Mailbox.NoteErased] was told of a letter's record. The letter may be nil.
 func (m Mailbox) RecordErased(l *Letter) bool {
@@ -23,15 +23,15 @@ func (m Mailbox) NoteErased(originals []Position) *Marks {
 	slices.SortFunc(originals, Position.Compare)
 	var theirs []*Letter
 	for _, original := range slices.Compact(originals) {
-		theirs = slices.AppendSeq(theirs, m.of(original))
+		theirs = slices.AppendSeq(theirs, m.lettersForOriginal(original))
 	}
-	erased, count := m.marked(m.marks.Erased, theirs, recordErased), 0
+	erased, count := m.rangesWithLettersMarked(m.marks.Erased, theirs, recordErased), 0
 	for _, runs := range erased {
 		count += len(runs)
 	}
-	if count > mostErasedRuns {
+	if count > maxErasedRuns {
 		for number, runs := range erased {
-			erased[number] = []run{{runs[0].first, runs[len(runs)-1].last, recordErased}}
+			erased[number] = []markedOffsetRange{{runs[0].first, runs[len(runs)-1].last, recordErased}}
 		}
 	}
 	return &Marks{Topic: m.snapshot.topic, TopicID: m.snapshot.topicID, Runs: m.marks.Runs, Erased: erased}

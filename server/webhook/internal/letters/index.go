@@ -28,37 +28,37 @@ var (
 // Snapshot is the letters of a dead-letter topic at one moment. It does not change. The zero value is complete
 // and empty.
 type Snapshot struct {
-	topic, topicID string
-	partitions     []partition
-	byOrigin       map[string][]*Letter // by the original's topic, in the order of compareLetters
-	count          int
-	bytes          int64
-	unread         error // why some letters have not been read
-	unreadSince    time.Time
+	topic, topicID  string
+	partitions      []indexedPartition
+	byOrigin        map[string][]*Letter // by the original's topic, in the order of compareLetters
+	count           int
+	bytes           int64
+	incompleteErr   error // why some letters have not been read
+	incompleteSince time.Time
 }
 
-// partition is the part of a partition that has been read.
-type partition struct {
+// indexedPartition is the part of a partition that has been read.
+type indexedPartition struct {
 	earliest, next int64
 	letters        []*Letter // by offset
 	holesEnd       int64     // the offset after the last one that has no record
 }
 
-// skipTo notes that there are no records from next up to an offset.
-func (p *partition) skipTo(offset int64) {
+// skipGapTo notes that there are no records from next up to an offset.
+func (p *indexedPartition) skipGapTo(offset int64) {
 	if offset > p.next {
 		p.next, p.holesEnd = offset, offset
 	}
 }
 
-// between returns the letters between two offsets, neither of them included.
-func (p *partition) between(after, before int64) []*Letter {
+// lettersBetween returns the letters between two offsets, neither of them included.
+func (p *indexedPartition) lettersBetween(after, before int64) []*Letter {
 	rest := p.letters[sort.Search(len(p.letters), func(i int) bool { return p.letters[i].Stored.Offset > after }):]
 	return rest[:sort.Search(len(rest), func(i int) bool { return rest[i].Stored.Offset >= before })]
 }
 
 // Unread returns since when some letters have not been read, and why. The error is nil if all have.
-func (s *Snapshot) Unread() (since time.Time, why error) { return s.unreadSince, s.unread }
+func (s *Snapshot) Unread() (since time.Time, why error) { return s.incompleteSince, s.incompleteErr }
 
 // LastHole returns the highest offset of a partition at which a letter may have been erased, or -1.
 func (s *Snapshot) LastHole(partition int) int64 {
@@ -72,12 +72,12 @@ func (s *Snapshot) LastHole(partition int) int64 {
 type Source struct {
 	engine store.Engine
 	reader *pages.Reader
-	memory budget
+	memory memoryBudget
 }
 
 // NewSource returns a source whose indexes together keep at most this many bytes.
 func NewSource(engine store.Engine, memory int64) *Source {
-	return &Source{engine: engine, reader: pages.NewReader(engine, memory/4), memory: budget{limit: memory, callers: map[string]usage{}}}
+	return &Source{engine: engine, reader: pages.NewReader(engine, memory/4), memory: memoryBudget{limit: memory, callers: map[string]callerMemoryUsage{}}}
 }
 
 // Index follows one dead-letter topic. It is safe for concurrent use.
@@ -96,7 +96,7 @@ type Index struct {
 // NewIndex returns an index that has read nothing yet. Its memory counts for a caller.
 func (s *Source) NewIndex(topic, caller string) *Index {
 	x := &Index{source: s, caller: caller, updating: make(chan struct{}, 1)}
-	x.current.Store(&Snapshot{topic: topic, unread: context.DeadlineExceeded, unreadSince: time.Now()})
+	x.current.Store(&Snapshot{topic: topic, incompleteErr: context.DeadlineExceeded, incompleteSince: time.Now()})
 	return x
 }
 
@@ -120,8 +120,8 @@ func (x *Index) Forget(erased []Position) {
 	}
 }
 
-// takeErased returns what Forget and Invalidate have noted since the last call.
-func (x *Index) takeErased() (erased []Position, stale bool) {
+// takePendingErasures returns what Forget and Invalidate have noted since the last call.
+func (x *Index) takePendingErasures() (erased []Position, stale bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	erased, stale = x.erased, x.stale
@@ -134,9 +134,9 @@ func (x *Index) Close() {
 	x.updating <- struct{}{}
 	defer func() { <-x.updating }()
 	last := x.Snapshot()
-	x.source.memory.giveBack(x.caller, last.bytes, last.bytes)
+	x.source.memory.release(x.caller, last.bytes, last.bytes)
 	x.closed = true
-	x.current.Store(&Snapshot{topic: last.topic, unread: context.Canceled, unreadSince: time.Now()})
+	x.current.Store(&Snapshot{topic: last.topic, incompleteErr: context.Canceled, incompleteSince: time.Now()})
 }
 
 // CatchUp reads the new letters, and forgets the deleted ones. If ctx ends or the engine fails first, the
@@ -147,34 +147,34 @@ func (x *Index) CatchUp(ctx context.Context) *Snapshot {
 		defer func() { <-x.updating }()
 	case <-ctx.Done():
 		behind := *x.Snapshot()
-		behind.unread = ctx.Err()
+		behind.incompleteErr = ctx.Err()
 		return &behind
 	}
 	last := x.Snapshot()
 	if x.closed {
 		return last
 	}
-	u := update{Snapshot: *last, source: x.source, caller: x.caller}
+	u := snapshotBuilder{Snapshot: *last, source: x.source, caller: x.caller}
 	u.partitions = slices.Clone(u.partitions)
-	if erased, stale := x.takeErased(); stale {
+	if erased, stale := x.takePendingErasures(); stale {
 		u.reset(u.topicID)
 	} else {
 		u.dropErased(erased)
 	}
-	u.unread = u.readTopic(ctx)
-	if !u.changed && errors.Is(u.unread, last.unread) {
+	u.incompleteErr = u.readTopic(ctx)
+	if !u.changed && errors.Is(u.incompleteErr, last.incompleteErr) {
 		return last // so that what was computed from it stays valid
 	}
-	if u.sortNewLetters(); last.unread == nil {
-		u.unreadSince = time.Now()
+	if u.mergeAddedLetters(); last.incompleteErr == nil {
+		u.incompleteSince = time.Now()
 	}
 	next := u.Snapshot
 	x.current.Store(&next)
 	return &next
 }
 
-// update makes the next snapshot. It copies what it changes, because readers still use the last one.
-type update struct {
+// snapshotBuilder makes the next snapshot. It copies what it changes, because readers still use the last one.
+type snapshotBuilder struct {
 	Snapshot
 	source  *Source
 	caller  string
@@ -182,106 +182,106 @@ type update struct {
 	changed bool
 }
 
-func (u *update) reset(topicID string) {
-	u.source.memory.giveBack(u.caller, u.bytes, u.bytes)
-	u.Snapshot = Snapshot{topic: u.topic, topicID: topicID, unreadSince: u.unreadSince}
-	u.added, u.changed = nil, true
+func (b *snapshotBuilder) reset(topicID string) {
+	b.source.memory.release(b.caller, b.bytes, b.bytes)
+	b.Snapshot = Snapshot{topic: b.topic, topicID: topicID, incompleteSince: b.incompleteSince}
+	b.added, b.changed = nil, true
 }
 
-func (u *update) readTopic(ctx context.Context) error {
-	t, err := u.source.engine.Topic(ctx, u.topic)
+func (b *snapshotBuilder) readTopic(ctx context.Context) error {
+	t, err := b.source.engine.Topic(ctx, b.topic)
 	if code := store.CodeOf(err); err != nil && code != store.CodeUnknownTopic && code != store.CodeTopicDeleting {
 		return err
 	}
-	if t.ID != u.topicID { // a deleted topic has no id and no partitions
-		u.reset(t.ID)
+	if t.ID != b.topicID { // a deleted topic has no id and no partitions
+		b.reset(t.ID)
 	}
-	u.partitions = append(u.partitions, make([]partition, max(0, t.Partitions-len(u.partitions)))...)
-	ends, err := u.dropTrimmed(ctx)
+	b.partitions = append(b.partitions, make([]indexedPartition, max(0, t.Partitions-len(b.partitions)))...)
+	ends, err := b.dropTrimmed(ctx)
 	// Nothing has changed for an index that was full, and it would read the same page in vain.
-	if !u.changed && errors.Is(u.unread, ErrTooMany) {
+	if !b.changed && errors.Is(b.incompleteErr, ErrTooMany) {
 		return ErrTooMany
 	}
 	for number, end := range ends { // a partition that is out of service must not hide the letters of the others
-		err = cmp.Or(u.readPartition(ctx, number, end), err)
+		err = cmp.Or(b.readPartition(ctx, number, end), err)
 	}
 	return err
 }
 
 // dropTrimmed forgets the letters that have been trimmed. It returns where each partition ends, or 0 if that is unknown.
-func (u *update) dropTrimmed(ctx context.Context) (ends []int64, err error) {
-	ends = make([]int64, len(u.partitions))
+func (b *snapshotBuilder) dropTrimmed(ctx context.Context) (ends []int64, err error) {
+	ends = make([]int64, len(b.partitions))
 	gone := map[*Letter]bool{}
-	for number := range u.partitions {
-		bounds, failed := u.source.engine.Bounds(ctx, store.Partition{Topic: u.topic, Number: number})
-		p := &u.partitions[number]
+	for number := range b.partitions {
+		bounds, failed := b.source.engine.Bounds(ctx, store.Partition{Topic: b.topic, Number: number})
+		p := &b.partitions[number]
 		if ends[number], err = bounds.HighWatermark, cmp.Or(err, failed); bounds.Earliest <= p.earliest {
 			continue
 		}
-		for _, l := range p.between(-1, bounds.Earliest) {
+		for _, l := range p.lettersBetween(-1, bounds.Earliest) {
 			gone[l] = true
 		}
-		p.earliest, p.next, u.changed = bounds.Earliest, max(p.next, bounds.Earliest), true
+		p.earliest, p.next, b.changed = bounds.Earliest, max(p.next, bounds.Earliest), true
 	}
-	u.drop(gone)
+	b.dropLetters(gone)
 	return ends, err
 }
 
 // dropErased forgets the letters at some positions. Those that have not been read yet never will be.
-func (u *update) dropErased(erased []Position) {
+func (b *snapshotBuilder) dropErased(erased []Position) {
 	gone := map[*Letter]bool{}
 	for _, at := range erased {
-		if at.Partition < len(u.partitions) {
-			p := &u.partitions[at.Partition]
-			for _, l := range p.between(at.Offset-1, at.Offset+1) {
+		if at.Partition < len(b.partitions) {
+			p := &b.partitions[at.Partition]
+			for _, l := range p.lettersBetween(at.Offset-1, at.Offset+1) {
 				gone[l] = true
 				p.holesEnd = max(p.holesEnd, at.Offset+1)
 			}
 		}
 	}
-	u.drop(gone)
+	b.dropLetters(gone)
 }
 
-// drop removes letters, and gives their memory back.
-func (u *update) drop(gone map[*Letter]bool) {
+// dropLetters removes letters, and gives their memory back.
+func (b *snapshotBuilder) dropLetters(gone map[*Letter]bool) {
 	if len(gone) == 0 {
 		return
 	}
 	without := func(all []*Letter) []*Letter {
 		return slices.DeleteFunc(slices.Clone(all), func(l *Letter) bool { return gone[l] })
 	}
-	for number := range u.partitions {
-		u.partitions[number].letters = without(u.partitions[number].letters)
+	for number := range b.partitions {
+		b.partitions[number].letters = without(b.partitions[number].letters)
 	}
 	kept := map[string][]*Letter{}
-	for topic, all := range u.byOrigin {
+	for topic, all := range b.byOrigin {
 		if rest := without(all); len(rest) > 0 {
 			kept[topic] = rest
 		}
 	}
 	var freed int64
 	for l := range gone {
-		freed += l.size()
+		freed += l.estimatedBytes()
 	}
-	u.source.memory.giveBack(u.caller, u.bytes, freed)
-	u.byOrigin, u.count, u.bytes, u.changed = kept, u.count-len(gone), u.bytes-freed, true
+	b.source.memory.release(b.caller, b.bytes, freed)
+	b.byOrigin, b.count, b.bytes, b.changed = kept, b.count-len(gone), b.bytes-freed, true
 }
 
-func (u *update) readPartition(ctx context.Context, number int, end int64) error {
-	for p := &u.partitions[number]; p.next < end; {
+func (b *snapshotBuilder) readPartition(ctx context.Context, number int, end int64) error {
+	for p := &b.partitions[number]; p.next < end; {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		from := p.next
-		page, release, err := u.source.reader.Read(ctx, u.topic, store.Partition{Topic: u.topic, Number: number}, from)
+		page, release, err := b.source.reader.Read(ctx, b.topic, store.Partition{Topic: b.topic, Number: number}, from)
 		if err != nil {
 			return err
 		}
 		var full error
 		_, err = pages.Each(&page, from, func(r *pages.Record) bool {
-			p.skipTo(r.Offset)
-			if full = u.add(number, r); full == nil {
-				p.next, u.changed = r.Offset+1, true
+			p.skipGapTo(r.Offset)
+			if full = b.addIfDeadLetter(number, r); full == nil {
+				p.next, b.changed = r.Offset+1, true
 			}
 			return full == nil
 		})
@@ -289,64 +289,64 @@ func (u *update) readPartition(ctx context.Context, number int, end int64) error
 		if err = cmp.Or(err, full); err != nil || page.End(from) == from { // on Kafka, an open transaction holds reads up
 			return err
 		}
-		p.skipTo(page.End(from))
-		u.changed = true
+		p.skipGapTo(page.End(from))
+		b.changed = true
 	}
 	return nil
 }
 
-// add keeps a record's headers if it is a letter.
-func (u *update) add(number int, r *pages.Record) error {
+// addIfDeadLetter keeps a record's headers if it is a letter.
+func (b *snapshotBuilder) addIfDeadLetter(number int, r *pages.Record) error {
 	headers, ok := Parse(r.Headers)
 	if !ok {
 		return nil
 	}
-	l := &Letter{Headers: headers, Stored: Position{Partition: number, Offset: r.Offset}, AtMs: r.AppendedAt.UnixMilli(), content: contentOf(&r.Record)}
-	if u.count >= MaxLetters {
+	l := &Letter{Headers: headers, Stored: Position{Partition: number, Offset: r.Offset}, AtMs: r.AppendedAt.UnixMilli(), fingerprint: fingerprintRecord(&r.Record)}
+	if b.count >= MaxLetters {
 		return ErrTooMany
 	}
-	if !u.source.memory.take(u.caller, u.bytes, l.size()) {
+	if !b.source.memory.tryReserve(b.caller, b.bytes, l.estimatedBytes()) {
 		return ErrNoMemory
 	}
-	u.count, u.bytes = u.count+1, u.bytes+l.size()
-	for _, text := range l.texts() {
+	b.count, b.bytes = b.count+1, b.bytes+l.estimatedBytes()
+	for _, text := range l.stringFields() {
 		*text = strings.Clone(*text) // a part of a longer text would keep all of that in memory
 	}
-	u.partitions[number].letters = append(u.partitions[number].letters, l)
-	u.added = append(u.added, l)
+	b.partitions[number].letters = append(b.partitions[number].letters, l)
+	b.added = append(b.added, l)
 	return nil
 }
 
-func (l *Letter) texts() [5]*string {
+func (l *Letter) stringFields() [5]*string {
 	return [5]*string{&l.Topic, &l.Error, &l.Consumer, &l.ID, &l.Answer}
 }
 
-// size returns about how many bytes a letter takes in an index.
-func (l *Letter) size() int64 {
+// estimatedBytes returns about how many bytes a letter takes in an index.
+func (l *Letter) estimatedBytes() int64 {
 	bytes := 176 // the struct, and the pointers to it
-	for _, text := range l.texts() {
+	for _, text := range l.stringFields() {
 		bytes += len(*text)
 	}
 	return int64(bytes)
 }
 
-// sortNewLetters moves the added letters into byOrigin.
-func (u *update) sortNewLetters() {
+// mergeAddedLetters moves the added letters into byOrigin.
+func (b *snapshotBuilder) mergeAddedLetters() {
 	added := map[string][]*Letter{}
-	for _, l := range u.added {
+	for _, l := range b.added {
 		added[l.Topic] = append(added[l.Topic], l)
 	}
 	all := map[string][]*Letter{}
-	maps.Copy(all, u.byOrigin)
+	maps.Copy(all, b.byOrigin)
 	for topic, more := range added {
 		slices.SortFunc(more, compareLetters)
-		all[topic] = merge(all[topic], more)
+		all[topic] = mergeSortedLetters(all[topic], more)
 	}
-	u.byOrigin = all
+	b.byOrigin = all
 }
 
-// merge returns a new sorted list with the letters of two. It is fast if the second is short.
-func merge(old, more []*Letter) []*Letter {
+// mergeSortedLetters returns a new sorted list with the letters of two. It is fast if the second is short.
+func mergeSortedLetters(old, more []*Letter) []*Letter {
 	out := make([]*Letter, 0, len(old)+len(more))
 	for _, l := range more {
 		at, _ := slices.BinarySearchFunc(old, l, compareLetters)

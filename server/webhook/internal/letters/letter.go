@@ -27,7 +27,7 @@ const (
 	headerOmitted  = "oncelog-omitted"
 )
 
-func isAdded(h batch.Header) bool {
+func isDeadLetterHeader(h batch.Header) bool {
 	switch h.Name {
 	case headerOrigin, headerError, headerConsumer, headerID, headerAnswer, headerOmitted:
 		return true
@@ -76,13 +76,13 @@ func (h *Headers) Wrap(r batch.Record) batch.Record {
 
 // Unwrap returns the copy of the record in a dead letter.
 func Unwrap(letter batch.Record) batch.Record {
-	letter.Headers = slices.DeleteFunc(slices.Clone(letter.Headers), isAdded)
+	letter.Headers = slices.DeleteFunc(slices.Clone(letter.Headers), isDeadLetterHeader)
 	return letter
 }
 
 // Shorten returns a dead letter without the value and the headers of its record.
 func Shorten(letter batch.Record) batch.Record {
-	added := slices.DeleteFunc(slices.Clone(letter.Headers), func(h batch.Header) bool { return !isAdded(h) })
+	added := slices.DeleteFunc(slices.Clone(letter.Headers), func(h batch.Header) bool { return !isDeadLetterHeader(h) })
 	return batch.Record{
 		Key: letter.Key, KeyForm: letter.KeyForm, Value: []byte{}, ValueForm: batch.FormText, Timestamp: batch.NoTimestamp,
 		Headers: append(added, batch.Header{Name: headerOmitted, Value: "true"}),
@@ -94,7 +94,7 @@ func Parse(headers []batch.Header) (h Headers, ok bool) {
 	for _, header := range headers {
 		switch header.Name {
 		case headerOrigin:
-			h.Topic, h.Original, ok = parseOrigin(header.Value)
+			h.Topic, h.Original, ok = parseOriginHeader(header.Value)
 		case headerError:
 			h.Error = header.Value
 		case headerConsumer:
@@ -110,8 +110,8 @@ func Parse(headers []batch.Header) (h Headers, ok bool) {
 	return h, ok
 }
 
-// parseOrigin parses TOPIC/PARTITION/OFFSET.
-func parseOrigin(text string) (topic string, p Position, ok bool) {
+// parseOriginHeader parses TOPIC/PARTITION/OFFSET.
+func parseOriginHeader(text string) (topic string, p Position, ok bool) {
 	topic, numbers, _ := strings.Cut(text, "/")
 	partitionText, offsetText, _ := strings.Cut(numbers, "/")
 	partition, partitionErr := strconv.ParseUint(partitionText, 10, 16)
@@ -128,8 +128,8 @@ type Letter struct {
 	Stored Position // in the dead-letter topic
 	AtMs   int64    // when it was stored
 
-	content  content
-	compared atomic.Pointer[Verdict]
+	fingerprint   recordFingerprint
+	cachedVerdict atomic.Pointer[Verdict]
 }
 
 // compareLetters orders the letters of one topic's records by the original's position, and then newest first.

@@ -15,16 +15,16 @@ type Owner struct {
 	SinceMs int64
 }
 
-func (o *Owner) has(l *Letter) bool {
+func (o *Owner) ownsLetter(l *Letter) bool {
 	return l.Topic == o.Topic && l.AtMs >= o.SinceMs && (l.Consumer == o.Consumer || l.Consumer == "")
 }
 
 // Mailbox is the letters of one consumer at one moment. Equal mailboxes have the same content.
 type Mailbox struct {
-	owner    Owner
-	snapshot *Snapshot
-	marks    *Marks
-	key      string // see OfKey
+	owner     Owner
+	snapshot  *Snapshot
+	marks     *Marks
+	keyFilter string // see OfKey
 }
 
 var noMarks = &Marks{}
@@ -40,7 +40,7 @@ func (s *Snapshot) Mailbox(owner Owner, marks *Marks) Mailbox {
 // OfKey returns a mailbox that lists, counts and dismisses only the letters with a record key; "": all. Its marks still
 // tell the owner's other letters apart, or closing two letters of one key would close those between them.
 func (m Mailbox) OfKey(key string) Mailbox {
-	m.key = key
+	m.keyFilter = key
 	return m
 }
 
@@ -48,20 +48,20 @@ func (m Mailbox) OfKey(key string) Mailbox {
 func (m Mailbox) Topic() string { return m.snapshot.topic }
 
 // Complete reports whether all letters of the dead-letter topic have been read.
-func (m Mailbox) Complete() bool { return m.snapshot.unread == nil }
+func (m Mailbox) Complete() bool { return m.snapshot.incompleteErr == nil }
 
-// from returns the letters about the owner's topic from a position on, including those of other consumers.
-func (m Mailbox) from(original Position) []*Letter {
+// lettersStartingAt returns the letters about the owner's topic from a position on, including those of other consumers.
+func (m Mailbox) lettersStartingAt(original Position) []*Letter {
 	all := m.snapshot.byOrigin[m.owner.Topic]
 	return all[sort.Search(len(all), func(i int) bool { return all[i].Original.Compare(original) >= 0 }):]
 }
 
-// of yields the letters with one origin, newest first. After a copy from another server, they may be about different
+// lettersForOriginal yields the letters with one origin, newest first. After a copy from another server, they may be about different
 // records.
-func (m Mailbox) of(original Position) iter.Seq[*Letter] {
+func (m Mailbox) lettersForOriginal(original Position) iter.Seq[*Letter] {
 	return func(yield func(*Letter) bool) {
-		for _, l := range m.from(original) {
-			if l.Original != original || m.owner.has(l) && !yield(l) {
+		for _, l := range m.lettersStartingAt(original) {
+			if l.Original != original || m.owner.ownsLetter(l) && !yield(l) {
 				return
 			}
 		}
@@ -74,25 +74,25 @@ func (m Mailbox) MarkOf(l *Letter) Mark { return markAt(m.marks.Runs, l.Stored) 
 // Find returns the newest open letter with an origin, or else the newest closed one, and its mark. The letter is nil if
 // there is none.
 func (m Mailbox) Find(original Position) (*Letter, Mark) {
-	return m.find(original, func(*Letter) bool { return true })
+	return m.findNewestMatching(original, func(*Letter) bool { return true })
 }
 
 // FindFor is like [Mailbox.Find], but takes only the letters that [Letter.StandsFor] a record, which may be nil.
 func (m Mailbox) FindFor(original Position, record *batch.Record) (*Letter, Mark) {
-	var c *comparison // made once, because the record may be large and have many letters
-	return m.find(original, func(l *Letter) bool {
+	var c *originalRecordMatcher // made once, because the record may be large and have many letters
+	return m.findNewestMatching(original, func(l *Letter) bool {
 		if c == nil {
-			c = compare(m.owner.Topic, record)
+			c = newOriginalRecordMatcher(m.owner.Topic, record)
 		}
-		return c.fits(l)
+		return c.matchesDeadLetter(l)
 	})
 }
 
-func (m Mailbox) find(original Position, counts func(*Letter) bool) (newest *Letter, _ Mark) {
+func (m Mailbox) findNewestMatching(original Position, matches func(*Letter) bool) (newest *Letter, _ Mark) {
 	newestMark := Open
-	for l := range m.of(original) {
+	for l := range m.lettersForOriginal(original) {
 		switch mark := m.MarkOf(l); {
-		case !counts(l):
+		case !matches(l):
 		case mark == Open:
 			return l, Open
 		case newest == nil:
@@ -102,11 +102,11 @@ func (m Mailbox) find(original Position, counts func(*Letter) bool) (newest *Let
 	return newest, newestMark
 }
 
-// allOpen yields the open letters in the order of their origins, from a position on. One origin may have several.
-func (m Mailbox) allOpen(from Position) iter.Seq[*Letter] {
+// allOpenLetters yields the open letters in the order of their origins, from a position on. One origin may have several.
+func (m Mailbox) allOpenLetters(from Position) iter.Seq[*Letter] {
 	return func(yield func(*Letter) bool) {
-		for _, l := range m.from(from) {
-			if m.owner.has(l) && l.hasKey(m.key) && m.MarkOf(l) == Open && !yield(l) {
+		for _, l := range m.lettersStartingAt(from) {
+			if m.owner.ownsLetter(l) && l.matchesKeyFilter(m.keyFilter) && m.MarkOf(l) == Open && !yield(l) {
 				return
 			}
 		}
@@ -117,7 +117,7 @@ func (m Mailbox) allOpen(from Position) iter.Seq[*Letter] {
 func (m Mailbox) Open(from Position) iter.Seq[*Letter] {
 	return func(yield func(*Letter) bool) {
 		var last *Letter
-		for l := range m.allOpen(from) {
+		for l := range m.allOpenLetters(from) {
 			if last != nil && last.Original == l.Original {
 				continue
 			}
@@ -141,25 +141,25 @@ func (m Mailbox) Count() (open int, sinceMs int64) {
 // Close returns the marks with a letter marked. The other letters of its record are marked too, so that none takes its
 // place. A letter that has the same origin, but is about another record, stays as it is.
 func (m Mailbox) Close(letter *Letter, mark Mark) *Marks {
-	return m.closed(slices.DeleteFunc(slices.Collect(m.of(letter.Original)), func(l *Letter) bool { return !l.sameRecord(letter) }), mark)
+	return m.marksAfterClosing(slices.DeleteFunc(slices.Collect(m.lettersForOriginal(letter.Original)), func(l *Letter) bool { return !l.mayHaveSameOriginal(letter) }), mark)
 }
 
 // DismissAll returns the marks with all open letters dismissed.
 func (m Mailbox) DismissAll() *Marks {
-	return m.closed(slices.Collect(m.allOpen(Position{})), Dismissed)
+	return m.marksAfterClosing(slices.Collect(m.allOpenLetters(Position{})), Dismissed)
 }
 
-func (m Mailbox) closed(some []*Letter, mark Mark) *Marks {
-	return &Marks{Topic: m.snapshot.topic, TopicID: m.snapshot.topicID, Runs: m.marked(m.marks.Runs, some, mark), Erased: m.marks.Erased}
+func (m Mailbox) marksAfterClosing(toMark []*Letter, mark Mark) *Marks {
+	return &Marks{Topic: m.snapshot.topic, TopicID: m.snapshot.topicID, Runs: m.rangesWithLettersMarked(m.marks.Runs, toMark, mark), Erased: m.marks.Erased}
 }
 
-// marked returns a copy of some runs in which some letters have a mark.
-func (m Mailbox) marked(old map[int][]run, some []*Letter, mark Mark) map[int][]run {
+// rangesWithLettersMarked returns a copy of some runs in which some letters have a mark.
+func (m Mailbox) rangesWithLettersMarked(old map[int][]markedOffsetRange, toMark []*Letter, mark Mark) map[int][]markedOffsetRange {
 	offsets := map[int][]int64{}
-	for _, l := range some {
+	for _, l := range toMark {
 		offsets[l.Stored.Partition] = append(offsets[l.Stored.Partition], l.Stored.Offset)
 	}
-	out := map[int][]run{}
+	out := map[int][]markedOffsetRange{}
 	for number, runs := range old {
 		if number >= len(m.snapshot.partitions) { // another gateway knows more partitions
 			out[number] = runs
@@ -170,8 +170,8 @@ func (m Mailbox) marked(old map[int][]run, some []*Letter, mark Mark) map[int][]
 		slices.Sort(offsets[number])
 		// Runs reach across other records, such as the letters of other consumers. Otherwise two consumers that share a
 		// dead-letter topic would need a run for each letter, and so would any consumer on Kafka.
-		runs := compact(overlay(old[number], offsets[number], mark), p.earliest, func(after, before int64) bool {
-			return before <= p.next && !slices.ContainsFunc(p.between(after, before), m.owner.has)
+		runs := compactRanges(setMarkAtOffsets(old[number], offsets[number], mark), p.earliest, func(after, before int64) bool {
+			return before <= p.next && !slices.ContainsFunc(p.lettersBetween(after, before), m.owner.ownsLetter)
 		})
 		if len(runs) > 0 {
 			out[number] = runs

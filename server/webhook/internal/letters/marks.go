@@ -26,27 +26,27 @@ type Marks struct {
 	// Worker says that a worker has stored a letter there. Otherwise only a push makes it the consumer's dead-letter topic.
 	Worker bool `json:"worker,omitzero"`
 	// Runs has the sorted runs of each partition of the dead-letter topic.
-	Runs map[int][]run `json:"runs,omitempty"`
+	Runs map[int][]markedOffsetRange `json:"runs,omitempty"`
 	// Erased has, in the same form, the letters whose record was erased; see [Mailbox.NoteErased].
-	Erased map[int][]run `json:"erased,omitempty"`
+	Erased map[int][]markedOffsetRange `json:"erased,omitempty"`
 }
 
-// run gives one mark to all of the consumer's letters from one offset to another, both included.
-type run struct {
+// markedOffsetRange gives one mark to all of the consumer's letters from one offset to another, both included.
+type markedOffsetRange struct {
 	first, last int64
 	mark        Mark
 }
 
 // MarshalJSON writes three numbers, so that a setting has room for many runs.
-func (r run) MarshalJSON() ([]byte, error) {
+func (r markedOffsetRange) MarshalJSON() ([]byte, error) {
 	return json.Marshal([3]int64{r.first, r.last, int64(r.mark)})
 }
 
 // UnmarshalJSON reads what MarshalJSON has written.
-func (r *run) UnmarshalJSON(text []byte) error {
+func (r *markedOffsetRange) UnmarshalJSON(text []byte) error {
 	var numbers [3]int64
 	err := json.Unmarshal(text, &numbers)
-	*r = run{first: numbers[0], last: numbers[1], mark: Mark(numbers[2])}
+	*r = markedOffsetRange{first: numbers[0], last: numbers[1], mark: Mark(numbers[2])}
 	return err
 }
 
@@ -60,7 +60,7 @@ func ParseMarks(stored []byte) *Marks {
 }
 
 // markAt returns the mark of the letter at a position of the dead-letter topic.
-func markAt(all map[int][]run, p Position) Mark {
+func markAt(all map[int][]markedOffsetRange, p Position) Mark {
 	runs := all[p.Partition]
 	if i := sort.Search(len(runs), func(i int) bool { return runs[i].last >= p.Offset }); i < len(runs) && runs[i].first <= p.Offset {
 		return runs[i].mark
@@ -68,8 +68,8 @@ func markAt(all map[int][]run, p Position) Mark {
 	return Open
 }
 
-// overlay returns runs in which some offsets, which are sorted, have a mark in place of any other.
-func overlay(runs []run, offsets []int64, mark Mark) (out []run) {
+// setMarkAtOffsets returns runs in which some offsets, which are sorted, have a mark in place of any other.
+func setMarkAtOffsets(runs []markedOffsetRange, offsets []int64, mark Mark) (out []markedOffsetRange) {
 	runs = slices.Clone(runs)
 	for _, offset := range offsets {
 		for len(runs) > 0 && runs[0].last < offset {
@@ -77,20 +77,20 @@ func overlay(runs []run, offsets []int64, mark Mark) (out []run) {
 		}
 		if len(runs) > 0 && runs[0].first <= offset {
 			if old := runs[0]; old.first < offset {
-				out = append(out, run{old.first, offset - 1, old.mark})
+				out = append(out, markedOffsetRange{old.first, offset - 1, old.mark})
 			}
 			if runs[0].first = offset + 1; runs[0].first > runs[0].last {
 				runs = runs[1:]
 			}
 		}
-		out = append(out, run{offset, offset, mark})
+		out = append(out, markedOffsetRange{offset, offset, mark})
 	}
 	return append(out, runs...)
 }
 
-// compact drops the runs below the earliest offset, and joins neighbours with the same mark where canJoin allows
+// compactRanges drops the runs below the earliest offset, and joins neighbours with the same mark where canJoin allows
 // it for the offsets between them.
-func compact(runs []run, earliest int64, canJoin func(after, before int64) bool) (out []run) {
+func compactRanges(runs []markedOffsetRange, earliest int64, canJoin func(after, before int64) bool) (out []markedOffsetRange) {
 	for _, r := range runs {
 		switch last := len(out) - 1; {
 		case r.last < earliest:

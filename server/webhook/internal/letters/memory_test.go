@@ -9,8 +9,8 @@ import (
 )
 
 // flood takes memory for a new index of a caller until the budget refuses, and returns how much it got.
-func flood(b *budget, caller string) (has int64) {
-	for b.take(caller, has, 200) {
+func flood(b *memoryBudget, caller string) (has int64) {
+	for b.tryReserve(caller, has, 200) {
 		has += 200
 	}
 	return has
@@ -26,7 +26,7 @@ func TestFloodsLeaveMemoryForOtherIndexes(t *testing.T) {
 		"topics of the same caller":     {"admin", "admin", "admin"},
 		"both":                          append([]string{"admin"}, many...),
 	} {
-		b := &budget{limit: limit, callers: map[string]usage{}}
+		b := &memoryBudget{limit: limit, callers: map[string]callerMemoryUsage{}}
 		for _, caller := range floods {
 			flood(b, caller)
 		}

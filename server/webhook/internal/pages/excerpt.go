@@ -5,17 +5,17 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// bytesPerRecord is the room that an excerpt has for each record that was asked for.
-const bytesPerRecord = 512
+// excerptBytesPerRecord is the room that an excerpt has for each record that was asked for.
+const excerptBytesPerRecord = 512
 
-// excerpt returns a copy of at most some records of a page's first batch, from an offset on. If that would save little
+// copyBatchExcerpt returns a copy of at most some records of a page's first batch, from an offset on. If that would save little
 // memory, it returns the page.
 //
 // A push that works through several imports needs a few records from a large batch of each. It has no room to keep all
 // those batches, so it would read a whole one for every record.
-func excerpt(page *store.Records, from int64, records int) store.Records {
-	room := records * bytesPerRecord
-	if len(page.Batches) == 0 || len(page.Batches[0].Bytes) < 4*room {
+func copyBatchExcerpt(page *store.Records, from int64, records int) store.Records {
+	bytesLeft := records * excerptBytesPerRecord
+	if len(page.Batches) == 0 || len(page.Batches[0].Bytes) < 4*bytesLeft {
 		return *page
 	}
 	var builder batch.Builder
@@ -23,8 +23,8 @@ func excerpt(page *store.Records, from int64, records int) store.Records {
 	begin := max(from, first.BaseOffset)
 	end := begin
 	_, err := Each(&store.Records{Batches: page.Batches[:1]}, begin, func(r *Record) bool {
-		room -= RecordSize(&r.Record)
-		if room < 0 {
+		bytesLeft -= RecordSize(&r.Record)
+		if bytesLeft < 0 {
 			return false
 		}
 		builder.Add(&r.Record)

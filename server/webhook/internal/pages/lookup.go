@@ -8,8 +8,8 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// lookupWait is how long a lookup waits for the memory of a page.
-const lookupWait = time.Second
+// lookupReadTimeout is how long a lookup waits for the memory of a page.
+const lookupReadTimeout = time.Second
 
 // Presence says whether the log still has a record.
 type Presence int
@@ -28,14 +28,14 @@ type Lookup struct {
 	topic  string
 
 	partition int
-	known     span   // the offsets that the last read has covered
-	stored    []span // those of them that have records
+	covered   offsetRange   // the offsets that the last read has covered
+	stored    []offsetRange // those of them that have records
 }
 
-// span is the offsets from first to end, without end.
-type span struct{ first, end int64 }
+// offsetRange is the offsets from first to end, without end.
+type offsetRange struct{ first, end int64 }
 
-func (s span) has(offset int64) bool { return s.first <= offset && offset < s.end }
+func (r offsetRange) contains(offset int64) bool { return r.first <= offset && offset < r.end }
 
 // Lookup returns a lookup for a topic.
 func (r *Reader) Lookup(topic string) *Lookup { return &Lookup{reader: r, topic: topic} }
@@ -45,38 +45,38 @@ func (l *Lookup) Of(ctx context.Context, partition int, offset int64) Presence {
 	if l.reader.headers == nil {
 		return Stored
 	}
-	if (partition != l.partition || !l.known.has(offset)) && !l.read(ctx, partition, offset) {
+	if (partition != l.partition || !l.covered.contains(offset)) && !l.loadStoredRanges(ctx, partition, offset) {
 		return Missing
 	}
-	if slices.ContainsFunc(l.stored, func(s span) bool { return s.has(offset) }) {
+	if slices.ContainsFunc(l.stored, func(s offsetRange) bool { return s.contains(offset) }) {
 		return Stored
 	}
 	return Erased
 }
 
-// read looks at the batch that has an offset, and reports whether there is one. The batch's header is enough unless
+// loadStoredRanges looks at the batch that has an offset, and reports whether there is one. The batch's header is enough unless
 // some of its records are erased.
-func (l *Lookup) read(ctx context.Context, partition int, offset int64) bool {
+func (l *Lookup) loadStoredRanges(ctx context.Context, partition int, offset int64) bool {
 	p := store.Partition{Topic: l.topic, Number: partition}
 	headers, err := l.reader.headers.Headers(ctx, p, offset, 1)
 	if err != nil || len(headers) == 0 {
 		return false
 	}
-	l.partition, l.known, l.stored = partition, span{offset, headers[0].LastOffset + 1}, nil
+	l.partition, l.covered, l.stored = partition, offsetRange{offset, headers[0].LastOffset + 1}, nil
 	if headers[0].Erased == 0 {
-		l.stored = []span{l.known}
+		l.stored = []offsetRange{l.covered}
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookupWait)
+	ctx, cancel := context.WithTimeout(ctx, lookupReadTimeout)
 	defer cancel()
 	page, release, err := l.reader.Read(ctx, l.topic, p, offset)
 	if err != nil {
 		return true // any of its records may be the erased one, so all count as erased
 	}
 	defer release()
-	l.known.end = page.End(offset)
+	l.covered.end = page.End(offset)
 	for i := range page.Batches {
-		l.stored = append(l.stored, span{page.Batches[i].BaseOffset, page.Batches[i].LastOffset + 1})
+		l.stored = append(l.stored, offsetRange{page.Batches[i].BaseOffset, page.Batches[i].LastOffset + 1})
 	}
 	return true
 }
