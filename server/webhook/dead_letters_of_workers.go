@@ -11,8 +11,10 @@ import (
 	"github.com/oncelog/oncelog/store/offsets"
 )
 
-// NoteDeadLetter remembers a worker's dead-letter topic if a unit stores dead letters there. Call it before the
-// commit, so that no crash leaves a letter that nobody knows of. Faults of the unit are left for the commit to report.
+// NoteDeadLetter detects whether an atomic write from a client worker stores dead letters, and if so records
+// their topic as the consumer's dead-letter topic. Call it before committing u, so that a crash cannot leave
+// dead letters in a topic that the server does not watch. If u is invalid, the error is left for the commit to
+// report.
 func (s *Service) NoteDeadLetter(ctx context.Context, u *store.Unit) error {
 	originals, ok := deadLetteredOffsets(u)
 	if !ok || s.settings == nil || s.consumers == nil {
@@ -20,15 +22,16 @@ func (s *Service) NoteDeadLetter(ctx context.Context, u *store.Unit) error {
 	}
 	commit := &u.Positions[0]
 	err := s.registerWorkerDeadLetterTopic(ctx, u.Principal, commit, originals, u.Appends[0].Partition.Topic)
-	switch store.CodeOf(err) { //nolint:exhaustive // only these are faults of the unit
+	switch store.CodeOf(err) { //nolint:exhaustive // only these codes mean that u is invalid, which the commit will report
 	case store.CodeUnknownTopic, store.CodeTopicDeleting, store.CodeUnknownConsumer, store.CodeOffsetOutOfRange, store.CodeRecordsTrimmed:
 		return nil
 	}
 	return err
 }
 
-// deadLetteredOffsets reports whether a unit has one commit, and appends nothing but dead letters to one topic, each about another
-// record of the commit's partition. It returns the offsets of those records.
+// deadLetteredOffsets returns the offsets of the records that the atomic write u dead-letters. ok is true only
+// if u has exactly one offset commit and appends only dead letters to one topic, each for a different record of
+// the committed partition.
 func deadLetteredOffsets(u *store.Unit) (originals offsets.Set, ok bool) {
 	if len(u.Positions) != 1 || len(u.Appends) == 0 {
 		return offsets.Set{}, false
@@ -75,7 +78,7 @@ func (s *Service) registerWorkerDeadLetterTopic(ctx context.Context, principal s
 			return err
 		}
 	}
-	defer s.applySettingsNow(ctx) // from now on there are letters to watch
+	defer s.applySettingsNow(ctx) // starts the dead-letter watcher if it is not running yet
 	return s.updateDeadLetterMarks(ctx, &t, commit.Consumer, func(cache *settingsCache, id consumerID) *letters.Marks {
 		marks := letters.Marks{Topic: dead.Name, TopicID: dead.ID, Worker: true}
 		if old := cache.deadLetterMarks(id); old != nil && old.TopicID == dead.ID {
@@ -85,8 +88,10 @@ func (s *Service) registerWorkerDeadLetterTopic(ctx context.Context, principal s
 	})
 }
 
-// commitCompletesOnlyOffsets reports whether a commit is of the principal's own consumer, is not fenced, and finishes just the given
-// records: they are all that it has as done, or there is one, which is the last that it passes.
+// commitCompletesOnlyOffsets reports whether an offset commit is the kind that a worker makes when it
+// dead-letters the records in originals. The principal must be allowed to use the consumer, and the commit must
+// not be fenced. In addition, originals must either equal the offsets that the commit completes out of order,
+// or be the single record just before the committed offset.
 func (s *Service) commitCompletesOnlyOffsets(ctx context.Context, principal string, commit *store.PositionCommit, originals offsets.Set) (bool, error) {
 	c, err := s.consumers.Consumer(store.Peek(ctx), commit.Partition.Topic, commit.Consumer)
 	if err != nil || c.Owner != "" && c.Owner != principal || commit.Partition.Number >= len(c.Partitions) {
@@ -105,7 +110,8 @@ func (s *Service) commitCompletesOnlyOffsets(ctx context.Context, principal stri
 	if offset+1 == commit.NextOffset {
 		return true, nil
 	}
-	// A worker commits the offset of its next record, which is further on after erasures and Kafka's transactions.
+	// A worker commits the offset of its next record, which is greater than offset+1 if erasures or Kafka
+	// transaction markers have left a gap. Check that no record lies in between.
 	page, release, err := s.pages.Read(ctx, principal, commit.Partition, offset+1)
 	if err != nil {
 		return false, err

@@ -10,11 +10,13 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// compareOriginalsTimeout is how long a list of letters may take to read their records.
+// compareOriginalsTimeout limits how long a request that lists dead letters may spend reading their original
+// records for comparison.
 const compareOriginalsTimeout = 5 * time.Second
 
-// findMismatchedDeadLetters returns those of a topic's letters whose record is not at their origin. The letters are sorted by origin.
-// If a record cannot be read, its letter counts like one whose record has been trimmed.
+// findMismatchedDeadLetters reports, for each dead letter, whether its original offset in t fails to hold the
+// record that it was created from. That can happen after topics are copied between servers. The dead letters
+// must be sorted by original position. A record that cannot be read is treated as trimmed.
 func (s *Service) findMismatchedDeadLetters(ctx context.Context, t *store.Topic, sorted []*letters.Letter) map[*letters.Letter]bool {
 	ctx, cancel := context.WithTimeout(ctx, compareOriginalsTimeout)
 	defer cancel()
@@ -26,7 +28,7 @@ func (s *Service) findMismatchedDeadLetters(ctx context.Context, t *store.Topic,
 			if !known {
 				var err error
 				if b, err = s.engine.Bounds(ctx, store.Partition{Topic: t.Name, Number: at.Partition}); err != nil {
-					b.Earliest, b.HighWatermark = math.MaxInt64, math.MaxInt64 // as if all were trimmed
+					b.Earliest, b.HighWatermark = math.MaxInt64, math.MaxInt64 // treat all records of an unreadable partition as trimmed
 				}
 				bounds[at.Partition] = b
 			}
@@ -43,7 +45,9 @@ func (s *Service) findMismatchedDeadLetters(ctx context.Context, t *store.Topic,
 	return differing
 }
 
-// compareWithPageOfOriginals reads from the origin of the first letter on, and gives a verdict to each letter whose origin it covers.
+// compareWithPageOfOriginals reads one page of t, starting at the first dead letter's original offset. For each
+// dead letter whose original offset falls in that page, it caches whether the dead letter matches the record
+// there.
 func (s *Service) compareWithPageOfOriginals(ctx context.Context, t *store.Topic, sorted []*letters.Letter) {
 	from := sorted[0].Original
 	page, release, err := s.pages.Read(ctx, t.Name, store.Partition{Topic: t.Name, Number: from.Partition}, from.Offset)
@@ -52,7 +56,8 @@ func (s *Service) compareWithPageOfOriginals(ctx context.Context, t *store.Topic
 	}
 	defer release()
 	verdicts := map[bool]*letters.Verdict{false: {TopicID: t.ID}, true: {TopicID: t.ID, StandsFor: true}}
-	// judge takes the letters whose origin is before an offset. Only that of the record, if any, is not a hole.
+	// compareUpTo caches a result for each remaining dead letter whose original offset is below before. Dead
+	// letters that refer to r's offset are compared with r. The others refer to offsets that hold no record.
 	compareUpTo := func(before int64, r *pages.Record) {
 		for ; len(sorted) > 0 && sorted[0].Original.Partition == from.Partition && sorted[0].Original.Offset < before; sorted = sorted[1:] {
 			if l := sorted[0]; r != nil && r.Offset == l.Original.Offset {

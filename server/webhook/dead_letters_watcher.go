@@ -16,30 +16,36 @@ import (
 )
 
 const (
-	// deadLetterPollInterval is how often the dead-letter topics are read. A push's new letter brings that forward to watchSoonest.
+	// deadLetterPollInterval is how often the dead-letter topics are polled for new records. When a push writes
+	// a dead letter, the next poll comes early, but at least minDeadLetterPollInterval after the previous one.
 	deadLetterPollInterval    = 5 * time.Second
 	minDeadLetterPollInterval = 500 * time.Millisecond
-	// deadLetterPollTimeout is how long one topic is read at a time, because requests for its letters wait meanwhile.
+	// deadLetterPollTimeout limits how long one poll reads a single topic, because API requests for that
+	// topic's dead letters are blocked meanwhile.
 	deadLetterPollTimeout = 2 * time.Second
-	// incompleteIndexGracePeriod is how long letters may be unread without a finding, as after a start.
+	// incompleteIndexGracePeriod is how long a dead-letter index may lag behind its topic, for example after
+	// startup, before the status page shows an alert.
 	incompleteIndexGracePeriod = 30 * time.Second
 )
 
-// deadLetterWatcher keeps an index of each dead-letter topic, and knows whose letters they are.
+// A deadLetterWatcher keeps an in-memory index of each dead-letter topic, and counts the open dead letters of
+// each consumer.
 type deadLetterWatcher struct {
 	source *letters.Source
-	wake   chan struct{} // there is something to read
+	wake   chan struct{} // asks the polling goroutine to poll early
 
 	mu        sync.Mutex
 	running   bool
-	indexes   map[string]*letters.Index // by the name of the dead-letter topic
+	indexes   map[string]*letters.Index // keyed by the name of the dead-letter topic
 	consumers map[consumerID]*watchedConsumer
 }
 
-// watchedConsumer is a consumer that has a dead-letter topic. letterWatch.mu guards it.
+// A watchedConsumer caches the number of open dead letters of one consumer. It is guarded by
+// deadLetterWatcher.mu.
 type watchedConsumer struct {
 	owner letters.Owner
-	// Counting takes milliseconds if there are many letters, so it is repeated only for another mailbox.
+	// countedMailbox is the view of the consumer's dead letters from which the cached count was computed.
+	// Counting many dead letters takes milliseconds, so it is repeated only when the view changes.
 	countedMailbox letters.Mailbox
 	open           int
 	oldestOpenMs   int64
@@ -58,21 +64,21 @@ func newDeadLetterWatcher(engine store.Engine, memory int64) *deadLetterWatcher 
 	}
 }
 
-// existingIndex returns the index of a dead-letter topic; nil if it has none yet.
+// existingIndex returns the in-memory index of a dead-letter topic, or nil if none has been created yet.
 func (w *deadLetterWatcher) existingIndex(topic string) *letters.Index {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.indexes[topic]
 }
 
-// getOrCreateDeadLetterIndex returns the index of a consumer's dead-letter topic. The memory of a new index counts for the owner of
-// that consumer, and not for whoever is the first to ask for its letters.
+// getOrCreateDeadLetterIndex returns the in-memory index of a consumer's dead-letter topic. The memory of a new
+// index is charged to the consumer's owner, not to the client that happens to request the dead letters first.
 func (s *Service) getOrCreateDeadLetterIndex(ctx context.Context, topic, consumer, deadLetterTopic string) *letters.Index {
 	w := s.deadLetters
 	if index := w.existingIndex(deadLetterTopic); index != nil {
 		return index
 	}
-	c, _ := s.consumers.Consumer(store.Peek(ctx), topic, consumer) // a consumer that is lost has no owner
+	c, _ := s.consumers.Consumer(store.Peek(ctx), topic, consumer) // if the lookup fails, the index is charged to the empty owner
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.indexes[deadLetterTopic] == nil {
@@ -81,8 +87,8 @@ func (s *Service) getOrCreateDeadLetterIndex(ctx context.Context, topic, consume
 	return w.indexes[deadLetterTopic]
 }
 
-// countOpenDeadLetters returns the number of open letters in a consumer's mailbox, without counting them again for each page
-// of their list.
+// countOpenDeadLetters returns how many of a consumer's dead letters are neither resent nor dismissed. The
+// count is cached, so that paging through the list does not recount for each page.
 func (w *deadLetterWatcher) countOpenDeadLetters(id consumerID, box letters.Mailbox) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -104,7 +110,8 @@ func (c *settingsCache) mayHaveDeadLetters() bool {
 	return len(c.pushes)+len(c.marks) > 0
 }
 
-// startDeadLetterWatcher starts to read the dead-letter topics in the background, unless that is under way or needless.
+// startDeadLetterWatcher starts the goroutine that polls the dead-letter topics, unless it is already running
+// or no consumer can have dead letters.
 func (s *Service) startDeadLetterWatcher(cache *settingsCache) {
 	w := s.deadLetters
 	w.mu.Lock()
@@ -128,7 +135,7 @@ func (s *Service) startDeadLetterWatcher(cache *settingsCache) {
 	})
 }
 
-// pollDeadLetterTopics brings the indexes up to date, and reports whether the watch goes on.
+// pollDeadLetterTopics brings all dead-letter indexes up to date, and reports whether polling should continue.
 func (s *Service) pollDeadLetterTopics(ctx context.Context) bool {
 	cache, err := s.currentSettings(ctx)
 	if err != nil || ctx.Err() != nil {
@@ -149,8 +156,9 @@ func (s *Service) pollDeadLetterTopics(ctx context.Context) bool {
 	return true
 }
 
-// consumersWithDeadLetterTopics returns the name of the topic of each consumer that has a dead-letter topic, and for each
-// dead-letter topic one consumer that uses it.
+// consumersWithDeadLetterTopics returns two maps. consumers maps each consumer that has a dead-letter topic to
+// the name of the topic that it reads. deadLetterTopics maps each dead-letter topic to one of the consumers
+// that use it.
 func (c *settingsCache) consumersWithDeadLetterTopics() (consumers map[consumerID]string, deadLetterTopics map[string]consumerID) {
 	consumers, deadLetterTopics = map[consumerID]string{}, map[string]consumerID{}
 	c.mu.RLock()
@@ -171,12 +179,15 @@ func (c *settingsCache) consumersWithDeadLetterTopics() (consumers map[consumerI
 	return consumers, deadLetterTopics
 }
 
-// closeUnusedIndexes closes the indexes that no consumer needs, and reports whether the watch goes on. It does not if
-// there is nothing to watch, so that such a server need not be closed.
+// closeUnusedIndexes closes the indexes of dead-letter topics that no consumer uses, and reports whether
+// polling should continue. Polling stops when no consumer can have dead letters, so that an idle Service leaks
+// no goroutine if it is never closed.
 func (w *deadLetterWatcher) closeUnusedIndexes(cache *settingsCache) (keepRunning bool) {
 	var unused []*letters.Index
 	w.mu.Lock()
-	_, needed := cache.consumersWithDeadLetterTopics() // under the lock, or a request could add an index that it lacks
+	// Compute the needed topics while holding w.mu. Otherwise a request could add an index in between, which
+	// would then be closed as unused.
+	_, needed := cache.consumersWithDeadLetterTopics()
 	for topic, index := range w.indexes {
 		if _, used := needed[topic]; !used {
 			unused = append(unused, index)
@@ -192,7 +203,8 @@ func (w *deadLetterWatcher) closeUnusedIndexes(cache *settingsCache) (keepRunnin
 	return keepRunning
 }
 
-// refreshWatchedConsumers replaces the watched consumers with those that still exist.
+// refreshWatchedConsumers replaces the set of consumers whose dead letters are counted with those of the given
+// consumers that still exist.
 func (s *Service) refreshWatchedConsumers(ctx context.Context, consumers map[consumerID]string) {
 	ctx, cancel := context.WithTimeout(store.Peek(ctx), indexCatchUpTimeout)
 	defer cancel()
@@ -204,7 +216,9 @@ func (s *Service) refreshWatchedConsumers(ctx context.Context, consumers map[con
 		t, _, err := s.findConsumer(ctx, topic, id.consumer)
 		switch code := store.CodeOf(err); {
 		case code == store.CodeUnknownTopic, code == store.CodeUnknownConsumer, err == nil && t.ID != id.topicID:
-		case before[id] != nil: // also while a cluster is away
+		case before[id] != nil:
+			// Keep a known consumer and its cached count, even if the lookup failed because Kafka is
+			// unreachable.
 			now[id] = before[id]
 		case err == nil:
 			now[id] = &watchedConsumer{owner: deadLetterOwner(&t, id.consumer)}
@@ -215,19 +229,20 @@ func (s *Service) refreshWatchedConsumers(ctx context.Context, consumers map[con
 	s.deadLetters.consumers = now
 }
 
-// OpenLetters is the state of one consumer's dead letters.
+// OpenLetters summarizes one consumer's open dead letters, meaning those that were neither resent nor
+// dismissed.
 type OpenLetters struct {
 	Topic, Consumer string
 	Open            int
-	// Finding is nil if nothing needs attention.
+	// Finding is the status-page alert about the consumer's dead letters, or nil if nothing needs attention.
 	Finding *openapi.Finding
 }
 
-// OpenLetters describes each consumer that has a dead-letter topic, sorted by topic and name. It is fast enough to be
-// called every second.
+// OpenLetters returns the number of open dead letters for each consumer that has a dead-letter topic, sorted by
+// topic and consumer name. It is fast enough to be called every second.
 func (s *Service) OpenLetters(ctx context.Context) (all []OpenLetters) {
 	if s.settings != nil {
-		_, _ = s.currentSettings(ctx) // if it fails, the last one has to do
+		_, _ = s.currentSettings(ctx) // if the refresh fails, the previously cached settings are used
 	}
 	cache, w := s.cache, s.deadLetters
 	w.mu.Lock()
@@ -247,7 +262,8 @@ func (s *Service) OpenLetters(ctx context.Context) (all []OpenLetters) {
 	return all
 }
 
-// deadLetterFinding says what needs attention in a consumer's letters; nil if nothing does.
+// deadLetterFinding returns a status-page alert if the consumer has open dead letters, or if its dead-letter
+// topic could not be read completely. Otherwise it returns nil. pushed says whether the consumer is a push.
 func (c *watchedConsumer) deadLetterFinding(snapshot *letters.Snapshot, pushed bool) *openapi.Finding {
 	topic, consumer, dead := c.owner.Topic, c.owner.Consumer, c.countedMailbox.Topic()
 	f := openapi.Finding{Level: status.LevelAttention, Code: status.CodeDeadLetters, Topic: topic, Consumer: consumer, Times: int64(c.open)}

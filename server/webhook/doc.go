@@ -1,12 +1,23 @@
-// Package webhook takes signed webhooks into topics, and pushes the records of consumers out again. It is
-// written against [store.Engine] and plain headers and bytes; package server adds the routes.
+// Package webhook implements inbound and outbound webhooks. A source lets a topic accept one sender's signed
+// webhooks. A push is a consumer that the server runs itself, and that posts each record to a target URL. The
+// package works with a [store.Engine] and plain headers and bytes; package server adds the HTTP routes.
 //
-// A [Service] keeps sources and pushes as settings of their topics ([store.Settings]), with the secrets sealed
-// by a [Key]. Nothing else is stored: each server follows the settings, and derives from them which requests
-// it accepts and which workers it runs. So a restart, a takeover and another gateway all behave alike.
+// A [Service] stores sources and pushes as settings of their topics ([store.Settings]), with the secrets
+// encrypted by a [Key]. Each server watches the settings, and derives from them which requests it accepts and
+// which push workers it runs. A restarted server, a promoted standby and a second gateway therefore all behave
+// the same way.
 //
-// Dead letters are records. The settings add only which of them are closed, and a record's story is derived from
-// those two and the consumers' positions.
+// Dead letters are ordinary records in a dead-letter topic. A setting records which of them were resent or
+// dismissed. A record's story (delivery trace) is not stored, but derived from the dead letters, the settings
+// and the consumers' committed offsets.
 //
-// Package signature knows the senders, and package push has the worker.
+// Start reading at service.go and settings_cache.go. The main paths are in these files:
+//
+//   - source_intake.go verifies an inbound webhook and turns it into records.
+//   - pushes.go configures pushes, and push_workers.go runs them.
+//   - dead_letters.go and resend.go list, dismiss and resend dead letters.
+//   - story.go builds the delivery trace of a record.
+//   - findings.go, incidents.go and outages_findings.go produce the alerts of the status page.
+//
+// Package signature implements the senders' signature schemes, and package push implements delivery.
 package webhook

@@ -12,18 +12,21 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// A target's answer and a worker's error often quote the record, as in "no customer anna@example.org". They must
-// disappear with the record. Whether it is still there is checked each time they are shown. Deleting them at the
-// erasure would miss the answer to a request that is under way, and the answer in the record's dead letter.
+// A push target's response or a worker's error message often quotes the record, as in "no customer
+// anna@example.org". Such text must no longer be shown once the record is erased, so the server checks that the
+// record still exists each time it shows the text. Deleting the text at erase time would not be enough: it
+// would miss the response to a request in flight, and the response stored in the record's dead letter.
 
-// These replace a worker's error in the description of a dead letter.
+// These placeholders replace a worker's error message in the API description of a dead letter, when the message
+// might quote an erased record.
 const (
 	erasedErrorPlaceholder   = "not shown, because the record was erased"
 	mismatchErrorPlaceholder = "not shown, because the record may have been erased on another server"
 )
 
-// redactResponsesOfDeletedRecords removes the answers from the attempts whose records are no longer stored. That includes
-// trimmed records, because a person who is erased after a trim can only be found in the dead-letter topic.
+// redactResponsesOfDeletedRecords removes the target's response body from each delivery attempt whose record is
+// no longer stored, because the body may quote personal data. Trimmed records are included: a later erasure can
+// find their data only in the dead-letter topic, and leaves no trace in the original topic.
 func (s *Service) redactResponsesOfDeletedRecords(ctx context.Context, topic string, attempts []openapi.PushAttempt) {
 	records := s.pages.Lookup(topic)
 	for i := range attempts {
@@ -33,7 +36,8 @@ func (s *Service) redactResponsesOfDeletedRecords(ctx context.Context, topic str
 	}
 }
 
-// recordKeyIfStillStored returns the key of a failing record, unless that is no longer stored.
+// recordKeyIfStillStored returns the key of a record whose delivery is failing. It returns "" if the record has
+// been erased or trimmed, so that deleted data is not shown.
 func recordKeyIfStillStored(ctx context.Context, records *pages.Lookup, f *push.Failure) string {
 	if f.Key == "" || records.Of(ctx, f.Last.Partition, f.Offset) != pages.Stored {
 		return ""
@@ -41,17 +45,23 @@ func recordKeyIfStillStored(ctx context.Context, records *pages.Lookup, f *push.
 	return f.Key
 }
 
-// redactDeadLetter removes what may quote the record from the description of its dead letter.
+// redactDeadLetter removes the fields that may quote the original record from the API description of a dead
+// letter: the target's response body and a worker's error message.
 func redactDeadLetter(l *openapi.DeadLetter, placeholder string) {
 	l.Answer = nil
-	if l.ID == nil { // a worker has written the error; that of a push is only a status
+	// A dead letter without a webhook ID was written by a client worker, whose error message may quote the
+	// record. A push's error is only a status, which is safe to show.
+	if l.ID == nil {
 		l.Error = placeholder
 	}
 }
 
-// ForgetErased makes the server forget the dead letters that an erasure has removed, if its topic is a dead-letter
-// topic, what the dead letters of the erased records quote, and the former filters of the topic's pushes. Call it when the
-// erasure has succeeded.
+// ForgetErased drops what the service still holds about erased records. Call it after the erasure has
+// succeeded. It does three things:
+//
+//   - If the records were dead letters, it removes them from the in-memory index.
+//   - It marks the dead letters of the erased records, so that text that may quote those records stays hidden.
+//   - It deletes the former filter values of the topic's pushes, which may contain personal data.
 func (s *Service) ForgetErased(ctx context.Context, e *store.Erasure) {
 	erased := make([]letters.Position, len(e.Offsets))
 	for i, offset := range e.Offsets {
@@ -61,7 +71,9 @@ func (s *Service) ForgetErased(ctx context.Context, e *store.Erasure) {
 		index.Forget(erased)
 		s.deadLetters.requestEarlyPoll()
 	}
-	if err := s.markDeadLettersOfErasedRecords(ctx, e.Partition.Topic, erased); err != nil { // as in a full store, which must not fail the erasure
+	// Writing the settings can fail, for example when the store is full. Such errors are only logged, because
+	// they must not fail an erasure that has already succeeded.
+	if err := s.markDeadLettersOfErasedRecords(ctx, e.Partition.Topic, erased); err != nil {
 		s.opts.Logger.WarnContext(ctx, "dead letters of erased records will show their answers again after the records' offsets are trimmed; "+
 			"erase those letters too", slog.String("topic", e.Partition.Topic), slog.Any("error", err))
 	}
@@ -71,8 +83,10 @@ func (s *Service) ForgetErased(ctx context.Context, e *store.Erasure) {
 	}
 }
 
-// markDeadLettersOfErasedRecords marks the dead letters of erased records. After a trim, the log no longer tells that a record was erased.
-// Without the mark, its letter would then show the answer again, and a resend would send the letter's copy of it.
+// markDeadLettersOfErasedRecords durably flags the dead letters whose original records were erased. Once an
+// offset is trimmed, the log no longer shows that its record was erased. Without the flag, the dead letter
+// would then expose the target's response again, and a resend would deliver the dead letter's copy of the
+// erased record.
 func (s *Service) markDeadLettersOfErasedRecords(ctx context.Context, topic string, erased []letters.Position) error {
 	if s.settings == nil {
 		return nil
@@ -91,8 +105,9 @@ func (s *Service) markDeadLettersOfErasedRecords(ctx context.Context, topic stri
 	return err
 }
 
-// Erased makes the server read a dead-letter topic again, and so forget its erased letters. It is for an erasure
-// whose outcome is unknown; [Service.ForgetErased] is much cheaper.
+// Erased rebuilds the in-memory index of a dead-letter topic, which drops any erased dead letters from it. Call
+// it after an erasure whose outcome is unknown. After a successful erasure, [Service.ForgetErased] is much
+// cheaper.
 func (s *Service) Erased(ctx context.Context, topic string) {
 	if index := s.deadLetters.existingIndex(topic); index != nil {
 		index.Invalidate()

@@ -15,24 +15,28 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// incidentAttentionPeriod is how long after its last occurrence an incident needs attention.
+// incidentAttentionPeriod is how long after its last occurrence the status page shows an incident as needing
+// attention.
 const incidentAttentionPeriod = time.Hour
 
-// hmacAndTokenHeaders carry the credentials of well-known senders that have no preset of their own.
+// hmacAndTokenHeaders lists the authentication headers of well-known webhook senders that have no dedicated
+// signature preset, and use the generic hmac or token preset.
 var hmacAndTokenHeaders = []string{
 	"Paddle-Signature", "X-Zendesk-Webhook-Signature", "X-HubSpot-Signature-v3", "Linear-Signature",
 	"X-Gitlab-Token", "X-Telegram-Bot-Api-Secret-Token",
 }
 
-// hasWebhookAuthHeader reports whether a request has the header of a well-known sender, or the one that its source expects.
-// Scanners have neither.
+// hasWebhookAuthHeader reports whether a request carries the signature or token header of a well-known sender,
+// or the header that src expects. This tells real webhooks from the requests of internet scanners, which should
+// raise no alert. src may be nil.
 func hasWebhookAuthHeader(header http.Header, src *Source) bool {
 	has := func(name string) bool { return header.Values(name) != nil }
 	return signature.SenderOf(header) != "" || src != nil && has(src.public.Header) || slices.ContainsFunc(hmacAndTokenHeaders, has)
 }
 
-// Refused records that a request for a topic's hook got a problem as its answer. h is what [Service.Hook] has
-// returned, even with an error.
+// Refused records that an inbound webhook request was rejected with the given problem code. It updates the
+// metrics, the source's list of recent rejections and the status page. Pass the Hook that [Service.Hook]
+// returned, even if that call also returned an error.
 func (s *Service) Refused(h *Hook, topic string, header http.Header, code, detail string) {
 	s.opts.Metrics.Requested(code)
 	now, src := s.opts.Now(), h.source
@@ -56,7 +60,8 @@ func (s *Service) Refused(h *Hook, topic string, header http.Header, code, detai
 	s.opts.Metrics.refused.Add(1)
 }
 
-// Committed records that all events of the request are stored, which resolves earlier refusals of the same body.
+// Committed records that all events of the request have been stored. Earlier rejections of the same request
+// body then count as resolved on the status page.
 func (h *Hook) Committed() { h.service.incidents.Retries.Resolve(h.bodyFingerprint()) }
 
 func (h *Hook) bodyFingerprint() status.Fingerprint {
@@ -73,7 +78,9 @@ func newRejectedWebhookIncident(topic, detail string) status.Incident {
 	}
 }
 
-// newMissingSourceIncident is one incident for all names, because anybody can choose them.
+// newMissingSourceIncident describes a webhook that was sent to a topic with no source configured. All topic
+// names share one incident, because unauthenticated clients choose the name and could otherwise create any
+// number of incidents.
 func newMissingSourceIncident(topic string) status.Incident {
 	path := "/hooks/…"
 	if store.ValidTopicName(topic) {
@@ -88,7 +95,8 @@ func newMissingSourceIncident(topic string) status.Incident {
 	}
 }
 
-// topicNameOrPlaceholder names the topic of a finding. It has none if there were too many to tell apart.
+// topicNameOrPlaceholder returns the topic name to use in the text of an alert. topic is empty when so many
+// topics were affected that their incidents were combined into one.
 func topicNameOrPlaceholder(topic string) string {
 	if topic == "" {
 		return "further topics"
@@ -96,7 +104,9 @@ func topicNameOrPlaceholder(topic string) string {
 	return topic
 }
 
-// endHookIncidents is called when a source was set or deleted, which is how its operator reacts to them.
+// endHookIncidents resolves a topic's alerts about rejected webhooks and reused event IDs. It is called when
+// the topic's source is set or deleted, because that is how an operator fixes these problems. If the source was
+// set, the alert about webhooks without a source ends too.
 func (s *Service) endHookIncidents(topic string, set bool) {
 	s.incidents.End(status.CodeHookRefused, topic, "")
 	s.incidents.End(status.CodeHookIDReused, topic, "")
@@ -105,7 +115,8 @@ func (s *Service) endHookIncidents(topic string, set bool) {
 	}
 }
 
-// reportTrimmedBeforeDelivery records that a push will never send some records, and reports whether that is news.
+// reportTrimmedBeforeDelivery raises a status-page alert because records were trimmed before a push delivered
+// them. It returns true if the alert is new, and false if it added to an existing alert.
 func (s *Service) reportTrimmedBeforeDelivery(name push.Name, records int64) (first bool) {
 	return s.incidents.Note(s.opts.Now(), status.Incident{
 		Code: status.CodePushTrimmed, Topic: name.Topic, Consumer: name.Consumer, Count: records, Urgent: incidentAttentionPeriod,
@@ -121,28 +132,33 @@ func (s *Service) reportTrimmedBeforeDelivery(name push.Name, records int64) (fi
 }
 
 const (
-	// maxTrackedEventIDs is how many repeated event ids of a source are watched.
+	// maxTrackedEventIDs is how many duplicate event IDs are tracked per source to detect IDs that are not
+	// unique.
 	maxTrackedEventIDs = 100
-	// idReuseBodyThreshold is how many different bodies show that an id does not belong to one event. Fewer prove nothing, because
-	// some senders change a detail when they retry.
+	// idReuseBodyThreshold is how many different bodies must arrive as duplicates of one event ID before the ID
+	// is reported as not unique. Fewer prove nothing, because some senders change a detail of the body when
+	// they retry.
 	idReuseBodyThreshold = 3
 )
 
-// eventIDReuseDetector watches a source whose operator has chosen the place of the event id. If that is wrong, such as the id of the
-// subscription, each event after the first is dropped as a repeat while the sender hears that all is well.
+// An eventIDReuseDetector notices when a source's configured event ID does not identify a single event, for
+// example because the operator selected the subscription ID by mistake. Every event after the first would then
+// be dropped as a duplicate, while the sender gets success responses.
 type eventIDReuseDetector struct {
 	mu  sync.Mutex
-	ids []duplicateEventID // the one that was repeated last comes last
+	ids []duplicateEventID // in LRU order, with the most recently duplicated ID last
 }
 
 type duplicateEventID struct {
 	id         string
-	bodyHashes []uint64 // hashes of the last different ones
+	bodyHashes []uint64 // hashes of the latest distinct bodies that arrived with this event ID
 }
 
 var bodyHashSeed = maphash.MakeSeed()
 
-// recordDuplicate notes a repeat. It returns how many events it shows to have been dropped: 0 unless the id is reused.
+// recordDuplicate tracks an event that was dropped because its ID was already stored. It returns how many more
+// events are now known to have been dropped wrongly. That number is 0 until the ID has arrived with
+// idReuseBodyThreshold different bodies.
 func (d *eventIDReuseDetector) recordDuplicate(id string, bodyHash uint64) (dropped int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

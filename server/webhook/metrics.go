@@ -11,29 +11,31 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// The outcomes of requests at /hooks/ that succeed. The others are counted under their problem code.
+// These are the values of the outcome label for successful requests to /hooks/. Failed requests are labelled
+// with their problem code.
 const (
 	Stored    = "stored"
 	Duplicate = "duplicate"
 	Handshake = "handshake"
 )
 
-// The outcomes of a push's attempts.
+// These are the values of the outcome label for the delivery attempts of pushes.
 const (
 	outcomeDelivered  = "delivered"
 	outcomeFailed     = "failed"
 	outcomeDeadLetter = "dead-letter"
 )
 
-// Metrics count webhooks and pushes. They have no label for topics, so their number is small; findings name
-// the topics.
+// Metrics holds the Prometheus counters for inbound webhooks and pushes. They have no topic label, which keeps
+// their cardinality low. The status page names the affected topics instead.
 type Metrics struct {
 	requests, attempts *prometheus.CounterVec
-	// These are the totals of the status page. refused leaves out the requests of scanners.
+	// These totals are shown on the status page. refused excludes requests without a webhook authentication
+	// header, which usually come from internet scanners.
 	delivered, failed, deadLetters, refused atomic.Int64
 }
 
-// NewMetrics returns metrics that start at 0.
+// NewMetrics returns a Metrics with all counters at 0.
 func NewMetrics() *Metrics {
 	m := &Metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -45,7 +47,8 @@ func NewMetrics() *Metrics {
 			Help: "Requests of pushes, by outcome: delivered, failed, or dead-letter for the last failure of a record that is given up.",
 		}, []string{"outcome"}),
 	}
-	// An alert on an increase misses the first one of a series that did not exist before.
+	// Create the common series at 0 up front. A Prometheus alert on increase() misses the first increment of a
+	// series that did not exist before.
 	for _, outcome := range []string{
 		Stored, Duplicate, Handshake, string(store.CodeBadSignature), string(store.CodeUnknownSource),
 		string(store.CodeTooLarge), string(store.CodeNotReady), problem.CodeMalformed,
@@ -58,18 +61,18 @@ func NewMetrics() *Metrics {
 	return m
 }
 
-// Collect sends the current values.
+// Collect sends the current counter values to a Prometheus collection channel.
 func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 	m.requests.Collect(to)
 	m.attempts.Collect(to)
 }
 
-// Totals fills in the members that count webhooks and pushes.
+// Totals sets the fields of t that count rejected webhooks and the delivery attempts of pushes.
 func (m *Metrics) Totals(t *openapi.EventTotals) {
 	t.Delivered, t.Failed, t.DeadLetters, t.HooksRefused = m.delivered.Load(), m.failed.Load(), m.deadLetters.Load(), m.refused.Load()
 }
 
-// Requested counts a request at /hooks/.
+// Requested counts one inbound webhook request under the given outcome label.
 func (m *Metrics) Requested(outcome string) { m.requests.WithLabelValues(outcome).Inc() }
 
 func (m *Metrics) recordAttempt(a *push.Attempt) {

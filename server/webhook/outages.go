@@ -12,26 +12,31 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// While no server is ready, nothing counts the webhooks that are turned away, and some senders never try again. So a
-// ready server keeps writing down the time, and the next one to become ready learns from it which period to redeliver.
+// While no server is ready, webhooks fail without being counted, and some senders never retry. A ready server
+// therefore stores a heartbeat timestamp periodically. The next server to become ready reads the last
+// heartbeat, and tells the operator for which period the senders should redeliver.
 
 const (
 	heartbeatInterval = time.Minute
-	// readinessCheckInterval is how often the engine is asked whether it is ready. A full disk or a bucket that is away is an outage too.
+	// readinessCheckInterval is how often the storage engine's readiness is polled. A full disk or an
+	// unreachable bucket also counts as an outage, although the process keeps running.
 	readinessCheckInterval = time.Second
-	// heartbeatWriteTimeout limits how long a start, a stop or a request waits for the time to be written.
+	// heartbeatWriteTimeout limits how long startup, shutdown or a request waits for the heartbeat to be
+	// stored.
 	heartbeatWriteTimeout = 2 * time.Second
 	maxOutages            = 10
-	// shortOutageThreshold is the length below which senders that retry deliver everything by themselves.
+	// shortOutageThreshold is the outage length below which senders that retry automatically are assumed to
+	// lose no webhooks.
 	shortOutageThreshold = 5 * time.Minute
-	// outageFindingRetention is how long after its end an outage is a finding.
+	// outageFindingRetention is how long the status page shows an outage after it has ended.
 	outageFindingRetention = 24 * time.Hour
 )
 
-// heartbeatSetting is the value of the setting alive. Times are in milliseconds since 1970.
+// heartbeatSetting is the stored heartbeat: the last time a server was ready to accept webhooks, and the recent
+// outages. Times are Unix milliseconds.
 type heartbeatSetting struct {
 	At      int64    `json:"at"`
-	Outages []outage `json:"outages,omitempty"` // newest first
+	Outages []outage `json:"outages,omitempty"` // recent outages, newest first
 }
 
 // outage is a period in which no server was ready, or several such periods that were merged to keep the list short.
@@ -39,18 +44,19 @@ type outage struct {
 	From   int64 `json:"from"`
 	To     int64 `json:"to"`
 	Merged bool  `json:"merged,omitempty"`
-	// AllShort says that each of the merged periods was short, however long the time from the first to the last is.
+	// AllShort is true if every outage that was merged into this entry was shorter than shortOutageThreshold,
+	// even if the merged period is longer.
 	AllShort bool `json:"allShort,omitempty"`
 }
 
-// isShort reports whether senders that retry have ridden the outage out.
+// isShort reports whether the outage was short enough for a sender's automatic retries to cover it.
 func (o outage) isShort() bool {
 	return o.AllShort || o.To-o.From < shortOutageThreshold.Milliseconds()
 }
 
-// prependOutage returns a list with a new outage in front. If the list is full, it forgets the oldest outage only if that is
-// no longer a finding, and otherwise merges two. So a server that restarts in a loop cannot push an outage out of the
-// list before anybody has seen it.
+// prependOutage returns a copy of list with a new outage at the front. If the list is full, it drops the oldest
+// outage only if the status page no longer shows it, and otherwise merges two outages. This way, a
+// crash-looping server cannot push an outage out of the list before an operator has seen it.
 func prependOutage(list []outage, newest outage) []outage {
 	list = slices.Concat([]outage{newest}, list)
 	if len(list) <= maxOutages {
@@ -59,8 +65,9 @@ func prependOutage(list []outage, newest outage) []outage {
 	if newest.To-list[maxOutages].To > outageFindingRetention.Milliseconds() {
 		return list[:maxOutages]
 	}
-	// Merge the neighbours that are closest together, but if possible not a short outage with a long one: that would
-	// extend the period which the senders that retry have to redeliver.
+	// Merge the two consecutive outages that are closest in time. Avoid merging a short outage with a long one,
+	// because that would extend the period to redeliver for senders whose retries already covered the short
+	// outage.
 	cost := func(i int) int64 {
 		between := list[i].From - list[i+1].To
 		if list[i].isShort() != list[i+1].isShort() {
@@ -68,7 +75,7 @@ func prependOutage(list []outage, newest outage) []outage {
 		}
 		return between
 	}
-	at := 1 // the newest stays exact
+	at := 1 // start at 1, so that the newest outage is never merged
 	for i := 2; i < maxOutages; i++ {
 		if cost(i) <= cost(at) {
 			at = i
@@ -79,26 +86,29 @@ func prependOutage(list []outage, newest outage) []outage {
 	return slices.Replace(list, at, at+2, merged)
 }
 
-// outageTracker is what a service knows of outages. The lock of the name alive guards the members that are not atomic.
+// outageTracker holds the heartbeat state with which a Service detects periods in which it could not accept
+// webhooks. The non-atomic fields are guarded by the heartbeat setting's lock (see [Service.lockSetting]).
 type outageTracker struct {
 	tracking atomic.Bool
-	// wasDown means that no server was ready for some time since the last write.
+	// wasDown is true if there has been a time since the last heartbeat when no server was ready.
 	wasDown atomic.Bool
-	// durable is the newest value that is known to be stored. One whose write has failed may be stored too, but is no
-	// proof that the server was ready then.
+	// durable is the latest heartbeat that is known to be stored. A heartbeat whose write returned an error may
+	// be stored too, but does not prove that the server was ready at that time.
 	durable             atomic.Pointer[heartbeatSetting]
-	topicID             string // that has it
+	topicID             string // the topic in whose settings the heartbeat was last stored
 	writesStarted       atomic.Int64
-	lastSuccessfulWrite int64 // the value of writes with which the last successful one began
+	lastSuccessfulWrite int64 // sequence number, from writesStarted, of the latest successful heartbeat write
 }
 
-// senderRetries reports whether the sender tries again for at least shortOutage.
+// senderRetries reports whether the source's sender is known to retry failed webhooks for at least
+// shortOutageThreshold.
 func (src *Source) senderRetries() bool {
 	return slices.Contains([]string{"stripe", "shopify", "slack"}, src.public.Preset)
 }
 
-// TrackOutages notes the period in which no server was ready, and keeps track from now on. Call it once, as soon as
-// webhooks are taken in. It does nothing on a cluster, where other gateways may have been ready.
+// TrackOutages records the time since the last stored heartbeat as an outage, and starts writing heartbeats.
+// Call it once, as soon as the server accepts webhooks. It does nothing on Kafka, where other gateways may have
+// been ready in the meantime.
 func (s *Service) TrackOutages() {
 	if s.settings == nil || s.clustered {
 		return
@@ -108,13 +118,15 @@ func (s *Service) TrackOutages() {
 	s.heartbeatTick()
 }
 
-// BeginOutage notes that the server is about to refuse webhooks for good. Later calls do nothing.
+// BeginOutage writes a final heartbeat, which marks the start of an outage. Call it just before the server
+// stops accepting webhooks to shut down. Later calls do nothing.
 func (s *Service) BeginOutage() {
 	s.writeHeartbeat(context.Background(), true)
 	s.outages.tracking.Store(false)
 }
 
-// heartbeatTick uses a timer instead of a goroutine, because a service without pushes need not be closed.
+// heartbeatTick writes the heartbeat if it is due, and schedules the next tick. It uses a timer instead of a
+// long-running goroutine, because callers are not required to close a Service that has no pushes.
 func (s *Service) heartbeatTick() {
 	if s.lifetime.Err() != nil || !s.outages.tracking.Load() || store.CodeOf(s.engine.Ready()) == store.CodeDraining {
 		return
@@ -123,7 +135,8 @@ func (s *Service) heartbeatTick() {
 	time.AfterFunc(readinessCheckInterval, s.heartbeatTick)
 }
 
-// writeHeartbeat writes the time if that is due or forced. If it fails, the next check tries again.
+// writeHeartbeat stores the current time as the heartbeat if one is due or force is set. If the engine is not
+// ready, it notes an outage instead. Errors are only logged, because the next tick tries again.
 func (s *Service) writeHeartbeat(ctx context.Context, force bool) {
 	t := &s.outages
 	if !t.tracking.Load() {
@@ -141,7 +154,8 @@ func (s *Service) writeHeartbeat(ctx context.Context, force bool) {
 		return
 	}
 	defer unlock()
-	// Sources that are set at once share a write: any that has begun since this call will do.
+	// Coalesce forced heartbeats when many sources are set concurrently: any successful write that started
+	// after this call began makes another one unnecessary.
 	if err := s.writeHeartbeatLocked(ctx, force && t.lastSuccessfulWrite <= before); err != nil && t.tracking.Load() {
 		s.opts.Logger.DebugContext(ctx, "the time from which an outage would count cannot be written", slog.Any("error", err))
 	}
@@ -157,12 +171,14 @@ func (s *Service) writeHeartbeatLocked(ctx context.Context, force bool) error {
 		t.durable.Store(new(cache.latestHeartbeat()))
 	}
 	last, now := t.durable.Load(), s.opts.Now().UnixMilli()
-	// This comes first, because the last sign of life is the only record of when a locked source has worked.
+	// Record the sources that cannot be decrypted before overwriting the heartbeat. The previous heartbeat is
+	// the only evidence of when they last worked.
 	if err := s.persistSourceLockouts(ctx, cache, last.At, now); err != nil {
 		return err
 	}
 	first, wasDown := cache.firstSourceByTopicName(), t.wasDown.Swap(false)
-	if first == nil { // nothing was turned away
+	// If no topic has a source, no webhooks can have been missed, so no heartbeat is needed.
+	if first == nil {
 		return nil
 	}
 	age := time.Duration(now-last.At).Abs() * time.Millisecond
@@ -187,12 +203,15 @@ func (s *Service) writeHeartbeatLocked(ctx context.Context, force bool) error {
 	return nil
 }
 
-// listSourceOutages returns the last outages for the description of a topic's source; nil on a cluster.
+// listSourceOutages returns the recent outages for the API description of a topic's source. It returns nil on
+// Kafka, where outages are not tracked.
 func (s *Service) listSourceOutages(ctx context.Context, topicID string) *[]openapi.HookOutage {
 	if s.clustered {
 		return nil
 	}
-	s.writeHeartbeat(ctx, false) // somebody who asks right after a start must get the outage that has just ended
+	// Write any pending heartbeat first, so that a request right after startup sees the outage that has just
+	// ended.
+	s.writeHeartbeat(ctx, false)
 	list := []openapi.HookOutage{}
 	if a := s.outages.durable.Load(); a != nil {
 		for _, o := range s.cache.sourceOutages(topicID, a.Outages, s.opts.Now().UnixMilli()) {

@@ -12,18 +12,19 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// maxTopicsInOutageFinding is how many topics the finding of an outage names. It only counts the others.
+// maxTopicsInOutageFinding is how many topics an outage alert lists by name. Further topics are only counted.
 const maxTopicsInOutageFinding = 20
 
-// redeliveryPeriod is the period that a sender should redeliver: from the start of the first outage that it did not ride out to
-// the end of the last. Times are in milliseconds since 1970.
+// A redeliveryPeriod is the time range for which a sender should be asked to redeliver its webhooks. It spans
+// all outages that the sender's own retries did not cover. Times are Unix milliseconds.
 type redeliveryPeriod struct {
 	from, to        int64
-	multipleOutages bool // there was more than one outage
+	multipleOutages bool
 }
 
-// outageFindings tells for each source which outages of the last day its sender should redeliver. Sources with the same
-// answer share a finding. It looks at all outages, because a quick restart must not hide a long outage before it.
+// outageFindings returns status-page alerts that say which outages of the last day each webhook sender should
+// redeliver. Sources that missed the same period share one alert. All outages are considered, not just the
+// latest, because a quick restart must not hide a long outage before it.
 func (s *Service) outageFindings(ctx context.Context, now time.Time) []openapi.Finding {
 	heartbeat := s.outages.durable.Load()
 	if heartbeat == nil {
@@ -36,15 +37,20 @@ func (s *Service) outageFindings(ctx context.Context, now time.Time) []openapi.F
 	}
 	sources := s.cache.allSources()
 	clockAhead := status.ClockAhead(s.engine)
-	// A start with the clock far ahead looks like an outage that ends in the future, and would need attention until then.
+	// Ignore outages that end in the future. They are recorded when a server starts with its clock far ahead,
+	// and their alerts would stay active until that time.
 	inFuture := func(o outage) bool { return o.To > now.Add(status.ClockTolerance).UnixMilli() }
 	listed = slices.DeleteFunc(slices.Clone(listed), inFuture)
 	var recent, older topicsByRedeliveryPeriod
 	for _, src := range sources {
-		if src.isUndecryptable() { // its outage has no end yet, and the finding about the key says what to do
+		// Skip a source whose secrets cannot be decrypted. Its outage has not ended, and the alert about the
+		// secret key already says what to do.
+		if src.isUndecryptable() {
 			continue
 		}
-		topic, _ := s.engine.Topic(store.Peek(ctx), src.stored.Topic) // if that fails, the topic counts as older than any outage
+		// If the lookup fails, the topic's creation time is zero, so the topic counts as affected by every
+		// outage.
+		topic, _ := s.engine.Topic(store.Peek(ctx), src.stored.Topic)
 		all := outagesEndedAfter(s.cache.sourceOutages(src.stored.TopicID, heartbeat.Outages, now.UnixMilli()), since)
 		all = slices.DeleteFunc(slices.Clone(all), inFuture)
 		created := topic.CreatedAt.Add(-clockAhead)
@@ -64,7 +70,7 @@ func (s *Service) outageFindings(ctx context.Context, now time.Time) []openapi.F
 	}}
 }
 
-// outagesEndedAfter returns those of the outages, which are listed newest first, that ended after a time.
+// outagesEndedAfter returns the outages that ended after t. The input must be ordered newest first.
 func outagesEndedAfter(outages []outage, t time.Time) []outage {
 	if at := slices.IndexFunc(outages, func(o outage) bool { return o.To <= t.UnixMilli() }); at >= 0 {
 		return outages[:at]
@@ -72,9 +78,9 @@ func outagesEndedAfter(outages []outage, t time.Time) []outage {
 	return outages
 }
 
-// topicsByRedeliveryPeriod groups topics by the period that their sources have missed.
+// topicsByRedeliveryPeriod groups topics by the period for which their senders should redeliver webhooks.
 type topicsByRedeliveryPeriod struct {
-	periods []redeliveryPeriod // in the order of their first topic
+	periods []redeliveryPeriod // keys of the topics map, in insertion order
 	topics  map[redeliveryPeriod][]string
 }
 
@@ -91,7 +97,7 @@ func (r *topicsByRedeliveryPeriod) add(src *Source, period redeliveryPeriod) {
 	r.topics[period] = append(r.topics[period], src.stored.Topic)
 }
 
-// toFindings returns one finding for each missed period, which names all topics whose sources have missed it.
+// toFindings returns one status-page alert for each redelivery period, which names the affected topics.
 func (r *topicsByRedeliveryPeriod) toFindings(level string) (findings []openapi.Finding) {
 	for _, period := range r.periods {
 		findings = append(findings, period.toFinding(level, r.topics[period]))
@@ -99,7 +105,9 @@ func (r *topicsByRedeliveryPeriod) toFindings(level string) (findings []openapi.
 	return findings
 }
 
-// computeRedeliveryPeriod returns the period that a source has missed in some outages, or the zero value if it has missed nothing.
+// computeRedeliveryPeriod returns the period in which a source may have lost webhooks, or the zero value if
+// there is none. It ignores outages from before the topic was created, and short outages if the sender retries
+// automatically. outages must be ordered newest first.
 func computeRedeliveryPeriod(src *Source, topicCreated time.Time, outages []outage) (period redeliveryPeriod) {
 	for _, o := range outages {
 		if src.senderRetries() && o.isShort() || topicCreated.UnixMilli() >= o.To {

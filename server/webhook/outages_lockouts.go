@@ -10,18 +10,22 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// A source whose secrets the key does not open refuses all webhooks, although the server is ready. That outage lasts until
-// the source is set again, or until a server starts with the right key. It ends at another time for each source, so each
-// topic has a record of its own.
+// A lockout is a period in which a source rejects all webhooks because the server's key cannot decrypt its
+// secrets, although the server itself is ready. It lasts until the source is set again, or until a server
+// starts with the right key. Lockouts end at different times for different sources, so each topic stores its
+// own.
 
-// sourceLockoutSetting is the value of the setting lockout. Times are in milliseconds since 1970.
+// sourceLockoutSetting is the stored history of the periods in which a topic's source rejected webhooks because
+// its secrets could not be decrypted. Times are Unix milliseconds.
 type sourceLockoutSetting struct {
-	// Since is the last time at which the source is known to have worked; 0: it works again.
+	// Since is the start of the ongoing lockout, which is the last time the source is known to have been able
+	// to accept webhooks. It is 0 if the source works again.
 	Since int64    `json:"since,omitempty"`
-	Ended []outage `json:"ended,omitempty"` // newest first
+	Ended []outage `json:"ended,omitempty"` // past lockout periods, newest first
 }
 
-// outagePeriods returns the lockouts, newest first. One that has not ended lasts until now.
+// outagePeriods returns the periods in which the source's secrets could not be decrypted, newest first. An
+// ongoing period is reported as ending now.
 func (l sourceLockoutSetting) outagePeriods(now int64) []outage {
 	if l.Since == 0 {
 		return l.Ended
@@ -29,7 +33,8 @@ func (l sourceLockoutSetting) outagePeriods(now int64) []outage {
 	return prependOutage(l.Ended, outage{From: min(l.Since, now), To: now})
 }
 
-// persistSourceLockouts stores which sources have stopped working since the last sign of life, and which work again.
+// persistSourceLockouts stores the start of a lockout for each source whose secrets can no longer be decrypted,
+// and the end for each source that works again. A new lockout is dated from the last heartbeat.
 func (s *Service) persistSourceLockouts(ctx context.Context, cache *settingsCache, lastHeartbeat, now int64) error {
 	changes := cache.sourceLockoutUpdates(cmp.Or(lastHeartbeat, now), now)
 	for src, l := range changes {
@@ -41,11 +46,12 @@ func (s *Service) persistSourceLockouts(ctx context.Context, cache *settingsCach
 			return err
 		}
 	}
-	_, err := s.currentSettings(ctx) // so that a description shows the changes at once
+	_, err := s.currentSettings(ctx) // refresh the cache, so that DescribeSource shows the changes immediately
 	return err
 }
 
-// sourceLockoutUpdates returns a new value for each source whose setting is out of date.
+// sourceLockoutUpdates returns the new lockout setting for each source whose secrets have become undecryptable,
+// or decryptable again, since the setting was stored.
 func (c *settingsCache) sourceLockoutUpdates(lastHeartbeat, now int64) map[*Source]sourceLockoutSetting {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -74,8 +80,9 @@ func (c *settingsCache) anyLockoutEndedAfter(t time.Time) bool {
 	return false
 }
 
-// sourceOutages adds the lockouts of a topic's source to the outages of the server, and joins the periods that overlap. Both
-// lists are newest first.
+// sourceOutages returns all periods in which a topic could not accept webhooks: the server's outages, and the
+// times when the source's secrets could not be decrypted. Overlapping periods are merged. serverOutages and the
+// result are ordered newest first.
 func (c *settingsCache) sourceOutages(topicID string, serverOutages []outage, now int64) []outage {
 	c.mu.RLock()
 	own := c.lockouts[topicID].outagePeriods(now)

@@ -18,15 +18,18 @@ import (
 
 const (
 	maxKeysInFinding = 3
-	// maxKeyBytesInFinding is how much of a key a finding has, as for a failing record.
+	// maxKeyBytesInFinding is the length to which record keys are truncated in a finding (status-page alert).
+	// Package push uses the same limit for the keys of failing records.
 	maxKeyBytesInFinding = 200
-	// The pace of a target is measured over the attempts of the last paceTime, if they span at least shortestPace.
+	// A push target's throughput is measured over the delivery attempts within the last throughputWindow. The
+	// rate is trusted once the attempts span at least minThroughputSpan, or fill the attempt history.
 	throughputWindow  = 20 * time.Second
 	minThroughputSpan = 3 * time.Second
 )
 
-// ExplainPush says why a push does not deliver faster. It fills in only Cause, Key, Advice and Sentence, which may be
-// empty. It returns the zero value if this server is not sending the push's records.
+// ExplainPush diagnoses why a push does not deliver faster. It sets only the fields Cause, Key, Advice and
+// Sentence of the finding, and any of them may be empty. It returns the zero value if this server is not
+// delivering the push's records.
 func (s *Service) ExplainPush(ctx context.Context, topic, consumer string) openapi.Finding {
 	t, setting, err := s.findPush(ctx, topic, consumer)
 	if err != nil {
@@ -45,7 +48,8 @@ func (s *Service) ExplainPush(ctx context.Context, topic, consumer string) opena
 	return openapi.Finding{Cause: verdict.Cause, Key: verdict.Key, Sentence: verdict.Reason, Advice: verdict.Advice}
 }
 
-// collectDiagnosisInput gathers what a diagnosis needs. oldest is the record that has failed for longest, or nil.
+// collectDiagnosisInput gathers the settings and runtime state from which package diagnosis determines why a
+// push is slow or blocked. oldest is the record that has been failing the longest, or nil.
 func (s *Service) collectDiagnosisInput(ctx context.Context, w *pushWorker, setting *pushSetting, c *push.Condition, oldest *push.Failure) *diagnosis.Push {
 	set, numbers := &setting.public.Settings, slices.Sorted(maps.Keys(c.Partitions))
 	keys := func(in []int, of func(push.PartitionCondition) []window.Key) func() []diagnosis.Key {
@@ -73,7 +77,9 @@ func (s *Service) collectDiagnosisInput(ctx context.Context, w *pushWorker, sett
 		}
 	}
 	if f := oldest; f != nil {
-		p.Failing = max(p.Failing, 1) // the worker may be between two leases
+		// At least one record is failing, even if the per-partition counts are empty because the worker holds
+		// no partition lease at the moment.
+		p.Failing = max(p.Failing, 1)
 		p.Record = &diagnosis.Record{
 			Partition: f.Last.Partition, Offset: f.Offset, Key: recordKeyIfStillStored(ctx, s.pages.Lookup(p.Topic), f), Times: f.Times, Since: f.Since,
 			Last: attemptToDiagnosisFailure(&f.Last), WillGiveUp: f.WillGiveUp(), LetterRefused: f.LetterRefused(), BehindOpen: f.BehindOpen(),
@@ -86,7 +92,8 @@ func attemptToDiagnosisFailure(a *push.Attempt) diagnosis.Failure {
 	return diagnosis.Failure{At: a.At.Add(a.Duration), Status: a.Status, Result: a.Result(), Counts: a.Counts()}
 }
 
-// keysWithLargestBacklog returns the keys with the most waiting records in some partitions, without those whose records are gone.
+// keysWithLargestBacklog returns up to maxKeysInFinding record keys that have the most undelivered records in
+// the given partitions. It omits a key whose record has been deleted or cannot be read.
 func (s *Service) keysWithLargestBacklog(ctx context.Context, w *pushWorker, c *push.Condition, partitions []int, selectKeys func(push.PartitionCondition) []window.Key) (keys []diagnosis.Key) {
 	type candidate struct {
 		window.Key
@@ -107,7 +114,8 @@ func (s *Service) keysWithLargestBacklog(ctx context.Context, w *pushWorker, c *
 	return keys
 }
 
-// readRecordKeyPrefix returns the beginning of a record's key, or "" if the record is gone or cannot be read.
+// readRecordKeyPrefix returns a record's key, truncated for display. It returns "" if the record has been
+// deleted or cannot be read.
 func (s *Service) readRecordKeyPrefix(ctx context.Context, w *pushWorker, partition int, offset int64) string {
 	if f, failing := w.FailureOf(partition, offset); failing && f.Key != "" {
 		return recordKeyIfStillStored(ctx, s.pages.Lookup(w.name.Topic), &f)
@@ -124,15 +132,17 @@ func (s *Service) readRecordKeyPrefix(ctx context.Context, w *pushWorker, partit
 	return strings.ToValidUTF8(string(r.Key[:min(len(r.Key), maxKeyBytesInFinding)]), "\uFFFD")
 }
 
-// targetThroughput is how fast a target is.
+// targetThroughput is the measured request rate and latency of a push's target URL.
 type targetThroughput struct {
-	rateKnown         bool    // accepts is
-	acceptedPerSecond float64 // requests a second
+	rateKnown         bool // whether there were enough attempts to compute acceptedPerSecond
+	acceptedPerSecond float64
 	meanLatency       time.Duration
 }
 
-// measureThroughput measures attempts, of which the newest comes first. It counts from the first failure on: the quiet time
-// before a burst would make the target seem slower than it is, and the advised rate too low.
+// measureThroughput computes a target's rate of accepted requests and its mean latency from recent delivery
+// attempts, ordered newest first. The rate is measured from the earliest recent failure onwards. Including the
+// idle time before a burst would make the target look slower than it is, and the recommended --rate would be
+// too low.
 func measureThroughput(attempts []openapi.PushAttempt, now time.Time) (p targetThroughput) {
 	var accepted int
 	var took, span time.Duration

@@ -13,16 +13,18 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// memberPrefix begins the names under which servers claim partitions.
+// memberPrefix is the prefix of the consumer member name under which a server claims partitions for its pushes.
 const memberPrefix = "push"
 
-// How many of a push's last attempts are kept for stories, and how many of those its description has.
+// Each push keeps its last maxAttemptsKept delivery attempts in memory for delivery traces. DescribePush
+// returns the last maxAttemptsShown of them.
 const (
 	maxAttemptsKept  = 200
 	maxAttemptsShown = 20
 )
 
-// pushWorker is the running part of a push, with what this server has seen of it.
+// A pushWorker is a running [push.Worker], together with the recent delivery attempts and failures that this
+// server has observed for it.
 type pushWorker struct {
 	*push.Worker
 	name           push.Name
@@ -31,13 +33,14 @@ type pushWorker struct {
 	attempts       ringBuffer[openapi.PushAttempt]
 	engineFailures engineFailureStreak
 
-	// setting and pause are what it was last told. Service.syncing guards them.
+	// setting and pause are the configuration that was last applied to the worker. They are guarded by
+	// Service.reconcileMu.
 	setting *pushSetting
 	pause   pauseState
 
 	mu          sync.Mutex
-	pauseReason string // why it is paused
-	failing     bool   // an attempt has failed, and the push has not recovered since
+	pauseReason string // empty if the push is not paused
+	failing     bool   // a delivery attempt has failed, and the push has not recovered since
 }
 
 func (s *Service) getWorker(id consumerID) *pushWorker {
@@ -46,8 +49,9 @@ func (s *Service) getWorker(id consumerID) *pushWorker {
 	return s.workers[id]
 }
 
-// reconcileWorkers starts, changes and stops workers until they match the settings. It returns the view that it has followed,
-// and an error if it has to be called again.
+// reconcileWorkers starts, updates and stops push workers so that they match the stored settings. It returns
+// the settings cache that it used, or nil if the settings could not be read. After an error, it must be called
+// again.
 func (s *Service) reconcileWorkers(ctx context.Context) (*settingsCache, error) {
 	s.reconcileMu.Lock()
 	defer s.reconcileMu.Unlock()
@@ -65,9 +69,12 @@ func (s *Service) reconcileWorkers(ctx context.Context) (*settingsCache, error) 
 	return cache, err
 }
 
-// reconcileWorker makes the worker of one push match its settings.
+// reconcileWorker starts, updates or stops the worker of one push to match its settings. The caller must hold
+// s.reconcileMu.
 func (s *Service) reconcileWorker(ctx context.Context, cache *settingsCache, id consumerID) error {
-	paused := cache.getPauseState(id) // first: a deletion removes it last, and a paused push must not run in between
+	// Read the pause state before the push. DeletePush removes the pause state last, so in the other order a
+	// paused push could appear unpaused and run while it is being deleted.
+	paused := cache.getPauseState(id)
 	p, w := cache.getPush(id), s.workers[id]
 	if p == nil {
 		s.stopWorker(id, stopGracePeriod)
@@ -78,17 +85,20 @@ func (s *Service) reconcileWorker(ctx context.Context, cache *settingsCache, id 
 	}
 	t, err := s.engine.Topic(ctx, p.stored.Topic)
 	if err == nil && t.ID != id.topicID {
-		err = store.UnknownTopic(t.Name) // deleted through another gateway, or not known here yet
+		// The topic IDs differ, so the topic was recreated through another gateway. Either the push or this
+		// gateway's topic metadata belongs to the deleted topic.
+		err = store.UnknownTopic(t.Name)
 	}
 	if err == nil {
 		s.startOrUpdateWorker(id, p, paused, &t)
 	} else if w != nil {
-		w.Set(nil) // what it was told is out of date
+		w.Set(nil) // stop sending, because the worker's current settings are out of date
 	}
 	return err
 }
 
-// stopWorker closes the worker of a push, if it has one. Its requests under way may take until the grace is over.
+// stopWorker begins to shut down the worker of a push, if there is one, and does not wait for it. In-flight
+// requests get up to grace to finish. The caller must hold s.reconcileMu.
 func (s *Service) stopWorker(id consumerID, grace time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,7 +109,8 @@ func (s *Service) stopWorker(id consumerID, grace time.Duration) {
 	}
 }
 
-// startOrUpdateWorker tells the worker of a push what to do, and starts it if there is none.
+// startOrUpdateWorker applies a push's settings and pause state to its worker, and starts the worker if there
+// is none. The caller must hold s.reconcileMu.
 func (s *Service) startOrUpdateWorker(id consumerID, p *pushSetting, paused pauseState, t *store.Topic) {
 	target, pauseReason := p.target, paused.reason(t)
 	if pauseReason != "" {
@@ -127,7 +138,9 @@ func (s *Service) startWorker(name push.Name, owner string, target *push.Target)
 	log.owner.Store(&owner)
 	w.Worker = push.Start(push.Options{
 		Name: name, Log: log, Client: s.client, Gate: s.requestGate, Member: s.member,
-		// Other programs cannot commit any more. On a single server, a push's own lease is left from a crash.
+		// Take over any partition lease except one held by another gateway's push. Clients can no longer commit
+		// for a consumer that has a push, and on a single server a lease under the push's own name is left over
+		// from a crash.
 		Evict: func(holder string) bool { return !s.clustered || !strings.HasPrefix(holder, memberPrefix+"-") },
 		OnAttempt: func(a *push.Attempt) {
 			if w.recordAttempt(a); a.GivenUp {
@@ -150,7 +163,8 @@ func (s *Service) startWorker(name push.Name, owner string, target *push.Target)
 	return w
 }
 
-// recordAttempt records an attempt. It logs only when a push begins to fail and when no record fails any more.
+// recordAttempt adds a delivery attempt to the metrics and the attempt history. It logs only when the push
+// starts failing and when it has fully recovered.
 func (w *pushWorker) recordAttempt(a *push.Attempt) {
 	w.metrics.recordAttempt(a)
 	w.attempts.add(attemptToAPI(a))

@@ -11,14 +11,16 @@ import (
 	"github.com/oncelog/oncelog/store/offsets"
 )
 
-// resentPrefix begins the name of the setting with a consumer's [resentRecords]. The consumer's name follows.
+// resentPrefix, followed by a consumer name, is the name of the topic setting that stores the offsets that were
+// resent manually (see [resentRecords]).
 const resentPrefix = "resent/"
 
-// maxResentRanges is the number of ranges in that setting.
+// maxResentRanges limits how many ranges of manually resent offsets are stored for one consumer.
 const maxResentRanges = 1000
 
-// resentRecords are the records without a dead letter that a resend has delivered, by partition. A resend moves no
-// position, so the story of a skipped record would otherwise go on saying that it was skipped.
+// resentRecords holds, by partition, the offsets of records that were resent manually and have no dead letter.
+// A resend commits no offset, so without this set the delivery trace of a skipped record would still say
+// "skipped" after a successful resend.
 type resentRecords map[int]offsets.Set
 
 func (c *settingsCache) resentRecords(id consumerID) resentRecords {
@@ -29,7 +31,8 @@ func (c *settingsCache) resentRecords(id consumerID) resentRecords {
 	return all
 }
 
-// add adds a record. If there is no room for it, the partition with the most ranges forgets its lowest.
+// add inserts a record's offset. If the set already holds maxResentRanges ranges, it first evicts the lowest
+// range of the partition that has the most.
 func (all resentRecords) add(record letters.Position) {
 	total := 0
 	for _, set := range all {
@@ -42,8 +45,9 @@ func (all resentRecords) add(record letters.Position) {
 	all[record.Partition] = all[record.Partition].Union(offsets.Of(offsets.Range{First: record.Offset, Last: record.Offset}))
 }
 
-// persistResentOffset remembers that a resend has delivered a record that has no dead letter. If it fails, the record has been
-// delivered all the same, so it returns no error; the story then knows of it only as long as it remembers the attempt.
+// persistResentOffset records that a resend delivered a record that has no dead letter. Errors are ignored,
+// because the delivery itself succeeded. After an error, the delivery trace shows the resend only while the
+// attempt is still in the worker's in-memory history.
 func (s *Service) persistResentOffset(ctx context.Context, t *store.Topic, consumer string, record letters.Position) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), markResentTimeout)
 	defer cancel()

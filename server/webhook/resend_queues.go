@@ -7,15 +7,17 @@ import (
 	"github.com/oncelog/oncelog/server/webhook/internal/letters"
 )
 
-// resendQueueAssigner deals the letters of one page out to queues that a client can resend at once. A list does not show record
-// keys, which may have been erased, so only the server can keep the letters of one key in one queue.
+// A resendQueueAssigner distributes one page of listed dead letters among numbered queues that a client can
+// resend in parallel. Dead letters with the same record key go into the same queue, which preserves their
+// order. The server has to do this because the list omits record keys, which may have been erased.
 type resendQueueAssigner struct {
 	lengths        []int
 	queueByKeyHash map[uint64]int
 }
 
-// newResendQueueAssigner makes as many queues as a push can serve. Further resends would only wait for their turn, at a low
-// rate for longer than their client's timeout. A consumer without a push gets none.
+// newResendQueueAssigner creates as many resend queues as the push's concurrency and rate limit can serve in
+// parallel. More parallel resends would only wait, and at a low rate they would exceed the client's timeout. If
+// p is nil, there are no queues.
 func newResendQueueAssigner(p *pushSetting) *resendQueueAssigner {
 	if p == nil {
 		return &resendQueueAssigner{}
@@ -27,7 +29,8 @@ func newResendQueueAssigner(p *pushSetting) *resendQueueAssigner {
 	return &resendQueueAssigner{lengths: make([]int, queues), queueByKeyHash: map[uint64]int{}}
 }
 
-// assignQueue returns the queue of the next letter, from 1 on: that of its key, or else the shortest. It is 0 if there are none.
+// assignQueue returns the 1-based number of the resend queue for a dead letter: the queue that already holds
+// its record key, or else the shortest queue. It returns 0 if there are no queues.
 func (q *resendQueueAssigner) assignQueue(l *letters.Letter) int {
 	if len(q.lengths) == 0 {
 		return 0

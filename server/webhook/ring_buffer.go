@@ -8,9 +8,9 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// ringBuffer keeps the last few of something.
+// A ringBuffer keeps the most recently added values. It is safe for concurrent use.
 type ringBuffer[T any] struct {
-	capacity int // how many; 0: 20
+	capacity int // maximum number of values; 0 means 20
 
 	mu    sync.Mutex
 	ring  []T
@@ -28,7 +28,7 @@ func (r *ringBuffer[T]) add(v T) {
 	r.added++
 }
 
-// newestFirst returns the newest first.
+// newestFirst returns a copy of the buffered values, starting with the most recent.
 func (r *ringBuffer[T]) newestFirst() []T {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -39,7 +39,7 @@ func (r *ringBuffer[T]) newestFirst() []T {
 	return out
 }
 
-// publicErrorDetail returns what may be shown of an engine's error.
+// publicErrorDetail returns the part of a storage engine error that is safe to show to API clients.
 func publicErrorDetail(err error) string {
 	if e, ok := errors.AsType[*store.Error](err); ok && e.Detail != "" {
 		return e.Detail

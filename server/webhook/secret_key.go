@@ -21,30 +21,33 @@ import (
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
-// KeyFile is the name of the key in a data directory.
+// KeyFile is the name of the file in a data directory that holds the server's secret key.
 const KeyFile = "secret.key"
 
 const minKeyBytes = 32
 
-// Key seals the secrets of sources and pushes with AES-256-GCM. A nil Key seals nothing and opens nothing.
+// Key is the server's secret key. It encrypts the secrets of sources and pushes with AES-256-GCM. With a nil
+// Key, encryption and decryption always fail.
 type Key struct {
-	fileToCreate string // the file to create at the first use; "": none
+	fileToCreate string // path of the key file to generate on first use; empty if the key was already loaded
 
 	mu      sync.Mutex
-	derived *derivedKeys // nil until there is a file; a pointer, so that Key stays comparable
+	derived *derivedKeys // nil until the key file exists; a pointer, so that Key stays comparable
 }
 
-// derivedKeys are what is made of a key's file. They never change.
+// derivedKeys holds the ciphers and HMAC keys that are derived from the key file. It is immutable.
 type derivedKeys struct {
-	// ciphers has one cipher for each way of saving the file. The first one seals.
+	// ciphers holds one cipher for each variant of the key file, such as with LF or CRLF line endings.
+	// Encryption uses the first cipher, and decryption tries all of them.
 	ciphers     []cipher.AEAD
-	signingKeys [][]byte // one for each cipher
+	signingKeys [][]byte // HMAC keys for Sign and Verify, one for each variant of the key file
 }
 
-// NewKey returns the key that is the SHA-256 of at least 32 bytes.
+// NewKey derives a Key from the SHA-256 hash of material, which must be at least 32 bytes long.
 func NewKey(material []byte) (*Key, error) { return newKey(material, nil) }
 
-// newKey returns a key that seals with material, and also opens what was sealed with one of the others.
+// newKey returns a Key that encrypts with material, and can also decrypt data that was encrypted with any of
+// the fallbacks.
 func newKey(material []byte, fallbacks [][]byte) (*Key, error) {
 	if len(material) < minKeyBytes {
 		return nil, fmt.Errorf("has %d bytes, but needs at least %d; this makes a key: openssl rand -hex 32", len(material), minKeyBytes)
@@ -65,15 +68,17 @@ func newKey(material []byte, fallbacks [][]byte) (*Key, error) {
 	return &Key{derived: d}, nil
 }
 
-// ReadKey returns the key in a file. It is the same key however the file was saved: with any line ends, in UTF-16,
-// with comment lines, or as a line of a .env file.
+// ReadKey loads a Key from a file. The key is the same however the file was saved: with any line endings, in
+// UTF-16, with comment lines, or as a line of a .env file.
 func ReadKey(file string) (*Key, error) {
 	exact, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
-	// Release 0.3 takes the exact bytes as the key. Sealing with them lets it share a store with this release, but
-	// is right only if a server with another copy of the file tries those bytes too.
+	// Release 0.3 uses the file's exact bytes as the key, so encrypt with those bytes where possible to let it
+	// share a store with this release. That is safe only if the bytes are one of the common variants, which a
+	// server with a differently saved copy of the file also tries. Otherwise, encrypt with the canonical
+	// variant.
 	material, variants := exact, keyFileVariants(extractKeyText(exact))
 	if len(variants) > 0 && !slices.ContainsFunc(variants, func(saved []byte) bool { return bytes.Equal(saved, exact) }) {
 		material = variants[0]
@@ -85,12 +90,14 @@ func ReadKey(file string) (*Key, error) {
 	return k, nil
 }
 
-// extractKeyText returns the key in a file without what editors and people put around it, or "" if too little would be
-// left. A key that merely looks like NAME=x or a comment thus keeps its strength.
+// extractKeyText returns the key from a key file, without line endings, comments, or the NAME= wrapper of a
+// .env file. Comments and the wrapper are kept if removing them would leave too short a key, so a key that
+// merely looks like them keeps its strength. It returns "" if the text is too short even then.
 func extractKeyText(file []byte) string {
 	text, err := textfile.Clean(file)
 	lines := textfile.Lines(string(text))
-	if err != nil || !utf8.Valid(text) { // random bytes
+	// A file that is not valid text holds raw random bytes, so only trailing line endings are removed.
+	if err != nil || !utf8.Valid(text) {
 		lines = []string{strings.TrimRight(string(file), "\r\n")}
 	}
 	bare := slices.DeleteFunc(slices.Clone(lines), textfile.IsComment)
@@ -105,7 +112,9 @@ func extractKeyText(file []byte) string {
 	return ""
 }
 
-// keyFileVariants returns the files that editors and shells make of a key's text. The first ends with a line feed.
+// keyFileVariants returns the file contents that editors and shells commonly produce for a key: with or without
+// a byte order mark and trailing newlines, and with LF or CRLF. The first variant is the canonical one, the
+// text followed by one LF.
 func keyFileVariants(text string) (files [][]byte) {
 	if text == "" {
 		return nil
@@ -119,7 +128,8 @@ func keyFileVariants(text string) (files [][]byte) {
 	return files
 }
 
-// KeyIn returns the key in a data directory. If there is none, it is created when the first secret is sealed.
+// KeyIn loads the Key from a data directory. If the key file does not exist, it is generated when the key is
+// first used to encrypt or sign.
 func KeyIn(dir string) (*Key, error) {
 	file := filepath.Join(dir, KeyFile)
 	k, err := ReadKey(file)
@@ -129,7 +139,8 @@ func KeyIn(dir string) (*Key, error) {
 	return k, err
 }
 
-// encrypt encrypts a secret. It opens only with the same context, which need not be secret.
+// encrypt encrypts and authenticates a secret. Decryption requires the same associatedData, which need not be
+// secret.
 func (k *Key) encrypt(secret, associatedData []byte) ([]byte, error) {
 	if err := k.ensureKeyFile(); err != nil {
 		return nil, err
@@ -137,7 +148,8 @@ func (k *Key) encrypt(secret, associatedData []byte) ([]byte, error) {
 	return k.derived.ciphers[0].Seal(nil, nil, secret, associatedData), nil //nolint:gosec // the AEAD chooses a random nonce
 }
 
-// ensureKeyFile creates the key's file if there is none yet. After it has succeeded, the key no longer changes.
+// ensureKeyFile generates the key file if no key has been loaded yet. After it succeeds, k.derived never
+// changes and may be read without the lock.
 func (k *Key) ensureKeyFile() error {
 	if k == nil {
 		return store.Errorf(store.CodeUnsupported,
@@ -172,19 +184,19 @@ func (k *Key) decrypt(sealed, associatedData []byte) (secret []byte, ok bool) {
 	return nil, false
 }
 
-// createKeyFile writes a random key, unless somebody has put one there since the start. The file is whole and durable
-// before anything is sealed with it.
+// createKeyFile writes a new random key to file, unless the file has appeared since startup, in which case it
+// loads that key. The file is written atomically and synced before anything is encrypted with the key.
 func createKeyFile(file string) (*Key, error) {
 	if k, err := ReadKey(file); !errors.Is(err, fs.ErrNotExist) {
 		return k, err
 	}
 	material := make([]byte, minKeyBytes)
-	_, _ = rand.Read(material) // never fails
+	_, _ = rand.Read(material) // crypto/rand.Read never returns an error
 	f, err := os.OpenFile(file+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	_, err = fmt.Fprintf(f, "%x\n", material) // as text, so that it fits into a password manager
+	_, err = fmt.Fprintf(f, "%x\n", material) // hex, so that the key can be copied into a password manager
 	if err = cmp.Or(err, f.Sync(), f.Close()); err == nil {
 		err = os.Rename(f.Name(), file)
 	}
@@ -192,7 +204,7 @@ func createKeyFile(file string) (*Key, error) {
 		return nil, errors.Join(err, os.Remove(f.Name()))
 	}
 	if dir, err := os.Open(filepath.Dir(file)); err == nil {
-		_, _ = dir.Sync(), dir.Close() // Windows cannot sync a directory
+		_, _ = dir.Sync(), dir.Close() // best effort, because Windows cannot sync a directory
 	}
 	return ReadKey(file)
 }

@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// deriveSigningKey derives the key of Sign from the key that seals, so that no key serves two algorithms.
+// deriveSigningKey derives the HMAC key for [Key.Sign] from the encryption key, so that no key is used with two
+// algorithms.
 func deriveSigningKey(sealingKey []byte) []byte {
 	return hmacSHA256(sealingKey, []byte("oncelog signing key"))
 }
@@ -17,8 +18,8 @@ func hmacSHA256(key, message []byte) []byte {
 	return h.Sum(nil)
 }
 
-// Sign returns a signature of a message, which every server with this key accepts. Tickets are signed this way. Like
-// sealing, it creates the key's file if there is none yet.
+// Sign returns an HMAC of message that every server with the same key can verify. The server uses it to sign
+// access tickets. Sign generates the key file if it does not exist yet.
 func (k *Key) Sign(message []byte) ([]byte, error) {
 	if err := k.ensureKeyFile(); err != nil {
 		return nil, err
@@ -26,7 +27,8 @@ func (k *Key) Sign(message []byte) ([]byte, error) {
 	return hmacSHA256(k.derived.signingKeys[0], message), nil
 }
 
-// Verify reports whether a signature of a message comes from [Key.Sign] with this key, however its file was saved.
+// Verify reports whether signature was produced for message by [Key.Sign] with the same key, even if the
+// signer's key file was saved in another format.
 func (k *Key) Verify(message, signature []byte) bool {
 	if k == nil {
 		return false

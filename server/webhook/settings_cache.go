@@ -13,29 +13,29 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// settingsCache is this server's copy of the settings, opened and parsed. It takes in only what has changed, so that a change
-// costs the same however many settings there are. It knows topics by id, because a cluster may still list the settings
-// of a deleted topic.
+// settingsCache is this server's parsed and decrypted copy of all topic settings. It is updated incrementally,
+// so the cost of a change does not depend on the number of settings. It is keyed by topic ID instead of name,
+// because on Kafka the settings of a deleted topic may still be listed.
 type settingsCache struct {
 	mu      sync.RWMutex
 	version uint64
-	changed <-chan struct{} // closed when the engine has more; nil before the first update
+	changed <-chan struct{} // closed when the engine has newer settings; nil before the first update
 
 	stored     map[settingID]store.Setting
 	sources    sourceSet
 	pushes     map[consumerID]*pushSetting
 	pauses     map[consumerID]pauseState
 	marks      map[consumerID]deadLetterMarksSetting
-	heartbeats map[string]heartbeatSetting // by topic id
+	heartbeats map[string]heartbeatSetting // keyed by topic ID
 
-	lockouts map[string]sourceLockoutSetting // by topic id
+	lockouts map[string]sourceLockoutSetting // keyed by topic ID
 
-	undecryptable   map[settingID]store.Setting // the sources and pushes that the key does not open
-	keyHasDecrypted bool                        // it has opened one
+	undecryptable   map[settingID]store.Setting // sources and pushes whose secrets the server's key cannot decrypt
+	keyHasDecrypted bool                        // whether the server's key has decrypted at least one setting
 
-	reserved    map[consumerID]bool // pushes that are being created; see reservePush
-	dirtyPushes map[consumerID]bool // pushes whose workers do not know of a change yet
-	updated     chan struct{}       // gets a value after each update, whoever has made it
+	reserved    map[consumerID]bool // pushes that are being created, and already count towards MaxPushes
+	dirtyPushes map[consumerID]bool // pushes whose settings have changed since their workers were last reconciled
+	updated     chan struct{}       // wakes watchSettings after any goroutine has refreshed the cache
 }
 
 type (
@@ -54,7 +54,8 @@ func newSettingsCache() *settingsCache {
 	}
 }
 
-// currentSettings returns the settings, with every change that this server has acknowledged.
+// currentSettings refreshes the settings cache if it is stale, and returns it. The result includes every change
+// that this server has acknowledged.
 func (s *Service) currentSettings(ctx context.Context) (*settingsCache, error) {
 	cache := s.cache
 	if cache.isUpToDate() {
@@ -65,7 +66,8 @@ func (s *Service) currentSettings(ctx context.Context) (*settingsCache, error) {
 	if cache.isUpToDate() {
 		return cache, nil
 	}
-	// A setting need not be in a bucket yet: whatever it leads to is a claim or a commit, and those wait.
+	// Use Peek to read the settings without waiting for replication to the bucket. That is safe because acting
+	// on a setting takes a claim or a commit, and those do wait for replication.
 	u, err := store.SettingsSince(store.Peek(ctx), s.settings, cache.version)
 	if err != nil {
 		return nil, err
@@ -97,7 +99,9 @@ func (c *settingsCache) applyUpdate(s *Service, u *store.SettingsUpdate) {
 			c.applySetting(s, setting)
 		}
 	}
-	if c.keyHasDecrypted && !decrypted { // a key file that was missing at the start is read when it is first needed for sealing
+	// When the key works for the first time, retry the settings that could not be decrypted. A key file that
+	// was missing at startup is loaded only when it is first needed for encryption.
+	if c.keyHasDecrypted && !decrypted {
 		for _, setting := range maps.Clone(c.undecryptable) {
 			c.applySetting(s, setting)
 		}
@@ -105,7 +109,8 @@ func (c *settingsCache) applyUpdate(s *Service, u *store.SettingsUpdate) {
 	c.version, c.changed = u.Version, u.Changed
 }
 
-// applySetting takes in a setting, which has no value if it was deleted.
+// applySetting parses one changed setting into the cache. An empty value means that the setting was deleted.
+// The caller must hold c.mu.
 func (c *settingsCache) applySetting(s *Service, setting store.Setting) {
 	exists := len(setting.Value) > 0
 	putOrDelete(c.stored, newSettingID(&setting), setting, exists)
@@ -164,7 +169,7 @@ func putOrDelete[K comparable, V any](m map[K]V, key K, value V, put bool) {
 	}
 }
 
-// changeSignal returns a channel that is closed when the engine has more.
+// changeSignal returns a channel that is closed when the engine has newer settings than the cache.
 func (c *settingsCache) changeSignal() <-chan struct{} {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -181,14 +186,14 @@ func (c *settingsCache) isUpToDate() bool {
 	}
 }
 
-// getSource returns nil if the topic has none.
+// getSource returns a topic's inbound webhook configuration, or nil if it has none.
 func (c *settingsCache) getSource(topicID string) *Source {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return c.sources.byTopicID[topicID]
 }
 
-// getPush returns nil if the consumer has none.
+// getPush returns the configuration of a consumer's push, or nil if it has none.
 func (c *settingsCache) getPush(id consumerID) *pushSetting {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -213,8 +218,9 @@ func (c *settingsCache) undecryptableSettings() []store.Setting {
 	return slices.Collect(maps.Values(c.undecryptable))
 }
 
-// reservePushQuota counts a push that is about to be created, so that many at once cannot exceed MaxPushes. It reports
-// whether there is room. Call releasePush when the view has the push, or will not get it.
+// reservePushQuota counts a push that is about to be created towards MaxPushes, so that concurrent creations
+// cannot exceed the limit. It returns false if the limit is reached. Call releasePushQuota once the push is in
+// the cache or its creation has failed.
 func (c *settingsCache) reservePushQuota(id consumerID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -229,7 +235,7 @@ func (c *settingsCache) releasePushQuota(id consumerID) {
 	delete(c.reserved, id)
 }
 
-// takeDirtyPushes returns the pushes that have changed since the last call, and those given to syncAgain.
+// takeDirtyPushes returns and clears the set of pushes whose workers need to be reconciled with their settings.
 func (c *settingsCache) takeDirtyPushes() map[consumerID]bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -244,20 +250,21 @@ func (c *settingsCache) markPushDirty(id consumerID) {
 	c.dirtyPushes[id] = true
 }
 
-// needsWorkers reports whether there are pushes, or workers of former ones.
+// needsWorkers reports whether any push exists, or a deleted push may still have a worker that must be stopped.
 func (c *settingsCache) needsWorkers() bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return len(c.pushes)+len(c.dirtyPushes) > 0
 }
 
-// sourceSet is all sources, with what [outageTracker] has to know about them as a whole.
+// sourceSet holds the inbound webhook configurations of all topics. It caches the source whose topic name sorts
+// first, because that topic stores the server's heartbeat.
 type sourceSet struct {
 	byTopicID map[string]*Source
-	first     *Source // by the name of the topic; nil: it has to be searched for
+	first     *Source // the source whose topic name sorts first; nil if it must be recomputed
 }
 
-// put replaces the source of a topic, or deletes it for nil.
+// put sets the source of a topic, or deletes it if src is nil.
 func (set *sourceSet) put(topicID string, src *Source) {
 	old := set.byTopicID[topicID]
 	if first := set.first; first != nil && (first == old || src != nil && src.stored.Topic < first.stored.Topic) {
@@ -266,7 +273,8 @@ func (set *sourceSet) put(topicID string, src *Source) {
 	putOrDelete(set.byTopicID, topicID, src, src != nil)
 }
 
-// firstSourceByTopicName returns the source whose topic sorts first, or nil.
+// firstSourceByTopicName returns the source whose topic name sorts first, or nil if there are no sources. The
+// server's heartbeat is stored in that topic's settings.
 func (c *settingsCache) firstSourceByTopicName() *Source {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -290,7 +298,8 @@ func (c *settingsCache) allSources() []*Source {
 	return all
 }
 
-// latestHeartbeat returns the zero value if no server has left a sign of life.
+// latestHeartbeat returns the most recent server heartbeat stored in any topic, or the zero value if there is
+// none.
 func (c *settingsCache) latestHeartbeat() (newest heartbeatSetting) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

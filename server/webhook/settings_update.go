@@ -14,7 +14,8 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// UpdateSource changes the settings that change has, and resets those that cleared names as in JSON.
+// UpdateSource applies a partial update to a topic's source. It sets the fields that are present in change, and
+// resets the fields whose JSON names are listed in cleared.
 func (s *Service) UpdateSource(ctx context.Context, topic string, change *openapi.UpdateSourceRequest, cleared []string) error {
 	return retryOnConflict(ctx, func() error { return s.tryUpdateSource(ctx, topic, change, cleared) })
 }
@@ -47,10 +48,12 @@ func (s *Service) tryUpdateSource(ctx context.Context, topic string, change *ope
 	return nil
 }
 
-// UpdatePush changes the settings that change has, and resets those that cleared names as in JSON. The caller has
-// checked the ranges of numbers, and that by may administer the topic.
+// UpdatePush applies a partial update to a push. It sets the fields that are present in change, and resets the
+// fields whose JSON names are listed in cleared. The caller must have validated the ranges of numeric fields,
+// and checked that the client, by, may administer the topic.
 func (s *Service) UpdatePush(ctx context.Context, topic, consumer string, change *openapi.UpdatePushRequest, cleared []string, by *access.Caller) error {
-	// A pause alone needs no key and no usable target, so that a push that is broken can always be stopped.
+	// An update that only pauses or resumes skips decryption and validation, so that a broken push can always
+	// be stopped.
 	if onlyPause := len(cleared) == 0 && reflect.DeepEqual(*change, openapi.UpdatePushRequest{Paused: change.Paused}); !onlyPause {
 		if err := retryOnConflict(ctx, func() error { return s.tryUpdatePush(ctx, topic, consumer, change, cleared, by) }); err != nil {
 			return err
@@ -76,7 +79,8 @@ func (s *Service) tryUpdatePush(ctx context.Context, topic, consumer string, cha
 	if err != nil {
 		return err
 	}
-	// This holds for a topic that is only kept, too: the push's other settings decide what is written there.
+	// Require admin permission on the dead-letter topic even if the update does not change that topic, because
+	// the push's other settings determine what is written to it.
 	if in.DeadLetterTopic != "" {
 		if err := by.MayTopic(access.Admin, in.DeadLetterTopic); err != nil {
 			return err
@@ -99,7 +103,9 @@ func (s *Service) tryUpdatePush(ctx context.Context, topic, consumer string, cha
 		return err
 	}
 	defer s.applySettingsNow(ctx)
-	if change.Paused != nil && *change.Paused { // first, so that no record is sent with the new settings
+	// If the update also pauses the push, store the pause first, so that no record is sent with the new
+	// settings.
+	if change.Paused != nil && *change.Paused {
 		if err := s.persistPauseState(ctx, &t, consumer, true); err != nil {
 			return err
 		}
@@ -111,14 +117,15 @@ func (s *Service) tryUpdatePush(ctx context.Context, topic, consumer string, cha
 	return nil
 }
 
-// mergePushUpdate returns all settings of a push as a change would leave them.
+// mergePushUpdate returns the complete settings that result from applying a partial update to a push, and which
+// stored secrets they retain. It stores nothing.
 func (s *Service) mergePushUpdate(p *pushSetting, change *openapi.UpdatePushRequest, cleared []string) (*openapi.PushRequest, retainedSecrets, error) {
-	in, decrypted := s.decodePushSetting(&p.stored, new(publicPushSettings)) // a copy, because p is shared
+	in, decrypted := s.decodePushSetting(&p.stored, new(publicPushSettings)) // decode a fresh copy, because other goroutines share p
 	if !decrypted {
 		return nil, retainedSecrets{}, newUndecryptableError("push")
 	}
 	rest := *change
-	rest.Headers, rest.Filter = nil, nil // in these, null removes a member
+	rest.Headers, rest.Filter = nil, nil // these maps are merged separately, because a null value deletes an entry
 	if err := applyMergePatch(&in, &rest, cleared); err != nil {
 		return nil, retainedSecrets{}, err
 	}
@@ -126,7 +133,9 @@ func (s *Service) mergePushUpdate(p *pushSetting, change *openapi.UpdatePushRequ
 		maps.DeleteFunc(in.Headers, func(name, _ string) bool { return strings.EqualFold(name, given) })
 	}
 	for given := range change.Filter {
-		if strings.HasPrefix(given, "header:") { // two spellings of one header would both have to match
+		// Header names are case-insensitive, so remove other spellings of this header from the filter.
+		// Otherwise a record would have to match both the old and the new condition.
+		if strings.HasPrefix(given, "header:") {
 			maps.DeleteFunc(in.Filter, func(place string, _ []string) bool { return strings.EqualFold(place, given) })
 		}
 	}
@@ -135,15 +144,18 @@ func (s *Service) mergePushUpdate(p *pushSetting, change *openapi.UpdatePushRequ
 	return &in, kept, nil
 }
 
-// retainedSecrets are the stored secrets of a push that a change has neither replaced nor cleared.
+// retainedSecrets describes the stored secrets of a push that an update has neither replaced nor cleared.
 type retainedSecrets struct {
-	headers []string // by name
+	headers []string // names of the custom request headers whose stored values are kept
 	signing bool
 }
 
-// checkHostChangeAllowed fails if the secrets must not go with the push to another host. That host would read the headers, whose values
-// are promised never to be shown again. It would not learn the signing secret, but would get signatures of any record. If
-// the source of another topic has the same secret, a token with prefixes could thus forge that topic's webhooks.
+// checkHostChangeAllowed rejects an update that would carry a push's stored secrets over to another host.
+//
+// Stored headers never carry over, because the new host would see values that the API promises never to reveal.
+// The signing secret does not carry over if the caller's token is limited to topic prefixes. The new host would
+// not learn that secret, but would get valid signatures for arbitrary records. The caller could use them to
+// forge webhooks for another topic whose source has the same secret.
 func (r retainedSecrets) checkHostChangeAllowed(by *access.Caller) error {
 	const moved = "has another scheme, host or port, so "
 	switch {
@@ -157,7 +169,8 @@ func (r retainedSecrets) checkHostChangeAllowed(by *access.Caller) error {
 	return nil
 }
 
-// applyMergePatch sets the members of settings that change has, after it has reset the cleared ones.
+// applyMergePatch resets the fields of settings whose JSON names are listed in cleared, and then sets the
+// fields that are present in change.
 func applyMergePatch(settings, change any, cleared []string) error {
 	nulls := map[string]any{}
 	for _, name := range cleared {
@@ -175,7 +188,7 @@ func applyMergePatch(settings, change any, cleared []string) error {
 	return nil
 }
 
-// applyMapPatch sets the members that change has, and removes those that are nil there.
+// applyMapPatch copies the entries of change into entries, and deletes those whose value in change is nil.
 func applyMapPatch[V any](entries map[string]V, change map[string]*V) map[string]V {
 	if entries == nil {
 		entries = map[string]V{}
@@ -188,8 +201,10 @@ func applyMapPatch[V any](entries map[string]V, change map[string]*V) map[string
 	return entries
 }
 
-// lockAndRefreshSetting is lock for a change that builds on the stored setting. A gateway hears of other gateways' changes only
-// after a moment, and would undo them. A write makes it read all that came before, so it deletes a setting that never exists.
+// lockAndRefreshSetting locks a setting for a read-modify-write, and makes sure that the next read sees its
+// latest value. A gateway sees the changes of other gateways only after a delay, and could otherwise undo them.
+// Any write makes a gateway catch up with all earlier changes, so on Kafka this function deletes a setting that
+// never exists.
 func (s *Service) lockAndRefreshSetting(ctx context.Context, topic, name string) (unlock func(), err error) {
 	if unlock, err = s.lockSetting(ctx, topic, name); err != nil || !s.clustered {
 		return unlock, err
@@ -204,7 +219,8 @@ func (s *Service) lockAndRefreshSetting(ctx context.Context, topic, name string)
 	return unlock, err
 }
 
-// unusedSettingName is the name of no setting.
+// unusedSettingName is a setting name that is never stored. Deleting it is a harmless write that makes a
+// gateway catch up with the latest settings.
 const unusedSettingName = "none"
 
 func newUndecryptableError(what string) error {

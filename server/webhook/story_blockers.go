@@ -12,14 +12,16 @@ import (
 	"github.com/oncelog/oncelog/store/offsets"
 )
 
-// How much a story reads, for all consumers together, to find the records that its own waits behind.
+// These constants limit how much a delivery trace reads when it searches for the earlier records that block the
+// traced record. The number of reads is shared by all consumers. The record and byte limits apply to each read.
 const (
 	maxBlockerSearchReads = 32
 	maxBlockerReadRecords = 1000
 	maxBlockerReadBytes   = 512 << 10
 )
 
-// blockingRecordSearch looks for earlier records with the key of a story's record.
+// A blockingRecordSearch scans a partition for earlier records that have the same key as the traced record.
+// Records with the same key are delivered in order, so an unprocessed one blocks the traced record.
 type blockingRecordSearch struct {
 	request   *StoryRequest
 	key       []byte
@@ -27,8 +29,11 @@ type blockingRecordSearch struct {
 	readsLeft int
 }
 
-// fillBlockingOffsets tells each consumer for which the record waits which record of the same key it has to finish first. That is
-// only a hint, so a read that fails leaves it out. The reads overwrite the story's record.
+// fillBlockingOffsets sets Behind for each consumer in shown that has yet to process the traced record. Behind
+// is the offset of the earliest record with the same key that the consumer must finish first. It is only a
+// hint, so it stays unset if a read fails.
+//
+// The reads reuse the buffer that holds trace.record, so the caller must not use that record afterwards.
 func (s *Service) fillBlockingOffsets(ctx context.Context, in *StoryRequest, trace *deliveryTrace, consumers []tracedConsumer, shown []openapi.StoryConsumer) {
 	var waiting []int
 	for i := range shown {
@@ -44,7 +49,8 @@ func (s *Service) fillBlockingOffsets(ctx context.Context, in *StoryRequest, tra
 		return
 	}
 	search := blockingRecordSearch{request: in, key: bytes.Clone(trace.record.Key), earliest: b.Earliest, readsLeft: maxBlockerSearchReads}
-	// The nearest go first, so that a consumer that is far behind does not use up the reads.
+	// Search first for the consumers whose committed offsets are closest to the traced record, so that a
+	// consumer with a large lag does not use up the shared read budget.
 	slices.SortFunc(waiting, func(a, b int) int {
 		return cmp.Compare(consumers[b].position.NextOffset, consumers[a].position.NextOffset)
 	})
@@ -53,12 +59,13 @@ func (s *Service) fillBlockingOffsets(ctx context.Context, in *StoryRequest, tra
 	}
 }
 
-// firstUnprocessedOffsetOfKey returns the offset of the key's first record that a consumer still has to process, if it finds one before
-// the story's record. p is the consumer's push, or nil.
+// firstUnprocessedOffsetOfKey returns the offset of the earliest record that has the searched key, precedes the
+// traced record, and has not been processed by the consumer. It returns nil if it finds none within the read
+// budget. If the consumer has a push p, records that the push filters out are ignored.
 func (s *blockingRecordSearch) firstUnprocessedOffsetOfKey(at *store.ConsumerPosition, p *pushSetting) (found *int64) {
 	before := offsets.Of(offsets.Range{First: max(at.NextOffset, s.earliest), Last: s.request.Offset - 1})
 	for open := before.Without(at.Done); found == nil && !open.Empty() && s.readsLeft > 0; s.readsLeft-- {
-		_, from := open.Gap(-1) // where its first range begins
+		_, from := open.Gap(-1) // the lowest unprocessed offset that is left to scan
 		page, err := s.request.Read(store.Read{
 			Partition: s.request.Partition, Offset: from, MaxRecords: int(min(maxBlockerReadRecords, s.request.Offset-from)), MaxBytes: maxBlockerReadBytes,
 		})

@@ -16,43 +16,50 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// A push commits the records that it has delivered, filtered or given up all alike. A story tells them apart by the push's
-// filter and its dead letters. So when either changes, the old rules are kept in a setting. Otherwise a record that an
-// earlier filter excluded would read as delivered. The time before a push, and a worker's former dead-letter topic, are
-// kept as such rules too.
+// A push commits an offset in the same way whether it delivered, filtered or dead-lettered the record. A
+// delivery trace tells these cases apart from the push's rules, meaning its filter and its dead-letter topic.
+// When either changes, the old rules are therefore kept in a history setting. Otherwise, a record that an
+// earlier filter excluded would be reported as delivered. The history also covers the time before the push
+// existed, and a client worker's former dead-letter topics.
 
-// ruleHistoryPrefix begins the name of the setting with a consumer's former pushes. The consumer's name follows.
+// ruleHistoryPrefix, followed by a consumer name, is the name of the topic setting that stores the consumer's
+// former filters and dead-letter topics.
 const ruleHistoryPrefix = "former/"
 
-// Limits of that setting. Beyond them, the oldest pushes are forgotten.
+// These constants limit the stored history of a consumer's filters and dead-letter topics. The oldest entries
+// are dropped when a limit is exceeded.
 const (
 	maxRuleHistoryEntries = 8
 	maxRuleHistoryBytes   = 32 << 10
 )
 
-// Rules are retired before the change is stored, and the push goes on following them until it hears of the change. They
-// therefore count for pendingFor at first, which also covers a crash and a write that lands late. Other gateways hear of
-// a stored change within gatewayLag.
+// A push's old filter and dead-letter topic are added to the history before the new settings are stored, and
+// the push keeps using them until it sees the change. Their end time is therefore first set
+// provisionalRuleLifetime into the future, which also covers a crash or a delayed write, and is corrected
+// afterwards. Other gateways are assumed to see a stored change within gatewayPropagationDelay.
 const (
 	provisionalRuleLifetime = time.Hour
 	gatewayPropagationDelay = 5 * time.Second
 )
 
-// pushRuleHistory are the rules that a consumer's pushes no longer have. Times are in milliseconds since 1970.
+// pushRuleHistory is the stored list of a consumer's former filters and dead-letter topics. Times are Unix
+// milliseconds.
 type pushRuleHistory struct {
-	// ForgottenUntil is when the newest of the forgotten pushes ended.
+	// ForgottenUntil is the end time of the newest entry that was dropped from the history, or 0 if none was
+	// dropped.
 	ForgottenUntil int64       `json:"forgottenUntil,omitzero"`
-	Pushes         []pushRules `json:"pushes"` // oldest first
+	Pushes         []pushRules `json:"pushes"` // former filters and dead-letter topics, oldest first
 }
 
-// pushRules are the settings that let a push pass a record without delivering it.
+// pushRules holds the two settings that let a push commit a record without delivering it: the filter and the
+// dead-letter topic.
 type pushRules struct {
-	Until           int64               `json:"until"` // when they were replaced; 0 for the present ones
+	Until           int64               `json:"until"` // when these rules were replaced, in Unix milliseconds; 0 for the current rules
 	Filter          map[string][]string `json:"filter,omitzero"`
 	DeadLetterTopic string              `json:"deadLetterTopic,omitzero"`
 }
 
-// dropOldest forgets some of the pushes.
+// dropOldest removes the n oldest entries, and records in ForgottenUntil up to when the history is now unknown.
 func (h *pushRuleHistory) dropOldest(n int) {
 	for _, r := range h.Pushes[:n] {
 		h.ForgottenUntil = max(h.ForgottenUntil, r.Until)
@@ -64,18 +71,18 @@ func pushRulesFromSettings(p *openapi.PushRequest) pushRules {
 	return pushRules{Filter: p.Filter, DeadLetterTopic: p.DeadLetterTopic}
 }
 
-// matchesFilter reports whether the filter lets a record through.
+// matchesFilter reports whether the push's filter selects the record for delivery.
 func (r *pushRules) matchesFilter(record *batch.Record) bool {
 	var filter match.Filter
 	for place, texts := range r.Filter {
 		for _, text := range texts {
-			_ = filter.Where(place, text) // it was checked before it was stored
+			_ = filter.Where(place, text) // the filter was validated before it was stored
 		}
 	}
 	return filter.Matches(record)
 }
 
-// rawValue returns the value of a setting, or nil if there is none.
+// rawValue returns the stored bytes of a setting, or nil if the setting does not exist.
 func (c *settingsCache) rawValue(id settingID) []byte {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -93,13 +100,16 @@ func parseRuleHistory(value []byte) (history pushRuleHistory) {
 	return history
 }
 
-// storeClockNow returns the time by the store's clock, for comparisons with the arrival times of records.
+// storeClockNow returns the current time on the store's clock, which may be ahead of the machine's. Use it for
+// times that are compared with the append times of records.
 func (s *Service) storeClockNow() time.Time {
 	ahead := status.ClockAhead(s.engine)
 	return time.Now().Add(ahead)
 }
 
-// updateRuleHistory changes a consumer's former pushes. change reports whether there is anything to store.
+// updateRuleHistory does a read-modify-write of a consumer's history of filters and dead-letter topics. change
+// modifies the history and reports whether to store it. It is called again if another gateway wrote
+// concurrently.
 func (s *Service) updateRuleHistory(ctx context.Context, t *store.Topic, consumer string, change func(*settingsCache, *pushRuleHistory) bool) error {
 	unlock, err := s.lockSetting(ctx, t.Name, ruleHistoryPrefix+consumer)
 	if err != nil {
@@ -124,7 +134,7 @@ func (s *Service) updateRuleHistory(ctx context.Context, t *store.Topic, consume
 	})
 }
 
-// encode returns the value of the setting. It forgets the pushes that do not fit.
+// encode returns the history as JSON, after dropping the oldest entries that exceed the count and size limits.
 func (h *pushRuleHistory) encode() ([]byte, error) {
 	for {
 		value, err := json.Marshal(h)
@@ -135,8 +145,9 @@ func (h *pushRuleHistory) encode() ([]byte, error) {
 	}
 }
 
-// archivePushRules remembers the rules of a consumer if next has others. next is nil if the push is deleted. Call it under the
-// push's lock, before the change is stored, and call endRetired once it is.
+// archivePushRules adds a consumer's current filter and dead-letter topic to its history if the new settings in
+// next differ from them. next is nil if the push is being deleted. The caller must hold the push's setting
+// lock, call archivePushRules before it stores the change, and call finalizeArchivedRules afterwards.
 func (s *Service) archivePushRules(ctx context.Context, t *store.Topic, consumer string, next *openapi.PushRequest) error {
 	return s.updateRuleHistory(ctx, t, consumer, func(cache *settingsCache, history *pushRuleHistory) bool {
 		var old pushRules
@@ -152,8 +163,9 @@ func (s *Service) archivePushRules(ctx context.Context, t *store.Topic, consumer
 	})
 }
 
-// finalizeArchivedRules makes a push follow a change that has been stored, and notes that its retired rules end there. Call it under
-// the push's lock. If it fails, stories are only less certain, so it returns no error.
+// finalizeArchivedRules applies a stored settings change to the running push, and then replaces the provisional
+// end times in the push's rule history with the current time. The caller must hold the push's setting lock.
+// Errors are ignored, because they only make more delivery traces report an unknown outcome.
 func (s *Service) finalizeArchivedRules(ctx context.Context, t *store.Topic, consumer string) {
 	if _, err := s.reconcileWorkers(ctx); err != nil {
 		return
@@ -175,7 +187,8 @@ func (s *Service) finalizeArchivedRules(ctx context.Context, t *store.Topic, con
 	})
 }
 
-// archiveDeadLetterTopic remembers a dead-letter topic that a worker no longer uses.
+// archiveDeadLetterTopic adds a dead-letter topic that a client worker no longer uses to the consumer's
+// history.
 func (s *Service) archiveDeadLetterTopic(ctx context.Context, t *store.Topic, consumer, deadLetterTopic string) error {
 	return s.updateRuleHistory(ctx, t, consumer, func(_ *settingsCache, history *pushRuleHistory) bool {
 		history.Pushes = append(history.Pushes, pushRules{Until: s.storeClockNow().UnixMilli(), DeadLetterTopic: deadLetterTopic})
@@ -183,8 +196,9 @@ func (s *Service) archiveDeadLetterTopic(ctx context.Context, t *store.Topic, co
 	})
 }
 
-// purgeOldFilterValues removes the texts that a topic's pushes once had in their filters, and no longer have. Such a text may
-// be the key of a person who is being erased, and no route shows or deletes it.
+// purgeOldFilterValues drops the history entries of a topic's pushes up to the last one that contains a filter
+// value no longer in use. It runs after an erasure: such a value may identify the person whose data is being
+// erased, and no API route shows or deletes it.
 func (s *Service) purgeOldFilterValues(ctx context.Context, topic string) error {
 	if s.settings == nil {
 		return nil
@@ -211,7 +225,7 @@ func (s *Service) purgeOldFilterValues(ctx context.Context, topic string) error 
 	return err
 }
 
-// hasFilterValuesNotIn reports whether the filter has a text that another filter lacks.
+// hasFilterValuesNotIn reports whether r's filter contains a value that the other filter does not.
 func (r *pushRules) hasFilterValuesNotIn(other map[string][]string) bool {
 	for place, texts := range r.Filter {
 		if slices.ContainsFunc(texts, func(text string) bool { return !slices.Contains(other[place], text) }) {
@@ -221,7 +235,8 @@ func (r *pushRules) hasFilterValuesNotIn(other map[string][]string) bool {
 	return false
 }
 
-// consumersWithRuleHistory returns the consumers of a topic that have former pushes.
+// consumersWithRuleHistory returns the consumers of a topic that have a stored history of filters and
+// dead-letter topics.
 func (c *settingsCache) consumersWithRuleHistory(topicID string) (consumers []string) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -233,7 +248,8 @@ func (c *settingsCache) consumersWithRuleHistory(topicID string) (consumers []st
 	return consumers
 }
 
-// ForgetPast deletes the former pushes and the resent records of a consumer that has been deleted.
+// ForgetPast deletes a consumer's history of former push settings and resent offsets. Call it after the
+// consumer has been deleted.
 func (s *Service) ForgetPast(ctx context.Context, topic, consumer string) error {
 	if s.settings == nil {
 		return nil

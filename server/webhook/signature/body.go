@@ -8,7 +8,8 @@ import (
 	"net/http"
 )
 
-// These senders sign only the body.
+// This file defines the presets for webhook senders whose signature covers only the request body, with no
+// timestamp.
 
 var github = newBodyHMACPreset(Preset{
 	Name:     "github",
@@ -26,7 +27,8 @@ var shopify = newBodyHMACPreset(Preset{
 	Kept: []string{
 		"x-shopify-webhook-id", "x-shopify-topic", "x-shopify-shop-domain", "x-shopify-api-version",
 		"x-shopify-event-id", "x-shopify-triggered-at",
-		// What Shopify calls events has these instead. They keep their names, by which handlers know them.
+		// Shopify's Events deliveries use these headers, which have no x- prefix. They are stored under their
+		// original names, because downstream handlers look for those names.
 		"shopify-event-id", "shopify-triggered-at", "shopify-action", "shopify-handle", "shopify-resource-id",
 	},
 	headerAliases: map[string]string{
@@ -46,7 +48,8 @@ var (
 	base64Encoding = signatureEncoding{base64.StdEncoding.EncodeToString, base64.StdEncoding.DecodeString}
 )
 
-// newBodyHMACPreset completes a preset whose header has a prefix and then the HMAC of the body.
+// newBodyHMACPreset adds signing and verification to p, for a sender whose signature header holds prefix
+// followed by the encoded HMAC of the request body.
 func newBodyHMACPreset(p Preset, prefix string, enc signatureEncoding, h func() hash.Hash) *Preset {
 	p.parseSignatures = func(r *Request) (requestSignatures, error) {
 		return requestSignatures{hash: h, signatures: decodeSignatures(r.Header.Values(p.Header), prefix, enc.decode), payloads: []signedPayload{{body: r.Body}}}, nil

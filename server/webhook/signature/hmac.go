@@ -13,13 +13,14 @@ import (
 	"strings"
 )
 
-// The placeholders in [Options.Signed].
+// These placeholders may appear in [Options.Signed], the template for the payload that a sender signs.
 const (
 	bodyPlaceholder      = "{body}"
 	timestampPlaceholder = "{timestamp}"
 )
 
-// custom is for all senders that put an HMAC into a header and have no preset. The options say how they sign.
+// custom is the generic "hmac" preset, for senders that put an HMAC into a header and have no dedicated preset.
+// [Options] describes how they compute it.
 var custom = &Preset{
 	Name: "hmac",
 	configure: func(p *Preset, o Options) error {
@@ -44,13 +45,15 @@ var custom = &Preset{
 	},
 }
 
-// customHMAC is how a sender of the preset hmac signs.
+// customHMAC is the parsed configuration of the generic "hmac" preset: which header holds the signature, and
+// how the signature is computed.
 type customHMAC struct {
 	header, prefix string
 	encoding       signatureEncoding
 	hash           func() hash.Hash
-	head, tail     string // the signed text before and after the body
-	// The time is in a header of its own, or in a part of the one with the signature. Both are "" if none is signed.
+	head, tail     string // the parts of the signed payload template before and after {body}
+	// timeHeader names a separate header that holds the signed timestamp. Alternatively, timePart names a
+	// NAME=value field of the signature header. Both are empty if the sender signs no timestamp.
 	timeHeader, timePart string
 }
 
@@ -99,10 +102,11 @@ func (c *customHMAC) findTimestamp(fields []string) (string, error) {
 	return "", fmt.Errorf("the header %s has no part %s= with the time", c.header, c.timePart)
 }
 
-// Subscribe answers the GET with which Meta tests a URL, if the scheme has [Options.VerifyToken]. It returns nil for a
-// request without hub.verify_token, and fails for one with another token.
+// Subscribe returns the response to the GET request with which Meta verifies a webhook URL. It returns nil if
+// [Options.VerifyToken] is not set or the request has no hub.verify_token parameter, and an error if the token
+// is wrong.
 func (s *Scheme) Subscribe(r *Request) (*Reply, error) {
-	query, _ := url.ParseQuery(r.Query) // a parameter that is malformed counts as missing
+	query, _ := url.ParseQuery(r.Query) // malformed query parameters are treated as missing
 	switch {
 	case s.verifyToken == "" || !query.Has("hub.verify_token"):
 		return nil, nil

@@ -1,8 +1,9 @@
-// Package signature signs and verifies webhooks in the ways of well-known senders. It works on headers
-// and bytes only.
+// Package signature signs and verifies webhooks with the signature schemes of well-known senders such as Stripe
+// and GitHub. It works only on headers and bytes. Start reading at [New] and [Scheme.Verify] in signature.go.
 //
-// A sender is a [Preset]. To add one, describe it in a file of its own, or in a few lines of body.go if it
-// signs only the body, and list it in presets. Many need none: the options of hmac.go and token.go describe them.
+// A [Preset] describes one sender. To add a sender, define its preset in a new file, or in body.go if it signs
+// only the body, and add it to the presets list. Many senders need no preset of their own, because the
+// configurable presets in hmac.go and token.go cover them.
 package signature
 
 import (
@@ -19,51 +20,61 @@ import (
 
 var presets = []*Preset{standard, stripe, github, shopify, slack, twilio, custom, token}
 
-// Preset is the way in which one sender signs its requests and names its events.
+// Preset describes how one webhook sender signs its requests and identifies its events.
 type Preset struct {
 	Name string
-	// Header has the signature.
+	// Header is the name of the HTTP header that carries the signature.
 	Header string
-	// IDFrom lists the places of the event id, such as "body:/id". The first one that a request has counts.
+	// IDFrom lists selectors for the event ID, such as "body:/id". The first selector that finds a value in the
+	// request is used.
 	IDFrom []string
-	// IDHeader is a header with the event id that is not signed, so that a push can fill it in.
+	// IDHeader names the header that carries the event ID, if the signature does not cover it. A push that
+	// signs with this preset fills the header in.
 	IDHeader string
-	// Kept are the headers that are stored with a record, in lower case.
+	// Kept lists the request headers that are stored with each record, in lower case.
 	Kept []string
-	// Receipt is what the sender wants to hear about a stored event. Nil: any success will do.
+	// Receipt is the response that the sender expects after an event is stored. It is nil if the sender accepts
+	// any success response.
 	Receipt *Reply
 
-	// headerAliases maps other names of headers to the usual ones.
+	// headerAliases maps alternative header names, such as Svix-Id, to the names that the preset uses.
 	headerAliases map[string]string
-	// decodeSecret turns a secret into the key of the HMAC. Nil: the secret's text is the key.
+	// decodeSecret converts a configured secret into the HMAC key. If it is nil, the secret's bytes are the
+	// key.
 	decodeSecret func(secret string) ([]byte, error)
-	// configure adapts a copy of the preset to the options that it takes.
+	// configure validates the options and applies them to p, which is a copy of the preset. It is nil if the
+	// preset takes no options.
 	configure func(p *Preset, o Options) error
-	// parseSignatures finds what a request says about itself. The signature header is there.
+	// parseSignatures extracts the signatures, the signed payload and the timestamp from a request. It is
+	// called only if the signature header is present.
 	parseSignatures func(r *Request) (requestSignatures, error)
-	// sign adds the signature to the headers. Nil: a push cannot use the preset.
+	// sign adds the signature headers to an outgoing request. If it is nil, the preset can only verify, and
+	// pushes cannot use it.
 	sign func(h http.Header, keys [][]byte, id, seconds string, body []byte)
-	// unsignedHandshake answers an unsigned handshake, and confirm a signed one. They return nil for other requests.
+	// unsignedHandshake and signedHandshake build the response to a request with which the sender tests the
+	// webhook URL. They return nil for all other requests.
 	unsignedHandshake func(r *Request, key []byte) *Reply
 	signedHandshake   func(r *Request) *Reply
-	// verifyToken is what [Scheme.Subscribe] expects; "": the sender has no such handshake.
+	// verifyToken is the token that [Scheme.Subscribe] expects in Meta's URL verification request. If it is
+	// empty, that handshake is disabled.
 	verifyToken string
-	// sendsPlainSecret means that the header has the secret itself. Then there is no read.
+	// sendsPlainSecret is true if the header carries the secret itself instead of a signature. Such a preset
+	// has no parseSignatures function.
 	sendsPlainSecret bool
 }
 
-// Options are the settings that only some presets take.
+// Options holds the additional settings of the configurable presets: twilio, hmac and token.
 type Options struct {
-	PublicURL                          string // twilio
-	Header                             string // hmac and token
-	Prefix, Encoding, Hash             string // hmac
-	Signed, TimestampFrom, VerifyToken string // hmac
+	PublicURL                          string // the URL that Twilio calls and signs; twilio preset only
+	Header                             string // the header with the signature or secret; hmac and token presets only
+	Prefix, Encoding, Hash             string // the signature's format and hash algorithm; hmac preset only
+	Signed, TimestampFrom, VerifyToken string // payload template, timestamp location and handshake token; hmac preset only
 }
 
-// SettingError says which setting is wrong.
+// SettingError reports an invalid field in the settings of a source or a push.
 type SettingError struct {
-	Member string // as in the HTTP API, such as "secrets/0"
-	Detail string // never contains a secret
+	Member string // path of the invalid field in the API request, such as "secrets/0"
+	Detail string // what is wrong with the field; never contains a secret
 }
 
 func (e *SettingError) Error() string { return e.Member + " " + e.Detail }
@@ -71,27 +82,29 @@ func (e *SettingError) Error() string { return e.Member + " " + e.Detail }
 // Request is an incoming webhook.
 type Request struct {
 	Header http.Header
-	Query  string // as it was sent, without the question mark
+	Query  string // the raw query string, without the question mark
 	Body   []byte
 }
 
-// Reply is an answer in the form that a sender expects.
+// Reply is an HTTP response in the form that a webhook sender expects.
 type Reply struct {
 	Status int
 	Header http.Header
 	Body   string
 }
 
-// requestSignatures is what a request offers: one of the signatures should be the HMAC of one of the texts.
+// requestSignatures holds the signatures found in a request, and the payloads that the sender may have signed.
+// The request is authentic if any signature is the HMAC of any payload.
 type requestSignatures struct {
 	hash               func() hash.Hash
 	signatures         [][]byte
 	payloads           []signedPayload
-	signedAt           string // the signed time, if the sender signs one
-	flexibleTimeFormat bool   // signedAt may also be in milliseconds or as in RFC 3339
+	signedAt           string // the signed timestamp as sent, or "" if the sender signs none
+	flexibleTimeFormat bool   // the timestamp may be in Unix milliseconds or RFC 3339, besides Unix seconds
 }
 
-// signedPayload is what is signed. It has parts so that the body is not copied.
+// signedPayload is the input of the HMAC: head, body and tail in that order. The parts are kept separate to
+// avoid copying the request body.
 type signedPayload struct {
 	head string
 	body []byte
@@ -106,14 +119,15 @@ func (p signedPayload) computeHMAC(h func() hash.Hash, key []byte) []byte {
 	return m.Sum(nil)
 }
 
-// Scheme is a preset with its options and secrets. It is safe for concurrent use.
+// Scheme signs and verifies webhooks for one sender. It combines a [Preset] with its options and secrets, and
+// is safe for concurrent use.
 type Scheme struct {
 	Preset
 	keys [][]byte
 }
 
-// New returns the scheme of a sender. Without secrets, it verifies nothing and signs nothing. The error is
-// a [*SettingError].
+// New returns the signature scheme for the named preset. Without secrets, the scheme rejects every request and
+// adds no signatures. Any error is a [*SettingError].
 func New(preset string, o Options, secrets []string) (*Scheme, error) {
 	at := slices.IndexFunc(presets, func(p *Preset) bool { return p.Name == preset })
 	if at < 0 {
@@ -141,7 +155,8 @@ func New(preset string, o Options, secrets []string) (*Scheme, error) {
 	return s, nil
 }
 
-// NewSigner is like [New], for the presets that [Scheme.Sign] supports.
+// NewSigner returns a scheme for signing outgoing webhooks. Unlike [New], it rejects presets that [Scheme.Sign]
+// does not support.
 func NewSigner(preset string, secrets []string) (*Scheme, error) {
 	signs := func(p *Preset) bool { return p.sign != nil }
 	if !slices.ContainsFunc(presets, func(p *Preset) bool { return p.Name == preset && signs(p) }) {
@@ -160,7 +175,7 @@ func joinPresetNames(include func(*Preset) bool) string {
 	return strings.Join(all, ", ")
 }
 
-// checkSupportedByPreset refuses options that a preset would ignore.
+// checkSupportedByPreset returns an error if an option is set that the named preset would ignore.
 func (o Options) checkSupportedByPreset(preset string) error {
 	for _, m := range []struct{ member, value, presets string }{
 		{"publicUrl", o.PublicURL, "twilio"},
@@ -189,8 +204,8 @@ func (p *Preset) keyFromSecret(secret string) ([]byte, error) {
 	return []byte(secret), nil
 }
 
-// Normalize returns the headers with the usual names added for those that have another one. It does not
-// change h. The other methods expect its result.
+// Normalize returns the headers with each alias, such as Svix-Id, also present under the name that the preset
+// uses. It does not modify h. The other methods expect normalized headers.
 func (p *Preset) Normalize(h http.Header) http.Header {
 	shared := true
 	for alias, name := range p.headerAliases {
@@ -204,10 +219,10 @@ func (p *Preset) Normalize(h http.Header) http.Header {
 	return h
 }
 
-// Signed reports whether a request has the preset's signature header, right or wrong.
+// Signed reports whether the preset's signature header is present. It does not verify the signature.
 func (p *Preset) Signed(h http.Header) bool { return h.Values(p.Header) != nil }
 
-// SenderOf returns the name of the preset whose signature header a request has; "" if there is none.
+// SenderOf returns the name of the preset whose signature header is present in h, or "" if there is none.
 func SenderOf(h http.Header) string {
 	for _, p := range presets {
 		if p.Signed(p.Normalize(h)) {
@@ -223,7 +238,7 @@ func (p *Preset) IsSignature(name string) bool {
 		SenderOf(http.Header{http.CanonicalHeaderKey(name): {""}}) != ""
 }
 
-// KeptHeaders returns the headers that any of the presets stores.
+// KeptHeaders returns the names of all request headers that any preset stores with its records.
 func KeptHeaders() (all []string) {
 	for _, p := range presets {
 		all = append(all, p.Kept...)
@@ -231,7 +246,8 @@ func KeptHeaders() (all []string) {
 	return all
 }
 
-// Greet returns the answer to a handshake that has no signature, or nil for any other request.
+// Greet returns the response to an unsigned handshake, with which a sender tests the webhook URL. It returns
+// nil for any other request.
 func (s *Scheme) Greet(r *Request) *Reply {
 	if s.unsignedHandshake == nil || len(s.keys) == 0 || s.Signed(r.Header) {
 		return nil
@@ -239,7 +255,8 @@ func (s *Scheme) Greet(r *Request) *Reply {
 	return s.unsignedHandshake(r, s.keys[0])
 }
 
-// Confirm returns the answer to a verified request that is a handshake, or nil if it is an event.
+// Confirm returns the response to a signed handshake, such as Slack's url_verification, or nil if the request
+// is an ordinary event. The request must have passed [Scheme.Verify].
 func (s *Scheme) Confirm(r *Request) *Reply {
 	if s.signedHandshake == nil {
 		return nil
@@ -247,8 +264,8 @@ func (s *Scheme) Confirm(r *Request) *Reply {
 	return s.signedHandshake(r)
 }
 
-// Verify fails unless the request is signed with one of the secrets, at a time close to now. The error
-// gives the reason, and contains nothing of the request or the secrets.
+// Verify checks that the request is signed with one of the secrets, and that its signed timestamp, if any, is
+// within [Tolerance] of now. The error gives the reason without quoting the request or the secrets.
 func (s *Scheme) Verify(r *Request, now time.Time) error {
 	if !s.Signed(r.Header) {
 		if other := SenderOf(r.Header); other != "" {
@@ -285,14 +302,15 @@ func (s *requestSignatures) matchesAnyKey(keys [][]byte) bool {
 	return false
 }
 
-// Sign adds the headers with which the sender would sign a body. The scheme must come from [NewSigner].
+// Sign adds the signature headers for body to h, in the format of the preset's sender. The scheme must come
+// from [NewSigner].
 func (s *Scheme) Sign(h http.Header, id string, body []byte, now time.Time) {
 	if len(s.keys) > 0 {
 		s.sign(h, s.keys, id, strconv.FormatInt(now.Unix(), 10), body)
 	}
 }
 
-// decodeSignatures returns the signatures among the fields: those that begin with the prefix and can be decoded.
+// decodeSignatures decodes each header field that starts with prefix, and skips fields that are malformed.
 func decodeSignatures(fields []string, prefix string, decode func(string) ([]byte, error)) (signatures [][]byte) {
 	for _, field := range fields {
 		if rest, ok := strings.CutPrefix(strings.TrimSpace(field), prefix); ok {
@@ -304,7 +322,7 @@ func decodeSignatures(fields []string, prefix string, decode func(string) ([]byt
 	return signatures
 }
 
-// requireSingleHeader returns a header that is part of the signed text.
+// requireSingleHeader returns the value of a header, or an error if the header is missing, empty or repeated.
 func requireSingleHeader(h http.Header, name string) (string, error) {
 	if v := h.Values(name); len(v) == 1 && v[0] != "" {
 		return v[0], nil
@@ -312,7 +330,7 @@ func requireSingleHeader(h http.Header, name string) (string, error) {
 	return "", fmt.Errorf("the request must have the header %s once", name)
 }
 
-// ValidHeaderName reports whether HTTP allows a name for a header (RFC 9110 section 5.1).
+// ValidHeaderName reports whether name is a valid HTTP header name (RFC 9110 section 5.1).
 func ValidHeaderName(name string) bool {
 	return name != "" && !strings.ContainsFunc(name, func(c rune) bool {
 		return c <= ' ' || c > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, c)

@@ -12,8 +12,9 @@ import (
 var slack = &Preset{
 	Name:   "slack",
 	Header: "X-Slack-Signature",
-	IDFrom: []string{"body:/event_id", "digest"}, // commands and interactions have no id
-	// Slack would show a body to the user who typed a command.
+	IDFrom: []string{"body:/event_id", "digest"}, // slash commands and interactions have no event ID, so the body hash is used
+	// Respond with an empty body, because Slack would show any response body to the user who typed a slash
+	// command.
 	Receipt: &Reply{Status: http.StatusOK},
 	parseSignatures: func(r *Request) (requestSignatures, error) {
 		seconds, err := requireSingleHeader(r.Header, "X-Slack-Request-Timestamp")
@@ -47,10 +48,13 @@ func slackSignedPayload(seconds string, body []byte) signedPayload {
 	return signedPayload{head: "v0:" + seconds + ":", body: body}
 }
 
-// replyToSlackSSLCheck answers the form with which Slack tests the certificate of a command's URL. It need not be signed.
+// replyToSlackSSLCheck returns the response to the ssl_check form with which Slack tests the certificate of a
+// slash command's URL, or nil for any other request. The form need not be signed.
 func replyToSlackSSLCheck(r *Request) *Reply {
-	const maxFormBytes = 1 << 10                                                             // it has only a token besides
-	if len(r.Body) > maxFormBytes || bytes.HasPrefix(bytes.TrimSpace(r.Body), []byte("{")) { // the text of an event may look like a field
+	// Slack's ssl_check form holds only that flag and a token, so larger bodies need not be parsed.
+	const maxFormBytes = 1 << 10
+	// Do not parse JSON as a form, because the message text in an event could contain "&ssl_check=1&".
+	if len(r.Body) > maxFormBytes || bytes.HasPrefix(bytes.TrimSpace(r.Body), []byte("{")) {
 		return nil
 	}
 	if form, _ := url.ParseQuery(string(r.Body)); form.Get("ssl_check") != "1" {

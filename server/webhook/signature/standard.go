@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// standard follows the specification Standard Webhooks, which grew out of Svix.
+// standard is the preset for the Standard Webhooks specification, and for Svix, from which the specification
+// was derived.
 var standard = &Preset{
 	Name:   "standard",
 	Header: "Webhook-Signature",
@@ -42,8 +43,8 @@ var standard = &Preset{
 		if challenge == "" {
 			return nil
 		}
-		// Anybody may send a challenge. With the secret itself as the key, the answer could be the
-		// signature of a forged event.
+		// Sign the challenge with a derived key. Challenges are unauthenticated, so if the secret itself were
+		// used, an attacker could submit a forged event as a challenge and get a valid signature for it.
 		derived := signedPayload{head: "wev-v1"}.computeHMAC(sha256.New, key)
 		return &Reply{
 			Status: http.StatusNoContent,
@@ -52,12 +53,15 @@ var standard = &Preset{
 	},
 }
 
-// decodeStandardSecret decodes a secret. The reference libraries do not need its prefix, and Supabase shows a version before it.
+// decodeStandardSecret decodes a base64 Standard Webhooks secret into the HMAC key. The "whsec_" prefix is
+// optional, as in the reference libraries. A leading "v1,", which Supabase displays, is ignored.
 func decodeStandardSecret(secret string) ([]byte, error) {
-	const minKeyBytes = 24 // of the specification
+	const minKeyBytes = 24 // the minimum key length in the Standard Webhooks specification
 	encoded, prefixed := strings.CutPrefix(strings.TrimPrefix(secret, "v1,"), "whsec_")
 	key, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(encoded, "="))
-	password := !prefixed && len(encoded)%4 != 0 && len(key) < minKeyBytes // most words are base64 without its padding
+	// Most plain passwords happen to be valid unpadded base64. Treat a short, unpadded value without the whsec_
+	// prefix as a password that was entered by mistake.
+	password := !prefixed && len(encoded)%4 != 0 && len(key) < minKeyBytes
 	if err != nil || len(key) == 0 || password {
 		return nil, errors.New("must be base64, usually after whsec_, for the preset standard; this makes one: echo whsec_$(openssl rand -base64 32)")
 	}

@@ -8,10 +8,11 @@ import (
 	"time"
 )
 
-// Tolerance is how far a signed time may be from the receiver's clock, either way.
+// Tolerance is how far a signed timestamp may differ from the receiver's clock, in either direction.
 const Tolerance = 5 * time.Minute
 
-// checkTimestamp fails unless the signed time is close to now. The signature has been found right.
+// checkTimestamp returns an error unless the signed timestamp is within Tolerance of now, which limits replay
+// attacks. The signature must already have been verified.
 func (s *requestSignatures) checkTimestamp(now time.Time) error {
 	at, err := s.parseTimestamp()
 	if err != nil {
@@ -34,7 +35,9 @@ func (s *requestSignatures) parseTimestamp() (time.Time, error) {
 		return time.Time{}, errors.New("the signature is right, but its time is not in seconds since 1970")
 	case !s.flexibleTimeFormat:
 		return time.Unix(int64(n), 0), nil
-	case err != nil || s.signedAt[0] == '0': // after {body}{timestamp}, a leading zero could have been taken from the body
+	case err != nil || s.signedAt[0] == '0':
+		// A number with a leading zero is not accepted as a Unix time. With the template {body}{timestamp}, an
+		// attacker could move a trailing 0 from the body to the timestamp without changing the signature.
 		at, err := time.Parse(time.RFC3339, strings.ToUpper(s.signedAt))
 		if err != nil {
 			err = errors.New("the signature is right, but its time is neither in seconds or milliseconds since 1970, nor as in RFC 3339")

@@ -7,12 +7,14 @@ import (
 	"strings"
 )
 
-// token is for senders that sign nothing, and put the secret itself into a header.
+// token is the preset for senders that do not sign requests, and instead send the shared secret itself in a
+// header.
 var token = &Preset{
 	Name:             "token",
 	sendsPlainSecret: true,
 	configure: func(p *Preset, o Options) error {
-		if !ValidHeaderName(o.Header) || strings.EqualFold(o.Header, "Content-Type") { // that one is stored with each record
+		// Content-Type cannot carry the secret, because that header is stored with each record.
+		if !ValidHeaderName(o.Header) || strings.EqualFold(o.Header, "Content-Type") {
 			return &SettingError{"header", "must be the name of the header with the secret, such as X-Gitlab-Token"}
 		}
 		p.Header = o.Header
@@ -20,13 +22,14 @@ var token = &Preset{
 	},
 }
 
-// HasSecret reports whether the sender puts the secret itself into a header, so that nothing of it may be stored.
+// HasSecret reports whether the named header carries the shared secret in plain text. The value of such a
+// header must never be stored.
 func (p *Preset) HasSecret(header string) bool {
 	return p.sendsPlainSecret && strings.EqualFold(header, p.Header)
 }
 
 func (s *Scheme) verifyPlainSecret(r *Request) error {
-	got, err := requireSingleHeader(r.Header, s.Header) // with several values, one request could make many guesses
+	got, err := requireSingleHeader(r.Header, s.Header) // a repeated header would let one request try many guesses at the secret
 	if err != nil {
 		return err
 	}
@@ -38,7 +41,8 @@ func (s *Scheme) verifyPlainSecret(r *Request) error {
 	return fmt.Errorf("the header %s has none of the source's secrets", s.Header)
 }
 
-// constantTimeEqual compares in constant time. It compares hashes, so that the time does not reveal the length either.
+// constantTimeEqual compares two secrets in constant time. It compares their hashes, so that the timing does
+// not reveal their lengths either.
 func constantTimeEqual(a, b []byte) bool {
 	hashA, hashB := sha256.Sum256(a), sha256.Sum256(b)
 	return subtle.ConstantTimeCompare(hashA[:], hashB[:]) == 1

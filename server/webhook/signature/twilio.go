@@ -17,9 +17,11 @@ import (
 )
 
 var twilio = &Preset{
-	Name:    "twilio",
-	Header:  "X-Twilio-Signature",
-	IDFrom:  []string{"header:I-Twilio-Idempotency-Token", "digest"}, // Twilio does not promise the header, and does not retry a refusal
+	Name:   "twilio",
+	Header: "X-Twilio-Signature",
+	// The event ID falls back to the body hash. Twilio does not guarantee the idempotency header, and would not
+	// retry a request that was rejected for lacking it.
+	IDFrom:  []string{"header:I-Twilio-Idempotency-Token", "digest"},
 	Receipt: &Reply{Status: http.StatusOK, Header: http.Header{"Content-Type": {"text/xml"}}, Body: "<Response/>"},
 	configure: func(p *Preset, o Options) error {
 		urls, ok := twilioURLVariants(o.PublicURL)
@@ -31,8 +33,8 @@ var twilio = &Preset{
 	},
 }
 
-// twilioURLVariants returns the spellings of a URL that Twilio may sign: with and without the port. For voice callbacks it
-// leaves out even one that is not the default.
+// twilioURLVariants returns the two forms of the webhook URL that Twilio may sign: without and with the port.
+// For voice callbacks, Twilio omits even a non-default port.
 func twilioURLVariants(public string) (urls []string, ok bool) {
 	u, err := url.Parse(public)
 	if err != nil || u.Hostname() == "" || u.User != nil || strings.ContainsAny(public, "?#") {
@@ -63,13 +65,16 @@ func parseTwilioSignatures(r *Request, urls []string) (requestSignatures, error)
 	return p, err
 }
 
-// twilioSignedFormVariants returns what may follow the URL in the signed text. For a form, that is its sorted names and
-// values. Any other body is signed through its hash in the query.
+// twilioSignedFormVariants returns the candidates for the bytes that follow the URL in Twilio's signed payload.
+// For a form, these are the sorted field names and values. For any other body nothing follows the URL, and the
+// body is instead checked against the signed bodySHA256 query parameter.
 func twilioSignedFormVariants(r *Request) ([][]byte, error) {
 	media, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	query, _ := url.ParseQuery(r.Query)
 	switch {
-	case query.Has("bodySHA256"): // even for a form, because an empty one has the signature of any other body
+	case query.Has("bodySHA256"):
+		// Check the body hash even if the request claims to be a form. An empty form adds nothing to the signed
+		// URL, so an attacker could otherwise replace a signed body with an empty form.
 		sum := sha256.Sum256(r.Body)
 		if want, _ := hex.DecodeString(query.Get("bodySHA256")); !bytes.Equal(want, sum[:]) {
 			return nil, errors.New("the body does not match the bodySHA256 of the query")
@@ -79,10 +84,13 @@ func twilioSignedFormVariants(r *Request) ([][]byte, error) {
 		return nil, errors.New("the body is no form, and the query has no bodySHA256")
 	}
 	form, err := url.ParseQuery(string(r.Body))
-	if err != nil { // the fields that were skipped would be stored without a signature
+	// Reject a malformed form. ParseQuery skips the invalid fields, so they would be stored without being
+	// covered by the signature.
+	if err != nil {
 		return nil, errors.New("the body is not a valid form")
 	}
-	// Twilio's libraries sign a value that a name has twice only once.
+	// If a form repeats a field with the same value, Twilio's libraries sign that value only once. Accept
+	// signatures both with and without the duplicates.
 	all, distinct := concatSortedFormFields(form, func(v []string) []string { return v }), concatSortedFormFields(form, slices.Compact)
 	return slices.CompactFunc([][]byte{all, distinct}, bytes.Equal), nil
 }

@@ -1,4 +1,8 @@
-// Package diagnosis decides what holds a push up, and says so in words. It works on plain facts, and reads nothing.
+// Package diagnosis determines why a push (webhook delivery to a URL) is slow or blocked, and writes the
+// explanation and advice for the operator. It works on the state that the caller supplies, and does no I/O
+// itself.
+//
+// Start reading at [Push.Diagnose], which picks the cause. The wording is in messages.go.
 package diagnosis
 
 import (
@@ -6,79 +10,84 @@ import (
 	"time"
 )
 
-// minRecordsToBlameTarget is how many different records must fail, with none accepted, before the target is blamed for all.
+// minRecordsToBlameTarget is how many different records must fail, with no success in between, before the
+// diagnosis blames the target as a whole instead of individual records.
 const minRecordsToBlameTarget = 3
 
-// Push is what a server knows of a push that it runs.
+// Push is the input of a diagnosis: the settings and runtime state of one push.
 type Push struct {
 	Topic, Consumer    string
 	Concurrency, Limit int
-	Rate               float64 // 0: none
-	MaxAttempts        int     // the failures that make a dead letter; 0: there is no dead-letter topic
+	Rate               float64 // configured limit in requests per second; 0 means unlimited
+	MaxAttempts        int     // failures before a record is dead-lettered; 0 if there is no dead-letter topic
 
-	// Accepts is how many requests the target accepts in a second, and Takes how long it needs for one; 0: unknown.
+	// Accepts is the number of requests per second that the target accepts, and Takes is their mean latency.
+	// Zero means unknown.
 	Accepts      float64
 	Takes        time.Duration
-	LastAccepted time.Time // zero: it has accepted nothing since the server started
+	LastAccepted time.Time // zero if the target has accepted no request since the server started
 	LastFailure  Failure
-	LastOverload Failure // the last one that has slowed the push down
+	LastOverload Failure // the latest failed attempt that made the push slow down
 
-	Overloaded bool // the target's refusals have slowed the push down lately
-	AtRate     bool // records wait only for Rate
-	Starved    bool // places are free, but all waiting records are behind others of their keys
+	Overloaded bool // the push recently slowed down because the target rejected requests
+	AtRate     bool // records are ready to send, and only the configured rate limit delays them
+	Starved    bool // there is spare concurrency, but every pending record waits for an earlier one with its key
 	Braked     bool
 
-	Failing     int     // records that wait for a retry
-	FailedSince int     // different records that have failed since LastAccepted
-	Record      *Record // the one that has failed for longest; nil if none fails
-	Full        *Window // nil if no window is full
-	// Busiest and BusiestFailing return the keys with the most waiting records. They may have to read those records.
+	Failing     int     // number of records that are waiting for a retry
+	FailedSince int     // number of distinct records that have failed since LastAccepted
+	Record      *Record // the record that has been failing the longest, or nil
+	Full        *Window // a partition whose in-flight window is full, or nil
+	// Busiest returns the record keys with the largest backlog. BusiestFailing considers only keys whose first
+	// pending record has failed. Both are functions because they may have to read records from the store.
 	Busiest, BusiestFailing func() []Key
 }
 
-// Failure is a failed attempt.
+// Failure describes a failed delivery attempt.
 type Failure struct {
 	At     time.Time
-	Status int    // 0: there was no answer
-	Result string // such as "503 Service Unavailable"
-	Counts bool   // towards a dead letter
+	Status int    // HTTP status code, or 0 if there was no response
+	Result string // outcome for display, such as "503 Service Unavailable"
+	Counts bool   // whether the failure counts towards dead-lettering the record
 }
 
-// Record is a record that fails.
+// Record describes a record whose delivery keeps failing.
 type Record struct {
 	Partition int
 	Offset    int64
-	Key       string // "": it has none, or was erased
+	Key       string // empty if the record has no key or has been deleted
 	Times     int
 	Since     time.Time
 	Last      Failure
 
-	WillGiveUp    bool // it becomes a dead letter if it goes on failing like this
+	WillGiveUp    bool // the record will be dead-lettered if it keeps failing in the same way
 	LetterRefused bool
-	BehindOpen    bool // an earlier record is open, which a seek would skip too
+	BehindOpen    bool // an earlier record is still undelivered, so seeking past this record would skip both
 }
 
-// Window is a partition's window that has no room.
+// Window describes a partition whose in-flight window is full, so the push cannot start on later records.
 type Window struct {
 	Partition int
 	Records   int
 	Busiest   func() []Key
 }
 
-// Key is a record key with its waiting records.
+// Key is a record key and the number of its records that are waiting for delivery.
 type Key struct {
 	Text    string
 	Records int
 }
 
-// Verdict says what holds a push up. Reason and Advice are whole sentences.
+// Verdict is the result of a diagnosis: why a push is slow or blocked, and what to do about it. Reason and
+// Advice are complete sentences.
 type Verdict struct {
-	Cause          string // as in a finding of the API; "": another
+	Cause          string // one of the openapi.Cause constants, or "" if none applies
 	Key            string
 	Reason, Advice string
 }
 
-// Diagnose returns the cause that has to be fixed first.
+// Diagnose explains why the push is slow or blocked. If there are several causes, it returns the one to fix
+// first.
 func (p *Push) Diagnose() Verdict {
 	switch {
 	case p.Record != nil && p.Record.LetterRefused:
@@ -110,21 +119,23 @@ func (p *Push) Diagnose() Verdict {
 
 func (p *Push) isSerial() bool { return p.Concurrency <= 1 }
 
-// targetAcceptsOtherRecords reports whether the target has accepted a request since the record first failed.
+// targetAcceptsOtherRecords reports whether the target has accepted any request since p.Record first failed.
 func (p *Push) targetAcceptsOtherRecords() bool { return p.LastAccepted.After(p.Record.Since) }
 
-// targetFailsAllRecords reports whether the target fails for all records, as far as anybody can tell. That it has accepted
-// nothing lately is not enough: on a quiet day, the only requests are the retries for one failing customer.
+// targetFailsAllRecords reports whether the target appears to fail for every record, not just for some. A lack
+// of recent successes does not prove that: when traffic is low, the only requests may be the retries for one
+// failing customer.
 func (p *Push) targetFailsAllRecords() bool {
 	if p.Record == nil || !p.LastFailure.At.After(p.LastAccepted) {
 		return false
 	}
-	// Above concurrency 1, the records that fail at the same time have different keys. Those that fail one after the
-	// other may all be one customer's.
+	// With a concurrency above 1, require several records to be failing at the same time, which means that
+	// their keys differ. Records that fail one after another may all belong to one customer.
 	several := p.FailedSince >= minRecordsToBlameTarget && (p.isSerial() || p.Failing >= minRecordsToBlameTarget)
 	switch p.LastFailure.Status {
 	case 0:
-		if !p.LastFailure.Counts { // the request could not even be sent
+		// The request could not even be sent, so the record cannot be the cause.
+		if !p.LastFailure.Counts {
 			return true
 		}
 	case http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
@@ -135,7 +146,8 @@ func (p *Push) targetFailsAllRecords() bool {
 	return several && (p.Braked || !p.targetAcceptsOtherRecords())
 }
 
-// newVerdict names the first of the keys, if there is one.
+// newVerdict builds a Verdict from a cause, a reason and sentences of advice. Its Key is the first of keys, if
+// any.
 func newVerdict(cause string, keys []Key, reason string, advice ...string) Verdict {
 	v := Verdict{Cause: cause, Reason: reason, Advice: joinSentences(advice...)}
 	if len(keys) > 0 {

@@ -30,8 +30,9 @@ func (p *Push) explainFailingTarget() Verdict {
 			pluralize(p.MaxAttempts, "time"), p.formatCLICommand("push pause"))))
 }
 
-// explainOverloadedTarget advises the target's own limit first. What it accepts now is less than that, because the push slows down
-// after each refusal.
+// explainOverloadedTarget returns the diagnosis for a target that is overloaded or rate limited. It recommends
+// the target's own limit as the --rate, and the measured rate only as a fallback. The measured rate is below
+// the real limit, because the push slows down after each rejection.
 func (p *Push) explainOverloadedTarget(last Failure) Verdict {
 	reason, start := "Its target is overloaded or limits the rate, and accepts nothing at the moment.", ""
 	if p.Accepts > 0 {
@@ -93,7 +94,8 @@ func (p *Push) explainRejectedDeadLetter() Verdict {
 	return Verdict{Reason: p.Record.describeFailures(), Advice: fmt.Sprintf("Check that the dead-letter topic exists and takes records. Then run %s to retry at once.", p.formatCLICommand("push resume"))}
 }
 
-// failingRecordAdvice says what to do about a record that fails. It mentions skipping only if no dead letter will come.
+// failingRecordAdvice tells the operator what to do about a record whose delivery keeps failing. It suggests
+// skipping the record only if the record will not be dead-lettered automatically.
 func (p *Push) failingRecordAdvice() string {
 	r := p.Record
 	fix := fmt.Sprintf("Fix the target, and run %s to retry at once.", p.formatCLICommand("push resume"))
@@ -122,7 +124,7 @@ func (p *Push) explainRateLimitReached() Verdict {
 	return Verdict{Advice: fmt.Sprintf("The push keeps to its rate of %s. If the target can take more, run oncelog push update with a higher --rate.", words)}
 }
 
-// explainLowThroughput says how a push can deliver more when nothing fails.
+// explainLowThroughput advises the operator on how to speed up a push that has no failures.
 func (p *Push) explainLowThroughput() Verdict {
 	advice := fmt.Sprintf("The push sends %d at a time, the highest --concurrency. Make the target answer sooner.", p.Concurrency)
 	switch {
@@ -149,7 +151,8 @@ func (r *Record) describeFailures() string {
 		textIf(r.Key != "", fmt.Sprintf(", with the key %.100q,", r.Key)), pluralize(r.Times, "time"), codec.FormatTime(r.Last.At), r.Last.Result)
 }
 
-// formatRate returns a rate in words, and as the value of --rate. It rounds down, so that advice stays below a limit.
+// formatRate formats a request rate both as prose and as a value for the --rate flag. It rounds down, so that a
+// recommended rate stays below the target's limit.
 func formatRate(perSecond float64) (words, flag string) {
 	if perSecond >= 3 {
 		return pluralize(int(perSecond), "request") + " a second", strconv.Itoa(int(perSecond))
@@ -158,7 +161,8 @@ func formatRate(perSecond float64) (words, flag string) {
 	return pluralize(n, "request") + " a minute", fmt.Sprintf("%d/m", n)
 }
 
-// formatKeyList names keys, as in: the keys "anna" (12 waiting) and "ben" (3 waiting).
+// formatKeyList formats a non-empty list of record keys, for example: the keys "anna" (12 waiting) and "ben" (3
+// waiting).
 func formatKeyList(keys []Key) string {
 	names := make([]string, len(keys))
 	for i, k := range keys {
@@ -181,7 +185,7 @@ func textIf(condition bool, text string) string {
 	return ""
 }
 
-// joinSentences joins those that are not empty.
+// joinSentences joins its non-empty arguments with spaces.
 func joinSentences(all ...string) string {
 	return strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), " ")
 }

@@ -1,8 +1,10 @@
-// Package event has the header with which a source marks a record as a sender's event. A push derives its webhook-id
-// from that header, so an event keeps its id when the sender delivers it again and it is stored a second time.
+// Package event defines the record header that identifies the inbound webhook event from which a record was
+// created. A push derives its outgoing webhook-id from this header. An event therefore keeps its webhook-id
+// even if the sender redelivers it and it is stored a second time. Start reading at [Marker].
 //
-// The value is TOPIC.ID, where both parts are digests in base64. Digests keep the header short, whatever the topic's name
-// and the event id are; it is repeated for each event of a request. Stored records depend on this format.
+// The header value is TOPIC.ID, where both parts are base64 digests. The header is repeated for each event of a
+// request, and digests keep it short however long the topic name and the event ID are. Stored records depend on
+// this format.
 package event
 
 import (
@@ -16,16 +18,16 @@ import (
 )
 
 const (
-	// HeaderName is the name of the header.
+	// HeaderName is the name of the record header that identifies an inbound webhook event.
 	HeaderName = "oncelog-event"
 
 	topicChars, idChars = 6, 22
 )
 
-// Marker writes and reads the header for one topic.
+// Marker writes and reads the oncelog-event record header for one topic.
 type Marker struct{ prefix string }
 
-// NewMarker returns the marker of the topic with a name.
+// NewMarker returns a Marker that writes and reads the event header of the named topic.
 func NewMarker(topic string) Marker { return Marker{truncatedDigest(topic, topicChars) + "."} }
 
 func truncatedDigest(text string, chars int) string {
@@ -33,16 +35,18 @@ func truncatedDigest(text string, chars int) string {
 	return base64.RawURLEncoding.EncodeToString(sum[:])[:chars]
 }
 
-// Header returns the header for an event id. It must be the last header of its record.
+// Header returns the oncelog-event header for an event ID. It must be the last header of the record.
 func (m Marker) Header(id string) batch.Header {
 	return batch.Header{Name: HeaderName, Value: m.prefix + truncatedDigest(id, idChars)}
 }
 
-// Find returns the digest of the event id, if a record with these headers is an event of the topic's own source.
+// Find returns the digest of the event ID if the headers belong to a record that this topic received as a
+// webhook.
 //
-// A dead letter has the headers of its record, but it is not that event: two consumers may each give the event up, and a
-// push of the dead-letter topic must send both letters. So the header does not count in another topic, nor if other
-// headers follow it, as those of a letter do.
+// A dead letter copies the headers of its original record, but must not count as the same event: two consumers
+// may each dead-letter the event, and a push of the dead-letter topic must deliver both dead letters. Find
+// therefore ignores the event header if it names another topic, or if other headers follow it, as they do in a
+// dead letter.
 func (m Marker) Find(headers []batch.Header) (digest string, ok bool) {
 	if len(headers) == 0 || headers[len(headers)-1].Name != HeaderName {
 		return "", false
@@ -50,7 +54,8 @@ func (m Marker) Find(headers []batch.Header) (digest string, ok bool) {
 	return strings.CutPrefix(headers[len(headers)-1].Value, m.prefix)
 }
 
-// PushID returns the webhook-id under which a consumer's push sends the event whose id has a digest.
+// PushID returns the webhook-id header that a consumer's push sends with an event. digest is the digest of the
+// event ID, as returned by [Marker.Find].
 func PushID(topic, consumer, digest string) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "event %q %q %q", topic, consumer, digest))
 	return "msg_" + hex.EncodeToString(sum[:16])

@@ -2,16 +2,19 @@ package letters
 
 import "slices"
 
-// maxErasedRuns limits [Marks.Erased], so that it leaves room in the setting for the marks that close letters.
+// maxErasedRuns limits the number of offset ranges in [Marks.Erased]. The stored setting has a size limit, and
+// must keep space for the ranges of resent and dismissed dead letters.
 const maxErasedRuns = 2048
 
-// RecordErased reports whether [Mailbox.NoteErased] was told of a letter's record. The letter may be nil.
+// RecordErased reports whether [Mailbox.NoteErased] has flagged the dead letter's original record as erased. It
+// returns false if l is nil.
 func (m Mailbox) RecordErased(l *Letter) bool {
 	return l != nil && markAt(m.marks.Erased, l.Stored) == recordErased
 }
 
-// NoteErased returns marks which say that some records were erased; nil if that changes nothing for any letter. If there
-// are too many such letters to list, those between them are marked as well.
+// NoteErased returns updated marks that flag the dead letters of the given erased records, or nil if no dead
+// letter needs a new flag. If the flags would take more than maxErasedRuns offset ranges, each partition's
+// ranges are merged into one, which also flags the dead letters in between.
 func (m Mailbox) NoteErased(originals []Position) *Marks {
 	originals = slices.DeleteFunc(slices.Clone(originals), func(original Position) bool {
 		l, _ := m.Find(original)

@@ -7,15 +7,17 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// A letter names its record by an offset. A copy of the topic to another server closes the gaps that trims and erasures
-// have left, but does not change the letters, so that offset may then be another record's. A resend that trusted it would
-// send the wrong record and close the letter. A letter therefore belongs to a record only if their content is the same.
+// A dead letter refers to its original record by offset. Copying a topic to another server closes the offset
+// gaps left by trims and erasures, but does not rewrite the dead letters, so the offset may then point to a
+// different record. A resend that trusted the offset would deliver the wrong record and close the dead letter.
+// A dead letter is therefore matched to a record only if their content is also the same.
 
-// recordFingerprint is what an index keeps of the record in a letter.
+// A recordFingerprint holds hashes of a record's key and value. It lets the index compare a dead letter with
+// the original record without keeping the payload in memory.
 type recordFingerprint struct {
-	keyHash, valueHash uint64 // hashes
-	// copied says that the letter has come from another server. Pushes and workers give a letter no timestamp, and
-	// oncelog copy gives one to every record.
+	keyHash, valueHash uint64
+	// copied is true if the dead letter was copied from another server. The record timestamp reveals this:
+	// pushes and workers write dead letters without one, and `oncelog copy` sets one on every record.
 	copied bool
 }
 
@@ -28,19 +30,22 @@ func fingerprintRecord(r *batch.Record) recordFingerprint {
 	return recordFingerprint{keyHash: maphash.Bytes(fingerprintSeed, r.Key), valueHash: maphash.Bytes(fingerprintSeed, r.Value), copied: r.Timestamp != batch.NoTimestamp}
 }
 
-// StandsFor reports whether the letter was made from the record that is now at its origin.
+// StandsFor reports whether the dead letter was created from r, the record that is now stored at the dead
+// letter's original offset.
 //
-// The record is nil if that offset has been erased or trimmed. A letter from another server is then not trusted: its own
-// record may have been erased there, and nothing on this server would tell.
+// r is nil if that offset has been erased or trimmed. StandsFor then returns true unless the dead letter was
+// copied from another server. Its record may have been erased on that server, and this server would have no way
+// to know.
 func (l *Letter) StandsFor(r *batch.Record) bool {
 	return newOriginalRecordMatcher(l.Topic, r).matchesDeadLetter(l)
 }
 
-// originalRecordMatcher is a record, as far as letters are compared with it.
+// An originalRecordMatcher tests whether dead letters were created from one particular record. It hashes the
+// record only once.
 type originalRecordMatcher struct {
 	stored        bool
 	fingerprint   recordFingerprint
-	eventIDDigest string // the digest of its event id; "" if it has none
+	eventIDDigest string // empty if the record did not arrive as a webhook
 }
 
 func newOriginalRecordMatcher(topic string, r *batch.Record) *originalRecordMatcher {
@@ -59,46 +64,55 @@ func (m *originalRecordMatcher) matchesDeadLetter(l *Letter) bool {
 	case !m.stored:
 		return !l.fingerprint.copied
 	case l.Omitted && l.ID != "" && m.eventIDDigest != "" && l.ID != event.PushID(l.Topic, l.Consumer, m.eventIDDigest):
-		return false // many events can share a record key, so without a value only the id tells them apart
+		// The dead letter has no value to compare, and many events can share a record key. The differing
+		// webhook ID shows that it belongs to another event.
+		return false
 	}
 	return l.matchesFingerprint(m.fingerprint)
 }
 
-// matchesFingerprint compares a record's content with as much as the letter has kept.
+// matchesFingerprint reports whether a record's key and value match the copy in the dead letter. Parts that
+// were omitted from the dead letter are not compared.
 func (l *Letter) matchesFingerprint(f recordFingerprint) bool {
 	if !l.Omitted {
 		return l.fingerprint.keyHash == f.keyHash && l.fingerprint.valueHash == f.valueHash
 	}
-	keyOmitted := l.ID == "" && l.fingerprint.keyHash == emptyKeyHash // only workers leave out the record key too
+	// A client worker, whose dead letters have no webhook ID, may omit the record key as well as the value.
+	keyOmitted := l.ID == "" && l.fingerprint.keyHash == emptyKeyHash
 	return keyOmitted || l.fingerprint.keyHash == f.keyHash
 }
 
-// matchesKeyFilter reports whether a letter has a record key, or whether none is asked for.
+// matchesKeyFilter reports whether the dead letter has the given record key. An empty key matches every dead
+// letter.
 func (l *Letter) matchesKeyFilter(key string) bool {
 	return key == "" || l.fingerprint.keyHash == maphash.String(fingerprintSeed, key)
 }
 
-// KeyHash returns a number that letters with the same record key share, and whether the letter has a key at all. It
-// differs between processes.
+// KeyHash returns a hash of the dead letter's record key, and whether there is a key at all. The hash is stable
+// only within one process.
 func (l *Letter) KeyHash() (hash uint64, hasKey bool) {
 	return l.fingerprint.keyHash, l.fingerprint.keyHash != emptyKeyHash
 }
 
-// mayHaveSameOriginal reports whether two letters with one origin may have been made from the same record.
+// mayHaveSameOriginal reports whether two dead letters that refer to the same offset also have matching
+// content, and so may have been created from the same record.
 func (l *Letter) mayHaveSameOriginal(other *Letter) bool {
 	return l.matchesFingerprint(other.fingerprint) || other.matchesFingerprint(l.fingerprint)
 }
 
-// Verdict is what [Letter.StandsFor] has said about a stored record. It holds for as long as the record's topic exists.
+// Verdict is a cached result of [Letter.StandsFor]: whether a dead letter matches the record at its original
+// offset. It stays valid for as long as the record's topic exists.
 type Verdict struct {
 	TopicID   string
 	StandsFor bool
 }
 
-// Remember keeps a verdict, so that a list of letters need not read their records each time.
+// Remember caches whether the dead letter matches its original record, so that listing dead letters does not
+// have to read the original records every time.
 func (l *Letter) Remember(v *Verdict) { l.cachedVerdict.Store(v) }
 
-// Remembered returns the verdict about the topic with an id; nil if there is none.
+// Remembered returns the comparison result that [Letter.Remember] cached for the given topic ID, or nil if
+// there is none.
 func (l *Letter) Remembered(topicID string) *Verdict {
 	if v := l.cachedVerdict.Load(); v != nil && v.TopicID == topicID {
 		return v

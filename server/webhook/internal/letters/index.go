@@ -16,51 +16,53 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// MaxLetters is how many letters of one topic an index keeps.
+// MaxLetters is the maximum number of dead letters that the in-memory index of one topic holds.
 const MaxLetters = 100_000
 
-// Why an index has stopped reading.
+// These errors report that an index stopped reading its dead-letter topic because it reached a limit.
 var (
 	ErrTooMany  = errors.New("the topic has more letters than an index keeps")
 	ErrNoMemory = errors.New("the memory for dead letters is used up")
 )
 
-// Snapshot is the letters of a dead-letter topic at one moment. It does not change. The zero value is complete
-// and empty.
+// Snapshot is an immutable view of the indexed dead letters of one dead-letter topic. The zero value represents
+// an empty topic that has been read completely.
 type Snapshot struct {
 	topic, topicID  string
 	partitions      []indexedPartition
-	byOrigin        map[string][]*Letter // by the original's topic, in the order of compareLetters
+	byOrigin        map[string][]*Letter // keyed by the original record's topic, and sorted by compareLetters
 	count           int
 	bytes           int64
-	incompleteErr   error // why some letters have not been read
+	incompleteErr   error // why the topic has not been read to its end; nil if it has
 	incompleteSince time.Time
 }
 
-// indexedPartition is the part of a partition that has been read.
+// indexedPartition holds the dead letters that have been read so far from one partition of a dead-letter topic.
 type indexedPartition struct {
 	earliest, next int64
-	letters        []*Letter // by offset
-	holesEnd       int64     // the offset after the last one that has no record
+	letters        []*Letter // sorted by offset in the dead-letter topic
+	holesEnd       int64     // one past the highest offset known to have no record; 0 if there is no gap
 }
 
-// skipGapTo notes that there are no records from next up to an offset.
+// skipGapTo advances the read position to offset, and remembers that the skipped offsets hold no records.
 func (p *indexedPartition) skipGapTo(offset int64) {
 	if offset > p.next {
 		p.next, p.holesEnd = offset, offset
 	}
 }
 
-// lettersBetween returns the letters between two offsets, neither of them included.
+// lettersBetween returns the dead letters stored at offsets strictly between after and before.
 func (p *indexedPartition) lettersBetween(after, before int64) []*Letter {
 	rest := p.letters[sort.Search(len(p.letters), func(i int) bool { return p.letters[i].Stored.Offset > after }):]
 	return rest[:sort.Search(len(rest), func(i int) bool { return rest[i].Stored.Offset >= before })]
 }
 
-// Unread returns since when some letters have not been read, and why. The error is nil if all have.
+// Unread reports since when, and why, the index has not read its dead-letter topic to the end. The error is nil
+// if the snapshot is complete.
 func (s *Snapshot) Unread() (since time.Time, why error) { return s.incompleteSince, s.incompleteErr }
 
-// LastHole returns the highest offset of a partition at which a letter may have been erased, or -1.
+// LastHole returns the highest offset in a partition that is known to hold no record, or -1 if there is none. A
+// dead letter may have been erased at that offset.
 func (s *Snapshot) LastHole(partition int) int64 {
 	if partition >= len(s.partitions) {
 		return -1
@@ -68,59 +70,65 @@ func (s *Snapshot) LastHole(partition int) int64 {
 	return s.partitions[partition].holesEnd - 1
 }
 
-// Source is what the indexes of one engine share.
+// Source creates dead-letter indexes, and holds the storage engine, record reader and memory budget that they
+// share.
 type Source struct {
 	engine store.Engine
 	reader *pages.Reader
 	memory memoryBudget
 }
 
-// NewSource returns a source whose indexes together keep at most this many bytes.
+// NewSource returns a Source whose dead-letter indexes together use at most memory bytes.
 func NewSource(engine store.Engine, memory int64) *Source {
 	return &Source{engine: engine, reader: pages.NewReader(engine, memory/4), memory: memoryBudget{limit: memory, callers: map[string]callerMemoryUsage{}}}
 }
 
-// Index follows one dead-letter topic. It is safe for concurrent use.
+// Index is an in-memory index of the dead letters in one dead-letter topic. [Index.CatchUp] brings it up to
+// date. It is safe for concurrent use.
 type Index struct {
 	source   *Source
-	caller   string        // whose share of the memory it uses
-	updating chan struct{} // has an element during an update
-	closed   bool          // updating guards it
+	caller   string        // the principal that is charged for the index's memory
+	updating chan struct{} // semaphore of size 1 that serializes CatchUp and Close
+	closed   bool          // guarded by the updating semaphore
 	current  atomic.Pointer[Snapshot]
 
 	mu     sync.Mutex
-	erased []Position // letters that the next update drops
-	stale  bool       // the next update reads the whole topic again
+	erased []Position // erased dead letters that the next CatchUp removes from the index
+	stale  bool       // if true, the next CatchUp rebuilds the index from scratch
 }
 
-// NewIndex returns an index that has read nothing yet. Its memory counts for a caller.
+// NewIndex returns an empty index of a dead-letter topic. Its memory is charged to the principal named by
+// caller.
 func (s *Source) NewIndex(topic, caller string) *Index {
 	x := &Index{source: s, caller: caller, updating: make(chan struct{}, 1)}
 	x.current.Store(&Snapshot{topic: topic, incompleteErr: context.DeadlineExceeded, incompleteSince: time.Now()})
 	return x
 }
 
-// Snapshot returns what the index has read so far.
+// Snapshot returns the dead letters that the index has read so far. It does not block.
 func (x *Index) Snapshot() *Snapshot { return x.current.Load() }
 
-// Invalidate makes the next update read the whole topic again.
+// Invalidate makes the next [Index.CatchUp] discard the index and read the whole topic again.
 func (x *Index) Invalidate() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.stale = true
 }
 
-// Forget makes the next update drop the letters at some positions of the dead-letter topic, because they were erased.
-// It only notes the positions, so many small erasures cost no more than a large one.
+// Forget makes the next [Index.CatchUp] remove the erased dead letters at the given positions of the
+// dead-letter topic. It only queues the positions, so many small erasures cost no more than one large erasure.
 func (x *Index) Forget(erased []Position) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.erased = append(x.erased, erased...); len(x.erased) > MaxLetters { // reading again is no dearer, and needs no list
+	// If more erased positions are queued than the index can hold, rebuild the index instead. That costs no
+	// more, and keeps the queue bounded.
+	if x.erased = append(x.erased, erased...); len(x.erased) > MaxLetters {
 		x.erased, x.stale = nil, true
 	}
 }
 
-// takePendingErasures returns what Forget and Invalidate have noted since the last call.
+// takePendingErasures returns and clears the erased positions queued by Forget and the rebuild flag set by
+// Invalidate.
 func (x *Index) takePendingErasures() (erased []Position, stale bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -129,7 +137,8 @@ func (x *Index) takePendingErasures() (erased []Position, stale bool) {
 	return erased, stale
 }
 
-// Close gives the memory back. Later updates read nothing.
+// Close empties the index and releases its share of the memory budget. Later calls to [Index.CatchUp] read
+// nothing.
 func (x *Index) Close() {
 	x.updating <- struct{}{}
 	defer func() { <-x.updating }()
@@ -139,8 +148,8 @@ func (x *Index) Close() {
 	x.current.Store(&Snapshot{topic: last.topic, incompleteErr: context.Canceled, incompleteSince: time.Now()})
 }
 
-// CatchUp reads the new letters, and forgets the deleted ones. If ctx ends or the engine fails first, the
-// snapshot has what was read by then, and is not complete.
+// CatchUp adds new dead letters to the index, removes deleted ones, and returns the resulting snapshot. If ctx
+// ends or the engine fails first, the snapshot holds what was read until then and is marked incomplete.
 func (x *Index) CatchUp(ctx context.Context) *Snapshot {
 	select {
 	case x.updating <- struct{}{}:
@@ -163,7 +172,9 @@ func (x *Index) CatchUp(ctx context.Context) *Snapshot {
 	}
 	u.incompleteErr = u.readTopic(ctx)
 	if !u.changed && errors.Is(u.incompleteErr, last.incompleteErr) {
-		return last // so that what was computed from it stays valid
+		// Nothing changed. Return the same snapshot pointer, so that counts that callers have cached for it
+		// stay valid.
+		return last
 	}
 	if u.mergeAddedLetters(); last.incompleteErr == nil {
 		u.incompleteSince = time.Now()
@@ -173,12 +184,13 @@ func (x *Index) CatchUp(ctx context.Context) *Snapshot {
 	return &next
 }
 
-// snapshotBuilder makes the next snapshot. It copies what it changes, because readers still use the last one.
+// A snapshotBuilder builds the next snapshot of a dead-letter index. It copies on write, because readers may
+// still be using the previous snapshot.
 type snapshotBuilder struct {
 	Snapshot
 	source  *Source
 	caller  string
-	added   []*Letter // not in byOrigin yet
+	added   []*Letter // newly read dead letters that have not been merged into byOrigin yet
 	changed bool
 }
 
@@ -193,22 +205,28 @@ func (b *snapshotBuilder) readTopic(ctx context.Context) error {
 	if code := store.CodeOf(err); err != nil && code != store.CodeUnknownTopic && code != store.CodeTopicDeleting {
 		return err
 	}
-	if t.ID != b.topicID { // a deleted topic has no id and no partitions
+	// Start over if the topic is new to the index, recreated or deleted. For a deleted topic, t has no ID and
+	// no partitions.
+	if t.ID != b.topicID {
 		b.reset(t.ID)
 	}
 	b.partitions = append(b.partitions, make([]indexedPartition, max(0, t.Partitions-len(b.partitions)))...)
 	ends, err := b.dropTrimmed(ctx)
-	// Nothing has changed for an index that was full, and it would read the same page in vain.
+	// If the index was full and nothing has been removed from it, reading the next page again would be wasted
+	// work.
 	if !b.changed && errors.Is(b.incompleteErr, ErrTooMany) {
 		return ErrTooMany
 	}
-	for number, end := range ends { // a partition that is out of service must not hide the letters of the others
+	// Continue after an error, so that one unavailable partition does not hide the dead letters in the other
+	// partitions.
+	for number, end := range ends {
 		err = cmp.Or(b.readPartition(ctx, number, end), err)
 	}
 	return err
 }
 
-// dropTrimmed forgets the letters that have been trimmed. It returns where each partition ends, or 0 if that is unknown.
+// dropTrimmed removes trimmed dead letters from the index. It returns each partition's high watermark, or 0 for
+// a partition whose bounds cannot be read.
 func (b *snapshotBuilder) dropTrimmed(ctx context.Context) (ends []int64, err error) {
 	ends = make([]int64, len(b.partitions))
 	gone := map[*Letter]bool{}
@@ -227,7 +245,8 @@ func (b *snapshotBuilder) dropTrimmed(ctx context.Context) (ends []int64, err er
 	return ends, err
 }
 
-// dropErased forgets the letters at some positions. Those that have not been read yet never will be.
+// dropErased removes the dead letters at the given positions from the index. Positions that have not been
+// indexed yet need no action, because reads skip erased records.
 func (b *snapshotBuilder) dropErased(erased []Position) {
 	gone := map[*Letter]bool{}
 	for _, at := range erased {
@@ -242,7 +261,7 @@ func (b *snapshotBuilder) dropErased(erased []Position) {
 	b.dropLetters(gone)
 }
 
-// dropLetters removes letters, and gives their memory back.
+// dropLetters removes dead letters from the index and returns their memory to the budget.
 func (b *snapshotBuilder) dropLetters(gone map[*Letter]bool) {
 	if len(gone) == 0 {
 		return
@@ -286,7 +305,9 @@ func (b *snapshotBuilder) readPartition(ctx context.Context, number int, end int
 			return full == nil
 		})
 		release()
-		if err = cmp.Or(err, full); err != nil || page.End(from) == from { // on Kafka, an open transaction holds reads up
+		// Stop on an error, or if the read made no progress. On Kafka, an open transaction can keep reads from
+		// reaching the high watermark.
+		if err = cmp.Or(err, full); err != nil || page.End(from) == from {
 			return err
 		}
 		p.skipGapTo(page.End(from))
@@ -295,7 +316,8 @@ func (b *snapshotBuilder) readPartition(ctx context.Context, number int, end int
 	return nil
 }
 
-// addIfDeadLetter keeps a record's headers if it is a letter.
+// addIfDeadLetter adds a record to the index if its headers identify it as a dead letter. It fails if the index
+// has reached its count or memory limit.
 func (b *snapshotBuilder) addIfDeadLetter(number int, r *pages.Record) error {
 	headers, ok := Parse(r.Headers)
 	if !ok {
@@ -310,7 +332,7 @@ func (b *snapshotBuilder) addIfDeadLetter(number int, r *pages.Record) error {
 	}
 	b.count, b.bytes = b.count+1, b.bytes+l.estimatedBytes()
 	for _, text := range l.stringFields() {
-		*text = strings.Clone(*text) // a part of a longer text would keep all of that in memory
+		*text = strings.Clone(*text) // a substring would keep its whole backing string in memory
 	}
 	b.partitions[number].letters = append(b.partitions[number].letters, l)
 	b.added = append(b.added, l)
@@ -321,16 +343,16 @@ func (l *Letter) stringFields() [5]*string {
 	return [5]*string{&l.Topic, &l.Error, &l.Consumer, &l.ID, &l.Answer}
 }
 
-// estimatedBytes returns about how many bytes a letter takes in an index.
+// estimatedBytes returns roughly how much memory a dead letter takes in an index.
 func (l *Letter) estimatedBytes() int64 {
-	bytes := 176 // the struct, and the pointers to it
+	bytes := 176 // fixed overhead of the Letter struct and the index's pointers to it
 	for _, text := range l.stringFields() {
 		bytes += len(*text)
 	}
 	return int64(bytes)
 }
 
-// mergeAddedLetters moves the added letters into byOrigin.
+// mergeAddedLetters merges the newly read dead letters into the sorted lists in byOrigin.
 func (b *snapshotBuilder) mergeAddedLetters() {
 	added := map[string][]*Letter{}
 	for _, l := range b.added {
@@ -345,7 +367,8 @@ func (b *snapshotBuilder) mergeAddedLetters() {
 	b.byOrigin = all
 }
 
-// mergeSortedLetters returns a new sorted list with the letters of two. It is fast if the second is short.
+// mergeSortedLetters merges two sorted lists of dead letters into a new list. It is optimized for a short
+// second list.
 func mergeSortedLetters(old, more []*Letter) []*Letter {
 	out := make([]*Letter, 0, len(old)+len(more))
 	for _, l := range more {

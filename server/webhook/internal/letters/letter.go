@@ -1,8 +1,12 @@
-// Package letters knows what a dead letter looks like, and which ones are open.
+// Package letters defines the format of dead letters, and tracks which of them are open, meaning neither resent
+// nor dismissed.
 //
-// A dead letter is an ordinary record whose headers name the record that was given up. An [Index] keeps those
-// headers of one topic in memory. [Marks] say which letters a consumer has closed, and are all that is stored
-// besides the letters. A [Mailbox] puts the two together.
+// A dead letter is an ordinary record whose headers refer to the original record that a consumer gave up on. An
+// [Index] keeps those headers in memory for one dead-letter topic. [Marks] record which dead letters a consumer
+// has closed, and are the only state that is stored besides the dead letters. A [Mailbox] combines the index
+// and the marks into one consumer's view.
+//
+// Start reading at letter.go for the format, and then mailbox.go.
 package letters
 
 import (
@@ -17,7 +21,7 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// The headers that a record gains as a dead letter.
+// These headers are added to the copy of a record that is written to a dead-letter topic.
 const (
 	headerOrigin   = "oncelog-origin"
 	headerError    = "oncelog-error"
@@ -35,7 +39,7 @@ func isDeadLetterHeader(h batch.Header) bool {
 	return false
 }
 
-// Position is where a record is in its topic.
+// Position identifies a record within a topic by partition and offset.
 type Position struct {
 	Partition int
 	Offset    int64
@@ -46,18 +50,22 @@ func (p Position) Compare(other Position) int {
 	return cmp.Or(cmp.Compare(p.Partition, other.Partition), cmp.Compare(p.Offset, other.Offset))
 }
 
-// Headers are what a dead letter says about the record that it stands for.
+// Headers is the metadata in a dead letter's record headers: where the original record is, and why it failed.
 type Headers struct {
-	Topic    string   // of the original
-	Original Position // in that topic
+	Topic    string   // topic of the original record
+	Original Position // partition and offset of the original record
 	Error    string
-	// Workers, and the pushes of release 0.3, leave these empty.
+	// Consumer is the consumer that gave up on the record. It is empty in older dead letters, such as those of
+	// release 0.3. ID is the webhook-id that a push sent, and Answer is the start of the target's response
+	// body. Client workers and release 0.3 set neither of the two.
 	Consumer, ID, Answer string
-	// Omitted marks a short letter, which has no copy of the record.
+	// Omitted is true if the record's value and headers were left out because the dead letter would have been
+	// too large.
 	Omitted bool
 }
 
-// Wrap returns the dead letter for a record. If there is no room for all headers, the record's own give way.
+// Wrap returns a copy of r with the dead-letter headers added. If the result would exceed the limit on the
+// number of headers, the last of the record's own headers are dropped.
 func (h *Headers) Wrap(r batch.Record) batch.Record {
 	added := []batch.Header{
 		{Name: headerOrigin, Value: fmt.Sprintf("%s/%d/%d", h.Topic, h.Original.Partition, h.Original.Offset)},
@@ -68,19 +76,20 @@ func (h *Headers) Wrap(r batch.Record) batch.Record {
 	if h.Answer != "" {
 		added = append(added, batch.Header{Name: headerAnswer, Value: h.Answer})
 	}
-	own := Unwrap(r).Headers // it may have been a dead letter before
+	own := Unwrap(r).Headers // strip old dead-letter headers, in case r is itself a dead letter
 	r.Headers = append(own[:min(len(own), store.MaxHeaders-len(added))], added...)
 	r.Timestamp = batch.NoTimestamp
 	return r
 }
 
-// Unwrap returns the copy of the record in a dead letter.
+// Unwrap removes the dead-letter headers, which leaves the copy of the original record.
 func Unwrap(letter batch.Record) batch.Record {
 	letter.Headers = slices.DeleteFunc(slices.Clone(letter.Headers), isDeadLetterHeader)
 	return letter
 }
 
-// Shorten returns a dead letter without the value and the headers of its record.
+// Shorten removes the original record's value and headers from a dead letter that is too large to store, and
+// flags them as omitted.
 func Shorten(letter batch.Record) batch.Record {
 	added := slices.DeleteFunc(slices.Clone(letter.Headers), func(h batch.Header) bool { return !isDeadLetterHeader(h) })
 	return batch.Record{
@@ -89,7 +98,8 @@ func Shorten(letter batch.Record) batch.Record {
 	}
 }
 
-// Parse reads the headers of a record, and reports whether it is a dead letter.
+// Parse extracts the dead-letter metadata from a record's headers. ok is false if the record is not a dead
+// letter.
 func Parse(headers []batch.Header) (h Headers, ok bool) {
 	for _, header := range headers {
 		switch header.Name {
@@ -110,34 +120,38 @@ func Parse(headers []batch.Header) (h Headers, ok bool) {
 	return h, ok
 }
 
-// parseOriginHeader parses TOPIC/PARTITION/OFFSET.
+// parseOriginHeader parses the value of the oncelog-origin header, which has the form TOPIC/PARTITION/OFFSET.
 func parseOriginHeader(text string) (topic string, p Position, ok bool) {
 	topic, numbers, _ := strings.Cut(text, "/")
 	partitionText, offsetText, _ := strings.Cut(numbers, "/")
 	partition, partitionErr := strconv.ParseUint(partitionText, 10, 16)
-	offset, offsetErr := strconv.ParseUint(offsetText, 10, 53) // JSON has no larger integers
+	offset, offsetErr := strconv.ParseUint(offsetText, 10, 53) // JSON numbers are exact only up to 53 bits
 	if partitionErr != nil || offsetErr != nil || partition >= store.MaxPartitions || !store.ValidTopicName(topic) {
 		return "", Position{}, false
 	}
 	return topic, Position{Partition: int(partition), Offset: int64(offset)}, true
 }
 
-// Letter is a stored dead letter, without its value. It does not change, except that it remembers a comparison.
+// Letter is the index entry for a stored dead letter, and holds its metadata but not its value. It is
+// immutable, except for the cached result of comparing it with the original record.
 type Letter struct {
 	Headers
-	Stored Position // in the dead-letter topic
-	AtMs   int64    // when it was stored
+	Stored Position // partition and offset in the dead-letter topic
+	AtMs   int64    // append time of the dead letter, in Unix milliseconds
 
 	fingerprint   recordFingerprint
 	cachedVerdict atomic.Pointer[Verdict]
 }
 
-// compareLetters orders the letters of one topic's records by the original's position, and then newest first.
+// compareLetters orders dead letters by the partition and offset of their original records, and then newest
+// first.
 func compareLetters(a, b *Letter) int {
 	if order := a.Original.Compare(b.Original); order != 0 {
 		return order
 	}
-	if a.Stored.Partition == b.Stored.Partition { // the clocks of gateways may differ, so offsets know better
+	// Within one partition, offsets show which dead letter is newer more reliably than timestamps, because the
+	// clocks of gateways may differ.
+	if a.Stored.Partition == b.Stored.Partition {
 		return cmp.Compare(b.Stored.Offset, a.Stored.Offset)
 	}
 	return cmp.Or(cmp.Compare(b.AtMs, a.AtMs), b.Stored.Compare(a.Stored))

@@ -6,43 +6,51 @@ import (
 	"sort"
 )
 
-// Mark says how a letter was closed. The numbers are stored.
+// Mark is the state of a dead letter: open, resent or dismissed. The numeric values are persisted and must not
+// change.
 type Mark int64
 
-// The marks.
+// These are the states of a dead letter.
 const (
-	Open      Mark = 0 // the letter has no mark
+	Open      Mark = 0 // the dead letter has been neither resent nor dismissed
 	Resent    Mark = 1
 	Dismissed Mark = 2
 
-	recordErased Mark = 3 // only in [Marks.Erased], because it closes no letter
+	recordErased Mark = 3 // the original record was erased; used only in [Marks.Erased], and does not close the dead letter
 )
 
-// Marks are the closed letters of one consumer. They are stored as JSON, and do not change.
+// Marks records which of one consumer's dead letters have been resent or dismissed. It is stored as JSON in a
+// topic setting. A Marks value is immutable once it is shared.
 type Marks struct {
-	// Topic and TopicID are those of the dead-letter topic. In any other topic, the marks mean nothing.
+	// Topic and TopicID identify the dead-letter topic to which the marked offsets refer. The marks are ignored
+	// for any other topic.
 	Topic   string `json:"topic"`
 	TopicID string `json:"topicId"`
-	// Worker says that a worker has stored a letter there. Otherwise only a push makes it the consumer's dead-letter topic.
+	// Worker is true if a client worker has written dead letters to Topic. If it is false, Topic counts as the
+	// consumer's dead-letter topic only while a push is configured with it.
 	Worker bool `json:"worker,omitzero"`
-	// Runs has the sorted runs of each partition of the dead-letter topic.
+	// Runs holds the sorted offset ranges of resent and dismissed dead letters, for each partition of the
+	// dead-letter topic.
 	Runs map[int][]markedOffsetRange `json:"runs,omitempty"`
-	// Erased has, in the same form, the letters whose record was erased; see [Mailbox.NoteErased].
+	// Erased holds, for each partition, the sorted offset ranges of the dead letters whose original record was
+	// erased. See [Mailbox.NoteErased].
 	Erased map[int][]markedOffsetRange `json:"erased,omitempty"`
 }
 
-// markedOffsetRange gives one mark to all of the consumer's letters from one offset to another, both included.
+// A markedOffsetRange assigns one state, such as resent or dismissed, to all of a consumer's dead letters in an
+// inclusive range of offsets.
 type markedOffsetRange struct {
 	first, last int64
 	mark        Mark
 }
 
-// MarshalJSON writes three numbers, so that a setting has room for many runs.
+// MarshalJSON encodes the range compactly as [first, last, mark], so that many ranges fit within the size limit
+// of a setting.
 func (r markedOffsetRange) MarshalJSON() ([]byte, error) {
 	return json.Marshal([3]int64{r.first, r.last, int64(r.mark)})
 }
 
-// UnmarshalJSON reads what MarshalJSON has written.
+// UnmarshalJSON decodes a range from the array [first, last, mark].
 func (r *markedOffsetRange) UnmarshalJSON(text []byte) error {
 	var numbers [3]int64
 	err := json.Unmarshal(text, &numbers)
@@ -50,7 +58,8 @@ func (r *markedOffsetRange) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-// ParseMarks reads stored marks. Unreadable ones count as none: letters then reopen, and none is lost.
+// ParseMarks decodes the stored record of resent and dismissed dead letters. Invalid JSON yields empty marks,
+// which is the safe fallback: closed dead letters appear open again, and none is lost.
 func ParseMarks(stored []byte) *Marks {
 	var m Marks
 	if json.Unmarshal(stored, &m) != nil {
@@ -59,7 +68,8 @@ func ParseMarks(stored []byte) *Marks {
 	return &m
 }
 
-// markAt returns the mark of the letter at a position of the dead-letter topic.
+// markAt returns the mark of the range that contains a position of the dead-letter topic, or Open if no range
+// contains it.
 func markAt(all map[int][]markedOffsetRange, p Position) Mark {
 	runs := all[p.Partition]
 	if i := sort.Search(len(runs), func(i int) bool { return runs[i].last >= p.Offset }); i < len(runs) && runs[i].first <= p.Offset {
@@ -68,7 +78,8 @@ func markAt(all map[int][]markedOffsetRange, p Position) Mark {
 	return Open
 }
 
-// setMarkAtOffsets returns runs in which some offsets, which are sorted, have a mark in place of any other.
+// setMarkAtOffsets returns a copy of the ranges in which each of the given offsets has the given mark,
+// splitting existing ranges where necessary. offsets must be sorted.
 func setMarkAtOffsets(runs []markedOffsetRange, offsets []int64, mark Mark) (out []markedOffsetRange) {
 	runs = slices.Clone(runs)
 	for _, offset := range offsets {
@@ -88,8 +99,8 @@ func setMarkAtOffsets(runs []markedOffsetRange, offsets []int64, mark Mark) (out
 	return append(out, runs...)
 }
 
-// compactRanges drops the runs below the earliest offset, and joins neighbours with the same mark where canJoin allows
-// it for the offsets between them.
+// compactRanges drops the ranges that end before the earliest offset. It merges consecutive ranges that have
+// the same mark if canJoin approves the gap between them.
 func compactRanges(runs []markedOffsetRange, earliest int64, canJoin func(after, before int64) bool) (out []markedOffsetRange) {
 	for _, r := range runs {
 		switch last := len(out) - 1; {

@@ -6,13 +6,13 @@ import (
 	"github.com/oncelog/oncelog/store/fair"
 )
 
-// memoryBudget shares the memory for letters among the indexes, so that nobody can hide the letters of others by storing
-// many of their own. It is safe for concurrent use.
+// A memoryBudget divides memory fairly among the dead-letter indexes, so that one user cannot crowd out other
+// users' dead letters by writing many of their own. It is safe for concurrent use.
 //
-// Each index counts for a caller, and [fair.HasRoom] keeps a reserve for the callers that have little. That alone is
-// not enough: one admin usually owns all pushes, and a flood in one of their dead-letter topics would shut the others
-// out of the reserve. So an index that is still small may also use the reserve, as long as the small beginnings of
-// its caller's indexes together are less than what is left.
+// Each index is charged to a caller (a principal), and [fair.HasRoom] keeps a reserve for callers that use
+// little memory. That alone is not enough: one admin usually owns all pushes, so a flood in one dead-letter
+// topic would deny the reserve to the admin's other topics. A small index may therefore also use the reserve,
+// as long as its caller's cappedTotal is less than the free memory.
 type memoryBudget struct {
 	limit int64
 
@@ -21,15 +21,16 @@ type memoryBudget struct {
 	callers map[string]callerMemoryUsage
 }
 
-// callerMemoryUsage is the bytes of one caller's indexes.
+// callerMemoryUsage is the number of bytes used by the dead-letter indexes of one principal.
 type callerMemoryUsage struct {
 	total       int64
-	cappedTotal int64 // counts each index only up to the size at which it is no longer small
+	cappedTotal int64 // sum of the index sizes, each capped at smallIndexThreshold
 }
 
 func (b *memoryBudget) smallIndexThreshold() int64 { return b.limit / 64 }
 
-// tryReserve counts more bytes for an index that has some already, and reports whether there was room for them.
+// tryReserve reserves more bytes for an index that currently uses indexBytes. It returns false if that would
+// exceed the total limit or the caller's fair share.
 func (b *memoryBudget) tryReserve(caller string, indexBytes, more int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -42,7 +43,7 @@ func (b *memoryBudget) tryReserve(caller string, indexBytes, more int64) bool {
 	return true
 }
 
-// release frees some of the bytes that an index has.
+// release returns freed bytes to the budget, from an index that used indexBytes until now.
 func (b *memoryBudget) release(caller string, indexBytes, freed int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

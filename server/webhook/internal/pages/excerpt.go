@@ -5,14 +5,17 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// excerptBytesPerRecord is the room that an excerpt has for each record that was asked for.
+// excerptBytesPerRecord is the byte budget per requested record when a few records are copied out of a large
+// batch.
 const excerptBytesPerRecord = 512
 
-// copyBatchExcerpt returns a copy of at most some records of a page's first batch, from an offset on. If that would save little
-// memory, it returns the page.
+// copyBatchExcerpt copies up to the given number of records out of a page's first batch, starting at offset
+// from, so that the large batch can be freed. It returns the page unchanged if copying would save little
+// memory.
 //
-// A push that works through several imports needs a few records from a large batch of each. It has no room to keep all
-// those batches, so it would read a whole one for every record.
+// A push that works through several bulk imports at once needs a few records from a large batch of each import.
+// It lacks the memory to cache all those batches, so without excerpts it would read a whole batch for every
+// record.
 func copyBatchExcerpt(page *store.Records, from int64, records int) store.Records {
 	bytesLeft := records * excerptBytesPerRecord
 	if len(page.Batches) == 0 || len(page.Batches[0].Bytes) < 4*bytesLeft {
@@ -31,14 +34,16 @@ func copyBatchExcerpt(page *store.Records, from int64, records int) store.Record
 		end++
 		return end-begin < int64(records)
 	})
-	if err != nil || end == begin { // whoever decodes the page gets the same error
+	// Fall back to the whole page if no record fits or the batch is corrupt. The caller gets the decoding error
+	// when it reads the page.
+	if err != nil || end == begin {
 		return *page
 	}
 	header := store.BatchHeader{BaseOffset: begin, LastOffset: end - 1, AppendedAt: first.AppendedAt}
 	return store.Records{Bounds: page.Bounds, Batches: []store.StoredBatch{{BatchHeader: header, Bytes: builder.Build().Bytes}}}
 }
 
-// RecordSize returns about how many bytes a record has.
+// RecordSize returns the combined size in bytes of a record's key, value and headers.
 func RecordSize(r *batch.Record) int {
 	n := len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {

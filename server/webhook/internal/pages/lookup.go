@@ -8,39 +8,40 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// lookupReadTimeout is how long a lookup waits for the memory of a page.
+// lookupReadTimeout limits how long a [Lookup] waits to read a page of records, including the wait for memory.
 const lookupReadTimeout = time.Second
 
-// Presence says whether the log still has a record.
+// Presence says whether a record is still stored in the log.
 type Presence int
 
-// The answers of a [Lookup].
+// These are the possible results of [Lookup.Of].
 const (
 	Stored  Presence = iota
-	Erased           // its offset is a hole
-	Missing          // it was trimmed, never existed, or cannot be read
+	Erased           // the record was erased, which left a gap at its offset
+	Missing          // the record was trimmed, never existed, or cannot be read
 )
 
-// Lookup finds out which records of one topic are still stored. It remembers its last read, so it is fast for offsets
-// in ascending order, and must not be kept beyond one request.
+// Lookup checks which records of one topic are still stored. It caches its last read, so it is fast for offsets
+// in ascending order. The cache does not see later erasures, so a Lookup must not outlive one request.
 type Lookup struct {
 	reader *Reader
 	topic  string
 
 	partition int
-	covered   offsetRange   // the offsets that the last read has covered
-	stored    []offsetRange // those of them that have records
+	covered   offsetRange   // the offsets for which the last read has cached a result
+	stored    []offsetRange // the parts of the cached range whose records are not erased
 }
 
-// offsetRange is the offsets from first to end, without end.
+// offsetRange is the half-open range of offsets [first, end).
 type offsetRange struct{ first, end int64 }
 
 func (r offsetRange) contains(offset int64) bool { return r.first <= offset && offset < r.end }
 
-// Lookup returns a lookup for a topic.
+// Lookup returns a [Lookup] that checks whether records of the topic are still stored.
 func (r *Reader) Lookup(topic string) *Lookup { return &Lookup{reader: r, topic: topic} }
 
-// Of returns the presence of a record. A Kafka cluster cannot erase, so there all records count as stored.
+// Of reports whether the record at a partition and offset is stored, erased or missing. Kafka does not support
+// erasure, so on Kafka every record is reported as stored.
 func (l *Lookup) Of(ctx context.Context, partition int, offset int64) Presence {
 	if l.reader.headers == nil {
 		return Stored
@@ -54,8 +55,8 @@ func (l *Lookup) Of(ctx context.Context, partition int, offset int64) Presence {
 	return Erased
 }
 
-// loadStoredRanges looks at the batch that has an offset, and reports whether there is one. The batch's header is enough unless
-// some of its records are erased.
+// loadStoredRanges caches which records are still stored in the batch that contains offset. It returns false if
+// it cannot find such a batch. It reads only the batch header, unless some of the batch's records are erased.
 func (l *Lookup) loadStoredRanges(ctx context.Context, partition int, offset int64) bool {
 	p := store.Partition{Topic: l.topic, Number: partition}
 	headers, err := l.reader.headers.Headers(ctx, p, offset, 1)
@@ -71,7 +72,9 @@ func (l *Lookup) loadStoredRanges(ctx context.Context, partition int, offset int
 	defer cancel()
 	page, release, err := l.reader.Read(ctx, l.topic, p, offset)
 	if err != nil {
-		return true // any of its records may be the erased one, so all count as erased
+		// Without the batch's contents, it is unknown which of its records are erased. To be safe, treat all of
+		// them as erased.
+		return true
 	}
 	defer release()
 	l.covered.end = page.End(offset)

@@ -6,18 +6,19 @@ import (
 	"sync"
 )
 
-// memoryPool is memory that accounts share. A target that hangs keeps its pages until the timeout, so one account may have only
-// half of the pool, and the last quarter is for accounts that have nothing yet.
+// A memoryPool is a byte budget that is shared among accounts, such as the target URLs of pushes. A push to a
+// hanging target holds its memory until the request times out. To keep it from starving the others, one account
+// may use at most half of the pool, and the last quarter is reserved for accounts that hold nothing yet.
 type memoryPool struct {
 	size int64
 
 	mu            sync.Mutex
 	used          int64
 	usedByAccount map[string]int64
-	waiting       []*memoryReservation // oldest first
+	waiting       []*memoryReservation // reservations that are waiting for memory, oldest first
 }
 
-// memoryReservation is an account's wish for some bytes.
+// A memoryReservation is one account's pending or granted request for bytes from a memoryPool.
 type memoryReservation struct {
 	pool    *memoryPool
 	account string
@@ -29,12 +30,14 @@ func newMemoryPool(size int64) *memoryPool {
 	return &memoryPool{size: max(size, 2), usedByAccount: map[string]int64{}}
 }
 
-// newReservation counts a page as half of the pool at most, because a larger one could never be read.
+// newReservation returns a reservation that is not granted yet. It caps the size at half of the pool, which is
+// the limit per account, because a larger reservation could never be granted.
 func (p *memoryPool) newReservation(account string, bytes int64) *memoryReservation {
 	return &memoryReservation{pool: p, account: account, bytes: min(bytes, p.size/2)}
 }
 
-// tryGrantLocked takes a request's bytes if they fit, and reports whether they do. The caller holds mu.
+// tryGrantLocked charges a reservation to the pool if it fits within the limits, and reports whether it did.
+// The caller must hold p.mu.
 func (p *memoryPool) tryGrantLocked(r *memoryReservation) bool {
 	own, limit := p.usedByAccount[r.account], p.size
 	if own > 0 {
@@ -48,7 +51,8 @@ func (p *memoryPool) tryGrantLocked(r *memoryReservation) bool {
 	return true
 }
 
-// tryReserve takes some bytes until they are released, unless it would have to wait or to go before the account's earlier requests.
+// tryReserve reserves bytes without blocking. It fails if the memory is not available, or if earlier
+// reservations of the same account are still waiting.
 func (p *memoryPool) tryReserve(account string, bytes int64) (_ *memoryReservation, ok bool) {
 	r := p.newReservation(account, bytes)
 	p.mu.Lock()
@@ -59,7 +63,8 @@ func (p *memoryPool) tryReserve(account string, bytes int64) (_ *memoryReservati
 	return r, true
 }
 
-// reserve waits for some bytes, and has them until they are released.
+// reserve blocks until it has reserved bytes for the account, or until ctx ends. The caller must release the
+// reservation.
 func (p *memoryPool) reserve(ctx context.Context, account string, bytes int64) (*memoryReservation, error) {
 	r := p.newReservation(account, bytes)
 	r.granted = make(chan struct{})
@@ -83,10 +88,11 @@ func (p *memoryPool) reserve(ctx context.Context, account string, bytes int64) (
 	return nil, ctx.Err()
 }
 
-// release gives the bytes of a granted request back. The request may be nil.
+// release returns all bytes of a granted reservation to the pool. It does nothing if r is nil.
 func (r *memoryReservation) release() { r.shrink(0) }
 
-// shrink is like release, but keeps some of the bytes.
+// shrink reduces a granted reservation to the given size, and returns the excess to the pool. It does nothing
+// if r is nil.
 func (r *memoryReservation) shrink(to int64) {
 	if r == nil {
 		return
@@ -106,8 +112,8 @@ func (p *memoryPool) releaseLocked(r *memoryReservation, bytes int64) {
 	}
 }
 
-// grantWaitersLocked grants the waiting requests that fit. Those of one account keep their order, or its small pages could keep a large
-// one waiting for ever. The caller holds mu.
+// grantWaitersLocked grants the waiting reservations that now fit. Each account is served in FIFO order,
+// because its small reservations could otherwise starve a large one forever. The caller must hold p.mu.
 func (p *memoryPool) grantWaitersLocked() {
 	blocked := map[string]bool{}
 	p.waiting = slices.DeleteFunc(p.waiting, func(r *memoryReservation) bool {
