@@ -1,6 +1,8 @@
 package webhook_test
 
 import (
+	"bytes"
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -117,8 +119,8 @@ func TestLetterWithoutAValueIsComparedByWhatItHas(t *testing.T) {
 		omitted := []string{"oncelog-omitted", "true", "oncelog-id"}
 		w.copyLetter(0, keyed("k", ""), append(omitted, "msg_0")...)
 		w.copyLetter(1, keyed("other", ""), append(omitted, "msg_1")...)
-		w.copyLetter(2, keyed("", ""), append(omitted, "msg_2")...) // a push never leaves the record key out
-		w.copyLetter(3, keyed("", ""), "oncelog-omitted", "true")   // but a worker may
+		w.copyLetter(2, keyed("", ""), append(omitted, "msg_2")...) // a copied dead letter of a push must have the record key
+		w.copyLetter(3, keyed("", ""), "oncelog-omitted", "true")   // a worker may omit the record key
 		w.copyLetter(4, keyed("k", ""), append(omitted, event.PushID("t", "c", digest))...)
 		w.copyLetter(5, keyed("k", ""), append(omitted, event.PushID("t", "c", "another event"))...)
 		w.differ("0 1 2 3 4 5", "1 2 5")
@@ -151,5 +153,28 @@ func TestNewLetterClosesNoCopiedOneWithItsOffset(t *testing.T) {
 		}
 		w.open("")
 		w.state(1, "resent")
+	})
+}
+
+// Kafka can reject a dead letter because of its record key alone. The push then stores it without the key.
+func TestDeadLetterWithoutItsRecordKeyCanBeResent(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		const key = "an oversized key"
+		w.steerCommits(func(ctx context.Context, u store.Unit) ([]store.Ack, error) {
+			if len(u.Appends) > 0 && bytes.Contains(u.Appends[0].Batch.Bytes, []byte(key)) {
+				return nil, store.Errorf(store.CodeTooLarge, "the record is too large")
+			}
+			return w.engine.Commit(ctx, u)
+		})
+		w.appendRecords(0, keyed(key, "large"))
+		w.giveUp("small")
+		if got := w.records("dead")[0].Key; got != nil {
+			w.t.Fatalf("the dead letter has the key %q", got)
+		}
+		w.state(0, "dead-letter")
+		w.differ("0 1", "")
+		w.resend(0, "accepted")
+		w.sent("large small large")
+		w.open("1")
 	})
 }

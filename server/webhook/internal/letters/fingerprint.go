@@ -67,6 +67,10 @@ func (m *originalRecordMatcher) matchesDeadLetter(l *Letter) bool {
 		// The dead letter has no value to compare, and many events can share a record key. The differing
 		// webhook ID shows that it belongs to another event.
 		return false
+	case l.Omitted && l.fingerprint.keyHash == emptyKeyHash && !l.fingerprint.copied:
+		// A push omits even the record key if the dead letter is otherwise too large, which leaves no content to
+		// compare. The original offset can be trusted, because the dead letter was not copied from another server.
+		return true
 	}
 	return l.matchesFingerprint(m.fingerprint)
 }
