@@ -26,9 +26,9 @@ func TestCostlyKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		blocked := &blockedKey{end: make(chan struct{})}
 		defer close(blocked.end)
-		key := newCostlyKey(blocked)
+		key := newThrottledSigner(blocked)
 		var refused atomic.Int32
-		for range mostHandshakes + 3 {
+		for range maxHandshakes + 3 {
 			go func() {
 				if _, err := key.Sign(nil, nil, nil); err != nil {
 					refused.Add(1)

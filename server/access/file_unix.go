@@ -16,9 +16,9 @@ import (
 // openNoFollow makes opening a file fail if it is a symbolic link.
 const openNoFollow = syscall.O_NOFOLLOW
 
-// keepOwner lets those read f who can read the file at path, which f is about to replace: its owner, if root runs
+// copyOwnerAndReadPermissions lets those read f who can read the file at path, which f is about to replace: its owner, if root runs
 // `oncelog token`, its group, and others. Otherwise, the server might not notice a revocation.
-func keepOwner(f *os.File, path string) error {
+func copyOwnerAndReadPermissions(f *os.File, path string) error {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -48,7 +48,7 @@ func replaceFile(path string, text []byte) error {
 		return err
 	}
 	defer t.Cleanup() //nolint:errcheck // does nothing after success; after a failure that error is returned
-	if err := keepOwner(t.File, path); err != nil {
+	if err := copyOwnerAndReadPermissions(t.File, path); err != nil {
 		return err
 	}
 	if _, err := t.Write(text); err != nil {

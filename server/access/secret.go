@@ -27,7 +27,7 @@ const (
 // would not help: nobody can guess 130 random bits. It would only make every request slow.
 type Hash string
 
-func hashOf(token string) Hash {
+func hashToken(token string) Hash {
 	sum := sha256.Sum256([]byte(token))
 	return Hash(hex.EncodeToString(sum[:]))
 }
@@ -35,25 +35,25 @@ func hashOf(token string) Hash {
 func newToken() (token, id string) {
 	id = rand.Text()[:idLength]
 	body := tokenPrefix + id + rand.Text()[:secretLength]
-	return body + checksum(body), id
+	return body + tokenChecksum(body), id
 }
 
-func checksum(body string) string {
+func tokenChecksum(body string) string {
 	var sum [4]byte
 	binary.BigEndian.PutUint32(sum[:], crc32.ChecksumIEEE([]byte(body)))
 	return base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(sum[:])
 }
 
-// tokenID returns the id of a token, or false if it is not one or mistyped.
-func tokenID(token string) (string, bool) {
+// parseTokenID returns the id of a token, or false if it is not one or mistyped.
+func parseTokenID(token string) (string, bool) {
 	if len(token) != tokenLength || !strings.HasPrefix(token, tokenPrefix) {
 		return "", false
 	}
 	body, sum := token[:tokenLength-checksumLength], token[tokenLength-checksumLength:]
-	return body[len(tokenPrefix):][:idLength], checksum(body) == sum
+	return body[len(tokenPrefix):][:idLength], tokenChecksum(body) == sum
 }
 
 // matches reports whether h is the hash of token. It compares in constant time.
 func (h Hash) matches(token string) bool {
-	return subtle.ConstantTimeCompare([]byte(h), []byte(hashOf(token))) == 1
+	return subtle.ConstantTimeCompare([]byte(h), []byte(hashToken(token))) == 1
 }

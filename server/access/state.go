@@ -13,58 +13,58 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// state holds the current callers. It is immutable and replaced as a whole.
-type state struct {
+// callerTable holds the current callers. It is immutable and replaced as a whole.
+type callerTable struct {
 	anonymous *Caller            // the caller of all requests; nil: credentials are required
 	tokens    map[string]*Caller // by the id of the grant
 	certs     map[string]*Caller // by [CertificateName]
 }
 
-// callers calls f with each caller.
-func (s *state) callers(f func(*Caller)) {
-	if s.anonymous != nil {
-		f(s.anonymous)
+// forEach calls f with each caller.
+func (t *callerTable) forEach(f func(*Caller)) {
+	if t.anonymous != nil {
+		f(t.anonymous)
 	}
-	for _, c := range s.tokens {
+	for _, c := range t.tokens {
 		f(c)
 	}
-	for _, c := range s.certs {
+	for _, c := range t.certs {
 		f(c)
 	}
 }
 
-// find returns the current caller of a grant, or nil.
-func (s *state) find(g *Grant) *Caller {
+// findByGrant returns the current caller of a grant, or nil.
+func (t *callerTable) findByGrant(g *Grant) *Caller {
 	if g.Certificate != "" {
-		return s.certs[g.Certificate]
+		return t.certs[g.Certificate]
 	}
-	return s.tokens[g.ID]
+	return t.tokens[g.ID]
 }
 
-// apply puts grants into force. Callers whose grant has not changed stay, and so do their
+// applyGrants puts grants into force. Callers whose grant has not changed stay, and so do their
 // streams; all others end. c.mu must be held.
-func (c *Control) apply(grants []Grant) {
+func (c *Control) applyGrants(grants []Grant) {
 	if c.closed {
 		return
 	}
-	c.warnOfMode()
-	old, quotas := c.state.Load(), c.quotas(grants)
-	next := &state{tokens: map[string]*Caller{}, certs: map[string]*Caller{}}
+	c.warnIfFileWorldReadable()
+	old, quotas := c.callers.Load(), c.quotasByPrincipal(grants)
+	next := &callerTable{tokens: map[string]*Caller{}, certs: map[string]*Caller{}}
 	for i := range grants {
 		g := &grants[i]
-		if g.expired(c.now()) {
+		if g.isExpired(c.now()) {
 			continue
 		}
 		if strings.HasPrefix(g.Name, HookPrefix) { // an earlier version has allowed it
 			c.log.Warn("this grant shares its idempotency keys with webhooks; replace it with one of another name", slog.String("name", g.Name))
 		}
-		m := c.meter(g.Name, quotas[g.Name])
-		caller := old.find(g)
-		if before := caller; before == nil || !before.grant.equal(g) {
+		m := c.getOrCreateMeter(g.Name, quotas[g.Name])
+		caller := old.findByGrant(g)
+		if before := caller; before == nil || !before.grant.equalIgnoringQuota(g) {
 			caller = c.newCaller(g, m)
 		} else if before.Meter != m {
 			caller = c.newCaller(g, m)
-			caller.rights = before.rights
+			caller.boundContexts = before.boundContexts
 		}
 		if g.Certificate != "" {
 			next.certs[g.Certificate] = caller
@@ -76,13 +76,13 @@ func (c *Control) apply(grants []Grant) {
 		c.log.Info("access control is now on: callers need a token or a client certificate")
 	}
 	certificates := len(next.certs)
-	c.keepUngranted(old, next)
-	c.replace(next)
+	c.copyCallersWithoutGrant(old, next)
+	c.replaceCallers(next)
 	c.log.Info("grants read", slog.String("file", c.options.File),
 		slog.Int("tokens", len(next.tokens)), slog.Int("certificates", certificates))
 }
 
-func (c *Control) warnOfMode() {
+func (c *Control) warnIfFileWorldReadable() {
 	if runtime.GOOS == "windows" {
 		return // Windows uses access control lists, and reports every file as readable by all.
 	}
@@ -93,27 +93,27 @@ func (c *Control) warnOfMode() {
 	}
 }
 
-var callers atomic.Uint64 // the number of the newest caller
+var lastCallerSerial atomic.Uint64 // the number of the newest caller
 
 func (c *Control) newCaller(g *Grant, m *Meter) *Caller {
 	scopes, _ := ParseScopes(g.Scopes) // checked when the file was read
-	caller := &Caller{Name: g.Name, Grant: g.ID, Meter: m, Turns: semaphore.NewWeighted(turns), scopes: scopes, grant: g, number: callers.Add(1)}
-	caller.rights = &rights{bound: map[*binding]bool{}}
-	caller.ctx, caller.end = context.WithCancelCause(context.Background())
+	caller := &Caller{Name: g.Name, Grant: g.ID, Meter: m, Turns: semaphore.NewWeighted(turnsPerGrant), scopes: scopes, grant: g, serial: lastCallerSerial.Add(1)}
+	caller.boundContexts = &boundContextSet{contexts: map[*boundContext]bool{}}
+	caller.ctx, caller.cancel = context.WithCancelCause(context.Background())
 	return caller
 }
 
-// replace installs the next state, ends the callers that are not in it, and drops the meters that
+// replaceCallers installs the next state, ends the callers that are not in it, and drops the meters that
 // are no longer used.
-func (c *Control) replace(next *state) {
-	heirs, names := map[*rights]*Caller{}, map[string]bool{}
-	next.callers(func(c *Caller) { heirs[c.rights], names[c.Name] = c, true })
-	c.state.Swap(next).callers(func(c *Caller) {
-		if heirs[c.rights] != c {
-			c.end(ErrEnded)
+func (c *Control) replaceCallers(next *callerTable) {
+	successors, names := map[*boundContextSet]*Caller{}, map[string]bool{}
+	next.forEach(func(c *Caller) { successors[c.boundContexts], names[c.Name] = c, true })
+	c.callers.Swap(next).forEach(func(c *Caller) {
+		if successors[c.boundContexts] != c {
+			c.cancel(ErrEnded)
 		}
-		if heirs[c.rights] == nil {
-			c.rights.end()
+		if successors[c.boundContexts] == nil {
+			c.boundContexts.cancelAll()
 		}
 	})
 	maps.DeleteFunc(c.meters, func(name string, _ *Meter) bool { return !names[name] })
@@ -124,30 +124,30 @@ func (c *Control) replace(next *state) {
 func (c *Control) Distrust() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	old := c.state.Load()
-	next := &state{anonymous: old.anonymous, tokens: old.tokens, certs: map[string]*Caller{}}
+	old := c.callers.Load()
+	next := &callerTable{anonymous: old.anonymous, tokens: old.tokens, certs: map[string]*Caller{}}
 	for name, caller := range old.certs {
 		next.certs[name] = c.newCaller(caller.grant, caller.Meter)
 	}
-	c.replace(next)
+	c.replaceCallers(next)
 }
 
-// quotas returns the quota of each principal. If several grants share a name, the newest
+// quotasByPrincipal returns the quota of each principal. If several grants share a name, the newest
 // one that has not expired decides.
-func (c *Control) quotas(grants []Grant) map[string]Quota {
+func (c *Control) quotasByPrincipal(grants []Grant) map[string]Quota {
 	newest, out := map[string]time.Time{}, map[string]Quota{}
 	for i := range grants {
 		g := &grants[i]
-		if at, ok := newest[g.Name]; !g.expired(c.now()) && (!ok || !g.CreatedAt.Before(at)) {
-			newest[g.Name], out[g.Name] = g.CreatedAt, g.Quota.or(c.options.Quota)
+		if at, ok := newest[g.Name]; !g.isExpired(c.now()) && (!ok || !g.CreatedAt.Before(at)) {
+			newest[g.Name], out[g.Name] = g.CreatedAt, g.Quota.withDefaults(c.options.Quota)
 		}
 	}
 	return out
 }
 
-// meter returns the meter of a principal. It survives reloads, with its counts, unless the
+// getOrCreateMeter returns the meter of a principal. It survives reloads, with its counts, unless the
 // quota changes. c.mu must be held, except in New.
-func (c *Control) meter(name string, q Quota) *Meter {
+func (c *Control) getOrCreateMeter(name string, q Quota) *Meter {
 	if m := c.meters[name]; m != nil && m.quota == q {
 		return m
 	}

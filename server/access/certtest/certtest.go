@@ -51,18 +51,18 @@ func NewCA(tb testing.TB, name string) *CA {
 func (ca *CA) Intermediate(name string) *CA { return newCA(ca.tb, name, ca) }
 
 // newCA makes an authority. by has signed it; nil: it has signed itself.
-func newCA(tb testing.TB, name string, by *CA) *CA {
+func newCA(tb testing.TB, name string, parent *CA) *CA {
 	tb.Helper()
 	key := newKey(tb)
 	t := &x509.Certificate{
-		SerialNumber: serial(tb), Subject: pkix.Name{CommonName: name},
+		SerialNumber: randomSerialNumber(tb), Subject: pkix.Name{CommonName: name},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}
-	if by == nil {
-		by = &CA{cert: t, key: key}
+	if parent == nil {
+		parent = &CA{cert: t, key: key}
 	}
-	der, err := x509.CreateCertificate(rand.Reader, t, by.cert, &key.PublicKey, by.key)
+	der, err := x509.CreateCertificate(rand.Reader, t, parent.cert, &key.PublicKey, parent.key)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func newCA(tb testing.TB, name string, by *CA) *CA {
 }
 
 // PEM is the authority's certificate.
-func (ca *CA) PEM() []byte { return encode("CERTIFICATE", ca.cert.Raw) }
+func (ca *CA) PEM() []byte { return encodePEM("CERTIFICATE", ca.cert.Raw) }
 
 // Pool holds the authority.
 func (ca *CA) Pool() *x509.CertPool {
@@ -94,7 +94,7 @@ func (ca *CA) Issue(t Template) Pair {
 	ca.tb.Helper()
 	key := newKey(ca.tb)
 	cert := &x509.Certificate{
-		SerialNumber: serial(ca.tb), Subject: pkix.Name{CommonName: t.CommonName}, DNSNames: t.DNS,
+		SerialNumber: randomSerialNumber(ca.tb), Subject: pkix.Name{CommonName: t.CommonName}, DNSNames: t.DNS,
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: t.NotAfter, ExtKeyUsage: []x509.ExtKeyUsage{t.Usage},
 	}
 	if t.Usage == 0 {
@@ -124,7 +124,7 @@ func (ca *CA) Issue(t Template) Pair {
 	if err != nil {
 		ca.tb.Fatal(err)
 	}
-	return Pair{encode("CERTIFICATE", der), encode("EC PRIVATE KEY", keyDER)}
+	return Pair{encodePEM("CERTIFICATE", der), encodePEM("EC PRIVATE KEY", keyDER)}
 }
 
 // TLS is the pair as package tls has it.
@@ -155,7 +155,7 @@ func Replace(tb testing.TB, path string, text []byte) {
 	}
 }
 
-func encode(kind string, der []byte) []byte {
+func encodePEM(kind string, der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
 }
 
@@ -168,7 +168,7 @@ func newKey(tb testing.TB) *ecdsa.PrivateKey {
 	return key
 }
 
-func serial(tb testing.TB) *big.Int {
+func randomSerialNumber(tb testing.TB) *big.Int {
 	tb.Helper()
 	n, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
 	if err != nil {

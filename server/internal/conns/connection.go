@@ -15,22 +15,22 @@ import (
 // buffer in each round trip is slow over long distances; see transferred.
 const SocketBuffer = 128 << 10
 
-// refuser writes an answer in place of one of net/http with this status and reason.
-type refuser = func(w io.Writer, status int, reason, remote string) error
+// errorResponseWriter writes an answer in place of one of net/http with this status and reason.
+type errorResponseWriter = func(w io.Writer, status int, reason, remote string) error
 
 // listener turns the TCP connections of a socket into connections.
 type listener struct {
 	net.Listener
-	refuse refuser
+	refuse errorResponseWriter
 }
 
 // Accept implements [net.Listener].
 func (l listener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		limitBuffers(tcp, SocketBuffer)
+		limitSocketBuffers(tcp, SocketBuffer)
 		client := tcp.RemoteAddr().(*net.TCPAddr).AddrPort().Addr() //nolint:errcheck,forcetypeassert // a TCPConn has no other
-		return &connection{TCPConn: tcp, refuse: l.refuse, origin: origin{network: networkOf(client)}}, nil
+		return &connection{TCPConn: tcp, refuse: l.refuse, clientOrigin: clientOrigin{network: clientNetworkPrefix(client)}}, nil
 	}
 	return conn, err
 }
@@ -39,17 +39,17 @@ func (l listener) Accept() (net.Conn, error) {
 // not valid HTTP or has too large a header; there is no other way to change those answers. With TLS they stay.
 type connection struct {
 	*net.TCPConn
-	refuse   refuser
-	next     atomic.Uint32 // what the next write is
-	closed   atomic.Bool
-	failed   atomic.Bool // a write has failed
-	resets   atomic.Bool // closing resets it; see SetLinger
-	delivers atomic.Bool // see DeliverRest
-	large    atomic.Bool // it has large buffers
+	refuse            errorResponseWriter
+	writeState        atomic.Uint32 // what the next write is
+	closed            atomic.Bool
+	writeFailed       atomic.Bool // a write has failed
+	resetOnClose      atomic.Bool // closing resets it; see SetLinger
+	deliverOnShutdown atomic.Bool // see DeliverRest
+	hasLargeBuffers   atomic.Bool // it has large buffers
 
-	table *table // its lock guards what follows
-	origin
-	at       *list.Element // in the table's order
+	table *connectionTable // its lock guards what follows
+	clientOrigin
+	element  *list.Element // in the table's order
 	requests int           // in progress, with valid credentials
 	caller   string        // for whom it counts meanwhile
 }
@@ -57,43 +57,43 @@ type connection struct {
 // What a write to a connection can be. Only the start of an answer is looked at: further on, there
 // may be records that look like one.
 const (
-	startOfAnswer = iota
-	restOfAnswer
+	startOfResponse = iota
+	restOfResponse
 	otherProtocol // not HTTP/1.1, and neither is anything that follows
 )
 
 // Read implements [net.Conn].
 func (c *connection) Read(b []byte) (int, error) {
 	n, err := c.TCPConn.Read(b)
-	c.transferred(n)
+	c.maybeGrowBuffers(n)
 	return n, err
 }
 
 // Write implements [net.Conn]. Nothing is written after a failure or after Close. Otherwise TLS would wait another five
 // seconds to say goodbye to a client that has stopped reading, or would mark an answer that was cut short as complete.
 func (c *connection) Write(b []byte) (int, error) {
-	if c.failed.Load() || c.closed.Load() {
+	if c.writeFailed.Load() || c.closed.Load() {
 		return 0, net.ErrClosed
 	}
-	n, err := c.write(b)
+	n, err := c.writeReplacingHTTPErrors(b)
 	if err != nil {
-		c.failed.Store(true)
+		c.writeFailed.Store(true)
 	}
 	return n, err
 }
 
-func (c *connection) write(b []byte) (int, error) {
-	c.transferred(len(b))
-	if c.next.Load() != startOfAnswer {
+func (c *connection) writeReplacingHTTPErrors(b []byte) (int, error) {
+	c.maybeGrowBuffers(len(b))
+	if c.writeState.Load() != startOfResponse {
 		return c.TCPConn.Write(b)
 	}
 	line, _, _ := bytes.Cut(b, []byte("\r\n"))
 	text, http1 := bytes.CutPrefix(line, []byte("HTTP/1.1 "))
 	if !http1 {
-		c.next.Store(otherProtocol)
+		c.writeState.Store(otherProtocol)
 		return c.TCPConn.Write(b)
 	}
-	c.next.Store(restOfAnswer)
+	c.writeState.Store(restOfResponse)
 	code, reason, _ := bytes.Cut(text, []byte(" "))
 	status, err := strconv.Atoi(string(code))
 	if err != nil || status < 400 || bytes.Contains(b, []byte("\r\nX-Request-Id: ")) { // the handler's have one
@@ -105,7 +105,7 @@ func (c *connection) write(b []byte) (int, error) {
 // SetLinger is [net.TCPConn.SetLinger]. With 0, the connection can only end with a reset, which tells the client that
 // its answer is incomplete. Close still waits until what was written has arrived.
 func (c *connection) SetLinger(seconds int) error {
-	c.resets.Store(seconds == 0)
+	c.resetOnClose.Store(seconds == 0)
 	return c.TCPConn.SetLinger(seconds)
 }
 
@@ -113,14 +113,14 @@ func (c *connection) SetLinger(seconds int) error {
 // once, and [Serve] waits for it to arrive as long as the client keeps reading. After that, the system still sends it,
 // unless the connection must end with a reset, or the server's container is gone.
 func (c *connection) DeliverRest() {
-	c.delivers.Store(true)
-	widenSendBuffer(c.TCPConn, 2*SocketBuffer)
+	c.deliverOnShutdown.Store(true)
+	growSendBuffer(c.TCPConn, 2*SocketBuffer)
 }
 
 // CloseWrite is [net.TCPConn.CloseWrite], unless the connection must end with a reset: the client would see the orderly
 // end first, and stop reading.
 func (c *connection) CloseWrite() error {
-	if c.resets.Load() {
+	if c.resetOnClose.Load() {
 		return nil
 	}
 	return c.TCPConn.CloseWrite()
@@ -133,16 +133,16 @@ func (c *connection) Close() error {
 	if c.closed.Swap(true) { // net/http closes some several times
 		return net.ErrClosed
 	}
-	left := unacknowledged(c.TCPConn)
+	left := unacknowledgedBytes(c.TCPConn)
 	if left == 0 {
-		defer c.remove()
+		defer c.removeFromTable()
 		return c.TCPConn.Close()
 	}
 	go func() {
-		defer c.remove()
+		defer c.removeFromTable()
 		for wait, progress := time.Millisecond, time.Now(); time.Since(progress) < 30*time.Second; wait = min(2*wait, time.Second/4) {
 			before := left
-			if left = unacknowledged(c.TCPConn); c.CloseWrite() != nil || left == 0 {
+			if left = unacknowledgedBytes(c.TCPConn); c.CloseWrite() != nil || left == 0 {
 				c.TCPConn.Close() //nolint:errcheck // the client has all
 				return
 			}
@@ -151,13 +151,13 @@ func (c *connection) Close() error {
 			}
 			time.Sleep(wait)
 		}
-		c.reset()
+		c.closeWithReset()
 	}()
 	return c.SetDeadline(time.Unix(1, 0)) // ends all reads and writes in progress, as closing does
 }
 
-// reset closes the connection and drops what the client has not read yet.
-func (c *connection) reset() {
+// closeWithReset closes the connection and drops what the client has not read yet.
+func (c *connection) closeWithReset() {
 	_ = c.TCPConn.SetLinger(0)
 	_ = c.CloseWrite()
 	go c.TCPConn.Close() //nolint:errcheck // it waits for a read in progress, which may have to wait for a processor

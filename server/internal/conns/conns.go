@@ -30,7 +30,7 @@ type Config struct {
 	// MakeRoom is called when all connections have such a request. It reports whether it has cut one off.
 	MakeRoom func(connections int) bool
 	// Refuse answers a request that net/http has refused.
-	Refuse refuser
+	Refuse errorResponseWriter
 	// Drain is called before the socket is closed. It must end the requests that wait. Its time counts as part of DrainTimeout.
 	Drain func()
 }
@@ -40,7 +40,7 @@ type Config struct {
 // There is no timeout for whole requests, because of long polls and streams. The handler sets deadlines for
 // bodies and answers.
 func Serve(ctx context.Context, socket net.Listener, c Config) error {
-	table := newTable(c.MaxConnections, c.MakeRoom)
+	table := newConnectionTable(c.MaxConnections, c.MakeRoom)
 	web := &http.Server{
 		Handler:           c.Handler,
 		Protocols:         new(http.Protocols),
@@ -48,8 +48,8 @@ func Serve(ctx context.Context, socket net.Listener, c Config) error {
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    c.MaxHeaderBytes,
 		ErrorLog:          slog.NewLogLogger(c.Logger.Handler(), slog.LevelDebug),
-		ConnState:         table.changed,
-		ConnContext:       func(ctx context.Context, conn net.Conn) context.Context { return c.ConnContext(ctx, withoutTLS(conn)) },
+		ConnState:         table.onConnState,
+		ConnContext:       func(ctx context.Context, conn net.Conn) context.Context { return c.ConnContext(ctx, unwrapTLS(conn)) },
 		// That handler would wait for a body without a deadline.
 		DisableGeneralOptionsHandler: true,
 	}
@@ -61,7 +61,7 @@ func Serve(ctx context.Context, socket net.Listener, c Config) error {
 
 	socket = listener{socket, c.Refuse}
 	if c.TLS != nil {
-		socket = withTLS(socket, &c)
+		socket = newTLSListener(socket, &c)
 	}
 	failed := make(chan error, 1)
 	go func() { failed <- web.Serve(socket) }()
@@ -77,17 +77,17 @@ func Serve(ctx context.Context, socket net.Listener, c Config) error {
 	if err := web.Shutdown(limited); err != nil {
 		c.Logger.WarnContext(ctx, "requests were cut off", slog.Any("error", errors.Join(err, web.Close())))
 	}
-	awaitDelivery(limited, table)
+	awaitResponseDelivery(limited, table)
 	return failure
 }
 
-// awaitDelivery waits until the answers of [connection.DeliverRest] have arrived, or their clients have stopped reading.
-func awaitDelivery(ctx context.Context, t *table) {
-	const patience = 2 * time.Second
-	left, progress := t.undelivered(), time.Now()
-	for left > 0 && time.Since(progress) < patience && ctx.Err() == nil {
+// awaitResponseDelivery waits until the answers of [connection.DeliverRest] have arrived, or their clients have stopped reading.
+func awaitResponseDelivery(ctx context.Context, t *connectionTable) {
+	const stallTimeout = 2 * time.Second
+	left, progress := t.undeliveredBytes(), time.Now()
+	for left > 0 && time.Since(progress) < stallTimeout && ctx.Err() == nil {
 		time.Sleep(20 * time.Millisecond)
-		if now := t.undelivered(); now < left {
+		if now := t.undeliveredBytes(); now < left {
 			left, progress = now, time.Now()
 		}
 	}

@@ -21,12 +21,12 @@ func TestAnswersOverLongDistances(t *testing.T) {
 	must(t, err)
 	defer accepted.Close()
 	conn := accepted.(*connection)
-	newTable(2, nil).add(conn)
+	newConnectionTable(2, nil).add(conn)
 	buffer := func() (size int) {
 		go io.CopyN(io.Discard, client, 64<<20) //nolint:errcheck // the write fails if this does
 		_, err := conn.Write(make([]byte, 64<<20))
 		must(t, err)
-		control(conn.TCPConn, func(socket int) { size, err = unix.GetsockoptInt(socket, unix.SOL_SOCKET, unix.SO_SNDBUF) })
+		withSocketFD(conn.TCPConn, func(socket int) { size, err = unix.GetsockoptInt(socket, unix.SOL_SOCKET, unix.SO_SNDBUF) })
 		must(t, err)
 		return size
 	}
@@ -46,9 +46,9 @@ func TestFewLargeBuffers(t *testing.T) {
 		for range most {
 			conn := connect()
 			conn.Begin("", false)
-			conn.transferred(1 << 20)
+			conn.maybeGrowBuffers(1 << 20)
 			open = append(open, conn)
-			control(conn.TCPConn, func(socket int) {
+			withSocketFD(conn.TCPConn, func(socket int) {
 				if lock, err := unix.GetsockoptInt(socket, unix.SOL_SOCKET, unix.SO_BUF_LOCK); err == nil && lock == 0 {
 					n++
 				}

@@ -6,12 +6,12 @@ import (
 	"net"
 )
 
-// unacknowledged is not known here.
-func unacknowledged(*net.TCPConn) int { return 0 }
+// unacknowledgedBytes is not known here.
+func unacknowledgedBytes(*net.TCPConn) int { return 0 }
 
-// limitBuffers does nothing: without containers, what the system keeps does not count as the server's.
-func limitBuffers(*net.TCPConn, int) {}
+// limitSocketBuffers does nothing: without containers, what the system keeps does not count as the server's.
+func limitSocketBuffers(*net.TCPConn, int) {}
 
-func growBuffers(*net.TCPConn) {}
+func enableBufferAutotuning(*net.TCPConn) {}
 
-func widenSendBuffer(*net.TCPConn, int) {}
+func growSendBuffer(*net.TCPConn, int) {}

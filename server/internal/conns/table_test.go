@@ -16,7 +16,7 @@ func connecting(t *testing.T, most int) (connect func() *connection, expect func
 	must(t, err)
 	l := listener{Listener: socket, refuse: func(io.Writer, int, string, string) error { return nil }}
 	t.Cleanup(func() { l.Close() })
-	c := newTable(most, func(int) bool { return false })
+	c := newConnectionTable(most, func(int) bool { return false })
 	connect = func() *connection {
 		client, err := net.Dial("tcp", l.Addr().String())
 		must(t, err)
@@ -24,8 +24,8 @@ func connecting(t *testing.T, most int) (connect func() *connection, expect func
 		conn, err := l.Accept()
 		must(t, err)
 		t.Cleanup(func() { conn.Close() })
-		c.changed(conn, http.StateNew)
-		c.changed(conn, http.StateActive)
+		c.onConnState(conn, http.StateNew)
+		c.onConnState(conn, http.StateActive)
 		return conn.(*connection)
 	}
 	return connect, func(conn *connection, open bool) {
@@ -75,7 +75,7 @@ func TestNetworkOfClient(t *testing.T) {
 		{"192.0.2.1", "::ffff:192.0.2.1", true},
 		{"192.0.2.1", "192.0.2.2", false},
 	} {
-		if same := networkOf(netip.MustParseAddr(c.a)) == networkOf(netip.MustParseAddr(c.b)); same != c.same {
+		if same := clientNetworkPrefix(netip.MustParseAddr(c.a)) == clientNetworkPrefix(netip.MustParseAddr(c.b)); same != c.same {
 			t.Errorf("%s and %s are in the same network: %t", c.a, c.b, same)
 		}
 	}

@@ -37,86 +37,88 @@ func ParseKey(at, text string) (*store.Key, error) {
 	return &store.Key{Text: text}, nil
 }
 
-// findIDs finds the idempotency key of each record, or the one of the request.
-func (d *draft) findIDs() (err error) {
+// findIdempotencyKeys finds the idempotency key of each record, or the one of the request.
+func (c *requestConverter) findIdempotencyKeys() (err error) {
 	switch {
-	case d.each:
-		return d.findIDOfEach()
-	case len(d.IdempotencyKeyFrom) > 0:
-		return d.findIDOfRequest(d.IdempotencyKeyFrom, d.OtherIDFrom)
+	case c.keyPerRecord:
+		return c.findPerRecordIdempotencyKeys()
+	case len(c.IdempotencyKeyFrom) > 0:
+		return c.findRequestIdempotencyKey(c.IdempotencyKeyFrom, c.OtherIDFrom)
 	}
-	if d.id, err = HeaderKey(d.req.Header); d.id != nil {
-		d.id.AtLeast = d.KeepKeys
+	if c.requestKey, err = HeaderKey(c.req.Header); c.requestKey != nil {
+		c.requestKey.AtLeast = c.KeepKeys
 	}
 	return err
 }
 
-// findIDOfRequest finds the request's one idempotency key, with its parts at some places, or else at one of the others.
-func (d *draft) findIDOfRequest(places, others []place.Place) error {
-	finder, err := place.NewKeyFinder(places, d.req.Header, d.req.Body)
+// findRequestIdempotencyKey finds the request's one idempotency key, with its parts at some places, or else at one of the others.
+func (c *requestConverter) findRequestIdempotencyKey(places, others []place.Place) error {
+	finder, err := place.NewKeyFinder(places, c.req.Header, c.req.Body)
 	if err != nil {
 		return err
 	}
-	text, err := finder.Key(d.req.Body)
+	text, err := finder.Key(c.req.Body)
 	switch e, unusable := errors.AsType[*place.Error](err); {
 	case err == nil:
-		d.digested = places[0].IsDigest()
+		c.keysAreDigests = places[0].IsDigest()
 	case !unusable:
 		return err
 	case len(others) > 0:
-		return d.findIDOfRequest(others[:1], others[1:])
-	case d.MissingKey.Store:
-		text, d.substituted = finder.Substitute(0), slices.Repeat([]bool{true}, len(d.values))
-	case d.NoIDDetail != "":
-		return store.Errorf(problem.CodeMalformed, "%s: %v; %s", d.NoIDDetail, e, d.MissingKey.WayOut)
+		return c.findRequestIdempotencyKey(others[:1], others[1:])
+	case c.MissingKey.Store:
+		text, c.substituted = finder.Substitute(0), slices.Repeat([]bool{true}, len(c.values))
+	case c.NoIDDetail != "":
+		return store.Errorf(problem.CodeMalformed, "%s: %v; %s", c.NoIDDetail, e, c.MissingKey.WayOut)
 	default:
 		detail := e.Cause + "; it is the idempotency key (idempotencyKeyFrom=" + problem.Shorten(e.Place.String()) + ")"
-		return advise(problem.Malformed(e.Place.Name, detail), d.MissingKey.WayOut)
+		return addAdviceToError(problem.Malformed(e.Place.Name, detail), c.MissingKey.WayOut)
 	}
 	// The payload is not compared, because such senders may change it between two attempts.
-	d.id = &store.Key{Text: text, AnyPayload: true, AtLeast: d.KeepKeys}
+	c.requestKey = &store.Key{Text: text, AnyPayload: true, AtLeast: c.KeepKeys}
 	return nil
 }
 
-func (d *draft) findIDOfEach() error {
-	finder, err := place.NewKeyFinder(d.IdempotencyKeyFrom, d.req.Header, d.req.Body)
+func (c *requestConverter) findPerRecordIdempotencyKeys() error {
+	finder, err := place.NewKeyFinder(c.IdempotencyKeyFrom, c.req.Header, c.req.Body)
 	if err != nil {
 		return err
 	}
-	d.ids, d.substituted, d.digested = make([]string, len(d.values)), make([]bool, len(d.values)), d.IdempotencyKeyFrom[0].IsDigest()
-	for i := range d.ids {
-		if text := d.json(i); text != nil {
-			if d.ids[i], err = finder.Key(text); err == nil {
+	c.idempotencyKeys, c.substituted, c.keysAreDigests = make([]string, len(c.values)), make([]bool, len(c.values)), c.IdempotencyKeyFrom[0].IsDigest()
+	for i := range c.idempotencyKeys {
+		if text := c.recordJSON(i); text != nil {
+			if c.idempotencyKeys[i], err = finder.Key(text); err == nil {
 				continue
 			}
 			e, unusable := errors.AsType[*place.Error](err)
 			if !unusable {
 				return err
 			}
-			if !d.MissingKey.Store {
-				return advise(d.fault(i, "has no idempotency key: "+explain(e)), d.MissingKey.WayOut)
+			if !c.MissingKey.Store {
+				return addAdviceToError(c.newMalformedRecordError(i, "has no idempotency key: "+describeSelectorError(e)), c.MissingKey.WayOut)
 			}
 		}
-		d.ids[i], d.substituted[i] = finder.Substitute(i), true
+		c.idempotencyKeys[i], c.substituted[i] = finder.Substitute(i), true
 	}
 	return nil
 }
 
-// explain says why a place has no usable text.
-func explain(e *place.Error) string { return problem.Shorten(e.Place.String()) + " " + e.Cause }
+// describeSelectorError says why a place has no usable text.
+func describeSelectorError(e *place.Error) string {
+	return problem.Shorten(e.Place.String()) + " " + e.Cause
+}
 
-// idOf returns the idempotency key of the i-th record; "": none.
-func (d *draft) idOf(i int) string {
+// idempotencyKeyAt returns the idempotency key of the i-th record; "": none.
+func (c *requestConverter) idempotencyKeyAt(i int) string {
 	switch {
-	case d.each:
-		return d.ids[i]
-	case d.id != nil:
-		return d.id.Text
+	case c.keyPerRecord:
+		return c.idempotencyKeys[i]
+	case c.requestKey != nil:
+		return c.requestKey.Text
 	}
 	return ""
 }
 
-// senderWroteID reports whether the idempotency key of the i-th record is a text that the sender has chosen.
-func (d *draft) senderWroteID(i int) bool {
-	return !d.digested && (d.substituted == nil || !d.substituted[i])
+// hasSenderChosenIdempotencyKey reports whether the idempotency key of the i-th record is a text that the sender has chosen.
+func (c *requestConverter) hasSenderChosenIdempotencyKey(i int) bool {
+	return !c.keysAreDigests && (c.substituted == nil || !c.substituted[i])
 }

@@ -25,7 +25,7 @@ func FuzzSplitBody(f *testing.F) {
 		switch {
 		case asLines, !json.Valid(text):
 			for line := range bytes.Lines(text) {
-				if line = bytes.TrimRight(place.TrimBOM(line), "\r\n"); len(bytes.Trim(line, space)) > 0 {
+				if line = bytes.TrimRight(place.TrimBOM(line), "\r\n"); len(bytes.Trim(line, jsonWhitespace)) > 0 {
 					want = append(want, line)
 				}
 			}
@@ -33,12 +33,12 @@ func FuzzSplitBody(f *testing.F) {
 			want = []json.RawMessage{body}
 		}
 		rules := Rules{IdempotencyKeyFrom: []place.Place{{Kind: place.Each}}, MissingKey: MissingKey{Store: anyLine}}
-		got, err := cut(&rules, &Request{Body: body, Type: place.Type{Media: media}})
+		got, err := splitBodyIntoRecords(&rules, &Request{Body: body, Type: place.Type{Media: media}})
 		if err != nil {
 			return
 		}
 		for i, value := range got.values {
-			if text := got.json(i); text != nil && !json.Valid(text) || text == nil && (!anyLine || !asLines || json.Valid(value)) {
+			if text := got.recordJSON(i); text != nil && !json.Valid(text) || text == nil && (!anyLine || !asLines || json.Valid(value)) {
 				t.Errorf("%q is a record, with the JSON %q", value, text)
 			}
 		}

@@ -25,7 +25,7 @@ func FuzzWhere(f *testing.F) {
 		if filter.Where(name, "*") != nil || !strings.HasPrefix(name, "body") {
 			return
 		}
-		text, err := filter.inBody[0].at.Text(headerOf(&r), r.Value)
+		text, err := filter.inBody[0].selector.Text(contentTypeHeader(&r), r.Value)
 		if filter.Matches(&r) != (err == nil) {
 			t.Errorf("%s=* in %q: parsing says %v", name, value, err)
 		}

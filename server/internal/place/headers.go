@@ -22,7 +22,7 @@ var secretWords = []string{
 	"functions-key", "jwt", "oidc", "password", "sas-key", "secret", "subscription-key", "token", "accesstoken", "authtoken",
 }
 
-func looksSecret(lower string) bool {
+func looksLikeSecretHeader(lower string) bool {
 	words := "-" + strings.ReplaceAll(lower, "_", "-") + "-"
 	return slices.ContainsFunc(secretWords, func(word string) bool { return strings.Contains(words, "-"+word+"-") })
 }
@@ -55,7 +55,7 @@ func Headers(patterns []string, h http.Header) (kept []batch.Header) {
 			if wild {
 				name = strings.ToLower(field)
 			}
-			if len(name) != len(field) || wild && looksSecret(name) {
+			if len(name) != len(field) || wild && looksLikeSecretHeader(name) {
 				return false
 			}
 			for _, v := range h[field] {

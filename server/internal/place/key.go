@@ -19,23 +19,23 @@ import (
 // An idempotency key may have several parts, and a request may have a key for each record. Both multiply the work that
 // a few kilobytes of compressed body cause, so each request has these limits.
 const (
-	// mostSearched limits the length of the body times the number of parts that are looked for in it. The body is
+	// maxSearched limits the length of the body times the number of parts that are looked for in it. The body is
 	// searched only once, but each part may be a digest of it, or a string that fills it and has to be decoded.
-	mostSearched = 4 * store.MaxPayloadBytes
-	// mostJoined limits the bytes of all parts of all keys together. A key of one part is not limited, because it is
+	maxSearched = 4 * store.MaxPayloadBytes
+	// maxJoined limits the bytes of all parts of all keys together. A key of one part is not limited, because it is
 	// not longer than the request.
-	mostJoined = store.MaxPayloadBytes
+	maxJoined = store.MaxPayloadBytes
 )
 
 // KeyFinder finds the idempotency keys of one request.
 type KeyFinder struct {
-	header http.Header
-	body   []byte
-	parts  []keyPart
-	sought *together // finds the parts that are in the body; nil if there is at most one
-	joined int       // bytes of the parts of all keys so far
-	list   []byte    // the end of the list of parts that join is writing
-	digest string    // see [KeyFinder.Substitute]; "": not computed yet
+	header      http.Header
+	body        []byte
+	parts       []keyPart
+	searcher    *multiFieldSearcher // finds the parts that are in the body; nil if there is at most one
+	joinedBytes int                 // bytes of the parts of all keys so far
+	joinBuffer  []byte              // the end of the list of parts that join is writing
+	digest      string              // see [KeyFinder.Substitute]; "": not computed yet
 }
 
 // keyPart is one place of a key, and what was found there last.
@@ -52,27 +52,27 @@ func NewKeyFinder(places []Place, h http.Header, body []byte) (KeyFinder, error)
 	searched := 0
 	for i, p := range places {
 		if f.parts[i].Place = p; p.Kind == Header { // it is the same for all records
-			f.parts[i].take(p.find(h, nil))
+			f.parts[i].setResult(p.findValue(h, nil))
 		} else {
 			searched += len(body)
 		}
 	}
-	if searched > mostSearched {
-		return f, tooMuch("the length of the body times the number of parts of the idempotency key is %d bytes", searched, mostSearched)
+	if searched > maxSearched {
+		return f, newTooLargeError("the length of the body times the number of parts of the idempotency key is %d bytes", searched, maxSearched)
 	}
-	f.sought = newTogether(places)
+	f.searcher = newSearcherIfMultipleFields(places)
 	return f, nil
 }
 
-func tooMuch(format string, actual, limit int) error {
+func newTooLargeError(format string, actual, limit int) error {
 	return &store.Error{
 		Code: store.CodeTooLarge, Limit: int64(limit), Actual: int64(actual),
 		Detail: fmt.Sprintf(format+"; the limit is %d bytes, so use fewer parts or send less at once", actual, limit),
 	}
 }
 
-// take notes the result of a search for the part.
-func (p *keyPart) take(text []byte, kind jsontext.Kind, err error) {
+// setResult notes the result of a search for the part.
+func (p *keyPart) setResult(text []byte, kind jsontext.Kind, err error) {
 	if p.Kind == Header {
 		text = Unquote(text)
 	}
@@ -89,17 +89,17 @@ func (p *keyPart) take(text []byte, kind jsontext.Kind, err error) {
 // their quoted texts, such as ["/shop","17"], so that different parts never make the same key. The error is an [*Error]
 // if the record has no usable key, and too-large if the keys of the request are too long.
 func (f *KeyFinder) Key(record []byte) (string, error) {
-	if f.sought != nil {
-		f.sought.search(f.header, record)
+	if f.searcher != nil {
+		f.searcher.search(f.header, record)
 	}
 	for i := range f.parts {
 		p := &f.parts[i]
 		switch {
 		case p.Kind == Header:
-		case f.sought == nil || p.IsDigest():
-			p.take(p.find(f.header, record))
+		case f.searcher == nil || p.IsDigest():
+			p.setResult(p.findValue(f.header, record))
 		default:
-			p.take(f.sought.result(i))
+			p.setResult(f.searcher.resultAt(i))
 		}
 		switch {
 		case p.err != nil:
@@ -107,44 +107,44 @@ func (f *KeyFinder) Key(record []byte) (string, error) {
 		case len(f.parts) == 1:
 			return Shorten(p.text), nil
 		}
-		if f.joined += len(p.text); f.joined > mostJoined {
-			return "", tooMuch("the parts of the request's idempotency keys have at least %d bytes together", f.joined, mostJoined)
+		if f.joinedBytes += len(p.text); f.joinedBytes > maxJoined {
+			return "", newTooLargeError("the parts of the request's idempotency keys have at least %d bytes together", f.joinedBytes, maxJoined)
 		}
 	}
-	return f.join(), nil
+	return f.joinKeyParts(), nil
 }
 
-// join returns the list of the parts, shortened as by [Shorten]. Stored keys depend on every byte of this format. Quoting
+// joinKeyParts returns the list of the parts, shortened as by [Shorten]. Stored keys depend on every byte of this format. Quoting
 // can make a text four times as long, so a long list is hashed piece by piece and never exists as a whole.
-func (f *KeyFinder) join() string {
-	const piece = 4 << 10
-	var long hash.Hash
-	list := append(f.list[:0], '[')
+func (f *KeyFinder) joinKeyParts() string {
+	const chunkBytes = 4 << 10
+	var hasher hash.Hash
+	list := append(f.joinBuffer[:0], '[')
 	for i := range f.parts {
 		list = append(list, '"')
 		for text := f.parts[i].text; len(text) > 0; {
-			n := cutBetweenRunes(text, piece)
+			n := runeAlignedPrefixLen(text, chunkBytes)
 			list, text = appendEscaped(list, text[:n]), text[n:]
-			if len(list) > piece {
-				if long == nil {
-					long = sha256.New()
+			if len(list) > chunkBytes {
+				if hasher == nil {
+					hasher = sha256.New()
 				}
-				long.Write(list)
+				hasher.Write(list)
 				list = list[:0]
 			}
 		}
 		list = append(list, '"', ',')
 	}
 	list[len(list)-1] = ']'
-	if f.list = list; long == nil {
+	if f.joinBuffer = list; hasher == nil {
 		return Shorten(list)
 	}
-	long.Write(list)
-	return shortened + hex.EncodeToString(long.Sum(nil))
+	hasher.Write(list)
+	return hashedKeyPrefix + hex.EncodeToString(hasher.Sum(nil))
 }
 
-// cutBetweenRunes returns the length of a beginning of text that has about n bytes and splits no character.
-func cutBetweenRunes(text []byte, n int) int {
+// runeAlignedPrefixLen returns the length of a beginning of text that has about n bytes and splits no character.
+func runeAlignedPrefixLen(text []byte, n int) int {
 	if len(text) <= n {
 		return len(text)
 	}
@@ -192,20 +192,20 @@ func Unquote[T string | []byte](text T) T {
 	return text
 }
 
-// shortened begins an idempotency key that stands for a longer text.
-const shortened = "sha256:"
+// hashedKeyPrefix begins an idempotency key that stands for a longer text.
+const hashedKeyPrefix = "sha256:"
 
 // Shorten replaces a text that is too long for an idempotency key by its digest.
 func Shorten[T string | []byte](text T) string {
 	if len(text) <= store.MaxKey {
 		return string(text)
 	}
-	return shortened + string(digest([]byte(text)))
+	return hashedKeyPrefix + string(sha256Hex([]byte(text)))
 }
 
 // RecordKey returns the record key at the place, which may be a part of the body. The error is an [*Error].
 func (p Place) RecordKey(h http.Header, body []byte) ([]byte, error) {
-	key, _, err := p.find(h, body)
+	key, _, err := p.findValue(h, body)
 	if len(key) > store.MaxKeyBytes {
 		return nil, &Error{p, "has more than " + strconv.Itoa(store.MaxKeyBytes) + " bytes"}
 	}

@@ -71,101 +71,101 @@ func (e *Error) Error() string { return e.Place.String() + " " + e.Cause }
 
 // Absent reports whether the request has nothing at the place, or null. Otherwise it has something that cannot be used.
 func (e *Error) Absent() bool {
-	return e.Cause == missing || e.Cause == noSuchField || e.Cause == null || e.Cause == notJSON
+	return e.Cause == causeMissing || e.Cause == causeNoSuchField || e.Cause == causeNull || e.Cause == causeNotJSON
 }
 
 const (
-	missing     = "is missing"
-	noSuchField = "is missing: the body is neither a JSON object nor a form with that field"
-	null        = "is null"
-	notJSON     = "cannot be found: the body is not valid JSON"
-	repeated    = "is given more than once"
+	causeMissing     = "is missing"
+	causeNoSuchField = "is missing: the body is neither a JSON object nor a form with that field"
+	causeNull        = "is null"
+	causeNotJSON     = "cannot be found: the body is not valid JSON"
+	causeRepeated    = "is given more than once"
 )
 
 // Text returns the text at the place. A JSON number, true or false is returned as it is written. The error
 // is an [*Error].
 func (p Place) Text(h http.Header, body []byte) (string, error) {
-	text, _, err := p.find(h, body)
+	text, _, err := p.findValue(h, body)
 	return string(text), err
 }
 
-// find is Text without a copy: the result may be a part of the body. It also returns the kind of the JSON value that
+// findValue is Text without a copy: the result may be a part of the body. It also returns the kind of the JSON value that
 // it found; all other text counts as a string.
-func (p Place) find(h http.Header, body []byte) (text []byte, kind jsontext.Kind, err error) {
+func (p Place) findValue(h http.Header, body []byte) (text []byte, kind jsontext.Kind, err error) {
 	if p.IsDigest() {
-		return digest(body), '"', nil
+		return sha256Hex(body), '"', nil
 	}
 	if p.Kind == Header {
-		return p.onlyOf(h.Values(p.Name))
+		return p.requireSingleValue(h.Values(p.Name))
 	}
-	if name, inForm := p.field(body); inForm {
-		return p.onlyOf(fields(nil, h, body, name)[name])
+	if name, inForm := p.formFieldName(body); inForm {
+		return p.requireSingleValue(readFormFields(nil, h, body, name)[name])
 	}
 	if p.Kind == Body {
-		body = trimStart(body)
+		body = trimLeadingBOMAndSpace(body)
 	}
-	return p.textOf(batch.ValueAt(body, p.Name))
+	return p.decodeJSONScalar(batch.ValueAt(body, p.Name))
 }
 
-func trimStart(body []byte) []byte { return bytes.TrimLeft(TrimBOM(body), space) }
+func trimLeadingBOMAndSpace(body []byte) []byte { return bytes.TrimLeft(TrimBOM(body), jsonWhitespace) }
 
-// field returns the name of the form field that the place stands for, unless the body has to be searched as JSON.
-func (p Place) field(body []byte) (name string, inForm bool) {
+// formFieldName returns the name of the form field that the place stands for, unless the body has to be searched as JSON.
+func (p Place) formFieldName(body []byte) (name string, inForm bool) {
 	if p.Kind != Body || p.Name == "" {
 		return p.Name, p.Kind == Form
 	}
-	text := trimStart(body)
+	text := trimLeadingBOMAndSpace(body)
 	return p.Name[1:], len(text) > 0 && bytes.IndexByte([]byte(`{["`), text[0]) < 0 // a form is like an object of strings
 }
 
-// onlyOf returns the result of find, given the values of a header or of a form's field.
-func (p Place) onlyOf(found []string) ([]byte, jsontext.Kind, error) {
+// requireSingleValue returns the result of find, given the values of a header or of a form's field.
+func (p Place) requireSingleValue(found []string) ([]byte, jsontext.Kind, error) {
 	switch {
 	case len(found) == 1:
 		return []byte(found[0]), '"', nil
 	case len(found) > 1:
-		return nil, 0, &Error{p, repeated}
+		return nil, 0, &Error{p, causeRepeated}
 	case p.Kind == Body:
-		return nil, 0, &Error{p, noSuchField}
+		return nil, 0, &Error{p, causeNoSuchField}
 	}
-	return nil, 0, &Error{p, missing}
+	return nil, 0, &Error{p, causeMissing}
 }
 
 // IsDigest reports whether the text at the place is the digest of a body or a record, and not something that the
 // sender has written.
 func (p Place) IsDigest() bool { return p.Kind == Digest || p.Kind == Each && p.Name == string(Digest) }
 
-func digest(body []byte) []byte {
+func sha256Hex(body []byte) []byte {
 	sum := sha256.Sum256(body)
 	return hex.AppendEncode(nil, sum[:])
 }
 
-// textOf returns the result of find, given that of a search in JSON.
-func (p Place) textOf(v jsontext.Value, err error) ([]byte, jsontext.Kind, error) {
+// decodeJSONScalar returns the result of find, given that of a search in JSON.
+func (p Place) decodeJSONScalar(v jsontext.Value, err error) ([]byte, jsontext.Kind, error) {
 	switch kind := v.Kind(); {
 	case err != nil:
-		return nil, 0, &Error{p, notJSON}
+		return nil, 0, &Error{p, causeNotJSON}
 	case v == nil:
-		return nil, 0, &Error{p, missing}
+		return nil, 0, &Error{p, causeMissing}
 	case kind == 'n':
-		return nil, 0, &Error{p, null}
+		return nil, 0, &Error{p, causeNull}
 	case kind == '{', kind == '[':
 		return nil, 0, &Error{p, "must be a string or an integer, not an object or an array"}
 	case kind != '"':
 		return v, kind, nil
 	}
-	unquoted, err := unquote(v)
+	unquoted, err := unquoteJSONString(v)
 	if err != nil { // replacement characters would make different strings equal
 		unquoted = v
 	}
 	return unquoted, '"', nil
 }
 
-// fields returns up to two values for each of the named fields of a form. It skips other fields, even malformed ones.
+// readFormFields returns up to two values for each of the named fields of a form. It skips other fields, even malformed ones.
 // It gives up when done is closed.
-func fields(done <-chan struct{}, h http.Header, body []byte, names ...string) map[string][]string {
+func readFormFields(done <-chan struct{}, h http.Header, body []byte, names ...string) map[string][]string {
 	if t, _ := ParseType(h.Get("Content-Type")); t.Media == "multipart/form-data" {
-		return parts(done, multipart.NewReader(bytes.NewReader(body), t.Boundary), names)
+		return readMultipartFields(done, multipart.NewReader(bytes.NewReader(body), t.Boundary), names)
 	}
 	found := map[string][]string{}
 	for field := range bytes.SplitSeq(bytes.TrimRight(TrimBOM(body), "\r\n"), []byte("&")) {
@@ -173,14 +173,14 @@ func fields(done <-chan struct{}, h http.Header, body []byte, names ...string) m
 			break
 		}
 		escaped, value, _ := bytes.Cut(field, []byte("="))
-		if name := unescape(escaped); slices.Contains(names, name) && len(found[name]) < 2 {
-			found[name] = append(found[name], unescape(value))
+		if name := unescapeFormValue(escaped); slices.Contains(names, name) && len(found[name]) < 2 {
+			found[name] = append(found[name], unescapeFormValue(value))
 		}
 	}
 	return found
 }
 
-func parts(done <-chan struct{}, form *multipart.Reader, names []string) map[string][]string {
+func readMultipartFields(done <-chan struct{}, form *multipart.Reader, names []string) map[string][]string {
 	found := map[string][]string{}
 	for {
 		part, err := form.NextPart()
@@ -195,8 +195,8 @@ func parts(done <-chan struct{}, form *multipart.Reader, names []string) map[str
 	}
 }
 
-// unescape decodes a name or value of a form. One with a stray percent sign stays as it is.
-func unescape(escaped []byte) string {
+// unescapeFormValue decodes a name or value of a form. One with a stray percent sign stays as it is.
+func unescapeFormValue(escaped []byte) string {
 	if text, err := url.QueryUnescape(string(escaped)); err == nil {
 		return text
 	}

@@ -8,14 +8,14 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// finder is a decoder with the memory that it reads from.
-type finder struct {
+// reusableDecoder is a decoder with the memory that it reads from.
+type reusableDecoder struct {
 	source  bytes.Buffer
 	decoder jsontext.Decoder
 }
 
-// arrayIndex returns the index that a token of a pointer stands for; −1 unless it is a number without a leading zero.
-func arrayIndex(token string) int {
+// parseArrayIndex returns the index that a token of a pointer stands for; −1 unless it is a number without a leading zero.
+func parseArrayIndex(token string) int {
 	if token == "" || token[0] < '0' || token[0] > '9' || token[0] == '0' && len(token) > 1 {
 		return -1
 	}
@@ -25,8 +25,8 @@ func arrayIndex(token string) int {
 	return -1
 }
 
-// unquote returns the text of a JSON string. It fails if that needs replacement characters.
-func unquote(quoted []byte) ([]byte, error) {
+// unquoteJSONString returns the text of a JSON string. It fails if that needs replacement characters.
+func unquoteJSONString(quoted []byte) ([]byte, error) {
 	if bytes.IndexByte(quoted, '\\') < 0 && utf8.Valid(quoted) {
 		return quoted[1 : len(quoted)-1], nil
 	}

@@ -8,67 +8,67 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// together finds several places in one pass over a body. With a pass for each, a few kilobytes of compressed body that
+// multiFieldSearcher finds several places in one pass over a body. With a pass for each, a few kilobytes of compressed body that
 // expand to millions of tiny values would keep a core busy for many seconds.
-type together struct {
-	finder
-	targets []target  // by the index of the place
-	inBody  []*target // those that are neither headers nor digests
-	open    []*target // those whose pointer is still being followed
-	left    int       // how many of those are not settled
-	form    map[string][]string
-	done    <-chan struct{} // ends a search early; may be nil
+type multiFieldSearcher struct {
+	reusableDecoder
+	targets    []searchTarget  // by the index of the place
+	inBody     []*searchTarget // those that are neither headers nor digests
+	inJSON     []*searchTarget // those whose pointer is still being followed
+	unresolved int             // how many of those are not settled
+	form       map[string][]string
+	done       <-chan struct{} // ends a search early; may be nil
 }
 
-// target is one place, and what the last search has found there.
-type target struct {
+// searchTarget is one place, and what the last search has found there.
+type searchTarget struct {
 	Place
-	path []step
+	path []jsonPointerToken
 
-	name    string // of its field, if inForm
-	inForm  bool
-	settled bool // value and err are final
-	value   jsontext.Value
-	err     error
+	name     string // of its field, if inForm
+	inForm   bool
+	resolved bool // value and err are final
+	value    jsontext.Value
+	err      error
 }
 
-// step is a token of a pointer, both as the name of a member and as the index of an element.
-type step struct {
+// jsonPointerToken is a token of a pointer, both as the name of a member and as the index of an element.
+type jsonPointerToken struct {
 	name  string
 	index int
 }
 
-// newTogether returns nil unless there are several places to search for.
-func newTogether(places []Place) *together {
+// newSearcherIfMultipleFields returns nil unless there are several places to search for.
+func newSearcherIfMultipleFields(places []Place) *multiFieldSearcher {
 	if len(places) < 2 {
 		return nil
 	}
-	if t := togetherOf(places); len(t.inBody) >= 2 {
-		return t
+	if s := newMultiFieldSearcher(places); len(s.inBody) >= 2 {
+		return s
 	}
 	return nil
 }
 
-func togetherOf(places []Place) *together {
-	t := &together{targets: make([]target, len(places))}
+func newMultiFieldSearcher(places []Place) *multiFieldSearcher {
+	s := &multiFieldSearcher{targets: make([]searchTarget, len(places))}
 	for i, p := range places {
 		if p.Kind == Header || p.IsDigest() {
 			continue
 		}
-		t.targets[i].Place, t.inBody = p, append(t.inBody, &t.targets[i])
+		s.targets[i].Place, s.inBody = p, append(s.inBody, &s.targets[i])
 		if p.Kind != Form {
 			for token := range jsontext.Pointer(p.Name).Tokens() {
-				t.targets[i].path = append(t.targets[i].path, step{token, arrayIndex(token)})
+				s.targets[i].path = append(s.targets[i].path, jsonPointerToken{token, parseArrayIndex(token)})
 			}
 		}
 	}
-	return t
+	return s
 }
 
 // Set is a list of places in the body, which it finds in one pass. It is safe for concurrent use once all are added.
 type Set struct {
-	places   []Place
-	searches sync.Pool // of *together
+	places    []Place
+	searchers sync.Pool // of *together
 }
 
 // Add adds a place of the kind [Body]. Its number is that of the places before it.
@@ -77,96 +77,96 @@ func (s *Set) Add(p Place) { s.places = append(s.places, p) }
 // All reports whether a body has a text at every place, and accept takes each of them. The texts are those of [Place.Text].
 // When done is closed, it gives up, and its result means nothing.
 func (s *Set) All(done <-chan struct{}, h http.Header, body []byte, accept func(number int, text []byte) bool) bool {
-	t, _ := s.searches.Get().(*together)
-	if t == nil {
-		t = togetherOf(s.places)
+	searcher, _ := s.searchers.Get().(*multiFieldSearcher)
+	if searcher == nil {
+		searcher = newMultiFieldSearcher(s.places)
 	}
-	defer s.searches.Put(t)
-	defer t.forget()
-	t.done = done
-	t.search(h, body)
-	for i := range t.targets {
-		if text, _, err := t.result(i); err != nil || !accept(i, text) {
+	defer s.searchers.Put(searcher)
+	defer searcher.releaseBody()
+	searcher.done = done
+	searcher.search(h, body)
+	for i := range searcher.targets {
+		if text, _, err := searcher.resultAt(i); err != nil || !accept(i, text) {
 			return false
 		}
 	}
 	return true
 }
 
-// forget drops what points into the last body, which would keep a whole page of records in memory.
-func (t *together) forget() {
-	t.source, t.form, t.done = bytes.Buffer{}, nil, nil
-	t.decoder.Reset(&t.source, Lenient)
-	for _, at := range t.inBody {
-		at.value = nil
+// releaseBody drops what points into the last body, which would keep a whole page of records in memory.
+func (s *multiFieldSearcher) releaseBody() {
+	s.source, s.form, s.done = bytes.Buffer{}, nil, nil
+	s.decoder.Reset(&s.source, Lenient)
+	for _, target := range s.inBody {
+		target.value = nil
 	}
 }
 
 // search looks for all places in a body, or in one of its records.
-func (t *together) search(h http.Header, body []byte) {
+func (s *multiFieldSearcher) search(h http.Header, body []byte) {
 	var names []string
-	t.open = t.open[:0]
-	for _, at := range t.inBody {
-		at.settled, at.value, at.err = false, nil, nil
-		if at.name, at.inForm = at.field(body); at.inForm {
-			names = append(names, at.name)
+	s.inJSON = s.inJSON[:0]
+	for _, target := range s.inBody {
+		target.resolved, target.value, target.err = false, nil, nil
+		if target.name, target.inForm = target.formFieldName(body); target.inForm {
+			names = append(names, target.name)
 		} else {
-			t.open = append(t.open, at)
+			s.inJSON = append(s.inJSON, target)
 		}
 	}
 	if len(names) > 0 {
-		t.form = fields(t.done, h, body, names...)
+		s.form = readFormFields(s.done, h, body, names...)
 	}
-	if t.left = len(t.open); t.left == 0 {
+	if s.unresolved = len(s.inJSON); s.unresolved == 0 {
 		return
 	}
-	text := trimStart(body)
-	t.source = *bytes.NewBuffer(text)
-	t.decoder.Reset(&t.source, Lenient)
-	if err := t.visit(text, t.open, 0); err != nil {
-		t.settle(t.open, nil, err)
+	text := trimLeadingBOMAndSpace(body)
+	s.source = *bytes.NewBuffer(text)
+	s.decoder.Reset(&s.source, Lenient)
+	if err := s.walkJSONValue(text, s.inJSON, 0); err != nil {
+		s.resolveTargets(s.inJSON, nil, err)
 	}
 }
 
-// result returns what [Place.find] would for the i-th place, after a search.
-func (t *together) result(i int) ([]byte, jsontext.Kind, error) {
-	at := &t.targets[i]
-	if at.inForm {
-		return at.onlyOf(t.form[at.name])
+// resultAt returns what [Place.find] would for the i-th place, after a search.
+func (s *multiFieldSearcher) resultAt(i int) ([]byte, jsontext.Kind, error) {
+	target := &s.targets[i]
+	if target.inForm {
+		return target.requireSingleValue(s.form[target.name])
 	}
-	return at.textOf(at.value, at.err)
+	return target.decodeJSONScalar(target.value, target.err)
 }
 
-// settle gives a result to those of the targets that have none yet.
-func (t *together) settle(targets []*target, value jsontext.Value, err error) {
-	for _, at := range targets {
-		if !at.settled {
-			at.settled, at.value, at.err = true, value, err
-			t.left--
+// resolveTargets gives a result to those of the targets that have none yet.
+func (s *multiFieldSearcher) resolveTargets(targets []*searchTarget, value jsontext.Value, err error) {
+	for _, target := range targets {
+		if !target.resolved {
+			target.resolved, target.value, target.err = true, value, err
+			s.unresolved--
 		}
 	}
 }
 
-// visit reads the value to which the first depth steps of some targets lead, and settles them. It stops as soon as all
+// walkJSONValue reads the value to which the first depth steps of some targets lead, and settles them. It stops as soon as all
 // targets of the search are settled, so like batch.ValueAt it does not mind invalid JSON further on.
-func (t *together) visit(text []byte, targets []*target, depth int) error {
-	dec := &t.decoder
-	here, deeper := split(targets, func(at *target) bool { return len(at.path) == depth })
+func (s *multiFieldSearcher) walkJSONValue(text []byte, targets []*searchTarget, depth int) error {
+	dec := &s.decoder
+	here, deeper := splitTargets(targets, func(target *searchTarget) bool { return len(target.path) == depth })
 	kind := dec.PeekKind()
 	if len(deeper) == 0 || kind != '{' && kind != '[' {
-		t.settle(deeper, nil, nil)
+		s.resolveTargets(deeper, nil, nil)
 		v, err := dec.ReadValue()
 		if err == nil {
 			end := int(dec.InputOffset())
-			t.settle(here, text[end-len(v):end:end], nil)
+			s.resolveTargets(here, text[end-len(v):end:end], nil)
 		}
 		return err
 	}
-	t.settle(here, jsontext.Value{byte(kind)}, nil) // an object or an array is never a key, so its kind is enough
+	s.resolveTargets(here, jsontext.Value{byte(kind)}, nil) // an object or an array is never a key, so its kind is enough
 	_, err := dec.ReadToken()
-	for i := 0; err == nil && t.left > 0 && !isClosed(t.done); i++ {
+	for i := 0; err == nil && s.unresolved > 0 && !isClosed(s.done); i++ {
 		if k := dec.PeekKind(); k == '}' || k == ']' {
-			t.settle(deeper, nil, nil)
+			s.resolveTargets(deeper, nil, nil)
 			_, err = dec.ReadToken()
 			break
 		}
@@ -175,14 +175,14 @@ func (t *together) visit(text []byte, targets []*target, depth int) error {
 			if name, err = dec.ReadValue(); err != nil {
 				break
 			}
-			name, _ = unquote(name)
+			name, _ = unquoteJSONString(name)
 		}
-		var inside []*target // of two members with the same name, only the first counts
-		inside, deeper = split(deeper, func(at *target) bool {
-			return kind == '{' && at.path[depth].name == string(name) || kind == '[' && at.path[depth].index == i
+		var inside []*searchTarget // of two members with the same name, only the first counts
+		inside, deeper = splitTargets(deeper, func(target *searchTarget) bool {
+			return kind == '{' && target.path[depth].name == string(name) || kind == '[' && target.path[depth].index == i
 		})
 		if len(inside) > 0 {
-			err = t.visit(text, inside, depth+1)
+			err = s.walkJSONValue(text, inside, depth+1)
 		} else {
 			_, err = dec.ReadValue()
 		}
@@ -199,12 +199,12 @@ func isClosed(done <-chan struct{}) bool {
 	}
 }
 
-// split reorders targets so that those which match come first, and returns both groups.
-func split(targets []*target, matches func(*target) bool) (yes, no []*target) {
+// splitTargets reorders targets so that those which match come first, and returns both groups.
+func splitTargets(targets []*searchTarget, matches func(*searchTarget) bool) (yes, no []*searchTarget) {
 	n := 0
-	for i, at := range targets {
-		if matches(at) {
-			targets[n], targets[i] = at, targets[n]
+	for i, target := range targets {
+		if matches(target) {
+			targets[n], targets[i] = target, targets[n]
 			n++
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// types has the table of package openapi by code.
-var types = func() map[store.Code]openapi.ProblemType {
+// typesByCode has the table of package openapi by code.
+var typesByCode = func() map[store.Code]openapi.ProblemType {
 	all := map[store.Code]openapi.ProblemType{} //nolint:exhaustive // not every code needs an entry
 	for _, t := range openapi.ProblemTypes() {
 		all[store.Code(t.Code)] = t
@@ -21,17 +21,17 @@ var types = func() map[store.Code]openapi.ProblemType {
 }()
 
 // Status returns the HTTP status of the problem for an error.
-func Status(err error) int { return types[CodeOf(err)].Status }
+func Status(err error) int { return typesByCode[CodeOf(err)].Status }
 
 // Retryable reports whether the problem for an error tells the client to try again.
-func Retryable(err error) bool { return types[CodeOf(err)].Retryable }
+func Retryable(err error) bool { return typesByCode[CodeOf(err)].Retryable }
 
 // Answer returns the problem for an error, and adds the header fields that belong to it to h. Errors that are
 // neither an [Error] nor a [store.Error] are internal.
 func Answer(err error, h http.Header) *openapi.Problem {
-	body := fromTable(store.CodeInternal, "")
+	body := newProblemForCode(store.CodeInternal, "")
 	if p, ok := errors.AsType[*Error](err); ok {
-		body = fromTable(p.Code, p.Detail)
+		body = newProblemForCode(p.Code, p.Detail)
 		body.Errors, body.Outcome = p.Errors, cmp.Or(p.Outcome, body.Outcome)
 		if p.Code == store.CodeTooLarge {
 			body.Limit, body.Actual = &p.Limit, &p.Actual
@@ -43,19 +43,19 @@ func Answer(err error, h http.Header) *openapi.Problem {
 			h.Add(p.Header[0], p.Header[1])
 		}
 	} else if e, ok := errors.AsType[*store.Error](err); ok {
-		body = fromStore(e)
+		body = problemFromStoreError(e)
 	}
-	if after := types[store.Code(body.Code)].RetryAfter; after > 0 && h["Retry-After"] == nil {
+	if after := typesByCode[store.Code(body.Code)].RetryAfter; after > 0 && h["Retry-After"] == nil {
 		h.Set("Retry-After", strconv.Itoa(after))
 	}
 	return body
 }
 
-// fromTable returns the problem with a code. An unknown code is a bug.
-func fromTable(code store.Code, detail string) *openapi.Problem {
-	t, ok := types[code]
+// newProblemForCode returns the problem with a code. An unknown code is a bug.
+func newProblemForCode(code store.Code, detail string) *openapi.Problem {
+	t, ok := typesByCode[code]
 	if !ok || code == store.CodeInternal {
-		t, detail = types[store.CodeInternal], "the server's log has the details under the request id"
+		t, detail = typesByCode[store.CodeInternal], "the server's log has the details under the request id"
 	}
 	return &openapi.Problem{
 		Type: t.Path(), Title: t.Title, Status: t.Status, Detail: cmp.Or(detail, t.Title),
@@ -63,9 +63,9 @@ func fromTable(code store.Code, detail string) *openapi.Problem {
 	}
 }
 
-// fromStore returns the problem for an error of the engine.
-func fromStore(e *store.Error) *openapi.Problem {
-	p := fromTable(e.Code, e.Detail)
+// problemFromStoreError returns the problem for an error of the engine.
+func problemFromStoreError(e *store.Error) *openapi.Problem {
+	p := newProblemForCode(e.Code, e.Detail)
 	if e.Pointer != "" || e.Code == store.CodeInvalidArgument {
 		p.Errors = []openapi.MemberError{{Pointer: e.Pointer, Detail: e.Detail}}
 	}
@@ -95,14 +95,14 @@ func fromStore(e *store.Error) *openapi.Problem {
 		p.NextOffset = &e.Committed
 	default:
 		if e.Sequence != nil {
-			addSequence(p, e.Code, e.Sequence)
+			addSequenceFields(p, e.Code, e.Sequence)
 		}
 	}
 	return p
 }
 
-// addSequence adds the members that a producer needs to continue without another request.
-func addSequence(p *openapi.Problem, code store.Code, q *store.SequenceError) {
+// addSequenceFields adds the members that a producer needs to continue without another request.
+func addSequenceFields(p *openapi.Problem, code store.Code, q *store.SequenceError) {
 	switch code {
 	case store.CodeOutOfOrderSequence:
 		gap := q.ReceivedSeq - q.ExpectedSeq

@@ -8,9 +8,9 @@ import (
 
 func TestArrivalsTakeRoomFromTheTopicWithTheMost(t *testing.T) {
 	t.Parallel()
-	a := arrivals{size: 100, bodies: map[*arrival]bool{}}
+	a := unverifiedBodyBudget{size: 100, bodies: map[*unverifiedBody]bool{}}
 	var cut []string
-	named := map[string]*arrival{}
+	named := map[string]*unverifiedBody{}
 	for _, step := range []struct {
 		body string // its first letter is the topic
 		size int64
@@ -28,14 +28,14 @@ func TestArrivalsTakeRoomFromTheTopicWithTheMost(t *testing.T) {
 		{"d1", 500, true, "a1 b1 g"},
 	} {
 		if named[step.body] == nil {
-			named[step.body] = a.enter(step.body[:1], func() { cut = append(cut, step.body) })
+			named[step.body] = a.register(step.body[:1], func() { cut = append(cut, step.body) })
 		}
-		if fits := a.grow(named[step.body], step.size); fits != step.fits || strings.Join(cut, " ") != step.cut {
+		if fits := a.reserveOrEvict(named[step.body], step.size); fits != step.fits || strings.Join(cut, " ") != step.cut {
 			t.Fatalf("%+v: it fits: %t; cut off: %v", step, fits, cut)
 		}
 	}
 	for name, b := range named {
-		if a.leave(b) != slices.Contains(cut, name) {
+		if a.unregister(b) != slices.Contains(cut, name) {
 			t.Errorf("%s is wrong about being cut off", name)
 		}
 	}

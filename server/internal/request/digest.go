@@ -25,7 +25,7 @@ func (d *bodyDigest) Write(p []byte) (int, error) {
 // BodyDigest returns a number that is the same for equal bodies, or 0 if the body is empty or has not been read to its
 // end. Findings use it to recognise the retry of a refused request. It is too weak to deduplicate records.
 func (x *Exchange) BodyDigest() uint64 {
-	if !x.body.whole() {
+	if !x.body.isFullyRead() {
 		return 0
 	}
 	return x.body.digest.length<<32 | uint64(x.body.digest.checksum)

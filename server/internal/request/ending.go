@@ -7,36 +7,36 @@ import (
 	"time"
 )
 
-// drainGrace is how long an export or an event stream may still write when the server drains. That is enough to tell
+// drainGracePeriod is how long an export or an event stream may still write when the server drains. That is enough to tell
 // a client that reads. One that does not read would otherwise delay the stop for the whole write timeout.
-const drainGrace = 2 * time.Second
+const drainGracePeriod = 2 * time.Second
 
 // EndsAtDrain marks an answer that the server does not complete when it drains: an export or an event stream. Its writes
 // fail after drainGrace. The route's rule must have Stream.
 func (x *Exchange) EndsAtDrain() { x.endsAtDrain.Store(true) }
 
-// hurry limits the writes that are in progress when the server begins to drain; extendWrite limits later ones.
-func (p *Pipeline) hurry() {
+// applyDrainDeadlineToAll limits the writes that are in progress when the server begins to drain; extendWrite limits later ones.
+func (p *Pipeline) applyDrainDeadlineToAll() {
 	p.waiting.mu.Lock()
 	defer p.waiting.mu.Unlock()
-	for _, of := range p.waiting.callers {
-		for _, x := range of {
-			x.limitToGrace()
+	for _, requests := range p.waiting.callers {
+		for _, x := range requests {
+			x.applyDrainDeadline()
 		}
 	}
 }
 
-// limitToGrace sets the deadline for writes to the end of drainGrace, if that applies. Any goroutine may call it.
-func (x *Exchange) limitToGrace() {
+// applyDrainDeadline sets the deadline for writes to the end of drainGrace, if that applies. Any goroutine may call it.
+func (x *Exchange) applyDrainDeadline() {
 	if p := x.pipeline; x.endsAtDrain.Load() && p.config.Draining.Err() != nil {
-		x.writeBy(p.endOfGrace())
+		x.setWriteDeadline(p.drainDeadline())
 	}
 }
 
 // HasLastLine marks an answer that ends with a warning if the server drains. However slow the client is, that line must
 // reach it, and drainGrace alone would not ensure that. Call ended after the last Push.
 func (x *Exchange) HasLastLine() (ended func()) {
-	conn, ok := x.socket().(interface{ DeliverRest() })
+	conn, ok := x.underlyingConn().(interface{ DeliverRest() })
 	if !ok {
 		return func() {}
 	}
@@ -49,9 +49,9 @@ func (x *Exchange) HasLastLine() (ended func()) {
 	}
 }
 
-// socket returns the connection beneath any TLS, or nil if that is not known.
-func (x *Exchange) socket() net.Conn {
-	conn, _ := x.request.Context().Value(connectionKey{}).(net.Conn)
+// underlyingConn returns the connection beneath any TLS, or nil if that is not known.
+func (x *Exchange) underlyingConn() net.Conn {
+	conn, _ := x.request.Context().Value(connContextKey{}).(net.Conn)
 	if secure, ok := conn.(*tls.Conn); ok {
 		return secure.NetConn()
 	}
@@ -68,7 +68,7 @@ type tcpConn interface {
 // default, marks the end of an answer only by closing the connection, and the system also closes it when the server
 // crashes. So until end is called, closing resets the connection instead. Call end after the last Push.
 func (x *Exchange) ResetUnlessComplete() (end func(complete bool)) {
-	tcp, ok := x.socket().(tcpConn)
+	tcp, ok := x.underlyingConn().(tcpConn)
 	if !ok || x.request.ProtoAtLeast(1, 1) {
 		return func(bool) {}
 	}

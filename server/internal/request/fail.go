@@ -26,18 +26,18 @@ func Gone(err error) error {
 
 var typeProblem = []string{"application/problem+json"}
 
-// fail answers a request with the problem for err. If the client has disconnected or the answer has
+// respondWithError answers a request with the problem for err. If the client has disconnected or the answer has
 // already begun, it closes the connection instead: net/http would take a return for the end of a
 // successful answer.
-func (x *Exchange) fail(err error) {
+func (x *Exchange) respondWithError(err error) {
 	r, c := x.request, &x.pipeline.config
 	interrupted := problem.IsContext(err) && r.Context().Err() != nil
 	switch {
 	case interrupted && x.status == 0 && errors.Is(context.Cause(r.Context()), access.ErrEnded):
-		err = x.lostRights(err)
+		err = x.newAccessEndedError(err)
 	case interrupted || x.status != 0 || errors.Is(err, errClientGone):
-		x.gone = interrupted || errors.Is(err, errClientGone)
-		x.cut, x.cause = !x.gone, err
+		x.clientGone = interrupted || errors.Is(err, errClientGone)
+		x.truncated, x.cause = !x.clientGone, err
 		panic(http.ErrAbortHandler)
 	case errors.Is(err, context.Canceled) && c.Draining.Err() != nil && problem.CodeOf(err) == store.CodeInternal:
 		err = problem.Draining()
@@ -46,7 +46,7 @@ func (x *Exchange) fail(err error) {
 	for _, k := range [...]string{"Etag", "Content-Encoding", "Content-Length", "Location"} {
 		h.Del(k) // belongs to the answer that failed
 	}
-	body := problem.Answer(fromAccess(err), h)
+	body := problem.Answer(problemFromAccessError(err), h)
 	x.code = body.Code
 	if body.Status >= http.StatusInternalServerError || body.Code == problem.CodeMalformed || body.Code == access.CodeForbidden {
 		x.cause = err
@@ -64,8 +64,8 @@ func (x *Exchange) fail(err error) {
 	}
 }
 
-// lostRights explains the error of a request whose context has ended with its caller's rights.
-func (x *Exchange) lostRights(err error) error {
+// newAccessEndedError explains the error of a request whose context has ended with its caller's rights.
+func (x *Exchange) newAccessEndedError(err error) error {
 	changes := x.request.Method != http.MethodGet && x.request.Method != http.MethodHead && !x.stream
 	if changes && !errors.Is(err, access.ErrEnded) { // it was inside the engine; see [access.Err]
 		return problem.New(store.CodeCommitTimeout, "the caller's rights changed before the commit was confirmed")
@@ -76,9 +76,9 @@ func (x *Exchange) lostRights(err error) error {
 	return &access.Error{Code: access.CodeRateLimited, Detail: "the caller's quota or rights have changed; ask again", RetryAfter: 1}
 }
 
-// fromAccess turns an error of package access into a problem, with the challenge or the time to wait as a
+// problemFromAccessError turns an error of package access into a problem, with the challenge or the time to wait as a
 // header field. It returns other errors as they are.
-func fromAccess(err error) error {
+func problemFromAccessError(err error) error {
 	e, ok := errors.AsType[*access.Error](err)
 	if !ok {
 		return err

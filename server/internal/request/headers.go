@@ -10,12 +10,12 @@ import (
 	"github.com/oncelog/oncelog/server/internal/problem"
 )
 
-// maxFields limits the number of a request's header fields: a short field takes many times its
+// maxHeaderFields limits the number of a request's header fields: a short field takes many times its
 // length in memory.
-const maxFields = 100
+const maxHeaderFields = 100
 
-func (p *Pipeline) headersTooLarge() *problem.Error {
-	return problem.New(problem.CodeHeadersTooLarge, fmt.Sprintf("the request has more than %d header fields or %d bytes of them", maxFields, p.config.MaxHeaderBytes))
+func (p *Pipeline) newHeadersTooLargeError() *problem.Error {
+	return problem.New(problem.CodeHeadersTooLarge, fmt.Sprintf("the request has more than %d header fields or %d bytes of them", maxHeaderFields, p.config.MaxHeaderBytes))
 }
 
 // CheckHeaders refuses requests whose header fields are too many or too large. net/http has a
@@ -27,11 +27,11 @@ func (p *Pipeline) CheckHeaders(r *http.Request) error {
 			n += len(name) + len(v)
 		}
 	}
-	if n <= p.config.MaxHeaderBytes && len(r.Header) <= maxFields {
+	if n <= p.config.MaxHeaderBytes && len(r.Header) <= maxHeaderFields {
 		return nil
 	}
 	clear(r.Header) // frees the memory while a slow client reads the answer; net/http has the same map
-	return p.headersTooLarge()
+	return p.newHeadersTooLargeError()
 }
 
 // Refuse writes the answer to a request that net/http refuses before any handler sees it, and
@@ -39,22 +39,22 @@ func (p *Pipeline) CheckHeaders(r *http.Request) error {
 func (p *Pipeline) Refuse(w io.Writer, status int, reason, remote string) error {
 	refusal := problem.Malformed("", "the request is not valid HTTP: "+reason)
 	if status == http.StatusRequestHeaderFieldsTooLarge {
-		refusal = p.headersTooLarge()
+		refusal = p.newHeadersTooLargeError()
 	}
 	// Nothing is known of the request. "*" stands for the server as a whole, as in OPTIONS *.
 	r := &http.Request{URL: &url.URL{Path: "*"}, Header: http.Header{}, RemoteAddr: remote}
-	a := recorder{Response: http.Response{ProtoMajor: 1, ProtoMinor: 1, Header: http.Header{}, Close: true}}
-	p.Observe(Handler(func(*Exchange, *http.Request) error { return refusal })).ServeHTTP(&a, r)
-	a.Body, a.ContentLength = io.NopCloser(&a.body), int64(a.body.Len())
-	return a.Response.Write(w)
+	recorder := responseRecorder{Response: http.Response{ProtoMajor: 1, ProtoMinor: 1, Header: http.Header{}, Close: true}}
+	p.Observe(Handler(func(*Exchange, *http.Request) error { return refusal })).ServeHTTP(&recorder, r)
+	recorder.Body, recorder.ContentLength = io.NopCloser(&recorder.body), int64(recorder.body.Len())
+	return recorder.Response.Write(w)
 }
 
-// recorder keeps an answer until it is complete.
-type recorder struct {
+// responseRecorder keeps an answer until it is complete.
+type responseRecorder struct {
 	http.Response
 	body bytes.Buffer
 }
 
-func (a *recorder) Header() http.Header         { return a.Response.Header }
-func (a *recorder) WriteHeader(status int)      { a.StatusCode = status }
-func (a *recorder) Write(b []byte) (int, error) { return a.body.Write(b) }
+func (r *responseRecorder) Header() http.Header         { return r.Response.Header }
+func (r *responseRecorder) WriteHeader(status int)      { r.StatusCode = status }
+func (r *responseRecorder) Write(b []byte) (int, error) { return r.body.Write(b) }

@@ -24,22 +24,22 @@ import (
 // statusClientGone is logged when the client disconnected before the answer. It is never sent.
 const statusClientGone = 499
 
-// report logs, counts and traces a request after its answer.
-func (p *Pipeline) report(x *Exchange, r *http.Request) {
+// logAndMeasureRequest logs, counts and traces a request after its answer.
+func (p *Pipeline) logAndMeasureRequest(x *Exchange, r *http.Request) {
 	took := p.config.Now().Sub(x.start)
 	status := x.status
 	switch {
-	case x.gone:
+	case x.clientGone:
 		status = statusClientGone
 	case status == 0:
 		status = http.StatusOK // net/http sends that when nothing was written
 	}
 	p.config.Observer.RequestEnded(r.Pattern, r.Method, status, took)
 	if p.config.Traces != nil {
-		p.trace(x, r)
+		p.annotateSpan(x, r)
 	}
 	level := logLevel(status, x.code, r.Pattern)
-	if x.cut {
+	if x.truncated {
 		level = slog.LevelError
 	}
 	ctx := r.Context()
@@ -47,13 +47,13 @@ func (p *Pipeline) report(x *Exchange, r *http.Request) {
 		return
 	}
 	var unlogged int64
-	if lines := p.limiterOf(x, status); lines != nil {
+	if lines := p.chooseLogLimiter(x, status); lines != nil {
 		var ok bool
-		if ok, unlogged = lines.take(x.start.Add(took)); !ok {
+		if ok, unlogged = lines.allow(x.start.Add(took)); !ok {
 			return
 		}
 	}
-	path, wholePath := x.shownPath(r)
+	path, wholePath := x.redactedPath(r)
 	attrs := append(make([]slog.Attr, 0, 16),
 		slog.String("method", problem.Shorten(r.Method)),
 		slog.String("path", problem.Shorten(path)),
@@ -64,7 +64,7 @@ func (p *Pipeline) report(x *Exchange, r *http.Request) {
 		slog.String("request.id", x.id[0]),
 		slog.String("remote", r.RemoteAddr),
 	)
-	if span := traceOf(r); span.IsValid() {
+	if span := requestSpanContext(r); span.IsValid() {
 		attrs = append(attrs, slog.String("trace.id", span.TraceID().String()), slog.String("span.id", span.SpanID().String()))
 	}
 	if x.Caller != nil && x.Caller.Name != "" {
@@ -76,17 +76,17 @@ func (p *Pipeline) report(x *Exchange, r *http.Request) {
 	if x.code != "" {
 		attrs = append(attrs, slog.String("problem.code", x.code))
 	}
-	if x.cause != nil && !x.mayQuoteURL(r, wholePath) {
+	if x.cause != nil && !x.errorMayLeakURL(r, wholePath) {
 		attrs = append(attrs, slog.String("error", problem.Shorten(x.cause.Error())))
 	}
 	p.config.Logger.LogAttrs(ctx, level, "request", attrs...)
 }
 
-// limiterOf returns the limiter for a request's log line; nil: always log it. Refused requests
+// chooseLogLimiter returns the limiter for a request's log line; nil: always log it. Refused requests
 // are limited too, so that nobody can fill the log, or hide other lines in it, with them.
-func (p *Pipeline) limiterOf(x *Exchange, status int) *lineLimiter {
+func (p *Pipeline) chooseLogLimiter(x *Exchange, status int) *logRateLimiter {
 	switch {
-	case x.cut, x.code == string(store.CodeInternal):
+	case x.truncated, x.code == string(store.CodeInternal):
 		return nil
 	case status < http.StatusBadRequest:
 		return &p.successes
@@ -96,21 +96,21 @@ func (p *Pipeline) limiterOf(x *Exchange, status int) *lineLimiter {
 	return &p.refusals
 }
 
-// lineLimiter allows a number of log lines per second and counts the others. At full load,
+// logRateLimiter allows a number of log lines per second and counts the others. At full load,
 // logging every successful request would take a sixth of the server's time and hide the
 // failures.
-type lineLimiter struct {
+type logRateLimiter struct {
 	lines   *rate.Limiter
 	skipped atomic.Int64 // lines dropped since the last one that was allowed
 }
 
-// take reports whether a line may be written, and how many were dropped before it.
-func (s *lineLimiter) take(now time.Time) (ok bool, skipped int64) {
-	if !s.lines.AllowN(now, 1) {
-		s.skipped.Add(1)
+// allow reports whether a line may be written, and how many were dropped before it.
+func (l *logRateLimiter) allow(now time.Time) (ok bool, skipped int64) {
+	if !l.lines.AllowN(now, 1) {
+		l.skipped.Add(1)
 		return false, 0
 	}
-	return true, s.skipped.Swap(0)
+	return true, l.skipped.Swap(0)
 }
 
 // logLevel returns error for problems that an operator must look at; warn for requests that
@@ -128,7 +128,7 @@ func logLevel(status int, code, route string) slog.Level {
 		return slog.LevelInfo
 	case status >= http.StatusBadRequest:
 		return slog.LevelWarn
-	case inBackground(route):
+	case isMonitoringOrAssetPath(route):
 		return slog.LevelDebug
 	}
 	return slog.LevelInfo
@@ -142,14 +142,14 @@ const maxRequestID = 128
 // requestID returns the client's request id if it has 1 to 128 printable ASCII characters, or
 // else a new random one.
 func requestID(r *http.Request) string {
-	if v := r.Header[HeaderRequestID]; len(v) == 1 && v[0] != "" && len(v[0]) <= maxRequestID && printable(v[0]) {
+	if v := r.Header[HeaderRequestID]; len(v) == 1 && v[0] != "" && len(v[0]) <= maxRequestID && isPrintableASCII(v[0]) {
 		return v[0]
 	}
 	return strconv.FormatUint(rand.Uint64()|1<<63, 16) // always 16 digits, and no secret
 }
 
-// printable reports whether s has only printable ASCII characters.
-func printable(s string) bool {
+// isPrintableASCII reports whether s has only printable ASCII characters.
+func isPrintableASCII(s string) bool {
 	return !strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c > '~' })
 }
 
@@ -161,24 +161,24 @@ func (p *Pipeline) Traces() func(http.Handler) http.Handler {
 		otelhttp.WithTracerProvider(p.config.Traces),
 		otelhttp.WithPropagators(propagation.TraceContext{}),
 		otelhttp.WithMeterProvider(noop.NewMeterProvider()), // /metrics has them
-		otelhttp.WithFilter(func(r *http.Request) bool { return !inBackground(r.URL.Path) }),
+		otelhttp.WithFilter(func(r *http.Request) bool { return !isMonitoringOrAssetPath(r.URL.Path) }),
 	)
 }
 
-// inBackground reports whether a path is of a probe, of the metrics or of a web page's file.
-func inBackground(path string) bool {
+// isMonitoringOrAssetPath reports whether a path is of a probe, of the metrics or of a web page's file.
+func isMonitoringOrAssetPath(path string) bool {
 	return path == "/livez" || path == "/readyz" || path == "/metrics" || strings.HasPrefix(path, web.FilesPath)
 }
 
-// trace adds the request id, the route and the problem code to the request's span. otelhttp
+// annotateSpan adds the request id, the route and the problem code to the request's span. otelhttp
 // sets the span's status.
-func (p *Pipeline) trace(x *Exchange, r *http.Request) {
+func (p *Pipeline) annotateSpan(x *Exchange, r *http.Request) {
 	span := trace.SpanFromContext(r.Context())
 	if !span.IsRecording() {
 		return
 	}
 	attrs := append(make([]attribute.KeyValue, 0, 4), attribute.String("request.id", x.id[0]))
-	if path, whole := x.shownPath(r); !whole {
+	if path, whole := x.redactedPath(r); !whole {
 		attrs = append(attrs, attribute.String("url.path", path)) // replaces the whole path, which otelhttp has set
 	}
 	if g := p.config.Gateway(); g.Cluster != "" {
@@ -193,9 +193,9 @@ func (p *Pipeline) trace(x *Exchange, r *http.Request) {
 	span.SetAttributes(attrs...)
 }
 
-// traceOf returns the request's span or, if the server creates no spans, that of the client.
+// requestSpanContext returns the request's span or, if the server creates no spans, that of the client.
 // It is slow, so call it only when a log line is written.
-func traceOf(r *http.Request) trace.SpanContext {
+func requestSpanContext(r *http.Request) trace.SpanContext {
 	ctx := r.Context()
 	if own := trace.SpanContextFromContext(ctx); own.IsValid() || len(r.Header["Traceparent"]) == 0 {
 		return own

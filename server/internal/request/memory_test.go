@@ -13,9 +13,9 @@ func TestGreedyCallersCutOffOnlyThemselves(t *testing.T) {
 		m := newPool(100, 0, time.Millisecond, "full")
 		hold := func(caller *atomic.Int64, n int64) *Exchange {
 			x := &Exchange{}
-			x.answer.pool = m
-			x.answer.caller.Store(caller)
-			if !x.answer.try(n) {
+			x.responseMemory.pool = m
+			x.responseMemory.callerUsage.Store(caller)
+			if !x.responseMemory.tryGrow(n) {
 				t.Fatalf("no room for %d", n)
 			}
 			return x
@@ -23,15 +23,15 @@ func TestGreedyCallersCutOffOnlyThemselves(t *testing.T) {
 		var fast, slow atomic.Int64
 		hold(&fast, 30)
 		x := hold(&slow, 30)
-		x.answer.waitForClient(x)
+		x.responseMemory.markWaitingForClient(x)
 		time.Sleep(time.Second)
 
-		go func() { _ = m.room.Acquire(t.Context(), 50) }() // later requests wait behind it
+		go func() { _ = m.available.Acquire(t.Context(), 50) }() // later requests wait behind it
 		synctest.Wait()
-		if err := hold(&fast, 0).answer.grow(t.Context(), 1, true); err == nil || m.cutOff.Load() != 0 {
-			t.Errorf("%v; clients of others were cut off %d times", err, m.cutOff.Load())
+		if err := hold(&fast, 0).responseMemory.grow(t.Context(), 1, true); err == nil || m.disconnected.Load() != 0 {
+			t.Errorf("%v; clients of others were cut off %d times", err, m.disconnected.Load())
 		}
-		if m.cutOffSlow(&fast) || !m.cutOffSlow(&slow) {
+		if m.disconnectSlowClients(&fast) || !m.disconnectSlowClients(&slow) {
 			t.Error("one caller got the result of another's search")
 		}
 	})
@@ -41,16 +41,16 @@ func TestGreedyCallersCutOffOnlyThemselves(t *testing.T) {
 func TestLargeBodyBlocksNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newPool(100, 0, time.Millisecond, "full")
-		slow, large, small := holding{pool: m}, holding{pool: m}, holding{pool: m}
-		slow.try(20)
-		m.found, m.cleared = map[*atomic.Int64]bool{nil: true}, time.Now() // as if it had just been cut off
+		slow, large, small := reservation{pool: m}, reservation{pool: m}, reservation{pool: m}
+		slow.tryGrow(20)
+		m.scanResults, m.scanResultsSince = map[*atomic.Int64]bool{nil: true}, time.Now() // as if it had just been cut off
 		grown := make(chan error)
 		go func() { grown <- large.grow(t.Context(), 90, false) }()
 		synctest.Wait()
-		if !small.try(1) {
+		if !small.tryGrow(1) {
 			t.Error("the small one is refused")
 		}
-		slow.release(0)
+		slow.shrinkTo(0)
 		if err := <-grown; err != nil {
 			t.Error(err)
 		}
@@ -61,8 +61,8 @@ func TestLargeBodyBlocksNobody(t *testing.T) {
 func TestLargestBodyLeavesRoom(t *testing.T) {
 	const maxBody = 16 << 20
 	m := newPool(MinBodyMemory(maxBody), 0, time.Second, "full")
-	for _, n := range []int64{m.size / 4, 2 * (maxBody + codingOverhead), m.size / 9} {
-		if h := (holding{pool: m}); !h.try(n) {
+	for _, n := range []int64{m.size / 4, 2 * (maxBody + maxCompressionOverhead), m.size / 9} {
+		if h := (reservation{pool: m}); !h.tryGrow(n) {
 			t.Errorf("no room for %d bytes", n)
 		}
 	}
@@ -78,8 +78,8 @@ func TestReserveIsForSmallCallers(t *testing.T) {
 		n      int64
 		want   bool
 	}{{&large, 55, true}, {&medium, 12, true}, {&small, 2, true}, {&large, 2, false}, {&medium, 2, false}, {&small, 2, true}} {
-		h := holding{pool: m}
-		if h.caller.Store(c.caller); h.try(c.n) != c.want {
+		h := reservation{pool: m}
+		if h.callerUsage.Store(c.caller); h.tryGrow(c.n) != c.want {
 			t.Errorf("step %d: %t", i, !c.want)
 		}
 	}

@@ -65,41 +65,41 @@ type Pipeline struct {
 	// Bodies is the memory for the bodies of requests, and Answers that for records and other large answers.
 	Bodies, Answers *Pool
 
-	config    Config
-	usage     sync.Map   // the name of a caller → *usage
-	slots     *fair.Gate // see slotsPerCaller
-	searches  *fair.Gate // see [Exchange.BeginSearch]
-	waiting   waitList
-	unpacker  *unpacker
-	strangers *strangers
+	config         Config
+	usage          sync.Map   // the name of a caller → *usage
+	requestPermits *fair.Gate // see slotsPerCaller
+	searchPermits  *fair.Gate // see [Exchange.BeginSearch]
+	waiting        waitingRequests
+	decompressor   *decompressor
+	unverified     *unverifiedLimiter
 	// These limit the log lines of successful requests, of refused requests, and of refused
 	// requests without valid credentials.
-	successes, refusals, unauthenticated lineLimiter
+	successes, refusals, unauthenticated logRateLimiter
 
-	endOfGrace func() time.Time // see drainGrace; it is fixed by the first call
+	drainDeadline func() time.Time // see drainGrace; it is fixed by the first call
 }
 
 // New returns a pipeline.
 func New(c Config) (p *Pipeline, err error) {
 	p = &Pipeline{
-		Bodies:    newPool(c.BodyMemory, c.BodyMemory/int64(c.MaxBodies), c.SlowAfter, "too many requests are being received or wait to be written"),
-		Answers:   newPool(c.ReadMemory, 0, c.SlowAfter, "there is no memory for the answer, because too many reads are in progress"),
-		config:    c,
-		slots:     fair.NewGate(fair.Limits{Each: slotsPerCaller}),
-		searches:  fair.NewGate(fair.Limits{Each: slotsPerCaller, Anonymous: slotsPerCaller}),
-		strangers: newStrangers(c.BodyMemory),
-		waiting:   waitList{callers: map[string][]*Exchange{}},
+		Bodies:         newPool(c.BodyMemory, c.BodyMemory/int64(c.MaxBodies), c.SlowAfter, "too many requests are being received or wait to be written"),
+		Answers:        newPool(c.ReadMemory, 0, c.SlowAfter, "there is no memory for the answer, because too many reads are in progress"),
+		config:         c,
+		requestPermits: fair.NewGate(fair.Limits{Each: permitsPerCaller}),
+		searchPermits:  fair.NewGate(fair.Limits{Each: permitsPerCaller, Anonymous: permitsPerCaller}),
+		unverified:     newUnverifiedLimiter(c.BodyMemory),
+		waiting:        waitingRequests{callers: map[string][]*Exchange{}},
 	}
-	p.endOfGrace = sync.OnceValue(func() time.Time { return time.Now().Add(drainGrace) })
-	context.AfterFunc(c.Draining, p.hurry)
+	p.drainDeadline = sync.OnceValue(func() time.Time { return time.Now().Add(drainGracePeriod) })
+	context.AfterFunc(c.Draining, p.applyDrainDeadlineToAll)
 	lines := rate.Limit(c.SuccessLines)
 	if lines < 0 {
 		lines = rate.Inf
 	}
-	for _, l := range [...]*lineLimiter{&p.successes, &p.refusals, &p.unauthenticated} {
+	for _, l := range [...]*logRateLimiter{&p.successes, &p.refusals, &p.unauthenticated} {
 		l.lines = rate.NewLimiter(lines, c.SuccessLines)
 	}
-	p.unpacker, err = newUnpacker(c.MaxBodyBytes)
+	p.decompressor, err = newDecompressor(c.MaxBodyBytes)
 	return p, err
 }
 
@@ -111,7 +111,7 @@ type Handler func(x *Exchange, r *http.Request) error
 func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x := w.(*Exchange) //nolint:errcheck // Observe made it, and nothing wraps it
 	if err := h(x, r); err != nil {
-		x.fail(err) //nolint:contextcheck // it uses the request's context
+		x.respondWithError(err) //nolint:contextcheck // it uses the request's context
 	}
 }
 
@@ -136,25 +136,25 @@ func (p *Pipeline) Observe(next http.Handler) http.Handler {
 		}
 		p.config.Observer.RequestBegan()
 		defer func() { // must run even if the recovery below panics again
-			x.body.held.resume(x)
-			x.Meter.Used(x.body.taken)
+			x.body.memory.clearWaitingForClient(x)
+			x.Meter.Used(x.body.quotaBytes)
 			x.Idle()
 			p.reportOutcome(x, r)
-			p.report(x, r)
+			p.logAndMeasureRequest(x, r)
 			if x.unbind != nil {
 				x.unbind()
 			}
 			fair.GiveWay() // otherwise each connection with pipelined requests runs for a whole time slice
 		}()
 		if r.ContentLength != 0 {
-			x.body.expect(p.config.BodyTimeout)
-			if (r.Method == http.MethodGet || r.Method == http.MethodHead) && !x.body.lost() { // no handler reads it
-				x.finishBody()
+			x.body.attachWithDeadline(p.config.BodyTimeout)
+			if (r.Method == http.MethodGet || r.Method == http.MethodHead) && !x.body.isRemainderUnreadable() { // no handler reads it
+				x.discardBodyOrAbort()
 			}
 		}
-		x.serve(next)
-		x.dropRecords() // what follows may wait for the client
-		x.finishBody()
+		x.serveWithPanicRecovery(next)
+		x.releaseRecordMemory() // what follows may wait for the client
+		x.discardBodyOrAbort()
 	})
 }
 
@@ -170,13 +170,13 @@ func (p *Pipeline) reportOutcome(x *Exchange, r *http.Request) {
 func (p *Pipeline) newExchange(w http.ResponseWriter, r *http.Request) *Exchange {
 	x := &Exchange{ResponseWriter: w, pipeline: p, request: r, control: *http.NewResponseController(w), start: p.config.Now()}
 	x.id[0] = requestID(r)
-	x.answer.pool, x.body.held.pool = p.Answers, p.Bodies
+	x.responseMemory.pool, x.body.memory.pool = p.Answers, p.Bodies
 	x.body.x, x.body.limit = x, p.config.MaxBodyBytes
 	return x
 }
 
-// serve calls the handler. It logs a panic, and answers the request if no answer has begun.
-func (x *Exchange) serve(next http.Handler) {
+// serveWithPanicRecovery calls the handler. It logs a panic, and answers the request if no answer has begun.
+func (x *Exchange) serveWithPanicRecovery(next http.Handler) {
 	defer func() {
 		reason := recover()
 		if reason == nil {
@@ -186,10 +186,10 @@ func (x *Exchange) serve(next http.Handler) {
 			x.pipeline.config.Logger.LogAttrs(ctx, slog.LevelError, "panic in a handler",
 				slog.String("request.id", x.id[0]), slog.Any("panic", reason), slog.String("stack", string(debug.Stack())))
 			if x.status == 0 && ctx.Err() == nil {
-				x.fail(fmt.Errorf("panic: %v", reason))
+				x.respondWithError(fmt.Errorf("panic: %v", reason))
 				return
 			}
-			x.cut = true
+			x.truncated = true
 		}
 		panic(http.ErrAbortHandler)
 	}()
@@ -199,6 +199,6 @@ func (x *Exchange) serve(next http.Handler) {
 // MakeRoom frees connections when all of them are in use. It disconnects the clients that are slow to send a body or
 // to read an answer or, if there are none, one that waits. It reports whether it disconnected any.
 func (p *Pipeline) MakeRoom(connections int) bool {
-	slow := p.Bodies.cutOffSlow(nil)
-	return p.Answers.cutOffSlow(nil) || slow || p.waiting.makeRoom(connections)
+	slow := p.Bodies.disconnectSlowClients(nil)
+	return p.Answers.disconnectSlowClients(nil) || slow || p.waiting.abortOneToFreeConnection(connections)
 }

@@ -23,11 +23,11 @@ const maxReadBuffer = 4 << 20
 // and may have to wait. The next read overwrites the records, unless several is set; see [Exchange.Keep].
 func (x *Exchange) ReadRecords(ctx context.Context, st store.Engine, r store.Read, several bool) (recs store.Records, err error) {
 	x.idle.Store(x.status != 0 && !x.neverIdle) // an event stream that has sent something can go on in another connection
-	if !x.hasSlot() {
-		if err := x.takeSlot(ctx); err != nil {
+	if !x.hasPermit() {
+		if err := x.acquirePermit(ctx); err != nil {
 			return recs, err
 		}
-		defer x.releaseSlot()
+		defer x.releasePermit()
 	}
 	if !several {
 		if x.buffer == nil {
@@ -36,11 +36,11 @@ func (x *Exchange) ReadRecords(ctx context.Context, st store.Engine, r store.Rea
 		r.Buffer = *x.buffer
 	}
 	size := int64(0)
-	if err = x.reserveRead(ctx, st, &r); err == nil {
+	if err = x.reserveReadMemory(ctx, st, &r); err == nil {
 		if recs, err = st.Read(ctx, r); err == nil {
 			err = ctx.Err() // if the caller's access has ended, some of the records may be newer
 		}
-		size = memoryOf(&recs)
+		size = estimateRecordsMemory(&recs)
 		if !several {
 			if recs.Buffer != nil {
 				*x.buffer = recs.Buffer
@@ -50,60 +50,60 @@ func (x *Exchange) ReadRecords(ctx context.Context, st store.Engine, r store.Rea
 		}
 	}
 	if err == nil {
-		size += x.extra
-		err = x.answer.grow(ctx, x.kept+min(size, x.answer.pool.size), x.kept == 0) // a batch may be larger than expected, even than the pool
+		size += x.extraBytes
+		err = x.responseMemory.grow(ctx, x.keptBytes+min(size, x.responseMemory.pool.size), x.keptBytes == 0) // a batch may be larger than expected, even than the pool
 	}
 	if err != nil {
 		recs, size = store.Records{}, 0
 	}
-	x.answer.shrink(x.kept + size)
+	x.responseMemory.shrinkKeepingMinimum(x.keptBytes + size)
 	return recs, err
 }
 
-// reserveRead reserves the memory for a read, and lowers its MaxBytes to what there is.
-func (x *Exchange) reserveRead(ctx context.Context, st store.Engine, r *store.Read) error {
-	pool := x.answer.pool
-	left := pool.size/4 - x.kept // one answer must not take the memory of all
+// reserveReadMemory reserves the memory for a read, and lowers its MaxBytes to what there is.
+func (x *Exchange) reserveReadMemory(ctx context.Context, st store.Engine, r *store.Read) error {
+	pool := x.responseMemory.pool
+	left := pool.size/4 - x.keptBytes // one answer must not take the memory of all
 	r.MaxBytes = int(min(int64(r.MaxBytes), max(left, 1)))
 	// A read may exceed MaxBytes by one batch. Counting that keeps many reads from loading very large ones at once.
 	t, _ := st.Topic(ctx, r.Partition.Topic) // if this fails, so does the read
-	besides := x.kept + x.extra + max(1<<20, min(t.Config.MaxBatchBytes, pool.size/16))
+	overhead := x.keptBytes + x.extraBytes + max(1<<20, min(t.Config.MaxBatchBytes, pool.size/16))
 	switch {
-	case left > 0 && !pool.Scarce() && x.answer.try(int64(r.MaxBytes)+besides):
+	case left > 0 && !pool.Scarce() && x.responseMemory.tryGrow(int64(r.MaxBytes)+overhead):
 		return nil
-	case x.kept >= SmallRead:
-		return problem.Overloaded(pool.full) // the answer has enough already
+	case x.keptBytes >= SmallRead:
+		return problem.Overloaded(pool.fullMessage) // the answer has enough already
 	}
 	// With large reads, many slow clients would be cut off for each other, and never get a whole answer.
 	r.MaxBytes = min(r.MaxBytes, SmallRead)
-	return x.answer.grow(ctx, int64(r.MaxBytes)+besides, x.kept == 0)
+	return x.responseMemory.grow(ctx, int64(r.MaxBytes)+overhead, x.keptBytes == 0)
 }
 
-// memoryOf returns about how many bytes the result of a read takes.
-func memoryOf(recs *store.Records) (n int64) {
-	const each = 160 // of a [store.StoredBatch] besides its records
+// estimateRecordsMemory returns about how many bytes the result of a read takes.
+func estimateRecordsMemory(recs *store.Records) (n int64) {
+	const batchOverheadBytes = 160 // of a [store.StoredBatch] besides its records
 	for i := range recs.Batches {
-		n += each + int64(len(recs.Batches[i].Bytes))
+		n += batchOverheadBytes + int64(len(recs.Batches[i].Bytes))
 	}
 	return n
 }
 
 // NeedsBesideRecords makes n more bytes count with each read, for as long as its records do.
-func (x *Exchange) NeedsBesideRecords(n int64) { x.extra = n }
+func (x *Exchange) NeedsBesideRecords(n int64) { x.extraBytes = n }
 
 // Keep makes the records of the last read count until the answer is written, beside those of further reads.
-func (x *Exchange) Keep(recs *store.Records) { x.kept += memoryOf(recs) }
+func (x *Exchange) Keep(recs *store.Records) { x.keptBytes += estimateRecordsMemory(recs) }
 
 // Keeps reports whether Keep has been called for the answer.
-func (x *Exchange) Keeps() bool { return x.kept > 0 }
+func (x *Exchange) Keeps() bool { return x.keptBytes > 0 }
 
 // Idle frees the memory of the body and of all records, which the handler must no longer use. A request calls it
 // before it waits for records.
 func (x *Exchange) Idle() {
 	x.idle.Store(!x.neverIdle)
-	x.body.held.release(0)
-	x.dropRecords()
-	x.answer.resume(x)
+	x.body.memory.shrinkTo(0)
+	x.releaseRecordMemory()
+	x.responseMemory.clearWaitingForClient(x)
 }
 
 // NeverIdle marks an answer that its client cannot resume, such as an export. Unlike an event stream, it is not cut
@@ -114,15 +114,15 @@ func (x *Exchange) NeverIdle() { x.neverIdle = true }
 func (x *Exchange) NextPage(ctx context.Context) {
 	x.Idle()
 	// A search may send nothing for minutes. That must not count as a client that has stopped reading.
-	x.writeBy(time.Time{})
+	x.setWriteDeadline(time.Time{})
 	x.Meter.Pace(ctx)
-	x.extendWrite()
+	x.extendWriteDeadline()
 }
 
-func (x *Exchange) dropRecords() {
+func (x *Exchange) releaseRecordMemory() {
 	if x.buffer != nil && cap(*x.buffer) <= maxReadBuffer {
 		readBuffers.Put(x.buffer)
 	}
-	x.buffer, x.kept = nil, 0
-	x.answer.release(0)
+	x.buffer, x.keptBytes = nil, 0
+	x.responseMemory.shrinkTo(0)
 }

@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// codingOverhead is the number of bytes by which a compressed body may exceed its content.
-	codingOverhead = 64 << 10
-	acceptedCoding = "gzip, zstd"
+	// maxCompressionOverhead is the number of bytes by which a compressed body may exceed its content.
+	maxCompressionOverhead = 64 << 10
+	acceptedCoding         = "gzip, zstd"
 	// zstdWindow is the largest window that a decoder should have (RFC 8878 section 3.1.1.1.2).
 	zstdWindow = 8 << 20
 )
@@ -27,11 +27,11 @@ const (
 // MinBodyMemory is the size of a pool that fits the largest body, compressed and decompressed, besides one caller's
 // share and the reserve.
 func MinBodyMemory(maxBodyBytes int64) int64 {
-	return 2 * (max(maxBodyBytes, zstdWindow) + codingOverhead) * 8 / 5
+	return 2 * (max(maxBodyBytes, zstdWindow) + maxCompressionOverhead) * 8 / 5
 }
 
-// unpacker decompresses request bodies up to a limit. It reuses decompressors.
-type unpacker struct {
+// decompressor decompresses request bodies up to a limit. It reuses decompressors.
+type decompressor struct {
 	limit int64
 	gzip  sync.Pool // *gzip.Reader
 	zstd  *zstd.Decoder
@@ -39,50 +39,50 @@ type unpacker struct {
 	zstdCapped *zstd.Decoder
 }
 
-// zstdAtOnce is how many Zstandard bodies are decompressed at once. A decompressor may take several MiB.
+// zstdConcurrency is how many Zstandard bodies are decompressed at once. A decompressor may take several MiB.
 // A caller has fewer slots, so others do not wait for its bodies.
-const zstdAtOnce = 32
+const zstdConcurrency = 32
 
-func newUnpacker(limit int64) (*unpacker, error) {
+func newDecompressor(limit int64) (*decompressor, error) {
 	decoder := func(atOnce int, capped bool) (*zstd.Decoder, error) {
 		return zstd.NewReader(nil, zstd.WithDecoderConcurrency(atOnce), zstd.WithDecodeAllCapLimit(capped), zstd.WithDecoderLowmem(true),
 			zstd.WithDecoderMaxWindow(zstdWindow), zstd.WithDecoderMaxMemory(uint64(max(limit, zstdWindow))))
 	}
-	usual, err := decoder(zstdAtOnce, false)
+	usual, err := decoder(zstdConcurrency, false)
 	capped, errCapped := decoder(1, true)
-	return &unpacker{limit: limit, zstd: usual, zstdCapped: capped}, errors.Join(err, errCapped)
+	return &decompressor{limit: limit, zstd: usual, zstdCapped: capped}, errors.Join(err, errCapped)
 }
 
 // gzipMemory is the size in bytes of a decompressor.
 const gzipMemory = 64 << 10
 
-func (u *unpacker) unpackGzip(ctx context.Context, in *body, coded, buf []byte) ([]byte, error) {
-	in.besides = gzipMemory + int64(len(coded))
-	if err := in.reserve(ctx, 0); err != nil {
+func (d *decompressor) decompressGzip(ctx context.Context, in *requestBody, coded, buf []byte) ([]byte, error) {
+	in.decompressionBytes = gzipMemory + int64(len(coded))
+	if err := in.reserveMemory(ctx, 0); err != nil {
 		return buf, err
 	}
-	z, ok := u.gzip.Get().(*gzip.Reader)
+	z, ok := d.gzip.Get().(*gzip.Reader)
 	if !ok {
 		z = new(gzip.Reader)
 	}
-	defer u.gzip.Put(z)
+	defer d.gzip.Put(z)
 	if err := z.Reset(bytes.NewReader(coded)); err != nil {
 		return buf, err
 	}
-	return readAll(ctx, in, z, buf, -1, in.limit)
+	return readAllWithinLimit(ctx, in, z, buf, -1, in.limit)
 }
 
-func (u *unpacker) unpackZstd(ctx context.Context, in *body, coded, buf []byte) ([]byte, error) {
+func (d *decompressor) decompressZstd(ctx context.Context, in *requestBody, coded, buf []byte) ([]byte, error) {
 	if len(coded) == 0 { // the decoder would take this for an empty body
 		return buf, io.ErrUnexpectedEOF
 	}
-	size := int(zstdBound(coded, max(u.limit, zstdWindow))) // a frame may have a larger window than content
-	decoder := u.zstd
-	if in.arrival != nil {
-		decoder, size = u.zstdCapped, min(size, int(in.limit))
+	size := int(zstdMaxDecodedSize(coded, max(d.limit, zstdWindow))) // a frame may have a larger window than content
+	decoder := d.zstd
+	if in.unverified != nil {
+		decoder, size = d.zstdCapped, min(size, int(in.limit))
 	}
-	in.besides = int64(len(coded))
-	if err := in.reserve(ctx, size); err != nil {
+	in.decompressionBytes = int64(len(coded))
+	if err := in.reserveMemory(ctx, size); err != nil {
 		return buf, err
 	}
 	buf, err := decoder.DecodeAll(coded, slices.Grow(buf[:0], size))
@@ -92,19 +92,19 @@ func (u *unpacker) unpackZstd(ctx context.Context, in *body, coded, buf []byte) 
 	return buf, err
 }
 
-// zstdBound returns an upper bound for the decoded size of a body in bytes, without decoding it: what its
+// zstdMaxDecodedSize returns an upper bound for the decoded size of a body in bytes, without decoding it: what its
 // frames declare, and at most 128 KiB for each block (RFC 8878 section 3.1.1). It returns most if that is
 // less, or if a frame is invalid.
-func zstdBound(coded []byte, most int64) (total int64) {
-	for len(coded) > 0 && total < most {
+func zstdMaxDecodedSize(coded []byte, limit int64) (total int64) {
+	for len(coded) > 0 && total < limit {
 		var h zstd.Header
 		if h.Decode(coded) != nil {
-			return most
+			return limit
 		}
 		at, size := int64(h.HeaderSize)+int64(h.SkippableSize), int64(0)
 		for last := h.Skippable; !last; size += 128 << 10 {
 			if at+3 > int64(len(coded)) {
-				return most
+				return limit
 			}
 			head := uint32(coded[at]) | uint32(coded[at+1])<<8 | uint32(coded[at+2])<<16
 			last, at = head&1 == 1, at+3
@@ -118,18 +118,18 @@ func zstdBound(coded []byte, most int64) (total int64) {
 			at += 4
 		}
 		if at > int64(len(coded)) {
-			return most
+			return limit
 		}
 		if h.HasFCS { // the decoder fails if there is more
 			size = int64(min(uint64(size), h.FrameContentSize))
 		}
 		total, coded = total+size, coded[at:]
 	}
-	return min(total, most)
+	return min(total, limit)
 }
 
-// contentCoding returns "gzip", "zstd" or, for a body that is not compressed, "".
-func contentCoding(r *http.Request) (string, error) {
+// parseContentEncoding returns "gzip", "zstd" or, for a body that is not compressed, "".
+func parseContentEncoding(r *http.Request) (string, error) {
 	switch c := strings.ToLower(strings.Join(r.Header["Content-Encoding"], ",")); c {
 	case "", "identity":
 		return "", nil

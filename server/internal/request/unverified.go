@@ -18,20 +18,20 @@ import (
 //   - Once they have arrived, the server sets the pace, and the topics take turns; see [strangers].
 //   - When connections run out, those of the flooded topic are replaced first.
 
-// strangers is what limits the requests whose signature is not checked yet.
-type strangers struct {
-	arrivals arrivals
+// unverifiedLimiter is what limits the requests whose signature is not checked yet.
+type unverifiedLimiter struct {
+	budget unverifiedBodyBudget
 	// verifying admits large bodies to the check of their signature.
 	verifying *fair.Gate
-	// unpacking admits compressed bodies, one at a time: two kilobytes can unpack to the largest body that is allowed.
-	unpacking *fair.Gate
+	// decompressing admits compressed bodies, one at a time: two kilobytes can unpack to the largest body that is allowed.
+	decompressing *fair.Gate
 }
 
-func newStrangers(bodyMemory int64) *strangers {
-	return &strangers{
-		arrivals:  arrivals{size: bodyMemory / 8 * 3, bodies: map[*arrival]bool{}},
-		verifying: fair.NewGate(fair.Limits{Each: slotsPerCaller / 2, All: slotsPerCaller}),
-		unpacking: fair.NewGate(fair.Limits{Each: 1, All: 1}),
+func newUnverifiedLimiter(bodyMemory int64) *unverifiedLimiter {
+	return &unverifiedLimiter{
+		budget:        unverifiedBodyBudget{size: bodyMemory / 8 * 3, bodies: map[*unverifiedBody]bool{}},
+		verifying:     fair.NewGate(fair.Limits{Each: permitsPerCaller / 2, All: permitsPerCaller}),
+		decompressing: fair.NewGate(fair.Limits{Each: 1, All: 1}),
 	}
 }
 
@@ -39,39 +39,39 @@ func newStrangers(bodyMemory int64) *strangers {
 // lower limit. The topic must exist.
 func (x *Exchange) DecodeUnverified(topic string, limit int64, decode func(body []byte) error) error {
 	x.body.limit = min(x.body.limit, limit)
-	x.body.held.moveTo(&x.pipeline.usageOf(access.HookPrefix + "/" + topic).bodies) // no principal has a slash there
-	x.body.held.unverified = true
-	if conn, ok := x.request.Context().Value(connectionKey{}).(interface{ CarriesHook(topic string) }); ok {
+	x.body.memory.transferToCaller(&x.pipeline.memoryUsageForCaller(access.HookPrefix + "/" + topic).bodies) // no principal has a slash there
+	x.body.memory.unverified = true
+	if conn, ok := x.request.Context().Value(connContextKey{}).(interface{ CarriesHook(topic string) }); ok {
 		conn.CarriesHook(topic)
 	}
 	ctx, cancel := context.WithCancel(x.request.Context())
 	defer cancel()
-	arrivals := &x.pipeline.strangers.arrivals
-	x.body.arrival = arrivals.enter(topic, func() { cancel(); x.cutOff() })
-	err := x.decodePooled(ctx, decode)
-	if evicted := arrivals.leave(x.body.arrival); evicted && err != nil {
-		return problem.Overloaded(x.pipeline.Bodies.full)
+	budget := &x.pipeline.unverified.budget
+	x.body.unverified = budget.register(topic, func() { cancel(); x.abortClientIO() })
+	err := x.decodeWithPooledBuffer(ctx, decode)
+	if evicted := budget.unregister(x.body.unverified); evicted && err != nil {
+		return problem.Overloaded(x.pipeline.Bodies.fullMessage)
 	}
 	return err
 }
 
-// takeTurn is takeSlot for an unverified body that has arrived.
-func (x *Exchange) takeTurn(ctx context.Context, compressed bool) (err error) {
-	gate := x.pipeline.strangers.verifying
+// acquireUnverifiedBodyPermit is takeSlot for an unverified body that has arrived.
+func (x *Exchange) acquireUnverifiedBodyPermit(ctx context.Context, compressed bool) (err error) {
+	gate := x.pipeline.unverified.verifying
 	if compressed {
-		gate = x.pipeline.strangers.unpacking
+		gate = x.pipeline.unverified.decompressing
 	}
-	x.slot, err = gate.Enter(ctx, x.body.arrival.topic, 1)
+	x.permit, err = gate.Enter(ctx, x.body.unverified.topic, 1)
 	return Gone(err)
 }
 
 // Verified makes the request count for a principal, once its signature has turned out right. Call end when it
 // has been answered. Until then, it does not lose its connection to a new one.
 func (x *Exchange) Verified(principal string) (end func()) {
-	x.body.held.moveTo(&x.pipeline.usageOf(principal).bodies)
-	x.body.held.unverified, x.body.arrival = false, nil
+	x.body.memory.transferToCaller(&x.pipeline.memoryUsageForCaller(principal).bodies)
+	x.body.memory.unverified, x.body.unverified = false, nil
 	// Over its share of connections it goes on unprotected: refusing it would lose the event.
-	if conn, ok := x.request.Context().Value(connectionKey{}).(Connection); ok && conn.Begin(principal, false) {
+	if conn, ok := x.request.Context().Value(connContextKey{}).(Connection); ok && conn.Begin(principal, false) {
 		return conn.End
 	}
 	return func() {}
