@@ -16,8 +16,9 @@ import (
 // openNoFollow makes opening a file fail if it is a symbolic link.
 const openNoFollow = syscall.O_NOFOLLOW
 
-// copyOwnerAndReadPermissions lets those read f who can read the file at path, which f is about to replace: its owner, if root runs
-// `oncelog token`, its group, and others. Otherwise, the server might not notice a revocation.
+// copyOwnerAndReadPermissions keeps the file at path readable by the same users once f replaces it. It copies
+// the read permissions and the group to f, and also the owner if root runs `oncelog token`. Otherwise the
+// server might be unable to read the updated grants.
 func copyOwnerAndReadPermissions(f *os.File, path string) error {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {

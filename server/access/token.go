@@ -11,20 +11,20 @@ import (
 	"strings"
 )
 
-// A token consists of tokenPrefix, an id, a secret and a checksum; the last three use the
+// A token consists of tokenPrefix, an ID, a secret and a checksum; the last three use the
 // base32 alphabet (RFC 4648): oncelog_[A-Z2-7]{43}. With the prefix and the checksum, secret
-// scanners can recognise leaked tokens offline. The id is not secret: lists and logs show it.
+// scanners can recognise leaked tokens offline. The ID is not secret: lists and logs show it.
 const (
 	tokenPrefix = "oncelog_"
 	idLength    = 10
-	// secretLength is in characters of 5 random bits: 130 bits.
+	// secretLength is the number of base32 characters in a token's secret, which gives 130 random bits.
 	secretLength   = 26
 	checksumLength = 7
 	tokenLength    = len(tokenPrefix) + idLength + secretLength + checksumLength
 )
 
-// Hash is the SHA-256 of a token in hexadecimal digits. Only the hash is stored. A slow password hash
-// would not help: nobody can guess 130 random bits. It would only make every request slow.
+// Hash is the hex-encoded SHA-256 of a token. Only the hash is stored. A token's 130 random bits cannot be
+// guessed, so a slow password hash would add no security and would only slow down every request.
 type Hash string
 
 func hashToken(token string) Hash {
@@ -44,7 +44,8 @@ func tokenChecksum(body string) string {
 	return base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(sum[:])
 }
 
-// parseTokenID returns the id of a token, or false if it is not one or mistyped.
+// parseTokenID extracts the grant ID from a token. It returns false if the token's length, prefix or checksum
+// is wrong.
 func parseTokenID(token string) (string, bool) {
 	if len(token) != tokenLength || !strings.HasPrefix(token, tokenPrefix) {
 		return "", false

@@ -1,5 +1,5 @@
-// Package certtest makes certificates for tests: authorities, servers and clients, as
-// files and in memory.
+// Package certtest generates CA, server and client certificates for tests, in memory or as files. Start with
+// [NewCA].
 package certtest
 
 import (
@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// CA is an authority.
+// CA is a certificate authority for tests.
 type CA struct {
 	tb   testing.TB
 	cert *x509.Certificate
@@ -30,27 +30,28 @@ type Pair struct {
 	Cert, Key []byte
 }
 
-// Template says what is in a certificate. Zero times: from an hour ago to in an hour.
+// Template describes a certificate for [CA.Issue]. The certificate is valid from an hour ago until NotAfter,
+// which defaults to an hour from now.
 type Template struct {
 	CommonName string
 	URI        string
 	DNS        []string
 	Email      string
 	NotAfter   time.Time
-	// Usage is that of a client when it is 0.
+	// Usage is the extended key usage. Zero selects client authentication.
 	Usage x509.ExtKeyUsage
 }
 
-// NewCA makes an authority.
+// NewCA creates a self-signed root certificate authority.
 func NewCA(tb testing.TB, name string) *CA {
 	tb.Helper()
 	return newCA(tb, name, nil)
 }
 
-// Intermediate makes an authority that this one vouches for.
+// Intermediate creates an intermediate certificate authority signed by ca.
 func (ca *CA) Intermediate(name string) *CA { return newCA(ca.tb, name, ca) }
 
-// newCA makes an authority. by has signed it; nil: it has signed itself.
+// newCA creates a certificate authority signed by parent, or a self-signed one if parent is nil.
 func newCA(tb testing.TB, name string, parent *CA) *CA {
 	tb.Helper()
 	key := newKey(tb)
@@ -73,10 +74,10 @@ func newCA(tb testing.TB, name string, parent *CA) *CA {
 	return &CA{tb: tb, cert: cert, key: key}
 }
 
-// PEM is the authority's certificate.
+// PEM returns the CA's certificate in PEM format.
 func (ca *CA) PEM() []byte { return encodePEM("CERTIFICATE", ca.cert.Raw) }
 
-// Pool holds the authority.
+// Pool returns a certificate pool that contains only this CA's certificate.
 func (ca *CA) Pool() *x509.CertPool {
 	p := x509.NewCertPool()
 	p.AddCert(ca.cert)
@@ -89,7 +90,7 @@ func (ca *CA) Server() Pair {
 	return ca.Issue(Template{CommonName: "server", DNS: []string{"localhost"}, Usage: x509.ExtKeyUsageServerAuth})
 }
 
-// Issue issues a certificate.
+// Issue generates a key and a certificate from the template, signed by ca.
 func (ca *CA) Issue(t Template) Pair {
 	ca.tb.Helper()
 	key := newKey(ca.tb)
@@ -127,7 +128,7 @@ func (ca *CA) Issue(t Template) Pair {
 	return Pair{encodePEM("CERTIFICATE", der), encodePEM("EC PRIVATE KEY", keyDER)}
 }
 
-// TLS is the pair as package tls has it.
+// TLS converts the PEM certificate and key to a [tls.Certificate].
 func (p Pair) TLS(tb testing.TB) tls.Certificate {
 	tb.Helper()
 	c, err := tls.X509KeyPair(p.Cert, p.Key)
@@ -137,14 +138,14 @@ func (p Pair) TLS(tb testing.TB) tls.Certificate {
 	return c
 }
 
-// Write puts the pair into two files, each of them in one step.
+// Write saves the certificate and the key at the given paths, replacing each file atomically.
 func (p Pair) Write(tb testing.TB, cert, key string) {
 	tb.Helper()
 	Replace(tb, cert, p.Cert)
 	Replace(tb, key, p.Key)
 }
 
-// Replace puts a file in the place of another.
+// Replace atomically replaces the file at path by writing a temporary file and renaming it.
 func Replace(tb testing.TB, path string, text []byte) {
 	tb.Helper()
 	if err := os.WriteFile(path+".new", text, 0o600); err != nil {

@@ -10,15 +10,17 @@ import (
 	"time"
 )
 
-// SocketBuffer limits what the system keeps of a connection in each direction, in bytes. It takes twice as much
-// memory for it, which counts as the server's in a container. The system's default is several MiB, because one small
-// buffer in each round trip is slow over long distances; see transferred.
+// SocketBuffer is the initial size, in bytes, of each connection's kernel send and receive buffers. The kernel
+// uses twice that much memory, and in a container charges it to the server. The kernel's default allows several
+// MiB, because small buffers limit throughput on high-latency links; maybeGrowBuffers restores that default for
+// a few connections.
 const SocketBuffer = 128 << 10
 
-// errorResponseWriter writes an answer in place of one of net/http with this status and reason.
+// errorResponseWriter writes a replacement for a plain-text error response that net/http generated with the
+// given status and reason.
 type errorResponseWriter = func(w io.Writer, status int, reason, remote string) error
 
-// listener turns the TCP connections of a socket into connections.
+// listener limits the socket buffers of each accepted TCP connection, and wraps it in a [connection].
 type listener struct {
 	net.Listener
 	refuse errorResponseWriter
@@ -35,31 +37,32 @@ func (l listener) Accept() (net.Conn, error) {
 	return conn, err
 }
 
-// connection is an entry of a table. It also replaces the plain text with which net/http refuses a request that is
-// not valid HTTP or has too large a header; there is no other way to change those answers. With TLS they stay.
+// connection is a TCP connection tracked by a [connectionTable]. It also intercepts the plain-text errors that
+// net/http writes for invalid HTTP or oversized headers, and replaces them with the API's JSON errors, because
+// net/http has no hook for that. Over TLS the writes are encrypted, so those errors are not replaced.
 type connection struct {
 	*net.TCPConn
 	refuse            errorResponseWriter
-	writeState        atomic.Uint32 // what the next write is
+	writeState        atomic.Uint32 // classifies the next write: startOfResponse, restOfResponse or otherProtocol
 	closed            atomic.Bool
-	writeFailed       atomic.Bool // a write has failed
-	resetOnClose      atomic.Bool // closing resets it; see SetLinger
-	deliverOnShutdown atomic.Bool // see DeliverRest
-	hasLargeBuffers   atomic.Bool // it has large buffers
+	writeFailed       atomic.Bool
+	resetOnClose      atomic.Bool // set by SetLinger(0), which makes Close send a TCP reset
+	deliverOnShutdown atomic.Bool // shutdown waits for the client to receive buffered data; see DeliverRest
+	hasLargeBuffers   atomic.Bool // the size limit on the kernel's socket buffers has been lifted
 
-	table *connectionTable // its lock guards what follows
+	table *connectionTable // table.mu guards the fields below
 	clientOrigin
-	element  *list.Element // in the table's order
-	requests int           // in progress, with valid credentials
-	caller   string        // for whom it counts meanwhile
+	element  *list.Element // this connection's entry in the list table.order
+	requests int           // number of authenticated requests in flight
+	caller   string        // principal that the connection is charged to while requests > 0
 }
 
-// What a write to a connection can be. Only the start of an answer is looked at: further on, there
-// may be records that look like one.
+// These are the values of connection.writeState. Only the first write of a response is inspected for a status
+// line, because a response body may contain records that look like one.
 const (
 	startOfResponse = iota
 	restOfResponse
-	otherProtocol // not HTTP/1.1, and neither is anything that follows
+	otherProtocol // the bytes are not plain HTTP/1.1, so no later write is inspected
 )
 
 // Read implements [net.Conn].
@@ -69,8 +72,9 @@ func (c *connection) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write implements [net.Conn]. Nothing is written after a failure or after Close. Otherwise TLS would wait another five
-// seconds to say goodbye to a client that has stopped reading, or would mark an answer that was cut short as complete.
+// Write implements [net.Conn]. It fails immediately after an earlier write error or after Close. Otherwise
+// crypto/tls would spend five seconds trying to send close_notify to a client that has stopped reading, or that
+// alert would make a truncated response look complete.
 func (c *connection) Write(b []byte) (int, error) {
 	if c.writeFailed.Load() || c.closed.Load() {
 		return 0, net.ErrClosed
@@ -96,29 +100,33 @@ func (c *connection) writeReplacingHTTPErrors(b []byte) (int, error) {
 	c.writeState.Store(restOfResponse)
 	code, reason, _ := bytes.Cut(text, []byte(" "))
 	status, err := strconv.Atoi(string(code))
-	if err != nil || status < 400 || bytes.Contains(b, []byte("\r\nX-Request-Id: ")) { // the handler's have one
+	// Only errors generated by net/http itself are replaced. A response from a handler always has an
+	// X-Request-Id header.
+	if err != nil || status < 400 || bytes.Contains(b, []byte("\r\nX-Request-Id: ")) {
 		return c.TCPConn.Write(b)
 	}
 	return len(b), c.refuse(c.TCPConn, status, string(reason), c.RemoteAddr().String())
 }
 
-// SetLinger is [net.TCPConn.SetLinger]. With 0, the connection can only end with a reset, which tells the client that
-// its answer is incomplete. Close still waits until what was written has arrived.
+// SetLinger wraps [net.TCPConn.SetLinger]. After SetLinger(0), the connection can only end with a TCP reset,
+// which tells the client that the response is incomplete. Close still delays the reset until the client has
+// received the data already written.
 func (c *connection) SetLinger(seconds int) error {
 	c.resetOnClose.Store(seconds == 0)
 	return c.TCPConn.SetLinger(seconds)
 }
 
-// DeliverRest is for an answer that has only a little left to write when the server stops. The system takes that rest at
-// once, and [Serve] waits for it to arrive as long as the client keeps reading. After that, the system still sends it,
-// unless the connection must end with a reset, or the server's container is gone.
+// DeliverRest helps the last few bytes of a response reach the client during shutdown. It enlarges the send
+// buffer so that writing them does not block, and makes [Serve] wait for their delivery as long as the client
+// keeps reading. After Serve returns, the kernel keeps sending, unless the connection must end with a reset or
+// the server's container is gone.
 func (c *connection) DeliverRest() {
 	c.deliverOnShutdown.Store(true)
 	growSendBuffer(c.TCPConn, 2*SocketBuffer)
 }
 
-// CloseWrite is [net.TCPConn.CloseWrite], unless the connection must end with a reset: the client would see the orderly
-// end first, and stop reading.
+// CloseWrite shuts down the sending side of the connection. It does nothing if the connection must end with a
+// TCP reset, because the client would see the FIN first and take a truncated response as complete.
 func (c *connection) CloseWrite() error {
 	if c.resetOnClose.Load() {
 		return nil
@@ -126,11 +134,11 @@ func (c *connection) CloseWrite() error {
 	return c.TCPConn.CloseWrite()
 }
 
-// Close implements [net.Conn]. Answers that the client has not read yet stay in the memory of the system, which
-// keeps them for minutes. So the connection counts until they have arrived, and is reset if the client stops
-// reading.
+// Close implements [net.Conn]. The kernel can keep the unsent data of a closed socket in memory for minutes. To
+// bound that memory, the connection counts towards the connection limit until the client has acknowledged all
+// data, and is reset after 30 seconds without progress. The wait happens in the background.
 func (c *connection) Close() error {
-	if c.closed.Swap(true) { // net/http closes some several times
+	if c.closed.Swap(true) { // net/http may call Close more than once
 		return net.ErrClosed
 	}
 	left := unacknowledgedBytes(c.TCPConn)
@@ -153,10 +161,12 @@ func (c *connection) Close() error {
 		}
 		c.closeWithReset()
 	}()
-	return c.SetDeadline(time.Unix(1, 0)) // ends all reads and writes in progress, as closing does
+	// The socket stays open for now, so use a deadline in the past to unblock pending reads and writes, as
+	// Close must.
+	return c.SetDeadline(time.Unix(1, 0))
 }
 
-// closeWithReset closes the connection and drops what the client has not read yet.
+// closeWithReset closes the connection with a TCP reset, discarding any unsent data.
 func (c *connection) closeWithReset() {
 	_ = c.TCPConn.SetLinger(0)
 	_ = c.CloseWrite()

@@ -1,7 +1,9 @@
-// Package conns serves HTTP on a socket, and keeps clients from using up its connections and their memory.
+// Package conns serves HTTP on a socket, and prevents clients from exhausting the server's connections or their
+// memory.
 //
-// table.go decides who gets a connection when few are left. connection.go limits what the system keeps of each one.
-// tls.go limits what a client can make TLS read and write.
+// Start reading at [Serve]. table.go enforces the connection limit and chooses which connection to evict.
+// connection.go bounds each connection's kernel buffers. tls.go bounds the work that a client can cause in the
+// TLS layer.
 package conns
 
 import (
@@ -14,31 +16,34 @@ import (
 	"time"
 )
 
-// Config says how to serve a socket. Only TLS and HTTP2 are optional.
+// Config configures [Serve]. All fields except TLS and HTTP2 are required.
 type Config struct {
 	Handler        http.Handler
 	Logger         *slog.Logger
-	TLS            *tls.Config // with GetConfigForClient
+	TLS            *tls.Config // if not nil, must have GetConfigForClient set
 	HTTP2          bool
 	MaxConnections int
 	MaxHeaderBytes int
 	DrainTimeout   time.Duration
 
-	// ConnContext gets each connection without its TLS. The handler must call the connection's Begin and End around
-	// each request with valid credentials.
+	// ConnContext derives the context of each new connection. It receives the connection underneath any TLS
+	// layer. The handler must call that connection's Begin and End methods around each authenticated request.
 	ConnContext func(context.Context, net.Conn) context.Context
-	// MakeRoom is called when all connections have such a request. It reports whether it has cut one off.
+	// MakeRoom is called when the connection limit is reached and every connection is serving an authenticated
+	// request. It receives the limit, and reports whether it aborted a request to free a connection.
 	MakeRoom func(connections int) bool
-	// Refuse answers a request that net/http has refused.
+	// Refuse writes the error response for a request that net/http rejected before calling the handler.
 	Refuse errorResponseWriter
-	// Drain is called before the socket is closed. It must end the requests that wait. Its time counts as part of DrainTimeout.
+	// Drain is called at shutdown, before the listener is closed. It must end waiting requests, such as long
+	// polls. The time it takes counts towards DrainTimeout.
 	Drain func()
 }
 
-// Serve answers requests until ctx ends or the socket fails, and then finishes those in progress.
+// Serve handles HTTP requests until ctx is cancelled or the listener fails, and then gives requests in flight
+// up to DrainTimeout to finish.
 //
-// There is no timeout for whole requests, because of long polls and streams. The handler sets deadlines for
-// bodies and answers.
+// There is no overall request timeout, because of long polls and streams. The handler must set deadlines for
+// reading bodies and writing responses.
 func Serve(ctx context.Context, socket net.Listener, c Config) error {
 	table := newConnectionTable(c.MaxConnections, c.MakeRoom)
 	web := &http.Server{
@@ -50,13 +55,14 @@ func Serve(ctx context.Context, socket net.Listener, c Config) error {
 		ErrorLog:          slog.NewLogLogger(c.Logger.Handler(), slog.LevelDebug),
 		ConnState:         table.onConnState,
 		ConnContext:       func(ctx context.Context, conn net.Conn) context.Context { return c.ConnContext(ctx, unwrapTLS(conn)) },
-		// That handler would wait for a body without a deadline.
+		// net/http's built-in handler for "OPTIONS *" would read the request body without a deadline.
 		DisableGeneralOptionsHandler: true,
 	}
 	web.Protocols.SetHTTP1(true)
 	web.Protocols.SetHTTP2(c.HTTP2)
 	web.Protocols.SetUnencryptedHTTP2(c.HTTP2 && c.TLS == nil)
-	// Close unauthenticated connections, so that they cannot delay shutdown. Complete answers get out first.
+	// Close unauthenticated connections so that they cannot delay shutdown. The one-second delay lets finished
+	// responses be sent first.
 	web.RegisterOnShutdown(func() { time.AfterFunc(time.Second, table.closeUnauthenticated) })
 
 	socket = listener{socket, c.Refuse}
@@ -81,7 +87,8 @@ func Serve(ctx context.Context, socket net.Listener, c Config) error {
 	return failure
 }
 
-// awaitResponseDelivery waits until the answers of [connection.DeliverRest] have arrived, or their clients have stopped reading.
+// awaitResponseDelivery waits during shutdown until clients have acknowledged all data on the connections
+// marked by [connection.DeliverRest]. It gives up when ctx is done or the clients stop reading.
 func awaitResponseDelivery(ctx context.Context, t *connectionTable) {
 	const stallTimeout = 2 * time.Second
 	left, progress := t.undeliveredBytes(), time.Now()

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unacknowledgedBytes is how many bytes were written to a connection and have not arrived yet. It is 0 if they never
-// will, because the client has reset the connection.
+// unacknowledgedBytes returns how many bytes written to conn the client has not acknowledged yet. It returns 0
+// if the client has reset the connection, because those bytes will never be delivered.
 func unacknowledgedBytes(conn *net.TCPConn) (n int) {
 	withSocketFD(conn, func(socket int) {
 		if n, _ = unix.IoctlGetInt(socket, unix.TIOCOUTQ); n == 0 {
@@ -20,23 +20,25 @@ func unacknowledgedBytes(conn *net.TCPConn) (n int) {
 	return n
 }
 
-// limitSocketBuffers limits what the system keeps in each direction. The second limit is for what it has still to send,
-// and stays when growBuffers ends the first one.
+// limitSocketBuffers fixes the size of the kernel's send and receive buffers. It also caps unsent data with
+// TCP_NOTSENT_LOWAT, which stays in effect after enableBufferAutotuning lifts the fixed sizes.
 func limitSocketBuffers(conn *net.TCPConn, bytes int) {
 	_ = conn.SetReadBuffer(bytes)
 	_ = conn.SetWriteBuffer(bytes)
 	withSocketFD(conn, func(socket int) { _ = unix.SetsockoptInt(socket, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes) })
 }
 
-// enableBufferAutotuning lets the system choose their size again. Before Linux 5.15 it cannot.
+// enableBufferAutotuning lets the kernel size the socket buffers automatically again. It has no effect before
+// Linux 5.15.
 func enableBufferAutotuning(conn *net.TCPConn) {
 	withSocketFD(conn, func(socket int) { _ = unix.SetsockoptInt(socket, unix.SOL_SOCKET, unix.SO_BUF_LOCK, 0) })
 }
 
-// growSendBuffer makes room for at least so many bytes that are still to be sent, if the system allows that.
+// growSendBuffer lets the socket buffer at least the given number of unsent bytes, if the kernel allows it.
 func growSendBuffer(conn *net.TCPConn, bytes int) {
 	withSocketFD(conn, func(socket int) {
-		if size, err := unix.GetsockoptInt(socket, unix.SOL_SOCKET, unix.SO_SNDBUF); err == nil && size < 2*bytes { // Linux doubles it
+		// Linux reports twice the SO_SNDBUF value that was set.
+		if size, err := unix.GetsockoptInt(socket, unix.SOL_SOCKET, unix.SO_SNDBUF); err == nil && size < 2*bytes {
 			_ = unix.SetsockoptInt(socket, unix.SOL_SOCKET, unix.SO_SNDBUF, bytes)
 		}
 		_ = unix.SetsockoptInt(socket, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, 2*bytes)

@@ -11,17 +11,18 @@ import (
 const (
 	// headerOverheadBytes is about how many bytes a header takes in a batch besides its name and value.
 	headerOverheadBytes = 3
-	// recordOverheadBytes is about how many bytes a record with an idempotency key of its own takes besides its payload and the
-	// text of that key, here and in an engine.
+	// recordOverheadBytes estimates the bookkeeping memory, in this package and the storage engine, for a
+	// record with its own idempotency key. It excludes the payload and the key itself.
 	recordOverheadBytes = 96
-	// maxRepeated limits the bytes that are copied from the headers of a request into all its records together, if
-	// [Rules.CountOnlyBody] keeps them out of the topic's limit. Otherwise a small request with many events could take
-	// gigabytes.
+	// maxRepeated limits the total bytes copied from a request's HTTP headers into its records, when
+	// [Rules.CountOnlyBody] exempts those bytes from the topic's size limit. Without it, a small request with
+	// many events could expand to gigabytes.
 	maxRepeated = 4 << 20
 )
 
-// checkSize fails if the topic would not take all records as one batch. The engine's own check comes only after all the
-// work, and sees the records of one partition at a time. It is enough for a request with one key of one part.
+// checkSize fails if the request's records together exceed the topic's batch size limit. The storage engine
+// checks sizes too, but only after all the parsing work, and one partition at a time. For a request with one
+// single-part idempotency key the engine's check is enough, so checkSize skips it.
 func (c *requestConverter) checkSize() error {
 	if c.CountOnlyBody || !c.keyPerRecord && len(c.IdempotencyKeyFrom) < 2 {
 		return nil
@@ -32,8 +33,10 @@ func (c *requestConverter) checkSize() error {
 	return nil
 }
 
-// limitCopiedHeaderBytes applies [mostRepeated]. Beyond it, only the first record gets the kept headers. A record key from a header
-// cannot be left out like that, because a search or an erasure by key would miss the records; the request is refused.
+// limitCopiedHeaderBytes enforces [maxRepeated], the limit on bytes copied from HTTP headers into records.
+// Above the limit, only the first record gets the headers. If the copies of a record key taken from a header
+// are too large on their own, the request is rejected, because dropping the key would hide the records from a
+// search or erasure by key.
 func (c *requestConverter) limitCopiedHeaderBytes() error {
 	if !c.CountOnlyBody {
 		return nil
@@ -50,13 +53,15 @@ func (c *requestConverter) limitCopiedHeaderBytes() error {
 				"to allow more, raise the topic's maxBatchBytes", c.RecordKeyFrom, keyBytes, records, limit),
 		}
 	}
-	if keyBytes+(headerBytes(c.headers...)+2*len(c.headers))*records > maxRepeated { // a header has two lengths
+	// Each encoded header takes at least two more bytes, for the lengths of its name and value.
+	if keyBytes+(headerBytes(c.headers...)+2*len(c.headers))*records > maxRepeated {
 		c.recordsWithHeaders = 1
 	}
 	return nil
 }
 
-// estimateMemory returns the payload of the records, and about how many more bytes they take until they are stored.
+// estimateMemory returns the payload size of the records, and an estimate of the additional bytes of memory
+// that they need until they are stored.
 func (c *requestConverter) estimateMemory() (payload, overhead int) {
 	overhead = headerOverheadBytes * len(c.headers) * c.recordsWithHeaders
 	for _, id := range c.idempotencyKeys {
@@ -71,7 +76,8 @@ func (c *requestConverter) estimateMemory() (payload, overhead int) {
 	return totalLength(c.values) + c.keyAndHeaderBytes(), overhead
 }
 
-// keyAndHeaderBytes returns the length of the record keys and kept headers of all records, as far as they are known yet.
+// keyAndHeaderBytes returns the total size of the keys and headers of all records. Record keys that have not
+// been extracted yet count as zero.
 func (c *requestConverter) keyAndHeaderBytes() int {
 	return len(c.RecordKey)*len(c.values) + totalLength(c.routingKeys) + headerBytes(c.headers...)*c.recordsWithHeaders
 }

@@ -15,8 +15,8 @@ func Credential(name string) bool {
 	return slices.Contains([]string{"Authorization", "Proxy-Authorization", "Cookie"}, http.CanonicalHeaderKey(name))
 }
 
-// secretWords mark the headers in which senders and proxies put credentials of their own, such as
-// X-Gitlab-Token and X-Api-Key.
+// secretWords are the words in a header name that suggest a non-standard credential, as in X-Gitlab-Token and
+// X-Api-Key.
 var secretWords = []string{
 	"apikey", "api-key", "access-key", "auth", "authentication", "authorization", "cookie", "credential", "credentials",
 	"functions-key", "jwt", "oidc", "password", "sas-key", "secret", "subscription-key", "token", "accesstoken", "authtoken",
@@ -27,7 +27,8 @@ func looksLikeSecretHeader(lower string) bool {
 	return slices.ContainsFunc(secretWords, func(word string) bool { return strings.Contains(words, "-"+word+"-") })
 }
 
-// CheckPattern checks the name of a header to store, or a prefix that ends in an asterisk.
+// CheckPattern validates a pattern that selects HTTP headers to store: either a header name, or a prefix
+// followed by an asterisk.
 func CheckPattern(pattern string) error {
 	switch {
 	case Credential(pattern):
@@ -38,8 +39,9 @@ func CheckPattern(pattern string) error {
 	return nil
 }
 
-// Headers returns the headers that match the patterns, each once. A header that is named keeps the spelling of
-// its pattern. Those that a prefix finds are sorted and in lower case, and leave out names that suggest credentials.
+// Headers converts the HTTP headers that match the patterns to record headers, including each header only once.
+// An exact match keeps the spelling of its pattern. Wildcard matches are sorted and lowercased, and exclude
+// names that suggest credentials.
 func Headers(patterns []string, h http.Header) (kept []batch.Header) {
 	if len(patterns) == 0 {
 		return nil

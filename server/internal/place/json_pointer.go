@@ -8,13 +8,14 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// reusableDecoder is a decoder with the memory that it reads from.
+// reusableDecoder pairs a JSON decoder with its input buffer, so that both can be reused without allocating.
 type reusableDecoder struct {
 	source  bytes.Buffer
 	decoder jsontext.Decoder
 }
 
-// parseArrayIndex returns the index that a token of a pointer stands for; −1 unless it is a number without a leading zero.
+// parseArrayIndex parses a JSON pointer token as an array index. It returns -1 unless the token is a
+// non-negative integer without leading zeros.
 func parseArrayIndex(token string) int {
 	if token == "" || token[0] < '0' || token[0] > '9' || token[0] == '0' && len(token) > 1 {
 		return -1
@@ -25,7 +26,8 @@ func parseArrayIndex(token string) int {
 	return -1
 }
 
-// unquoteJSONString returns the text of a JSON string. It fails if that needs replacement characters.
+// unquoteJSONString decodes a quoted JSON string, and fails if it contains invalid Unicode. The result may
+// alias quoted.
 func unquoteJSONString(quoted []byte) ([]byte, error) {
 	if bytes.IndexByte(quoted, '\\') < 0 && utf8.Valid(quoted) {
 		return quoted[1 : len(quoted)-1], nil

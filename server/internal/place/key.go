@@ -16,14 +16,16 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// An idempotency key may have several parts, and a request may have a key for each record. Both multiply the work that
-// a few kilobytes of compressed body cause, so each request has these limits.
+// These constants limit the work of extracting one request's idempotency keys. A key may combine several
+// fields, and each record may have its own key. Both multiply the CPU time that a few kilobytes of compressed
+// body can cost.
 const (
-	// maxSearched limits the length of the body times the number of parts that are looked for in it. The body is
-	// searched only once, but each part may be a digest of it, or a string that fills it and has to be decoded.
+	// maxSearched limits the body's length multiplied by the number of idempotency key parts taken from the
+	// body. The body is parsed only once, but each part may require hashing the whole body or decoding a string
+	// as long as the body.
 	maxSearched = 4 * store.MaxPayloadBytes
-	// maxJoined limits the bytes of all parts of all keys together. A key of one part is not limited, because it is
-	// not longer than the request.
+	// maxJoined limits the total size in bytes of a request's multi-part idempotency keys. Single-part keys
+	// need no limit, because they cannot be longer than the request.
 	maxJoined = store.MaxPayloadBytes
 )
 
@@ -32,26 +34,28 @@ type KeyFinder struct {
 	header      http.Header
 	body        []byte
 	parts       []keyPart
-	searcher    *multiFieldSearcher // finds the parts that are in the body; nil if there is at most one
-	joinedBytes int                 // bytes of the parts of all keys so far
-	joinBuffer  []byte              // the end of the list of parts that join is writing
-	digest      string              // see [KeyFinder.Substitute]; "": not computed yet
+	searcher    *multiFieldSearcher // finds all body fields of a key in one pass; nil if there are fewer than two
+	joinedBytes int                 // total size of the multi-part keys built so far, limited by maxJoined
+	joinBuffer  []byte              // scratch buffer reused by joinKeyParts
+	digest      string              // hash of the request, computed lazily by [KeyFinder.Substitute]
 }
 
-// keyPart is one place of a key, and what was found there last.
+// keyPart is one component of an idempotency key: its selector, and the value or error from the most recent
+// lookup.
 type keyPart struct {
 	Place
 	text []byte
 	err  error
 }
 
-// NewKeyFinder returns the finder for a request whose keys are at the places. It fails with too-large if finding them
-// would take too long.
+// NewKeyFinder returns a KeyFinder that builds a request's idempotency keys from the values that places
+// selects. It returns a too-large error if the body size and number of selectors would make that too expensive.
 func NewKeyFinder(places []Place, h http.Header, body []byte) (KeyFinder, error) {
 	f := KeyFinder{header: h, body: body, parts: make([]keyPart, len(places))}
 	searched := 0
 	for i, p := range places {
-		if f.parts[i].Place = p; p.Kind == Header { // it is the same for all records
+		// An HTTP header has the same value for all records, so it is looked up only once.
+		if f.parts[i].Place = p; p.Kind == Header {
 			f.parts[i].setResult(p.findValue(h, nil))
 		} else {
 			searched += len(body)
@@ -71,7 +75,8 @@ func newTooLargeError(format string, actual, limit int) error {
 	}
 }
 
-// setResult notes the result of a search for the part.
+// setResult stores the value that was found for this part of the key, or an error if the value cannot be used
+// in an idempotency key.
 func (p *keyPart) setResult(text []byte, kind jsontext.Kind, err error) {
 	if p.Kind == Header {
 		text = Unquote(text)
@@ -80,14 +85,17 @@ func (p *keyPart) setResult(text []byte, kind jsontext.Kind, err error) {
 	case err != nil:
 	case len(text) == 0:
 		p.err = &Error{p.Place, "is empty"}
-	case kind != '"' && (kind != '0' || bytes.ContainsAny(text, ".eE")): // a fraction has many spellings
+	case kind != '"' && (kind != '0' || bytes.ContainsAny(text, ".eE")):
+		// Non-integer numbers are rejected because a retry could spell the same number differently, such as 1.5
+		// and 15e-1.
 		p.err = &Error{p.Place, "must be a string or an integer"}
 	}
 }
 
-// Key returns the idempotency key of a record of the body, or of the whole body. The key of several places is a list of
-// their quoted texts, such as ["/shop","17"], so that different parts never make the same key. The error is an [*Error]
-// if the record has no usable key, and too-large if the keys of the request are too long.
+// Key returns the idempotency key of record, which is one record of the body or the whole body. A multi-part
+// key is a list of quoted values, such as ["/shop","17"], so that different parts never produce the same key.
+// The error is an [*Error] if the record has no usable key, or a too-large error if the request's keys are too
+// long in total.
 func (f *KeyFinder) Key(record []byte) (string, error) {
 	if f.searcher != nil {
 		f.searcher.search(f.header, record)
@@ -114,8 +122,9 @@ func (f *KeyFinder) Key(record []byte) (string, error) {
 	return f.joinKeyParts(), nil
 }
 
-// joinKeyParts returns the list of the parts, shortened as by [Shorten]. Stored keys depend on every byte of this format. Quoting
-// can make a text four times as long, so a long list is hashed piece by piece and never exists as a whole.
+// joinKeyParts formats the key's parts as a list of quoted strings, and replaces an overlong list with its
+// hash, as [Shorten] does. The format must never change, because keys are stored. Quoting can quadruple a
+// value's size, so a long list is hashed in chunks instead of being built in memory.
 func (f *KeyFinder) joinKeyParts() string {
 	const chunkBytes = 4 << 10
 	var hasher hash.Hash
@@ -143,7 +152,8 @@ func (f *KeyFinder) joinKeyParts() string {
 	return hashedKeyPrefix + hex.EncodeToString(hasher.Sum(nil))
 }
 
-// runeAlignedPrefixLen returns the length of a beginning of text that has about n bytes and splits no character.
+// runeAlignedPrefixLen returns the length of the longest prefix of text that has at most n bytes and does not
+// split a UTF-8 character.
 func runeAlignedPrefixLen(text []byte, n int) int {
 	if len(text) <= n {
 		return len(text)
@@ -153,11 +163,11 @@ func runeAlignedPrefixLen(text []byte, n int) int {
 			return at
 		}
 	}
-	return n // this byte belongs to no character
+	return n // text[n] is invalid UTF-8, so cutting here splits no character
 }
 
-// appendEscaped appends a text as [strconv.QuoteToASCII] writes it, without the quotation marks. [strconv.Quote] would
-// depend on the version of Unicode.
+// appendEscaped appends text to list, escaped as by [strconv.QuoteToASCII] but without the quotation marks.
+// [strconv.Quote] is unsuitable for stored keys, because its output depends on the Unicode version.
 func appendEscaped(list, text []byte) []byte {
 	if !slices.ContainsFunc(text, func(c byte) bool { return c < ' ' || c > '~' || c == '"' || c == '\\' }) {
 		return append(list, text...)
@@ -167,9 +177,10 @@ func appendEscaped(list, text []byte) []byte {
 	return append(list[:start], list[start+1:len(list)-1]...)
 }
 
-// Substitute returns the idempotency key for a record that has none, from the digest of the request and the position of
-// the record in it. An identical request is thus a retry, while equal records of one request are all stored. The headers
-// that are parts of the key go into the digest, because they tell apart senders that may send the same body.
+// Substitute generates an idempotency key for a record that has none, from a hash of the request and the
+// record's position in it. An identical request is thus treated as a retry, while equal records within one
+// request are all stored. Headers that are part of the key are hashed too, because they distinguish senders
+// that may send the same body.
 func (f *KeyFinder) Substitute(position int) string {
 	if f.digest == "" {
 		h := sha256.New()
@@ -192,10 +203,11 @@ func Unquote[T string | []byte](text T) T {
 	return text
 }
 
-// hashedKeyPrefix begins an idempotency key that stands for a longer text.
+// hashedKeyPrefix marks an idempotency key that was too long and has been replaced with its hash.
 const hashedKeyPrefix = "sha256:"
 
-// Shorten replaces a text that is too long for an idempotency key by its digest.
+// Shorten returns text unchanged if it fits in an idempotency key, and otherwise "sha256:" followed by its
+// hash.
 func Shorten[T string | []byte](text T) string {
 	if len(text) <= store.MaxKey {
 		return string(text)
@@ -203,7 +215,8 @@ func Shorten[T string | []byte](text T) string {
 	return hashedKeyPrefix + string(sha256Hex([]byte(text)))
 }
 
-// RecordKey returns the record key at the place, which may be a part of the body. The error is an [*Error].
+// RecordKey extracts the record key that p selects from a request. The result may alias body. Any error is an
+// [*Error].
 func (p Place) RecordKey(h http.Header, body []byte) ([]byte, error) {
 	key, _, err := p.findValue(h, body)
 	if len(key) > store.MaxKeyBytes {
@@ -212,8 +225,8 @@ func (p Place) RecordKey(h http.Header, body []byte) ([]byte, error) {
 	return key, err
 }
 
-// RecordKeys returns a function that does [Place.RecordKey] for each JSON record of a request. It reads the headers only
-// once, and returns the same bytes each time if the place is a header.
+// RecordKeys returns a function that extracts the record key from each JSON record of a request. If p selects
+// an HTTP header, the header is read once and every call returns the same slice.
 func (p Place) RecordKeys(h http.Header) func(record []byte) ([]byte, error) {
 	if p.Kind == Header {
 		key, err := p.RecordKey(h, nil)

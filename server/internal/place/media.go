@@ -13,19 +13,20 @@ import (
 const (
 	MediaJSON   = "application/json"
 	MediaNDJSON = "application/x-ndjson"
-	MediaForm   = "application/x-www-form-urlencoded" // what curl says of every body
+	MediaForm   = "application/x-www-form-urlencoded" // curl's default Content-Type, whatever the body contains
 	MediaBytes  = "application/octet-stream"
 )
 
-// Type is a parsed Content-Type. The zero value stands for none.
+// Type is a parsed Content-Type header. The zero value means that the header is absent.
 type Type = batch.MediaType
 
 // ParseType parses a Content-Type; see [batch.ParseMediaType].
 func ParseType(field string) (Type, error) { return batch.ParseMediaType(field) }
 
-// SetValue makes a body the value of a record, byte for byte. A body of the type application/json is stored as
-// JSON if it is [Portable]; there, null is a tombstone. A body without a type, or with the default type of
-// curl, is stored as JSON, text or bytes, whichever it is. Any other body keeps its type.
+// SetValue sets rec's value to body, byte for byte, and chooses the value's format from the Content-Type. An
+// application/json body is stored as JSON if it is [Portable], in which case null is a tombstone. If the type
+// is missing or is curl's default, the format (JSON, text or bytes) is detected from the content. Any other
+// body is stored with its Content-Type.
 func SetValue(rec *batch.Record, t Type, body []byte) {
 	if body == nil {
 		body = []byte{} // nil would be a tombstone
@@ -46,7 +47,8 @@ func SetValue(rec *batch.Record, t Type, body []byte) {
 	}
 }
 
-// SetJSON is SetValue for a text that is known to have the syntax of JSON.
+// SetJSON sets rec's value to text, which must be syntactically valid JSON. JSON that some clients could not
+// parse (see [Portable]) is stored as raw bytes with the type application/json.
 func SetJSON(rec *batch.Record, text []byte) {
 	rec.Value, rec.ValueForm, rec.ContentType = text, batch.FormJSON, ""
 	if !Strict(text) || store.TooDeep(text) {
@@ -65,8 +67,8 @@ func MarkedJSON(body []byte) bool {
 	return len(text) < len(body) && Unchanged(text)
 }
 
-// Encoding returns "UTF-16", "UTF-32", "gzip" or "zstd" if a body that should be JSON in UTF-8 begins like that
-// instead, and otherwise "".
+// Encoding guesses from its first bytes why a body is not UTF-8 JSON. It returns "UTF-16", "UTF-32", "gzip" or
+// "zstd", or "" if it recognises none of these.
 func Encoding(body []byte) string {
 	head := string(body[:min(len(body), 4)])
 	switch {
@@ -77,7 +79,8 @@ func Encoding(body []byte) string {
 	case head == "\xff\xfe\x00\x00", head == "\x00\x00\xfe\xff":
 		return "UTF-32"
 	case strings.HasPrefix(head, "\xff\xfe"), strings.HasPrefix(head, "\xfe\xff"),
-		len(head) > 1 && (head[0] == 0) != (head[1] == 0): // without a byte order mark
+		// Without a byte order mark, UTF-16 is recognised by the zero byte in its first ASCII character.
+		len(head) > 1 && (head[0] == 0) != (head[1] == 0):
 		return "UTF-16"
 	}
 	return ""

@@ -8,37 +8,40 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// multiFieldSearcher finds several places in one pass over a body. With a pass for each, a few kilobytes of compressed body that
-// expand to millions of tiny values would keep a core busy for many seconds.
+// multiFieldSearcher extracts several JSON or form fields in one pass over a body. With one pass per field, a
+// few kilobytes of compressed body that expand to millions of tiny values could keep a core busy for many
+// seconds.
 type multiFieldSearcher struct {
 	reusableDecoder
-	targets    []searchTarget  // by the index of the place
-	inBody     []*searchTarget // those that are neither headers nor digests
-	inJSON     []*searchTarget // those whose pointer is still being followed
-	unresolved int             // how many of those are not settled
+	targets    []searchTarget  // one per selector, in the order the selectors were given
+	inBody     []*searchTarget // the targets that select a body field, not a header or digest
+	inJSON     []*searchTarget // the targets that the current search looks up by JSON pointer
+	unresolved int             // number of targets in inJSON that have no result yet
 	form       map[string][]string
-	done       <-chan struct{} // ends a search early; may be nil
+	done       <-chan struct{} // closing this channel cancels the search; may be nil
 }
 
-// searchTarget is one place, and what the last search has found there.
+// searchTarget is a selector for one field, with the result of the most recent search for that field.
 type searchTarget struct {
 	Place
 	path []jsonPointerToken
 
-	name     string // of its field, if inForm
+	name     string // name of the form field, if inForm is true
 	inForm   bool
-	resolved bool // value and err are final
+	resolved bool // the current search has set the final value and err
 	value    jsontext.Value
 	err      error
 }
 
-// jsonPointerToken is a token of a pointer, both as the name of a member and as the index of an element.
+// jsonPointerToken is one segment of a JSON pointer, interpreted both as an object's field name and as an array
+// index. index is -1 if the segment is not a valid index.
 type jsonPointerToken struct {
 	name  string
 	index int
 }
 
-// newSearcherIfMultipleFields returns nil unless there are several places to search for.
+// newSearcherIfMultipleFields returns a single-pass searcher if at least two of the selectors refer to body
+// fields, and nil otherwise.
 func newSearcherIfMultipleFields(places []Place) *multiFieldSearcher {
 	if len(places) < 2 {
 		return nil
@@ -65,17 +68,20 @@ func newMultiFieldSearcher(places []Place) *multiFieldSearcher {
 	return s
 }
 
-// Set is a list of places in the body, which it finds in one pass. It is safe for concurrent use once all are added.
+// Set is a list of selectors for body fields, which are all evaluated in one pass over a body. It is safe for
+// concurrent use after the last call to Add.
 type Set struct {
 	places    []Place
-	searchers sync.Pool // of *together
+	searchers sync.Pool // reuses *multiFieldSearcher values between calls
 }
 
-// Add adds a place of the kind [Body]. Its number is that of the places before it.
+// Add appends a selector, which must have the kind [Body]. Selectors are numbered from 0 in the order they are
+// added.
 func (s *Set) Add(p Place) { s.places = append(s.places, p) }
 
-// All reports whether a body has a text at every place, and accept takes each of them. The texts are those of [Place.Text].
-// When done is closed, it gives up, and its result means nothing.
+// All reports whether every selector in the set finds a value in body, and accept returns true for each. accept
+// receives the selector's index and the value as [Place.Text] would return it. If done is closed, the search
+// stops early and the result is meaningless.
 func (s *Set) All(done <-chan struct{}, h http.Header, body []byte, accept func(number int, text []byte) bool) bool {
 	searcher, _ := s.searchers.Get().(*multiFieldSearcher)
 	if searcher == nil {
@@ -93,7 +99,8 @@ func (s *Set) All(done <-chan struct{}, h http.Header, body []byte, accept func(
 	return true
 }
 
-// releaseBody drops what points into the last body, which would keep a whole page of records in memory.
+// releaseBody drops all references to the last body searched. Otherwise a pooled searcher would keep a whole
+// page of records in memory.
 func (s *multiFieldSearcher) releaseBody() {
 	s.source, s.form, s.done = bytes.Buffer{}, nil, nil
 	s.decoder.Reset(&s.source, Lenient)
@@ -102,7 +109,8 @@ func (s *multiFieldSearcher) releaseBody() {
 	}
 }
 
-// search looks for all places in a body, or in one of its records.
+// search evaluates all selectors against body, which is a request body or a single record. Use resultAt to get
+// the results.
 func (s *multiFieldSearcher) search(h http.Header, body []byte) {
 	var names []string
 	s.inJSON = s.inJSON[:0]
@@ -128,7 +136,8 @@ func (s *multiFieldSearcher) search(h http.Header, body []byte) {
 	}
 }
 
-// resultAt returns what [Place.find] would for the i-th place, after a search.
+// resultAt returns the value and JSON kind that the last search found for the i-th selector, just as
+// [Place.findValue] would.
 func (s *multiFieldSearcher) resultAt(i int) ([]byte, jsontext.Kind, error) {
 	target := &s.targets[i]
 	if target.inForm {
@@ -137,7 +146,7 @@ func (s *multiFieldSearcher) resultAt(i int) ([]byte, jsontext.Kind, error) {
 	return target.decodeJSONScalar(target.value, target.err)
 }
 
-// resolveTargets gives a result to those of the targets that have none yet.
+// resolveTargets stores value and err as the search result of each target that has no result yet.
 func (s *multiFieldSearcher) resolveTargets(targets []*searchTarget, value jsontext.Value, err error) {
 	for _, target := range targets {
 		if !target.resolved {
@@ -147,8 +156,9 @@ func (s *multiFieldSearcher) resolveTargets(targets []*searchTarget, value jsont
 	}
 }
 
-// walkJSONValue reads the value to which the first depth steps of some targets lead, and settles them. It stops as soon as all
-// targets of the search are settled, so like batch.ValueAt it does not mind invalid JSON further on.
+// walkJSONValue reads the decoder's next value and recursively finds the targets inside it. The first depth
+// segments of each target's JSON pointer lead to this value. The walk stops once every target of the search has
+// a result, so like [batch.ValueAt] it ignores invalid JSON after that point.
 func (s *multiFieldSearcher) walkJSONValue(text []byte, targets []*searchTarget, depth int) error {
 	dec := &s.decoder
 	here, deeper := splitTargets(targets, func(target *searchTarget) bool { return len(target.path) == depth })
@@ -162,7 +172,9 @@ func (s *multiFieldSearcher) walkJSONValue(text []byte, targets []*searchTarget,
 		}
 		return err
 	}
-	s.resolveTargets(here, jsontext.Value{byte(kind)}, nil) // an object or an array is never a key, so its kind is enough
+	// An object or array can never be used as a key, so only its opening bracket is stored, to identify its
+	// kind.
+	s.resolveTargets(here, jsontext.Value{byte(kind)}, nil)
 	_, err := dec.ReadToken()
 	for i := 0; err == nil && s.unresolved > 0 && !isClosed(s.done); i++ {
 		if k := dec.PeekKind(); k == '}' || k == ']' {
@@ -177,7 +189,9 @@ func (s *multiFieldSearcher) walkJSONValue(text []byte, targets []*searchTarget,
 			}
 			name, _ = unquoteJSONString(name)
 		}
-		var inside []*searchTarget // of two members with the same name, only the first counts
+		// Matching targets are removed from deeper, so if a field name occurs twice in an object, the first
+		// occurrence wins.
+		var inside []*searchTarget
 		inside, deeper = splitTargets(deeper, func(target *searchTarget) bool {
 			return kind == '{' && target.path[depth].name == string(name) || kind == '[' && target.path[depth].index == i
 		})

@@ -1,6 +1,9 @@
-// Package place reads requests whose form the sender decides, such as webhooks. It finds a text at a
-// place in the headers or the body, says which headers may be stored, and says in which form a body is
-// stored. It works on headers and bytes, and knows nothing of the server.
+// Package place extracts values from requests in a format chosen by the sender, such as webhooks. A [Place] is
+// a selector for a header, JSON field or form field, such as "body:/data/id". The package works only on headers
+// and bytes, and does not depend on the server.
+//
+// Start reading in place.go. key.go builds idempotency keys and record keys, headers.go decides which headers
+// may be stored, and media.go chooses the format in which a body is stored.
 package place
 
 import (
@@ -20,25 +23,27 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// Kind is the part of a request that a place is in.
+// Kind is the part of a request that a selector reads, such as a header or the JSON body.
 type Kind string
 
-// The kinds of places, as they are written before the colon.
+// These are the kinds of selectors. Each value is the part before the colon in a selector such as
+// "header:NAME".
 const (
-	Header Kind = "header" // header:x-github-delivery
-	Body   Kind = "body"   // body:/data/id, a JSON pointer
-	Form   Kind = "form"   // form:MessageSid, in a URL-encoded or multipart form
-	Digest Kind = "digest" // the SHA-256 of the body, in hex
-	Each   Kind = "each"   // each:/id or each:digest, which are body:/id and digest for each record of the body
+	Header Kind = "header" // selects an HTTP header, as in header:x-github-delivery
+	Body   Kind = "body"   // selects a body field by JSON pointer, as in body:/data/id
+	Form   Kind = "form"   // selects a field of a URL-encoded or multipart form, as in form:MessageSid
+	Digest Kind = "digest" // selects the hex-encoded SHA-256 of the body
+	Each   Kind = "each"   // selects a field (each:/id) or the hash (each:digest) of each record in the body
 )
 
-// Place says where in a request a text is.
+// Place is a selector that locates a value in a request, such as "header:X-Event-Id" or "body:/data/id".
 type Place struct {
 	Kind Kind
-	Name string // of a header or a form field, or a JSON pointer
+	Name string // a header name, form field name or JSON pointer, depending on Kind
 }
 
-// Parse parses a place. Its error completes a sentence that begins with the name of the setting.
+// Parse parses a selector such as "header:X-Event-Id". The error message is worded to follow the name of the
+// setting that held the selector.
 func Parse(text string) (Place, error) {
 	kind, name, named := strings.Cut(text, ":")
 	p := Place{Kind(kind), name}
@@ -53,7 +58,7 @@ func Parse(text string) (Place, error) {
 	return Place{}, errors.New("must be header:NAME, body: and a JSON pointer such as body:/id, form:FIELD, or digest; for each record, each:/id or each:digest")
 }
 
-// String returns what [Parse] takes.
+// String formats the selector in the syntax that [Parse] accepts.
 func (p Place) String() string {
 	if p.Kind == Digest {
 		return string(Digest)
@@ -61,15 +66,16 @@ func (p Place) String() string {
 	return string(p.Kind) + ":" + p.Name
 }
 
-// Error says why a request has no usable text at a place.
+// Error describes why a selector found no usable value in a request.
 type Error struct {
 	Place Place
-	Cause string // such as "is missing"
+	Cause string // the message that follows the selector, such as "is missing"
 }
 
 func (e *Error) Error() string { return e.Place.String() + " " + e.Cause }
 
-// Absent reports whether the request has nothing at the place, or null. Otherwise it has something that cannot be used.
+// Absent reports whether the selected value is missing or null, or the body is not valid JSON. If it returns
+// false, the value exists but is unusable.
 func (e *Error) Absent() bool {
 	return e.Cause == causeMissing || e.Cause == causeNoSuchField || e.Cause == causeNull || e.Cause == causeNotJSON
 }
@@ -82,15 +88,15 @@ const (
 	causeRepeated    = "is given more than once"
 )
 
-// Text returns the text at the place. A JSON number, true or false is returned as it is written. The error
-// is an [*Error].
+// Text returns the value that p selects in a request, as a string. A JSON number or boolean is returned as
+// written. Any error is an [*Error].
 func (p Place) Text(h http.Header, body []byte) (string, error) {
 	text, _, err := p.findValue(h, body)
 	return string(text), err
 }
 
-// findValue is Text without a copy: the result may be a part of the body. It also returns the kind of the JSON value that
-// it found; all other text counts as a string.
+// findValue returns the value that p selects in a request, and its JSON kind. Headers, form fields and digests
+// count as strings. The result may alias body.
 func (p Place) findValue(h http.Header, body []byte) (text []byte, kind jsontext.Kind, err error) {
 	if p.IsDigest() {
 		return sha256Hex(body), '"', nil
@@ -109,16 +115,20 @@ func (p Place) findValue(h http.Header, body []byte) (text []byte, kind jsontext
 
 func trimLeadingBOMAndSpace(body []byte) []byte { return bytes.TrimLeft(TrimBOM(body), jsonWhitespace) }
 
-// formFieldName returns the name of the form field that the place stands for, unless the body has to be searched as JSON.
+// formFieldName returns the name of the form field that p selects. inForm is false if the body must be searched
+// as JSON instead.
 func (p Place) formFieldName(body []byte) (name string, inForm bool) {
 	if p.Kind != Body || p.Name == "" {
 		return p.Name, p.Kind == Form
 	}
 	text := trimLeadingBOMAndSpace(body)
-	return p.Name[1:], len(text) > 0 && bytes.IndexByte([]byte(`{["`), text[0]) < 0 // a form is like an object of strings
+	// A body that does not start like JSON is treated as a form, in which "body:/name" selects the field
+	// "name".
+	return p.Name[1:], len(text) > 0 && bytes.IndexByte([]byte(`{["`), text[0]) < 0
 }
 
-// requireSingleValue returns the result of find, given the values of a header or of a form's field.
+// requireSingleValue returns the only value of a header or form field, or an [*Error] if found holds no value
+// or several.
 func (p Place) requireSingleValue(found []string) ([]byte, jsontext.Kind, error) {
 	switch {
 	case len(found) == 1:
@@ -131,8 +141,8 @@ func (p Place) requireSingleValue(found []string) ([]byte, jsontext.Kind, error)
 	return nil, 0, &Error{p, causeMissing}
 }
 
-// IsDigest reports whether the text at the place is the digest of a body or a record, and not something that the
-// sender has written.
+// IsDigest reports whether p selects a hash of the body or of a record, as opposed to a value supplied by the
+// sender.
 func (p Place) IsDigest() bool { return p.Kind == Digest || p.Kind == Each && p.Name == string(Digest) }
 
 func sha256Hex(body []byte) []byte {
@@ -140,7 +150,8 @@ func sha256Hex(body []byte) []byte {
 	return hex.AppendEncode(nil, sum[:])
 }
 
-// decodeJSONScalar returns the result of find, given that of a search in JSON.
+// decodeJSONScalar converts the result of a JSON pointer lookup to plain text, unquoting strings. It returns an
+// [*Error] if the lookup failed, or if the value is missing, null, an object or an array.
 func (p Place) decodeJSONScalar(v jsontext.Value, err error) ([]byte, jsontext.Kind, error) {
 	switch kind := v.Kind(); {
 	case err != nil:
@@ -155,14 +166,17 @@ func (p Place) decodeJSONScalar(v jsontext.Value, err error) ([]byte, jsontext.K
 		return v, kind, nil
 	}
 	unquoted, err := unquoteJSONString(v)
-	if err != nil { // replacement characters would make different strings equal
+	// A string with invalid Unicode stays quoted, because decoding it with replacement characters could make
+	// different keys equal.
+	if err != nil {
 		unquoted = v
 	}
 	return unquoted, '"', nil
 }
 
-// readFormFields returns up to two values for each of the named fields of a form. It skips other fields, even malformed ones.
-// It gives up when done is closed.
+// readFormFields returns the named fields of a URL-encoded or multipart form. It keeps at most two values per
+// field, which is enough to detect duplicates. It skips other fields, even malformed ones, and stops early when
+// done is closed.
 func readFormFields(done <-chan struct{}, h http.Header, body []byte, names ...string) map[string][]string {
 	if t, _ := ParseType(h.Get("Content-Type")); t.Media == "multipart/form-data" {
 		return readMultipartFields(done, multipart.NewReader(bytes.NewReader(body), t.Boundary), names)
@@ -195,7 +209,8 @@ func readMultipartFields(done <-chan struct{}, form *multipart.Reader, names []s
 	}
 }
 
-// unescapeFormValue decodes a name or value of a form. One with a stray percent sign stays as it is.
+// unescapeFormValue URL-decodes a form field's name or value. Input with an invalid percent escape is returned
+// unchanged.
 func unescapeFormValue(escaped []byte) string {
 	if text, err := url.QueryUnescape(string(escaped)); err == nil {
 		return text

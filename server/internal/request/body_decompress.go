@@ -17,30 +17,35 @@ import (
 )
 
 const (
-	// maxCompressionOverhead is the number of bytes by which a compressed body may exceed its content.
+	// maxCompressionOverhead is the number of bytes by which a compressed body may exceed the body size limit,
+	// because compression can enlarge incompressible data.
 	maxCompressionOverhead = 64 << 10
 	acceptedCoding         = "gzip, zstd"
-	// zstdWindow is the largest window that a decoder should have (RFC 8878 section 3.1.1.1.2).
+	// zstdWindow is the largest Zstandard window that the server accepts, as recommended by RFC 8878 section
+	// 3.1.1.1.2.
 	zstdWindow = 8 << 20
 )
 
-// MinBodyMemory is the size of a pool that fits the largest body, compressed and decompressed, besides one caller's
-// share and the reserve.
+// MinBodyMemory returns the minimum size of the request body memory pool. The largest allowed body must fit
+// both compressed and decompressed, in addition to one caller's share (a quarter of the pool) and the fairness
+// reserve (an eighth).
 func MinBodyMemory(maxBodyBytes int64) int64 {
 	return 2 * (max(maxBodyBytes, zstdWindow) + maxCompressionOverhead) * 8 / 5
 }
 
-// decompressor decompresses request bodies up to a limit. It reuses decompressors.
+// decompressor decompresses gzip and Zstandard request bodies up to a size limit, reusing its decoders between
+// requests.
 type decompressor struct {
 	limit int64
-	gzip  sync.Pool // *gzip.Reader
+	gzip  sync.Pool // reuses *gzip.Reader values
 	zstd  *zstd.Decoder
-	// zstdCapped stops at the end of its buffer. It is for unverified bodies, whose topic may allow much less than the server.
+	// zstdCapped never decodes beyond the capacity of its output buffer. It is used for webhooks that are not
+	// verified yet, whose topic may have a much lower size limit than the server.
 	zstdCapped *zstd.Decoder
 }
 
-// zstdConcurrency is how many Zstandard bodies are decompressed at once. A decompressor may take several MiB.
-// A caller has fewer slots, so others do not wait for its bodies.
+// zstdConcurrency is how many Zstandard bodies can be decompressed at once. Each decoder may take several MiB.
+// The value exceeds permitsPerCaller, so that one caller cannot occupy all decoders.
 const zstdConcurrency = 32
 
 func newDecompressor(limit int64) (*decompressor, error) {
@@ -53,7 +58,7 @@ func newDecompressor(limit int64) (*decompressor, error) {
 	return &decompressor{limit: limit, zstd: usual, zstdCapped: capped}, errors.Join(err, errCapped)
 }
 
-// gzipMemory is the size in bytes of a decompressor.
+// gzipMemory is the approximate memory use of a gzip.Reader, in bytes.
 const gzipMemory = 64 << 10
 
 func (d *decompressor) decompressGzip(ctx context.Context, in *requestBody, coded, buf []byte) ([]byte, error) {
@@ -73,10 +78,12 @@ func (d *decompressor) decompressGzip(ctx context.Context, in *requestBody, code
 }
 
 func (d *decompressor) decompressZstd(ctx context.Context, in *requestBody, coded, buf []byte) ([]byte, error) {
-	if len(coded) == 0 { // the decoder would take this for an empty body
+	if len(coded) == 0 { // empty input is not valid Zstandard, but the decoder would accept it
 		return buf, io.ErrUnexpectedEOF
 	}
-	size := int(zstdMaxDecodedSize(coded, max(d.limit, zstdWindow))) // a frame may have a larger window than content
+	// The decoder's own limit is at least zstdWindow, because a frame may declare a window larger than its
+	// content.
+	size := int(zstdMaxDecodedSize(coded, max(d.limit, zstdWindow)))
 	decoder := d.zstd
 	if in.unverified != nil {
 		decoder, size = d.zstdCapped, min(size, int(in.limit))
@@ -92,9 +99,9 @@ func (d *decompressor) decompressZstd(ctx context.Context, in *requestBody, code
 	return buf, err
 }
 
-// zstdMaxDecodedSize returns an upper bound for the decoded size of a body in bytes, without decoding it: what its
-// frames declare, and at most 128 KiB for each block (RFC 8878 section 3.1.1). It returns most if that is
-// less, or if a frame is invalid.
+// zstdMaxDecodedSize returns an upper bound on the decompressed size of coded, without decompressing it. It
+// uses the sizes that the frames declare, and at most 128 KiB per block (RFC 8878 section 3.1.1). It returns
+// limit if the bound exceeds limit or a frame is invalid.
 func zstdMaxDecodedSize(coded []byte, limit int64) (total int64) {
 	for len(coded) > 0 && total < limit {
 		var h zstd.Header
@@ -120,7 +127,8 @@ func zstdMaxDecodedSize(coded []byte, limit int64) (total int64) {
 		if at > int64(len(coded)) {
 			return limit
 		}
-		if h.HasFCS { // the decoder fails if there is more
+		// The declared frame content size can be trusted, because the decoder fails if the frame exceeds it.
+		if h.HasFCS {
 			size = int64(min(uint64(size), h.FrameContentSize))
 		}
 		total, coded = total+size, coded[at:]

@@ -22,8 +22,9 @@ func (d *bodyDigest) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// BodyDigest returns a number that is the same for equal bodies, or 0 if the body is empty or has not been read to its
-// end. Findings use it to recognise the retry of a refused request. It is too weak to deduplicate records.
+// BodyDigest returns a checksum of the request body, or 0 if the body is empty or has not been fully read.
+// Status-page alerts use it to recognise the retry of a rejected request. It is too weak to deduplicate
+// records.
 func (x *Exchange) BodyDigest() uint64 {
 	if !x.body.isFullyRead() {
 		return 0

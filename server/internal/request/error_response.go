@@ -16,7 +16,8 @@ import (
 // errClientGone means that the client has disconnected.
 var errClientGone = errors.New("the client has gone")
 
-// Gone marks an error of writing to, or reading from, the network.
+// Gone wraps a network read or write error to indicate that the client has disconnected, so that no error
+// response is attempted. It returns nil if err is nil.
 func Gone(err error) error {
 	if err == nil {
 		return nil
@@ -26,9 +27,9 @@ func Gone(err error) error {
 
 var typeProblem = []string{"application/problem+json"}
 
-// respondWithError answers a request with the problem for err. If the client has disconnected or the answer has
-// already begun, it closes the connection instead: net/http would take a return for the end of a
-// successful answer.
+// respondWithError sends the error response for err. If the client has disconnected or the response has already
+// started, it panics with [http.ErrAbortHandler] to close the connection instead, because net/http would treat
+// a normal return as the end of a successful response.
 func (x *Exchange) respondWithError(err error) {
 	r, c := x.request, &x.pipeline.config
 	interrupted := problem.IsContext(err) && r.Context().Err() != nil
@@ -44,7 +45,7 @@ func (x *Exchange) respondWithError(err error) {
 	}
 	h := x.Header()
 	for _, k := range [...]string{"Etag", "Content-Encoding", "Content-Length", "Location"} {
-		h.Del(k) // belongs to the answer that failed
+		h.Del(k) // the handler set this header for a successful response
 	}
 	body := problem.Answer(problemFromAccessError(err), h)
 	x.code = body.Code
@@ -52,7 +53,9 @@ func (x *Exchange) respondWithError(err error) {
 		x.cause = err
 	}
 	x.afterRefusal = c.Observer.RequestRefused(r, x.Caller, body)
-	if body.Instance = r.URL.EscapedPath(); len(body.Instance) > bufferedBytes { // otherwise strangers could take the memory for answers
+	// Do not echo a very long path, or unauthenticated clients could use error responses to exhaust the
+	// response memory pool.
+	if body.Instance = r.URL.EscapedPath(); len(body.Instance) > bufferedBytes {
 		body.Instance = "/"
 	}
 	prefix := web.Prefix(r)
@@ -64,10 +67,13 @@ func (x *Exchange) respondWithError(err error) {
 	}
 }
 
-// newAccessEndedError explains the error of a request whose context has ended with its caller's rights.
+// newAccessEndedError returns the error to send for a request that was cancelled because its caller's
+// credentials were revoked, expired or changed.
 func (x *Exchange) newAccessEndedError(err error) error {
 	changes := x.request.Method != http.MethodGet && x.request.Method != http.MethodHead && !x.stream
-	if changes && !errors.Is(err, access.ErrEnded) { // it was inside the engine; see [access.Err]
+	// Without ErrEnded, the write was cancelled inside the storage engine and may still be committed; see
+	// [access.Err].
+	if changes && !errors.Is(err, access.ErrEnded) {
 		return problem.New(store.CodeCommitTimeout, "the caller's rights changed before the commit was confirmed")
 	}
 	if _, err := x.pipeline.config.Access.Authenticate(x.request, false); err != nil {
@@ -76,8 +82,8 @@ func (x *Exchange) newAccessEndedError(err error) error {
 	return &access.Error{Code: access.CodeRateLimited, Detail: "the caller's quota or rights have changed; ask again", RetryAfter: 1}
 }
 
-// problemFromAccessError turns an error of package access into a problem, with the challenge or the time to wait as a
-// header field. It returns other errors as they are.
+// problemFromAccessError converts an [access.Error] to a [problem.Error] that carries its WWW-Authenticate or
+// Retry-After header. It returns other errors unchanged.
 func problemFromAccessError(err error) error {
 	e, ok := errors.AsType[*access.Error](err)
 	if !ok {

@@ -10,8 +10,8 @@ import (
 	"github.com/oncelog/oncelog/server/internal/problem"
 )
 
-// maxHeaderFields limits the number of a request's header fields: a short field takes many times its
-// length in memory.
+// maxHeaderFields limits the number of distinct header names in a request, because a short header takes many
+// times its length in memory.
 const maxHeaderFields = 100
 
 func (p *Pipeline) newHeadersTooLargeError() *problem.Error {
@@ -30,18 +30,22 @@ func (p *Pipeline) CheckHeaders(r *http.Request) error {
 	if n <= p.config.MaxHeaderBytes && len(r.Header) <= maxHeaderFields {
 		return nil
 	}
-	clear(r.Header) // frees the memory while a slow client reads the answer; net/http has the same map
+	// Free the oversized headers now, because a slow client may take long to read the response. The map is
+	// cleared in place because net/http references it too.
+	clear(r.Header)
 	return p.newHeadersTooLargeError()
 }
 
-// Refuse writes the answer to a request that net/http refuses before any handler sees it, and
-// would answer in plain text with this status and reason. The connection must then be closed.
+// Refuse writes a JSON error response for a request that net/http rejected before calling any handler. status
+// and reason come from the plain-text response that net/http would have sent. The connection must be closed
+// afterwards.
 func (p *Pipeline) Refuse(w io.Writer, status int, reason, remote string) error {
 	refusal := problem.Malformed("", "the request is not valid HTTP: "+reason)
 	if status == http.StatusRequestHeaderFieldsTooLarge {
 		refusal = p.newHeadersTooLargeError()
 	}
-	// Nothing is known of the request. "*" stands for the server as a whole, as in OPTIONS *.
+	// The real request could not be parsed, so use a placeholder. The path "*" stands for the server as a
+	// whole, as in OPTIONS *.
 	r := &http.Request{URL: &url.URL{Path: "*"}, Header: http.Header{}, RemoteAddr: remote}
 	recorder := responseRecorder{Response: http.Response{ProtoMajor: 1, ProtoMinor: 1, Header: http.Header{}, Close: true}}
 	p.Observe(Handler(func(*Exchange, *http.Request) error { return refusal })).ServeHTTP(&recorder, r)
@@ -49,7 +53,7 @@ func (p *Pipeline) Refuse(w io.Writer, status int, reason, remote string) error 
 	return recorder.Response.Write(w)
 }
 
-// responseRecorder keeps an answer until it is complete.
+// responseRecorder is an [http.ResponseWriter] that buffers the response in memory.
 type responseRecorder struct {
 	http.Response
 	body bytes.Buffer

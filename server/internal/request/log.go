@@ -21,10 +21,11 @@ import (
 	"github.com/oncelog/oncelog/web"
 )
 
-// statusClientGone is logged when the client disconnected before the answer. It is never sent.
+// statusClientGone is the status logged when the client disconnected before the response was complete. It is
+// never sent.
 const statusClientGone = 499
 
-// logAndMeasureRequest logs, counts and traces a request after its answer.
+// logAndMeasureRequest records a finished request in the metrics, its trace span and the request log.
 func (p *Pipeline) logAndMeasureRequest(x *Exchange, r *http.Request) {
 	took := p.config.Now().Sub(x.start)
 	status := x.status
@@ -32,7 +33,7 @@ func (p *Pipeline) logAndMeasureRequest(x *Exchange, r *http.Request) {
 	case x.clientGone:
 		status = statusClientGone
 	case status == 0:
-		status = http.StatusOK // net/http sends that when nothing was written
+		status = http.StatusOK // net/http sends 200 if the handler wrote nothing
 	}
 	p.config.Observer.RequestEnded(r.Pattern, r.Method, status, took)
 	if p.config.Traces != nil {
@@ -82,8 +83,9 @@ func (p *Pipeline) logAndMeasureRequest(x *Exchange, r *http.Request) {
 	p.config.Logger.LogAttrs(ctx, level, "request", attrs...)
 }
 
-// chooseLogLimiter returns the limiter for a request's log line; nil: always log it. Refused requests
-// are limited too, so that nobody can fill the log, or hide other lines in it, with them.
+// chooseLogLimiter returns the rate limiter for a request's log line, or nil if the line must always be logged.
+// Rejected requests are rate-limited too, so that an attacker cannot use them to fill the log or bury other
+// lines.
 func (p *Pipeline) chooseLogLimiter(x *Exchange, status int) *logRateLimiter {
 	switch {
 	case x.truncated, x.code == string(store.CodeInternal):
@@ -96,9 +98,8 @@ func (p *Pipeline) chooseLogLimiter(x *Exchange, status int) *logRateLimiter {
 	return &p.refusals
 }
 
-// logRateLimiter allows a number of log lines per second and counts the others. At full load,
-// logging every successful request would take a sixth of the server's time and hide the
-// failures.
+// logRateLimiter limits the log lines per second, and counts the lines that it drops. At full load, logging
+// every successful request would take a sixth of the server's time and bury the failures.
 type logRateLimiter struct {
 	lines   *rate.Limiter
 	skipped atomic.Int64 // lines dropped since the last one that was allowed
@@ -113,14 +114,16 @@ func (l *logRateLimiter) allow(now time.Time) (ok bool, skipped int64) {
 	return true, l.skipped.Swap(0)
 }
 
-// logLevel returns error for problems that an operator must look at; warn for requests that
-// were wrong or that the server could not accept at the moment; debug for probes, metrics and
-// the files of web pages; and info for all others.
+// logLevel chooses the level of a request's log line: Error for failures that an operator must investigate,
+// Warn for invalid or temporarily rejected requests, Debug for health probes, metrics and static files, and
+// Info otherwise.
 func logLevel(status int, code, route string) slog.Level {
 	switch {
 	case code == string(store.CodeOverloaded), code == string(store.CodeNotReady), code == string(store.CodeDraining):
 		return slog.LevelWarn
-	case status == http.StatusServiceUnavailable && code == "": // /readyz on the port for webhooks
+	case status == http.StatusServiceUnavailable && code == "":
+		// A 503 without an error code comes from /readyz on the webhook port, and only means that the server is
+		// not ready.
 		return slog.LevelWarn
 	case status >= http.StatusInternalServerError:
 		return slog.LevelError
@@ -134,44 +137,46 @@ func logLevel(status int, code, route string) slog.Level {
 	return slog.LevelInfo
 }
 
-// HeaderRequestID is the header field with the id of a request, in the request and in its answer.
+// HeaderRequestID is the header that carries the request ID, in both requests and responses.
 const HeaderRequestID = "X-Request-Id"
 
 const maxRequestID = 128
 
-// requestID returns the client's request id if it has 1 to 128 printable ASCII characters, or
+// requestID returns the client's request ID if it has 1 to 128 printable ASCII characters, or
 // else a new random one.
 func requestID(r *http.Request) string {
 	if v := r.Header[HeaderRequestID]; len(v) == 1 && v[0] != "" && len(v[0]) <= maxRequestID && isPrintableASCII(v[0]) {
 		return v[0]
 	}
-	return strconv.FormatUint(rand.Uint64()|1<<63, 16) // always 16 digits, and no secret
+	// Setting the top bit makes the ID always 16 digits long. The ID is not a secret, so math/rand is
+	// sufficient.
+	return strconv.FormatUint(rand.Uint64()|1<<63, 16)
 }
 
-// isPrintableASCII reports whether s has only printable ASCII characters.
 func isPrintableASCII(s string) bool {
 	return !strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c > '~' })
 }
 
-// Traces creates a span for each request, named "METHOD route". Its parent is the span in the
-// request's traceparent field (W3C Trace Context). It must be the router's first middleware:
-// chi sets the route on the request that this middleware passes on.
+// Traces returns middleware that creates a span named "METHOD route" for each request. The parent span comes
+// from the traceparent header (W3C Trace Context). It must be the router's first middleware, because chi sets
+// the route on the request that this middleware passes on.
 func (p *Pipeline) Traces() func(http.Handler) http.Handler {
 	return otelhttp.NewMiddleware("",
 		otelhttp.WithTracerProvider(p.config.Traces),
 		otelhttp.WithPropagators(propagation.TraceContext{}),
-		otelhttp.WithMeterProvider(noop.NewMeterProvider()), // /metrics has them
+		otelhttp.WithMeterProvider(noop.NewMeterProvider()), // request metrics are already exported at /metrics
 		otelhttp.WithFilter(func(r *http.Request) bool { return !isMonitoringOrAssetPath(r.URL.Path) }),
 	)
 }
 
-// isMonitoringOrAssetPath reports whether a path is of a probe, of the metrics or of a web page's file.
+// isMonitoringOrAssetPath reports whether path is a health probe, the metrics endpoint or a static file of the
+// web UI.
 func isMonitoringOrAssetPath(path string) bool {
 	return path == "/livez" || path == "/readyz" || path == "/metrics" || strings.HasPrefix(path, web.FilesPath)
 }
 
-// annotateSpan adds the request id, the route and the problem code to the request's span. otelhttp
-// sets the span's status.
+// annotateSpan adds the request ID, route and error code to the request's trace span. otelhttp sets the span's
+// status.
 func (p *Pipeline) annotateSpan(x *Exchange, r *http.Request) {
 	span := trace.SpanFromContext(r.Context())
 	if !span.IsRecording() {
@@ -179,7 +184,7 @@ func (p *Pipeline) annotateSpan(x *Exchange, r *http.Request) {
 	}
 	attrs := append(make([]attribute.KeyValue, 0, 4), attribute.String("request.id", x.id[0]))
 	if path, whole := x.redactedPath(r); !whole {
-		attrs = append(attrs, attribute.String("url.path", path)) // replaces the whole path, which otelhttp has set
+		attrs = append(attrs, attribute.String("url.path", path)) // overwrites the unredacted path that otelhttp has set
 	}
 	if g := p.config.Gateway(); g.Cluster != "" {
 		attrs = append(attrs, attribute.String("oncelog.gateway", g.Gateway), attribute.String("oncelog.cluster", g.Cluster))
@@ -193,8 +198,8 @@ func (p *Pipeline) annotateSpan(x *Exchange, r *http.Request) {
 	span.SetAttributes(attrs...)
 }
 
-// requestSpanContext returns the request's span or, if the server creates no spans, that of the client.
-// It is slow, so call it only when a log line is written.
+// requestSpanContext returns the context of the server's span for r or, if there is none, the one in the
+// client's traceparent header. It is slow, so call it only when a log line will be written.
 func requestSpanContext(r *http.Request) trace.SpanContext {
 	ctx := r.Context()
 	if own := trace.SpanContextFromContext(ctx); own.IsValid() || len(r.Header["Traceparent"]) == 0 {

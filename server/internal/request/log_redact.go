@@ -5,15 +5,17 @@ import (
 	"strings"
 )
 
-// A URL can contain a ticket, an idempotency key, or a person's address that somebody searches for. None of that may
-// reach a log or a trace. Leaving out the query is not enough: a page that writes & or %3F instead of ? puts its
-// parameters into the path, and the detail of a refusal quotes the parameter that was wrong. Nobody can list all such
-// mistakes, so this file lists what is safe to show, and cuts off the rest.
+// This file redacts URLs for logs and traces. A URL can contain a ticket (a credential), an idempotency key, or
+// personal data in a search term. Omitting the query is not enough: a client that writes & or %3F instead of ?
+// puts its parameters into the path, and an error message may quote an invalid parameter. Such mistakes cannot
+// all be listed, so the code allows what is known to be safe and truncates the rest.
 
-// maxLoggedSegmentBytes is shorter than any ticket or token, and longer than any fixed segment of a route.
+// maxLoggedSegmentBytes is the length above which a path segment might be a credential. It is shorter than any
+// ticket or token, and longer than any fixed segment of a route.
 const maxLoggedSegmentBytes = 48
 
-// redactedPath returns the request's path for logs and traces, and whether that is all of it.
+// redactedPath returns the request's path for logs and traces, truncated before anything that may be sensitive.
+// whole reports that nothing was removed.
 func (x *Exchange) redactedPath(r *http.Request) (path string, whole bool) {
 	path = r.URL.EscapedPath()
 	end := len(path)
@@ -23,8 +25,9 @@ func (x *Exchange) redactedPath(r *http.Request) (path string, whole bool) {
 	if strings.HasSuffix(r.Pattern, "/{key}") {
 		end = min(end, strings.LastIndexByte(strings.TrimSuffix(path, "/"), '/')+1)
 	}
-	// A ticket has the same characters as a name. If one has slipped into the path, the request has no credentials or
-	// no route, so the long names of topics are still shown for callers who have both.
+	// A ticket (a URL credential) differs from a topic name only in length. A request with a ticket misplaced
+	// in its path fails authentication or routing, so long segments are redacted only then. Other requests keep
+	// their long topic names in the log.
 	if x.Caller == nil && x.status >= http.StatusBadRequest {
 		end = lengthBeforeLongSegment(path[:end])
 	}
@@ -34,13 +37,15 @@ func (x *Exchange) redactedPath(r *http.Request) (path string, whole bool) {
 	return path[:end] + "…", false
 }
 
-// isUnexpectedPathChar reports whether a character is in no route, and in no name of a topic, consumer or producer.
+// isUnexpectedPathChar reports whether c cannot occur in a route or in the name of a topic, consumer or
+// producer.
 func isUnexpectedPathChar(c rune) bool {
 	alphanumeric := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
 	return !alphanumeric && !strings.ContainsRune("/._-*", c)
 }
 
-// lengthBeforeLongSegment returns where the first segment above longSegment begins, or else the length of the path.
+// lengthBeforeLongSegment returns the index at which the first path segment longer than maxLoggedSegmentBytes
+// starts, or len(path) if there is none.
 func lengthBeforeLongSegment(path string) int {
 	start := 0
 	for segment := range strings.SplitSeq(path, "/") {
@@ -52,8 +57,9 @@ func lengthBeforeLongSegment(path string) int {
 	return len(path)
 }
 
-// errorMayLeakURL reports whether the cause of a refusal could quote a part of the URL that the log does not show. The
-// client still gets that cause in its answer. The causes of the server's own failures are always logged.
+// errorMayLeakURL reports whether a rejected request's error message must be kept out of the log, because it
+// could quote the query or a redacted part of the path. The client still receives the message. Server errors
+// (5xx) are always logged.
 func (x *Exchange) errorMayLeakURL(r *http.Request, wholePath bool) bool {
 	return x.code != "" && x.status < http.StatusInternalServerError && (!wholePath || r.URL.RawQuery != "")
 }

@@ -1,14 +1,16 @@
-// Package request takes a request from net/http to its handler, and the handler's answer back. Whatever concerns
-// all routes is here, so that a handler only has to decode, call the engine and answer.
+// Package request is the middleware shared by all HTTP routes: authentication, body decoding, memory and
+// concurrency limits, deadlines, error responses and logging. A handler only has to decode its input, call the
+// storage engine and respond.
 //
-// A request makes these stops:
+// Start reading in pipeline.go. A request passes through these stages:
 //
-//  1. [Pipeline.Observe] wraps it in an [Exchange], sets the deadline for its body, and logs it at the end.
-//  2. [Pipeline.Guard] authenticates the caller and checks the route's [Rule]. From there on the request's
-//     context is its authority: it ends when the caller's rights do.
-//  3. The handler gets the body from [Exchange.Decode] and records from [Exchange.ReadRecords]. Both count
-//     the memory in a [Pool], and wait for one of the caller's slots if they have much to do.
-//  4. An error that the handler returns becomes a problem, in fail.go.
+//   - [Pipeline.Observe] wraps the request in an [Exchange], sets the deadline for its body, and logs it at the
+//     end.
+//   - [Pipeline.Guard] authenticates the caller and checks the route's [Rule]. From then on, the request's
+//     context is cancelled if the caller loses its permissions.
+//   - The handler gets the body from [Exchange.Decode] and records from [Exchange.ReadRecords]. Both reserve
+//     memory from a [Pool], and acquire one of the caller's concurrency permits for expensive work.
+//   - error_response.go turns an error returned by the handler into a Problem Details response (RFC 9457).
 package request
 
 import (
@@ -28,8 +30,8 @@ import (
 	"github.com/oncelog/oncelog/store/fair"
 )
 
-// Config is what a [Pipeline] needs. The members that server.Options has too are explained there. Only Traces
-// is optional.
+// Config configures a [Pipeline]. Fields that also exist in server.Options are documented there. Only Traces is
+// optional.
 type Config struct {
 	Access       *access.Control
 	Logger       *slog.Logger
@@ -42,44 +44,49 @@ type Config struct {
 	SlowAfter, BodyTimeout, WriteTimeout time.Duration
 
 	Observer Observer
-	Gateway  func() openapi.Gateway // for traces
+	Gateway  func() openapi.Gateway // identifies the Kafka gateway and cluster in trace attributes
 	Draining context.Context        //nolint:containedctx // it ends when the server drains
 }
 
-// Observer is told of each request, for metrics and the status page.
+// Observer is notified of each request, to update the metrics and the status page.
 type Observer interface {
 	RequestBegan()
 	// BasicAuthenticated is called for a request that has a valid token as the password of HTTP Basic.
 	BasicAuthenticated(r *http.Request)
-	// RequestRefused is called before a problem is sent. caller is nil without valid credentials. The body may not have
-	// been read yet, so the returned function, if not nil, gets [Exchange.BodyDigest] when the request ends.
+	// RequestRefused is called before an error response is sent. caller is nil if the request had no valid
+	// credentials. The body may not have been read yet, so the returned function, if not nil, receives
+	// [Exchange.BodyDigest] when the request ends.
 	RequestRefused(r *http.Request, caller *access.Caller, p *openapi.Problem) func(bodyDigest uint64)
 	// RequestSucceeded is called after a 2xx response.
 	RequestSucceeded(r *http.Request, caller *access.Caller, bodyDigest uint64)
-	// RequestEnded gets the route "" for paths without one.
+	// RequestEnded is called when a request has finished. route is empty if the path matched no route.
 	RequestEnded(route, method string, status int, took time.Duration)
 }
 
-// Pipeline holds what the requests of a server share. It is safe for concurrent use.
+// Pipeline holds the memory pools, concurrency limits and log limiters that all requests of a server share. It
+// is safe for concurrent use.
 type Pipeline struct {
-	// Bodies is the memory for the bodies of requests, and Answers that for records and other large answers.
+	// Bodies is the memory budget for request bodies. Answers is the budget for fetched records and other large
+	// responses.
 	Bodies, Answers *Pool
 
 	config         Config
-	usage          sync.Map   // the name of a caller → *usage
-	requestPermits *fair.Gate // see slotsPerCaller
-	searchPermits  *fair.Gate // see [Exchange.BeginSearch]
+	usage          sync.Map   // maps a principal's name to its *callerMemoryUsage
+	requestPermits *fair.Gate // limits each caller's concurrent requests to permitsPerCaller
+	searchPermits  *fair.Gate // limits each caller's concurrent searches; see [Exchange.BeginSearch]
 	waiting        waitingRequests
 	decompressor   *decompressor
 	unverified     *unverifiedLimiter
-	// These limit the log lines of successful requests, of refused requests, and of refused
+	// Separate rate limits apply to the log lines of successful requests, of rejected requests, and of rejected
 	// requests without valid credentials.
 	successes, refusals, unauthenticated logRateLimiter
 
-	drainDeadline func() time.Time // see drainGrace; it is fixed by the first call
+	// drainDeadline returns the write deadline for streams during shutdown. The first call fixes it at
+	// drainGracePeriod from then.
+	drainDeadline func() time.Time
 }
 
-// New returns a pipeline.
+// New returns a Pipeline with the limits in c.
 func New(c Config) (p *Pipeline, err error) {
 	p = &Pipeline{
 		Bodies:         newPool(c.BodyMemory, c.BodyMemory/int64(c.MaxBodies), c.SlowAfter, "too many requests are being received or wait to be written"),
@@ -103,11 +110,11 @@ func New(c Config) (p *Pipeline, err error) {
 	return p, err
 }
 
-// Handler answers a request. If it fails before it has written anything, it returns an error, which becomes
-// the answer.
+// Handler handles a request. If it returns an error before writing anything, the error is sent as the response.
 type Handler func(x *Exchange, r *http.Request) error
 
-// ServeHTTP implements [http.Handler] behind [Pipeline.Observe].
+// ServeHTTP implements [http.Handler]. It must run inside the [Pipeline.Observe] middleware, which passes an
+// [Exchange] as w.
 func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x := w.(*Exchange) //nolint:errcheck // Observe made it, and nothing wraps it
 	if err := h(x, r); err != nil {
@@ -115,15 +122,15 @@ func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Header values that all answers share. Do not modify them.
+// These header values are shared between responses to avoid allocations. Do not modify them.
 var (
 	noSniff    = []string{"nosniff"}
 	sameOrigin = []string{"same-origin"}
 )
 
-// Observe gives the request an id, and logs and counts it after the answer. It answers a
-// panic as an internal error. If the answer has already begun, it closes the connection, so
-// that the client notices that the answer is incomplete.
+// Observe is middleware that assigns each request an ID, and records it in the log and metrics when it ends. A
+// panic in the handler becomes an internal error response. If the response has already started, the connection
+// is closed instead, so that the client notices the truncation.
 func (p *Pipeline) Observe(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		x := p.newExchange(w, r)
@@ -131,11 +138,13 @@ func (p *Pipeline) Observe(next http.Handler) http.Handler {
 		h[HeaderRequestID] = x.id[:]
 		h["X-Content-Type-Options"] = noSniff
 		if r.Method == http.MethodGet {
-			// Pages of other sites must not load it, even as an image or a script.
+			// Prevent pages on other origins from loading the response, even as an image or a script.
 			h["Cross-Origin-Resource-Policy"] = sameOrigin
 		}
 		p.config.Observer.RequestBegan()
-		defer func() { // must run even if the recovery below panics again
+		// Cleanup is deferred so that it also runs when the request is aborted by panicking with
+		// http.ErrAbortHandler.
+		defer func() {
 			x.body.memory.clearWaitingForClient(x)
 			x.Meter.Used(x.body.quotaBytes)
 			x.Idle()
@@ -144,16 +153,21 @@ func (p *Pipeline) Observe(next http.Handler) http.Handler {
 			if x.unbind != nil {
 				x.unbind()
 			}
-			fair.GiveWay() // otherwise each connection with pipelined requests runs for a whole time slice
+			// Yield the CPU. Otherwise a connection with pipelined requests would run for a whole scheduler
+			// time slice and delay others.
+			fair.GiveWay()
 		}()
 		if r.ContentLength != 0 {
 			x.body.attachWithDeadline(p.config.BodyTimeout)
-			if (r.Method == http.MethodGet || r.Method == http.MethodHead) && !x.body.isRemainderUnreadable() { // no handler reads it
+			// No handler reads the body of a GET or HEAD request, so discard it up front.
+			if (r.Method == http.MethodGet || r.Method == http.MethodHead) && !x.body.isRemainderUnreadable() {
 				x.discardBodyOrAbort()
 			}
 		}
 		x.serveWithPanicRecovery(next)
-		x.releaseRecordMemory() // what follows may wait for the client
+		// Release the response's memory first, because discarding the rest of the request body may block on the
+		// client.
+		x.releaseRecordMemory()
 		x.discardBodyOrAbort()
 	})
 }
@@ -175,7 +189,8 @@ func (p *Pipeline) newExchange(w http.ResponseWriter, r *http.Request) *Exchange
 	return x
 }
 
-// serveWithPanicRecovery calls the handler. It logs a panic, and answers the request if no answer has begun.
+// serveWithPanicRecovery calls the handler. If the handler panics, it logs the panic and sends an internal
+// error, or closes the connection if the response has already started.
 func (x *Exchange) serveWithPanicRecovery(next http.Handler) {
 	defer func() {
 		reason := recover()
@@ -196,8 +211,9 @@ func (x *Exchange) serveWithPanicRecovery(next http.Handler) {
 	next.ServeHTTP(x, x.request)
 }
 
-// MakeRoom frees connections when all of them are in use. It disconnects the clients that are slow to send a body or
-// to read an answer or, if there are none, one that waits. It reports whether it disconnected any.
+// MakeRoom frees connections when the connection limit is reached. It disconnects clients that are slow to send
+// a body or read a response. If there are none, it may abort one waiting request, such as a long poll. It
+// reports whether it aborted any request.
 func (p *Pipeline) MakeRoom(connections int) bool {
 	slow := p.Bodies.disconnectSlowClients(nil)
 	return p.Answers.disconnectSlowClients(nil) || slow || p.waiting.abortOneToFreeConnection(connections)

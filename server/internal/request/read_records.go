@@ -9,8 +9,8 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// SmallRead is how many bytes a read returns at most when memory is short. It also suits each read of a stream,
-// which holds them while it writes to a slow client.
+// SmallRead is the size in bytes to which reads are limited when memory is short. It is also a good read size
+// for streams, which keep the records in memory while writing to a possibly slow client.
 const SmallRead = 256 << 10
 
 // readBuffers are reused by reads, which saves allocating and clearing large buffers.
@@ -19,10 +19,13 @@ var readBuffers = sync.Pool{New: func() any { return new([]byte) }}
 // maxReadBuffer is the size in bytes of the largest buffer that goes back to readBuffers.
 const maxReadBuffer = 4 << 20
 
-// ReadRecords reads from the engine within the memory for answers. If that is short, it reads at most [SmallRead],
-// and may have to wait. The next read overwrites the records, unless several is set; see [Exchange.Keep].
+// ReadRecords reads records from the storage engine and charges them to the response memory pool. If memory is
+// short, it limits the read to [SmallRead] bytes and may block. The next call overwrites the returned records,
+// unless several is set because the response combines several reads; see [Exchange.Keep].
 func (x *Exchange) ReadRecords(ctx context.Context, st store.Engine, r store.Read, several bool) (recs store.Records, err error) {
-	x.idle.Store(x.status != 0 && !x.neverIdle) // an event stream that has sent something can go on in another connection
+	// An event stream that has already sent data is safe to abort, because its client can resume on a new
+	// connection.
+	x.idle.Store(x.status != 0 && !x.neverIdle)
 	if !x.hasPermit() {
 		if err := x.acquirePermit(ctx); err != nil {
 			return recs, err
@@ -38,20 +41,26 @@ func (x *Exchange) ReadRecords(ctx context.Context, st store.Engine, r store.Rea
 	size := int64(0)
 	if err = x.reserveReadMemory(ctx, st, &r); err == nil {
 		if recs, err = st.Read(ctx, r); err == nil {
-			err = ctx.Err() // if the caller's access has ended, some of the records may be newer
+			// Fail if the caller's access was revoked during the read, because some records may have been
+			// appended after the revocation.
+			err = ctx.Err()
 		}
 		size = estimateRecordsMemory(&recs)
 		if !several {
 			if recs.Buffer != nil {
 				*x.buffer = recs.Buffer
 			}
-			recs.Buffer = nil                       // otherwise a stream would keep it while it waits
-			size = max(size, int64(cap(*x.buffer))) // the whole buffer stays allocated
+			// Drop this reference, or a stream would keep the buffer alive while it waits for new records.
+			recs.Buffer = nil
+			// Charge the buffer's full capacity, because all of it stays allocated.
+			size = max(size, int64(cap(*x.buffer)))
 		}
 	}
 	if err == nil {
 		size += x.extraBytes
-		err = x.responseMemory.grow(ctx, x.keptBytes+min(size, x.responseMemory.pool.size), x.keptBytes == 0) // a batch may be larger than expected, even than the pool
+		// Adjust the reservation to the actual size. A batch may be larger than estimated, and even larger than
+		// the whole pool.
+		err = x.responseMemory.grow(ctx, x.keptBytes+min(size, x.responseMemory.pool.size), x.keptBytes == 0)
 	}
 	if err != nil {
 		recs, size = store.Records{}, 0
@@ -60,45 +69,51 @@ func (x *Exchange) ReadRecords(ctx context.Context, st store.Engine, r store.Rea
 	return recs, err
 }
 
-// reserveReadMemory reserves the memory for a read, and lowers its MaxBytes to what there is.
+// reserveReadMemory reserves memory for a read from the storage engine, and lowers r.MaxBytes if memory is
+// short.
 func (x *Exchange) reserveReadMemory(ctx context.Context, st store.Engine, r *store.Read) error {
 	pool := x.responseMemory.pool
-	left := pool.size/4 - x.keptBytes // one answer must not take the memory of all
+	left := pool.size/4 - x.keptBytes // one response may use at most a quarter of the pool
 	r.MaxBytes = int(min(int64(r.MaxBytes), max(left, 1)))
-	// A read may exceed MaxBytes by one batch. Counting that keeps many reads from loading very large ones at once.
-	t, _ := st.Topic(ctx, r.Partition.Topic) // if this fails, so does the read
+	// A read may exceed MaxBytes by one batch. Reserving memory for that batch prevents many concurrent reads
+	// from each loading a very large one.
+	t, _ := st.Topic(ctx, r.Partition.Topic) // if the lookup fails, the read that follows reports the error
 	overhead := x.keptBytes + x.extraBytes + max(1<<20, min(t.Config.MaxBatchBytes, pool.size/16))
 	switch {
 	case left > 0 && !pool.Scarce() && x.responseMemory.tryGrow(int64(r.MaxBytes)+overhead):
 		return nil
 	case x.keptBytes >= SmallRead:
-		return problem.Overloaded(pool.fullMessage) // the answer has enough already
+		// Earlier reads have collected enough records for a response, so do not wait for more memory.
+		return problem.Overloaded(pool.fullMessage)
 	}
-	// With large reads, many slow clients would be cut off for each other, and never get a whole answer.
+	// Memory is short, so fall back to a small read. With large reads, slow clients would keep evicting each
+	// other, and none would receive a complete response.
 	r.MaxBytes = min(r.MaxBytes, SmallRead)
 	return x.responseMemory.grow(ctx, int64(r.MaxBytes)+overhead, x.keptBytes == 0)
 }
 
 // estimateRecordsMemory returns about how many bytes the result of a read takes.
 func estimateRecordsMemory(recs *store.Records) (n int64) {
-	const batchOverheadBytes = 160 // of a [store.StoredBatch] besides its records
+	const batchOverheadBytes = 160 // approximate size of a [store.StoredBatch] without its record data
 	for i := range recs.Batches {
 		n += batchOverheadBytes + int64(len(recs.Batches[i].Bytes))
 	}
 	return n
 }
 
-// NeedsBesideRecords makes n more bytes count with each read, for as long as its records do.
+// NeedsBesideRecords makes each later read reserve n extra bytes of working memory, which are released together
+// with the records.
 func (x *Exchange) NeedsBesideRecords(n int64) { x.extraBytes = n }
 
-// Keep makes the records of the last read count until the answer is written, beside those of further reads.
+// Keep keeps the memory of recs reserved across later reads, until the response has been written. Use it when
+// one response combines several reads.
 func (x *Exchange) Keep(recs *store.Records) { x.keptBytes += estimateRecordsMemory(recs) }
 
-// Keeps reports whether Keep has been called for the answer.
+// Keeps reports whether the response holds records from earlier reads that were retained with [Exchange.Keep].
 func (x *Exchange) Keeps() bool { return x.keptBytes > 0 }
 
-// Idle frees the memory of the body and of all records, which the handler must no longer use. A request calls it
-// before it waits for records.
+// Idle releases the memory of the request body and of all records read so far, which the handler must no longer
+// use. Handlers call it before they block waiting for new records.
 func (x *Exchange) Idle() {
 	x.idle.Store(!x.neverIdle)
 	x.body.memory.shrinkTo(0)
@@ -106,14 +121,16 @@ func (x *Exchange) Idle() {
 	x.responseMemory.clearWaitingForClient(x)
 }
 
-// NeverIdle marks an answer that its client cannot resume, such as an export. Unlike an event stream, it is not cut
-// off to give its connection to another request of the same caller.
+// NeverIdle marks a response that the client cannot resume, such as an export. Unlike an event stream, it is
+// not aborted to free a connection for another request from the same caller.
 func (x *Exchange) NeverIdle() { x.neverIdle = true }
 
-// NextPage frees the records of a long answer's last page, and waits until the caller's quota allows more.
+// NextPage is called between the pages of a long response. It releases the previous page's records, and blocks
+// until the caller's byte quota allows more.
 func (x *Exchange) NextPage(ctx context.Context) {
 	x.Idle()
-	// A search may send nothing for minutes. That must not count as a client that has stopped reading.
+	// Reset the write deadline for each page. A search may find nothing to send for minutes, which must not be
+	// mistaken for a client that has stopped reading.
 	x.setWriteDeadline(time.Time{})
 	x.Meter.Pace(ctx)
 	x.extendWriteDeadline()

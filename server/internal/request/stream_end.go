@@ -7,15 +7,18 @@ import (
 	"time"
 )
 
-// drainGracePeriod is how long an export or an event stream may still write when the server drains. That is enough to tell
-// a client that reads. One that does not read would otherwise delay the stop for the whole write timeout.
+// drainGracePeriod is how long an export or event stream may keep writing after shutdown begins. That is enough
+// to notify a client that is reading. Without this limit, a client that is not reading would delay shutdown for
+// the whole write timeout.
 const drainGracePeriod = 2 * time.Second
 
-// EndsAtDrain marks an answer that the server does not complete when it drains: an export or an event stream. Its writes
-// fail after drainGrace. The route's rule must have Stream.
+// EndsAtDrain marks a streaming response, such as an export or event stream, that shutdown interrupts instead
+// of waiting for. Its writes fail drainGracePeriod after shutdown begins. The route must have [Rule.Stream]
+// set.
 func (x *Exchange) EndsAtDrain() { x.endsAtDrain.Store(true) }
 
-// applyDrainDeadlineToAll limits the writes that are in progress when the server begins to drain; extendWrite limits later ones.
+// applyDrainDeadlineToAll runs when shutdown begins, and shortens the deadline of writes already in progress on
+// exports and event streams. extendWriteDeadline does the same for later writes.
 func (p *Pipeline) applyDrainDeadlineToAll() {
 	p.waiting.mu.Lock()
 	defer p.waiting.mu.Unlock()
@@ -26,15 +29,17 @@ func (p *Pipeline) applyDrainDeadlineToAll() {
 	}
 }
 
-// applyDrainDeadline sets the deadline for writes to the end of drainGrace, if that applies. Any goroutine may call it.
+// applyDrainDeadline sets the write deadline to the end of the shutdown grace period, if the server is shutting
+// down and the response was marked by EndsAtDrain. Any goroutine may call it.
 func (x *Exchange) applyDrainDeadline() {
 	if p := x.pipeline; x.endsAtDrain.Load() && p.config.Draining.Err() != nil {
 		x.setWriteDeadline(p.drainDeadline())
 	}
 }
 
-// HasLastLine marks an answer that ends with a warning if the server drains. However slow the client is, that line must
-// reach it, and drainGrace alone would not ensure that. Call ended after the last Push.
+// HasLastLine marks a streaming response that ends with a warning line if shutdown interrupts it. The
+// connection then buffers and delivers that line even to a client too slow to read it within drainGracePeriod.
+// Call ended after the last [Exchange.Push].
 func (x *Exchange) HasLastLine() (ended func()) {
 	conn, ok := x.underlyingConn().(interface{ DeliverRest() })
 	if !ok {
@@ -43,13 +48,15 @@ func (x *Exchange) HasLastLine() (ended func()) {
 	draining := x.pipeline.config.Draining
 	stop := context.AfterFunc(draining, conn.DeliverRest)
 	return func() {
-		if stop(); draining.Err() != nil { // the answer may have been quicker than the goroutine of AfterFunc
+		// The response may finish before the AfterFunc callback has run, so call DeliverRest here as well.
+		if stop(); draining.Err() != nil {
 			conn.DeliverRest()
 		}
 	}
 }
 
-// underlyingConn returns the connection beneath any TLS, or nil if that is not known.
+// underlyingConn returns the request's network connection underneath any TLS layer, or nil if the request's
+// context does not carry one.
 func (x *Exchange) underlyingConn() net.Conn {
 	conn, _ := x.request.Context().Value(connContextKey{}).(net.Conn)
 	if secure, ok := conn.(*tls.Conn); ok {
@@ -58,15 +65,17 @@ func (x *Exchange) underlyingConn() net.Conn {
 	return conn
 }
 
-// tcpConn is what [net.TCPConn] has in common with the connections of package conns.
+// tcpConn has the methods needed to close a connection with a TCP reset. Both [net.TCPConn] and its wrapper in
+// package conns implement it.
 type tcpConn interface {
 	SetLinger(seconds int) error
 	Close() error
 }
 
-// ResetUnlessComplete lets a client notice if an answer without a length is cut short. HTTP/1.0, which nginx speaks by
-// default, marks the end of an answer only by closing the connection, and the system also closes it when the server
-// crashes. So until end is called, closing resets the connection instead. Call end after the last Push.
+// ResetUnlessComplete lets an HTTP/1.0 client detect that a response without a Content-Length was truncated.
+// HTTP/1.0, which nginx uses by default, ends such a response by closing the connection, and a server crash
+// looks the same. So until end reports a complete response, closing the connection sends a TCP reset. Call end
+// after the last [Exchange.Push].
 func (x *Exchange) ResetUnlessComplete() (end func(complete bool)) {
 	tcp, ok := x.underlyingConn().(tcpConn)
 	if !ok || x.request.ProtoAtLeast(1, 1) {
@@ -74,10 +83,12 @@ func (x *Exchange) ResetUnlessComplete() (end func(complete bool)) {
 	}
 	_ = tcp.SetLinger(0) // fails only if the connection is closed
 	return func(complete bool) {
-		if complete || !x.Begun() { // a problem has a length
-			_ = tcp.SetLinger(-1) // a reset would drop what the client has not read yet
+		// If nothing has been written yet, an error response with a Content-Length follows, which needs no
+		// reset.
+		if complete || !x.Begun() {
+			_ = tcp.SetLinger(-1) // close normally, because a TCP reset would discard data that the client has not read
 		} else {
-			_ = tcp.Close() // beneath TLS, whose own closing would mark the answer as complete
+			_ = tcp.Close() // bypass TLS, whose close_notify would make the response look complete
 		}
 	}
 }

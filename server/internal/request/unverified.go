@@ -8,22 +8,26 @@ import (
 	"github.com/oncelog/oncelog/store/fair"
 )
 
-// A webhook's credential is the signature of its body, so the server has to take the body from anybody, and cannot tell
-// a stranger's from the sender's before it has all of it. Some senders never retry. So a stranger who floods some topics
-// must keep out neither appends nor the webhooks of other topics. These rules see to that:
+// This file limits the resources of inbound webhooks whose signatures are not verified yet. The signature
+// covers the body, so the server must receive the whole body before it can tell the real sender from an
+// attacker. Some senders never retry, so a flood on some topics must block neither appends nor the webhooks of
+// other topics. These rules ensure that:
 //
-//   - The unverified bodies of a topic count as one caller, with a quarter of the memory or room for one body.
-//   - While they arrive, at the client's pace, those of all topics share the room of [arrivals]. If that is full, the
-//     topic that holds the most loses a body.
-//   - Once they have arrived, the server sets the pace, and the topics take turns; see [strangers].
-//   - When connections run out, those of the flooded topic are replaced first.
+//   - The unverified bodies of a topic count as one caller, which may use a quarter of the body memory, or
+//     enough for one body.
+//   - While clients are uploading, all topics share one [unverifiedBodyBudget]. When it is full, a request of
+//     the topic that uses the most memory is aborted.
+//   - Once bodies have arrived, decompression and verification are scheduled fairly across topics; see
+//     [unverifiedLimiter].
+//   - At the connection limit, the connections of the flooded topic are evicted first.
 
-// unverifiedLimiter is what limits the requests whose signature is not checked yet.
+// unverifiedLimiter limits the memory and CPU used by inbound webhooks whose signatures are not verified yet.
 type unverifiedLimiter struct {
 	budget unverifiedBodyBudget
-	// verifying admits large bodies to the check of their signature.
+	// verifying limits how many large bodies have their signatures checked concurrently.
 	verifying *fair.Gate
-	// decompressing admits compressed bodies, one at a time: two kilobytes can unpack to the largest body that is allowed.
+	// decompressing admits one compressed body at a time, because two kilobytes can expand to the maximum body
+	// size.
 	decompressing *fair.Gate
 }
 
@@ -35,11 +39,14 @@ func newUnverifiedLimiter(bodyMemory int64) *unverifiedLimiter {
 	}
 }
 
-// DecodeUnverified is [Exchange.Decode] for a request to a topic whose credential is the signature of its body, with a
-// lower limit. The topic must exist.
+// DecodeUnverified reads and decompresses the body of an inbound webhook whose signature is not verified yet,
+// and passes it to decode. It differs from [Exchange.Decode] in capping the body at limit bytes and in applying
+// stricter, per-topic resource limits. The topic must exist.
 func (x *Exchange) DecodeUnverified(topic string, limit int64, decode func(body []byte) error) error {
 	x.body.limit = min(x.body.limit, limit)
-	x.body.memory.transferToCaller(&x.pipeline.memoryUsageForCaller(access.HookPrefix + "/" + topic).bodies) // no principal has a slash there
+	// The slash keeps this usage counter separate from that of the topic's verified webhooks, and from any
+	// other principal's.
+	x.body.memory.transferToCaller(&x.pipeline.memoryUsageForCaller(access.HookPrefix + "/" + topic).bodies)
 	x.body.memory.unverified = true
 	if conn, ok := x.request.Context().Value(connContextKey{}).(interface{ CarriesHook(topic string) }); ok {
 		conn.CarriesHook(topic)
@@ -55,7 +62,8 @@ func (x *Exchange) DecodeUnverified(topic string, limit int64, decode func(body 
 	return err
 }
 
-// acquireUnverifiedBodyPermit is takeSlot for an unverified body that has arrived.
+// acquireUnverifiedBodyPermit waits for a concurrency permit to decompress or verify a fully received webhook
+// body. The caller is not known yet, so permits are shared fairly between topics.
 func (x *Exchange) acquireUnverifiedBodyPermit(ctx context.Context, compressed bool) (err error) {
 	gate := x.pipeline.unverified.verifying
 	if compressed {
@@ -65,12 +73,13 @@ func (x *Exchange) acquireUnverifiedBodyPermit(ctx context.Context, compressed b
 	return Gone(err)
 }
 
-// Verified makes the request count for a principal, once its signature has turned out right. Call end when it
-// has been answered. Until then, it does not lose its connection to a new one.
+// Verified charges a webhook's memory and connection to principal, once its signature has been verified. The
+// connection is then protected from eviction until end is called, which should be after the response is sent.
 func (x *Exchange) Verified(principal string) (end func()) {
 	x.body.memory.transferToCaller(&x.pipeline.memoryUsageForCaller(principal).bodies)
 	x.body.memory.unverified, x.body.unverified = false, nil
-	// Over its share of connections it goes on unprotected: refusing it would lose the event.
+	// If the principal is over its share of connections, the webhook proceeds without protection from eviction,
+	// because rejecting it could lose the event.
 	if conn, ok := x.request.Context().Value(connContextKey{}).(Connection); ok && conn.Begin(principal, false) {
 		return conn.End
 	}

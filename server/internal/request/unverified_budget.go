@@ -2,29 +2,31 @@ package request
 
 import "sync"
 
-// unverifiedBodyBudget limits the memory of all unverified bodies together, as they come over the network. The largest of them
-// does not count, so that there is room for a body of any size that is allowed. The size is more than one topic can
-// hold, so a flood of one topic alone costs the others nothing.
+// unverifiedBodyBudget limits the total memory used to receive webhook bodies whose signatures are not verified
+// yet. The largest body is exempt, so that a body of any allowed size can be received. The budget is larger
+// than one topic's share, so flooding a single topic does not affect the others.
 type unverifiedBodyBudget struct {
-	size int64 // bytes
+	size int64 // capacity of the budget in bytes
 
 	mu         sync.Mutex
 	held       int64
 	bodies     map[*unverifiedBody]bool
-	lastSerial int64 // how many bodies ever have
+	lastSerial int64 // serial number of the most recently registered body
 }
 
-// unverifiedBody is one body. The lock of its arrivals guards held and evicted.
+// unverifiedBody tracks the memory of one webhook body whose signature is not verified yet.
+// unverifiedBodyBudget.mu guards the held and evicted fields.
 type unverifiedBody struct {
 	topic  string
-	serial int64  // lower is older
-	abort  func() // ends its request
+	serial int64  // registration order; older bodies have lower numbers
+	abort  func() // aborts the request when its body is evicted
 
 	held    int64
 	evicted bool
 }
 
-// register adds a body that holds nothing yet. cutOff is not called after leave.
+// register starts tracking a webhook body, with no memory reserved yet. abort is called if the body is evicted,
+// but never after unregister has returned.
 func (u *unverifiedBodyBudget) register(topic string, abort func()) *unverifiedBody {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -34,7 +36,7 @@ func (u *unverifiedBodyBudget) register(topic string, abort func()) *unverifiedB
 	return b
 }
 
-// unregister removes a body, and reports whether it was cut off to make room for another.
+// unregister stops tracking a body, and reports whether it was evicted to free memory for another request.
 func (u *unverifiedBodyBudget) unregister(b *unverifiedBody) (evicted bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -48,9 +50,10 @@ func (u *unverifiedBodyBudget) removeLocked(b *unverifiedBody) {
 	delete(u.bodies, b)
 }
 
-// reserveOrEvict lets a body hold n bytes. If there is no room, it cuts off the oldest bodies of the topics that hold the most. It
-// does not wait until they count as slow, because a stranger can replace them faster than that. It fails if the body's
-// own topic holds the most.
+// reserveOrEvict sets b's reservation to n bytes. While the budget is exceeded, it aborts the oldest request of
+// the topic that uses the most memory. It does not wait for those requests to count as slow, because an
+// attacker could replace them sooner than that. It returns false if b's own topic uses the most, or if b was
+// already evicted.
 func (u *unverifiedBodyBudget) reserveOrEvict(b *unverifiedBody, n int64) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -75,7 +78,7 @@ func (u *unverifiedBodyBudget) reserveOrEvict(b *unverifiedBody, n int64) bool {
 	return true
 }
 
-// largestBody returns the body that holds the most, which is b if none holds more.
+// largestBody returns the body with the most memory reserved, preferring b in a tie. u.mu must be held.
 func (u *unverifiedBodyBudget) largestBody(b *unverifiedBody) *unverifiedBody {
 	for other := range u.bodies {
 		if other.held > b.held {
@@ -85,7 +88,8 @@ func (u *unverifiedBodyBudget) largestBody(b *unverifiedBody) *unverifiedBody {
 	return b
 }
 
-// chooseEvictionVictim returns the oldest body of the topic that holds the most, or nil if that is own. It leaves out one body.
+// chooseEvictionVictim returns the oldest body of the topic that uses the most memory, or nil if that is the
+// requester's own topic. The spared body is neither counted nor chosen. u.mu must be held.
 func (u *unverifiedBodyBudget) chooseEvictionVictim(own string, spared *unverifiedBody) *unverifiedBody {
 	type share struct {
 		held   int64
