@@ -31,7 +31,7 @@ func (l listener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		limitSocketBuffers(tcp, SocketBuffer)
-		client := tcp.RemoteAddr().(*net.TCPAddr).AddrPort().Addr() //nolint:errcheck,forcetypeassert // a TCPConn has no other
+		client := tcp.RemoteAddr().(*net.TCPAddr).AddrPort().Addr() //nolint:errcheck,forcetypeassert // a TCPConn always has a TCPAddr
 		return &connection{TCPConn: tcp, refuse: l.refuse, clientOrigin: clientOrigin{network: clientNetworkPrefix(client)}}, nil
 	}
 	return conn, err
@@ -151,7 +151,7 @@ func (c *connection) Close() error {
 		for wait, progress := time.Millisecond, time.Now(); time.Since(progress) < 30*time.Second; wait = min(2*wait, time.Second/4) {
 			before := left
 			if left = unacknowledgedBytes(c.TCPConn); c.CloseWrite() != nil || left == 0 {
-				c.TCPConn.Close() //nolint:errcheck // the client has all
+				c.TCPConn.Close() //nolint:errcheck // nothing more can be delivered
 				return
 			}
 			if left < before {
@@ -170,5 +170,5 @@ func (c *connection) Close() error {
 func (c *connection) closeWithReset() {
 	_ = c.TCPConn.SetLinger(0)
 	_ = c.CloseWrite()
-	go c.TCPConn.Close() //nolint:errcheck // it waits for a read in progress, which may have to wait for a processor
+	go c.TCPConn.Close() //nolint:errcheck // asynchronous, because Close blocks until a pending Read returns
 }

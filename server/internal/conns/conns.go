@@ -75,7 +75,7 @@ func Serve(ctx context.Context, socket net.Listener, c Config) error {
 	select {
 	case failure = <-failed:
 	case <-ctx.Done():
-		defer func() { <-failed }() //nolint:errcheck // then the socket is closed
+		defer func() { <-failed }() //nolint:errcheck // only waits for Serve to close the listener
 	}
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.DrainTimeout)
 	defer cancel()

@@ -45,7 +45,7 @@ type Config struct {
 
 	Observer Observer
 	Gateway  func() openapi.Gateway // identifies the Kafka gateway and cluster in trace attributes
-	Draining context.Context        //nolint:containedctx // it ends when the server drains
+	Draining context.Context        //nolint:containedctx // cancelled when the server starts shutting down
 }
 
 // Observer is notified of each request, to update the metrics and the status page.
@@ -116,9 +116,9 @@ type Handler func(x *Exchange, r *http.Request) error
 // ServeHTTP implements [http.Handler]. It must run inside the [Pipeline.Observe] middleware, which passes an
 // [Exchange] as w.
 func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	x := w.(*Exchange) //nolint:errcheck // Observe made it, and nothing wraps it
+	x := w.(*Exchange) //nolint:errcheck // Observe always passes an unwrapped *Exchange
 	if err := h(x, r); err != nil {
-		x.respondWithError(err) //nolint:contextcheck // it uses the request's context
+		x.respondWithError(err) //nolint:contextcheck // the callee uses the request's context
 	}
 }
 
@@ -197,7 +197,7 @@ func (x *Exchange) serveWithPanicRecovery(next http.Handler) {
 		if reason == nil {
 			return
 		}
-		if ctx := x.request.Context(); reason != http.ErrAbortHandler { //nolint:errorlint // net/http compares it the same way
+		if ctx := x.request.Context(); reason != http.ErrAbortHandler { //nolint:errorlint // net/http also compares the panic value directly
 			x.pipeline.config.Logger.LogAttrs(ctx, slog.LevelError, "panic in a handler",
 				slog.String("request.id", x.id[0]), slog.Any("panic", reason), slog.String("stack", string(debug.Stack())))
 			if x.status == 0 && ctx.Err() == nil {

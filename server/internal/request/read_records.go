@@ -34,7 +34,7 @@ func (x *Exchange) ReadRecords(ctx context.Context, st store.Engine, r store.Rea
 	}
 	if !several {
 		if x.buffer == nil {
-			x.buffer = readBuffers.Get().(*[]byte) //nolint:errcheck,forcetypeassert // nothing else is put there
+			x.buffer = readBuffers.Get().(*[]byte) //nolint:errcheck,forcetypeassert // only this type is ever stored
 		}
 		r.Buffer = *x.buffer
 	}
