@@ -76,8 +76,8 @@ func TestNobodyWaitsBehindAFlood(t *testing.T) {
 		if want := []string{"modest", "flood", "flood", "flood"}; !slices.Equal(order, want) {
 			t.Errorf("they entered as %q", order)
 		}
-		if len(g.shares) != 0 {
-			t.Errorf("%d callers are remembered by an empty gate", len(g.shares))
+		if len(g.limiters) != 0 {
+			t.Errorf("%d callers are remembered by an empty gate", len(g.limiters))
 		}
 		Pass{}.Leave()
 	})

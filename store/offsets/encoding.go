@@ -18,7 +18,7 @@ func ParseAtMost(text string, ranges int) (Set, error) {
 	if text == "" {
 		return Set{}, nil
 	}
-	var b builder
+	var b setBuilder
 	last, count := int64(-1), 0
 	for part := range strings.SplitSeq(text, ",") {
 		r, ok := parseRange(part)
@@ -38,7 +38,7 @@ func ParseAtMost(text string, ranges int) (Set, error) {
 		b.add(r)
 		last = r.Last
 	}
-	return b.set(), nil
+	return b.build(), nil
 }
 
 func parseRange(text string) (r Range, ok bool) {
@@ -88,28 +88,28 @@ func (s Set) Append(b []byte) []byte { return append(b, s.binary...) }
 // Size returns the length of the binary form, which is also the memory that the set takes.
 func (s Set) Size() int { return len(s.binary) }
 
-var errDamaged = errors.New("the ranges of offsets are damaged")
+var errCorrupt = errors.New("the ranges of offsets are damaged")
 
 // Decode reads the binary form of a set. It refuses all bytes that [Set.Append] would not have written.
 func Decode(data []byte) (Set, error) {
 	for rest, after := data, int64(0); len(rest) > 0; {
-		gap, n := shortestVarint(rest)
+		gap, n := decodeCanonicalUvarint(rest)
 		if n <= 0 || gap == 0 && after > 0 || after > maxOffset || gap > uint64(maxOffset-after) {
-			return Set{}, errDamaged
+			return Set{}, errCorrupt
 		}
 		first := after + int64(gap)
-		more, m := shortestVarint(rest[n:])
+		more, m := decodeCanonicalUvarint(rest[n:])
 		if m <= 0 || more > uint64(maxOffset-first) {
-			return Set{}, errDamaged
+			return Set{}, errCorrupt
 		}
 		rest, after = rest[n+m:], first+int64(more)+1
 	}
 	return Set{string(data)}, nil
 }
 
-// shortestVarint is [binary.Uvarint], but also fails if the number has a shorter form. Two equal sets would otherwise
+// decodeCanonicalUvarint is [binary.Uvarint], but also fails if the number has a shorter form. Two equal sets would otherwise
 // differ under ==.
-func shortestVarint(data []byte) (value uint64, size int) {
+func decodeCanonicalUvarint(data []byte) (value uint64, size int) {
 	value, size = binary.Uvarint(data)
 	if size > 1 && data[size-1] == 0 {
 		return 0, 0
@@ -117,13 +117,13 @@ func shortestVarint(data []byte) (value uint64, size int) {
 	return value, size
 }
 
-// cursor reads the ranges of a binary form that is known to be sound. peek and next need a rest that is not empty.
-type cursor struct {
+// rangeCursor reads the ranges of a binary form that is known to be sound. peek and next need a rest that is not empty.
+type rangeCursor struct {
 	rest  string
 	after int64 // the offset after the last range that was read
 }
 
-func (c *cursor) next() Range {
+func (c *rangeCursor) next() Range {
 	gap, rest := cutVarint(c.rest)
 	more, rest := cutVarint(rest)
 	r := Range{c.after + gap, c.after + gap + more}
@@ -131,14 +131,14 @@ func (c *cursor) next() Range {
 	return r
 }
 
-func (c *cursor) peek() Range {
+func (c *rangeCursor) peek() Range {
 	ahead := *c
 	return ahead.next()
 }
 
 // skipBelow passes the ranges that end below an offset, and returns their bytes. An engine's writer spends most of a commit
 // to a large set here, so ranges of two bytes, which such a set mostly has, take a short cut.
-func (c *cursor) skipBelow(offset int64) string {
+func (c *rangeCursor) skipBelow(offset int64) string {
 	all, size, after := c.rest, 0, c.after
 	for size < len(all) {
 		gap, more, next := int64(all[size]), int64(all[size+1]), size+2
@@ -167,42 +167,42 @@ func cutVarint(s string) (n int64, rest string) {
 	}
 }
 
-// builder makes a set from ranges that are sorted by First.
-type builder struct {
-	binary  []byte
-	after   int64 // the offset after the last range in binary
-	open    Range // not in binary yet, because the next range may extend it
-	hasOpen bool
+// setBuilder makes a set from ranges that are sorted by First.
+type setBuilder struct {
+	binary     []byte
+	after      int64 // the offset after the last range in binary
+	pending    Range // not in binary yet, because the next range may extend it
+	hasPending bool
 }
 
-func (b *builder) add(r Range) {
+func (b *setBuilder) add(r Range) {
 	switch {
 	case r.Last < r.First:
-	case b.hasOpen && r.First <= b.open.Last+1:
-		b.open.Last = max(b.open.Last, r.Last)
+	case b.hasPending && r.First <= b.pending.Last+1:
+		b.pending.Last = max(b.pending.Last, r.Last)
 	default:
 		b.flush()
-		b.open, b.hasOpen = r, true
+		b.pending, b.hasPending = r, true
 	}
 }
 
-func (b *builder) flush() {
-	if b.hasOpen {
-		b.binary = binary.AppendUvarint(b.binary, uint64(b.open.First-b.after))
-		b.binary = binary.AppendUvarint(b.binary, uint64(b.open.Last-b.open.First))
-		b.after, b.hasOpen = b.open.Last+1, false
+func (b *setBuilder) flush() {
+	if b.hasPending {
+		b.binary = binary.AppendUvarint(b.binary, uint64(b.pending.First-b.after))
+		b.binary = binary.AppendUvarint(b.binary, uint64(b.pending.Last-b.pending.First))
+		b.after, b.hasPending = b.pending.Last+1, false
 	}
 }
 
-func (b *builder) set() Set {
+func (b *setBuilder) build() Set {
 	b.flush()
 	return Set{string(b.binary)}
 }
 
-// setWith adds the remaining ranges of a cursor, and returns the set. Each range is stored as its distance from the one
+// buildWithRemainingRanges adds the remaining ranges of a cursor, and returns the set. Each range is stored as its distance from the one
 // before. So once the builder ends where a range of the cursor does, the other bytes can be copied.
-func (b *builder) setWith(c cursor) Set {
-	for c.rest != "" && (!b.hasOpen || b.open.Last+1 != c.after) {
+func (b *setBuilder) buildWithRemainingRanges(c rangeCursor) Set {
+	for c.rest != "" && (!b.hasPending || b.pending.Last+1 != c.after) {
 		b.add(c.next())
 	}
 	b.flush()

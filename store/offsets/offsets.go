@@ -39,11 +39,11 @@ type Set struct {
 func Of(ranges ...Range) Set {
 	ranges = slices.Clone(ranges)
 	slices.SortFunc(ranges, func(a, b Range) int { return cmp.Compare(a.First, b.First) })
-	var b builder
+	var b setBuilder
 	for _, r := range ranges {
 		b.add(Range{max(r.First, 0), min(r.Last, maxOffset)})
 	}
-	return b.set()
+	return b.build()
 }
 
 // Empty reports whether the set has no offsets.
@@ -55,7 +55,7 @@ func (s Set) Equal(other Set) bool { return s == other }
 // Ranges returns the ranges in ascending order. No two of them touch.
 func (s Set) Ranges() iter.Seq[Range] {
 	return func(yield func(Range) bool) {
-		for c := (cursor{rest: s.binary}); c.rest != ""; {
+		for c := (rangeCursor{rest: s.binary}); c.rest != ""; {
 			if !yield(c.next()) {
 				return
 			}
@@ -107,12 +107,12 @@ func (s Set) Union(other Set) Set {
 	case s.Empty():
 		return other
 	}
-	low, high := cursor{rest: s.binary}, cursor{rest: other.binary}
+	low, high := rangeCursor{rest: s.binary}, rangeCursor{rest: other.binary}
 	if high.peek().First < low.peek().First {
 		low, high = high, low
 	}
 	before := low.skipBelow(high.peek().First - 1)
-	b := builder{binary: append(make([]byte, 0, s.Size()+other.Size()), before...), after: low.after}
+	b := setBuilder{binary: append(make([]byte, 0, s.Size()+other.Size()), before...), after: low.after}
 	for low.rest != "" && high.rest != "" {
 		if high.peek().First < low.peek().First {
 			low, high = high, low
@@ -120,36 +120,36 @@ func (s Set) Union(other Set) Set {
 		b.add(low.next())
 	}
 	if low.rest == "" {
-		return b.setWith(high)
+		return b.buildWithRemainingRanges(high)
 	}
-	return b.setWith(low)
+	return b.buildWithRemainingRanges(low)
 }
 
 // From returns the set without the offsets below the given one.
 func (s Set) From(offset int64) Set {
-	c := cursor{rest: s.binary}
+	c := rangeCursor{rest: s.binary}
 	if s.Empty() || offset <= c.peek().First {
 		return s
 	}
 	if c.skipBelow(offset); c.rest == "" {
 		return Set{}
 	}
-	var b builder
+	var b setBuilder
 	r := c.next()
 	b.add(Range{max(r.First, offset), r.Last})
-	return b.setWith(c)
+	return b.buildWithRemainingRanges(c)
 }
 
 // Below returns the set without the given offset and those above it.
 func (s Set) Below(offset int64) Set {
-	c := cursor{rest: s.binary}
+	c := rangeCursor{rest: s.binary}
 	before := c.skipBelow(offset)
 	if c.rest == "" {
 		return s
 	}
-	b := builder{binary: []byte(before), after: c.after}
+	b := setBuilder{binary: []byte(before), after: c.after}
 	b.add(Range{c.peek().First, max(offset, 0) - 1})
-	return b.set()
+	return b.build()
 }
 
 // Without returns the offsets that are not in the other set.
@@ -157,8 +157,8 @@ func (s Set) Without(other Set) Set {
 	if other.Empty() {
 		return s
 	}
-	var b builder
-	cuts := cursor{rest: other.binary}
+	var b setBuilder
+	cuts := rangeCursor{rest: other.binary}
 	for r := range s.Ranges() {
 		for cuts.skipBelow(r.First); cuts.rest != "" && cuts.peek().First <= r.Last; cuts.next() {
 			cut := cuts.peek()
@@ -169,5 +169,5 @@ func (s Set) Without(other Set) Set {
 		}
 		b.add(r)
 	}
-	return b.set()
+	return b.build()
 }

@@ -14,21 +14,21 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// digestIfSame returns the digest of stored if it says the same as mine; otherwise that of mine.
-func digestIfSame(mine, stored batch.Batch) (sequence.Digest, error) {
-	if stored.Digest == mine.Digest { // something else than the records differs
-		return mine.Digest, nil
+// storedDigestIfEquivalent returns the digest of stored if it says the same as mine; otherwise that of mine.
+func storedDigestIfEquivalent(incoming, stored batch.Batch) (sequence.Digest, error) {
+	if stored.Digest == incoming.Digest { // something else than the records differs
+		return incoming.Digest, nil
 	}
-	if bare, ok := withoutHeaders(mine); ok && bare.Digest == mine.Digest {
-		mine = bare // its headers are those of the request, which are not part of the payload
+	if bare, ok := withoutHeaders(incoming); ok && bare.Digest == incoming.Digest {
+		incoming = bare // its headers are those of the request, which are not part of the payload
 		stored, _ = withoutHeaders(stored)
 	}
 	var a, b batch.Reader
-	if err := errors.Join(a.ResetVerified(mine.Bytes), b.ResetVerified(stored.Bytes)); err != nil {
-		return mine.Digest, err
+	if err := errors.Join(a.ResetVerified(incoming.Bytes), b.ResetVerified(stored.Bytes)); err != nil {
+		return incoming.Digest, err
 	}
 	if same, err := sameRecords(&a, &b, int64(stored.Count)); !same {
-		return mine.Digest, err
+		return incoming.Digest, err
 	}
 	return stored.Digest, nil
 }
@@ -49,8 +49,8 @@ func withoutHeaders(b batch.Batch) (batch.Batch, bool) {
 	return bare.Build(), true
 }
 
-// skip passes over records.
-func skip(r *batch.Reader, n int64) error {
+// skipRecords passes over records.
+func skipRecords(r *batch.Reader, n int64) error {
 	var rec batch.Record
 	for ; n > 0; n-- {
 		if _, err := r.Next(&rec); err != nil {
@@ -91,33 +91,33 @@ func sameBytes(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equa
 // different ways, with a name twice or half a surrogate pair, are equal to no other.
 func SameJSON(a, b []byte) bool {
 	return jsontext.Value(a).IsValid() && jsontext.Value(b).IsValid() &&
-		bytes.Equal(canonical(nil, jsontext.NewDecoder(bytes.NewBuffer(a))), canonical(nil, jsontext.NewDecoder(bytes.NewBuffer(b))))
+		bytes.Equal(appendCanonicalJSON(nil, jsontext.NewDecoder(bytes.NewBuffer(a))), appendCanonicalJSON(nil, jsontext.NewDecoder(bytes.NewBuffer(b))))
 }
 
-// canonical reads a valid value, and appends bytes that do not depend on how it is written. Decoded
+// appendCanonicalJSON reads a valid value, and appends bytes that do not depend on how it is written. Decoded
 // values could take 70 times the memory of their text.
-func canonical(out []byte, dec *jsontext.Decoder) []byte {
+func appendCanonicalJSON(out []byte, dec *jsontext.Decoder) []byte {
 	t, _ := dec.ReadToken()
 	out = append(out, byte(t.Kind()))
 	switch t.Kind() {
 	case '[':
 		for dec.PeekKind() != ']' {
-			out = canonical(out, dec)
+			out = appendCanonicalJSON(out, dec)
 		}
 		_, _ = dec.ReadToken()
 	case '{':
-		var members [][sha256.Size]byte // hashes, or each level would copy all that it contains
+		var fieldHashes [][sha256.Size]byte // hashes, or each level would copy all that it contains
 		for start := len(out); dec.PeekKind() != '}'; out = out[:start] {
-			out = canonical(canonical(out, dec), dec)
-			members = append(members, sha256.Sum256(out[start:]))
+			out = appendCanonicalJSON(appendCanonicalJSON(out, dec), dec)
+			fieldHashes = append(fieldHashes, sha256.Sum256(out[start:]))
 		}
 		_, _ = dec.ReadToken()
-		slices.SortFunc(members, func(a, b [sha256.Size]byte) int { return bytes.Compare(a[:], b[:]) })
-		for _, m := range members {
+		slices.SortFunc(fieldHashes, func(a, b [sha256.Size]byte) int { return bytes.Compare(a[:], b[:]) })
+		for _, m := range fieldHashes {
 			out = append(append(out, ','), m[:]...)
 		}
 	case '0':
-		if digits, exponent, ok := normalize(t.String()); ok {
+		if digits, exponent, ok := normalizeJSONNumber(t.String()); ok {
 			out = strconv.AppendInt(append(append(out, digits...), ' '), exponent, 10)
 			break
 		}
@@ -128,9 +128,9 @@ func canonical(out []byte, dec *jsontext.Decoder) []byte {
 	return append(out, 0xff) // marks the end: UTF-8 does not use this byte
 }
 
-// normalize gives the digits of a JSON number with its sign and without zeros at either end, and
+// normalizeJSONNumber gives the digits of a JSON number with its sign and without zeros at either end, and
 // the power of ten that they are multiplied with.
-func normalize(number string) (digits string, exponent int64, ok bool) {
+func normalizeJSONNumber(number string) (digits string, exponent int64, ok bool) {
 	number, negative := strings.CutPrefix(number, "-")
 	if at := strings.IndexAny(number, "eE"); at >= 0 {
 		var err error

@@ -9,13 +9,13 @@ import (
 )
 
 var (
-	// quoted is a value in straight or typographic quotes, perhaps with a comment after it.
-	quoted = regexp.MustCompile(`^(?:"([^"]*)"|'([^']*)'|“([^”]*)”|‘([^’]*)’)(?:\s+#.*)?$`)
-	// assignment is NAME=value as in a .env file, or NAME: value as in YAML. The padding of Base64 is not one,
+	// quotedPattern is a value in straight or typographic quotes, perhaps with a comment after it.
+	quotedPattern = regexp.MustCompile(`^(?:"([^"]*)"|'([^']*)'|“([^”]*)”|‘([^’]*)’)(?:\s+#.*)?$`)
+	// assignmentPattern is NAME=value as in a .env file, or NAME: value as in YAML. The padding of Base64 is not one,
 	// also where a dot follows it in a JWT.
-	assignment = regexp.MustCompile(`^(?:export\s+)?[A-Za-z_][\w-]*(?:\s*=\s*|:\s+)([^=.\s].*)$`)
-	// comment ends a line.
-	comment = regexp.MustCompile(`\s+#.*$`)
+	assignmentPattern = regexp.MustCompile(`^(?:export\s+)?[A-Za-z_][\w-]*(?:\s*=\s*|:\s+)([^=.\s].*)$`)
+	// trailingCommentPattern ends a line.
+	trailingCommentPattern = regexp.MustCompile(`\s+#.*$`)
 )
 
 // Getenv returns an environment variable after [Unquote]. It is "" if the variable is empty or not set.
@@ -25,7 +25,7 @@ func Getenv(name string) string { return Unquote(os.Getenv(name)) }
 // docker run --env-file and Kubernetes pass them on.
 func Unquote(value string) string {
 	value = strings.TrimSpace(strings.TrimPrefix(value, BOM))
-	if match := quoted.FindStringSubmatch(value); match != nil {
+	if match := quotedPattern.FindStringSubmatch(value); match != nil {
 		return strings.TrimSpace(strings.Join(match[1:], "")) // only one group has matched
 	}
 	return value
@@ -36,12 +36,12 @@ func Unquote(value string) string {
 func Unwrap(line string) (value, around string) {
 	var found []string
 	value = strings.TrimSpace(line)
-	if match := assignment.FindStringSubmatch(value); match != nil {
+	if match := assignmentPattern.FindStringSubmatch(value); match != nil {
 		value, found = match[1], append(found, "a NAME= before it")
 	}
 	if bare := Unquote(value); bare != value {
 		value, found = bare, append(found, "quotes around it")
-	} else if bare := comment.ReplaceAllString(value, ""); bare != value {
+	} else if bare := trailingCommentPattern.ReplaceAllString(value, ""); bare != value {
 		value, found = bare, append(found, "a # comment after it")
 	}
 	return value, strings.Join(found, " and ")

@@ -5,41 +5,41 @@ import (
 	"iter"
 )
 
-// key is a record key that has open records. The window forgets it with the last of them.
-type key struct {
+// recordKeyQueue is a record key that has open records. The window forgets it with the last of them.
+type recordKeyQueue struct {
 	hash        uint64 // two keys with one hash merely wait for each other
-	first, last *run
-	records     int // open
-	// suspect is the firstFailed of the key's first dead letter since its last success, or 0 if it has had none.
-	suspect int64
+	first, last *sameKeyRun
+	openRecords int // open
+	// failingSinceAttempt is the firstFailed of the key's first dead letter since its last success, or 0 if it has had none.
+	failingSinceAttempt int64
 }
 
-// joinKey puts a new run behind the others of its key, and reports whether there are none.
-func (w *Window) joinKey(r *run, hashed uint64) (isFirst bool) {
-	if hashed == 0 {
+// appendToKeyQueue puts a new run behind the others of its key, and reports whether there are none.
+func (w *Window) appendToKeyQueue(r *sameKeyRun, keyHash uint64) (isFirst bool) {
+	if keyHash == 0 {
 		return true
 	}
-	k := w.keys[hashed]
+	k := w.keys[keyHash]
 	if k == nil {
-		k = &key{hash: hashed, first: r}
-		w.keys[hashed] = k
+		k = &recordKeyQueue{hash: keyHash, first: r}
+		w.keys[keyHash] = k
 	} else {
 		k.last.nextOfKey = r
 	}
 	r.key, k.last = k, r
-	k.records++
+	k.openRecords++
 	return k.first == r
 }
 
-// leaveKey notes that a record of a run has finished, and returns the run with the key's first open record, or nil.
+// advanceKeyQueue notes that a record of a run has finished, and returns the run with the key's first open record, or nil.
 // A run that ends while it is queued stays in the key's list until it is the first, so that nothing has to search for it.
-func (w *Window) leaveKey(r *run) *run {
+func (w *Window) advanceKeyQueue(r *sameKeyRun) *sameKeyRun {
 	k := r.key
 	if k == nil {
 		return nil
 	}
-	k.records--
-	if k.records == 0 {
+	k.openRecords--
+	if k.openRecords == 0 {
 		delete(w.keys, k.hash)
 		return nil
 	}
@@ -52,8 +52,8 @@ func (w *Window) leaveKey(r *run) *run {
 // GiveUp finishes a record that has become a dead letter, and ignores any other offset. Its key may then be hopeless;
 // see [Window.Sheds].
 func (w *Window) GiveUp(offset int64) {
-	if r := w.runs[offset]; r != nil && r.key != nil && r.failures > 0 && r.key.suspect == 0 {
-		r.key.suspect = r.firstFailed
+	if r := w.runs[offset]; r != nil && r.key != nil && r.failures > 0 && r.key.failingSinceAttempt == 0 {
+		r.key.failingSinceAttempt = r.firstFailedAtAttempt
 	}
 	w.Finish(offset, false)
 }
@@ -65,7 +65,7 @@ func (w *Window) GiveUp(offset int64) {
 // failed must have been accepted, so an outage makes no key hopeless.
 func (w *Window) Sheds(offset int64) bool {
 	r := w.runs[offset]
-	return r != nil && r.key != nil && r.key.suspect > 0 && w.accepted > r.key.suspect && w.Room() == 0
+	return r != nil && r.key != nil && r.key.failingSinceAttempt > 0 && w.newestAcceptedAttempt > r.key.failingSinceAttempt && w.Room() == 0
 }
 
 // Key describes the open records of one key.
@@ -79,20 +79,20 @@ type Key struct {
 func (w *Window) Keys() iter.Seq[Key] {
 	return func(yield func(Key) bool) {
 		for _, k := range w.keys {
-			if !yield(Key{First: k.first.first, Records: k.records, Failures: int(k.first.failures)}) {
+			if !yield(Key{First: k.first.first, Records: k.openRecords, Failures: int(k.first.failures)}) {
 				return
 			}
 		}
 	}
 }
 
-// seed is random, so that no sender can choose keys that wait for another's.
-var seed = maphash.MakeSeed()
+// hashSeed is random, so that no sender can choose keys that wait for another's.
+var hashSeed = maphash.MakeSeed()
 
-// hash returns 0 only for no key.
-func hash(key []byte) uint64 {
+// hashRecordKey returns 0 only for no key.
+func hashRecordKey(key []byte) uint64 {
 	if key == nil {
 		return 0
 	}
-	return maphash.Bytes(seed, key) | 1
+	return maphash.Bytes(hashSeed, key) | 1
 }

@@ -19,27 +19,27 @@ var ErrUnreadable = errors.New("the store file cannot be read")
 
 // Open opens an existing file. It fails with ErrUnreadable if the file would end the process.
 func Open(path string, o *bbolt.Options) (*bbolt.DB, error) {
-	if err := examine(path, o); err != nil {
+	if err := rejectFatalCorruption(path, o); err != nil {
 		return nil, err
 	}
-	db, _, err := open(path, o)
+	db, _, err := openWithLengthCheck(path, o)
 	return db, err
 }
 
 // Lock opens a file in which [Check] has found no problem, to read it while no other process can open it.
 // Unlike [Open], it accepts a file without a list of free pages, and does not write one.
 func Lock(path string, timeout time.Duration) (*bbolt.DB, error) {
-	db, _, err := open(path, &bbolt.Options{Timeout: timeout, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType})
+	db, _, err := openWithLengthCheck(path, &bbolt.Options{Timeout: timeout, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType})
 	return db, err
 }
 
-// open is like bbolt.Open, but checks the length of the file first. If the file is replaced while it waits
+// openWithLengthCheck is like bbolt.Open, but checks the length of the file first. If the file is replaced while it waits
 // for the lock, as by a compaction, it opens the new one. It also returns the file.
-func open(path string, o *bbolt.Options) (db *bbolt.DB, file *os.File, err error) {
+func openWithLengthCheck(path string, o *bbolt.Options) (db *bbolt.DB, file *os.File, err error) {
 	watched := *o
 	watched.OpenFile = func(name string, flag int, mode os.FileMode) (*os.File, error) {
 		if file, err = os.OpenFile(name, flag, mode); err == nil {
-			err = checkLength(file) // if it fails, bbolt closes the file
+			err = checkNotTruncated(file) // if it fails, bbolt closes the file
 		}
 		return file, err
 	}
@@ -59,28 +59,28 @@ func open(path string, o *bbolt.Options) (db *bbolt.DB, file *os.File, err error
 	}
 }
 
-// inspect opens a file for reading, and begins to walk over its pages.
-func inspect(path string, o *bbolt.Options) (*bbolt.DB, *pageWalk, error) {
-	db, file, err := open(path, &bbolt.Options{ReadOnly: true, Timeout: o.Timeout})
+// openForPageCheck opens a file for reading, and begins to walk over its pages.
+func openForPageCheck(path string, o *bbolt.Options) (*bbolt.DB, *pageWalker, error) {
+	db, file, err := openWithLengthCheck(path, &bbolt.Options{ReadOnly: true, Timeout: o.Timeout})
 	if err != nil {
 		return nil, nil, err
 	}
-	return db, newPageWalk(file), nil
+	return db, newPageWalker(file), nil
 }
 
-// examine refuses a file with damage that would end the process. Other damage only causes errors when it
+// rejectFatalCorruption refuses a file with damage that would end the process. Other damage only causes errors when it
 // is read.
-func examine(path string, o *bbolt.Options) error {
-	db, w, err := inspect(path, o)
+func rejectFatalCorruption(path string, o *bbolt.Options) error {
+	db, w, err := openForPageCheck(path, o)
 	if err != nil {
 		return err
 	}
-	w.limit = startPages
-	w.tree(listOfBuckets, w.root, true)
-	if w.problems = nil; w.deadly != "" { // other problems of the trees cause errors later
-		w.problems = []string{w.deadly}
+	w.maxPagesPerTree = maxStartupPagesPerTree
+	w.checkTree(listOfBuckets, w.root, true)
+	if w.problems = nil; w.fatalProblem != "" { // other problems of the trees cause errors later
+		w.problems = []string{w.fatalProblem}
 	}
-	w.free() // bbolt allocates memory for the length of the list, and writes to the pages in it
+	w.checkFreelist() // bbolt allocates memory for the length of the list, and writes to the pages in it
 	if len(w.problems) > 0 {
 		err = fmt.Errorf("%w: %s; oncelog check tells more", ErrUnreadable, w.problems[0])
 	}
@@ -90,21 +90,21 @@ func examine(path string, o *bbolt.Options) error {
 // Check examines all pages of a file that no process has open. It returns a sentence for each fault. If
 // bbolt can read the file, it also returns it, open for reading.
 func Check(path string, o *bbolt.Options) (db *bbolt.DB, problems []string, err error) {
-	db, w, err := inspect(path, o)
+	db, w, err := openForPageCheck(path, o)
 	switch {
-	case errors.Is(err, errCutOff):
+	case errors.Is(err, errTruncated):
 		return nil, []string{err.Error()}, nil
 	case err != nil:
 		return nil, nil, err
 	}
-	if w.whole(); w.deadly != "" {
+	if w.checkAllPages(); w.fatalProblem != "" {
 		return nil, append(w.problems, "bbolt cannot read a file with such a page, so its contents were not examined"), db.Close()
 	}
 	return db, w.problems, nil
 }
 
-// misread returns the error for a panic during a read.
-func misread(v any) error {
+// readPanicToError returns the error for a panic during a read.
+func readPanicToError(v any) error {
 	if fault, ok := v.(interface{ Addr() uintptr }); ok { // its own text is about pointers
 		return &FaultError{Addr: fault.Addr()}
 	}
@@ -128,7 +128,7 @@ func Read(fn func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if v := recover(); v != nil {
-			err = misread(v)
+			err = readPanicToError(v)
 		}
 	}()
 	return fn()
@@ -142,11 +142,11 @@ func Rewrite(path string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	newest, ok := newestMeta(f)
+	newest, ok := readNewestMetaPage(f)
 	if !ok {
 		return fmt.Errorf("%w: there is no intact meta page", ErrUnreadable)
 	}
-	if _, err := f.WriteAt(newest.raw, newest.at); err != nil {
+	if _, err := f.WriteAt(newest.raw, newest.fileOffset); err != nil {
 		return err
 	}
 	return f.Sync()

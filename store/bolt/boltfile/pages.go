@@ -14,36 +14,36 @@ const PageSize = 32 << 10
 
 // Layout of pages; see internal/common of bbolt. Fields are in the byte order of the machine.
 const (
-	pageHeaderLen  = 16 // id 8, flags 2, count 2, overflow 4
-	pageElementLen = 16 // branch: pos 4, ksize 4, page 8; leaf: flags 4, pos 4, ksize 4, vsize 4
-	bucketLen      = 16 // root page 8, sequence 8; an inline page may follow
+	pageHeaderLen   = 16 // id 8, flags 2, count 2, overflow 4
+	pageElementLen  = 16 // branch: pos 4, ksize 4, page 8; leaf: flags 4, pos 4, ksize 4, vsize 4
+	bucketHeaderLen = 16 // root page 8, sequence 8; an inline page may follow
 
 	pageBranch   = 0x01
 	pageLeaf     = 0x02
 	pageFreelist = 0x10
 
-	elementBucket = 1
-	manyFree      = 0xFFFF // the first element is the number of free pages
+	bucketElementFlag     = 1
+	freelistCountOverflow = 0xFFFF // the first element is the number of free pages
 )
 
 const (
-	// mostPageProblems is how many problems are reported.
-	mostPageProblems = 1000
-	// startPages is how many pages of a tree are examined when the engine starts. These are all up to some
+	// maxPageProblems is how many problems are reported.
+	maxPageProblems = 1000
+	// maxStartupPagesPerTree is how many pages of a tree are examined when the engine starts. These are all up to some
 	// dozen MiB of data. In a larger store they are the upper ones, which lead to all partitions.
-	startPages = 512
+	maxStartupPagesPerTree = 512
 )
 
-// pageWalk examines the trees of a file.
-type pageWalk struct {
-	meta
+// pageWalker examines the trees of a file.
+type pageWalker struct {
+	metaPage
 	file     io.ReaderAt
 	seen     []uint64
 	problems []string
-	// deadly describes a page that would make bbolt loop forever or use all memory.
-	deadly string
-	// limit is how many pages of each tree are examined, from the top. 0: all.
-	limit int
+	// fatalProblem describes a page that would make bbolt loop forever or use all memory.
+	fatalProblem string
+	// maxPagesPerTree is how many pages of each tree are examined, from the top. 0: all.
+	maxPagesPerTree int
 }
 
 // noFreelist stands for the list of free pages in a file that was written without one.
@@ -54,53 +54,53 @@ const (
 	listOfFreePages = "the list of free pages"
 )
 
-func (w *pageWalk) bad(page uint64, tree, format string, args ...any) {
-	if len(w.problems) < mostPageProblems {
+func (w *pageWalker) reportProblem(page uint64, tree, format string, args ...any) {
+	if len(w.problems) < maxPageProblems {
 		w.problems = append(w.problems, fmt.Sprintf("page %d of %s: ", page, tree)+fmt.Sprintf(format, args...))
 	}
 }
 
-// endless is like bad, for a page that bbolt must not read.
-func (w *pageWalk) endless(page uint64, tree, format string, args ...any) {
-	w.deadly = fmt.Sprintf("page %d of %s: ", page, tree) + fmt.Sprintf(format, args...)
-	w.bad(page, tree, format, args...)
+// reportFatalProblem is like bad, for a page that bbolt must not read.
+func (w *pageWalker) reportFatalProblem(page uint64, tree, format string, args ...any) {
+	w.fatalProblem = fmt.Sprintf("page %d of %s: ", page, tree) + fmt.Sprintf(format, args...)
+	w.reportProblem(page, tree, format, args...)
 }
 
-// newPageWalk reads the newest meta page.
-func newPageWalk(file io.ReaderAt) *pageWalk {
-	newest, _ := newestMeta(file) // without one, no page exists
-	return &pageWalk{meta: newest, file: file, seen: make([]uint64, newest.pages/64+1)}
+// newPageWalker reads the newest meta page.
+func newPageWalker(file io.ReaderAt) *pageWalker {
+	newest, _ := readNewestMetaPage(file) // without one, no page exists
+	return &pageWalker{metaPage: newest, file: file, seen: make([]uint64, newest.pageCount/64+1)}
 }
 
-// whole examines all pages, and checks that each is either in use or free.
-func (w *pageWalk) whole() {
-	w.tree(listOfBuckets, w.root, true)
+// checkAllPages examines all pages, and checks that each is either in use or free.
+func (w *pageWalker) checkAllPages() {
+	w.checkTree(listOfBuckets, w.root, true)
 	if w.freelist == noFreelist {
 		return // all other pages are free
 	}
-	w.free()
-	lost := uint64(0)
-	for page := uint64(2); page < w.pages; page++ {
+	w.checkFreelist()
+	leaked := uint64(0)
+	for page := uint64(2); page < w.pageCount; page++ {
 		if !w.isSeen(page) {
-			lost++
+			leaked++
 		}
 	}
-	if lost > 0 && len(w.problems) == 0 {
-		w.problems = append(w.problems, fmt.Sprintf("%d pages are neither in use nor free", lost))
+	if leaked > 0 && len(w.problems) == 0 {
+		w.problems = append(w.problems, fmt.Sprintf("%d pages are neither in use nor free", leaked))
 	}
 }
 
-func (w *pageWalk) isSeen(page uint64) bool { return w.seen[page/64]&(1<<(page%64)) != 0 }
+func (w *pageWalker) isSeen(page uint64) bool { return w.seen[page/64]&(1<<(page%64)) != 0 }
 
-// take notes that pages are in use. It returns false if they already were.
-func (w *pageWalk) take(page, overflow uint64, tree string) bool {
-	if page < 2 || page >= w.pages || overflow >= w.pages-page {
-		w.bad(page, tree, "there is no such page, the file has %d", w.pages)
+// markPagesInUse notes that pages are in use. It returns false if they already were.
+func (w *pageWalker) markPagesInUse(page, overflow uint64, tree string) bool {
+	if page < 2 || page >= w.pageCount || overflow >= w.pageCount-page {
+		w.reportProblem(page, tree, "there is no such page, the file has %d", w.pageCount)
 		return false
 	}
 	for i := page; i <= page+overflow; i++ {
 		if w.isSeen(i) {
-			w.endless(i, tree, "it is reached in two ways")
+			w.reportFatalProblem(i, tree, "it is reached in two ways")
 			return false
 		}
 		w.seen[i/64] |= 1 << (i % 64)
@@ -108,80 +108,80 @@ func (w *pageWalk) take(page, overflow uint64, tree string) bool {
 	return true
 }
 
-// branchTo is a page to examine, with the limits of its keys.
-type branchTo struct {
-	page     uint64
-	min, max []byte // nil: none
+// pageToCheck is a page to examine, with the limits of its keys.
+type pageToCheck struct {
+	page           uint64
+	minKey, maxKey []byte // nil: none
 }
 
-// tree examines one tree. If buckets is true, it is the list of buckets.
-func (w *pageWalk) tree(name string, root uint64, buckets bool) {
-	next := []branchTo{{page: root}}
+// checkTree examines one tree. If buckets is true, it is the list of buckets.
+func (w *pageWalker) checkTree(name string, root uint64, isRootBucket bool) {
+	next := []pageToCheck{{page: root}}
 	for n := 0; len(next) > 0; n++ {
 		at := next[len(next)-1]
-		if w.limit == 0 || buckets { // depth first, because a level may have very many pages
+		if w.maxPagesPerTree == 0 || isRootBucket { // depth first, because a level may have very many pages
 			next = next[:len(next)-1]
-		} else if at, next = next[0], next[1:]; n == w.limit { // level by level
+		} else if at, next = next[0], next[1:]; n == w.maxPagesPerTree { // level by level
 			return
 		}
-		p, ok := w.read(at.page, name)
-		if !ok || !w.take(at.page, p.overflow, name) {
+		p, ok := w.readPage(at.page, name)
+		if !ok || !w.markPagesInUse(at.page, p.overflow, name) {
 			continue
 		}
 		switch {
 		case p.flags == pageBranch:
-			next = append(next, w.branch(&p, at, name)...)
+			next = append(next, w.checkBranchPage(&p, at, name)...)
 		case p.flags != pageLeaf:
-			w.endless(at.page, name, "it is neither a branch nor a leaf (type %#x)", p.flags)
-		case w.limit == 0 || buckets:
-			w.leaf(&p, at, name, buckets)
+			w.reportFatalProblem(at.page, name, "it is neither a branch nor a leaf (type %#x)", p.flags)
+		case w.maxPagesPerTree == 0 || isRootBucket:
+			w.checkLeafPage(&p, at, name, isRootBucket)
 		}
 	}
 }
 
 // page is the header of a page.
 type page struct {
-	id       uint64
-	at       int64 // its offset in the file
-	length   int64
-	flags    uint16
-	count    int
-	overflow uint64
-	head     []byte // the first page of it
+	id         uint64
+	fileOffset int64 // its offset in the file
+	length     int64
+	flags      uint16
+	count      int
+	overflow   uint64
+	head       []byte // the first page of it
 }
 
-// read reads the start of a page.
-func (w *pageWalk) read(id uint64, tree string) (p page, ok bool) {
-	if id < 2 || id >= w.pages {
-		w.bad(id, tree, "there is no such page, the file has %d", w.pages)
+// readPage reads the start of a page.
+func (w *pageWalker) readPage(id uint64, tree string) (p page, ok bool) {
+	if id < 2 || id >= w.pageCount {
+		w.reportProblem(id, tree, "there is no such page, the file has %d", w.pageCount)
 		return p, false
 	}
-	p = page{id: id, at: int64(id) * w.pageSize, head: make([]byte, w.pageSize)}
-	if _, err := w.file.ReadAt(p.head, p.at); err != nil {
-		w.bad(id, tree, "it cannot be read: %v", err)
+	p = page{id: id, fileOffset: int64(id) * w.pageSize, head: make([]byte, w.pageSize)}
+	if _, err := w.file.ReadAt(p.head, p.fileOffset); err != nil {
+		w.reportProblem(id, tree, "it cannot be read: %v", err)
 		return p, false
 	}
 	if got := binary.NativeEndian.Uint64(p.head); got != id {
-		w.bad(id, tree, "it says that it is page %d", got)
+		w.reportProblem(id, tree, "it says that it is page %d", got)
 		return p, false
 	}
 	p.flags = binary.NativeEndian.Uint16(p.head[8:])
 	p.count = int(binary.NativeEndian.Uint16(p.head[10:]))
 	p.overflow = uint64(binary.NativeEndian.Uint32(p.head[12:]))
 	p.length = int64(1+p.overflow) * w.pageSize
-	if p.overflow >= w.pages-id {
-		w.endless(id, tree, "it continues for %d pages", p.overflow)
+	if p.overflow >= w.pageCount-id {
+		w.reportFatalProblem(id, tree, "it continues for %d pages", p.overflow)
 		return p, false
 	}
 	if int64(p.count)*pageElementLen > p.length-pageHeaderLen && p.flags != pageFreelist {
-		w.endless(id, tree, "it has %d elements on %d pages", p.count, 1+p.overflow)
+		w.reportFatalProblem(id, tree, "it has %d elements on %d pages", p.count, 1+p.overflow)
 		return p, false
 	}
 	return p, true
 }
 
-// bytes returns n bytes of a page.
-func (w *pageWalk) bytes(p *page, from, n int64) ([]byte, error) {
+// readPageBytes returns n bytes of a page.
+func (w *pageWalker) readPageBytes(p *page, from, n int64) ([]byte, error) {
 	if from < 0 || n < 0 || from+n > p.length {
 		return nil, fmt.Errorf("%d bytes at %d lie outside", n, from)
 	}
@@ -189,103 +189,103 @@ func (w *pageWalk) bytes(p *page, from, n int64) ([]byte, error) {
 		return p.head[from : from+n], nil
 	}
 	b := make([]byte, n)
-	_, err := w.file.ReadAt(b, p.at+from)
+	_, err := w.file.ReadAt(b, p.fileOffset+from)
 	return b, err
 }
 
-// element is an entry of a branch or a leaf.
-type element struct {
-	key         []byte
-	child       uint64 // of a branch
-	flags       uint32 // of a leaf
-	value, size int64  // the place of a leaf's value in the page
+// pageElement is an entry of a branch or a leaf.
+type pageElement struct {
+	key                    []byte
+	child                  uint64 // of a branch
+	flags                  uint32 // of a leaf
+	valueOffset, valueSize int64  // the place of a leaf's value in the page
 }
 
-// elements returns the entries of a page, and checks that their keys are in order and within the limits.
-func (w *pageWalk) elements(p *page, at branchTo, tree string) (all []element, err error) {
+// readElements returns the entries of a page, and checks that their keys are in order and within the limits.
+func (w *pageWalker) readElements(p *page, at pageToCheck, tree string) (all []pageElement, err error) {
 	for i := range p.count {
 		from := int64(pageHeaderLen + i*pageElementLen)
-		b, err := w.bytes(p, from, pageElementLen)
+		b, err := w.readPageBytes(p, from, pageElementLen)
 		if err != nil {
 			return all, err
 		}
 		field := func(n int) int64 { return int64(binary.NativeEndian.Uint32(b[4*n:])) }
-		e, pos, size := element{child: binary.NativeEndian.Uint64(b[8:])}, field(0), field(1)
+		e, pos, size := pageElement{child: binary.NativeEndian.Uint64(b[8:])}, field(0), field(1)
 		if p.flags == pageLeaf {
-			e.flags, pos, size, e.size = uint32(field(0)), field(1), field(2), field(3)
+			e.flags, pos, size, e.valueSize = uint32(field(0)), field(1), field(2), field(3)
 		}
-		e.value = from + pos + size
-		if e.key, err = w.bytes(p, from+pos, size); err == nil && e.value+e.size > p.length {
-			err = fmt.Errorf("a value of %d bytes lies outside", e.size)
+		e.valueOffset = from + pos + size
+		if e.key, err = w.readPageBytes(p, from+pos, size); err == nil && e.valueOffset+e.valueSize > p.length {
+			err = fmt.Errorf("a value of %d bytes lies outside", e.valueSize)
 		}
 		if err != nil {
 			return all, fmt.Errorf("element %d: %w", i, err)
 		}
 		switch {
 		case size == 0: // bbolt can read it, but panics when it writes the page again
-			w.bad(p.id, tree, "the key of element %d is empty", i)
+			w.reportProblem(p.id, tree, "the key of element %d is empty", i)
 		case i > 0 && bytes.Compare(all[i-1].key, e.key) >= 0:
-			w.bad(p.id, tree, "key %x is not above the one before it", e.key)
-		case i == 0 && at.min != nil && !bytes.Equal(at.min, e.key): // or bbolt would add the page to its parent again
-			w.bad(p.id, tree, "its first key is %x, the page above says %x", e.key, at.min)
-		case at.max != nil && bytes.Compare(e.key, at.max) >= 0:
-			w.bad(p.id, tree, "key %x is not below that of the next page", e.key)
+			w.reportProblem(p.id, tree, "key %x is not above the one before it", e.key)
+		case i == 0 && at.minKey != nil && !bytes.Equal(at.minKey, e.key): // or bbolt would add the page to its parent again
+			w.reportProblem(p.id, tree, "its first key is %x, the page above says %x", e.key, at.minKey)
+		case at.maxKey != nil && bytes.Compare(e.key, at.maxKey) >= 0:
+			w.reportProblem(p.id, tree, "key %x is not below that of the next page", e.key)
 		}
 		all = append(all, e)
 	}
 	return all, nil
 }
 
-// branch examines a branch page and returns the pages below it.
-func (w *pageWalk) branch(p *page, at branchTo, tree string) []branchTo {
-	all, err := w.elements(p, at, tree)
+// checkBranchPage examines a branch page and returns the pages below it.
+func (w *pageWalker) checkBranchPage(p *page, at pageToCheck, tree string) []pageToCheck {
+	all, err := w.readElements(p, at, tree)
 	if err == nil && len(all) == 0 {
 		err = errors.New("it is a branch without elements")
 	}
 	if err != nil {
-		w.endless(p.id, tree, "%v", err)
+		w.reportFatalProblem(p.id, tree, "%v", err)
 	}
-	below := make([]branchTo, len(all))
+	below := make([]pageToCheck, len(all))
 	for i, e := range all {
-		below[i] = branchTo{page: e.child, min: e.key, max: at.max}
+		below[i] = pageToCheck{page: e.child, minKey: e.key, maxKey: at.maxKey}
 		if i > 0 {
-			below[i-1].max = e.key
+			below[i-1].maxKey = e.key
 		}
 	}
 	return below
 }
 
-// leaf examines a leaf page, and the trees of the buckets in it.
-func (w *pageWalk) leaf(p *page, at branchTo, tree string, buckets bool) {
-	all, err := w.elements(p, at, tree)
+// checkLeafPage examines a leaf page, and the trees of the buckets in it.
+func (w *pageWalker) checkLeafPage(p *page, at pageToCheck, tree string, isRootBucket bool) {
+	all, err := w.readElements(p, at, tree)
 	if err != nil {
-		w.bad(p.id, tree, "%v", err)
+		w.reportProblem(p.id, tree, "%v", err)
 	}
 	for i, e := range all {
 		switch {
-		case (e.flags == elementBucket) != buckets || e.flags > elementBucket:
-			w.bad(p.id, tree, "element %d has flags %#x", i, e.flags)
-		case buckets:
-			w.bucket(p, tree, e.key, e.value, e.size)
+		case (e.flags == bucketElementFlag) != isRootBucket || e.flags > bucketElementFlag:
+			w.reportProblem(p.id, tree, "element %d has flags %#x", i, e.flags)
+		case isRootBucket:
+			w.checkBucket(p, tree, e.key, e.valueOffset, e.valueSize)
 		}
 	}
 }
 
-// bucket examines the tree of a bucket. The tree of a small one is in the value itself.
-func (w *pageWalk) bucket(p *page, tree string, key []byte, from, size int64) {
-	v, err := w.bytes(p, from, size)
-	if err != nil || size < bucketLen {
-		w.bad(p.id, tree, "bucket %q has %d bytes: %v", key, size, err)
+// checkBucket examines the tree of a bucket. The tree of a small one is in the value itself.
+func (w *pageWalker) checkBucket(p *page, tree string, key []byte, from, size int64) {
+	v, err := w.readPageBytes(p, from, size)
+	if err != nil || size < bucketHeaderLen {
+		w.reportProblem(p.id, tree, "bucket %q has %d bytes: %v", key, size, err)
 		return
 	}
 	name := fmt.Sprintf("bucket %q", key)
 	if root := binary.NativeEndian.Uint64(v); root != 0 {
-		w.tree(name, root, false)
+		w.checkTree(name, root, false)
 		return
 	}
-	v = v[bucketLen:]
+	v = v[bucketHeaderLen:]
 	if len(v) < pageHeaderLen {
-		w.bad(p.id, name, "it has no room for a page")
+		w.reportProblem(p.id, name, "it has no room for a page")
 		return
 	}
 	inline := page{
@@ -293,48 +293,48 @@ func (w *pageWalk) bucket(p *page, tree string, key []byte, from, size int64) {
 		flags: binary.NativeEndian.Uint16(v[8:]), count: int(binary.NativeEndian.Uint16(v[10:])),
 	}
 	if inline.flags != pageLeaf {
-		w.endless(p.id, name, "it is not a leaf (type %#x)", inline.flags)
+		w.reportFatalProblem(p.id, name, "it is not a leaf (type %#x)", inline.flags)
 		return
 	}
-	w.leaf(&inline, branchTo{}, name, false)
+	w.checkLeafPage(&inline, pageToCheck{}, name, false)
 }
 
-// free examines the list of free pages, and returns the page that it is on.
-func (w *pageWalk) free() page {
-	p, ok := w.read(w.freelist, listOfFreePages)
-	if ok && w.take(p.id, p.overflow, listOfFreePages) {
-		w.listed(p)
+// checkFreelist examines the list of free pages, and returns the page that it is on.
+func (w *pageWalker) checkFreelist() page {
+	p, ok := w.readPage(w.freelist, listOfFreePages)
+	if ok && w.markPagesInUse(p.id, p.overflow, listOfFreePages) {
+		w.checkFreelistEntries(p)
 	}
 	return p
 }
 
-// listed notes the pages in the list of free pages.
-func (w *pageWalk) listed(p page) {
+// checkFreelistEntries notes the pages in the list of free pages.
+func (w *pageWalker) checkFreelistEntries(p page) {
 	const tree = listOfFreePages
 	if p.flags != pageFreelist {
-		w.bad(p.id, tree, "it is not a list of free pages (type %#x)", p.flags)
+		w.reportProblem(p.id, tree, "it is not a list of free pages (type %#x)", p.flags)
 		return
 	}
 	from, count := int64(pageHeaderLen), int64(p.count)
-	if p.count == manyFree {
+	if p.count == freelistCountOverflow {
 		count, from = int64(binary.NativeEndian.Uint64(p.head[pageHeaderLen:])), from+8
 	}
 	if count < 0 || count > p.length/8 {
-		w.bad(p.id, tree, "it has %d elements", count)
+		w.reportProblem(p.id, tree, "it has %d elements", count)
 		return
 	}
-	ids, err := w.bytes(&p, from, 8*count)
+	ids, err := w.readPageBytes(&p, from, 8*count)
 	if err != nil {
-		w.bad(p.id, tree, "%v", err)
+		w.reportProblem(p.id, tree, "%v", err)
 		return
 	}
 	for ; len(ids) > 0; ids = ids[8:] {
 		id := binary.NativeEndian.Uint64(ids)
 		switch {
-		case id < 2 || id >= w.pages:
-			w.bad(p.id, tree, "it names page %d, the file has %d", id, w.pages)
+		case id < 2 || id >= w.pageCount:
+			w.reportProblem(p.id, tree, "it names page %d, the file has %d", id, w.pageCount)
 		case w.isSeen(id):
-			w.bad(p.id, tree, "it names page %d, which is in use", id)
+			w.reportProblem(p.id, tree, "it names page %d, which is in use", id)
 		default:
 			w.seen[id/64] |= 1 << (id % 64)
 		}

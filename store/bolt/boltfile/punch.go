@@ -14,12 +14,12 @@ type Puncher struct {
 	noHoles   bool // the file system cannot punch
 	overwrite bool // then write zeros instead
 
-	found bool     // whether Find has run
-	size  int64    // of the file at that time
-	data  []extent // what is left of the ranges that it has found
+	scanned     bool     // whether Find has run
+	fileSize    int64    // of the file at that time
+	dataExtents []extent // what is left of the ranges that it has found
 
-	metas [2]meta  // for which free was worked out
-	free  []uint64 // a bit for each page that both list as free
+	metas      [2]metaPage // for which free was worked out
+	freeBitmap []uint64    // a bit for each page that both list as free
 }
 
 // extent is a range of bytes of a file.
@@ -49,84 +49,84 @@ func (p *Puncher) Find() error {
 	if err != nil {
 		return err
 	}
-	p.found, p.size, p.data = true, info.Size(), nil
-	for e := nextData(p.file, 0, p.size); e.from < e.to; e = nextData(p.file, e.to, p.size) {
-		p.data = append(p.data, e)
+	p.scanned, p.fileSize, p.dataExtents = true, info.Size(), nil
+	for e := nextDataExtent(p.file, 0, p.fileSize); e.from < e.to; e = nextDataExtent(p.file, e.to, p.fileSize) {
+		p.dataExtents = append(p.dataExtents, e)
 	}
 	return nil
 }
 
-// punchTime is how long Punch may keep write transactions waiting, apart from its last call of the file system.
-const punchTime = 100 * time.Millisecond
+// maxPunchDuration is how long Punch may keep write transactions waiting, apart from its last call of the file system.
+const maxPunchDuration = 100 * time.Millisecond
 
 // Punch goes on for about most bytes or a tenth of a second, and reports whether it has reached the end of the file. It
 // punches the pages that both meta pages list as free, and all after the last page, where an interrupted commit may have
 // written. While it runs, there must be no write transaction, and no read transaction that is older than both meta pages.
 // It calls [Puncher.Find] unless that has run.
-func (p *Puncher) Punch(most int64) (done bool, err error) {
-	if !p.found {
+func (p *Puncher) Punch(maxBytes int64) (done bool, err error) {
+	if !p.scanned {
 		err = p.Find()
 	}
 	if err == nil {
-		err = p.readLists()
+		err = p.loadFreelists()
 	}
 	if err != nil {
 		return false, err
 	}
-	for deadline := time.Now().Add(punchTime); len(p.data) > 0 && (!p.noHoles || p.overwrite); {
-		if most <= 0 || time.Now().After(deadline) {
+	for deadline := time.Now().Add(maxPunchDuration); len(p.dataExtents) > 0 && (!p.noHoles || p.overwrite); {
+		if maxBytes <= 0 || time.Now().After(deadline) {
 			return false, nil
 		}
-		free := p.takeFree(most)
-		if err := p.clear(free.from, free.to-free.from); err != nil {
+		free := p.popFreeExtent(maxBytes)
+		if err := p.punchOrZero(free.from, free.to-free.from); err != nil {
 			return false, err
 		}
-		most -= free.to - free.from
+		maxBytes -= free.to - free.from
 	}
 	return true, nil
 }
 
-// takeFree returns the next free pages of the first range with data, and drops everything up to their end from it. The
+// popFreeExtent returns the next free pages of the first range with data, and drops everything up to their end from it. The
 // result has about most bytes at most, and is empty if the range has no free page.
-func (p *Puncher) takeFree(most int64) extent {
-	data, pageSize := &p.data[0], p.metas[0].pageSize
+func (p *Puncher) popFreeExtent(maxBytes int64) extent {
+	data, pageSize := &p.dataExtents[0], p.metas[0].pageSize
 	from := data.from - data.from%pageSize
 	for from < data.to && !p.isFree(from/pageSize) {
 		from += pageSize
 	}
 	to := from
-	for to < data.to && to-from < most && p.isFree(to/pageSize) {
+	for to < data.to && to-from < maxBytes && p.isFree(to/pageSize) {
 		to += pageSize
 	}
 	if data.from = to; to >= data.to {
-		p.data = p.data[1:]
+		p.dataExtents = p.dataExtents[1:]
 	}
-	return extent{min(from, p.size), min(to, p.size)}
+	return extent{min(from, p.fileSize), min(to, p.fileSize)}
 }
 
 func (p *Puncher) isFree(page int64) bool {
-	return uint64(page) >= max(p.metas[0].pages, p.metas[1].pages) || p.free[page/64]&(1<<(page%64)) != 0
+	return uint64(page) >= max(p.metas[0].pageCount, p.metas[1].pageCount) || p.freeBitmap[page/64]&(1<<(page%64)) != 0
 }
 
-// readLists reads the lists of free pages, unless nothing has been committed since the last time.
-func (p *Puncher) readLists() error {
-	first, okFirst := readMeta(p.file, 0)
-	second, okSecond := readMeta(p.file, first.pageSize)
+// loadFreelists reads the lists of free pages, unless nothing has been committed since the last time.
+func (p *Puncher) loadFreelists() error {
+	first, okFirst := readMetaPage(p.file, 0)
+	second, okSecond := readMetaPage(p.file, first.pageSize)
 	if !okFirst || !okSecond {
 		return fmt.Errorf("%w: a meta page is damaged", ErrUnreadable)
 	}
-	if p.free != nil && first.tx == p.metas[0].tx && second.tx == p.metas[1].tx {
+	if p.freeBitmap != nil && first.txID == p.metas[0].txID && second.txID == p.metas[1].txID {
 		return nil
 	}
-	p.metas, p.free = [2]meta{first, second}, nil
+	p.metas, p.freeBitmap = [2]metaPage{first, second}, nil
 	var lists [2][]uint64
 	for i, m := range p.metas {
-		w := pageWalk{meta: m, file: p.file, seen: make([]uint64, max(first.pages, second.pages)/64+1)}
-		own := w.free()
+		w := pageWalker{metaPage: m, file: p.file, seen: make([]uint64, max(first.pageCount, second.pageCount)/64+1)}
+		freelist := w.checkFreelist()
 		if len(w.problems) > 0 {
 			return fmt.Errorf("%w: %s", ErrUnreadable, w.problems[0])
 		}
-		for page := own.id; page <= own.id+own.overflow; page++ { // the walk has also seen the list itself
+		for page := freelist.id; page <= freelist.id+freelist.overflow; page++ { // the walk has also seen the list itself
 			w.seen[page/64] &^= 1 << (page % 64)
 		}
 		lists[i] = w.seen
@@ -134,12 +134,12 @@ func (p *Puncher) readLists() error {
 	for i := range lists[0] {
 		lists[0][i] &= lists[1][i]
 	}
-	p.free = lists[0]
+	p.freeBitmap = lists[0]
 	return nil
 }
 
-// clear punches a range of the file, or overwrites it.
-func (p *Puncher) clear(from, length int64) error {
+// punchOrZero punches a range of the file, or overwrites it.
+func (p *Puncher) punchOrZero(from, length int64) error {
 	if length == 0 {
 		return nil
 	}

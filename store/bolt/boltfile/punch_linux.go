@@ -23,8 +23,8 @@ func punchHole(f *os.File, from, length int64) error {
 	}
 }
 
-// nextData returns the first range from a position on that may not be a hole. It is empty if there is none.
-func nextData(f *os.File, from, size int64) extent {
+// nextDataExtent returns the first range from a position on that may not be a hole. It is empty if there is none.
+func nextDataExtent(f *os.File, from, size int64) extent {
 	data, err := f.Seek(from, unix.SEEK_DATA)
 	if errors.Is(err, unix.ENXIO) {
 		return extent{}

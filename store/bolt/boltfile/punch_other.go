@@ -9,4 +9,4 @@ import (
 
 func punchHole(*os.File, int64, int64) error { return errors.ErrUnsupported }
 
-func nextData(_ *os.File, from, size int64) extent { return extent{from, size} }
+func nextDataExtent(_ *os.File, from, size int64) extent { return extent{from, size} }

@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 }
 
 func upgradeOnly(ctx context.Context, dir string) error {
-	return upgrade(ctx, dir, options.Now(), slog.New(slog.DiscardHandler))
+	return upgradeDataDir(ctx, dir, options.Now(), slog.New(slog.DiscardHandler))
 }
 
 // The disk fills up at each write in turn.
@@ -46,7 +46,7 @@ func TestFullDisk(t *testing.T) {
 func TestCopyInsteadOfLink(t *testing.T) {
 	t.Parallel()
 	dir, file := oldDir(t, nil, nil)
-	kept := filepath.Join(dir, keptName)
+	kept := filepath.Join(dir, oldFileBackupName)
 	if err := copyFile(filepath.Join(dir, fileName), kept+".part", kept); err != nil || string(must(os.ReadFile(kept))) != string(file) || len(entries(dir)) != 2 {
 		t.Error(err, entries(dir))
 	}
@@ -77,7 +77,7 @@ func TestPowerLoss(t *testing.T) {
 			t.Fatal(err)
 		}
 		wantWhole(t, dir, "format3")
-		if left := must(filepath.Glob(filepath.Join(dir, workPattern))); len(left) > 0 {
+		if left := must(filepath.Glob(filepath.Join(dir, workDirPattern))); len(left) > 0 {
 			t.Errorf("after %s of %s, these are left: %v", e.Kind, e.Path, left)
 		}
 	}
@@ -87,7 +87,7 @@ func TestPowerLoss(t *testing.T) {
 		if err := disk.Cut(dir, random); err != nil {
 			t.Fatal(err)
 		}
-		if fresh := must(filepath.Glob(filepath.Join(dir, workPattern, fileName))); len(fresh) > 0 {
+		if fresh := must(filepath.Glob(filepath.Join(dir, workDirPattern, fileName))); len(fresh) > 0 {
 			if err := os.Rename(fresh[0], filepath.Join(dir, fileName)); err != nil {
 				t.Fatal(err)
 			}

@@ -25,9 +25,9 @@ var newBuckets = []string{
 const (
 	pieceLen = 8152
 	chunkLen = 64 << 10
-	// txBytes is about how much memory the rows of one transaction take. Each row counts as rowBytes more than it has.
-	txBytes  = 4 << 20
-	rowBytes = 128
+	// maxTxBytes is about how much memory the rows of one transaction take. Each row counts as rowBytes more than it has.
+	maxTxBytes       = 4 << 20
+	rowOverheadBytes = 128
 )
 
 // These rows have the same JSON in both layouts, except that the old ones lack some members.
@@ -52,57 +52,57 @@ type (
 	}
 )
 
-// object is a row that is only written.
-type object map[string]any
+// jsonObject is a row that is only written.
+type jsonObject map[string]any
 
-// producers is what a partition knows about its producers, including the expired ones.
-type producers struct {
+// producerTable is what a partition knows about its producers, including the expired ones.
+type producerTable struct {
 	states btree.Map[int64, *sequence.State]
-	cut    cut
+	floor  tombstoneFloor
 }
 
-// cut stands for tombstones that were dropped.
-type cut struct {
+// tombstoneFloor stands for tombstones that were dropped.
+type tombstoneFloor struct {
 	Below int64 `json:"below"`
 	Epoch int64 `json:"epoch"`
 	At    int64 `json:"at"`
 }
 
 // state returns the state of a producer as the engine works it out.
-func (ps *producers) state(id int64) sequence.State {
+func (ps *producerTable) state(id int64) sequence.State {
 	if st, ok := ps.states.Get(id); ok {
 		return *st
 	}
-	if id < ps.cut.Below {
-		return sequence.Tombstone(ps.cut.Epoch, 0, ps.cut.At)
+	if id < ps.floor.Below {
+		return sequence.Tombstone(ps.floor.Epoch, 0, ps.floor.At)
 	}
 	return sequence.State{}
 }
 
-func (ps *producers) set(id int64, st sequence.State) { ps.states.Set(id, &st) }
+func (ps *producerTable) set(id int64, st sequence.State) { ps.states.Set(id, &st) }
 
-// newFile collects rows and writes them in transactions of a limited size. After a failure it writes nothing more.
-type newFile struct {
+// newFileWriter collects rows and writes them in transactions of a limited size. After a failure it writes nothing more.
+type newFileWriter struct {
 	db       *bbolt.DB
-	rows     []newRow
+	rows     []pendingRow
 	size     int
 	written  int64
 	progress func(written int64) error // is called in each transaction, and can fail it
 	err      error
 }
 
-type newRow struct {
+type pendingRow struct {
 	bucket     string
 	key, value []byte
 }
 
 // createFile creates the file. It is not synced before it is complete, because nobody uses an incomplete one.
-func createFile(path string, progress func(written int64) error) (*newFile, error) {
+func createFile(path string, progress func(written int64) error) (*newFileWriter, error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{PageSize: boltfile.PageSize, FreelistType: bbolt.FreelistMapType, NoSync: true, NoGrowSync: true})
 	if err != nil {
 		return nil, err
 	}
-	f := &newFile{db: db, progress: progress}
+	f := &newFileWriter{db: db, progress: progress}
 	f.err = db.Update(func(tx *bbolt.Tx) (err error) {
 		for _, name := range newBuckets {
 			_, errCreate := tx.CreateBucket([]byte(name))
@@ -113,15 +113,15 @@ func createFile(path string, progress func(written int64) error) (*newFile, erro
 	return f, nil
 }
 
-func (f *newFile) put(bucket string, k, v []byte) {
-	f.rows = append(f.rows, newRow{bucket, k, v})
+func (f *newFileWriter) put(bucket string, k, v []byte) {
+	f.rows = append(f.rows, pendingRow{bucket, k, v})
 	f.written += int64(len(k) + len(v))
-	if f.size += len(k) + len(v) + rowBytes; f.size >= txBytes {
+	if f.size += len(k) + len(v) + rowOverheadBytes; f.size >= maxTxBytes {
 		f.flush()
 	}
 }
 
-func (f *newFile) flush() {
+func (f *newFileWriter) flush() {
 	if f.err == nil {
 		f.err = f.db.Update(func(tx *bbolt.Tx) error {
 			for _, r := range f.rows {
@@ -140,7 +140,7 @@ func (f *newFile) flush() {
 }
 
 // finish writes the rest, and syncs the file.
-func (f *newFile) finish() error {
+func (f *newFileWriter) finish() error {
 	f.flush()
 	f.flush() // so that both of bbolt's meta pages lead to all rows
 	if f.err != nil {
@@ -153,22 +153,22 @@ func (f *newFile) finish() error {
 	return errors.Join(f.db.Close(), file.Sync(), file.Close())
 }
 
-func (f *newFile) putSealed(bucket string, k, v []byte) {
-	f.put(bucket, k, binary.BigEndian.AppendUint32(v, sum(k, v)))
+func (f *newFileWriter) putWithChecksum(bucket string, k, v []byte) {
+	f.put(bucket, k, binary.BigEndian.AppendUint32(v, rowChecksum(k, v)))
 }
 
-func (f *newFile) putJSON(bucket string, k []byte, row any) {
+func (f *newFileWriter) putJSON(bucket string, k []byte, row any) {
 	v, err := json.Marshal(row)
 	if err != nil {
 		f.err = err
 	}
-	f.putSealed(bucket, k, v)
+	f.putWithChecksum(bucket, k, v)
 }
 
-func (f *newFile) putBatch(uid, offset int64, b []byte) {
+func (f *newFileWriter) putBatch(uid, offset int64, b []byte) {
 	n := uint32(0)
 	for piece := range slices.Chunk(b, pieceLen) {
-		k := key(uid, offset)
+		k := encodeKey(uid, offset)
 		if n > 0 {
 			k = binary.BigEndian.AppendUint32(k, n)
 		}
@@ -178,13 +178,13 @@ func (f *newFile) putBatch(uid, offset int64, b []byte) {
 }
 
 // putSnapshot writes the producers as they are before an event. Without a reason, the snapshot is not listed.
-func (f *newFile) putSnapshot(uid, event int64, sn *oldSnapshot, ps *producers) {
+func (f *newFileWriter) putSnapshot(uid, event int64, sn *oldSnapshot, ps *producerTable) {
 	var chunk []byte
 	var first, size, live int64
 	var crc uint32
 	flush := func() {
 		size, crc = size+int64(len(chunk)), crc32.Update(crc, castagnoli, chunk)
-		f.putSealed("chunks", key(uid, event, first), chunk)
+		f.putWithChecksum("chunks", encodeKey(uid, event, first), chunk)
 		chunk = nil
 	}
 	ps.states.Scan(func(id int64, st *sequence.State) bool {
@@ -194,7 +194,7 @@ func (f *newFile) putSnapshot(uid, event int64, sn *oldSnapshot, ps *producers) 
 		if st.Live() {
 			live++
 		}
-		chunk, _ = st.AppendBinary(varints(chunk, id)) // fails only for an unknown producer
+		chunk, _ = st.AppendBinary(appendUvarints(chunk, id)) // fails only for an unknown producer
 		if len(chunk) >= chunkLen {
 			flush()
 		}
@@ -203,30 +203,30 @@ func (f *newFile) putSnapshot(uid, event int64, sn *oldSnapshot, ps *producers) 
 	if chunk != nil {
 		flush()
 	}
-	f.putJSON("snapshots", key(uid, sn.offset), object{
-		"createdAt": sn.CreatedAt, "reason": sn.Reason, "events": event, "producers": live, "bytes": size, "crc": crc, "cut": ps.cut,
+	f.putJSON("snapshots", encodeKey(uid, sn.offset), jsonObject{
+		"createdAt": sn.CreatedAt, "reason": sn.Reason, "events": event, "producers": live, "bytes": size, "crc": crc, "cut": ps.floor,
 	})
 }
 
-func batchEvent(h *header) []byte {
+func encodeBatchEvent(h *batchHeader) []byte {
 	const kind = 1
 	var flags int64
 	if h.idempotent {
 		flags = 1
 	}
-	b := append(varints(make([]byte, 0, 64), kind, h.at, flags, int64(h.Count), h.length), h.crc[:]...)
+	b := append(appendUvarints(make([]byte, 0, 64), kind, h.arrivalTime, flags, int64(h.Count), h.length), h.crc[:]...)
 	if h.idempotent {
-		b = append(varints(b, h.pid, h.Epoch, h.BaseSeq), h.Digest[:]...)
+		b = append(appendUvarints(b, h.pid, h.Epoch, h.BaseSeq), h.Digest[:]...)
 	}
 	return b
 }
 
-func expiryEvent(m *mark) []byte {
+func encodeExpiryEvent(m *expiryMark) []byte {
 	const kind = 2
-	return varints(nil, kind, m.at, m.pid)
+	return appendUvarints(nil, kind, m.at, m.pid)
 }
 
-func varints(b []byte, numbers ...int64) []byte {
+func appendUvarints(b []byte, numbers ...int64) []byte {
 	for _, n := range numbers {
 		b = binary.AppendUvarint(b, uint64(n))
 	}

@@ -19,18 +19,18 @@ import (
 
 // store/bolt/FORMAT.md of commit 32f4bc6 describes the old file.
 
-var errDamaged = errors.New("the old file is damaged")
+var errCorrupt = errors.New("the old file is damaged")
 
-// damaged describes damage that prevents an upgrade.
-func damaged(format string, args ...any) error {
-	return fmt.Errorf("%w: %s (the check command of oncelog 32f4bc6 tells more)", errDamaged, fmt.Sprintf(format, args...))
+// newCorruptionError describes damage that prevents an upgrade.
+func newCorruptionError(format string, args ...any) error {
+	return fmt.Errorf("%w: %s (the check command of oncelog 32f4bc6 tells more)", errCorrupt, fmt.Sprintf(format, args...))
 }
 
-// formatOf returns the first engine's number for the format of a file, or 0 if that engine did not write it.
-func formatOf(db *bbolt.DB) (format uint64) {
+// readOldFormatVersion returns the first engine's number for the format of a file, or 0 if that engine did not write it.
+func readOldFormatVersion(db *bbolt.DB) (format uint64) {
 	_ = boltfile.Read(func() error { // a file that cannot be read has no format
 		return db.View(func(tx *bbolt.Tx) error {
-			if v := (oldFile{tx}).get("meta", []byte("format")); len(v) == 8 && tx.Bucket([]byte("headers")) != nil {
+			if v := (oldFileReader{tx}).get("meta", []byte("format")); len(v) == 8 && tx.Bucket([]byte("headers")) != nil {
 				format = binary.BigEndian.Uint64(v)
 			}
 			return nil
@@ -39,10 +39,10 @@ func formatOf(db *bbolt.DB) (format uint64) {
 	return format
 }
 
-// oldFile reads rows. A bucket that is missing has none.
-type oldFile struct{ tx *bbolt.Tx }
+// oldFileReader reads rows. A bucket that is missing has none.
+type oldFileReader struct{ tx *bbolt.Tx }
 
-func (f oldFile) get(bucket string, key []byte) []byte {
+func (f oldFileReader) get(bucket string, key []byte) []byte {
 	if b := f.tx.Bucket([]byte(bucket)); b != nil {
 		return b.Get(key)
 	}
@@ -50,7 +50,7 @@ func (f oldFile) get(bucket string, key []byte) []byte {
 }
 
 // rows iterates over the rows whose keys have a prefix and are not below from.
-func (f oldFile) rows(bucket string, prefix, from []byte) iter.Seq2[[]byte, []byte] {
+func (f oldFileReader) rows(bucket string, prefix, from []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(k, v []byte) bool) {
 		b := f.tx.Bucket([]byte(bucket))
 		if b == nil {
@@ -63,25 +63,25 @@ func (f oldFile) rows(bucket string, prefix, from []byte) iter.Seq2[[]byte, []by
 	}
 }
 
-// counter reads a number of the bucket meta. It is 0 if it was never written.
-func (f oldFile) counter(name string) (int64, error) {
+// readCounter reads a number of the bucket meta. It is 0 if it was never written.
+func (f oldFileReader) readCounter(name string) (int64, error) {
 	v := f.get("meta", []byte(name))
 	if v == nil {
 		return 0, nil
 	}
-	if v = unseal([]byte(name), v); len(v) != 8 || binary.BigEndian.Uint64(v) > sequence.Max+1 {
-		return 0, damaged("the counter %s", name)
+	if v = verifyAndStripChecksum([]byte(name), v); len(v) != 8 || binary.BigEndian.Uint64(v) > sequence.Max+1 {
+		return 0, newCorruptionError("the counter %s", name)
 	}
-	return numberAt(v, 0), nil
+	return int64At(v, 0), nil
 }
 
 // Both layouts have keys of big-endian numbers, and end a row with the CRC32C of its key and its value.
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-const sumLen = 4
+const checksumLen = 4
 
-func key(numbers ...int64) []byte {
+func encodeKey(numbers ...int64) []byte {
 	k := make([]byte, 0, 8*len(numbers))
 	for _, n := range numbers {
 		k = binary.BigEndian.AppendUint64(k, uint64(n))
@@ -89,112 +89,116 @@ func key(numbers ...int64) []byte {
 	return k
 }
 
-// numberAt returns the number at a place in a key, or -1 if the key is too short.
-func numberAt(k []byte, at int) int64 {
+// int64At returns the number at a place in a key, or -1 if the key is too short.
+func int64At(k []byte, at int) int64 {
 	if len(k) < at+8 {
 		return -1
 	}
 	return int64(binary.BigEndian.Uint64(k[at:]))
 }
 
-func sum(k, v []byte) uint32 { return crc32.Update(crc32.Checksum(k, castagnoli), castagnoli, v) }
+func rowChecksum(k, v []byte) uint32 {
+	return crc32.Update(crc32.Checksum(k, castagnoli), castagnoli, v)
+}
 
-// unseal returns a value without its checksum, or nil if that is wrong.
-func unseal(k, v []byte) []byte {
-	n := len(v) - sumLen
-	if n < 0 || sum(k, v[:n]) != binary.BigEndian.Uint32(v[n:]) {
+// verifyAndStripChecksum returns a value without its checksum, or nil if that is wrong.
+func verifyAndStripChecksum(k, v []byte) []byte {
+	n := len(v) - checksumLen
+	if n < 0 || rowChecksum(k, v[:n]) != binary.BigEndian.Uint32(v[n:]) {
 		return nil
 	}
 	return v[:n]
 }
 
-// readJSON decodes a row, and reports whether it is intact.
-func readJSON(k, v []byte, row any) bool { return json.Unmarshal(unseal(k, v), row) == nil }
+// decodeJSONRow decodes a row, and reports whether it is intact.
+func decodeJSONRow(k, v []byte, row any) bool {
+	return json.Unmarshal(verifyAndStripChecksum(k, v), row) == nil
+}
 
-// fields reads from the front of rest. After a failure it returns zeros.
-type fields struct {
+// fieldReader reads from the front of rest. After a failure it returns zeros.
+type fieldReader struct {
 	rest   []byte
 	failed bool
 }
 
-func (f *fields) require(ok bool) {
+func (f *fieldReader) failUnless(ok bool) {
 	if !ok {
 		f.rest, f.failed = nil, true
 	}
 }
 
-// done reports whether all fields were there, and no more.
-func (f *fields) done() bool { return !f.failed && len(f.rest) == 0 }
+// isFullyConsumed reports whether all fields were there, and no more.
+func (f *fieldReader) isFullyConsumed() bool { return !f.failed && len(f.rest) == 0 }
 
-func (f *fields) fill(b []byte) {
-	if f.require(len(f.rest) >= len(b)); !f.failed {
+func (f *fieldReader) readFull(b []byte) {
+	if f.failUnless(len(f.rest) >= len(b)); !f.failed {
 		f.rest = f.rest[copy(b, f.rest):]
 	}
 }
 
-// number reads a varint of at most limit. A byte below 128 is a varint, too.
-func (f *fields) number(limit uint64) int64 {
+// readUvarint reads a varint of at most limit. A byte below 128 is a varint, too.
+func (f *fieldReader) readUvarint(limit uint64) int64 {
 	v, n := binary.Uvarint(f.rest)
-	if f.require(n > 0 && v <= limit); f.failed {
+	if f.failUnless(n > 0 && v <= limit); f.failed {
 		return 0
 	}
 	f.rest = f.rest[n:]
 	return int64(v)
 }
 
-// count reads the number of records of a batch.
-func (f *fields) count() int32 {
-	n := f.number(math.MaxInt32)
-	f.require(n > 0)
+// readRecordCount reads the number of records of a batch.
+func (f *fieldReader) readRecordCount() int32 {
+	n := f.readUvarint(math.MaxInt32)
+	f.failUnless(n > 0)
 	return int32(n)
 }
 
-// header describes a batch.
-type header struct {
-	offset, length, at int64
-	crc                [4]byte
-	idempotent         bool
-	pid                int64
+// batchHeader describes a batch.
+type batchHeader struct {
+	offset, length, arrivalTime int64
+	crc                         [4]byte
+	idempotent                  bool
+	pid                         int64
 	sequence.Attempt
 }
 
-func decodeHeader(k, v []byte) (h header, ok bool) {
-	f := fields{rest: unseal(k, v)}
-	f.require(f.number(1) == 1) // the version
-	h.offset, h.idempotent = numberAt(k, 8), f.number(1) == 1
-	h.Count, h.length, h.at = f.count(), f.number(math.MaxInt32), f.number(sequence.Max)
-	f.fill(h.crc[:])
+func decodeBatchHeader(k, v []byte) (h batchHeader, ok bool) {
+	f := fieldReader{rest: verifyAndStripChecksum(k, v)}
+	f.failUnless(f.readUvarint(1) == 1) // the version
+	h.offset, h.idempotent = int64At(k, 8), f.readUvarint(1) == 1
+	h.Count, h.length, h.arrivalTime = f.readRecordCount(), f.readUvarint(math.MaxInt32), f.readUvarint(sequence.Max)
+	f.readFull(h.crc[:])
 	if h.idempotent {
-		h.pid, h.Epoch, h.BaseSeq = f.number(sequence.Max), f.number(sequence.Max), f.number(sequence.Max)
-		f.fill(h.Digest[:])
+		h.pid, h.Epoch, h.BaseSeq = f.readUvarint(sequence.Max), f.readUvarint(sequence.Max), f.readUvarint(sequence.Max)
+		f.readFull(h.Digest[:])
 	}
-	return h, f.done()
+	return h, f.isFullyConsumed()
 }
 
-// mark is an expiry of a producer, or the dropping of tombstones.
-type mark struct {
-	offset, number int64
-	expiry         bool
-	pid, at        int64
+// expiryMark is an expiry of a producer, or the dropping of tombstones.
+type expiryMark struct {
+	offset, number  int64
+	expiresProducer bool
+	pid, at         int64
 }
 
-func decodeMark(k, v []byte) (m mark, ok bool) {
+func decodeExpiryMark(k, v []byte) (m expiryMark, ok bool) {
 	const kindExpiry, kindCutoff = 1, 2
-	f := fields{rest: unseal(k, v)}
-	m.offset, m.number = numberAt(k, 8), numberAt(k, 16)
-	switch f.number(kindCutoff) {
+	f := fieldReader{rest: verifyAndStripChecksum(k, v)}
+	m.offset, m.number = int64At(k, 8), int64At(k, 16)
+	switch f.readUvarint(kindCutoff) {
 	case kindExpiry:
-		m.expiry, m.pid, m.at = true, f.number(sequence.Max), f.number(sequence.Max)
+		m.expiresProducer, m.pid, m.at = true, f.readUvarint(sequence.Max), f.readUvarint(sequence.Max)
 	case kindCutoff:
-		m.at = f.cut().At
+		m.at = f.readTombstoneFloor().At
 	default:
 		return m, false
 	}
-	return m, f.done()
+	return m, f.isFullyConsumed()
 }
 
-func (f *fields) cut() cut {
-	return cut{Below: f.number(sequence.Max + 1), Epoch: f.number(sequence.Max), At: f.number(sequence.Max)}
+func (f *fieldReader) readTombstoneFloor() tombstoneFloor {
+	return tombstoneFloor{Below: f.readUvarint(sequence.Max + 1), Epoch: f.readUvarint(sequence.Max), At: f.readUvarint(sequence.Max)}
 }
 
 // oldSnapshot is the state after all records below its offset and all marks with numbers below Marks.
@@ -211,23 +215,23 @@ type oldSnapshot struct {
 
 // Kinds of snapshots.
 const (
-	kindBase   = 0 // the state before the first header that has not been deleted
-	kindListed = 1
+	snapshotKindBase   = 0 // the state before the first header that has not been deleted
+	snapshotKindListed = 1
 )
 
-// snapshots returns the intact rows of a partition's snapshots of one kind, by offset.
-func (f oldFile) snapshots(uid int64, kind byte) (all []oldSnapshot) {
-	prefix := append(key(uid), kind)
+// listSnapshots returns the intact rows of a partition's snapshots of one kind, by offset.
+func (f oldFileReader) listSnapshots(uid int64, kind byte) (all []oldSnapshot) {
+	prefix := append(encodeKey(uid), kind)
 	for k, v := range f.rows("snapshots", prefix, prefix) {
-		if sn := (oldSnapshot{key: k, offset: numberAt(k, len(prefix))}); readJSON(k, v, &sn) {
+		if sn := (oldSnapshot{key: k, offset: int64At(k, len(prefix))}); decodeJSONRow(k, v, &sn) {
 			all = append(all, sn)
 		}
 	}
 	return all
 }
 
-// load returns the producers of a snapshot, or nil if it is damaged.
-func (f oldFile) load(sn *oldSnapshot) *producers {
+// loadSnapshot returns the producers of a snapshot, or nil if it is damaged.
+func (f oldFileReader) loadSnapshot(sn *oldSnapshot) *producerTable {
 	var b []byte
 	for n := range sn.Chunks {
 		chunk := f.get("chunks", binary.BigEndian.AppendUint32(bytes.Clone(sn.key), n))
@@ -242,47 +246,47 @@ func (f oldFile) load(sn *oldSnapshot) *producers {
 	return decodeSnapshot(b)
 }
 
-func decodeSnapshot(b []byte) *producers {
-	const withCut = 2
-	f, ps := fields{rest: b}, &producers{}
-	version := f.number(withCut)
-	if f.require(version > 0); version == withCut {
-		ps.cut = f.cut()
+func decodeSnapshot(b []byte) *producerTable {
+	const versionWithFloor = 2
+	f, ps := fieldReader{rest: b}, &producerTable{}
+	version := f.readUvarint(versionWithFloor)
+	if f.failUnless(version > 0); version == versionWithFloor {
+		ps.floor = f.readTombstoneFloor()
 	}
-	for n := f.number(math.MaxInt32); n > 0 && !f.failed; n-- {
-		ps.states.Set(f.number(sequence.Max), f.state())
+	for n := f.readUvarint(math.MaxInt32); n > 0 && !f.failed; n-- {
+		ps.states.Set(f.readUvarint(sequence.Max), f.readProducerState())
 	}
-	if !f.done() {
+	if !f.isFullyConsumed() {
 		return nil
 	}
 	return ps
 }
 
-// state reads the state of a producer. It has the same version byte as the encoding of package sequence, but
+// readProducerState reads the state of a producer. It has the same version byte as the encoding of package sequence, but
 // says nothing about the epoch before.
-func (f *fields) state() *sequence.State {
-	f.require(f.number(1) == 1)
-	expired := f.number(1) == 1
-	epoch, next := f.number(sequence.Max), f.number(sequence.Max+1)
+func (f *fieldReader) readProducerState() *sequence.State {
+	f.failUnless(f.readUvarint(1) == 1)
+	expired := f.readUvarint(1) == 1
+	epoch, next := f.readUvarint(sequence.Max), f.readUvarint(sequence.Max+1)
 	var st sequence.State
 	if expired {
-		st = sequence.Tombstone(epoch, next, f.number(sequence.Max))
+		st = sequence.Tombstone(epoch, next, f.readUvarint(sequence.Max))
 		return &st
 	}
-	window := make([]header, f.number(sequence.Window))
+	window := make([]batchHeader, f.readUvarint(sequence.Window))
 	for i := range window {
 		h := &window[i]
-		h.offset, h.at, h.Count = f.number(sequence.Max), f.number(sequence.Max), f.count()
-		f.fill(h.Digest[:])
+		h.offset, h.arrivalTime, h.Count = f.readUvarint(sequence.Max), f.readUvarint(sequence.Max), f.readRecordCount()
+		f.readFull(h.Digest[:])
 		next -= int64(h.Count)
 	}
-	f.require(len(window) > 0 && next >= 0)
+	f.failUnless(len(window) > 0 && next >= 0)
 	if epoch > 0 { // then a late batch of an earlier epoch has an unknown outcome, because it may have been stored
 		st = sequence.Tombstone(epoch-1, 0, 0)
 	}
 	for _, h := range window {
 		h.Epoch, h.BaseSeq = epoch, next
-		st = st.Apply(h.Attempt, h.offset, h.at)
+		st = st.Apply(h.Attempt, h.offset, h.arrivalTime)
 		next += int64(h.Count)
 	}
 	return &st

@@ -11,19 +11,19 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// partition converts a partition. It merges headers and marks into numbered events, and replays those to rebuild
+// partitionConverter converts a partition. It merges headers and marks into numbered events, and replays those to rebuild
 // the snapshots, because the engine remembers more of a producer than the old snapshots do.
-type partition struct {
+type partitionConverter struct {
 	*converter
-	uid      int64
-	segments []segment
-	active   int // the segment that the replay has reached
+	uid           int64
+	segments      []segment
+	activeSegment int // the segment that the replay has reached
 
-	producers *producers
-	next      int64         // the offset of the next batch
-	events    int64         // the number of the next event
-	marks     int64         // the number of the next mark
-	due       []oldSnapshot // the snapshots that are still to be written
+	producers        *producerTable
+	nextOffset       int64         // the offset of the next batch
+	nextEventNumber  int64         // the number of the next event
+	nextMarkNumber   int64         // the number of the next mark
+	pendingSnapshots []oldSnapshot // the snapshots that are still to be written
 }
 
 type segment struct {
@@ -31,16 +31,16 @@ type segment struct {
 	segmentRow
 }
 
-func (p *partition) convert(tail []tailRow) error {
+func (p *partitionConverter) convert(tail []logTailRow) error {
 	var row partitionRow
-	if !readJSON(key(p.uid), p.old.get("partitions", key(p.uid)), &row) {
+	if !decodeJSONRow(encodeKey(p.uid), p.old.get("partitions", encodeKey(p.uid)), &row) {
 		return errors.New("its row")
 	}
-	p.out.putJSON("partitions", key(p.uid), row)
-	for k, v := range p.old.rows("segments", key(p.uid), key(p.uid)) {
+	p.out.putJSON("partitions", encodeKey(p.uid), row)
+	for k, v := range p.old.rows("segments", encodeKey(p.uid), encodeKey(p.uid)) {
 		var old segmentRow
-		base := numberAt(k, 8)
-		if !readJSON(k, v, &old) {
+		base := int64At(k, 8)
+		if !decodeJSONRow(k, v, &old) {
 			return fmt.Errorf("the row of segment %d", base)
 		}
 		p.segments = append(p.segments, segment{base, segmentRow{CreatedAt: old.CreatedAt, Next: base}})
@@ -48,140 +48,140 @@ func (p *partition) convert(tail []tailRow) error {
 	if len(p.segments) == 0 {
 		return errors.New("it has no segment")
 	}
-	p.start()
-	if err := p.replay(tail); err != nil {
+	p.loadInitialSnapshot()
+	if err := p.replayLog(tail); err != nil {
 		return err
 	}
-	for range p.old.rows("batches", key(p.uid), key(p.uid, p.next)) {
-		return fmt.Errorf("the header of the batch at offset %d is missing", p.next)
+	for range p.old.rows("batches", encodeKey(p.uid), encodeKey(p.uid, p.nextOffset)) {
+		return fmt.Errorf("the header of the batch at offset %d is missing", p.nextOffset)
 	}
-	if last := p.segments[len(p.segments)-1].base; p.next < last {
-		return fmt.Errorf("its batches end at offset %d, before the segment %d", p.next, last)
+	if last := p.segments[len(p.segments)-1].base; p.nextOffset < last {
+		return fmt.Errorf("its batches end at offset %d, before the segment %d", p.nextOffset, last)
 	}
 	for i, seg := range p.segments {
-		if i >= p.active {
-			seg.Events = p.events
+		if i >= p.activeSegment {
+			seg.Events = p.nextEventNumber
 		}
-		p.out.putJSON("segments", key(p.uid, seg.base), seg.segmentRow)
+		p.out.putJSON("segments", encodeKey(p.uid, seg.base), seg.segmentRow)
 	}
 	return nil
 }
 
-// start loads the newest intact snapshot from before the first segment. Without one, the replay starts at offset 0.
-func (p *partition) start() {
+// loadInitialSnapshot loads the newest intact snapshot from before the first segment. Without one, the replay starts at offset 0.
+func (p *partitionConverter) loadInitialSnapshot() {
 	first := p.segments[0].base
-	listed := p.old.snapshots(p.uid, kindListed)
-	p.producers = &producers{}
-	for _, sn := range slices.Backward(append(p.old.snapshots(p.uid, kindBase), listed...)) {
-		if sn.offset <= first && sn.offset > p.next {
-			if found := p.old.load(&sn); found != nil {
+	listed := p.old.listSnapshots(p.uid, snapshotKindListed)
+	p.producers = &producerTable{}
+	for _, sn := range slices.Backward(append(p.old.listSnapshots(p.uid, snapshotKindBase), listed...)) {
+		if sn.offset <= first && sn.offset > p.nextOffset {
+			if found := p.old.loadSnapshot(&sn); found != nil {
 				// The engine takes a history that starts with event 0 for a complete one.
-				p.producers, p.next, p.marks, p.events = found, sn.offset, sn.Marks, 1
+				p.producers, p.nextOffset, p.nextMarkNumber, p.nextEventNumber = found, sn.offset, sn.Marks, 1
 				sn.Reason = ""
-				p.due = []oldSnapshot{sn}
+				p.pendingSnapshots = []oldSnapshot{sn}
 			}
 		}
 	}
 	for _, sn := range listed {
-		if sn.offset == p.next && sn.Marks >= p.marks {
-			p.due = nil // a partition has one snapshot at an offset, and this one serves as well
-		} else if sn.offset <= p.next || sn.offset < first {
+		if sn.offset == p.nextOffset && sn.Marks >= p.nextMarkNumber {
+			p.pendingSnapshots = nil // a partition has one snapshot at an offset, and this one serves as well
+		} else if sn.offset <= p.nextOffset || sn.offset < first {
 			continue
 		}
-		p.due = append(p.due, sn)
+		p.pendingSnapshots = append(p.pendingSnapshots, sn)
 	}
-	p.latest = max(p.latest, p.producers.cut.At)
+	p.latestTime = max(p.latestTime, p.producers.floor.At)
 	p.producers.states.Scan(func(_ int64, st *sequence.State) bool {
 		expired, _ := st.Expired()
-		p.latest = max(p.latest, expired, st.LastTimestamp())
+		p.latestTime = max(p.latestTime, expired, st.LastTimestamp())
 		return true
 	})
 }
 
-// replay goes through batches and marks in the order in which they happened.
-func (p *partition) replay(tail []tailRow) error {
-	nextMark, stop := iter.Pull2(p.old.rows("marks", key(p.uid), key(p.uid, p.next, p.marks)))
+// replayLog goes through batches and marks in the order in which they happened.
+func (p *partitionConverter) replayLog(tail []logTailRow) error {
+	nextMark, stop := iter.Pull2(p.old.rows("marks", encodeKey(p.uid), encodeKey(p.uid, p.nextOffset, p.nextMarkNumber)))
 	defer stop()
 	k, v, more := nextMark()
 	// catchUp converts the marks and snapshots between two batches.
 	catchUp := func() error {
-		for p.snapshot(false); more && numberAt(k, 8) <= p.next; k, v, more = nextMark() {
-			m, ok := decodeMark(k, v)
-			if !ok || m.number != p.marks || m.offset != p.next {
-				return fmt.Errorf("mark %d", p.marks)
+		for p.writeSnapshotIfDue(false); more && int64At(k, 8) <= p.nextOffset; k, v, more = nextMark() {
+			m, ok := decodeExpiryMark(k, v)
+			if !ok || m.number != p.nextMarkNumber || m.offset != p.nextOffset {
+				return fmt.Errorf("mark %d", p.nextMarkNumber)
 			}
-			p.mark(&m)
-			p.snapshot(false)
+			p.convertExpiryMark(&m)
+			p.writeSnapshotIfDue(false)
 		}
-		p.snapshot(true)
+		p.writeSnapshotIfDue(true)
 		return p.out.err
 	}
-	for h, read := range p.old.log(p.uid, p.next, tail) {
+	for h, read := range p.old.iterateBatches(p.uid, p.nextOffset, tail) {
 		if err := catchUp(); err != nil {
 			return err
 		}
-		if h == nil || h.offset != p.next {
-			return fmt.Errorf("the header of the batch at offset %d", p.next)
+		if h == nil || h.offset != p.nextOffset {
+			return fmt.Errorf("the header of the batch at offset %d", p.nextOffset)
 		}
-		p.batch(h, read)
+		p.convertBatch(h, read)
 	}
 	if err := catchUp(); err != nil {
 		return err
 	}
-	if more || len(p.due) > 0 {
-		return fmt.Errorf("its batches end at offset %d, before a mark or a snapshot", p.next)
+	if more || len(p.pendingSnapshots) > 0 {
+		return fmt.Errorf("its batches end at offset %d, before a mark or a snapshot", p.nextOffset)
 	}
 	return nil
 }
 
-// snapshot writes the snapshot at the current offset, if there is one, once it has all its marks or no more will come.
-func (p *partition) snapshot(lastChance bool) {
-	if len(p.due) > 0 && p.due[0].offset == p.next && (lastChance || p.due[0].Marks <= p.marks) {
-		p.out.putSnapshot(p.uid, p.events, &p.due[0], p.producers)
-		p.due = p.due[1:]
+// writeSnapshotIfDue writes the snapshot at the current offset, if there is one, once it has all its marks or no more will come.
+func (p *partitionConverter) writeSnapshotIfDue(noMoreMarks bool) {
+	if len(p.pendingSnapshots) > 0 && p.pendingSnapshots[0].offset == p.nextOffset && (noMoreMarks || p.pendingSnapshots[0].Marks <= p.nextMarkNumber) {
+		p.out.putSnapshot(p.uid, p.nextEventNumber, &p.pendingSnapshots[0], p.producers)
+		p.pendingSnapshots = p.pendingSnapshots[1:]
 	}
 }
 
-// mark converts a mark. One that dropped tombstones has no event: the engine would drop others than the first engine
+// convertExpiryMark converts a mark. One that dropped tombstones has no event: the engine would drop others than the first engine
 // did. So they stay, which refuses the same retries, until the engine drops them by its own rule.
-func (p *partition) mark(m *mark) {
-	p.marks++
-	if !m.expiry {
+func (p *partitionConverter) convertExpiryMark(m *expiryMark) {
+	p.nextMarkNumber++
+	if !m.expiresProducer {
 		return
 	}
 	if st := p.producers.state(m.pid); st.Live() {
 		p.producers.set(m.pid, st.Expire(m.at))
 	}
-	p.event(m.at, expiryEvent(m))
+	p.writeHistoryEvent(m.at, encodeExpiryEvent(m))
 }
 
-// batch converts a batch. Of one in a deleted segment, only the event is left. A damaged one is copied as it is,
+// convertBatch converts a batch. Of one in a deleted segment, only the event is left. A damaged one is copied as it is,
 // so that one flipped bit does not prevent the upgrade. Reads of it fail as before.
-func (p *partition) batch(h *header, read func() []byte) {
+func (p *partitionConverter) convertBatch(h *batchHeader, read func() []byte) {
 	if h.idempotent {
 		st := p.producers.state(h.pid)
-		p.producers.set(h.pid, st.Apply(h.Attempt, h.offset, h.at))
+		p.producers.set(h.pid, st.Apply(h.Attempt, h.offset, h.arrivalTime))
 	}
-	p.event(h.at, batchEvent(h))
-	p.next += int64(h.Count)
-	seg := &p.segments[p.active]
+	p.writeHistoryEvent(h.arrivalTime, encodeBatchEvent(h))
+	p.nextOffset += int64(h.Count)
+	seg := &p.segments[p.activeSegment]
 	if h.offset < seg.base {
 		return
 	}
-	seg.Next, seg.Bytes, seg.Batches, seg.LastAt = p.next, seg.Bytes+h.length, seg.Batches+1, h.at
+	seg.Next, seg.Bytes, seg.Batches, seg.LastAt = p.nextOffset, seg.Bytes+h.length, seg.Batches+1, h.arrivalTime
 	b := read()
 	if int64(len(b)) != h.length || batch.Verify(b, h.Count) != nil || batch.CRC(b) != binary.BigEndian.Uint32(h.crc[:]) {
-		p.unreadable++
+		p.corruptBatches++
 	}
 	p.out.putBatch(p.uid, h.offset, b)
 }
 
-// event adds an event at the current offset to the history.
-func (p *partition) event(at int64, encoded []byte) {
-	for ; p.active+1 < len(p.segments) && p.segments[p.active+1].base <= p.next; p.active++ {
-		p.segments[p.active].Events = p.events
+// writeHistoryEvent adds an event at the current offset to the history.
+func (p *partitionConverter) writeHistoryEvent(at int64, encoded []byte) {
+	for ; p.activeSegment+1 < len(p.segments) && p.segments[p.activeSegment+1].base <= p.nextOffset; p.activeSegment++ {
+		p.segments[p.activeSegment].Events = p.nextEventNumber
 	}
-	p.out.putSealed("history", key(p.uid, p.next, p.events), encoded)
-	p.events++
-	p.latest = max(p.latest, at)
+	p.out.putWithChecksum("history", encodeKey(p.uid, p.nextOffset, p.nextEventNumber), encoded)
+	p.nextEventNumber++
+	p.latestTime = max(p.latestTime, at)
 }

@@ -45,7 +45,7 @@ func Check(u *store.Unit, c *store.PositionCommit, committed int64, erased func(
 			if _, err := records.Next(&record); err != nil {
 				return err
 			}
-			if offset, ok := origin(&record, partition); ok && givesUpErased(offset) {
+			if offset, ok := parseOriginOffset(&record, partition); ok && givesUpErased(offset) {
 				return &store.Error{
 					Code: store.CodeConsumerFenced, Committed: committed,
 					Detail: fmt.Sprintf("the record at offset %d has been erased, so its dead letter is not stored; claim again to go on after it", offset),
@@ -56,10 +56,10 @@ func Check(u *store.Unit, c *store.PositionCommit, committed int64, erased func(
 	return nil
 }
 
-// origin returns the offset that a letter stands for, if its header begins with the given partition.
-func origin(letter *batch.Record, partition string) (offset int64, ok bool) {
-	for _, h := range letter.Headers {
-		if text, here := strings.CutPrefix(h.Value, partition); here && h.Name == originHeader {
+// parseOriginOffset returns the offset that a letter stands for, if its header begins with the given partition.
+func parseOriginOffset(deadLetter *batch.Record, partitionPrefix string) (offset int64, ok bool) {
+	for _, h := range deadLetter.Headers {
+		if text, here := strings.CutPrefix(h.Value, partitionPrefix); here && h.Name == originHeader {
 			offset, err := strconv.ParseInt(text, 10, 64)
 			return offset, err == nil
 		}

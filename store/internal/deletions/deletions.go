@@ -14,14 +14,14 @@ type Notices struct {
 	listener atomic.Pointer[func(topic string)]
 }
 
-func (n *Notices) self() *Notices { return n }
+func (n *Notices) embeddedNotices() *Notices { return n }
 
 // Listen has the engine behind e call deleted for each topic that is deleted or expires, in place of any earlier
 // listener. The engine holds its lock meanwhile, so deleted must be quick, and must not call it. An engine without
 // [Notices] calls nobody.
 func Listen(e store.Engine, deleted func(topic string)) {
-	if engine, ok := store.As[interface{ self() *Notices }](e); ok {
-		engine.self().listener.Store(&deleted)
+	if engine, ok := store.As[interface{ embeddedNotices() *Notices }](e); ok {
+		engine.embeddedNotices().listener.Store(&deleted)
 	}
 }
 

@@ -34,7 +34,7 @@ func (p Past) After(at Position, c *store.PositionCommit, earliest int64, maxRan
 	if !p.Kept {
 		p = Past{Kept: true, From: at.Next}
 	}
-	p.Handled.Set = p.Handled.Union(at.leftBehind(c, earliest))
+	p.Handled.Set = p.Handled.Union(at.offsetsToRecordAsHandled(c, earliest))
 	if extra := p.Handled.Len() - maxRanges; extra > 0 {
 		for r := range p.Handled.Ranges() {
 			if extra--; extra == 0 {
@@ -46,10 +46,10 @@ func (p Past) After(at Position, c *store.PositionCommit, earliest int64, maxRan
 	return p
 }
 
-// leftBehind returns the processed offsets that the position no longer has as done after a commit, because it passes or
+// offsetsToRecordAsHandled returns the processed offsets that the position no longer has as done after a commit, because it passes or
 // clears them.
-func (p Position) leftBehind(c *store.PositionCommit, earliest int64) offsets.Set {
-	if p.clears(c) {
+func (p Position) offsetsToRecordAsHandled(c *store.PositionCommit, earliest int64) offsets.Set {
+	if p.commitClearsDoneOffsets(c) {
 		return p.Done
 	}
 	done := p.Done.Below(c.NextOffset).Union(c.Done.From(p.Next).Below(c.NextOffset))

@@ -18,10 +18,10 @@ const minHistory = 1024
 // Table has the settings of all topics. A change costs the same however many there are. The zero value is empty,
 // and safe for concurrent use.
 type Table struct {
-	mu     sync.Mutex
-	topics map[string]map[string]store.Setting // by topic id and name
-	count  int
-	listed []store.Setting // all of them; nil if nobody has asked since the last change
+	mu         sync.Mutex
+	topics     map[string]map[string]store.Setting // by topic id and name
+	count      int
+	cachedList []store.Setting // all of them; nil if nobody has asked since the last change
 
 	// history has the settings of the last changes, without their values. It is at least as long as the table, so a reader
 	// that has fallen behind it has missed more changes than it has to read again.
@@ -68,7 +68,7 @@ func (t *Table) deleteTopic(id string) {
 }
 
 func (t *Table) put(s store.Setting) {
-	t.init()
+	t.lazyInit()
 	ofTopic := t.topics[s.TopicID]
 	if ofTopic == nil {
 		ofTopic = map[string]store.Setting{}
@@ -84,7 +84,7 @@ func (t *Table) put(s store.Setting) {
 	t.count += len(ofTopic)
 
 	s.Value = nil
-	t.history, t.listed = append(t.history, s), nil
+	t.history, t.cachedList = append(t.history, s), nil
 	t.version++
 	if keep := max(t.count, minHistory); len(t.history) > 2*keep {
 		t.history = slices.Clone(t.history[len(t.history)-keep:])
@@ -95,8 +95,8 @@ func (t *Table) put(s store.Setting) {
 	}
 }
 
-// init lets the versions begin at a random number, so that neither 0 nor a version of another table is taken for one.
-func (t *Table) init() {
+// lazyInit lets the versions begin at a random number, so that neither 0 nor a version of another table is taken for one.
+func (t *Table) lazyInit() {
 	if t.topics == nil {
 		t.topics, t.version = map[string]map[string]store.Setting{}, 1<<62+rand.Uint64N(1<<62)
 	}
@@ -111,26 +111,26 @@ func (t *Table) OfTopic(id string) []store.Setting {
 
 // All returns what [store.Settings] lists.
 func (t *Table) All() (all []store.Setting, changed <-chan struct{}) {
-	u := t.since(0)
+	u := t.changesSince(0)
 	return slices.Clone(u.Settings), u.Changed
 }
 
 // SettingsSince implements [store.SettingsFeed]. It never fails.
 func (t *Table) SettingsSince(_ context.Context, version uint64) (store.SettingsUpdate, error) {
-	return t.since(version), nil
+	return t.changesSince(version), nil
 }
 
-func (t *Table) since(version uint64) store.SettingsUpdate {
+func (t *Table) changesSince(version uint64) store.SettingsUpdate {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.init()
+	t.lazyInit()
 	if t.changed == nil {
 		t.changed = make(chan struct{})
 	}
 	u := store.SettingsUpdate{Version: t.version, Changed: t.changed}
 	missed := t.version - version
 	if missed > uint64(len(t.history)) {
-		u.Settings, u.Whole = t.list(), true
+		u.Settings, u.Whole = t.listAll(), true
 		return u
 	}
 	type key struct{ topicID, name string }
@@ -144,13 +144,13 @@ func (t *Table) since(version uint64) store.SettingsUpdate {
 	return u
 }
 
-func (t *Table) list() []store.Setting {
-	if t.listed == nil {
+func (t *Table) listAll() []store.Setting {
+	if t.cachedList == nil {
 		for _, ofTopic := range t.topics {
-			t.listed = slices.AppendSeq(t.listed, maps.Values(ofTopic))
+			t.cachedList = slices.AppendSeq(t.cachedList, maps.Values(ofTopic))
 		}
 	}
-	return t.listed
+	return t.cachedList
 }
 
 // Close tells all readers, also later ones, that what they have may be out of date. It may be called more than once.

@@ -41,7 +41,7 @@ func TestReadersEndUpWithTheSameSettings(t *testing.T) {
 			if step%r.every != 0 {
 				continue
 			}
-			u := table.since(r.version)
+			u := table.changesSince(r.version)
 			if r.version = u.Version; u.Whole {
 				r.copy = map[[2]string]string{}
 				r.wholes++
@@ -59,7 +59,7 @@ func TestReadersEndUpWithTheSameSettings(t *testing.T) {
 	if readers[0].wholes != 1 || readers[1].wholes != 1 || readers[2].wholes != 3 || len(table.history) > 2*minHistory {
 		t.Errorf("whole updates: %d, %d, %d; history: %d", readers[0].wholes, readers[1].wholes, readers[2].wholes, len(table.history))
 	}
-	if other := new(Table); !other.since(readers[0].version).Whole {
+	if other := new(Table); !other.changesSince(readers[0].version).Whole {
 		t.Error("another table knows the version")
 	}
 }

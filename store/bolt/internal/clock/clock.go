@@ -16,16 +16,16 @@ import (
 // the arrival time runs slightly slower than the steady clock until the wall clock has caught up. If the
 // wall clock gets ahead of the steady one, that is a jump. Nothing ages by a jump.
 type Clock struct {
-	wall   func() time.Time
-	steady func() time.Duration
+	wall      func() time.Time
+	monotonic func() time.Duration
 
-	mu   sync.Mutex
-	last int64         // the newest arrival time (ms)
-	read time.Duration // the steady clock at that time
+	mu            sync.Mutex
+	last          int64         // the newest arrival time (ms)
+	lastMonotonic time.Duration // the steady clock at that time
 	// anchor is an arrival time, and steadyAnchor the steady clock at that time. Since then the arrival
 	// time has gained at most jumpFrom on the steady clock.
-	anchor, steadyAnchor int64
-	jumps                []Jump // replaced, never changed
+	anchor, monotonicAnchor int64
+	jumps                   []Jump // replaced, never changed
 }
 
 // Jump means that at the arrival time At, arrival times moved ahead by Excess more than the time that
@@ -42,22 +42,22 @@ type Row struct {
 }
 
 const (
-	// jumpFrom is how much arrival times may gain on the steady clock before it counts as a jump.
+	// jumpThresholdMs is how much arrival times may gain on the steady clock before it counts as a jump.
 	// Gradual adjustments of the wall clock stay below it.
-	jumpFrom = 2000
-	// countedStop is how much of the time between two runs counts at most, because the wall clock may
+	jumpThresholdMs = 2000
+	// maxCountedDowntimeMs is how much of the time between two runs counts at most, because the wall clock may
 	// have been wrong in either run.
-	countedStop = 15 * 60 * 1000
-	// mostJumps limits the list. Beyond it, the two oldest jumps are merged. What arrived between them
+	maxCountedDowntimeMs = 15 * 60 * 1000
+	// maxJumps limits the list. Beyond it, the two oldest jumps are merged. What arrived between them
 	// then counts as younger than it is.
-	mostJumps = 1000
-	// endOfTime is the end of the year 9999 (ms). RFC 3339 has no later times, so clients could not read them.
-	endOfTime = 253_402_300_799_999
+	maxJumps = 1000
+	// maxTimestampMs is the end of the year 9999 (ms). RFC 3339 has no later times, so clients could not read them.
+	maxTimestampMs = 253_402_300_799_999
 )
 
 // New returns a clock that has not been started.
-func New(wall func() time.Time, steady func() time.Duration) *Clock {
-	return &Clock{wall: wall, steady: steady}
+func New(wall func() time.Time, monotonic func() time.Duration) *Clock {
+	return &Clock{wall: wall, monotonic: monotonic}
 }
 
 // Start starts the clock of a store from the row that was saved last.
@@ -65,12 +65,12 @@ func (c *Clock) Start(saved Row) {
 	latest, jumps := saved.Last, saved.Jumps
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.read = c.steady()
+	c.lastMonotonic = c.monotonic()
 	c.last, c.jumps = max(latest, c.wall().UnixMilli()), jumps
-	if stopped := c.last - latest; latest > 0 && stopped > countedStop {
-		c.jump(Jump{At: c.last, Excess: stopped - countedStop})
+	if downtime := c.last - latest; latest > 0 && downtime > maxCountedDowntimeMs {
+		c.recordJump(Jump{At: c.last, Excess: downtime - maxCountedDowntimeMs})
 	}
-	c.anchor, c.steadyAnchor = c.last, c.read.Milliseconds()
+	c.anchor, c.monotonicAnchor = c.last, c.lastMonotonic.Milliseconds()
 }
 
 // Set makes it the clock of another server, of which only Row, Age and Ahead may be asked.
@@ -84,29 +84,29 @@ func (c *Clock) Set(row Row) {
 func (c *Clock) Now() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	passed := max(c.steady(), c.read)
-	steady := passed.Milliseconds()
-	slower := c.minAdvance(passed)
-	if now := c.wall().UnixMilli(); now >= c.last+slower.Milliseconds() {
-		c.last, c.read = now, passed
+	passed := max(c.monotonic(), c.lastMonotonic)
+	monotonic := passed.Milliseconds()
+	minAdvance := c.minAdvance(passed)
+	if now := c.wall().UnixMilli(); now >= c.last+minAdvance.Milliseconds() {
+		c.last, c.lastMonotonic = now, passed
 	} else {
-		c.last += slower.Milliseconds()
-		c.read += slower * 10 / 9 // the rest, less than a millisecond, counts next time
+		c.last += minAdvance.Milliseconds()
+		c.lastMonotonic += minAdvance * 10 / 9 // the rest, less than a millisecond, counts next time
 	}
-	switch ahead := c.last - c.anchor - (steady - c.steadyAnchor); {
-	case ahead > jumpFrom:
-		c.jump(Jump{At: c.last, Excess: ahead})
+	switch ahead := c.last - c.anchor - (monotonic - c.monotonicAnchor); {
+	case ahead > jumpThresholdMs:
+		c.recordJump(Jump{At: c.last, Excess: ahead})
 		fallthrough
 	case ahead < 0:
-		c.anchor, c.steadyAnchor = c.last, steady
+		c.anchor, c.monotonicAnchor = c.last, monotonic
 	}
 	return c.last
 }
 
 // minAdvance returns by how much the arrival time has advanced at a reading of the steady clock, even if the wall clock
 // is behind. The caller holds mu.
-func (c *Clock) minAdvance(steady time.Duration) time.Duration {
-	return (max(steady-c.read, 0) * 9 / 10).Truncate(time.Millisecond)
+func (c *Clock) minAdvance(monotonic time.Duration) time.Duration {
+	return (max(monotonic-c.lastMonotonic, 0) * 9 / 10).Truncate(time.Millisecond)
 }
 
 // Ahead returns how far the arrival time is ahead of the wall clock. It does not advance the clock. A lead of up to
@@ -114,16 +114,16 @@ func (c *Clock) minAdvance(steady time.Duration) time.Duration {
 func (c *Clock) Ahead() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	arrival := time.UnixMilli(c.last).Add(c.minAdvance(c.steady()))
-	if ahead := arrival.Sub(c.wall()); ahead > jumpFrom*time.Millisecond {
+	arrival := time.UnixMilli(c.last).Add(c.minAdvance(c.monotonic()))
+	if ahead := arrival.Sub(c.wall()); ahead > jumpThresholdMs*time.Millisecond {
 		return ahead
 	}
 	return 0
 }
 
-func (c *Clock) jump(j Jump) {
+func (c *Clock) recordJump(j Jump) {
 	jumps := append(slices.Clip(c.jumps), j)
-	if len(jumps) > mostJumps {
+	if len(jumps) > maxJumps {
 		jumps[1].Excess += jumps[0].Excess
 		jumps = jumps[1:]
 	}
@@ -158,5 +158,5 @@ func (c *Clock) After(from, age int64) int64 {
 			at += j.Excess
 		}
 	}
-	return min(at, endOfTime)
+	return min(at, maxTimestampMs)
 }

@@ -11,22 +11,22 @@ import (
 
 // Check reports each damaged row, each key that a look-up would not find, and each whose entry is refused by
 // checkEntry. The index must have been loaded from the same state of the file.
-func (k *Index) Check(tx *bbolt.Tx, checkEntry func(entry []byte) error, problem func(format string, args ...any)) {
-	byRows := map[string]*slice{}
-	for _, sl := range k.trie.Load().all {
-		byRows[string(sl.keyRows())] = sl
+func (ix *Index) Check(tx *bbolt.Tx, checkEntry func(entry []byte) error, problem func(format string, args ...any)) {
+	byRows := map[string]*sortedSlice{}
+	for _, sl := range ix.trie.Load().all {
+		byRows[string(sl.keyRowPrefix())] = sl
 	}
-	var order sliceOrder
+	var checker sliceKeyChecker
 	cursor := row.InKeys.Of(tx).Cursor()
 	for key, v := cursor.First(); key != nil; key, v = cursor.Next() {
-		if k.env.Discarded(key) {
+		if ix.env.Discarded(key) {
 			continue
 		}
 		keys, err := row.Unseal(key, v)
 		sl := byRows[string(key[:max(len(key)-HashLen, 0)])]
-		if err == nil && (sl != nil || key[0] == keysRecent) {
-			err = eachKey(keys, func(h Hash, entry []byte) {
-				if err := errors.Join(checkEntry(entry), order.check(sl, &h)); err != nil {
+		if err == nil && (sl != nil || key[0] == rowKindRecent) {
+			err = forEachKeyInRow(keys, func(h Hash, entry []byte) {
+				if err := errors.Join(checkEntry(entry), checker.checkNextKey(sl, &h)); err != nil {
 					problem("idempotency key %x: %v", h, err)
 				}
 			})
@@ -37,14 +37,14 @@ func (k *Index) Check(tx *bbolt.Tx, checkEntry func(entry []byte) error, problem
 	}
 }
 
-// sliceOrder follows the keys of one slice after another.
-type sliceOrder struct {
-	slice *slice
+// sliceKeyChecker follows the keys of one slice after another.
+type sliceKeyChecker struct {
+	slice *sortedSlice
 	last  Hash
 }
 
-// check fails unless a look-up would find the next key of a slice. sl is nil for a recent key.
-func (o *sliceOrder) check(sl *slice, h *Hash) error {
+// checkNextKey fails unless a look-up would find the next key of a slice. sl is nil for a recent key.
+func (o *sliceKeyChecker) checkNextKey(sl *sortedSlice, h *Hash) error {
 	if sl == nil {
 		return nil
 	}
@@ -53,9 +53,9 @@ func (o *sliceOrder) check(sl *slice, h *Hash) error {
 	switch {
 	case !inOrder:
 		return errors.New("it is out of order")
-	case prefixOf(h, sl.prefix.depth) != sl.prefix:
+	case hashPrefixAtDepth(h, sl.prefix.depth) != sl.prefix:
 		return errors.New("its slice is for other hashes")
-	case sl.oldFilter == nil && !sl.filter.block(h).has(h), sl.oldFilter != nil && !sl.oldFilter.has(h):
+	case sl.legacyFilter == nil && !sl.filter.blockForHash(h).mayContain(h), sl.legacyFilter != nil && !sl.legacyFilter.mayContain(h):
 		return errors.New("the filter of its slice does not have it")
 	}
 	return nil
@@ -70,25 +70,25 @@ type Stats struct {
 }
 
 // Stats describes the index. It may run when InMemory may.
-func (k *Index) Stats() Stats {
-	trie := k.trie.Load()
-	st := Stats{InMemory: len(k.recent.keys), Count: len(trie.all), MostFilters: trie.root.mostFilters()}
-	if k.flushing != nil {
-		st.InMemory += len(k.flushing.keys.keys)
+func (ix *Index) Stats() Stats {
+	trie := ix.trie.Load()
+	st := Stats{InMemory: len(ix.recent.keys), Count: len(trie.all), MostFilters: trie.root.maxFiltersPerLookup()}
+	if ix.flushing != nil {
+		st.InMemory += len(ix.flushing.keys.keys)
 	}
 	for _, sl := range trie.all {
 		st.Depth = max(st.Depth, sl.prefix.depth)
-		if sl.oldFilter != nil {
+		if sl.legacyFilter != nil {
 			st.Old++
 		}
 	}
 	return st
 }
 
-func (n *trieNode) mostFilters() (below int) {
+func (n *trieNode) maxFiltersPerLookup() (below int) {
 	if n.children != nil {
 		for i := range n.children {
-			below = max(below, n.children[i].mostFilters())
+			below = max(below, n.children[i].maxFiltersPerLookup())
 		}
 	}
 	return len(n.slices) + below

@@ -23,18 +23,18 @@ type Scope []byte
 
 // NewScope returns the scope of a principal in a topic.
 func NewScope(principal, topicID string) Scope {
-	return appendScope(make([]byte, 0, scopeRoom), principal, topicID)
+	return appendHashScope(make([]byte, 0, scopeCapacity), principal, topicID)
 }
 
 // HashOne returns the hash of a single key. Unlike a [Scope], it needs no memory on the heap.
 func HashOne(principal, topicID, key string) Hash {
-	return appendScope(make([]byte, 0, scopeRoom), principal, topicID).Hash(key)
+	return appendHashScope(make([]byte, 0, scopeCapacity), principal, topicID).Hash(key)
 }
 
-// scopeRoom is enough for most scopes, with a key behind them.
-const scopeRoom = 128
+// scopeCapacity is enough for most scopes, with a key behind them.
+const scopeCapacity = 128
 
-func appendScope(b []byte, principal, topicID string) Scope {
+func appendHashScope(b []byte, principal, topicID string) Scope {
 	b = strconv.AppendInt(b, int64(len(principal)), 10)
 	b = append(append(append(b, ':'), principal...), topicID...)
 	return append(b, ':')
@@ -67,16 +67,16 @@ type Range struct {
 }
 
 // KeysPerEntry is how many keys of records share an entry at most, so that it fits into a row.
-const KeysPerEntry = keyRowLen/HashLen - 4
+const KeysPerEntry = maxKeyRowLen/HashLen - 4
 
-// recordMark stands in the entry of a record's key where other entries have their lifetime, which is never 0.
-const recordMark = 0
+// perRecordMarker stands in the entry of a record's key where other entries have their lifetime, which is never 0.
+const perRecordMarker = 0
 
 // Append encodes the entry. FORMAT.md has the fields.
 func (e *Entry) Append(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(e.At))
 	if e.OfRecord {
-		b = binary.AppendUvarint(append(b, recordMark), uint64(e.TTL))
+		b = binary.AppendUvarint(append(b, perRecordMarker), uint64(e.TTL))
 		b = binary.AppendUvarint(b, e.Ranges[0].UID)
 		b = binary.AppendUvarint(b, uint64(e.Ranges[0].Offset))
 		return append(b, e.Following...)
@@ -95,23 +95,23 @@ func (e *Entry) Append(b []byte) []byte {
 // decodeTimes reads the beginning of an entry, which is all that its expiry depends on.
 func (e *Entry) decodeTimes(b *row.Reader) {
 	e.At, e.TTL = b.Number(sequence.Max), b.Number(sequence.Max)
-	if e.OfRecord = e.TTL == recordMark; e.OfRecord {
+	if e.OfRecord = e.TTL == perRecordMarker; e.OfRecord {
 		e.TTL = b.Number(sequence.Max)
 	}
 }
 
 // Decode reads an entry, which then refers to v. It reuses the memory of the ranges.
 func (e *Entry) Decode(v []byte) error {
-	const mostUID = 1<<63 - 1
+	const maxUID = 1<<63 - 1
 	b := row.Reader{Rest: v}
 	*e = Entry{Ranges: e.Ranges[:0]}
 	if e.decodeTimes(&b); e.OfRecord {
-		e.Ranges = append(e.Ranges, Range{uint64(b.Number(mostUID)), b.Number(sequence.Max), 1})
+		e.Ranges = append(e.Ranges, Range{uint64(b.Number(maxUID)), b.Number(sequence.Max), 1})
 		e.Following = b.Bytes(len(b.Rest) / HashLen * HashLen)
 	} else {
 		copy(e.Digest[:], b.Bytes(len(e.Digest)))
 		for n := b.Number(store.MaxAppends); n > 0; n-- {
-			e.Ranges = append(e.Ranges, Range{uint64(b.Number(mostUID)), b.Number(sequence.Max), int32(b.Number(store.MaxBatchRecords))})
+			e.Ranges = append(e.Ranges, Range{uint64(b.Number(maxUID)), b.Number(sequence.Max), int32(b.Number(store.MaxBatchRecords))})
 		}
 	}
 	if b.Failed || len(b.Rest) > 0 || len(e.Ranges) == 0 {
@@ -127,11 +127,11 @@ func Alive(entry []byte, c *clock.Clock, now int64) bool {
 	}
 	var e Entry
 	e.decodeTimes(&row.Reader{Rest: entry})
-	return !e.expired(c, now)
+	return !e.isExpired(c, now)
 }
 
-// expired reports whether the key is forgotten at a time.
-func (e *Entry) expired(c *clock.Clock, now int64) bool {
+// isExpired reports whether the key is forgotten at a time.
+func (e *Entry) isExpired(c *clock.Clock, now int64) bool {
 	return now-e.At >= e.TTL && c.Age(e.At, now) >= e.TTL // the first is cheaper, and never less than the age
 }
 
@@ -140,8 +140,8 @@ func appendKey(b []byte, h Hash, entry []byte) []byte {
 	return row.AppendText(append(b, h[:]...), entry)
 }
 
-// eachKey visits the keys of a row. The entries refer to it.
-func eachKey(keys []byte, visit func(h Hash, entry []byte)) error {
+// forEachKeyInRow visits the keys of a row. The entries refer to it.
+func forEachKeyInRow(keys []byte, visit func(h Hash, entry []byte)) error {
 	for b := (row.Reader{Rest: keys}); len(b.Rest) > 0; {
 		h, entry := b.Bytes(HashLen), b.Text()
 		if b.Failed {

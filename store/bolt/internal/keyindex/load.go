@@ -15,40 +15,40 @@ import (
 )
 
 // Load loads the recent keys and the filters of the slices. If a row is damaged, it returns an error.
-func (k *Index) Load(tx *bbolt.Tx) error {
-	errRecent := k.loadRecent(tx)
-	old, errOld := k.loadOldSlices(tx)
-	current, err := k.loadSlices(tx)
-	k.trie.Store(new(sliceTrie).withFlush(slices.Concat(old, current)))
+func (ix *Index) Load(tx *bbolt.Tx) error {
+	errRecent := ix.loadRecentKeys(tx)
+	old, errOld := ix.loadLegacySlices(tx)
+	current, err := ix.loadSlices(tx)
+	ix.trie.Store(new(sliceTrie).withFlushedSlices(slices.Concat(old, current)))
 	err = errors.Join(errRecent, errOld, err)
-	k.damaged = err != nil
+	ix.corrupt = err != nil
 	return err
 }
 
-func (k *Index) loadRecent(tx *bbolt.Tx) error {
+func (ix *Index) loadRecentKeys(tx *bbolt.Tx) error {
 	c := row.InKeys.Of(tx).Cursor()
-	for key, v := c.First(); key != nil && key[0] == keysRecent; key, v = c.Next() {
+	for key, v := c.First(); key != nil && key[0] == rowKindRecent; key, v = c.Next() {
 		row, err := row.Unseal(key, v)
 		if err == nil {
-			err = eachKey(row, k.recent.Add)
+			err = forEachKeyInRow(row, ix.recent.Add)
 		}
 		if err != nil {
 			return err
 		}
-		if k.next == 0 {
-			k.first = numberOfKeys(key)
+		if ix.nextRecentRow == 0 {
+			ix.firstRecentRow = decodeRowKeyNumber(key)
 		}
-		k.next = numberOfKeys(key) + 1
+		ix.nextRecentRow = decodeRowKeyNumber(key) + 1
 	}
 	return nil
 }
 
-// loadOldSlices loads the slices of formats 1 and 2. They serve as they are until they are merged.
-func (k *Index) loadOldSlices(tx *bbolt.Tx) (all []*slice, err error) {
-	const keyLen = 50 // usually
+// loadLegacySlices loads the slices of formats 1 and 2. They serve as they are until they are merged.
+func (ix *Index) loadLegacySlices(tx *bbolt.Tx) (all []*sortedSlice, err error) {
+	const typicalKeyBytes = 50 // usually
 	c := row.InKeys.Of(tx).Cursor()
-	for key, v := c.Seek([]byte{keysOldFilter}); key != nil && key[0] == keysOldFilter; key, v = c.Next() {
-		if k.env.Discarded(key) {
+	for key, v := c.Seek([]byte{rowKindLegacyFilter}); key != nil && key[0] == rowKindLegacyFilter; key, v = c.Next() {
+		if ix.env.Discarded(key) {
 			continue
 		}
 		value, err := row.Unseal(key, v)
@@ -56,11 +56,11 @@ func (k *Index) loadOldSlices(tx *bbolt.Tx) (all []*slice, err error) {
 			return nil, err
 		}
 		b := row.Reader{Rest: value}
-		sl := &slice{number: numberOfKeys(key), latest: b.Number(sequence.Max), ttl: b.Number(sequence.Max)}
+		sl := &sortedSlice{number: decodeRowKeyNumber(key), newestKeyTime: b.Number(sequence.Max), maxTTL: b.Number(sequence.Max)}
 		if len(b.Rest) == 0 {
 			return nil, row.ErrDamaged
 		}
-		sl.oldFilter, sl.bytes = bytes.Clone(b.Rest), int64(len(b.Rest))*8/oldFilterBits*keyLen
+		sl.legacyFilter, sl.bytes = bytes.Clone(b.Rest), int64(len(b.Rest))*8/legacyFilterBitsPerKey*typicalKeyBytes
 		all = append(all, sl)
 	}
 	return all, nil
@@ -68,17 +68,17 @@ func (k *Index) loadOldSlices(tx *bbolt.Tx) (all []*slice, err error) {
 
 // loadSlices loads the slices of the current format. It loads several at a time, because after a reboot each page has to
 // come from the disk.
-func (k *Index) loadSlices(tx *bbolt.Tx) ([]*slice, error) {
-	const atOnce = 16
+func (ix *Index) loadSlices(tx *bbolt.Tx) ([]*sortedSlice, error) {
+	const maxLoaders = 16
 	all, err := listSlices(tx)
 	if err != nil {
 		return nil, err
 	}
 	var loaders errgroup.Group
-	loaders.SetLimit(atOnce)
+	loaders.SetLimit(maxLoaders)
 	for _, sl := range all {
-		k.lastSlice.Store(sl.number)
-		loaders.Go(func() error { return k.env.View(sl.load) })
+		ix.lastSliceNumber.Store(sl.number)
+		loaders.Go(func() error { return ix.env.View(sl.loadHeaderAndFilter) })
 	}
 	if err := loaders.Wait(); err != nil {
 		return nil, err
@@ -87,39 +87,39 @@ func (k *Index) loadSlices(tx *bbolt.Tx) ([]*slice, error) {
 }
 
 // listSlices returns the slices of the current format that have rows, with nothing but their numbers.
-func listSlices(tx *bbolt.Tx) (all []*slice, err error) {
-	c, from := row.InKeys.Of(tx).Cursor(), keysKey(keysSlice, 0)
+func listSlices(tx *bbolt.Tx) (all []*sortedSlice, err error) {
+	c, from := row.InKeys.Of(tx).Cursor(), encodeRowKey(rowKindSlice, 0)
 	for key, _ := c.Seek(from); key != nil; key, _ = c.Seek(from) {
 		// Only damage puts a row here that is out of order, and the loop would never end.
-		if len(key) < len(from) || key[0] != keysSlice || bytes.Compare(key, from) < 0 || numberOfKeys(key) == math.MaxUint64 {
+		if len(key) < len(from) || key[0] != rowKindSlice || bytes.Compare(key, from) < 0 || decodeRowKeyNumber(key) == math.MaxUint64 {
 			return nil, row.ErrDamaged
 		}
-		all = append(all, &slice{number: numberOfKeys(key)})
-		from = keysKey(keysSlice, numberOfKeys(key)+1)
+		all = append(all, &sortedSlice{number: decodeRowKeyNumber(key)})
+		from = encodeRowKey(rowKindSlice, decodeRowKeyNumber(key)+1)
 	}
 	return all, nil
 }
 
-// load reads what description has written.
-func (sl *slice) load(tx *bbolt.Tx) error {
-	const mostBlocks = 1 << 24
-	c, key := row.InKeys.Of(tx).Cursor(), keysKey(keysSlice, sl.number, sliceHeader)
+// loadHeaderAndFilter reads what description has written.
+func (sl *sortedSlice) loadHeaderAndFilter(tx *bbolt.Tx) error {
+	const maxBlocks = 1 << 24
+	c, key := row.InKeys.Of(tx).Cursor(), encodeRowKey(rowKindSlice, sl.number, sliceHeader)
 	found, v := c.Seek(key)
 	header, err := row.Unseal(key, v)
 	if err != nil || !bytes.Equal(found, key) {
 		return row.ErrDamaged
 	}
 	b := row.Reader{Rest: header}
-	sl.latest, sl.ttl, sl.bytes = b.Number(sequence.Max), b.Number(sequence.Max), b.Number(sequence.Max)
-	sl.prefix.depth = int(b.Number(mostDepth))
+	sl.newestKeyTime, sl.maxTTL, sl.bytes = b.Number(sequence.Max), b.Number(sequence.Max), b.Number(sequence.Max)
+	sl.prefix.depth = int(b.Number(maxDepth))
 	sl.prefix.bits = int(b.Number(1<<(sl.prefix.depth*fanOutBits) - 1))
-	length := int(b.Number(mostBlocks)) * blockLen
+	length := int(b.Number(maxBlocks)) * blockLen
 	if b.Failed || length == 0 {
 		return row.ErrDamaged
 	}
-	for sl.filter = make(filter, 0, length); len(sl.filter) < length; {
+	for sl.filter = make(bloomFilter, 0, length); len(sl.filter) < length; {
 		_, v := c.Next()
-		piece, err := row.Unseal(sl.filterKey(len(sl.filter)), v)
+		piece, err := row.Unseal(sl.filterRowKey(len(sl.filter)), v)
 		if err != nil || len(piece) == 0 || len(sl.filter)+len(piece) > length {
 			return row.ErrDamaged
 		}
@@ -153,9 +153,9 @@ func Mend(db *bbolt.DB) error {
 			return err
 		}
 		index := New(Env{Clock: &clock.Clock{}}) // whose time is 0, so it drops no key
-		index.lastSlice.Store(all[len(all)-1].number)
+		index.lastSliceNumber.Store(all[len(all)-1].number)
 		for _, sl := range all {
-			if sl.load(tx) != nil {
+			if sl.loadHeaderAndFilter(tx) != nil {
 				err = errors.Join(err, sl.rewrite(tx, index.newSliceWriter(0)))
 			}
 		}
@@ -164,11 +164,11 @@ func Mend(db *bbolt.DB) error {
 }
 
 // rewrite replaces a slice by what a writer makes of its keys.
-func (sl *slice) rewrite(tx *bbolt.Tx, w *sliceWriter) error {
-	m := merge{inputs: []*slice{sl}}
-	if _, err := m.read(tx, new(Hash), w, math.MaxInt64); err != nil {
+func (sl *sortedSlice) rewrite(tx *bbolt.Tx, w *sliceWriter) error {
+	m := mergePlan{inputs: []*sortedSlice{sl}}
+	if _, err := m.mergeInputsInto(tx, new(Hash), w, math.MaxInt64); err != nil {
 		return err
 	}
 	_, rows := w.finish()
-	return errors.Join(sl.delete(tx), row.Put(tx, rows))
+	return errors.Join(sl.deleteRows(tx), row.Put(tx, rows))
 }

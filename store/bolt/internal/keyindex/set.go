@@ -17,35 +17,35 @@ type Set struct {
 	slots []uint64
 }
 
-// tagFactor is random, so that nobody can choose keys that crowd the same slots.
-var tagFactor = rand.Uint64() | 1
+// fingerprintMultiplier is random, so that nobody can choose keys that crowd the same slots.
+var fingerprintMultiplier = rand.Uint64() | 1
 
-func tagOf(h *Hash) uint64 { return binary.BigEndian.Uint64(h[8:]) * tagFactor >> 32 }
+func fingerprint(h *Hash) uint64 { return binary.BigEndian.Uint64(h[8:]) * fingerprintMultiplier >> 32 }
 
 // NewSet returns a set with room for some hashes. It grows beyond that.
-func NewSet(room int) Set {
-	return Set{hashes: make([]Hash, 0, room), slots: make([]uint64, 1<<bits.Len(uint(2*room)))}
+func NewSet(capacity int) Set {
+	return Set{hashes: make([]Hash, 0, capacity), slots: make([]uint64, 1<<bits.Len(uint(2*capacity)))}
 }
 
-// home returns the first slot in which a tag may be.
-func (s *Set) home(tag uint64) int { return int(tag * uint64(len(s.slots)) >> 32) }
+// firstProbeSlot returns the first slot in which a tag may be.
+func (s *Set) firstProbeSlot(tag uint64) int { return int(tag * uint64(len(s.slots)) >> 32) }
 
-// slotOf returns the slot that has a hash, or the empty one where it belongs.
-func (s *Set) slotOf(h *Hash) *uint64 {
-	tag := tagOf(h)
-	for i := s.home(tag); ; i = (i + 1) & (len(s.slots) - 1) {
+// findSlot returns the slot that has a hash, or the empty one where it belongs.
+func (s *Set) findSlot(h *Hash) *uint64 {
+	tag := fingerprint(h)
+	for i := s.firstProbeSlot(tag); ; i = (i + 1) & (len(s.slots) - 1) {
 		if slot := s.slots[i]; slot == 0 || slot>>32 == tag && s.hashes[uint32(slot)-1] == *h {
 			return &s.slots[i]
 		}
 	}
 }
 
-// find returns the number of a hash, or −1.
-func (s *Set) find(h *Hash) int {
+// indexOf returns the number of a hash, or −1.
+func (s *Set) indexOf(h *Hash) int {
 	if len(s.hashes) == 0 {
 		return -1
 	}
-	return int(uint32(*s.slotOf(h))) - 1
+	return int(uint32(*s.findSlot(h))) - 1
 }
 
 // Add returns the number of a hash, and whether it is new.
@@ -53,10 +53,10 @@ func (s *Set) Add(h *Hash) (number int, added bool) {
 	if 2*len(s.hashes) >= len(s.slots) {
 		s.grow()
 	}
-	slot := s.slotOf(h)
+	slot := s.findSlot(h)
 	if added = *slot == 0; added {
 		s.hashes = append(s.hashes, *h)
-		*slot = tagOf(h)<<32 | uint64(len(s.hashes))
+		*slot = fingerprint(h)<<32 | uint64(len(s.hashes))
 	}
 	return int(uint32(*slot)) - 1, added
 }
@@ -68,7 +68,7 @@ func (s *Set) grow() {
 		if slot == 0 {
 			continue
 		}
-		i := s.home(slot >> 32)
+		i := s.firstProbeSlot(slot >> 32)
 		for s.slots[i] != 0 {
 			i = (i + 1) & (len(s.slots) - 1)
 		}

@@ -15,26 +15,26 @@ import (
 // The zero value is empty.
 type Table struct {
 	set         Set
-	keys        []tableKey // by their numbers in set
-	entries     []byte     // encoded, without following hashes, each with its length in front
-	bytes       int        // about how many the keys take in a slice
-	firstExpiry int64      // no key expires before this arrival time
+	keys        []entryLocation // by their numbers in set
+	entries     []byte          // encoded, without following hashes, each with its length in front
+	bytes       int             // about how many the keys take in a slice
+	firstExpiry int64           // no key expires before this arrival time
 
 	scratch Entry
 }
 
 // newTable returns a table with room for some keys. It grows beyond that.
-func newTable(room int) Table {
-	return Table{set: NewSet(room), keys: make([]tableKey, 0, room)}
+func newTable(capacity int) Table {
+	return Table{set: NewSet(capacity), keys: make([]entryLocation, 0, capacity)}
 }
 
 // tableKeyBytes is about how much memory a key takes in a table.
 const tableKeyBytes = 40
 
-// tableKey says where the entry of a key is.
-type tableKey struct {
-	start uint32 // in entries
-	nth   uint32 // how many records after that of the entry the key's own record is
+// entryLocation says where the entry of a key is.
+type entryLocation struct {
+	start       uint32 // in entries
+	offsetDelta uint32 // how many records after that of the entry the key's own record is
 }
 
 // Add adds a key, and those that follow it in its entry. It ignores a malformed entry, which Check reports.
@@ -46,18 +46,18 @@ func (t *Table) Add(h Hash, entry []byte) {
 	if len(t.keys) == 0 || e.At+e.TTL < t.firstExpiry {
 		t.firstExpiry = e.At + e.TTL
 	}
-	key, following := tableKey{start: uint32(len(t.entries))}, e.Following
+	key, following := entryLocation{start: uint32(len(t.entries))}, e.Following
 	entry, e.Following = entry[:len(entry)-len(following)], nil
 	t.entries = row.AppendText(t.entries, entry)
 	t.put(&h, key)
 	for ; len(following) > 0; following = following[HashLen:] {
-		key.nth++
+		key.offsetDelta++
 		t.put((*Hash)(following), key)
 	}
-	t.bytes += int(key.nth+1) * (HashLen + len(entry))
+	t.bytes += int(key.offsetDelta+1) * (HashLen + len(entry))
 }
 
-func (t *Table) put(h *Hash, key tableKey) {
+func (t *Table) put(h *Hash, key entryLocation) {
 	if number, added := t.set.Add(h); added {
 		t.keys = append(t.keys, key)
 	} else {
@@ -72,11 +72,11 @@ func (t *Table) Reset() {
 }
 
 // Has reports whether the table has a key, even an expired one.
-func (t *Table) Has(h Hash) bool { return t.set.find(&h) >= 0 }
+func (t *Table) Has(h Hash) bool { return t.set.indexOf(&h) >= 0 }
 
 // Get returns the entry of a key, or nil.
 func (t *Table) Get(h Hash) []byte {
-	number := t.set.find(&h)
+	number := t.set.indexOf(&h)
 	if number < 0 {
 		return nil
 	}
@@ -84,9 +84,9 @@ func (t *Table) Get(h Hash) []byte {
 }
 
 // appendEntry appends the entry that a key has on its own.
-func (t *Table) appendEntry(b []byte, key tableKey) []byte {
+func (t *Table) appendEntry(b []byte, key entryLocation) []byte {
 	entry := (&row.Reader{Rest: t.entries[key.start:]}).Text()
-	if key.nth == 0 {
+	if key.offsetDelta == 0 {
 		return append(b, entry...)
 	}
 	last := len(entry) - 1 // the offset is the last varint
@@ -94,14 +94,14 @@ func (t *Table) appendEntry(b []byte, key tableKey) []byte {
 		last--
 	}
 	offset, _ := binary.Uvarint(entry[last:])
-	return binary.AppendUvarint(append(b, entry[:last]...), offset+uint64(key.nth))
+	return binary.AppendUvarint(append(b, entry[:last]...), offset+uint64(key.offsetDelta))
 }
 
-// sorted returns the keys in the order of their hashes. An entry is valid until the next one.
-func (t *Table) sorted() iter.Seq2[Hash, []byte] {
+// sortedByHash returns the keys in the order of their hashes. An entry is valid until the next one.
+func (t *Table) sortedByHash() iter.Seq2[Hash, []byte] {
 	type item struct {
 		hash Hash
-		key  tableKey
+		key  entryLocation
 	}
 	// Hashes are spread evenly, so distributing them by their first bits leaves little to sort.
 	shift := 32 - bits.Len(uint(len(t.keys)/4))

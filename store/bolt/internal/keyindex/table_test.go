@@ -23,7 +23,7 @@ func FuzzKeyEntry(f *testing.F) {
 		}
 		hashes := slices.Concat(make([]byte, HashLen), all.Following)
 		var last []byte
-		for h, own := range table.sorted() {
+		for h, own := range table.sortedByHash() {
 			var e Entry
 			if e.Decode(own) != nil { // its offset is beyond the highest
 				continue
@@ -41,15 +41,15 @@ func FuzzKeyEntry(f *testing.F) {
 func TestFilter(t *testing.T) {
 	t.Parallel()
 	const keys = 20_000
-	f, scope, others := newFilter(keys), NewScope("", "topic"), 0
+	f, scope, others := newBloomFilter(keys), NewScope("", "topic"), 0
 	for n := range 2 * keys {
 		h := scope.Hash(strconv.Itoa(n))
-		switch block := f.block(&h); {
+		switch block := f.blockForHash(&h); {
 		case n < keys:
-			if block.add(&h); !block.has(&h) {
+			if block.add(&h); !block.mayContain(&h) {
 				t.Fatalf("it lacks key %d", n)
 			}
-		case block.has(&h):
+		case block.mayContain(&h):
 			others++
 		}
 	}
@@ -71,7 +71,7 @@ func TestHashSet(t *testing.T) {
 			if !known {
 				want, numbers[h] = -1, len(numbers)
 			}
-			found := set.find(&h)
+			found := set.indexOf(&h)
 			if number, added := set.Add(&h); found != want || number != numbers[h] || added == known {
 				t.Fatalf("%x: found %d, then %d, %v; want %d, then %d", h, found, number, added, want, numbers[h])
 			}

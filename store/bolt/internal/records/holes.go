@@ -93,9 +93,9 @@ func (h Holes) NextHole(offset int64) int64 {
 	return next
 }
 
-// between returns the unbroken ranges of records in a range of offsets. It passes through the holes once, because a
+// liveRanges returns the unbroken ranges of records in a range of offsets. It passes through the holes once, because a
 // search for each of them would take ten times as long.
-func (h Holes) between(all Span) iter.Seq[Span] {
+func (h Holes) liveRanges(all Span) iter.Seq[Span] {
 	return func(yield func(Span) bool) {
 		from, more := h.NextRecord(all.From), true
 		if h.ranges != nil {
@@ -128,7 +128,7 @@ func (h Holes) Page(whole Span, offset int64, count int) Span {
 		})
 	}
 	missing := int64(count)
-	for r := range h.between(Span{max(page.From, offset), whole.To}) {
+	for r := range h.liveRanges(Span{max(page.From, offset), whole.To}) {
 		if missing -= r.To - r.From; missing <= 0 {
 			return Span{page.From, r.To}
 		}
@@ -138,7 +138,7 @@ func (h Holes) Page(whole Span, offset int64, count int) Span {
 
 // Count returns how many offsets of a range are not holes.
 func (h Holes) Count(all Span) (n int64) {
-	for r := range h.between(all) {
+	for r := range h.liveRanges(all) {
 		n += r.To - r.From
 	}
 	return n
@@ -163,7 +163,7 @@ func (h Holes) Cut(parts []Part) ([]Part, error) { return h.CutPage(parts, Span{
 
 // CutPage is like Cut, but returns only the parts of a [Holes.Page].
 func (h Holes) CutPage(parts []Part, page Span) (left []Part, err error) {
-	if parts = overlapping(parts, page); len(parts) == 0 || h.NextHole(parts[0].From) >= parts[len(parts)-1].To {
+	if parts = partsOverlapping(parts, page); len(parts) == 0 || h.NextHole(parts[0].From) >= parts[len(parts)-1].To {
 		return parts, nil
 	}
 	for _, p := range parts {
@@ -171,7 +171,7 @@ func (h Holes) CutPage(parts []Part, page Span) (left []Part, err error) {
 		case h.NextHole(p.From) >= p.To:
 			left = append(left, p)
 		case h.NextRecord(p.From) < p.To:
-			if left, err = h.split(left, p, Span{max(p.From, page.From), min(p.To, page.To)}); err != nil {
+			if left, err = h.splitAroundHoles(left, p, Span{max(p.From, page.From), min(p.To, page.To)}); err != nil {
 				return nil, err
 			}
 		}
@@ -179,15 +179,15 @@ func (h Holes) CutPage(parts []Part, page Span) (left []Part, err error) {
 	return left, nil
 }
 
-// overlapping returns those of some parts that have offsets of a range.
-func overlapping(parts []Part, r Span) []Part {
+// partsOverlapping returns those of some parts that have offsets of a range.
+func partsOverlapping(parts []Part, r Span) []Part {
 	parts = parts[sort.Search(len(parts), func(i int) bool { return parts[i].To > r.From }):]
 	return parts[:sort.Search(len(parts), func(i int) bool { return parts[i].From >= r.To })]
 }
 
-// split encodes the records between the holes in a range of a part, and appends them to left. It verifies the part
+// splitAroundHoles encodes the records between the holes in a range of a part, and appends them to left. It verifies the part
 // first. Otherwise damaged records would get a valid checksum.
-func (h Holes) split(left []Part, p Part, wanted Span) ([]Part, error) {
+func (h Holes) splitAroundHoles(left []Part, p Part, wanted Span) ([]Part, error) {
 	if err := batch.Verify(p.Bytes, int32(p.To-p.From)); err != nil {
 		return nil, err
 	}
@@ -200,7 +200,7 @@ func (h Holes) split(left []Part, p Part, wanted Span) ([]Part, error) {
 		return nil, err
 	}
 	offset := p.From
-	for kept := range h.between(wanted) {
+	for kept := range h.liveRanges(wanted) {
 		builder.Reset()
 		for ; offset < kept.To; offset++ {
 			if _, err := records.Next(&record); err != nil {

@@ -18,22 +18,22 @@ import (
 // of each part that is left of them.
 
 const (
-	packMark  = 'P'
-	batchMark = 'O' // the first byte of an encoded batch
+	packMagic  = 'P'
+	batchMagic = 'O' // the first byte of an encoded batch
 	// RunBytes is the size at which a run of batches is packed. Longer runs hardly compress better, and reading
 	// one record means unpacking all of them.
 	RunBytes = 256 << 10
-	// mostUnpacked is far above any pack. It limits the memory that a damaged one can ask for.
-	mostUnpacked = 1 << 30
+	// maxUnpackedBytes is far above any pack. It limits the memory that a damaged one can ask for.
+	maxUnpackedBytes = 1 << 30
 )
 
 var (
-	packer = sync.OnceValue(func() *zstd.Encoder {
+	zstdEncoder = sync.OnceValue(func() *zstd.Encoder {
 		return must(zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(true),
 			zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(2*RunBytes)))
 	})
-	unpacker = sync.OnceValue(func() *zstd.Decoder {
-		return must(zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecoderMaxMemory(mostUnpacked)))
+	zstdDecoder = sync.OnceValue(func() *zstd.Decoder {
+		return must(zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecoderMaxMemory(maxUnpackedBytes)))
 	})
 )
 
@@ -68,7 +68,7 @@ func (r *Run) Pack() []byte {
 	if len(r.contents) == 0 {
 		return nil
 	}
-	return packer().EncodeAll(r.contents, append(make([]byte, 0, len(r.contents)/4), packMark))
+	return zstdEncoder().EncodeAll(r.contents, append(make([]byte, 0, len(r.contents)/4), packMagic))
 }
 
 // Pack is a pack that has been unpacked. It never changes.
@@ -79,7 +79,7 @@ type Pack struct {
 	size  int
 }
 
-var errPack = errors.New("it is not a pack of these records")
+var errMalformedPack = errors.New("it is not a pack of these records")
 
 // PackError says that a pack is damaged, and with it all batches of its run.
 type PackError struct {
@@ -92,12 +92,12 @@ func (e *PackError) Error() string {
 	return fmt.Sprintf("the pack that begins at offset %d is damaged: %v", e.offset, e.cause)
 }
 
-// unpack decodes the pack that is stored under an offset.
-func unpack(uid uint64, offset int64, value []byte) (*Pack, error) {
-	if len(value) == 0 || value[0] != packMark {
-		return nil, &PackError{offset, errPack}
+// decompressPack decodes the pack that is stored under an offset.
+func decompressPack(uid uint64, offset int64, value []byte) (*Pack, error) {
+	if len(value) == 0 || value[0] != packMagic {
+		return nil, &PackError{offset, errMalformedPack}
 	}
-	contents, err := unpacker().DecodeAll(value[1:], nil)
+	contents, err := zstdDecoder().DecodeAll(value[1:], nil)
 	if err != nil {
 		return nil, &PackError{offset, err}
 	}
@@ -105,19 +105,19 @@ func unpack(uid uint64, offset int64, value []byte) (*Pack, error) {
 	for b := (row.Reader{Rest: contents}); len(b.Rest) > 0; {
 		from, encoded := b.Number(sequence.Max), b.Text()
 		if b.Failed || from < p.To || len(encoded) < batch.HeaderLen || batch.Count(encoded) <= 0 {
-			return nil, &PackError{offset, errPack}
+			return nil, &PackError{offset, errMalformedPack}
 		}
 		p.To = from + int64(batch.Count(encoded))
 		p.Parts = append(p.Parts, Part{Span{from, p.To}, encoded})
 	}
 	if len(p.Parts) == 0 || p.Parts[0].From != offset { // the frame's checksum does not cover the key
-		return nil, &PackError{offset, errPack}
+		return nil, &PackError{offset, errMalformedPack}
 	}
 	return p, nil
 }
 
-// within returns the parts that begin in a range.
-func (p *Pack) within(r Span) []Part {
+// partsStartingIn returns the parts that begin in a range.
+func (p *Pack) partsStartingIn(r Span) []Part {
 	parts := p.Parts[sort.Search(len(p.Parts), func(i int) bool { return p.Parts[i].From >= r.From }):]
 	if len(parts) > 0 && parts[0].Span == r { // a whole batch, as most are
 		return parts[:1]
@@ -125,13 +125,13 @@ func (p *Pack) within(r Span) []Part {
 	return parts[:sort.Search(len(parts), func(i int) bool { return parts[i].From >= r.To })]
 }
 
-// memory returns about how many bytes a pack takes.
-func (p *Pack) memory() int {
+// memoryBytes returns about how many bytes a pack takes.
+func (p *Pack) memoryBytes() int {
 	const partBytes = 40
 	return p.size + partBytes*len(p.Parts)
 }
 
-// has reports whether a pack, which may be nil, has offsets of a range.
-func (p *Pack) has(uid uint64, r Span) bool {
+// overlaps reports whether a pack, which may be nil, has offsets of a range.
+func (p *Pack) overlaps(uid uint64, r Span) bool {
 	return p != nil && p.uid == uid && p.From < r.To && r.From < p.To
 }

@@ -17,7 +17,7 @@ func FuzzPack(f *testing.F) {
 	f.Add(r.contents)
 	f.Add(r.contents[:30])
 	f.Fuzz(func(t *testing.T, contents []byte) {
-		p, err := unpack(1, 0, (&Run{contents: contents}).Pack())
+		p, err := decompressPack(1, 0, (&Run{contents: contents}).Pack())
 		if err != nil {
 			return
 		}
