@@ -1,15 +1,17 @@
 package observe
 
-// deletedTopicsPerSweep is how many deleted topics are collected before their producers are forgotten. That takes a pass through
-// the whole cache, which would be too slow for each of very many streams.
+// deletedTopicsPerSweep is how many topic deletions accumulate before their producers' statistics are evicted.
+// Eviction scans the whole cache, which would be too slow to do for each of very many short-lived topics.
 const deletedTopicsPerSweep = 1024
 
-// onTopicDeleted notes that a topic is gone. Without this, the producers of short-lived streams would fill the cache, and
-// displace those that are still in use.
+// onTopicDeleted drops a deleted topic's producer errors, and schedules its producer statistics for eviction.
+// Otherwise the producers of short-lived topics would fill the cache and push out active producers.
 func (e *Engine) onTopicDeleted(topic string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, troubles := range e.troubles { // a new topic with this name must not inherit them
+	// Drop the topic's recorded producer errors immediately, so that a new topic with the same name does not
+	// inherit them.
+	for _, troubles := range e.troubles {
 		for p := range troubles.all() {
 			if p.partition.Topic == topic {
 				troubles.delete(p)
@@ -24,7 +26,8 @@ func (e *Engine) onTopicDeleted(topic string) {
 			continue
 		}
 		everywhere := producerKey{id: p.id}
-		if all := e.producers.get(everywhere); all != nil && all.Counters == inPartition.Counters { // it has written nowhere else
+		// Equal counters mean that the producer wrote to no other partition, so its totals can be dropped too.
+		if all := e.producers.get(everywhere); all != nil && all.Counters == inPartition.Counters {
 			e.producers.delete(everywhere)
 		}
 		e.producers.delete(p)

@@ -9,8 +9,9 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// isResolvedByAppend reports whether a trouble is over once its producer has stored a sequence. A new epoch always ends it. In the
-// same epoch, later records do not make up for a reused sequence: they may come from another program with the same id.
+// isResolvedByAppend reports whether the producer error t is resolved once the producer has stored sequence seq
+// in the given epoch. A newer epoch always resolves it. Within the same epoch, later records do not resolve a
+// reused sequence, because they may come from another program with the same producer ID.
 func isResolvedByAppend(t *store.Trouble, epoch, seq int64) bool {
 	if epoch != t.Producer.Epoch {
 		return epoch > t.Producer.Epoch
@@ -19,8 +20,8 @@ func isResolvedByAppend(t *store.Trouble, epoch, seq int64) bool {
 		t.Code == store.CodeSequenceOverlap && seq >= max(t.LastSeq(), t.ExpectedSeq)
 }
 
-// saveOpenSequenceGaps writes the open gaps to the file, because nothing else in the store shows that records are
-// missing.
+// saveOpenSequenceGaps writes the unresolved sequence gaps to gapsFile. They must survive a restart, because
+// nothing else in the store shows that a producer's records are missing.
 func (e *Engine) saveOpenSequenceGaps(ctx context.Context) {
 	if e.gapsFile == "" {
 		return
@@ -45,13 +46,14 @@ func (e *Engine) saveOpenSequenceGaps(ctx context.Context) {
 	}
 }
 
-// loadOpenSequenceGaps reads the gaps that were open, without those that have been closed since the file was written.
+// loadOpenSequenceGaps restores the sequence gaps saved in gapsFile, except those that have been resolved since
+// the file was written.
 func (e *Engine) loadOpenSequenceGaps() {
 	var open []store.Trouble
 	data, err := os.ReadFile(e.gapsFile)
 	producers, ok := store.As[store.Producers](e.Engine)
 	if err != nil || !ok || json.Unmarshal(data, &open) != nil {
-		return // the server works without them
+		return // the saved gaps are only diagnostics, so the server can start without them
 	}
 	for i := range open {
 		t := &open[i]
@@ -65,7 +67,7 @@ func (e *Engine) loadOpenSequenceGaps() {
 	}
 }
 
-// Close saves the open gaps and closes the engine.
+// Close saves the unresolved sequence gaps, and closes the wrapped engine.
 func (e *Engine) Close() error {
 	e.saveOpenSequenceGaps(context.Background())
 	return e.Engine.Close()

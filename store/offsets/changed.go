@@ -1,7 +1,8 @@
 package offsets
 
-// ChangedSince returns the ranges of the set that are new or have grown since an earlier state of it. A commit adds its
-// ranges to the stored ones, so it need send only these. They are whole ranges, and so never more than the set has.
+// ChangedSince returns the ranges of s that are new or have grown compared with earlier. The server merges
+// committed ranges into the stored ones, so an offset commit only needs to send these. Ranges are returned
+// whole, so the result never has more ranges than s.
 func (s Set) ChangedSince(earlier Set) Set {
 	known := rangeCursor{rest: earlier.binary}
 	var b setBuilder

@@ -9,11 +9,12 @@ import (
 	"strings"
 )
 
-// Parse reads the text form of a set, such as "12-40,42": ranges in ascending order, separated by commas. They may
-// touch, but not overlap. The empty text is the empty set.
+// Parse parses the text form of a set, such as "12-40,42": ranges in ascending order, separated by commas.
+// Ranges may be adjacent, but must not overlap. The empty string is the empty set.
 func Parse(text string) (Set, error) { return ParseAtMost(text, math.MaxInt) }
 
-// ParseAtMost is like [Parse], but fails as soon as it has read more than some ranges. Ranges that touch count as one.
+// ParseAtMost parses a set as [Parse] does, but fails as soon as the set exceeds the given number of ranges.
+// Adjacent ranges count as one.
 func ParseAtMost(text string, ranges int) (Set, error) {
 	if text == "" {
 		return Set{}, nil
@@ -53,11 +54,11 @@ func parseRange(text string) (r Range, ok bool) {
 }
 
 func parseOffset(text string) (int64, bool) {
-	n, err := strconv.ParseUint(text, 10, 63) // unlike ParseInt, it takes no sign
+	n, err := strconv.ParseUint(text, 10, 63) // unlike ParseInt, ParseUint rejects a leading sign
 	return int64(n), err == nil && n <= maxOffset
 }
 
-// String returns the shortest text that [Parse] reads as this set.
+// String returns the set in the shortest form that [Parse] accepts, such as "12-40,42".
 func (s Set) String() string {
 	var text []byte
 	for r := range s.Ranges() {
@@ -75,22 +76,23 @@ func (s Set) String() string {
 // MarshalText returns the text form, so that a struct with a set can be encoded as JSON.
 func (s Set) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// UnmarshalText is [Parse].
+// UnmarshalText parses the text form of a set with [Parse].
 func (s *Set) UnmarshalText(text []byte) (err error) {
 	*s, err = Parse(string(text))
 	return err
 }
 
-// Append appends the binary form of the set, which is stored and so never changes. It has two unsigned varints for
-// each range: the number of offsets between the range before (or offset 0) and this one, and Last minus First.
+// Append appends the set's binary encoding to b. Each range is two unsigned varints: the number of offsets
+// between the previous range (or offset 0) and this one, and Last minus First. The encoding is stored on disk,
+// so it never changes.
 func (s Set) Append(b []byte) []byte { return append(b, s.binary...) }
 
-// Size returns the length of the binary form, which is also the memory that the set takes.
+// Size returns the length in bytes of the set's binary encoding, which is also the memory that the set uses.
 func (s Set) Size() int { return len(s.binary) }
 
 var errCorrupt = errors.New("the ranges of offsets are damaged")
 
-// Decode reads the binary form of a set. It refuses all bytes that [Set.Append] would not have written.
+// Decode decodes the binary encoding of a set. It rejects any input that [Set.Append] could not have produced.
 func Decode(data []byte) (Set, error) {
 	for rest, after := data, int64(0); len(rest) > 0; {
 		gap, n := decodeCanonicalUvarint(rest)
@@ -107,8 +109,8 @@ func Decode(data []byte) (Set, error) {
 	return Set{string(data)}, nil
 }
 
-// decodeCanonicalUvarint is [binary.Uvarint], but also fails if the number has a shorter form. Two equal sets would otherwise
-// differ under ==.
+// decodeCanonicalUvarint decodes a varint as [binary.Uvarint] does, but rejects an overlong encoding. Sets are
+// compared by their bytes, so overlong varints would make equal sets differ under ==.
 func decodeCanonicalUvarint(data []byte) (value uint64, size int) {
 	value, size = binary.Uvarint(data)
 	if size > 1 && data[size-1] == 0 {
@@ -117,7 +119,8 @@ func decodeCanonicalUvarint(data []byte) (value uint64, size int) {
 	return value, size
 }
 
-// rangeCursor reads the ranges of a binary form that is known to be sound. peek and next need a rest that is not empty.
+// rangeCursor iterates over the ranges in a set's binary encoding, which must be valid. Call peek and next only
+// while rest is not empty.
 type rangeCursor struct {
 	rest  string
 	after int64 // the offset after the last range that was read
@@ -136,8 +139,9 @@ func (c *rangeCursor) peek() Range {
 	return ahead.next()
 }
 
-// skipBelow passes the ranges that end below an offset, and returns their bytes. An engine's writer spends most of a commit
-// to a large set here, so ranges of two bytes, which such a set mostly has, take a short cut.
+// skipBelow advances past the ranges that end below offset, and returns their encoded bytes. This loop
+// dominates the cost of committing offsets to a large set, so it has a fast path for the common case of a range
+// encoded in two bytes.
 func (c *rangeCursor) skipBelow(offset int64) string {
 	all, size, after := c.rest, 0, c.after
 	for size < len(all) {
@@ -157,7 +161,7 @@ func (c *rangeCursor) skipBelow(offset int64) string {
 	return all[:size]
 }
 
-// cutVarint takes a varint from the start of a binary form that is known to be sound.
+// cutVarint decodes the varint at the start of s, which must be valid, and returns it with the rest of s.
 func cutVarint(s string) (n int64, rest string) {
 	for i := 0; ; i++ {
 		n |= int64(s[i]&0x7f) << (7 * i)
@@ -167,11 +171,12 @@ func cutVarint(s string) (n int64, rest string) {
 	}
 }
 
-// setBuilder makes a set from ranges that are sorted by First.
+// setBuilder builds a Set from ranges that are added in ascending order of First. It merges adjacent and
+// overlapping ranges.
 type setBuilder struct {
 	binary     []byte
-	after      int64 // the offset after the last range in binary
-	pending    Range // not in binary yet, because the next range may extend it
+	after      int64 // the offset after the last encoded range
+	pending    Range // the latest range, not encoded yet because the next range may extend it
 	hasPending bool
 }
 
@@ -199,8 +204,9 @@ func (b *setBuilder) build() Set {
 	return Set{string(b.binary)}
 }
 
-// buildWithRemainingRanges adds the remaining ranges of a cursor, and returns the set. Each range is stored as its distance from the one
-// before. So once the builder ends where a range of the cursor does, the other bytes can be copied.
+// buildWithRemainingRanges adds the cursor's remaining ranges, and returns the finished set. Ranges are
+// delta-encoded, so once the builder ends at the same offset as the cursor's last range, the remaining bytes
+// are copied without decoding.
 func (b *setBuilder) buildWithRemainingRanges(c rangeCursor) Set {
 	for c.rest != "" && (!b.hasPending || b.pending.Last+1 != c.after) {
 		b.add(c.next())

@@ -1,7 +1,9 @@
-// Package offsets has a set of offsets that is kept as ranges.
+// Package offsets provides [Set], an immutable set of offsets that is stored as ranges. The set operations are
+// in offsets.go, and the text and binary forms are in encoding.go.
 //
-// A consumer that processes several records of a partition at once finishes them in any order. Its position is the
-// first record that is not finished, and a [Set] says which of the later ones are done.
+// A consumer that processes several records of a partition concurrently finishes them in any order. Its
+// committed offset is that of the first unfinished record, and a Set holds the later offsets that are already
+// complete.
 package offsets
 
 import (
@@ -11,27 +13,30 @@ import (
 	"slices"
 )
 
-// The limits of the set that a position may have. A [Set] itself has no limits.
+// These limits apply to the offsets completed out of order that are stored with a consumer's committed offset.
+// A [Set] itself has no limits.
 const (
-	// MaxRanges is the number of ranges that every engine accepts. The binary form of so many fits into the metadata
-	// that Kafka keeps with a position.
+	// MaxRanges is the number of completed offset ranges that every storage engine accepts in a commit. That
+	// many ranges fit in the metadata that Kafka stores with a committed offset.
 	MaxRanges = 500
-	// MaxStoredRanges is the number of ranges that no engine goes beyond; see store.MaxDoneRanges.
+	// MaxStoredRanges is the highest number of completed offset ranges that any storage engine keeps with a
+	// committed offset. store.MaxDoneRanges gives a particular engine's limit.
 	MaxStoredRanges = 10_000
-	// MaxAhead limits how far the set reaches: each offset is below the position plus MaxAhead.
+	// MaxAhead limits how far ahead a consumer may complete records: each completed offset must be below the
+	// committed offset plus MaxAhead.
 	MaxAhead = 1_000_000
 )
 
-// maxOffset is the highest offset in a set. It leaves room for the offset after it.
+// maxOffset is the highest offset that a set can contain, chosen so that adding 1 cannot overflow.
 const maxOffset = math.MaxInt64 - 1
 
 // Range is the offsets from First to Last, both included.
 type Range struct{ First, Last int64 }
 
-// Set is a set of offsets. It never changes, so goroutines can share it. The zero value is empty, and two sets with the
-// same offsets are equal under ==. The time that a method takes grows with the number of ranges.
+// Set is an immutable set of offsets, so goroutines can share it. The zero value is empty, and two sets with
+// the same offsets are equal under ==. Most methods take time proportional to the number of ranges.
 type Set struct {
-	binary string // see Set.Append
+	binary string // the ranges as delta-encoded varints; Set.Append describes the encoding
 }
 
 // Of returns the offsets that are in any of the ranges, which may overlap and come in any order. It leaves out negative
@@ -49,10 +54,11 @@ func Of(ranges ...Range) Set {
 // Empty reports whether the set has no offsets.
 func (s Set) Empty() bool { return s.binary == "" }
 
-// Equal is the same as ==. Without it, go-cmp would panic on the structs of package store that have a set.
+// Equal reports whether s == other. It exists for go-cmp, which would otherwise panic on the unexported field
+// when it compares structs that contain a Set.
 func (s Set) Equal(other Set) bool { return s == other }
 
-// Ranges returns the ranges in ascending order. No two of them touch.
+// Ranges iterates over the set's ranges in ascending order. They never overlap and are never adjacent.
 func (s Set) Ranges() iter.Seq[Range] {
 	return func(yield func(Range) bool) {
 		for c := (rangeCursor{rest: s.binary}); c.rest != ""; {
@@ -67,7 +73,7 @@ func (s Set) Ranges() iter.Seq[Range] {
 func (s Set) Len() int {
 	varints := 0
 	for i := range len(s.binary) {
-		varints += int(^s.binary[i] >> 7) // only the last byte of a varint lacks the highest bit
+		varints += int(^s.binary[i] >> 7) // count the bytes with a clear high bit, each of which ends a varint
 	}
 	return varints / 2
 }
@@ -86,8 +92,8 @@ func (s Set) Contains(offset int64) bool {
 	return first != offset
 }
 
-// Gap returns the next run of offsets that are not in the set. first is the lowest such offset from the given one on.
-// end is where the next range begins, or [math.MaxInt64] if there is none.
+// Gap returns the next range [first, end) of offsets that are not in the set, starting at or after from. end is
+// [math.MaxInt64] if the set contains no later offsets.
 func (s Set) Gap(from int64) (first, end int64) {
 	for r := range s.Ranges() {
 		if from < r.First {
@@ -164,7 +170,7 @@ func (s Set) Without(other Set) Set {
 			cut := cuts.peek()
 			b.add(Range{r.First, cut.First - 1})
 			if r.First = cut.Last + 1; cut.Last > r.Last {
-				break // it may cut the next range too
+				break // do not advance: the subtracted range may also overlap the next range of s
 			}
 		}
 		b.add(r)

@@ -9,16 +9,17 @@ import (
 )
 
 var (
-	// quotedPattern is a value in straight or typographic quotes, perhaps with a comment after it.
+	// quotedPattern matches a value in straight or typographic quotes, optionally followed by a # comment.
 	quotedPattern = regexp.MustCompile(`^(?:"([^"]*)"|'([^']*)'|“([^”]*)”|‘([^’]*)’)(?:\s+#.*)?$`)
-	// assignmentPattern is NAME=value as in a .env file, or NAME: value as in YAML. The padding of Base64 is not one,
-	// also where a dot follows it in a JWT.
+	// assignmentPattern matches NAME=value as in a .env file, or NAME: value as in YAML. It does not mistake
+	// Base64 padding for an assignment, even where a dot follows the padding in a JWT.
 	assignmentPattern = regexp.MustCompile(`^(?:export\s+)?[A-Za-z_][\w-]*(?:\s*=\s*|:\s+)([^=.\s].*)$`)
-	// trailingCommentPattern ends a line.
+	// trailingCommentPattern matches a # comment at the end of a line.
 	trailingCommentPattern = regexp.MustCompile(`\s+#.*$`)
 )
 
-// Getenv returns an environment variable after [Unquote]. It is "" if the variable is empty or not set.
+// Getenv returns an environment variable with surrounding white space and quotes removed by [Unquote]. It
+// returns "" if the variable is empty or not set.
 func Getenv(name string) string { return Unquote(os.Getenv(name)) }
 
 // Unquote returns a value without the white space and the quotes around it. A shell removes those, but
@@ -26,13 +27,13 @@ func Getenv(name string) string { return Unquote(os.Getenv(name)) }
 func Unquote(value string) string {
 	value = strings.TrimSpace(strings.TrimPrefix(value, BOM))
 	if match := quotedPattern.FindStringSubmatch(value); match != nil {
-		return strings.TrimSpace(strings.Join(match[1:], "")) // only one group has matched
+		return strings.TrimSpace(strings.Join(match[1:], "")) // only one capture group is non-empty, so joining them yields that group
 	}
 	return value
 }
 
-// Unwrap returns the value in a line that was copied from a .env file, and says what was around it: a name,
-// quotes or a comment. around is "" if the line is a bare value.
+// Unwrap extracts the value from a line that was copied from a .env file. around describes, for use in
+// messages, what was removed: a variable name, quotes or a comment. It is "" if the line is a bare value.
 func Unwrap(line string) (value, around string) {
 	var found []string
 	value = strings.TrimSpace(line)
@@ -47,7 +48,7 @@ func Unwrap(line string) (value, around string) {
 	return value, strings.Join(found, " and ")
 }
 
-// Lines returns the lines of a text that are not blank, without the white space around them.
+// Lines returns the non-blank lines of text, each trimmed of surrounding white space.
 func Lines(text string) (lines []string) {
 	for line := range strings.Lines(text) {
 		if line = strings.TrimSpace(line); line != "" {

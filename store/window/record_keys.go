@@ -5,16 +5,19 @@ import (
 	"iter"
 )
 
-// recordKeyQueue is a record key that has open records. The window forgets it with the last of them.
+// recordKeyQueue lists the unfinished records that have one record key, in offset order. The window deletes the
+// queue when its last record finishes.
 type recordKeyQueue struct {
-	hash        uint64 // two keys with one hash merely wait for each other
+	hash        uint64 // hash of the record key; a collision only makes two keys wait for each other
 	first, last *sameKeyRun
-	openRecords int // open
-	// failingSinceAttempt is the firstFailed of the key's first dead letter since its last success, or 0 if it has had none.
+	openRecords int // number of unfinished records with this key
+	// failingSinceAttempt is 0 unless a record with this key has been dead-lettered since the key's last
+	// success. It then holds the value of the window's attempt counter when the first such record first failed.
 	failingSinceAttempt int64
 }
 
-// appendToKeyQueue puts a new run behind the others of its key, and reports whether there are none.
+// appendToKeyQueue adds a new run of records to the queue of its record key. It reports whether the run may
+// start right away, because it is first in the queue or has no key.
 func (w *Window) appendToKeyQueue(r *sameKeyRun, keyHash uint64) (isFirst bool) {
 	if keyHash == 0 {
 		return true
@@ -31,8 +34,9 @@ func (w *Window) appendToKeyQueue(r *sameKeyRun, keyHash uint64) (isFirst bool) 
 	return k.first == r
 }
 
-// advanceKeyQueue notes that a record of a run has finished, and returns the run with the key's first open record, or nil.
-// A run that ends while it is queued stays in the key's list until it is the first, so that nothing has to search for it.
+// advanceKeyQueue updates a record key's queue after a record of r has finished. It returns the run with the
+// key's first unfinished record, or nil. A run that becomes empty in the middle of the queue is removed only
+// when it reaches the head, which avoids a search.
 func (w *Window) advanceKeyQueue(r *sameKeyRun) *sameKeyRun {
 	k := r.key
 	if k == nil {
@@ -49,8 +53,8 @@ func (w *Window) advanceKeyQueue(r *sameKeyRun) *sameKeyRun {
 	return k.first
 }
 
-// GiveUp finishes a record that has become a dead letter, and ignores any other offset. Its key may then be hopeless;
-// see [Window.Sheds].
+// GiveUp finishes a record that has been dead-lettered, and ignores the same offsets as [Window.Finish]. Later
+// records with the same key may then be dead-lettered without retries; see [Window.Sheds].
 func (w *Window) GiveUp(offset int64) {
 	if r := w.runs[offset]; r != nil && r.key != nil && r.failures > 0 && r.key.failingSinceAttempt == 0 {
 		r.key.failingSinceAttempt = r.firstFailedAtAttempt
@@ -58,24 +62,26 @@ func (w *Window) GiveUp(offset int64) {
 	w.Finish(offset, false)
 }
 
-// Sheds reports whether a record that has just failed should become a dead letter without further attempts. That is so
-// while the window is full and the record's key is hopeless, because all other keys would otherwise wait for hours.
+// Sheds reports whether a record that has just failed should be dead-lettered without further attempts. This
+// load shedding applies while the window is full and the record's key keeps failing, because all other keys
+// would otherwise wait for hours.
 //
-// A key is hopeless from a dead letter until its next success. But an attempt that began after that letter's record first
-// failed must have been accepted, so an outage makes no key hopeless.
+// A key counts as failing from the time one of its records is dead-lettered until its next success. In
+// addition, some attempt that began after that record's first failure must have succeeded, so that a general
+// outage does not cause shedding.
 func (w *Window) Sheds(offset int64) bool {
 	r := w.runs[offset]
 	return r != nil && r.key != nil && r.key.failingSinceAttempt > 0 && w.newestAcceptedAttempt > r.key.failingSinceAttempt && w.Room() == 0
 }
 
-// Key describes the open records of one key.
+// Key summarises the unfinished records that have one record key.
 type Key struct {
-	First    int64 // the lowest offset
+	First    int64 // offset of the key's first unfinished record
 	Records  int
-	Failures int // of the record at First
+	Failures int // number of failed attempts for the key's first unfinished record
 }
 
-// Keys returns the keys that have open records, in no order.
+// Keys iterates over the record keys that have unfinished records, in no particular order.
 func (w *Window) Keys() iter.Seq[Key] {
 	return func(yield func(Key) bool) {
 		for _, k := range w.keys {
@@ -86,10 +92,11 @@ func (w *Window) Keys() iter.Seq[Key] {
 	}
 }
 
-// hashSeed is random, so that no sender can choose keys that wait for another's.
+// hashSeed is random, so that a sender cannot craft record keys that collide with another sender's keys and
+// block them.
 var hashSeed = maphash.MakeSeed()
 
-// hashRecordKey returns 0 only for no key.
+// hashRecordKey hashes a record key. The result is 0 only for a nil key.
 func hashRecordKey(key []byte) uint64 {
 	if key == nil {
 		return 0

@@ -6,24 +6,28 @@ import (
 )
 
 const (
-	// breakerThreshold is how many first attempts must fail, with no success between, before the window is braked.
+	// breakerThreshold is how many records must fail their first attempt, with no success in between, to open
+	// the circuit breaker.
 	breakerThreshold = 10
-	// successesToRecover is how many first attempts in a row must succeed before the window is no longer wary.
+	// successesToRecover is how many records in a row must succeed on their first attempt, after a failure,
+	// before the window returns to starting records oldest first.
 	successesToRecover = 10
 )
 
-// scheduler are the records that are ready, and what decides between them.
+// scheduler holds the queues of records that are ready to start, and the failure statistics that decide which
+// record starts next.
 type scheduler struct {
 	untried, retries readyQueue
 
-	attempts              int64 // that have begun; each has its number
-	newestAcceptedAttempt int64 // the highest number of an accepted attempt
-	failedFirstAttempts   int   // first attempts since the last success
-	successesNeeded       int   // how many more first attempts must succeed
-	tookNewestLast        bool  // the last untried record came from the end of its line
+	attempts              int64 // number of attempts started so far, which also serves to number them
+	newestAcceptedAttempt int64 // the highest attempt number that has succeeded
+	failedFirstAttempts   int   // number of records that failed their first attempt since the last success
+	successesNeeded       int   // first-attempt successes still needed to return to oldest-first order
+	tookNewestLast        bool  // whether the last first attempt went to the newest ready record instead of the oldest
 }
 
-// readyQueue has runs whose first record is ready: the least failed first, and among those the oldest.
+// readyQueue holds the runs of records whose first record may start now, sorted by number of failures and then
+// by offset.
 type readyQueue []*sameKeyRun
 
 func (q *readyQueue) sortedIndex(r *sameKeyRun) int {
@@ -35,7 +39,7 @@ func (q *readyQueue) sortedIndex(r *sameKeyRun) int {
 
 func (q *readyQueue) removeAt(i int) *sameKeyRun {
 	r := (*q)[i]
-	if i == 0 { // the usual case, which need not move the others
+	if i == 0 { // removing the head is the common case, and needs no copying
 		(*q)[0] = nil
 		*q = (*q)[1:]
 	} else {
@@ -63,8 +67,9 @@ func (w *Window) removeFromReadyQueue(r *sameKeyRun) {
 	}
 }
 
-// MayRetry reports whether one more retry may begin. Retries take at most half of the places, and at least one, so that
-// failing records leave room for the others. retrying counts those under way in all partitions.
+// MayRetry reports whether another retry may start. Retries may use half of the concurrency permits, or one
+// permit if that is more, so that failing records leave capacity for the others. retrying is the number of
+// retries in flight across all partitions.
 func MayRetry(retrying, permits int) bool { return retrying < max(1, permits/2) }
 
 // CanTake reports whether [Window.Take] would return a record.
@@ -72,12 +77,13 @@ func (w *Window) CanTake(mayRetry bool) bool {
 	return len(w.untried) > 0 || mayRetry && len(w.retries) > 0
 }
 
-// Take returns the record that starts next, which is then under way. retry says that it has failed before. mayRetry is
-// the result of [MayRetry].
+// Take returns the offset of the next record to attempt, and marks the record as in flight. retry reports
+// whether the record has failed before. Pass the result of [MayRetry] as mayRetry.
 //
-// Retries go first, and untried records follow from the oldest on. After a first attempt has failed, the oldest and the
-// newest untried record take turns: new records then pass a burst of failing ones, and the oldest do not starve. While
-// the window is braked, the newest untried record goes before all others, because it is the most likely to succeed.
+// Retries go first, followed by untried records, oldest first. After a first attempt has failed, Take
+// alternates between the oldest and the newest untried record, so that new records get past a burst of failing
+// ones and old records do not starve. While the circuit breaker is open, the newest untried record goes before
+// all others, because it is the most likely to succeed.
 func (w *Window) Take(mayRetry bool) (offset int64, retry, ok bool) {
 	var r *sameKeyRun
 	switch {
@@ -95,20 +101,24 @@ func (w *Window) Take(mayRetry bool) (offset int64, retry, ok bool) {
 	return r.first, r.failures > 0, true
 }
 
-// Ready is [Window.CanTake] for a caller that does not limit its retries.
+// Ready reports whether any record is ready to start. It is [Window.CanTake] for a caller that does not limit
+// concurrent retries.
 func (w *Window) Ready() bool { return w.CanTake(true) }
 
-// Start is [Window.Take] for a caller that does not limit its retries.
+// Start returns the next record to attempt, and marks it as in flight. It is [Window.Take] for a caller that
+// does not limit concurrent retries.
 func (w *Window) Start() (offset int64, ok bool) {
 	offset, _, ok = w.Take(true)
 	return offset, ok
 }
 
-// Wary reports whether any of the last ten first attempts has failed. The caller should then read on even while untried
-// records are ready, so that the newest record is a new one. 16 MiB a second are enough for that.
+// Wary reports whether any of the last ten first attempts has failed. If so, the caller should keep reading the
+// partition even while untried records are ready, so that [Window.Take] can try recent records instead of only
+// those in a failing burst. Reading at 16 MiB per second is enough for that.
 func (w *Window) Wary() bool { return w.successesNeeded > 0 }
 
-// Fail delays a record whose attempt has failed, until [Window.Wake]. It ignores any record that is not under way.
+// Fail records a failed attempt, and delays the record until [Window.Wake] is called. It ignores a record that
+// is not in flight.
 func (w *Window) Fail(offset int64) {
 	r := w.runs[offset]
 	if r == nil || r.state != inFlight {
@@ -122,14 +132,16 @@ func (w *Window) Fail(offset int64) {
 	r.failures++
 }
 
-// Postpone is like [Window.Fail], for a record whose attempt was never made.
+// Postpone delays an in-flight record until [Window.Wake] is called, without counting a failure. Use it when
+// the attempt was never actually made.
 func (w *Window) Postpone(offset int64) {
 	if r := w.runs[offset]; r != nil && r.state == inFlight {
 		r.state = delayed
 	}
 }
 
-// Wake ends the delay of a record. It ignores any other offset, so a timer need not be stopped in time.
+// Wake ends a record's backoff, and makes it ready to start again. It ignores a record that is not delayed, so
+// the caller does not have to cancel stale timers.
 func (w *Window) Wake(offset int64) {
 	if r := w.runs[offset]; r != nil && r.state == delayed {
 		w.addToReadyQueue(r)
@@ -146,10 +158,10 @@ func (w *Window) recordSuccess(r *sameKeyRun) {
 	}
 }
 
-// Braked reports whether ten first attempts have failed since the last success, or since [Window.Unbrake]. The caller
-// should then start at most one attempt a second. Retries do not count, because a few failing records would then slow
-// a quiet partition.
+// Braked reports whether the circuit breaker is open, in which case the caller should start at most one attempt
+// per second. The breaker opens when ten first attempts have failed since the last success or [Window.Unbrake].
+// Failed retries do not count, because a few bad records would then slow down a quiet partition.
 func (w *Window) Braked() bool { return w.failedFirstAttempts >= breakerThreshold }
 
-// Unbrake ends the brake. Delayed records stay delayed.
+// Unbrake closes the circuit breaker. Records that are in backoff stay delayed.
 func (w *Window) Unbrake() { w.failedFirstAttempts = 0 }

@@ -1,7 +1,12 @@
-// Package boltfile opens bbolt files that may be damaged. bbolt trusts its pages. A damaged one can make
-// it panic or read from a wrong address. If a branch leads back to itself, bbolt recurses until the
-// stack is full and the process ends. So this package walks the trees first, with plain reads and a
-// limit on everything.
+// Package boltfile safely opens bbolt files that may be corrupt, and returns their free pages to the file
+// system.
+//
+// bbolt trusts its pages. A corrupt page can make it panic or read from an invalid address, and a branch page
+// that points back to itself makes it recurse until the stack overflows and the process dies. This package
+// therefore walks the B+ trees first, using ordinary file reads and checking all bounds.
+//
+// Start with [Open] and [Check] in boltfile.go. The page checks are in pages.go, and hole punching is in
+// punch.go.
 package boltfile
 
 import (
@@ -14,10 +19,11 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// ErrUnreadable means that pages of a file are damaged or cannot be read.
+// ErrUnreadable means that pages of a bbolt file are corrupt or cannot be read from disk.
 var ErrUnreadable = errors.New("the store file cannot be read")
 
-// Open opens an existing file. It fails with ErrUnreadable if the file would end the process.
+// Open opens an existing bbolt file. It returns [ErrUnreadable] if it finds corruption that would make bbolt
+// crash the process.
 func Open(path string, o *bbolt.Options) (*bbolt.DB, error) {
 	if err := rejectFatalCorruption(path, o); err != nil {
 		return nil, err
@@ -26,20 +32,22 @@ func Open(path string, o *bbolt.Options) (*bbolt.DB, error) {
 	return db, err
 }
 
-// Lock opens a file in which [Check] has found no problem, to read it while no other process can open it.
-// Unlike [Open], it accepts a file without a list of free pages, and does not write one.
+// Lock opens a bbolt file with an exclusive lock, so that the caller can read it while no other process can
+// open it. The file must have passed [Check]. Unlike [Open], Lock accepts a file without a freelist, and does
+// not write one.
 func Lock(path string, timeout time.Duration) (*bbolt.DB, error) {
 	db, _, err := openWithLengthCheck(path, &bbolt.Options{Timeout: timeout, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType})
 	return db, err
 }
 
-// openWithLengthCheck is like bbolt.Open, but checks the length of the file first. If the file is replaced while it waits
-// for the lock, as by a compaction, it opens the new one. It also returns the file.
+// openWithLengthCheck calls bbolt.Open after checking that the file is not truncated, and also returns the
+// underlying file. If the file is replaced during the wait for the file lock, for example by a compaction, the
+// replacement is opened instead.
 func openWithLengthCheck(path string, o *bbolt.Options) (db *bbolt.DB, file *os.File, err error) {
 	watched := *o
 	watched.OpenFile = func(name string, flag int, mode os.FileMode) (*os.File, error) {
 		if file, err = os.OpenFile(name, flag, mode); err == nil {
-			err = checkNotTruncated(file) // if it fails, bbolt closes the file
+			err = checkNotTruncated(file) // bbolt closes the file if this check fails
 		}
 		return file, err
 	}
@@ -59,7 +67,7 @@ func openWithLengthCheck(path string, o *bbolt.Options) (db *bbolt.DB, file *os.
 	}
 }
 
-// openForPageCheck opens a file for reading, and begins to walk over its pages.
+// openForPageCheck opens a bbolt file read-only, and returns it with a walker for checking its pages.
 func openForPageCheck(path string, o *bbolt.Options) (*bbolt.DB, *pageWalker, error) {
 	db, file, err := openWithLengthCheck(path, &bbolt.Options{ReadOnly: true, Timeout: o.Timeout})
 	if err != nil {
@@ -68,8 +76,9 @@ func openForPageCheck(path string, o *bbolt.Options) (*bbolt.DB, *pageWalker, er
 	return db, newPageWalker(file), nil
 }
 
-// rejectFatalCorruption refuses a file with damage that would end the process. Other damage only causes errors when it
-// is read.
+// rejectFatalCorruption checks the freelist and the upper pages of each B+ tree, and returns an error for
+// corruption that would crash the process. Other corruption is tolerated, because it only fails the reads that
+// touch it.
 func rejectFatalCorruption(path string, o *bbolt.Options) error {
 	db, w, err := openForPageCheck(path, o)
 	if err != nil {
@@ -77,18 +86,21 @@ func rejectFatalCorruption(path string, o *bbolt.Options) error {
 	}
 	w.maxPagesPerTree = maxStartupPagesPerTree
 	w.checkTree(listOfBuckets, w.root, true)
-	if w.problems = nil; w.fatalProblem != "" { // other problems of the trees cause errors later
+	// Non-fatal problems in the trees are ignored here. They surface later as read errors.
+	if w.problems = nil; w.fatalProblem != "" {
 		w.problems = []string{w.fatalProblem}
 	}
-	w.checkFreelist() // bbolt allocates memory for the length of the list, and writes to the pages in it
+	// Any problem in the freelist is fatal: bbolt allocates memory for the length that the list claims, and
+	// overwrites the pages that it names.
+	w.checkFreelist()
 	if len(w.problems) > 0 {
 		err = fmt.Errorf("%w: %s; oncelog check tells more", ErrUnreadable, w.problems[0])
 	}
 	return errors.Join(err, db.Close())
 }
 
-// Check examines all pages of a file that no process has open. It returns a sentence for each fault. If
-// bbolt can read the file, it also returns it, open for reading.
+// Check verifies every page of a bbolt file that no process has open, and returns one message per problem. If
+// bbolt can safely read the file, Check also returns the database, opened read-only.
 func Check(path string, o *bbolt.Options) (db *bbolt.DB, problems []string, err error) {
 	db, w, err := openForPageCheck(path, o)
 	switch {
@@ -103,16 +115,18 @@ func Check(path string, o *bbolt.Options) (db *bbolt.DB, problems []string, err 
 	return db, w.problems, nil
 }
 
-// readPanicToError returns the error for a panic during a read.
+// readPanicToError converts the value of a panic during a bbolt read into an error that matches ErrUnreadable.
 func readPanicToError(v any) error {
-	if fault, ok := v.(interface{ Addr() uintptr }); ok { // its own text is about pointers
+	// A memory fault gets its own error type, because the runtime's message misleadingly talks about nil
+	// pointers.
+	if fault, ok := v.(interface{ Addr() uintptr }); ok {
 		return &FaultError{Addr: fault.Addr()}
 	}
 	return fmt.Errorf("%w: %v", ErrUnreadable, v)
 }
 
-// FaultError is an ErrUnreadable for an address that cannot be read. If the file is that long, the disk
-// has failed to read it.
+// FaultError reports a memory fault while reading the memory-mapped bbolt file. It matches [ErrUnreadable]. If
+// Addr lies within the file, the cause is a disk read error.
 type FaultError struct{ Addr uintptr }
 
 // Error describes the fault.
@@ -123,7 +137,8 @@ func (e *FaultError) Error() string {
 // Is matches ErrUnreadable.
 func (e *FaultError) Is(target error) bool { return target == ErrUnreadable }
 
-// Read runs fn, which reads a file, and returns an error if bbolt panics.
+// Read runs fn, which reads from a bbolt file, and converts any panic or memory fault into an error that
+// matches [ErrUnreadable].
 func Read(fn func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -134,8 +149,8 @@ func Read(fn func() error) (err error) {
 	return fn()
 }
 
-// Rewrite writes the newest meta page of a file again, and syncs it. If an earlier sync failed, the page
-// may be in the system's memory but not on disk.
+// Rewrite writes the newest meta page of a bbolt file again, and syncs it. After a failed fsync, that page may
+// be in the operating system's page cache but not on disk.
 func Rewrite(path string) (err error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {

@@ -13,18 +13,20 @@ import (
 // errTruncated means that a file is shorter than its meta page says.
 var errTruncated = errors.New("cut off")
 
-// metaPage is a meta page of bbolt. The first two pages of a file are meta pages.
+// metaPage is a decoded bbolt meta page. The first two pages of a bbolt file are meta pages, and commits
+// alternate between them.
 type metaPage struct {
 	raw        []byte
-	fileOffset int64 // its offset
+	fileOffset int64
 	pageSize   int64
-	root       uint64 // the list of buckets
+	root       uint64 // page ID of the root bucket, which lists all other buckets
 	freelist   uint64
-	pageCount  uint64 // number of pages that the file needs
+	pageCount  uint64 // number of pages that the file must contain
 	txID       uint64
 }
 
-// Offsets in a meta page.
+// These constants are the byte offsets of fields in a bbolt meta page, and the magic number that identifies
+// one.
 const (
 	metaMagicOffset    = 16
 	metaChecksumOffset = 72
@@ -33,20 +35,24 @@ const (
 	boltMagic = 0xED0CDAED
 )
 
-// checkNotTruncated fails with errCutOff for a file that has lost its end. bbolt would map it and read beyond
-// the end, and the system would kill the process. If the file is not a database, bbolt has a better error.
+// checkNotTruncated returns errTruncated if a file is shorter than its meta page says. bbolt would mmap such a
+// file and read past its end, which kills the process. A non-empty file that is not a bbolt database passes
+// this check, because bbolt reports that case with a better error.
 func checkNotTruncated(f *os.File) error {
-	// bbolt reads both meta pages through its map. There an error would leave the file locked.
+	// Test that both meta pages are readable. bbolt reads them through its memory map, where an I/O error
+	// causes a panic that leaves the file locked.
 	if _, err := f.ReadAt(make([]byte, 2*PageSize), 0); err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("%w: %w", ErrUnreadable, err)
 	}
 	newest, _ := readNewestMetaPage(f)
-	info, err := f.Stat() // now, because a server may be writing
+	// Get the size after reading the meta page, because a running server may be growing the file.
+	info, err := f.Stat()
 	if err != nil {
 		return err
 	}
 	needs := int64(newest.pageCount) * newest.pageSize
-	if info.Size() == 0 { // bbolt would create a new database
+	// An empty file counts as truncated. Otherwise bbolt would silently initialise it as a new database.
+	if info.Size() == 0 {
 		needs = metaEnd
 	}
 	if info.Size() < needs {
@@ -55,12 +61,14 @@ func checkNotTruncated(f *os.File) error {
 	return nil
 }
 
-// readNewestMetaPage returns the meta page that bbolt will use. ok is false if there is none.
+// readNewestMetaPage returns the intact meta page with the highest transaction ID, which is the one that bbolt
+// will use. ok is false if neither meta page is intact.
 func readNewestMetaPage(f io.ReaderAt) (newest metaPage, ok bool) {
 	newest, ok = readMetaPage(f, 0)
 	pageSize := newest.pageSize
 	if !ok {
-		pageSize = PageSize // the second one may be intact
+		// The first meta page is corrupt, so assume the default page size to locate the second.
+		pageSize = PageSize
 	}
 	if second, intact := readMetaPage(f, pageSize); intact && (!ok || second.txID > newest.txID) {
 		return second, true

@@ -8,45 +8,51 @@ import (
 	"io"
 )
 
-// PageSize is the size in bytes of a new file's pages. With records of 1 KiB, the file is a fifth smaller than
-// with the default of 4 KiB, and the whole server needs a tenth less processor time.
+// PageSize is the page size of new bbolt files, in bytes. With 1 KiB records, it makes the file 20% smaller
+// than bbolt's default of 4 KiB does, and the server uses 10% less CPU time.
 const PageSize = 32 << 10
 
-// Layout of pages; see internal/common of bbolt. Fields are in the byte order of the machine.
+// These constants describe bbolt's page layout, as defined in its package internal/common. Fields are in the
+// machine's native byte order.
 const (
-	pageHeaderLen   = 16 // id 8, flags 2, count 2, overflow 4
-	pageElementLen  = 16 // branch: pos 4, ksize 4, page 8; leaf: flags 4, pos 4, ksize 4, vsize 4
-	bucketHeaderLen = 16 // root page 8, sequence 8; an inline page may follow
+	pageHeaderLen   = 16 // field sizes in bytes: id 8, flags 2, count 2, overflow 4
+	pageElementLen  = 16 // field sizes in bytes: pos 4, ksize 4, page 8 (branch); flags 4, pos 4, ksize 4, vsize 4 (leaf)
+	bucketHeaderLen = 16 // field sizes in bytes: root page 8, sequence 8; an inline page may follow the header
 
 	pageBranch   = 0x01
 	pageLeaf     = 0x02
 	pageFreelist = 0x10
 
-	bucketElementFlag     = 1
-	freelistCountOverflow = 0xFFFF // the first element is the number of free pages
+	bucketElementFlag = 1
+	// freelistCountOverflow in a freelist page's count field means that the real count is stored in the first
+	// element.
+	freelistCountOverflow = 0xFFFF
 )
 
 const (
-	// maxPageProblems is how many problems are reported.
+	// maxPageProblems is the maximum number of problems that one check of a file reports.
 	maxPageProblems = 1000
-	// maxStartupPagesPerTree is how many pages of a tree are examined when the engine starts. These are all up to some
-	// dozen MiB of data. In a larger store they are the upper ones, which lead to all partitions.
+	// maxStartupPagesPerTree is how many pages of each B+ tree are checked at startup. That covers the whole
+	// tree for up to a few dozen MiB of data. In a larger store it covers the upper levels, on which all
+	// partitions depend.
 	maxStartupPagesPerTree = 512
 )
 
-// pageWalker examines the trees of a file.
+// pageWalker walks the B+ trees and the freelist of a bbolt file, and collects the problems that it finds.
 type pageWalker struct {
 	metaPage
 	file     io.ReaderAt
 	seen     []uint64
 	problems []string
-	// fatalProblem describes a page that would make bbolt loop forever or use all memory.
+	// fatalProblem describes a page that would make bbolt loop forever or exhaust memory. It is empty if no
+	// such page was found.
 	fatalProblem string
-	// maxPagesPerTree is how many pages of each tree are examined, from the top. 0: all.
+	// maxPagesPerTree limits how many pages of each tree are checked, starting at the root. Zero means no
+	// limit.
 	maxPagesPerTree int
 }
 
-// noFreelist stands for the list of free pages in a file that was written without one.
+// noFreelist is the freelist page ID that bbolt stores in the meta page when it does not persist a freelist.
 const noFreelist = 1<<64 - 1
 
 const (
@@ -60,23 +66,24 @@ func (w *pageWalker) reportProblem(page uint64, tree, format string, args ...any
 	}
 }
 
-// reportFatalProblem is like bad, for a page that bbolt must not read.
+// reportFatalProblem records corruption in a page that makes the file unsafe for bbolt to read.
 func (w *pageWalker) reportFatalProblem(page uint64, tree, format string, args ...any) {
 	w.fatalProblem = fmt.Sprintf("page %d of %s: ", page, tree) + fmt.Sprintf(format, args...)
 	w.reportProblem(page, tree, format, args...)
 }
 
-// newPageWalker reads the newest meta page.
+// newPageWalker returns a walker that starts from the file's newest meta page.
 func newPageWalker(file io.ReaderAt) *pageWalker {
-	newest, _ := readNewestMetaPage(file) // without one, no page exists
+	// Without an intact meta page the page count is zero, so the walker reports every page as missing.
+	newest, _ := readNewestMetaPage(file)
 	return &pageWalker{metaPage: newest, file: file, seen: make([]uint64, newest.pageCount/64+1)}
 }
 
-// checkAllPages examines all pages, and checks that each is either in use or free.
+// checkAllPages checks every tree and the freelist, and verifies that each page is either in use or free.
 func (w *pageWalker) checkAllPages() {
 	w.checkTree(listOfBuckets, w.root, true)
 	if w.freelist == noFreelist {
-		return // all other pages are free
+		return // without a freelist, every unreachable page counts as free
 	}
 	w.checkFreelist()
 	leaked := uint64(0)
@@ -92,7 +99,8 @@ func (w *pageWalker) checkAllPages() {
 
 func (w *pageWalker) isSeen(page uint64) bool { return w.seen[page/64]&(1<<(page%64)) != 0 }
 
-// markPagesInUse notes that pages are in use. It returns false if they already were.
+// markPagesInUse marks a page and its overflow pages as in use. If one of them is outside the file or already
+// marked, it reports a problem and returns false.
 func (w *pageWalker) markPagesInUse(page, overflow uint64, tree string) bool {
 	if page < 2 || page >= w.pageCount || overflow >= w.pageCount-page {
 		w.reportProblem(page, tree, "there is no such page, the file has %d", w.pageCount)
@@ -108,20 +116,24 @@ func (w *pageWalker) markPagesInUse(page, overflow uint64, tree string) bool {
 	return true
 }
 
-// pageToCheck is a page to examine, with the limits of its keys.
+// pageToCheck is a page that the walker has yet to visit, with the key range that its parent page allows.
 type pageToCheck struct {
 	page           uint64
-	minKey, maxKey []byte // nil: none
+	minKey, maxKey []byte // nil means unbounded; maxKey is exclusive
 }
 
-// checkTree examines one tree. If buckets is true, it is the list of buckets.
+// checkTree checks the B+ tree under a root page. If isRootBucket is true, the tree's entries are buckets, and
+// their trees are checked too.
 func (w *pageWalker) checkTree(name string, root uint64, isRootBucket bool) {
 	next := []pageToCheck{{page: root}}
 	for n := 0; len(next) > 0; n++ {
 		at := next[len(next)-1]
-		if w.maxPagesPerTree == 0 || isRootBucket { // depth first, because a level may have very many pages
+		// A full check goes depth first, because queuing a whole tree level could take too much memory.
+		if w.maxPagesPerTree == 0 || isRootBucket {
 			next = next[:len(next)-1]
-		} else if at, next = next[0], next[1:]; n == w.maxPagesPerTree { // level by level
+		} else if at, next = next[0], next[1:]; n == w.maxPagesPerTree {
+			// A check with a page limit goes breadth first to cover the upper levels, and stops here at the
+			// limit.
 			return
 		}
 		p, ok := w.readPage(at.page, name)
@@ -139,18 +151,19 @@ func (w *pageWalker) checkTree(name string, root uint64, isRootBucket bool) {
 	}
 }
 
-// page is the header of a page.
+// page is a bbolt page with its header decoded.
 type page struct {
 	id         uint64
-	fileOffset int64 // its offset in the file
+	fileOffset int64
 	length     int64
 	flags      uint16
 	count      int
 	overflow   uint64
-	head       []byte // the first page of it
+	head       []byte // the page's bytes, excluding any overflow pages
 }
 
-// readPage reads the start of a page.
+// readPage reads a page, without its overflow pages, and validates the header. On failure it reports a problem
+// and returns false.
 func (w *pageWalker) readPage(id uint64, tree string) (p page, ok bool) {
 	if id < 2 || id >= w.pageCount {
 		w.reportProblem(id, tree, "there is no such page, the file has %d", w.pageCount)
@@ -180,7 +193,8 @@ func (w *pageWalker) readPage(id uint64, tree string) (p page, ok bool) {
 	return p, true
 }
 
-// readPageBytes returns n bytes of a page.
+// readPageBytes returns n bytes at offset from within a page. It reads from the file if they extend into
+// overflow pages.
 func (w *pageWalker) readPageBytes(p *page, from, n int64) ([]byte, error) {
 	if from < 0 || n < 0 || from+n > p.length {
 		return nil, fmt.Errorf("%d bytes at %d lie outside", n, from)
@@ -193,15 +207,16 @@ func (w *pageWalker) readPageBytes(p *page, from, n int64) ([]byte, error) {
 	return b, err
 }
 
-// pageElement is an entry of a branch or a leaf.
+// pageElement is an entry in a branch page or a leaf page.
 type pageElement struct {
 	key                    []byte
-	child                  uint64 // of a branch
-	flags                  uint32 // of a leaf
-	valueOffset, valueSize int64  // the place of a leaf's value in the page
+	child                  uint64 // child page ID; branch pages only
+	flags                  uint32 // leaf pages only
+	valueOffset, valueSize int64  // location of the value within the page; leaf pages only
 }
 
-// readElements returns the entries of a page, and checks that their keys are in order and within the limits.
+// readElements returns the entries of a page, and checks that their keys are sorted and within the range that
+// the parent page allows.
 func (w *pageWalker) readElements(p *page, at pageToCheck, tree string) (all []pageElement, err error) {
 	for i := range p.count {
 		from := int64(pageHeaderLen + i*pageElementLen)
@@ -222,11 +237,14 @@ func (w *pageWalker) readElements(p *page, at pageToCheck, tree string) (all []p
 			return all, fmt.Errorf("element %d: %w", i, err)
 		}
 		switch {
-		case size == 0: // bbolt can read it, but panics when it writes the page again
+		case size == 0:
+			// bbolt can read an empty key, but panics when it rewrites the page.
 			w.reportProblem(p.id, tree, "the key of element %d is empty", i)
 		case i > 0 && bytes.Compare(all[i-1].key, e.key) >= 0:
 			w.reportProblem(p.id, tree, "key %x is not above the one before it", e.key)
-		case i == 0 && at.minKey != nil && !bytes.Equal(at.minKey, e.key): // or bbolt would add the page to its parent again
+		case i == 0 && at.minKey != nil && !bytes.Equal(at.minKey, e.key):
+			// A page's first key must equal its key in the parent page. Otherwise bbolt would insert the page
+			// into the parent a second time when it rewrites the page.
 			w.reportProblem(p.id, tree, "its first key is %x, the page above says %x", e.key, at.minKey)
 		case at.maxKey != nil && bytes.Compare(e.key, at.maxKey) >= 0:
 			w.reportProblem(p.id, tree, "key %x is not below that of the next page", e.key)
@@ -236,7 +254,7 @@ func (w *pageWalker) readElements(p *page, at pageToCheck, tree string) (all []p
 	return all, nil
 }
 
-// checkBranchPage examines a branch page and returns the pages below it.
+// checkBranchPage checks a branch page and returns its child pages.
 func (w *pageWalker) checkBranchPage(p *page, at pageToCheck, tree string) []pageToCheck {
 	all, err := w.readElements(p, at, tree)
 	if err == nil && len(all) == 0 {
@@ -255,7 +273,7 @@ func (w *pageWalker) checkBranchPage(p *page, at pageToCheck, tree string) []pag
 	return below
 }
 
-// checkLeafPage examines a leaf page, and the trees of the buckets in it.
+// checkLeafPage checks a leaf page, and the trees of any buckets that it contains.
 func (w *pageWalker) checkLeafPage(p *page, at pageToCheck, tree string, isRootBucket bool) {
 	all, err := w.readElements(p, at, tree)
 	if err != nil {
@@ -271,7 +289,8 @@ func (w *pageWalker) checkLeafPage(p *page, at pageToCheck, tree string, isRootB
 	}
 }
 
-// checkBucket examines the tree of a bucket. The tree of a small one is in the value itself.
+// checkBucket checks the tree of the bucket whose header is at offset from in page p. A small bucket has no
+// root page, and stores a single leaf inline after its header.
 func (w *pageWalker) checkBucket(p *page, tree string, key []byte, from, size int64) {
 	v, err := w.readPageBytes(p, from, size)
 	if err != nil || size < bucketHeaderLen {
@@ -299,7 +318,7 @@ func (w *pageWalker) checkBucket(p *page, tree string, key []byte, from, size in
 	w.checkLeafPage(&inline, pageToCheck{}, name, false)
 }
 
-// checkFreelist examines the list of free pages, and returns the page that it is on.
+// checkFreelist checks the freelist, and returns the page that stores it.
 func (w *pageWalker) checkFreelist() page {
 	p, ok := w.readPage(w.freelist, listOfFreePages)
 	if ok && w.markPagesInUse(p.id, p.overflow, listOfFreePages) {
@@ -308,7 +327,8 @@ func (w *pageWalker) checkFreelist() page {
 	return p
 }
 
-// checkFreelistEntries notes the pages in the list of free pages.
+// checkFreelistEntries marks each page named in the freelist as seen. It reports pages that are outside the
+// file or also in use.
 func (w *pageWalker) checkFreelistEntries(p page) {
 	const tree = listOfFreePages
 	if p.flags != pageFreelist {

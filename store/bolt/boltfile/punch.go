@@ -8,25 +8,26 @@ import (
 	"time"
 )
 
-// Puncher goes through a file once, and gives its free pages back to the file system. The file keeps its length.
+// Puncher makes one pass over a bbolt file, and returns its free pages to the file system by punching holes.
+// The length of the file does not change.
 type Puncher struct {
 	file      *os.File
-	noHoles   bool // the file system cannot punch
-	overwrite bool // then write zeros instead
+	noHoles   bool // whether hole punching is unsupported or disabled
+	overwrite bool // whether to zero free pages when holes cannot be punched
 
-	scanned     bool     // whether Find has run
-	fileSize    int64    // of the file at that time
-	dataExtents []extent // what is left of the ranges that it has found
+	scanned     bool     // whether Find has scanned the file for allocated ranges
+	fileSize    int64    // file size in bytes when Find ran
+	dataExtents []extent // allocated byte ranges that Punch has not processed yet
 
-	metas      [2]metaPage // for which free was worked out
-	freeBitmap []uint64    // a bit for each page that both list as free
+	metas      [2]metaPage // the meta pages from which freeBitmap was computed
+	freeBitmap []uint64    // one bit per page, set if both meta pages list the page as free
 }
 
-// extent is a range of bytes of a file.
+// extent is the byte range [from, to) of a file.
 type extent struct{ from, to int64 }
 
-// NewPuncher opens a file that this process has open in bbolt. If holes cannot be punched into it, or noHoles is set,
-// free pages are overwritten with zeros if overwrite is set, and otherwise stay as they are.
+// NewPuncher returns a Puncher for a file that this process has open in bbolt. noHoles disables hole punching.
+// If punching is disabled or unsupported, overwrite decides whether free pages are zeroed or left unchanged.
 func NewPuncher(path string, overwrite, noHoles bool) (*Puncher, error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -41,9 +42,11 @@ func (p *Puncher) Sync() error { return p.file.Sync() }
 // Close closes the file.
 func (p *Puncher) Close() error { return p.file.Close() }
 
-// Find looks for the ranges of the file that are not holes, so that pages are not punched again in every round.
-// Transactions may run meanwhile, and should: on OpenZFS each look at a changed file waits until the pool has synced.
-// Punch ignores the holes that are filled afterwards.
+// Find scans the file for allocated ranges, so that [Puncher.Punch] can skip pages that are already holes.
+// Punch ignores holes that are filled after the scan.
+//
+// Do not block transactions while Find runs. It can be slow: on OpenZFS, each search for holes in a modified
+// file waits until the pool has synced.
 func (p *Puncher) Find() error {
 	info, err := p.file.Stat()
 	if err != nil {
@@ -56,13 +59,16 @@ func (p *Puncher) Find() error {
 	return nil
 }
 
-// maxPunchDuration is how long Punch may keep write transactions waiting, apart from its last call of the file system.
+// maxPunchDuration is how long one call of Punch may block write transactions, not counting its last system
+// call.
 const maxPunchDuration = 100 * time.Millisecond
 
-// Punch goes on for about most bytes or a tenth of a second, and reports whether it has reached the end of the file. It
-// punches the pages that both meta pages list as free, and all after the last page, where an interrupted commit may have
-// written. While it runs, there must be no write transaction, and no read transaction that is older than both meta pages.
-// It calls [Puncher.Find] unless that has run.
+// Punch continues the pass over the file for about maxBytes or 100 ms, and reports whether it has reached the
+// end. It punches the pages that both meta pages list as free, and everything after the last page, where an
+// interrupted commit may have left data. It calls [Puncher.Find] first if the caller has not.
+//
+// While Punch runs, there must be no write transaction, and no read transaction that is older than both meta
+// pages.
 func (p *Puncher) Punch(maxBytes int64) (done bool, err error) {
 	if !p.scanned {
 		err = p.Find()
@@ -86,8 +92,8 @@ func (p *Puncher) Punch(maxBytes int64) (done bool, err error) {
 	return true, nil
 }
 
-// popFreeExtent returns the next free pages of the first range with data, and drops everything up to their end from it. The
-// result has about most bytes at most, and is empty if the range has no free page.
+// popFreeExtent returns the next run of free pages, up to about maxBytes, within the first unprocessed extent
+// of the file, and advances past that run. The result is empty if the extent contains no free page.
 func (p *Puncher) popFreeExtent(maxBytes int64) extent {
 	data, pageSize := &p.dataExtents[0], p.metas[0].pageSize
 	from := data.from - data.from%pageSize
@@ -108,7 +114,8 @@ func (p *Puncher) isFree(page int64) bool {
 	return uint64(page) >= max(p.metas[0].pageCount, p.metas[1].pageCount) || p.freeBitmap[page/64]&(1<<(page%64)) != 0
 }
 
-// loadFreelists reads the lists of free pages, unless nothing has been committed since the last time.
+// loadFreelists sets freeBitmap to the intersection of both meta pages' freelists. It keeps the existing bitmap
+// if nothing has been committed since the last call.
 func (p *Puncher) loadFreelists() error {
 	first, okFirst := readMetaPage(p.file, 0)
 	second, okSecond := readMetaPage(p.file, first.pageSize)
@@ -126,7 +133,9 @@ func (p *Puncher) loadFreelists() error {
 		if len(w.problems) > 0 {
 			return fmt.Errorf("%w: %s", ErrUnreadable, w.problems[0])
 		}
-		for page := freelist.id; page <= freelist.id+freelist.overflow; page++ { // the walk has also seen the list itself
+		// The walker also marked the pages that store the freelist itself. Unmark them, because they are not
+		// free.
+		for page := freelist.id; page <= freelist.id+freelist.overflow; page++ {
 			w.seen[page/64] &^= 1 << (page % 64)
 		}
 		lists[i] = w.seen
@@ -138,7 +147,8 @@ func (p *Puncher) loadFreelists() error {
 	return nil
 }
 
-// punchOrZero punches a range of the file, or overwrites it.
+// punchOrZero punches a hole over a byte range of the file. If punching is unavailable and p.overwrite is set,
+// it writes zeros instead.
 func (p *Puncher) punchOrZero(from, length int64) error {
 	if length == 0 {
 		return nil
@@ -156,7 +166,9 @@ func (p *Puncher) punchOrZero(from, length int64) error {
 	for end := from + length; from < end; from += PageSize {
 		n := min(PageSize, end-from)
 		if _, err := p.file.ReadAt(page[:n], from); err == nil && bytes.Equal(page[:n], zeros[:n]) {
-			continue // writing would wear the disk, and fill the file where it is sparse
+			// The page is already zero. Writing it again would wear the disk, and allocate space where the file
+			// is sparse.
+			continue
 		}
 		if _, err := p.file.WriteAt(zeros[:n], from); err != nil {
 			return err

@@ -15,7 +15,8 @@ func punchHole(f *os.File, from, length int64) error {
 		switch {
 		case err == nil:
 			return nil
-		case errors.Is(err, unix.EPERM), errors.Is(err, unix.EINVAL): // as some sandboxes and file systems put it
+		case errors.Is(err, unix.EPERM), errors.Is(err, unix.EINVAL):
+			// Some sandboxes and file systems return EPERM or EINVAL when they do not support hole punching.
 			return errors.ErrUnsupported
 		case !errors.Is(err, unix.EINTR):
 			return &os.PathError{Op: "fallocate", Path: f.Name(), Err: err}
@@ -23,7 +24,8 @@ func punchHole(f *os.File, from, length int64) error {
 	}
 }
 
-// nextDataExtent returns the first range from a position on that may not be a hole. It is empty if there is none.
+// nextDataExtent returns the first allocated byte range at or after from, or an empty range if there is none.
+// If the file system cannot report holes, the rest of the file counts as allocated.
 func nextDataExtent(f *os.File, from, size int64) extent {
 	data, err := f.Seek(from, unix.SEEK_DATA)
 	if errors.Is(err, unix.ENXIO) {

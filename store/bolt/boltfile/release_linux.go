@@ -6,9 +6,10 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Release gives back the pages that have been read through the memory map. Otherwise a process that reads a
-// whole file once seems to need as much memory as the file is long. Keys and values stay valid: their pages
-// are mapped again when they are touched.
+// Release drops bbolt's memory-mapped pages from the process's resident memory. Otherwise a process that scans
+// the whole file appears to use as much memory as the file is large. Keys and values stay valid, because their
+// pages are faulted back in on access.
 func Release(tx *bbolt.Tx) {
-	_, _, _ = syscall.Syscall(syscall.SYS_MADVISE, tx.DB().Info().Data, uintptr(tx.Size()), syscall.MADV_DONTNEED) // only advice
+	// The result is ignored, because madvise is only a hint.
+	_, _, _ = syscall.Syscall(syscall.SYS_MADVISE, tx.DB().Info().Data, uintptr(tx.Size()), syscall.MADV_DONTNEED)
 }

@@ -4,5 +4,6 @@ package boltfile
 
 import "go.etcd.io/bbolt"
 
-// Release does nothing here. The system takes mapped pages back when it needs the memory.
+// Release does nothing on systems other than Linux. The operating system reclaims memory-mapped pages when it
+// needs the memory.
 func Release(*bbolt.Tx) {}

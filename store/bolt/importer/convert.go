@@ -18,17 +18,18 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// converter carries the contents of an old file over to a new one. It leaves out what was waiting to be deleted.
-// It holds one transaction of rows and the producers of one partition in memory.
+// converter copies the contents of a legacy database file into a new file in format 1, skipping data that was
+// pending deletion. It keeps only one transaction's rows and one partition's producer state in memory.
 type converter struct {
 	old oldFileReader
 	out *newFileWriter
 
-	latestTime     int64 // now, or the newest time in the store if that is later (ms)
-	corruptBatches int   // damaged batches
+	latestTime     int64 // the later of the current time and the newest timestamp in the store (Unix ms)
+	corruptBatches int   // number of corrupt batches that were copied unchanged
 }
 
-// convertFile writes a new file at path. It returns how many batches are damaged in both files.
+// convertFile converts the legacy database into a new file at path. It returns the number of corrupt batches,
+// which it copies unchanged.
 func convertFile(ctx context.Context, old *bbolt.DB, path string, now time.Time, progress func(done, total int64)) (corruptBatches int, err error) {
 	var c converter
 	err = boltfile.Read(func() error {
@@ -60,7 +61,7 @@ func convertFile(ctx context.Context, old *bbolt.DB, path string, now time.Time,
 }
 
 func (c *converter) convertTopics() error {
-	names := map[int64]string{} // of the partitions, by uid
+	names := map[int64]string{} // partition names for error messages, by partition UID
 	for name, v := range c.old.rows("topics", nil, nil) {
 		t := topicRow{Config: store.DefaultConfig()}
 		if !decodeJSONRow(name, v, &t) {
@@ -93,9 +94,10 @@ func (c *converter) convertTopics() error {
 	return nil
 }
 
-// convertProducerIDBlocks writes blocks for all producer ids that may have been issued. The old file has no rows for ids without an owner.
+// convertProducerIDBlocks writes producer ID blocks that cover every ID that may have been issued. The legacy
+// file has rows only for blocks that a principal owns, so the gaps between them become blocks without an owner.
 func (c *converter) convertProducerIDBlocks() error {
-	const unusableOwner = "\x00" // no principal has this name
+	const unusableOwner = "\x00" // no principal can have this name
 	issued, err := c.old.readCounter("pidMark")
 	if err != nil {
 		return err
@@ -107,13 +109,17 @@ func (c *converter) convertProducerIDBlocks() error {
 			next = end
 		}
 	}
-	gapOwner := "" // the owner of the ids up to the next block
+	gapOwner := "" // owner given to the producer IDs in the gap before the next block
 	for k, v := range c.old.rows("owners", nil, nil) {
 		f := fieldReader{rest: verifyAndStripChecksum(k, v)}
-		f.failUnless(f.readUvarint(1) == 1) // the version
+		f.failUnless(f.readUvarint(1) == 1) // the encoding version must be 1
 		end := f.readUvarint(sequence.Max + 1)
-		if f.readUvarint(sequence.Max + 1); f.failed { // the first unused id; the engine skips the rest of a block at each start
-			gapOwner = unusableOwner // or anyone without a token could use them
+		// The block's first unused ID is read and discarded, because the engine skips the rest of each block at
+		// startup.
+		if f.readUvarint(sequence.Max + 1); f.failed {
+			// The row is corrupt, so the owner of its producer IDs is unknown. Make them unusable: if they had
+			// no owner, any unauthenticated client could use them.
+			gapOwner = unusableOwner
 			continue
 		}
 		reserve(int64At(k, 0), gapOwner)
@@ -133,7 +139,8 @@ func (c *converter) writeMetaRows() error {
 	rand.Read(ids)
 	c.out.putJSON("meta", []byte("store"), jsonObject{"format": 1, "history": binary.BigEndian.Uint32(ids), "journal": ids[4:], "open": false})
 	c.out.putJSON("meta", []byte("nextUID"), lastUID+1)
-	// With an earlier time, the engine would take the time since then for a jump of the clock, by which nothing ages.
+	// Save a clock value that is no earlier than now. With an older value, the engine would treat the time
+	// since then as a wall clock jump, and would not count it towards retention and expiry.
 	c.out.putJSON("meta", []byte("clock"), jsonObject{"last": c.latestTime})
 	return nil
 }

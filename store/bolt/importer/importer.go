@@ -1,8 +1,10 @@
-// Package importer upgrades data directories and backups of the first engine (release 32f4bc6), which kept a
-// store in one bbolt file of another layout. Package bolt knows nothing of that layout.
+// Package importer upgrades data directories and backups written by the legacy storage engine of release
+// 32f4bc6, also called the first engine. That engine kept a store in a single bbolt file, in a layout that
+// package bolt cannot read.
 //
-// The importer only reads the old file (oldfile.go, oldlog.go). It writes a new one in format 1 (newfile.go),
-// which the engine upgrades further like any other. Neither layout can change any more.
+// The importer never modifies the legacy file (old_file.go, old_log.go). It writes a new file in format 1
+// (new_file.go), which package bolt then upgrades like any other. Both layouts are frozen. Start reading at
+// [Open], and continue in convert.go.
 package importer
 
 import (
@@ -28,21 +30,23 @@ import (
 
 const (
 	fileName = "oncelog.db"
-	// oldFileBackupName is the name of the old file after an upgrade.
+	// oldFileBackupName is the name under which the legacy database file is kept after an upgrade.
 	oldFileBackupName = fileName + ".first-engine"
-	// workDirPattern matches the directories that the engine removes as leftovers.
+	// workDirPattern names the upgrade's temporary directory. The engine deletes leftover directories with such
+	// names at startup.
 	workDirPattern = "incomplete-*.tmp"
 
 	lockTimeout      = time.Second
 	progressInterval = 2 * time.Second
 )
 
-// ErrFirstEngine means that a data directory has not been upgraded yet.
+// ErrFirstEngine means that a data directory is still in the legacy storage engine's format, and must be
+// upgraded.
 var ErrFirstEngine = errors.New("the data was written by the first engine (oncelog 32f4bc6); oncelog serve upgrades it")
 
-// Open is like [bolt.Open], but first upgrades a directory of the first engine, and logs its progress. The old
-// file stays beside the new one. If the upgrade fails, is killed, or ctx ends, the directory is still one of
-// the first engine.
+// Open opens a store with [bolt.Open]. If the directory is in the legacy format, Open upgrades it first, logs
+// the progress, and keeps the old file next to the new one. If the upgrade fails, the process is killed or ctx
+// is cancelled, the directory stays in the legacy format.
 func Open(ctx context.Context, dir string, o bolt.Options) (*bolt.Store, error) {
 	s, err := bolt.Open(dir, o)
 	if !mayBeOldFormatError(err) {
@@ -58,7 +62,7 @@ func Open(ctx context.Context, dir string, o bolt.Options) (*bolt.Store, error) 
 	return bolt.Open(dir, o)
 }
 
-// Restore is like [bolt.Restore], but also accepts a backup of the first engine.
+// Restore restores a backup with [bolt.Restore], and converts it if the legacy storage engine wrote it.
 func Restore(ctx context.Context, dir string, from io.Reader, o bolt.RestoreOptions) (*bolt.Report, error) {
 	o.Convert = func(ctx context.Context, path string) error {
 		old, err := openOldFile(path)
@@ -77,7 +81,8 @@ func Restore(ctx context.Context, dir string, from io.Reader, o bolt.RestoreOpti
 	return bolt.Restore(ctx, dir, from, o)
 }
 
-// Explain returns [ErrFirstEngine] if that is why package bolt has failed on a directory. Otherwise it returns err.
+// Explain takes the error that package bolt returned for dir. It returns [ErrFirstEngine] if the cause is that
+// dir is in the legacy format, and err otherwise.
 func Explain(dir string, err error) error {
 	if mayBeOldFormatError(err) {
 		if format, _ := inspectOldFile(filepath.Join(dir, fileName)); format != 0 {
@@ -87,13 +92,13 @@ func Explain(dir string, err error) error {
 	return err
 }
 
-// mayBeOldFormatError reports whether the engine has failed as it does on a file of the first engine. It finds such
-// a file unreadable if it has no list of free pages.
+// mayBeOldFormatError reports whether err is one of the errors that package bolt returns for a legacy database
+// file. ErrUnreadable is among them, because a legacy file may have no freelist.
 func mayBeOldFormatError(err error) bool {
 	return errors.Is(err, bolt.ErrForeign) || errors.Is(err, boltfile.ErrUnreadable)
 }
 
-// openOldFile locks a file of the first engine. For any other file it returns nil, and no error.
+// openOldFile opens and locks a legacy database file. For any other file it returns nil and no error.
 func openOldFile(path string) (*bbolt.DB, error) {
 	format, problems := inspectOldFile(path)
 	switch {
@@ -101,7 +106,9 @@ func openOldFile(path string) (*bbolt.DB, error) {
 		return nil, nil //nolint:nilnil // not a legacy file; package bolt reports what is wrong with it
 	case len(problems) > 0:
 		return nil, newCorruptionError("%s", problems[0])
-	case format != 2 && format != 3: // these two differ only in whether long batches are split
+	case format != 2 && format != 3:
+		// Only legacy formats 2 and 3 can be imported. They differ only in whether large batches are split
+		// across rows.
 		return nil, fmt.Errorf("its file has that engine's format %d, not 3; start and stop oncelog 32f4bc6 on it first", format)
 	}
 	db, err := boltfile.Lock(path, lockTimeout)
@@ -111,10 +118,11 @@ func openOldFile(path string) (*bbolt.DB, error) {
 	if err != nil || readOldFormatVersion(db) == format {
 		return db, err
 	}
-	return nil, db.Close() // another process has upgraded it meanwhile
+	return nil, db.Close() // another process upgraded the file before we got the lock
 }
 
-// inspectOldFile returns the format of a file of the first engine, or 0, and what is wrong with its pages.
+// inspectOldFile returns the format version of a legacy database file, and any problems in its pages. The
+// version is 0 if the file is not a legacy file or cannot be read.
 func inspectOldFile(path string) (format uint64, problems []string) {
 	db, problems, _ := boltfile.Check(path, &bbolt.Options{Timeout: lockTimeout})
 	if db == nil {
@@ -124,7 +132,8 @@ func inspectOldFile(path string) (format uint64, problems []string) {
 	return readOldFormatVersion(db), problems
 }
 
-// upgradeDataDir replaces the file of the first engine, if the directory has one.
+// upgradeDataDir converts the legacy database file in dir, verifies the result, and swaps it in. It does
+// nothing if dir contains no legacy file.
 func upgradeDataDir(ctx context.Context, dir string, now time.Time, log *slog.Logger) error {
 	old, err := openOldFile(filepath.Join(dir, fileName))
 	if old == nil {
@@ -163,7 +172,8 @@ func upgradeDataDir(ctx context.Context, dir string, now time.Time, log *slog.Lo
 	return nil
 }
 
-// prepareWorkDir removes what a killed upgrade has left in a directory, and makes a place for the new file.
+// prepareWorkDir removes the leftovers of any interrupted upgrade, and creates a temporary directory for the
+// new file. It fails if dir contains write-ahead log files, which cannot belong to a legacy store.
 func prepareWorkDir(dir string) (workDir string, err error) {
 	for _, name := range journal.Files {
 		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
@@ -180,7 +190,8 @@ func prepareWorkDir(dir string) (workDir string, err error) {
 	return os.MkdirTemp(dir, workDirPattern)
 }
 
-// verifyConvertedStore checks the new store. Its only problems may be the batches that were unreadable before.
+// verifyConvertedStore runs the consistency check on the converted store. It tolerates one problem for each
+// batch that was already corrupt in the legacy file.
 func verifyConvertedStore(dir string, corruptBatches int, progress func(done, total int64)) error {
 	report, err := bolt.Check(dir, progress)
 	if err == nil && len(report.Problems) > corruptBatches {
@@ -189,8 +200,9 @@ func verifyConvertedStore(dir string, corruptBatches int, progress func(done, to
 	return err
 }
 
-// backUpOldFile gives the old file a second name, and returns it. It overwrites nothing: a file with that name may be
-// what somebody has kept from an earlier upgrade.
+// backUpOldFile hard-links or copies the legacy database file to a backup name, and returns that path. If a
+// different file has the name, it adds a numeric suffix, because that file may be the backup from an earlier
+// upgrade.
 func backUpOldFile(path, workDir string) (string, error) {
 	dir := filepath.Dir(path)
 	old, err := os.Stat(path)
@@ -201,7 +213,8 @@ func backUpOldFile(path, workDir string) (string, error) {
 	for n := 2; ; n++ {
 		other, err := os.Lstat(kept)
 		if errors.Is(err, fs.ErrNotExist) {
-			if err = os.Link(path, kept); err != nil { // some file systems have no links
+			// Fall back to a copy on file systems without hard links.
+			if err = os.Link(path, kept); err != nil {
 				err = copyFile(path, filepath.Join(workDir, oldFileBackupName), kept)
 			}
 		} else if err == nil && !os.SameFile(old, other) {
@@ -212,7 +225,8 @@ func backUpOldFile(path, workDir string) (string, error) {
 	}
 }
 
-// copyFile copies a file to via, and renames that when it is complete and on disk.
+// copyFile copies a file atomically: it writes the copy to tempPath, syncs it, and renames it to its
+// destination.
 func copyFile(from, tempPath, to string) error {
 	in, err := os.Open(from)
 	if err != nil {
@@ -230,10 +244,10 @@ func copyFile(from, tempPath, to string) error {
 	return os.Rename(tempPath, to)
 }
 
-// replaceOldFile puts the new file in the place of the old one, in one step.
+// replaceOldFile atomically renames the converted file over the legacy database file.
 func replaceOldFile(old *bbolt.DB, newPath string) error {
 	path := old.Path()
-	if runtime.GOOS == "windows" { // which cannot replace an open file
+	if runtime.GOOS == "windows" { // Windows cannot replace an open file
 		if err := old.Close(); err != nil {
 			return err
 		}
@@ -244,7 +258,8 @@ func replaceOldFile(old *bbolt.DB, newPath string) error {
 	return journal.SyncDir(filepath.Dir(path))
 }
 
-// newProgressLogger returns a function that logs how far a step has come, every few seconds.
+// newProgressLogger returns a callback that logs the progress of an upgrade step, at most once per
+// progressInterval.
 func newProgressLogger(ctx context.Context, log *slog.Logger, step string) func(done, total int64) {
 	var last time.Time
 	return func(done, total int64) {

@@ -16,7 +16,7 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// This file writes format 1, as FORMAT.md in the parent directory describes it.
+// This file writes disk format 1, which store/bolt/FORMAT.md describes.
 
 var newBuckets = []string{
 	"meta", "topics", "partitions", "segments", "batches", "history", "snapshots", "chunks", "owners", "garbage", "names", "consumers", "keys",
@@ -25,12 +25,14 @@ var newBuckets = []string{
 const (
 	pieceLen = 8152
 	chunkLen = 64 << 10
-	// maxTxBytes is about how much memory the rows of one transaction take. Each row counts as rowBytes more than it has.
+	// maxTxBytes is the approximate memory limit for the rows of one write transaction. Each row counts as its
+	// length plus rowOverheadBytes.
 	maxTxBytes       = 4 << 20
 	rowOverheadBytes = 128
 )
 
-// These rows have the same JSON in both layouts, except that the old ones lack some members.
+// Topic, partition and segment rows use the same JSON in the legacy layout and in format 1, except that legacy
+// rows lack some fields.
 type (
 	topicRow struct {
 		ID        string       `json:"id"`
@@ -52,23 +54,26 @@ type (
 	}
 )
 
-// jsonObject is a row that is only written.
+// jsonObject holds a JSON row that the importer writes but never reads, and that therefore needs no struct.
 type jsonObject map[string]any
 
-// producerTable is what a partition knows about its producers, including the expired ones.
+// producerTable holds the state of every producer in one partition, including the tombstones of expired
+// producers.
 type producerTable struct {
 	states btree.Map[int64, *sequence.State]
 	floor  tombstoneFloor
 }
 
-// tombstoneFloor stands for tombstones that were dropped.
+// tombstoneFloor summarises the dropped tombstones of expired producers. An unknown producer whose ID is less
+// than Below counts as expired, with an epoch of at most Epoch.
 type tombstoneFloor struct {
 	Below int64 `json:"below"`
 	Epoch int64 `json:"epoch"`
 	At    int64 `json:"at"`
 }
 
-// state returns the state of a producer as the engine works it out.
+// state returns a producer's state by the same rule as package bolt: an unknown producer ID below the floor of
+// dropped tombstones counts as expired.
 func (ps *producerTable) state(id int64) sequence.State {
 	if st, ok := ps.states.Get(id); ok {
 		return *st
@@ -81,13 +86,14 @@ func (ps *producerTable) state(id int64) sequence.State {
 
 func (ps *producerTable) set(id int64, st sequence.State) { ps.states.Set(id, &st) }
 
-// newFileWriter collects rows and writes them in transactions of a limited size. After a failure it writes nothing more.
+// newFileWriter buffers rows for the converted file, and writes them in transactions of limited size. After the
+// first error it writes nothing more.
 type newFileWriter struct {
 	db       *bbolt.DB
 	rows     []pendingRow
 	size     int
 	written  int64
-	progress func(written int64) error // is called in each transaction, and can fail it
+	progress func(written int64) error // called in each write transaction; an error aborts the transaction
 	err      error
 }
 
@@ -96,7 +102,8 @@ type pendingRow struct {
 	key, value []byte
 }
 
-// createFile creates the file. It is not synced before it is complete, because nobody uses an incomplete one.
+// createFile creates the new bbolt file and its buckets. Syncing is deferred until the file is complete,
+// because an incomplete file is never used.
 func createFile(path string, progress func(written int64) error) (*newFileWriter, error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{PageSize: boltfile.PageSize, FreelistType: bbolt.FreelistMapType, NoSync: true, NoGrowSync: true})
 	if err != nil {
@@ -126,7 +133,7 @@ func (f *newFileWriter) flush() {
 		f.err = f.db.Update(func(tx *bbolt.Tx) error {
 			for _, r := range f.rows {
 				b := tx.Bucket([]byte(r.bucket))
-				b.FillPercent = 1 // the rows come in order
+				b.FillPercent = 1 // rows arrive in key order, so pages can be filled completely
 				if err := b.Put(r.key, r.value); err != nil {
 					return err
 				}
@@ -139,14 +146,17 @@ func (f *newFileWriter) flush() {
 	f.rows, f.size = f.rows[:0], 0
 }
 
-// finish writes the rest, and syncs the file.
+// finish writes the remaining buffered rows, and closes and syncs the file.
 func (f *newFileWriter) finish() error {
 	f.flush()
-	f.flush() // so that both of bbolt's meta pages lead to all rows
+	// Commit a second time, so that both of bbolt's alternating meta pages refer to the complete data.
+	f.flush()
 	if f.err != nil {
 		return f.err
 	}
-	file, err := os.OpenFile(f.db.Path(), os.O_RDWR, 0) // Close does not sync, and on Windows it has to unmap first
+	// Sync through a second file handle after closing the database. bbolt's Close does not sync, and on Windows
+	// the file must be unmapped before the sync.
+	file, err := os.OpenFile(f.db.Path(), os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
@@ -177,7 +187,8 @@ func (f *newFileWriter) putBatch(uid, offset int64, b []byte) {
 	}
 }
 
-// putSnapshot writes the producers as they are before an event. Without a reason, the snapshot is not listed.
+// putSnapshot writes a snapshot of the producer state just before the history event with the given number. If
+// sn.Reason is empty, the snapshot is used for recovery but not listed to users.
 func (f *newFileWriter) putSnapshot(uid, event int64, sn *oldSnapshot, ps *producerTable) {
 	var chunk []byte
 	var first, size, live int64
@@ -194,7 +205,8 @@ func (f *newFileWriter) putSnapshot(uid, event int64, sn *oldSnapshot, ps *produ
 		if st.Live() {
 			live++
 		}
-		chunk, _ = st.AppendBinary(appendUvarints(chunk, id)) // fails only for an unknown producer
+		// AppendBinary fails only for the empty state of an unknown producer, which the table never holds.
+		chunk, _ = st.AppendBinary(appendUvarints(chunk, id))
 		if len(chunk) >= chunkLen {
 			flush()
 		}

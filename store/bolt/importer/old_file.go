@@ -17,18 +17,19 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// store/bolt/FORMAT.md of commit 32f4bc6 describes the old file.
+// This file reads the legacy database layout, which is described in store/bolt/FORMAT.md as of commit 32f4bc6.
 
 var errCorrupt = errors.New("the old file is damaged")
 
-// newCorruptionError describes damage that prevents an upgrade.
+// newCorruptionError returns the error for corruption in the legacy file that prevents an upgrade.
 func newCorruptionError(format string, args ...any) error {
 	return fmt.Errorf("%w: %s (the check command of oncelog 32f4bc6 tells more)", errCorrupt, fmt.Sprintf(format, args...))
 }
 
-// readOldFormatVersion returns the first engine's number for the format of a file, or 0 if that engine did not write it.
+// readOldFormatVersion returns the format version of a legacy database file, or 0 if the legacy engine did not
+// write the file.
 func readOldFormatVersion(db *bbolt.DB) (format uint64) {
-	_ = boltfile.Read(func() error { // a file that cannot be read has no format
+	_ = boltfile.Read(func() error { // a read error leaves the format version at 0
 		return db.View(func(tx *bbolt.Tx) error {
 			if v := (oldFileReader{tx}).get("meta", []byte("format")); len(v) == 8 && tx.Bucket([]byte("headers")) != nil {
 				format = binary.BigEndian.Uint64(v)
@@ -39,7 +40,7 @@ func readOldFormatVersion(db *bbolt.DB) (format uint64) {
 	return format
 }
 
-// oldFileReader reads rows. A bucket that is missing has none.
+// oldFileReader reads rows from a legacy database file. It treats a missing bucket as empty.
 type oldFileReader struct{ tx *bbolt.Tx }
 
 func (f oldFileReader) get(bucket string, key []byte) []byte {
@@ -49,7 +50,8 @@ func (f oldFileReader) get(bucket string, key []byte) []byte {
 	return nil
 }
 
-// rows iterates over the rows whose keys have a prefix and are not below from.
+// rows iterates over a bucket's rows, starting at the key from, for as long as their keys have the given
+// prefix.
 func (f oldFileReader) rows(bucket string, prefix, from []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(k, v []byte) bool) {
 		b := f.tx.Bucket([]byte(bucket))
@@ -63,7 +65,7 @@ func (f oldFileReader) rows(bucket string, prefix, from []byte) iter.Seq2[[]byte
 	}
 }
 
-// readCounter reads a number of the bucket meta. It is 0 if it was never written.
+// readCounter reads a counter from the "meta" bucket. It returns 0 if the counter was never written.
 func (f oldFileReader) readCounter(name string) (int64, error) {
 	v := f.get("meta", []byte(name))
 	if v == nil {
@@ -75,7 +77,8 @@ func (f oldFileReader) readCounter(name string) (int64, error) {
 	return int64At(v, 0), nil
 }
 
-// Both layouts have keys of big-endian numbers, and end a row with the CRC32C of its key and its value.
+// In both the legacy layout and the new one, keys consist of big-endian integers, and a row ends with the
+// CRC32C of its key and value.
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -89,7 +92,7 @@ func encodeKey(numbers ...int64) []byte {
 	return k
 }
 
-// int64At returns the number at a place in a key, or -1 if the key is too short.
+// int64At decodes the big-endian integer at a byte offset in k. It returns -1 if k is too short.
 func int64At(k []byte, at int) int64 {
 	if len(k) < at+8 {
 		return -1
@@ -101,7 +104,8 @@ func rowChecksum(k, v []byte) uint32 {
 	return crc32.Update(crc32.Checksum(k, castagnoli), castagnoli, v)
 }
 
-// verifyAndStripChecksum returns a value without its checksum, or nil if that is wrong.
+// verifyAndStripChecksum returns a row's value without its trailing checksum, or nil if the checksum does not
+// match.
 func verifyAndStripChecksum(k, v []byte) []byte {
 	n := len(v) - checksumLen
 	if n < 0 || rowChecksum(k, v[:n]) != binary.BigEndian.Uint32(v[n:]) {
@@ -110,12 +114,13 @@ func verifyAndStripChecksum(k, v []byte) []byte {
 	return v[:n]
 }
 
-// decodeJSONRow decodes a row, and reports whether it is intact.
+// decodeJSONRow verifies a row's checksum and decodes its JSON. It reports whether both succeeded.
 func decodeJSONRow(k, v []byte, row any) bool {
 	return json.Unmarshal(verifyAndStripChecksum(k, v), row) == nil
 }
 
-// fieldReader reads from the front of rest. After a failure it returns zeros.
+// fieldReader decodes binary fields one after another from a byte slice. After the first failure, all reads
+// return zero.
 type fieldReader struct {
 	rest   []byte
 	failed bool
@@ -127,7 +132,7 @@ func (f *fieldReader) failUnless(ok bool) {
 	}
 }
 
-// isFullyConsumed reports whether all fields were there, and no more.
+// isFullyConsumed reports whether every read succeeded and no bytes remain.
 func (f *fieldReader) isFullyConsumed() bool { return !f.failed && len(f.rest) == 0 }
 
 func (f *fieldReader) readFull(b []byte) {
@@ -136,7 +141,8 @@ func (f *fieldReader) readFull(b []byte) {
 	}
 }
 
-// readUvarint reads a varint of at most limit. A byte below 128 is a varint, too.
+// readUvarint reads an unsigned varint, and fails if it exceeds limit. It is also used for single-byte fields,
+// because a byte below 128 is a valid varint.
 func (f *fieldReader) readUvarint(limit uint64) int64 {
 	v, n := binary.Uvarint(f.rest)
 	if f.failUnless(n > 0 && v <= limit); f.failed {
@@ -146,14 +152,14 @@ func (f *fieldReader) readUvarint(limit uint64) int64 {
 	return int64(v)
 }
 
-// readRecordCount reads the number of records of a batch.
+// readRecordCount reads a batch's record count, which must be positive.
 func (f *fieldReader) readRecordCount() int32 {
 	n := f.readUvarint(math.MaxInt32)
 	f.failUnless(n > 0)
 	return int32(n)
 }
 
-// batchHeader describes a batch.
+// batchHeader is the metadata that the legacy engine stored for each batch.
 type batchHeader struct {
 	offset, length, arrivalTime int64
 	crc                         [4]byte
@@ -164,7 +170,7 @@ type batchHeader struct {
 
 func decodeBatchHeader(k, v []byte) (h batchHeader, ok bool) {
 	f := fieldReader{rest: verifyAndStripChecksum(k, v)}
-	f.failUnless(f.readUvarint(1) == 1) // the version
+	f.failUnless(f.readUvarint(1) == 1) // the encoding version must be 1
 	h.offset, h.idempotent = int64At(k, 8), f.readUvarint(1) == 1
 	h.Count, h.length, h.arrivalTime = f.readRecordCount(), f.readUvarint(math.MaxInt32), f.readUvarint(sequence.Max)
 	f.readFull(h.crc[:])
@@ -175,7 +181,8 @@ func decodeBatchHeader(k, v []byte) (h batchHeader, ok bool) {
 	return h, f.isFullyConsumed()
 }
 
-// expiryMark is an expiry of a producer, or the dropping of tombstones.
+// expiryMark is an entry in the legacy "marks" bucket. It records either that a producer expired, or that the
+// tombstones of expired producers were dropped.
 type expiryMark struct {
 	offset, number  int64
 	expiresProducer bool
@@ -201,7 +208,8 @@ func (f *fieldReader) readTombstoneFloor() tombstoneFloor {
 	return tombstoneFloor{Below: f.readUvarint(sequence.Max + 1), Epoch: f.readUvarint(sequence.Max), At: f.readUvarint(sequence.Max)}
 }
 
-// oldSnapshot is the state after all records below its offset and all marks with numbers below Marks.
+// oldSnapshot describes a producer state snapshot in the legacy file. The snapshot reflects all records below
+// its offset, and all producer expiry entries numbered below Marks.
 type oldSnapshot struct {
 	key    []byte
 	offset int64
@@ -213,13 +221,15 @@ type oldSnapshot struct {
 	Marks     int64                `json:"marks"`
 }
 
-// Kinds of snapshots.
+// The legacy file has two kinds of producer state snapshots: internal base snapshots, and snapshots that are
+// listed to users.
 const (
-	snapshotKindBase   = 0 // the state before the first header that has not been deleted
+	snapshotKindBase   = 0 // the producer state before the oldest batch header that is still stored
 	snapshotKindListed = 1
 )
 
-// listSnapshots returns the intact rows of a partition's snapshots of one kind, by offset.
+// listSnapshots returns the metadata of a partition's snapshots of one kind, in offset order. It skips corrupt
+// rows.
 func (f oldFileReader) listSnapshots(uid int64, kind byte) (all []oldSnapshot) {
 	prefix := append(encodeKey(uid), kind)
 	for k, v := range f.rows("snapshots", prefix, prefix) {
@@ -230,7 +240,7 @@ func (f oldFileReader) listSnapshots(uid int64, kind byte) (all []oldSnapshot) {
 	return all
 }
 
-// loadSnapshot returns the producers of a snapshot, or nil if it is damaged.
+// loadSnapshot returns the producer state in a snapshot, or nil if the snapshot is corrupt.
 func (f oldFileReader) loadSnapshot(sn *oldSnapshot) *producerTable {
 	var b []byte
 	for n := range sn.Chunks {
@@ -262,8 +272,8 @@ func decodeSnapshot(b []byte) *producerTable {
 	return ps
 }
 
-// readProducerState reads the state of a producer. It has the same version byte as the encoding of package sequence, but
-// says nothing about the epoch before.
+// readProducerState decodes a producer's state from a legacy snapshot. Package sequence cannot decode it: the
+// legacy encoding has the same version byte, but lacks the information about the previous epoch.
 func (f *fieldReader) readProducerState() *sequence.State {
 	f.failUnless(f.readUvarint(1) == 1)
 	expired := f.readUvarint(1) == 1
@@ -281,7 +291,9 @@ func (f *fieldReader) readProducerState() *sequence.State {
 		next -= int64(h.Count)
 	}
 	f.failUnless(len(window) > 0 && next >= 0)
-	if epoch > 0 { // then a late batch of an earlier epoch has an unknown outcome, because it may have been stored
+	// The legacy state does not say what earlier epochs stored. Starting from a tombstone makes the engine
+	// report an unknown outcome for a late batch of an earlier epoch, since that batch may have been stored.
+	if epoch > 0 {
 		st = sequence.Tombstone(epoch-1, 0, 0)
 	}
 	for _, h := range window {

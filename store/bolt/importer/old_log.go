@@ -7,10 +7,12 @@ import (
 	"math"
 )
 
-// logTailRow is one of the newest batches of a partition, which a running server had not yet moved to their place.
+// logTailRow is a batch in the legacy "tail" bucket, where the legacy engine staged the newest batches before
+// moving them to the main buckets.
 type logTailRow struct{ key, header, batch []byte }
 
-// readLogTail returns the rows of the tail by partition. There are at most 1,024.
+// readLogTail returns the recent batches staged in the legacy "tail" bucket, by partition UID. The bucket holds
+// at most 1,024 rows.
 func (f oldFileReader) readLogTail() (map[int64][]logTailRow, error) {
 	const keyLen, numberOffset, batchKeyOffset = 32, 8, 12
 	all, rows := map[int64][]logTailRow{}, uint32(0)
@@ -30,8 +32,9 @@ func (f oldFileReader) readLogTail() (map[int64][]logTailRow, error) {
 	return all, nil
 }
 
-// iterateBatches iterates over the headers of a partition from an offset on, including its part of the tail. With each comes
-// a function that returns the batch. A damaged header is nil.
+// iterateBatches iterates over a partition's batches, starting at offset from and ending with the staged
+// batches in tail. It yields each header with a function that reads the batch. A corrupt header is yielded as
+// nil.
 func (f oldFileReader) iterateBatches(uid, from int64, tail []logTailRow) iter.Seq2[*batchHeader, func() []byte] {
 	decode := func(k, v []byte) *batchHeader {
 		if h, ok := decodeBatchHeader(k, v); ok {
@@ -53,7 +56,8 @@ func (f oldFileReader) iterateBatches(uid, from int64, tail []logTailRow) iter.S
 	}
 }
 
-// readBatch joins the pieces of a batch, whose keys start with that of its header.
+// readBatch returns the batch whose header has the key k. A large batch is reassembled from several rows, whose
+// keys all start with k.
 func (f oldFileReader) readBatch(k []byte) []byte {
 	var pieces [][]byte
 	for _, piece := range f.rows("batches", k, k) {

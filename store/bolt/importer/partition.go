@@ -11,19 +11,20 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// partitionConverter converts a partition. It merges headers and marks into numbered events, and replays those to rebuild
-// the snapshots, because the engine remembers more of a producer than the old snapshots do.
+// partitionConverter converts one partition. It merges the legacy batch headers and producer expiry entries
+// into a single history of numbered events. It also replays those events to rebuild the snapshots, because the
+// current engine keeps more state per producer than legacy snapshots contain.
 type partitionConverter struct {
 	*converter
 	uid           int64
 	segments      []segment
-	activeSegment int // the segment that the replay has reached
+	activeSegment int // index of the segment that the replay has reached
 
 	producers        *producerTable
-	nextOffset       int64         // the offset of the next batch
-	nextEventNumber  int64         // the number of the next event
-	nextMarkNumber   int64         // the number of the next mark
-	pendingSnapshots []oldSnapshot // the snapshots that are still to be written
+	nextOffset       int64         // base offset of the next batch to convert
+	nextEventNumber  int64         // number of the next history event to write
+	nextMarkNumber   int64         // expected number of the next legacy expiryMark
+	pendingSnapshots []oldSnapshot // snapshots still to be written, in offset order
 }
 
 type segment struct {
@@ -67,7 +68,8 @@ func (p *partitionConverter) convert(tail []logTailRow) error {
 	return nil
 }
 
-// loadInitialSnapshot loads the newest intact snapshot from before the first segment. Without one, the replay starts at offset 0.
+// loadInitialSnapshot loads the newest intact snapshot at or before the start of the first segment, and queues
+// the snapshots that the replay must write. If there is no such snapshot, the replay starts at offset 0.
 func (p *partitionConverter) loadInitialSnapshot() {
 	first := p.segments[0].base
 	listed := p.old.listSnapshots(p.uid, snapshotKindListed)
@@ -75,7 +77,8 @@ func (p *partitionConverter) loadInitialSnapshot() {
 	for _, sn := range slices.Backward(append(p.old.listSnapshots(p.uid, snapshotKindBase), listed...)) {
 		if sn.offset <= first && sn.offset > p.nextOffset {
 			if found := p.old.loadSnapshot(&sn); found != nil {
-				// The engine takes a history that starts with event 0 for a complete one.
+				// Number the history events from 1. The engine assumes that a history starting with event 0 is
+				// complete, but this one lacks everything before the snapshot.
 				p.producers, p.nextOffset, p.nextMarkNumber, p.nextEventNumber = found, sn.offset, sn.Marks, 1
 				sn.Reason = ""
 				p.pendingSnapshots = []oldSnapshot{sn}
@@ -84,7 +87,9 @@ func (p *partitionConverter) loadInitialSnapshot() {
 	}
 	for _, sn := range listed {
 		if sn.offset == p.nextOffset && sn.Marks >= p.nextMarkNumber {
-			p.pendingSnapshots = nil // a partition has one snapshot at an offset, and this one serves as well
+			// A partition can have only one snapshot per offset, so this user-visible snapshot replaces the
+			// initial one.
+			p.pendingSnapshots = nil
 		} else if sn.offset <= p.nextOffset || sn.offset < first {
 			continue
 		}
@@ -98,12 +103,13 @@ func (p *partitionConverter) loadInitialSnapshot() {
 	})
 }
 
-// replayLog goes through batches and marks in the order in which they happened.
+// replayLog converts the partition's batches and producer expiry entries in their original order.
 func (p *partitionConverter) replayLog(tail []logTailRow) error {
 	nextMark, stop := iter.Pull2(p.old.rows("marks", encodeKey(p.uid), encodeKey(p.uid, p.nextOffset, p.nextMarkNumber)))
 	defer stop()
 	k, v, more := nextMark()
-	// catchUp converts the marks and snapshots between two batches.
+	// catchUp converts the producer expiry entries and snapshots that lie between the previous batch and the
+	// next.
 	catchUp := func() error {
 		for p.writeSnapshotIfDue(false); more && int64At(k, 8) <= p.nextOffset; k, v, more = nextMark() {
 			m, ok := decodeExpiryMark(k, v)
@@ -134,7 +140,9 @@ func (p *partitionConverter) replayLog(tail []logTailRow) error {
 	return nil
 }
 
-// writeSnapshotIfDue writes the snapshot at the current offset, if there is one, once it has all its marks or no more will come.
+// writeSnapshotIfDue writes the next pending snapshot if the replay has reached its offset and applied all
+// producer expiry entries that it covers. noMoreMarks waives the second condition, because no more entries
+// follow at this offset.
 func (p *partitionConverter) writeSnapshotIfDue(noMoreMarks bool) {
 	if len(p.pendingSnapshots) > 0 && p.pendingSnapshots[0].offset == p.nextOffset && (noMoreMarks || p.pendingSnapshots[0].Marks <= p.nextMarkNumber) {
 		p.out.putSnapshot(p.uid, p.nextEventNumber, &p.pendingSnapshots[0], p.producers)
@@ -142,8 +150,11 @@ func (p *partitionConverter) writeSnapshotIfDue(noMoreMarks bool) {
 	}
 }
 
-// convertExpiryMark converts a mark. One that dropped tombstones has no event: the engine would drop others than the first engine
-// did. So they stay, which refuses the same retries, until the engine drops them by its own rule.
+// convertExpiryMark converts a legacy producer expiry into a history event.
+//
+// An entry that dropped tombstones produces no event, because the current engine would drop different
+// tombstones than the legacy engine did. Keeping them rejects the same retries, and the engine drops them later
+// by its own rule.
 func (p *partitionConverter) convertExpiryMark(m *expiryMark) {
 	p.nextMarkNumber++
 	if !m.expiresProducer {
@@ -155,8 +166,9 @@ func (p *partitionConverter) convertExpiryMark(m *expiryMark) {
 	p.writeHistoryEvent(m.at, encodeExpiryEvent(m))
 }
 
-// convertBatch converts a batch. Of one in a deleted segment, only the event is left. A damaged one is copied as it is,
-// so that one flipped bit does not prevent the upgrade. Reads of it fail as before.
+// convertBatch writes a batch and its history event. If the batch's segment was deleted, only the event is
+// written. A corrupt batch is copied unchanged, so that one flipped bit does not prevent the upgrade; reading
+// that batch still fails afterwards.
 func (p *partitionConverter) convertBatch(h *batchHeader, read func() []byte) {
 	if h.idempotent {
 		st := p.producers.state(h.pid)
@@ -176,7 +188,8 @@ func (p *partitionConverter) convertBatch(h *batchHeader, read func() []byte) {
 	p.out.putBatch(p.uid, h.offset, b)
 }
 
-// writeHistoryEvent adds an event at the current offset to the history.
+// writeHistoryEvent appends an encoded event to the partition's history at the current offset, first advancing
+// to the segment that contains the offset.
 func (p *partitionConverter) writeHistoryEvent(at int64, encoded []byte) {
 	for ; p.activeSegment+1 < len(p.segments) && p.segments[p.activeSegment+1].base <= p.nextOffset; p.activeSegment++ {
 		p.segments[p.activeSegment].Events = p.nextEventNumber

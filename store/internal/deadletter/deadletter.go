@@ -1,9 +1,10 @@
-// Package deadletter keeps an erased record from coming back as a dead letter.
+// Package deadletter prevents an erased record from reappearing in a dead-letter topic.
 //
-// A worker that gives up on a record appends a copy of it to another topic, and in the same unit commits its position
-// past the record, or the record as done. One unit may hold the letters of several records. If a record is erased during
-// the last attempt, whoever erases it finds no letter yet, so the copy would stay. Only an engine can refuse the letter
-// without a race, at the moment when it decides the unit.
+// A worker that gives up on a record appends a copy to the dead-letter topic, and commits the record's offset
+// in the same atomic write. One write may hold several dead letters. If the record is erased during the
+// worker's last attempt, the erasure finds no dead letter yet, so the copy would survive. Only the storage
+// engine can reject the dead letter without a race, which it does by calling [Check] while it validates the
+// write.
 package deadletter
 
 import (
@@ -15,15 +16,16 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// originHeader names the record that a letter stands for, as TOPIC/PARTITION/OFFSET. The pushes and workers of all
-// releases write it.
+// originHeader is the record header that identifies a dead letter's original record, as TOPIC/PARTITION/OFFSET.
+// Webhook pushes and workers of all releases write it.
 const originHeader = "oncelog-origin"
 
-// Check refuses a unit that has a letter for an erased record, and moves a position just past that record or commits it
-// as done. committed is the position so far. erased reports whether all records from one offset up to another are erased.
+// Check rejects an atomic write that contains a dead letter for an erased record, if commit c moves the
+// consumer just past that record or marks it as done. committed is the consumer's current committed offset.
+// erased reports whether all records in [from, to) are erased.
 //
-// The code is CodeConsumerFenced, because workers then claim the partition again and skip the hole. Most other codes
-// would end them.
+// The error has CodeConsumerFenced, which makes workers claim the partition again and skip the erased record.
+// Most other codes would make them exit.
 func Check(u *store.Unit, c *store.PositionCommit, committed int64, erased func(from, to int64) bool) error {
 	if len(u.Appends) == 0 || c.Done.Empty() && !erased(c.NextOffset-1, c.NextOffset) {
 		return nil
@@ -56,7 +58,8 @@ func Check(u *store.Unit, c *store.PositionCommit, committed int64, erased func(
 	return nil
 }
 
-// parseOriginOffset returns the offset that a letter stands for, if its header begins with the given partition.
+// parseOriginOffset returns the offset of a dead letter's original record. ok is false unless the origin header
+// is partitionPrefix ("TOPIC/PARTITION/") followed by a number.
 func parseOriginOffset(deadLetter *batch.Record, partitionPrefix string) (offset int64, ok bool) {
 	for _, h := range deadLetter.Headers {
 		if text, here := strings.CutPrefix(h.Value, partitionPrefix); here && h.Name == originHeader {

@@ -5,31 +5,37 @@ import (
 	"github.com/oncelog/oncelog/store/offsets"
 )
 
-// The number of ranges that a [Past] keeps. Each commit writes all of them again.
+// These constants limit the number of offset ranges in a consumer's handled-offset history ([Past]), because
+// every commit rewrites all of the ranges.
 const (
-	// PastRanges is the usual limit.
+	// PastRanges is the default limit on the number of ranges in a consumer's handled-offset history.
 	PastRanges = 1000
-	// FewPastRanges is for Kafka, whose metadata has little room beside the done offsets, and for when memory is short.
+	// FewPastRanges is a reduced limit on the ranges in a consumer's handled-offset history. It applies when
+	// memory is low, and on Kafka, whose small offset metadata must also hold the offsets completed out of
+	// order.
 	FewPastRanges = 10
 )
 
-// Past is a [store.Past] as a member of stored JSON. Older releases did not write it, so the zero value remembers nothing.
+// Past is a consumer's handled-offset history, which tells processed offsets from skipped ones. It is the
+// stored JSON form of [store.Past]. Older releases did not write it, so the zero value means that no history is
+// known.
 type Past struct {
 	Kept    bool   `json:"kept"`
 	Handled Stored `json:"handled,omitzero"`
 	From    int64  `json:"from,omitzero"`
 }
 
-// NewPast returns the past of a new consumer, which has skipped all records before its start.
+// NewPast returns the empty handled-offset history of a new consumer. All records before the consumer's start
+// offset count as skipped.
 func NewPast() Past { return Past{Kept: true} }
 
-// Shown returns the past as engines describe it.
+// Shown converts the stored history to the [store.Past] that engines return to callers.
 func (p Past) Shown() store.Past {
 	return store.Past{Kept: p.Kept, Handled: p.Handled.Set, From: p.From}
 }
 
-// After returns the past after a commit to a position, with at most maxRanges ranges. earliest is where the partition
-// begins.
+// After returns the handled-offset history after commit c is applied to the position at. If the history exceeds
+// maxRanges ranges, the lowest are dropped. earliest is the partition's log start offset.
 func (p Past) After(at Position, c *store.PositionCommit, earliest int64, maxRanges int) Past {
 	if !p.Kept {
 		p = Past{Kept: true, From: at.Next}
@@ -46,8 +52,8 @@ func (p Past) After(at Position, c *store.PositionCommit, earliest int64, maxRan
 	return p
 }
 
-// offsetsToRecordAsHandled returns the processed offsets that the position no longer has as done after a commit, because it passes or
-// clears them.
+// offsetsToRecordAsHandled returns the processed offsets that commit c moves past or clears from p.Done, and
+// that the handled-offset history must therefore remember. Offsets that a seek merely skips are not included.
 func (p Position) offsetsToRecordAsHandled(c *store.PositionCommit, earliest int64) offsets.Set {
 	if p.commitClearsDoneOffsets(c) {
 		return p.Done

@@ -1,4 +1,5 @@
-// Package settingtable keeps an engine's settings in memory, and tells readers which of them have changed.
+// Package settingtable keeps a storage engine's topic settings in memory, and gives readers a feed of the
+// changes. Start reading at [Table].
 package settingtable
 
 import (
@@ -12,27 +13,29 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// minHistory is how many changes a table remembers at least.
+// minHistory is the minimum number of recent changes that a Table keeps for incremental readers.
 const minHistory = 1024
 
-// Table has the settings of all topics. A change costs the same however many there are. The zero value is empty,
-// and safe for concurrent use.
+// Table holds the settings of all topics. The cost of a change does not depend on the number of settings. The
+// zero value is an empty table, and is safe for concurrent use.
 type Table struct {
 	mu         sync.Mutex
-	topics     map[string]map[string]store.Setting // by topic id and name
+	topics     map[string]map[string]store.Setting // keyed by topic ID, then by setting name
 	count      int
-	cachedList []store.Setting // all of them; nil if nobody has asked since the last change
+	cachedList []store.Setting // all settings; built on demand, and reset to nil by every change
 
-	// history has the settings of the last changes, without their values. It is at least as long as the table, so a reader
-	// that has fallen behind it has missed more changes than it has to read again.
+	// history lists the most recently changed settings, oldest first and without their values. It is at least
+	// as long as the table, so for a reader that has fallen further behind, reloading the whole table is
+	// cheaper than replaying the changes would be.
 	history []store.Setting
-	version uint64 // after the last change
+	version uint64 // incremented by every change
 
-	changed chan struct{} // nil if nobody has asked since the last change
+	changed chan struct{} // closed on the next change; nil until a reader asks for it
 	closed  bool
 }
 
-// Put replaces settings, all at once. Those without a value are deleted. It keeps the values.
+// Put atomically inserts or replaces settings. A setting with an empty value is deleted. The table retains the
+// value slices without copying them.
 func (t *Table) Put(settings ...store.Setting) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -41,7 +44,7 @@ func (t *Table) Put(settings ...store.Setting) {
 	}
 }
 
-// Replace is like Put, but also deletes all other settings.
+// Replace atomically replaces the table's entire contents with the given settings.
 func (t *Table) Replace(settings ...store.Setting) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -53,7 +56,7 @@ func (t *Table) Replace(settings ...store.Setting) {
 	}
 }
 
-// DeleteTopic deletes the settings of the topic with an id.
+// DeleteTopic deletes all settings of the topic with the given ID.
 func (t *Table) DeleteTopic(id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -74,7 +77,8 @@ func (t *Table) put(s store.Setting) {
 		ofTopic = map[string]store.Setting{}
 		t.topics[s.TopicID] = ofTopic
 	}
-	s.Topic = cmp.Or(s.Topic, ofTopic[s.Name].Topic) // a cluster knows only the id of what it deletes
+	// Keep the known topic name if s has none. A deletion that comes from Kafka carries only the topic ID.
+	s.Topic = cmp.Or(s.Topic, ofTopic[s.Name].Topic)
 	t.count -= len(ofTopic)
 	if len(s.Value) > 0 {
 		ofTopic[s.Name] = s
@@ -95,21 +99,23 @@ func (t *Table) put(s store.Setting) {
 	}
 }
 
-// lazyInit lets the versions begin at a random number, so that neither 0 nor a version of another table is taken for one.
+// lazyInit initialises the table on first use. Versions start at a random number, so that neither 0 nor a
+// version from another table is mistaken for a version of this one. The caller must hold t.mu.
 func (t *Table) lazyInit() {
 	if t.topics == nil {
 		t.topics, t.version = map[string]map[string]store.Setting{}, 1<<62+rand.Uint64N(1<<62)
 	}
 }
 
-// OfTopic returns the settings of the topic with an id.
+// OfTopic returns the settings of the topic with the given ID.
 func (t *Table) OfTopic(id string) []store.Setting {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Collect(maps.Values(t.topics[id]))
 }
 
-// All returns what [store.Settings] lists.
+// All returns every setting, and a channel that is closed on the next change. Engines use it to implement
+// [store.Settings].
 func (t *Table) All() (all []store.Setting, changed <-chan struct{}) {
 	u := t.changesSince(0)
 	return slices.Clone(u.Settings), u.Changed
@@ -153,7 +159,8 @@ func (t *Table) listAll() []store.Setting {
 	return t.cachedList
 }
 
-// Close tells all readers, also later ones, that what they have may be out of date. It may be called more than once.
+// Close closes the change notification channel permanently, which tells current and future readers that their
+// settings may be stale. It may be called more than once.
 func (t *Table) Close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -1,10 +1,11 @@
-// Package subbatch leaves records out of a batch, as engines do with those whose idempotency keys are known.
+// Package subbatch removes records from a batch. Storage engines use it to drop duplicates, that is, records
+// whose idempotency keys have already been used.
 package subbatch
 
 import "github.com/oncelog/oncelog/store/batch"
 
-// Without returns the records of b for which omit is false, in their order. At least one must be left. The result
-// has no digest.
+// Without returns a batch with the records of b for which omit is false, in their original order. At least one
+// record must remain. The result's Digest is not set.
 func Without(b batch.Batch, omit []bool) (batch.Batch, error) {
 	var (
 		reader  batch.Reader

@@ -1,7 +1,8 @@
-// Package clock keeps the time of a store: when a change arrived, and how long ago that really was.
+// Package clock gives a store its arrival timestamps, and measures how much time has really passed since them.
+// Start reading at [Clock].
 //
-// Retention and expiry delete data by its age. If ages came from the wall clock, setting it a year ahead for a moment
-// would delete a year of records.
+// Retention and expiry delete data by its age. If ages came from the wall clock, setting it a year ahead for a
+// moment would delete a year of records.
 package clock
 
 import (
@@ -10,57 +11,62 @@ import (
 	"time"
 )
 
-// Clock provides arrival times, which never go back, and ages, which count only time that has really
-// passed. It reads two clocks: the wall clock, which may be wrong and may be set, and a steady one,
-// which cannot be set and stops while the machine sleeps. If the wall clock is behind the arrival time,
-// the arrival time runs slightly slower than the steady clock until the wall clock has caught up. If the
-// wall clock gets ahead of the steady one, that is a jump. Nothing ages by a jump.
+// Clock provides arrival timestamps, which never decrease, and ages, which count only time that has really
+// passed. It combines the wall clock, which may be wrong and may be set, with a monotonic clock, which cannot
+// be set and stops while the machine sleeps.
+//
+// If the wall clock is behind the arrival time, the arrival time advances at 90% of the monotonic clock's speed
+// until the wall clock catches up. If the wall clock leaps ahead of the monotonic clock, the Clock records a
+// [Jump], and excludes it from ages.
 type Clock struct {
 	wall      func() time.Time
 	monotonic func() time.Duration
 
 	mu            sync.Mutex
-	last          int64         // the newest arrival time (ms)
-	lastMonotonic time.Duration // the steady clock at that time
-	// anchor is an arrival time, and steadyAnchor the steady clock at that time. Since then the arrival
-	// time has gained at most jumpFrom on the steady clock.
+	last          int64         // the newest timestamp issued (Unix ms)
+	lastMonotonic time.Duration // the monotonic clock reading that corresponds to the newest timestamp
+	// anchor and monotonicAnchor are a timestamp and a monotonic clock reading from the same moment, both in
+	// milliseconds. They are the baseline for detecting wall clock jumps: since that moment, timestamps have
+	// gained at most jumpThresholdMs on the monotonic clock.
 	anchor, monotonicAnchor int64
-	jumps                   []Jump // replaced, never changed
+	jumps                   []Jump // copy-on-write, because readers use the slice after unlocking
 }
 
-// Jump means that at the arrival time At, arrival times moved ahead by Excess more than the time that
-// had really passed. Both are in milliseconds.
+// Jump records a forward jump of the wall clock. At is the first timestamp after the jump, and Excess is how
+// much further timestamps advanced than real time did. Both are in milliseconds.
 type Jump struct {
 	At     int64 `json:"at"`
 	Excess int64 `json:"excess"`
 }
 
-// Row is the clock's row in the file.
+// Row is the clock's persistent state, as stored in the bbolt file.
 type Row struct {
 	Last  int64  `json:"last"`
 	Jumps []Jump `json:"jumps"`
 }
 
 const (
-	// jumpThresholdMs is how much arrival times may gain on the steady clock before it counts as a jump.
-	// Gradual adjustments of the wall clock stay below it.
+	// jumpThresholdMs is how far timestamps may gain on the monotonic clock before the gain counts as a wall
+	// clock jump. Gradual adjustments of the wall clock stay below it.
 	jumpThresholdMs = 2000
-	// maxCountedDowntimeMs is how much of the time between two runs counts at most, because the wall clock may
-	// have been wrong in either run.
+	// maxCountedDowntimeMs caps how much of the time between a shutdown and the next startup counts towards the
+	// age of data, because the wall clock may have been wrong at either moment.
 	maxCountedDowntimeMs = 15 * 60 * 1000
-	// maxJumps limits the list. Beyond it, the two oldest jumps are merged. What arrived between them
-	// then counts as younger than it is.
+	// maxJumps limits how many wall clock jumps are remembered. Beyond the limit, the two oldest are merged,
+	// which makes data that arrived between them seem younger than it is.
 	maxJumps = 1000
-	// maxTimestampMs is the end of the year 9999 (ms). RFC 3339 has no later times, so clients could not read them.
+	// maxTimestampMs is the end of the year 9999. RFC 3339 cannot express later times, so clients could not
+	// parse them.
 	maxTimestampMs = 253_402_300_799_999
 )
 
-// New returns a clock that has not been started.
+// New returns a clock that reads the given time sources. Call [Clock.Start] or [Clock.Set] before using it.
 func New(wall func() time.Time, monotonic func() time.Duration) *Clock {
 	return &Clock{wall: wall, monotonic: monotonic}
 }
 
-// Start starts the clock of a store from the row that was saved last.
+// Start initialises the clock from its last saved state. Downtime beyond maxCountedDowntimeMs is recorded as a
+// clock jump, so it does not count towards the age of data.
 func (c *Clock) Start(saved Row) {
 	latest, jumps := saved.Last, saved.Jumps
 	c.mu.Lock()
@@ -73,14 +79,15 @@ func (c *Clock) Start(saved Row) {
 	c.anchor, c.monotonicAnchor = c.last, c.lastMonotonic.Milliseconds()
 }
 
-// Set makes it the clock of another server, of which only Row, Age and Ahead may be asked.
+// Set replaces the clock's state with another server's, so that a standby can mirror its primary. While the
+// clock mirrors another, only Row, Age and Ahead may be used to read it.
 func (c *Clock) Set(row Row) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.last, c.jumps = row.Last, row.Jumps
 }
 
-// Now returns the current arrival time.
+// Now returns the timestamp for data that arrives now, in Unix milliseconds. The result never decreases.
 func (c *Clock) Now() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -91,7 +98,9 @@ func (c *Clock) Now() int64 {
 		c.last, c.lastMonotonic = now, passed
 	} else {
 		c.last += minAdvance.Milliseconds()
-		c.lastMonotonic += minAdvance * 10 / 9 // the rest, less than a millisecond, counts next time
+		// Consume only the monotonic time that was converted into whole milliseconds (at 90% speed). The
+		// remainder carries over to the next call.
+		c.lastMonotonic += minAdvance * 10 / 9
 	}
 	switch ahead := c.last - c.anchor - (monotonic - c.monotonicAnchor); {
 	case ahead > jumpThresholdMs:
@@ -103,14 +112,15 @@ func (c *Clock) Now() int64 {
 	return c.last
 }
 
-// minAdvance returns by how much the arrival time has advanced at a reading of the steady clock, even if the wall clock
-// is behind. The caller holds mu.
+// minAdvance returns how far the timestamp must advance even if the wall clock is behind: 90% of the monotonic
+// time since the last timestamp, in whole milliseconds. The caller must hold c.mu.
 func (c *Clock) minAdvance(monotonic time.Duration) time.Duration {
 	return (max(monotonic-c.lastMonotonic, 0) * 9 / 10).Truncate(time.Millisecond)
 }
 
-// Ahead returns how far the arrival time is ahead of the wall clock. It does not advance the clock. A lead of up to
-// jumpFrom counts as 0, because on a busy machine the delay between reading the two clocks causes small ones.
+// Ahead returns how far the store's timestamps are ahead of the wall clock, without advancing the clock. A lead
+// of up to jumpThresholdMs counts as 0, because on a busy machine the delay between reading the monotonic clock
+// and the wall clock causes small differences.
 func (c *Clock) Ahead() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -130,14 +140,14 @@ func (c *Clock) recordJump(j Jump) {
 	c.jumps = jumps
 }
 
-// Row returns the row for the file.
+// Row returns the clock's state for saving in the bbolt file.
 func (c *Clock) Row() Row {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return Row{Last: c.last, Jumps: c.jumps}
 }
 
-// Age returns the time that has really passed between two arrival times (ms).
+// Age returns the milliseconds that really passed between two timestamps, excluding wall clock jumps.
 func (c *Clock) Age(from, to int64) int64 {
 	jumps := c.Row().Jumps
 	age := to - from
@@ -149,8 +159,8 @@ func (c *Clock) Age(from, to int64) int64 {
 	return max(age, 0)
 }
 
-// After returns the arrival time at which something that arrived at from reaches an age, given the jumps
-// so far (all in ms).
+// After returns the timestamp at which data that arrived at from reaches the given age, allowing for the wall
+// clock jumps so far. All values are in milliseconds.
 func (c *Clock) After(from, age int64) int64 {
 	at := from + age
 	for _, j := range c.Row().Jumps {

@@ -2,24 +2,25 @@ package keyindex
 
 import "encoding/binary"
 
-// bloomFilter is a split block Bloom filter: if it does not have a key, its slice does not either. A key sets one bit in each
-// word of one block, so a test reads one cache line. With 16 bits for each key, one in a thousand other keys passes.
+// bloomFilter is a split block Bloom filter over the keys of one sorted run. A key sets one bit in each word of
+// a single block, so a test reads only one cache line. At 16 bits per key, the false positive rate is about
+// 0.1%.
 type bloomFilter []byte
 
 const (
-	filterBitsPerKey = 16 // for each key
+	filterBitsPerKey = 16
 	blockLen         = 64
 )
 
-// bloomBlock is eight words.
+// bloomBlock is one block of a Bloom filter: eight 64-bit words, the size of a cache line.
 type bloomBlock [blockLen]byte
 
 func newBloomFilter(keys int) bloomFilter {
 	return make(bloomFilter, (keys*filterBitsPerKey/8/blockLen+1)*blockLen)
 }
 
-// blockForHash returns the block of a key. Neither that nor the bits in it depend on the first two bytes of the hash, which the
-// keys of a slice partly share.
+// blockForHash returns the filter block for a key's hash. The first two bytes of the hash choose neither the
+// block nor the bits in it, because all keys of a sorted run share a prefix of those bytes.
 func (f bloomFilter) blockForHash(h *Hash) *bloomBlock {
 	n := uint64(binary.BigEndian.Uint32(h[8:])) * uint64(len(f)/blockLen) >> 32
 	return (*bloomBlock)(f[n*blockLen:])
@@ -32,14 +33,16 @@ func (b *bloomBlock) add(h *Hash) {
 	}
 }
 
-// mayContain does not stop at the first missing bit, because the processor could not predict where that is.
+// mayContain reports whether all of the hash's bits are set in the block. It always tests all eight, because an
+// early exit would cause branch mispredictions.
 func (b *bloomBlock) mayContain(h *Hash) bool {
 	bits := binary.BigEndian.Uint64(h[:])
 	word := func(n int) uint64 { return binary.LittleEndian.Uint64(b[8*n:]) >> (bits >> (6 * n) & 63) }
 	return word(0)&word(1)&word(2)&word(3)&word(4)&word(5)&word(6)&word(7)&1 == 1
 }
 
-// prefetchBlocks brings blocks into the processor's cache. It has a result and is not inlined, or the compiler would drop the reads.
+// prefetchBlocks loads Bloom filter blocks into the CPU cache. It returns a value and is not inlined, so that
+// the compiler cannot optimise the reads away.
 //
 //go:noinline
 func prefetchBlocks(blocks []*bloomBlock) (sum byte) {
@@ -49,12 +52,13 @@ func prefetchBlocks(blocks []*bloomBlock) (sum byte) {
 	return sum
 }
 
-// legacyBloomFilter is the plain Bloom filter of a slice of format 1 or 2.
+// legacyBloomFilter is the classic, unblocked Bloom filter that disk formats 1 and 2 used.
 type legacyBloomFilter []byte
 
 const legacyFilterBitsPerKey, legacyFilterProbes = 12, 8
 
-// mayContain uses the halves of the hash as two independent hashes.
+// mayContain reports whether the key may be in the filter. It uses double hashing, with the two halves of h as
+// independent hashes.
 func (f legacyBloomFilter) mayContain(h *Hash) bool {
 	start, step := binary.BigEndian.Uint64(h[:]), binary.BigEndian.Uint64(h[8:])|1
 	for n := range uint64(legacyFilterProbes) {

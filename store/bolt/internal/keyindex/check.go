@@ -9,8 +9,9 @@ import (
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
-// Check reports each damaged row, each key that a look-up would not find, and each whose entry is refused by
-// checkEntry. The index must have been loaded from the same state of the file.
+// Check verifies the stored index. It calls problem for each corrupt row, each idempotency key that a lookup
+// would miss, and each entry that checkEntry rejects. The index must have been loaded from the same state of
+// the bbolt file that tx sees.
 func (ix *Index) Check(tx *bbolt.Tx, checkEntry func(entry []byte) error, problem func(format string, args ...any)) {
 	byRows := map[string]*sortedSlice{}
 	for _, sl := range ix.trie.Load().all {
@@ -37,13 +38,16 @@ func (ix *Index) Check(tx *bbolt.Tx, checkEntry func(entry []byte) error, proble
 	}
 }
 
-// sliceKeyChecker follows the keys of one slice after another.
+// sliceKeyChecker validates stored keys during a scan of the index's sorted runs. It remembers the previous key
+// in order to check the sort order.
 type sliceKeyChecker struct {
 	slice *sortedSlice
 	last  Hash
 }
 
-// checkNextKey fails unless a look-up would find the next key of a slice. sl is nil for a recent key.
+// checkNextKey returns an error if a lookup would miss hash h in the sorted run sl, because h is out of order,
+// has the wrong prefix, or is absent from the Bloom filter. sl is nil for a key that has not been flushed,
+// which always passes.
 func (o *sliceKeyChecker) checkNextKey(sl *sortedSlice, h *Hash) error {
 	if sl == nil {
 		return nil
@@ -61,15 +65,15 @@ func (o *sliceKeyChecker) checkNextKey(sl *sortedSlice, h *Hash) error {
 	return nil
 }
 
-// Stats describes the shape of an index.
+// Stats describes the size and structure of an index.
 type Stats struct {
-	InMemory    int // keys
-	Count, Old  int // slices: all, and those of formats 1 and 2
-	Depth       int // of the deepest slice
-	MostFilters int // that a look-up tries
+	InMemory    int // number of keys that have not been flushed to sorted runs
+	Count, Old  int // number of sorted runs: in total, and in legacy disk formats 1 and 2
+	Depth       int // trie depth of the deepest sorted run
+	MostFilters int // maximum number of Bloom filters that one lookup tests
 }
 
-// Stats describes the index. It may run when InMemory may.
+// Stats returns the index's statistics. It must not run concurrently with Add, TakeRows or Release.
 func (ix *Index) Stats() Stats {
 	trie := ix.trie.Load()
 	st := Stats{InMemory: len(ix.recent.keys), Count: len(trie.all), MostFilters: trie.root.maxFiltersPerLookup()}

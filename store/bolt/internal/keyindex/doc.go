@@ -1,21 +1,27 @@
-// Package keyindex remembers idempotency keys, and finds out quickly whether one has been used.
+// Package keyindex stores idempotency keys, and quickly finds out whether a key has been used. Start reading at
+// [Index] in index.go.
 //
-// Memory cannot hold all idempotency keys, and in one tree sorted by hash, each new key would change a page of its
-// own. So the index is log-structured:
+// The keys do not all fit in memory, and in a single B+ tree sorted by hash, each new key would dirty a
+// different page. The index is therefore a log-structured merge (LSM) tree:
 //
-//   - The recent keys are in memory (table.go), and in the file in the order of arrival.
-//   - When there are 6 MiB of them, a checkpoint flushes them: it writes them as slices instead, sorted by hash
-//     (slice.go), and memory drops them. Keys with different lifetimes get different slices, because a slice is
-//     deleted as a whole when its last key has expired.
-//   - Of a slice, memory has only a Bloom filter (filter.go), which rules out most other keys.
-//   - The slices are in a trie of hashes (trie.go). New ones arrive at its root. When a node has eight, they are
-//     merged in the background, and split among its eight children by the next three bits of the hash (merge.go).
+//   - Recent keys are in a memtable (memtable.go). They are also saved in the bbolt file in arrival order.
+//   - When the memtable reaches 6 MiB, a checkpoint flushes it to slices (slice.go). A slice is an immutable
+//     run of keys sorted by hash, like an SSTable. Keys with very different TTLs go into separate slices,
+//     because a slice is deleted as a whole when its last key has expired.
+//   - Only a slice's Bloom filter (bloom_filter.go) stays in memory. It rules out most keys that are not in the
+//     slice.
+//   - Slices are arranged in a trie by hash prefix (trie.go), and new ones enter at the root. When a node has
+//     eight slices, they are merged in the background and split among its eight children by the next three bits
+//     of the hash (merge.go).
 //
-// A look-up follows one path, with up to seven filters on each level, and eight times the keys add one level. Slices
-// keep their size on the way down, so a merge takes the same time, memory and space however many keys there are.
+// A lookup follows one path through the trie, and tests up to seven filters per level. Eight times as many keys
+// add one level. Slices are about the same size at every level, so the time, memory and disk space for one
+// merge do not depend on the total number of keys.
 //
-// A request searches the slices before it queues. The committer searches memory, and the slices that were flushed in
-// between: thanks to the filters, it almost never has to read the file.
+// A request searches the slices before it joins the commit queue. The committer goroutine then searches only
+// the memtable and any slices flushed in the meantime. Thanks to the Bloom filters, it almost never reads from
+// disk.
 //
-// The package starts no work by itself. The store decides when keys are written and merged, and lends it an [Env].
+// The package starts no background work. The store decides when keys are written and merged, and supplies the
+// dependencies in an [Env].
 package keyindex

@@ -11,27 +11,28 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// Hash identifies a key of a principal in a topic. It includes the topic's id, so the keys of a
-// deleted topic are never found again.
+// Hash identifies an idempotency key that one principal used in one topic. The topic ID is part of the hash, so
+// a recreated topic does not inherit the keys of a deleted one.
 type Hash [HashLen]byte
 
 // HashLen is the length of a hash in bytes.
 const HashLen = 16
 
-// Scope is what precedes the text of each key of a principal in a topic when it is hashed.
+// Scope is the prefix, made of a principal and a topic ID, that is put before an idempotency key when the key
+// is hashed.
 type Scope []byte
 
-// NewScope returns the scope of a principal in a topic.
+// NewScope returns the prefix for hashing a principal's idempotency keys in a topic.
 func NewScope(principal, topicID string) Scope {
 	return appendHashScope(make([]byte, 0, scopeCapacity), principal, topicID)
 }
 
-// HashOne returns the hash of a single key. Unlike a [Scope], it needs no memory on the heap.
+// HashOne returns the hash of a single idempotency key. It avoids the heap allocation of [NewScope].
 func HashOne(principal, topicID, key string) Hash {
 	return appendHashScope(make([]byte, 0, scopeCapacity), principal, topicID).Hash(key)
 }
 
-// scopeCapacity is enough for most scopes, with a key behind them.
+// scopeCapacity is a buffer size in bytes that fits a typical principal, topic ID and idempotency key.
 const scopeCapacity = 128
 
 func appendHashScope(b []byte, principal, topicID string) Scope {
@@ -40,39 +41,44 @@ func appendHashScope(b []byte, principal, topicID string) Scope {
 	return append(b, ':')
 }
 
-// Hash returns the hash of a key. It writes behind the end of the scope, so it is not for concurrent use.
+// Hash returns the hash of an idempotency key. It uses the Scope's spare capacity as scratch space, so it is
+// not safe for concurrent use.
 func (sc Scope) Hash(key string) Hash {
 	sum := sha256.Sum256(append(sc, key...))
 	return Hash(sum[:HashLen])
 }
 
-// Entry describes what was stored with a key in a topic: the appends of a unit, or a single record.
+// Entry is the index's value for an idempotency key. It describes what was stored in the topic under that key:
+// either the appends of one atomic write, or a single record.
 type Entry struct {
-	At, TTL int64           // when it was stored, and how long it is remembered (ms)
-	Digest  sequence.Digest // of the whole unit
-	Ranges  []Range         // of the appends, in order
+	At, TTL int64           // when the key was stored, and how long it is remembered (ms)
+	Digest  sequence.Digest // payload digest of the whole atomic write
+	Ranges  []Range         // where each append was stored, in request order
 
-	// OfRecord means that the key is that of one record of a batch. Then there is no digest.
+	// OfRecord is true if the idempotency key identifies a single record instead of a whole request. Such an
+	// entry has no digest.
 	OfRecord bool
-	// Following has the hashes of the keys of the next records, one after the other. They share the entry in the
-	// journal and among the recent keys, which halves what is written for each.
+	// Following holds the concatenated key hashes of the records at the next offsets. Those records share this
+	// entry in the write-ahead log and until they are flushed, which halves the bytes written per key.
 	Following []byte
 }
 
-// Range is consecutive records of a partition.
+// Range identifies consecutive records in a partition.
 type Range struct {
-	UID    uint64 // of the partition
+	UID    uint64 // the partition's unique ID
 	Offset int64
 	Count  int32
 }
 
-// KeysPerEntry is how many keys of records share an entry at most, so that it fits into a row.
+// KeysPerEntry is the maximum number of per-record idempotency keys that may share one entry, chosen so that
+// the entry fits in one bbolt row.
 const KeysPerEntry = maxKeyRowLen/HashLen - 4
 
-// perRecordMarker stands in the entry of a record's key where other entries have their lifetime, which is never 0.
+// perRecordMarker identifies the encoded entry of a per-record idempotency key. It is written where other
+// entries have their TTL, which is never 0.
 const perRecordMarker = 0
 
-// Append encodes the entry. FORMAT.md has the fields.
+// Append appends the encoded entry to b. store/bolt/FORMAT.md describes the encoding.
 func (e *Entry) Append(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(e.At))
 	if e.OfRecord {
@@ -92,7 +98,8 @@ func (e *Entry) Append(b []byte) []byte {
 	return b
 }
 
-// decodeTimes reads the beginning of an entry, which is all that its expiry depends on.
+// decodeTimes decodes only the leading fields of an entry (At, TTL and OfRecord), which are enough to decide
+// whether it has expired.
 func (e *Entry) decodeTimes(b *row.Reader) {
 	e.At, e.TTL = b.Number(sequence.Max), b.Number(sequence.Max)
 	if e.OfRecord = e.TTL == perRecordMarker; e.OfRecord {
@@ -100,7 +107,7 @@ func (e *Entry) decodeTimes(b *row.Reader) {
 	}
 }
 
-// Decode reads an entry, which then refers to v. It reuses the memory of the ranges.
+// Decode decodes v into e, reusing the memory of e.Ranges. Afterwards e.Following aliases v.
 func (e *Entry) Decode(v []byte) error {
 	const maxUID = 1<<63 - 1
 	b := row.Reader{Rest: v}
@@ -120,7 +127,8 @@ func (e *Entry) Decode(v []byte) error {
 	return nil
 }
 
-// Alive reports whether an encoded entry is still remembered at a time. nil is not.
+// Alive reports whether an encoded entry is still within its TTL at the time now. It returns false for a nil
+// entry.
 func Alive(entry []byte, c *clock.Clock, now int64) bool {
 	if entry == nil {
 		return false
@@ -130,17 +138,19 @@ func Alive(entry []byte, c *clock.Clock, now int64) bool {
 	return !e.isExpired(c, now)
 }
 
-// isExpired reports whether the key is forgotten at a time.
+// isExpired reports whether the entry's TTL has elapsed at the time now, not counting wall clock jumps.
 func (e *Entry) isExpired(c *clock.Clock, now int64) bool {
-	return now-e.At >= e.TTL && c.Age(e.At, now) >= e.TTL // the first is cheaper, and never less than the age
+	// The subtraction is a cheap first test. Its result is never less than Age, which also deducts wall clock
+	// jumps.
+	return now-e.At >= e.TTL && c.Age(e.At, now) >= e.TTL
 }
 
-// appendKey encodes a key for a row.
+// appendKey appends a key's hash and its length-prefixed entry to the row value b.
 func appendKey(b []byte, h Hash, entry []byte) []byte {
 	return row.AppendText(append(b, h[:]...), entry)
 }
 
-// forEachKeyInRow visits the keys of a row. The entries refer to it.
+// forEachKeyInRow calls visit for each hash and entry in a row value. The entries alias the row's bytes.
 func forEachKeyInRow(keys []byte, visit func(h Hash, entry []byte)) error {
 	for b := (row.Reader{Rest: keys}); len(b.Rest) > 0; {
 		h, entry := b.Bytes(HashLen), b.Text()

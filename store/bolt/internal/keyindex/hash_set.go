@@ -6,31 +6,32 @@ import (
 	"math/rand/v2"
 )
 
-// Set numbers the hashes of keys in the order in which they are added. The zero value is empty.
+// Set is an open-addressing hash set that numbers key hashes in insertion order. The zero value is empty.
 //
-// A map of this size misses the processor's cache for each key, which was most of the committer's work. Here a new key
-// touches only the slots, which are small, and the end of the list.
+// A Go map of this size causes a CPU cache miss for each key, which would dominate the committer goroutine's
+// time. Inserting into a Set touches only the compact slot array and the end of the list of hashes.
 type Set struct {
 	hashes []Hash
-	// slots is a table with linear probing that is at most half full. A slot has the tag of a hash in its upper half, and
-	// one more than its number in the lower. The first bits of the tag say where it belongs.
+	// slots is a linear-probing hash table that is at most half full. The upper 32 bits of a slot hold a
+	// fingerprint of the hash, and the lower 32 bits hold the index into hashes plus one. The fingerprint's
+	// leading bits choose the first slot to probe.
 	slots []uint64
 }
 
-// fingerprintMultiplier is random, so that nobody can choose keys that crowd the same slots.
+// fingerprintMultiplier is random, so that a client cannot craft keys that collide in the hash table.
 var fingerprintMultiplier = rand.Uint64() | 1
 
 func fingerprint(h *Hash) uint64 { return binary.BigEndian.Uint64(h[8:]) * fingerprintMultiplier >> 32 }
 
-// NewSet returns a set with room for some hashes. It grows beyond that.
+// NewSet returns a set with the given initial capacity. The set grows as needed.
 func NewSet(capacity int) Set {
 	return Set{hashes: make([]Hash, 0, capacity), slots: make([]uint64, 1<<bits.Len(uint(2*capacity)))}
 }
 
-// firstProbeSlot returns the first slot in which a tag may be.
+// firstProbeSlot returns the slot at which linear probing starts for a hash's fingerprint.
 func (s *Set) firstProbeSlot(tag uint64) int { return int(tag * uint64(len(s.slots)) >> 32) }
 
-// findSlot returns the slot that has a hash, or the empty one where it belongs.
+// findSlot returns the slot that holds h, or the empty slot where h would be inserted.
 func (s *Set) findSlot(h *Hash) *uint64 {
 	tag := fingerprint(h)
 	for i := s.firstProbeSlot(tag); ; i = (i + 1) & (len(s.slots) - 1) {
@@ -40,7 +41,7 @@ func (s *Set) findSlot(h *Hash) *uint64 {
 	}
 }
 
-// indexOf returns the number of a hash, or −1.
+// indexOf returns the insertion index of h, or -1 if h is not in the set.
 func (s *Set) indexOf(h *Hash) int {
 	if len(s.hashes) == 0 {
 		return -1
@@ -48,7 +49,7 @@ func (s *Set) indexOf(h *Hash) int {
 	return int(uint32(*s.findSlot(h))) - 1
 }
 
-// Add returns the number of a hash, and whether it is new.
+// Add inserts h unless it is present. It returns the insertion index of h, and whether h was new.
 func (s *Set) Add(h *Hash) (number int, added bool) {
 	if 2*len(s.hashes) >= len(s.slots) {
 		s.grow()
@@ -76,7 +77,8 @@ func (s *Set) grow() {
 	}
 }
 
-// reset empties the set. It keeps the memory, unless clearing that would take long for the few keys that it had.
+// reset empties the set. It keeps the allocated memory, unless the table is so oversized for the keys it held
+// that clearing it would be wasteful.
 func (s *Set) reset() {
 	switch {
 	case len(s.hashes) == 0:

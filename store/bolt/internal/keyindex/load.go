@@ -14,7 +14,8 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// Load loads the recent keys and the filters of the slices. If a row is damaged, it returns an error.
+// Load rebuilds the memtable and loads the Bloom filters from the bbolt file. If a row is corrupt, it marks the
+// index as corrupt and returns an error.
 func (ix *Index) Load(tx *bbolt.Tx) error {
 	errRecent := ix.loadRecentKeys(tx)
 	old, errOld := ix.loadLegacySlices(tx)
@@ -43,9 +44,10 @@ func (ix *Index) loadRecentKeys(tx *bbolt.Tx) error {
 	return nil
 }
 
-// loadLegacySlices loads the slices of formats 1 and 2. They serve as they are until they are merged.
+// loadLegacySlices loads the sorted runs written in disk formats 1 and 2. Lookups use them unchanged until a
+// merge converts them.
 func (ix *Index) loadLegacySlices(tx *bbolt.Tx) (all []*sortedSlice, err error) {
-	const typicalKeyBytes = 50 // usually
+	const typicalKeyBytes = 50 // used to estimate the size of a sorted run, which old formats did not store
 	c := row.InKeys.Of(tx).Cursor()
 	for key, v := c.Seek([]byte{rowKindLegacyFilter}); key != nil && key[0] == rowKindLegacyFilter; key, v = c.Next() {
 		if ix.env.Discarded(key) {
@@ -66,8 +68,8 @@ func (ix *Index) loadLegacySlices(tx *bbolt.Tx) (all []*sortedSlice, err error) 
 	return all, nil
 }
 
-// loadSlices loads the slices of the current format. It loads several at a time, because after a reboot each page has to
-// come from the disk.
+// loadSlices loads the header and Bloom filter of each sorted run in the current disk format. It loads several
+// in parallel, because after a reboot every page has to be read from disk.
 func (ix *Index) loadSlices(tx *bbolt.Tx) ([]*sortedSlice, error) {
 	const maxLoaders = 16
 	all, err := listSlices(tx)
@@ -86,11 +88,13 @@ func (ix *Index) loadSlices(tx *bbolt.Tx) ([]*sortedSlice, error) {
 	return all, nil
 }
 
-// listSlices returns the slices of the current format that have rows, with nothing but their numbers.
+// listSlices lists the stored sorted runs in the current disk format. Only the number field of each result is
+// set.
 func listSlices(tx *bbolt.Tx) (all []*sortedSlice, err error) {
 	c, from := row.InKeys.Of(tx).Cursor(), encodeRowKey(rowKindSlice, 0)
 	for key, _ := c.Seek(from); key != nil; key, _ = c.Seek(from) {
-		// Only damage puts a row here that is out of order, and the loop would never end.
+		// A malformed or out-of-order row key means that the file is corrupt. Without this check, the loop
+		// might never end.
 		if len(key) < len(from) || key[0] != rowKindSlice || bytes.Compare(key, from) < 0 || decodeRowKeyNumber(key) == math.MaxUint64 {
 			return nil, row.ErrDamaged
 		}
@@ -100,7 +104,7 @@ func listSlices(tx *bbolt.Tx) (all []*sortedSlice, err error) {
 	return all, nil
 }
 
-// loadHeaderAndFilter reads what description has written.
+// loadHeaderAndFilter reads the sorted run's metadata and Bloom filter from the bbolt file.
 func (sl *sortedSlice) loadHeaderAndFilter(tx *bbolt.Tx) error {
 	const maxBlocks = 1 << 24
 	c, key := row.InKeys.Of(tx).Cursor(), encodeRowKey(rowKindSlice, sl.number, sliceHeader)
@@ -128,8 +132,9 @@ func (sl *sortedSlice) loadHeaderAndFilter(tx *bbolt.Tx) error {
 	return nil
 }
 
-// Mend deletes the damaged rows of idempotency keys in a restored copy. With them, the store would refuse every key
-// for ever, because it might be one of theirs. A slice that so loses its header or a part of its filter is written anew.
+// Mend repairs the index in a restored database by deleting its corrupt rows. If they stayed, the store would
+// permanently reject every idempotency key, because any key might be in one of those rows. A sorted run that
+// loses its header or part of its Bloom filter is rebuilt from its remaining keys.
 func Mend(db *bbolt.DB) error {
 	err := db.Update(func(tx *bbolt.Tx) error {
 		var damaged [][]byte
@@ -152,7 +157,8 @@ func Mend(db *bbolt.DB) error {
 		if len(all) == 0 {
 			return err
 		}
-		index := New(Env{Clock: &clock.Clock{}}) // whose time is 0, so it drops no key
+		// This temporary index's time is 0, so rewriting drops no key as expired.
+		index := New(Env{Clock: &clock.Clock{}})
 		index.lastSliceNumber.Store(all[len(all)-1].number)
 		for _, sl := range all {
 			if sl.loadHeaderAndFilter(tx) != nil {
@@ -163,7 +169,7 @@ func Mend(db *bbolt.DB) error {
 	})
 }
 
-// rewrite replaces a slice by what a writer makes of its keys.
+// rewrite copies the sorted run's keys into new runs through w, and deletes the original.
 func (sl *sortedSlice) rewrite(tx *bbolt.Tx, w *sliceWriter) error {
 	m := mergePlan{inputs: []*sortedSlice{sl}}
 	if _, err := m.mergeInputsInto(tx, new(Hash), w, math.MaxInt64); err != nil {

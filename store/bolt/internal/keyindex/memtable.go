@@ -11,19 +11,19 @@ import (
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
-// Table is a set of idempotency keys in memory. It has no pointer for each key, so the garbage collector skips it.
-// The zero value is empty.
+// Table is a memtable, which maps idempotency key hashes to their entries. It holds no per-key pointers, so the
+// garbage collector does not have to scan it. The zero value is empty.
 type Table struct {
 	set         Set
-	keys        []entryLocation // by their numbers in set
-	entries     []byte          // encoded, without following hashes, each with its length in front
-	bytes       int             // about how many the keys take in a slice
-	firstExpiry int64           // no key expires before this arrival time
+	keys        []entryLocation // where each key's entry is, indexed by the key's insertion order in set
+	entries     []byte          // concatenated, length-prefixed encoded entries, without Entry.Following
+	bytes       int             // approximate size of the keys once they are flushed to disk
+	firstExpiry int64           // no key in the table expires before this time (Unix ms)
 
 	scratch Entry
 }
 
-// newTable returns a table with room for some keys. It grows beyond that.
+// newTable returns a table with an initial capacity for the given number of keys. The table grows as needed.
 func newTable(capacity int) Table {
 	return Table{set: NewSet(capacity), keys: make([]entryLocation, 0, capacity)}
 }
@@ -31,13 +31,14 @@ func newTable(capacity int) Table {
 // tableKeyBytes is about how much memory a key takes in a table.
 const tableKeyBytes = 40
 
-// entryLocation says where the entry of a key is.
+// entryLocation locates a key's entry in a Table. The keys of consecutive records may share one entry.
 type entryLocation struct {
-	start       uint32 // in entries
-	offsetDelta uint32 // how many records after that of the entry the key's own record is
+	start       uint32 // byte offset in Table.entries
+	offsetDelta uint32 // offset of this key's record, relative to the first record that shares the entry
 }
 
-// Add adds a key, and those that follow it in its entry. It ignores a malformed entry, which Check reports.
+// Add inserts a key, together with any further keys that share its entry. It ignores a malformed entry, which
+// [Index.Check] reports.
 func (t *Table) Add(h Hash, entry []byte) {
 	e := &t.scratch
 	if e.Decode(entry) != nil {
@@ -71,7 +72,7 @@ func (t *Table) Reset() {
 	t.keys, t.entries, t.bytes = t.keys[:0], t.entries[:0], 0
 }
 
-// Has reports whether the table has a key, even an expired one.
+// Has reports whether the table contains a key, even an expired one.
 func (t *Table) Has(h Hash) bool { return t.set.indexOf(&h) >= 0 }
 
 // Get returns the entry of a key, or nil.
@@ -83,13 +84,15 @@ func (t *Table) Get(h Hash) []byte {
 	return t.appendEntry(nil, t.keys[number])
 }
 
-// appendEntry appends the entry that a key has on its own.
+// appendEntry appends a key's encoded entry to b. If several records share the stored entry, the copy gets the
+// offset of this key's own record.
 func (t *Table) appendEntry(b []byte, key entryLocation) []byte {
 	entry := (&row.Reader{Rest: t.entries[key.start:]}).Text()
 	if key.offsetDelta == 0 {
 		return append(b, entry...)
 	}
-	last := len(entry) - 1 // the offset is the last varint
+	// Scan backwards to the start of the entry's last varint, which is the record offset.
+	last := len(entry) - 1
 	for entry[last-1] >= 0x80 {
 		last--
 	}
@@ -97,13 +100,15 @@ func (t *Table) appendEntry(b []byte, key entryLocation) []byte {
 	return binary.AppendUvarint(append(b, entry[:last]...), offset+uint64(key.offsetDelta))
 }
 
-// sortedByHash returns the keys in the order of their hashes. An entry is valid until the next one.
+// sortedByHash iterates over the keys and their entries in hash order. Each entry is valid only until the next
+// iteration.
 func (t *Table) sortedByHash() iter.Seq2[Hash, []byte] {
 	type item struct {
 		hash Hash
 		key  entryLocation
 	}
-	// Hashes are spread evenly, so distributing them by their first bits leaves little to sort.
+	// This is a bucket sort. Hashes are uniformly distributed, so bucketing them by their leading bits leaves
+	// only a few to sort per bucket.
 	shift := 32 - bits.Len(uint(len(t.keys)/4))
 	bucket := func(h *Hash) uint32 { return binary.BigEndian.Uint32(h[:]) >> shift }
 	return func(yield func(Hash, []byte) bool) {
@@ -131,7 +136,8 @@ func (t *Table) sortedByHash() iter.Seq2[Hash, []byte] {
 	}
 }
 
-// compareHashes orders hashes as bbolt orders keys. Their first halves almost always decide.
+// compareHashes compares hashes bytewise, as bbolt compares keys. As a fast path it compares the first 8 bytes
+// as integers, since they almost always differ.
 func compareHashes(a, b *Hash) int {
 	if x, y := binary.BigEndian.Uint64(a[:]), binary.BigEndian.Uint64(b[:]); x != y {
 		return cmp.Compare(x, y)

@@ -13,32 +13,34 @@ import (
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
-// sortedSlice is a set of keys that the file has sorted by hash. It is written in one transaction, and deleted in one.
+// sortedSlice describes a slice of the index: an immutable run of keys in the bbolt file, sorted by hash like
+// an SSTable. Each slice is written atomically and deleted atomically.
 type sortedSlice struct {
-	newestFlush  uint64 // the newest one that it has keys from
+	newestFlush  uint64 // number of the latest memtable flush whose keys this run contains
 	filter       bloomFilter
-	legacyFilter legacyBloomFilter // instead of filter, if the slice is of format 1 or 2
+	legacyFilter legacyBloomFilter // used instead of filter if the run is in disk format 1 or 2
 
 	number        uint64
 	prefix        hashPrefix
-	newestKeyTime int64 // when its newest key was stored (ms)
-	maxTTL        int64 // the longest time that one of its keys is remembered (ms)
-	bytes         int64 // of its keys
+	newestKeyTime int64 // when the newest key was stored (Unix ms)
+	maxTTL        int64 // the longest TTL of any key in the run (ms)
+	bytes         int64 // total size of the run's hashes and entries
 
-	retired    atomic.Bool // whether its rows may have been deleted
-	unreadable bool        // whether a merge has failed to read it; only the merger uses this
+	retired    atomic.Bool // set once the run is expired or merged, after which its rows may be deleted
+	unreadable bool        // whether a merge failed to read the run; used only by the merge goroutine
 }
 
-// The byte after the number in the key of a slice's row says what the row contains.
+// A sorted run is stored as three kinds of bbolt rows. The kind is the byte after the run's number in the row
+// key.
 const (
-	sliceHeader = 0 // → the description of the slice
-	sliceFilter = 1 // position in the filter (4) → a piece of it
-	sliceKeys   = 2 // first hash → keys sorted by hash
+	sliceHeader = 0 // the row that holds the sorted run's metadata
+	sliceFilter = 1 // a chunk of the Bloom filter, keyed by its 4-byte offset in the filter
+	sliceKeys   = 2 // a row of sorted idempotency keys, keyed by the first hash in the row
 
-	sliceRowKeyLen = 1 + 8 + 1 + HashLen // the longest
+	sliceRowKeyLen = 1 + 8 + 1 + HashLen // length of the longest row key: kind, run number, sub-kind and hash
 )
 
-// keyRowPrefix returns what precedes the first hash in the rows that have the slice's keys.
+// keyRowPrefix returns the common bbolt key prefix of the rows that hold this sorted run's idempotency keys.
 func (sl *sortedSlice) keyRowPrefix() []byte {
 	if sl.legacyFilter != nil {
 		return encodeRowKey(rowKindLegacySlice, sl.number)
@@ -46,7 +48,7 @@ func (sl *sortedSlice) keyRowPrefix() []byte {
 	return encodeRowKey(rowKindSlice, sl.number, sliceKeys)
 }
 
-// deleteRows deletes the rows of a slice.
+// deleteRows deletes all rows of the sorted run from the bbolt file.
 func (sl *sortedSlice) deleteRows(tx *bbolt.Tx) error {
 	kinds := []byte{rowKindSlice}
 	if sl.legacyFilter != nil {
@@ -68,33 +70,34 @@ func (sl *sortedSlice) deleteRows(tx *bbolt.Tx) error {
 	return nil
 }
 
-// ttlClass says which lifetimes (ms) may share a slice: those within the same power of two, and all below nine
-// minutes. So no key is kept much more than twice as long as it must be.
+// ttlClass groups TTLs, given in milliseconds, by power of two, with one class for everything below about nine
+// minutes. Only keys of the same class share a sorted run, so no key stays on disk for much more than twice its
+// TTL.
 func ttlClass(ttl int64) int { return bits.Len64(uint64(ttl) >> 19) }
 
-// sliceWriter turns keys into rows, with a slice for each class of lifetimes. It drops keys that have expired.
+// sliceWriter encodes sorted keys as bbolt rows, producing one sorted run per TTL class. It drops expired keys.
 type sliceWriter struct {
 	index *Index
 	now   int64
 
-	prefix  hashPrefix // of the first key; all must have the same
-	bytes   int        // of all keys
+	prefix  hashPrefix // the hash prefix that all added keys must share, taken from the first key
+	bytes   int        // total size of the keys added so far
 	byClass [64]*unfinishedSlice
 }
 
-// unfinishedSlice is a slice that is not complete.
+// unfinishedSlice is a sorted run to which a sliceWriter is still adding keys.
 type unfinishedSlice struct {
 	*sortedSlice
-	count int // of its keys
+	count int // number of keys added so far
 	rows  []row.Row
 }
 
-// newSliceWriter returns a writer of slices for a level of the trie.
+// newSliceWriter returns a writer that builds sorted runs for the given trie depth.
 func (ix *Index) newSliceWriter(depth int) *sliceWriter {
 	return &sliceWriter{index: ix, now: ix.now.Load(), prefix: hashPrefix{depth: depth}}
 }
 
-// add adds a key, whose hash must be above all earlier ones.
+// add appends a key unless it has expired. Keys must be added in ascending hash order.
 func (w *sliceWriter) add(h *Hash, entry []byte) {
 	var e Entry
 	if e.decodeTimes(&row.Reader{Rest: entry}); e.isExpired(w.index.env.Clock, w.now) {
@@ -117,7 +120,7 @@ func (w *sliceWriter) add(h *Hash, entry []byte) {
 	w.bytes += HashLen + len(entry)
 }
 
-// finish returns the slices and their rows.
+// finish builds the Bloom filters, and returns the completed sorted runs with the bbolt rows to write for them.
 func (w *sliceWriter) finish() (made []*sortedSlice, rows []row.Row) {
 	for _, d := range w.byClass {
 		if d == nil {
@@ -125,14 +128,16 @@ func (w *sliceWriter) finish() (made []*sortedSlice, rows []row.Row) {
 		}
 		d.filter = newBloomFilter(d.count)
 		for _, r := range d.rows {
-			_ = forEachKeyInRow(r.Value, func(h Hash, _ []byte) { d.filter.blockForHash(&h).add(&h) }) // add has encoded them
+			// Decoding cannot fail, because this writer encoded the row itself.
+			_ = forEachKeyInRow(r.Value, func(h Hash, _ []byte) { d.filter.blockForHash(&h).add(&h) })
 		}
 		made, rows = append(made, d.sortedSlice), slices.Concat(rows, d.encodeHeaderAndFilter(), d.rows)
 	}
 	return made, rows
 }
 
-// encodeHeaderAndFilter returns the rows that a start loads: the header and the filter.
+// encodeHeaderAndFilter returns the rows that hold the sorted run's metadata and Bloom filter, which are loaded
+// at startup.
 func (sl *sortedSlice) encodeHeaderAndFilter() []row.Row {
 	var header []byte
 	for _, n := range []int64{sl.newestKeyTime, sl.maxTTL, sl.bytes, int64(sl.prefix.depth), int64(sl.prefix.bits), int64(len(sl.filter) / blockLen)} {
@@ -151,22 +156,23 @@ func (sl *sortedSlice) filterRowKey(byteOffset int) []byte {
 	return binary.BigEndian.AppendUint32(encodeRowKey(rowKindSlice, sl.number, sliceFilter), uint32(byteOffset))
 }
 
-// sliceCursor reads the keys of a slice in order. What it shows is valid as long as the transaction.
+// sliceCursor iterates over the keys of a sorted run in hash order. Its hash and entry are valid until the
+// bbolt transaction ends.
 type sliceCursor struct {
 	hash    *Hash
-	entry   []byte // nil after the last key
-	sortKey uint64 // the first half of the hash; the highest number after the last key
+	entry   []byte // the current key's encoded entry, or nil when the cursor is exhausted
+	sortKey uint64 // the first 8 bytes of the current hash, or MaxUint64 when the cursor is exhausted
 
 	rows   *bbolt.Cursor
-	prefix []byte     // of the slice's rows
-	rest   row.Reader // of the current row
+	prefix []byte     // bbolt key prefix of the rows being iterated
+	rest   row.Reader // unread part of the current row
 }
 
-// seek moves to the first key of a slice whose hash is not below h.
+// seek moves the cursor to the first key in sl whose hash is at least h.
 func (c *sliceCursor) seek(sl *sortedSlice, h *Hash) error {
 	c.prefix = sl.keyRowPrefix()
 	k, v := row.SeekBefore(c.rows, slices.Concat(c.prefix, h[:], []byte{0}))
-	if !bytes.HasPrefix(k, c.prefix) { // the first hash of the slice is above h
+	if !bytes.HasPrefix(k, c.prefix) { // h sorts before all keys of the run, so start at its first row
 		k, v = c.rows.Seek(c.prefix)
 	}
 	err := c.startReadingRow(k, v)
@@ -176,7 +182,8 @@ func (c *sliceCursor) seek(sl *sortedSlice, h *Hash) error {
 	return err
 }
 
-// startReadingRow moves to the first key of a row.
+// startReadingRow moves the cursor to the first key in the bbolt row (k, v). If the row is not part of the
+// sorted run, the cursor is exhausted.
 func (c *sliceCursor) startReadingRow(k, v []byte) error {
 	c.entry, c.sortKey = nil, math.MaxUint64
 	if !bytes.HasPrefix(k, c.prefix) {

@@ -6,28 +6,30 @@ import (
 )
 
 const (
-	// fanOut is how many children a node of the trie has, and how many slices are merged.
+	// fanOut is the number of children of a trie node, and also the number of sorted runs that one merge
+	// combines.
 	fanOut     = 1 << fanOutBits
 	fanOutBits = 3
-	// maxDepth is enough for forty billion keys.
+	// maxDepth is the maximum depth of the trie, which is enough for forty billion keys.
 	maxDepth = 5
 )
 
-// hashPrefix names a node of the trie: its slices have only hashes that begin with some bits.
+// hashPrefix identifies a trie node by the leading bits that all hashes in the node share.
 type hashPrefix struct {
-	depth int // the root has 0
-	bits  int // fanOutBits for each level
+	depth int // depth in the trie; 0 for the root
+	bits  int // the leading depth*fanOutBits bits of the hash
 }
 
 func hashPrefixAtDepth(h *Hash, depth int) hashPrefix {
 	return hashPrefix{depth, int(binary.BigEndian.Uint16(h[:])) >> (16 - depth*fanOutBits)}
 }
 
-// sliceTrie has all slices. It is replaced, never changed, so look-ups need no lock.
+// sliceTrie arranges all sorted runs by hash prefix. It is immutable, and each update creates a new trie, so
+// lookups need no lock.
 type sliceTrie struct {
 	all     []*sortedSlice
 	root    trieNode
-	flushes uint64 // counts the start as one
+	flushes uint64 // number of memtable flushes so far; loading at startup counts as the first
 }
 
 type trieNode struct {
@@ -50,7 +52,7 @@ func newSliceTrie(all []*sortedSlice, flushes uint64) *sliceTrie {
 	return t
 }
 
-// withFlushedSlices returns the trie with the slices of another flush.
+// withFlushedSlices returns a new trie that also contains the sorted runs from a memtable flush.
 func (t *sliceTrie) withFlushedSlices(fresh []*sortedSlice) *sliceTrie {
 	for _, sl := range fresh {
 		sl.newestFlush = t.flushes + 1
@@ -58,7 +60,8 @@ func (t *sliceTrie) withFlushedSlices(fresh []*sortedSlice) *sliceTrie {
 	return newSliceTrie(slices.Concat(t.all, fresh), t.flushes+1)
 }
 
-// withReplacedSlices returns the trie with other slices, which have the keys of the old ones as far as they have not expired.
+// withReplacedSlices returns a new trie in which the fresh sorted runs replace the old ones. The fresh runs
+// must contain all unexpired keys of the old ones.
 func (t *sliceTrie) withReplacedSlices(old, fresh []*sortedSlice) *sliceTrie {
 	var newest uint64
 	gone := make(map[*sortedSlice]bool, len(old))
@@ -71,16 +74,17 @@ func (t *sliceTrie) withReplacedSlices(old, fresh []*sortedSlice) *sliceTrie {
 	return newSliceTrie(slices.DeleteFunc(slices.Concat(t.all, fresh), func(sl *sortedSlice) bool { return gone[sl] }), t.flushes)
 }
 
-// bloomMatch says that the filter of a slice has a key.
+// bloomMatch pairs a key with a sorted run that may contain it according to the run's Bloom filter.
 type bloomMatch struct {
-	hashIndex int // the index of its hash
+	hashIndex int // index into the list of hashes being looked up
 	slice     *sortedSlice
 }
 
-// findBloomMatches tries keys against the slices on their paths that have something from later than a number of flushes.
+// findBloomMatches tests each hash against the Bloom filters on its path through the trie. It skips sorted runs
+// that contain nothing newer than memtable flush number afterFlush.
 //
-// Filters are too large for the processor's caches. So it first collects the blocks for some keys, and has them fetched
-// all at once, which takes little longer than waiting for one.
+// The filters are too large for the CPU caches. The function therefore collects the filter blocks for many keys
+// and prefetches them together, which takes little longer than a single cache miss.
 func (t *sliceTrie) findBloomMatches(hashes []Hash, afterFlush uint64) (out []bloomMatch) {
 	if afterFlush >= t.flushes {
 		return nil
@@ -114,7 +118,7 @@ func (t *sliceTrie) findBloomMatches(hashes []Hash, afterFlush uint64) (out []bl
 	return out
 }
 
-// child returns the node at a depth on the path of a hash, or nil. n is the one before it.
+// child returns the child of n on the path of hash h, or nil if n is a leaf. depth is the child's depth.
 func (n *trieNode) child(h *Hash, depth int) *trieNode {
 	if n.children == nil {
 		return nil

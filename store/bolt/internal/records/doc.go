@@ -1,8 +1,10 @@
-// Package records reads and writes the bucket that has the records of all partitions.
+// Package records reads and writes the bbolt bucket that holds the records of all partitions. Start reading at
+// [Cursor.Parts] in cursor.go.
 //
-// A row of that bucket is a batch as it was appended, or a [Pack]: consecutive batches, compressed together. [Holes] are
-// the offsets whose records were erased or trimmed. A row may still have such records, so a [Cursor] cuts them out and
-// returns each [Part] that is left. Tidying collects the same parts in a [Run], and replaces the rows by its pack.
+// Each row of the bucket is either a batch as it was appended, or a [Pack] of consecutive batches that are
+// compressed together. [Holes] are the offsets whose records were erased or trimmed. A row may still contain
+// such records, so a [Cursor] filters them out and returns each remaining [Part]. Online compaction collects
+// those parts in a [Run], and replaces the original rows with the run's pack.
 //
-// The package does not decide when any of that happens, and begins no transaction of its own accord.
+// The caller decides when to read and compact, and provides the transactions.
 package records

@@ -10,31 +10,35 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// Span is a range of offsets. To is not part of it.
+// Span is the half-open range of offsets [From, To).
 type Span struct {
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
 }
 
-// Holes are the erased offsets of a partition. A value never changes, so a read can keep the one that it saw at its
-// start. The zero value has none.
+// Holes is the set of erased offsets in a partition. It is immutable, so a read can keep using the value that
+// it saw when it started. The zero value is empty.
 type Holes struct {
-	ranges *btree.Map[int64, int64] // first offset → end. They do not overlap, and each lies in one segment
-	floor  int64                    // see WithAllBelow
+	// ranges maps the first offset of each erased range to its exclusive end. Ranges neither overlap nor cross
+	// segment boundaries.
+	ranges *btree.Map[int64, int64]
+	// All offsets below floor count as erased too, because they were trimmed.
+	floor int64
 }
 
-// With returns the holes with another range, which replaces one that begins at the same offset.
+// With returns a copy of h with the erased range r added. An existing range that starts at the same offset is
+// replaced.
 func (h Holes) With(r Span) Holes {
 	if h.ranges == nil {
 		h.ranges = btree.NewMap[int64, int64](0)
 	} else {
-		h.ranges = h.ranges.Copy() // shares all nodes that do not change
+		h.ranges = h.ranges.Copy() // cheap, because the B-tree is copy-on-write
 	}
 	h.ranges.Set(r.From, r.To)
 	return h
 }
 
-// Since returns the holes without the ranges that begin below an offset.
+// Since returns a copy of h without the erased ranges that start below offset.
 func (h Holes) Since(offset int64) Holes {
 	if h.ranges == nil {
 		return h
@@ -49,14 +53,14 @@ func (h Holes) Since(offset int64) Holes {
 	return h
 }
 
-// WithAllBelow returns holes that also include every offset below the given one. So reads and tidying treat trimmed
-// records like erased ones.
+// WithAllBelow returns a copy of h in which every offset below the given one also counts as erased. This lets
+// reads and compaction treat trimmed records like erased ones.
 func (h Holes) WithAllBelow(offset int64) Holes {
 	h.floor = offset
 	return h
 }
 
-// Around returns the range that contains an offset.
+// Around returns the erased range that contains offset. ok is false if the offset is not erased.
 func (h Holes) Around(offset int64) (r Span, ok bool) {
 	if offset < h.floor {
 		return Span{0, h.floor}, true
@@ -70,7 +74,7 @@ func (h Holes) Around(offset int64) (r Span, ok bool) {
 	return r, ok
 }
 
-// NextRecord returns the first offset from the given one on that is not a hole.
+// NextRecord returns the first offset at or after the given one that is not erased.
 func (h Holes) NextRecord(offset int64) int64 {
 	for r, ok := h.Around(offset); ok; r, ok = h.Around(offset) {
 		offset = r.To
@@ -78,7 +82,7 @@ func (h Holes) NextRecord(offset int64) int64 {
 	return offset
 }
 
-// NextHole returns the first offset from the given one on that is a hole, or math.MaxInt64.
+// NextHole returns the first erased offset at or after the given one, or math.MaxInt64 if there is none.
 func (h Holes) NextHole(offset int64) int64 {
 	if _, ok := h.Around(offset); ok {
 		return offset
@@ -93,8 +97,8 @@ func (h Holes) NextHole(offset int64) int64 {
 	return next
 }
 
-// liveRanges returns the unbroken ranges of records in a range of offsets. It passes through the holes once, because a
-// search for each of them would take ten times as long.
+// liveRanges iterates over the contiguous ranges of offsets within all that are not erased. It makes a single
+// pass over the B-tree, because a separate search for each range would take ten times as long.
 func (h Holes) liveRanges(all Span) iter.Seq[Span] {
 	return func(yield func(Span) bool) {
 		from, more := h.NextRecord(all.From), true
@@ -114,8 +118,9 @@ func (h Holes) liveRanges(all Span) iter.Seq[Span] {
 	}
 }
 
-// Page returns the offsets of a batch that a read of some records from an offset needs. The parts at both ends are whole.
-// Without this limit, each small page of a large batch with scattered holes would cost as much as all of its parts.
+// Page narrows a batch's offset range, whole, to what is needed to read count records starting at offset. Both
+// ends of the result extend to the nearest erased range or batch boundary. Without this narrowing, each small
+// read from a large batch with scattered erasures would re-encode the entire batch.
 func (h Holes) Page(whole Span, offset int64, count int) Span {
 	if h.NextHole(whole.From) >= whole.To {
 		return whole
@@ -136,7 +141,7 @@ func (h Holes) Page(whole Span, offset int64, count int) Span {
 	return page
 }
 
-// Count returns how many offsets of a range are not holes.
+// Count returns how many offsets in a range are not erased.
 func (h Holes) Count(all Span) (n int64) {
 	for r := range h.liveRanges(all) {
 		n += r.To - r.From
@@ -144,13 +149,14 @@ func (h Holes) Count(all Span) (n int64) {
 	return n
 }
 
-// Part is a batch, or an unbroken part of a batch that has holes, which is encoded as a batch of its own.
+// Part is a whole batch, or a contiguous range of the records that remain in a partly erased batch. In both
+// cases, Bytes is a valid encoded batch.
 type Part struct {
 	Span
 	Bytes []byte
 }
 
-// Count counts the records of some parts.
+// Count returns the total number of records in parts.
 func Count(parts []Part) (n int64) {
 	for i := range parts {
 		n += parts[i].To - parts[i].From
@@ -158,10 +164,12 @@ func Count(parts []Part) (n int64) {
 	return n
 }
 
-// Cut returns what is left of some parts. If no hole touches them, that is the same slice.
+// Cut returns parts with the erased records removed. If none of their records is erased, it returns the input
+// slice.
 func (h Holes) Cut(parts []Part) ([]Part, error) { return h.CutPage(parts, Span{0, math.MaxInt64}) }
 
-// CutPage is like Cut, but returns only the parts of a [Holes.Page].
+// CutPage removes the erased records from parts, and returns only what lies in the offset range page, which
+// comes from [Holes.Page].
 func (h Holes) CutPage(parts []Part, page Span) (left []Part, err error) {
 	if parts = partsOverlapping(parts, page); len(parts) == 0 || h.NextHole(parts[0].From) >= parts[len(parts)-1].To {
 		return parts, nil
@@ -179,14 +187,16 @@ func (h Holes) CutPage(parts []Part, page Span) (left []Part, err error) {
 	return left, nil
 }
 
-// partsOverlapping returns those of some parts that have offsets of a range.
+// partsOverlapping returns the subslice of parts that overlaps the offset range r. parts must be sorted by
+// offset.
 func partsOverlapping(parts []Part, r Span) []Part {
 	parts = parts[sort.Search(len(parts), func(i int) bool { return parts[i].To > r.From }):]
 	return parts[:sort.Search(len(parts), func(i int) bool { return parts[i].From >= r.To })]
 }
 
-// splitAroundHoles encodes the records between the holes in a range of a part, and appends them to left. It verifies the part
-// first. Otherwise damaged records would get a valid checksum.
+// splitAroundHoles re-encodes each contiguous range of p's unerased records within wanted as a separate batch,
+// and appends those to left. It verifies p's checksum first, because re-encoding would give corrupt records a
+// valid checksum.
 func (h Holes) splitAroundHoles(left []Part, p Part, wanted Span) ([]Part, error) {
 	if err := batch.Verify(p.Bytes, int32(p.To-p.From)); err != nil {
 		return nil, err

@@ -14,16 +14,18 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// A pack replaces the rows of consecutive batches. It is packMark and a zstd frame, which has the offset and the bytes
-// of each part that is left of them.
+// A pack is one compressed row that replaces the rows of consecutive batches. It consists of the byte packMagic
+// and a zstd frame. The frame contains the base offset and the bytes of each batch, or of each remaining part
+// of a partly erased batch.
 
 const (
 	packMagic  = 'P'
 	batchMagic = 'O' // the first byte of an encoded batch
-	// RunBytes is the size at which a run of batches is packed. Longer runs hardly compress better, and reading
-	// one record means unpacking all of them.
+	// RunBytes is the target size of a run of batches that are compressed together. Longer runs hardly compress
+	// better, and reading one record requires decompressing its whole run.
 	RunBytes = 256 << 10
-	// maxUnpackedBytes is far above any pack. It limits the memory that a damaged one can ask for.
+	// maxUnpackedBytes limits the memory that decompressing a corrupt pack can allocate. Valid packs are far
+	// smaller.
 	maxUnpackedBytes = 1 << 30
 )
 
@@ -39,21 +41,21 @@ var (
 
 func must[T any](codec T, err error) T {
 	if err != nil {
-		panic(err) // only for invalid options
+		panic(err) // the zstd constructors fail only for invalid options
 	}
 	return codec
 }
 
-// Run collects the contents of a pack.
+// Run accumulates consecutive batches that will be compressed together into one pack.
 type Run struct {
-	First    int64 // offset of the first part, which becomes the key
+	First    int64 // offset of the first record, under which the compressed pack is stored
 	contents []byte
 }
 
 // Reset empties the run, and keeps its memory.
 func (r *Run) Reset() { r.contents = r.contents[:0] }
 
-// Add copies parts into the run.
+// Add appends copies of the given batches, or parts of batches, to the data to be compressed.
 func (r *Run) Add(parts []Part) {
 	for _, p := range parts {
 		if len(r.contents) == 0 {
@@ -63,7 +65,7 @@ func (r *Run) Add(parts []Part) {
 	}
 }
 
-// Pack returns the pack of a run, or nil if it is empty.
+// Pack compresses the accumulated batches, and returns the value to store. It returns nil if the run is empty.
 func (r *Run) Pack() []byte {
 	if len(r.contents) == 0 {
 		return nil
@@ -71,17 +73,17 @@ func (r *Run) Pack() []byte {
 	return zstdEncoder().EncodeAll(r.contents, append(make([]byte, 0, len(r.contents)/4), packMagic))
 }
 
-// Pack is a pack that has been unpacked. It never changes.
+// Pack is the decompressed form of consecutive batches that are stored compressed in one row. It is immutable.
 type Pack struct {
 	uid uint64
 	Span
-	Parts []Part // in order, at least one
+	Parts []Part // sorted by offset; never empty
 	size  int
 }
 
 var errMalformedPack = errors.New("it is not a pack of these records")
 
-// PackError says that a pack is damaged, and with it all batches of its run.
+// PackError reports that a compressed pack is corrupt, which makes all batches in it unreadable.
 type PackError struct {
 	offset int64
 	cause  error
@@ -92,7 +94,7 @@ func (e *PackError) Error() string {
 	return fmt.Sprintf("the pack that begins at offset %d is damaged: %v", e.offset, e.cause)
 }
 
-// decompressPack decodes the pack that is stored under an offset.
+// decompressPack decompresses and validates the pack of batches that is stored under the given base offset.
 func decompressPack(uid uint64, offset int64, value []byte) (*Pack, error) {
 	if len(value) == 0 || value[0] != packMagic {
 		return nil, &PackError{offset, errMalformedPack}
@@ -110,28 +112,30 @@ func decompressPack(uid uint64, offset int64, value []byte) (*Pack, error) {
 		p.To = from + int64(batch.Count(encoded))
 		p.Parts = append(p.Parts, Part{Span{from, p.To}, encoded})
 	}
-	if len(p.Parts) == 0 || p.Parts[0].From != offset { // the frame's checksum does not cover the key
+	// Check the first offset against the row's key, because the zstd checksum does not cover the key.
+	if len(p.Parts) == 0 || p.Parts[0].From != offset {
 		return nil, &PackError{offset, errMalformedPack}
 	}
 	return p, nil
 }
 
-// partsStartingIn returns the parts that begin in a range.
+// partsStartingIn returns the pack's batches, or parts of batches, whose first offset lies in r.
 func (p *Pack) partsStartingIn(r Span) []Part {
 	parts := p.Parts[sort.Search(len(p.Parts), func(i int) bool { return p.Parts[i].From >= r.From }):]
-	if len(parts) > 0 && parts[0].Span == r { // a whole batch, as most are
+	if len(parts) > 0 && parts[0].Span == r { // fast path for the common case of a batch without erased records
 		return parts[:1]
 	}
 	return parts[:sort.Search(len(parts), func(i int) bool { return parts[i].From >= r.To })]
 }
 
-// memoryBytes returns about how many bytes a pack takes.
+// memoryBytes returns the approximate memory use of the decompressed pack.
 func (p *Pack) memoryBytes() int {
 	const partBytes = 40
 	return p.size + partBytes*len(p.Parts)
 }
 
-// overlaps reports whether a pack, which may be nil, has offsets of a range.
+// overlaps reports whether the pack belongs to partition uid and overlaps the offset range r. It returns false
+// for a nil pack.
 func (p *Pack) overlaps(uid uint64, r Span) bool {
 	return p != nil && p.uid == uid && p.From < r.To && r.From < p.To
 }

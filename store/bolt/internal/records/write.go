@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// pieceLen is the length of the pieces of a long batch: four of them fill a page. For a whole
-	// batch bbolt would need many pages in a row, and once they are free again, few other batches would fit
-	// there.
+	// pieceLen is the size of the chunks into which a large batch is split, chosen so that four chunks fill a
+	// page. An unsplit batch would need many contiguous bbolt pages, which few other batches could reuse once
+	// they are freed.
 	pieceLen    = (boltfile.PageSize-16)/4 - 16 - pieceKeyLen
 	pieceKeyLen = row.OffsetKeyLen + 4
 )
 
-// Put writes a batch or a pack. A long one is split into pieces: the first has the key of the batch, the
-// others have that key followed by their number.
+// Put stores a batch or a compressed pack. A large value is split into chunks: the first is stored under key,
+// and the others under key followed by the chunk number.
 func Put(batches *bbolt.Bucket, key, b []byte) error {
 	if err := batches.Put(key, b[:min(len(b), pieceLen)]); err != nil {
 		return err
@@ -35,14 +35,15 @@ func Put(batches *bbolt.Bucket, key, b []byte) error {
 	return nil
 }
 
-// Delete deletes the batches and packs of a partition that begin in a range.
+// Delete deletes a partition's batches and compressed packs whose base offsets lie in the range keys.
 func Delete(batches *bbolt.Bucket, uid uint64, keys Span) error {
 	var old [][]byte
 	cursor, end := batches.Cursor(), row.OffsetKey(uid, keys.To)
 	for k, _ := cursor.Seek(row.OffsetKey(uid, keys.From)); k != nil && bytes.Compare(k, end) < 0; k, _ = cursor.Next() {
 		old = append(old, k)
 	}
-	for _, k := range slices.Backward(old) { // from the end, so that bbolt need not move the other rows of a page
+	// Delete in reverse order, so that bbolt does not have to shift the remaining rows of a page each time.
+	for _, k := range slices.Backward(old) {
 		if err := batches.Delete(k); err != nil {
 			return err
 		}

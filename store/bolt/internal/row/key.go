@@ -9,16 +9,17 @@ import (
 // OffsetKeyLen is the length of an [OffsetKey].
 const OffsetKeyLen = 16
 
-// UIDKey returns the key for the uid of a partition, or for another number. Keys sort like their numbers.
+// UIDKey encodes a partition UID, or any other number, as a big-endian key, so that keys sort in numeric order.
 func UIDKey(uid uint64) []byte { return binary.BigEndian.AppendUint64(nil, uid) }
 
-// OffsetKey returns the key for an offset of a partition.
+// OffsetKey returns the bbolt key for an offset in the partition with the given UID.
 func OffsetKey(uid uint64, offset int64) []byte {
 	k := binary.BigEndian.AppendUint64(make([]byte, 0, OffsetKeyLen), uid)
 	return binary.BigEndian.AppendUint64(k, uint64(offset))
 }
 
-// EventKey returns the key for an event of a partition, which happened when the partition ended at an offset.
+// EventKey returns the bbolt key of an event, such as an append, in a partition's history. offset is the
+// partition's end offset just before the event, and number is the event's serial number.
 func EventKey(uid uint64, offset int64, number uint64) []byte {
 	return AppendEventKey(make([]byte, 0, EventKeyLen), uid, offset, number)
 }
@@ -33,7 +34,7 @@ func AppendEventKey(b []byte, uid uint64, offset int64, number uint64) []byte {
 	return binary.BigEndian.AppendUint64(b, number)
 }
 
-// UIDOf returns the number that a key begins with.
+// UIDOf decodes the first 8 bytes of a key, which usually hold a partition UID.
 func UIDOf(k []byte) uint64 { return binary.BigEndian.Uint64(k) }
 
 // OffsetOf returns the offset in an [OffsetKey] or an [EventKey].
@@ -44,7 +45,7 @@ func NumberOf(k []byte) uint64 {
 	return binary.BigEndian.Uint64(k[16:])
 }
 
-// HasUID reports whether a key belongs to a partition.
+// HasUID reports whether k starts with the given partition UID and is long enough to hold an offset.
 func HasUID(k []byte, uid uint64) bool { return len(k) >= OffsetKeyLen && UIDOf(k) == uid }
 
 // SeekBefore finds the last row whose key is below the given one. It returns nil if there is none.

@@ -5,13 +5,14 @@ import (
 	"math"
 )
 
-// Reader reads fields from the front of Rest. After a failure it returns zeros.
+// Reader decodes binary fields one after another from Rest. Malformed input sets Failed, after which all reads
+// return zero values.
 type Reader struct {
 	Rest   []byte
 	Failed bool
 }
 
-// Fail marks the fields as malformed.
+// Fail marks the input as malformed, and discards the rest of it.
 func (r *Reader) Fail() { r.Failed, r.Rest = true, nil }
 
 // Bytes reads n bytes, without copying them.
@@ -41,7 +42,7 @@ func (r *Reader) Uint32() uint32 {
 	return 0
 }
 
-// Number reads a varint of at most limit.
+// Number reads an unsigned varint, and fails if it exceeds limit.
 func (r *Reader) Number(limit uint64) int64 {
 	v, n := binary.Uvarint(r.Rest)
 	if n <= 0 || v > limit {
@@ -52,10 +53,10 @@ func (r *Reader) Number(limit uint64) int64 {
 	return int64(v)
 }
 
-// Text reads bytes that have their length in front.
+// Text reads a byte string that is prefixed with its length as a varint.
 func (r *Reader) Text() []byte { return r.Bytes(int(r.Number(math.MaxInt32))) }
 
-// AppendText appends bytes with their length in front.
+// AppendText appends text to b, prefixed with its length as a varint.
 func AppendText(b, text []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }

@@ -1,5 +1,6 @@
-// Package row has what all parts of the engine need to read and write rows of the bbolt file: the buckets, the keys,
-// the checksums, and the binary fields. It does not know what a row means. FORMAT.md in store/bolt describes that.
+// Package row provides the primitives for reading and writing rows (key-value pairs) of the bbolt file:
+// checksums (row.go), buckets (bucket.go), keys (key.go) and binary fields (reader.go). It does not interpret
+// rows; store/bolt/FORMAT.md describes what they mean.
 package row
 
 import (
@@ -13,23 +14,23 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Row is a row of the file.
+// Row is a key-value pair in a bucket of the bbolt file.
 type Row struct {
 	Bucket     Bucket
 	Key, Value []byte
 }
 
-// The pages of bbolt have no checksums, so each row ends with its own: the CRC32C of its key and its
-// value. It includes the key, because a flipped bit there would turn the row into a valid one of
-// something else.
+// bbolt's data pages have no checksums, so each row ends with the CRC32C of its key and value. The checksum
+// covers the key, because a flipped bit in the key would otherwise produce a valid-looking row for a different
+// object.
 
-// SumLen is the length of a checksum.
+// SumLen is the length of a row's checksum in bytes.
 const SumLen = 4
 
 // Castagnoli is the table for CRC32C.
 var Castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ErrDamaged means that a row fails its checksum, or does not have the fields that belong in it.
+// ErrDamaged means that a row is corrupt: its checksum does not match, or its fields are malformed.
 var ErrDamaged = errors.New("damaged row")
 
 // Sum returns the checksum of a row.
@@ -40,7 +41,7 @@ func Sum(key, v []byte) uint32 {
 // Seal appends the checksum of key and v to v.
 func Seal(key, v []byte) []byte { return binary.BigEndian.AppendUint32(v, Sum(key, v)) }
 
-// Unseal checks a value that was sealed and returns it without its checksum.
+// Unseal verifies the checksum that [Seal] appended to a value, and returns the value without it.
 func Unseal(key, v []byte) ([]byte, error) {
 	n := len(v) - SumLen
 	if n < 0 || Sum(key, v[:n]) != binary.BigEndian.Uint32(v[n:]) {
@@ -49,20 +50,20 @@ func Unseal(key, v []byte) ([]byte, error) {
 	return v[:n], nil
 }
 
-// Encode encodes a row as JSON. A checkpoint seals it.
+// Encode encodes a row's value as JSON. The checksum is added later, when a checkpoint writes the row.
 func Encode(value any) []byte {
 	v, err := json.Marshal(value)
 	if err != nil {
-		panic(err) // rows contain nothing that could fail
+		panic(err) // all row types can be marshalled, so this is a programming error
 	}
 	return v
 }
 
-// Decode decodes a row. This package of JSON takes less than half the time, which counts when a start reads
-// several rows for each of very many partitions.
+// Decode decodes a row's JSON value. It uses JSON v2, which takes less than half the time of encoding/json.
+// That matters at startup, which reads several rows for each of possibly very many partitions.
 func Decode(v []byte, into any) error { return jsonv2.Unmarshal(v, into) }
 
-// Read reads a row of the file, and reports whether it exists.
+// Read looks up a row, verifies its checksum and decodes its JSON value. It reports whether the row exists.
 func Read(b *bbolt.Bucket, key []byte, into any) (bool, error) {
 	v := b.Get(key)
 	if v == nil {
@@ -75,7 +76,8 @@ func Read(b *bbolt.Bucket, key []byte, into any) (bool, error) {
 	return true, err
 }
 
-// Put writes rows. Their keys may come from the same transaction.
+// Put writes rows, appending a checksum to each value. It copies the keys, so they may point into memory that
+// tx owns.
 func Put(tx *bbolt.Tx, rows []Row) error {
 	for _, r := range rows {
 		if err := r.Bucket.Of(tx).Put(bytes.Clone(r.Key), Seal(r.Key, r.Value)); err != nil {
