@@ -37,8 +37,8 @@ type Attachment struct {
 	Leaving bool `json:"leaving,omitzero"`
 }
 
-// attached fails unless the directory can follow its log.
-func (m *metaRow) attached() error {
+// checkAttached fails unless the directory can follow its log.
+func (m *metaRow) checkAttached() error {
 	switch {
 	case m.Attachment == nil:
 		return fmt.Errorf("%w; use an empty directory, or upload this one with oncelog bucket init --from", ErrNotAttached)
@@ -48,8 +48,8 @@ func (m *metaRow) attached() error {
 	return nil
 }
 
-// mayLead fails unless a store can be used with a replica, or without one.
-func (m *metaRow) mayLead(r Replica) error {
+// checkCanOpenAsPrimary fails unless a store can be used with a replica, or without one.
+func (m *metaRow) checkCanOpenAsPrimary(r Replica) error {
 	switch {
 	case r == nil && m.Attachment != nil:
 		return ErrAttached
@@ -58,34 +58,34 @@ func (m *metaRow) mayLead(r Replica) error {
 	case m.Attachment != nil && m.Open:
 		return errors.New("it has to follow the log before it leads")
 	}
-	return m.attached()
+	return m.checkAttached()
 }
 
 // Attached describes an attached directory that no process has open, and changes nothing. It fails with
 // [os.ErrNotExist] if there is no store, and with [ErrNotAttached].
 func Attached(dir string) (Attachment, error) {
-	db, at, err := openAttached(dir)
+	db, at, err := openAttachedDataDir(dir)
 	if err != nil {
 		return Attachment{}, err
 	}
 	return *at, db.Close()
 }
 
-func openAttached(dir string) (*bbolt.DB, *Attachment, error) {
+func openAttachedDataDir(dir string) (*bbolt.DB, *Attachment, error) {
 	path := filepath.Join(dir, fileName)
 	if _, err := os.Stat(path); err != nil {
-		return nil, nil, openError(dir, err)
+		return nil, nil, wrapOpenError(dir, err)
 	}
 	db, err := boltfile.Open(path, boltOptions())
 	if err != nil {
-		return nil, nil, openError(dir, err)
+		return nil, nil, wrapOpenError(dir, err)
 	}
 	meta, err := readMeta(db)
 	if err == nil {
-		err = meta.attached()
+		err = meta.checkAttached()
 	}
 	if err != nil {
-		return nil, nil, errors.Join(openError(dir, err), db.Close())
+		return nil, nil, errors.Join(wrapOpenError(dir, err), db.Close())
 	}
 	return db, meta.Attachment, nil
 }
@@ -99,7 +99,7 @@ type Base struct {
 
 // Base copies a store that leads. It fails like [Store.Backup], and with [ErrDamaged].
 func (s *Store) Base(ctx context.Context) (*Base, error) {
-	return s.copy(ctx, true, s.purgeForCopy)
+	return s.createBackup(ctx, true, s.purgeBeforeBackup)
 }
 
 // Attach begins a log with the store in dir, which no process may have open. If there is none, it makes an empty
@@ -111,16 +111,18 @@ func Attach(ctx context.Context, dir string, o Options, id string, tokens []byte
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.PutTokens(ctx, tokens), s.asTidier(ctx, s.purgeWhatCanBe), s.Close()); err != nil {
+	if err := errors.Join(s.PutTokens(ctx, tokens), s.runOnTidyGoroutine(ctx, s.purgeIgnoringCorruption), s.Close()); err != nil {
 		return err
 	}
 	// Without a committer, so that the directory stays equal to the base.
-	s, err = open(dir, o, false, func(_ *Store, meta *metaRow) error { return errors.Join(meta.mayLead(nil), meta.complete()) })
+	s, err = openAndRecover(dir, o, false, func(_ *Store, meta *metaRow) error {
+		return errors.Join(meta.checkCanOpenAsPrimary(nil), meta.checkCleanShutdown())
+	})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.closeFiles()) }()
-	base, err := s.copy(ctx, true, func(context.Context) (func(), error) { return func() {}, s.failed() })
+	base, err := s.createBackup(ctx, true, func(context.Context) (func(), error) { return func() {}, s.fatalError() })
 	if err != nil {
 		return err
 	}
@@ -129,11 +131,11 @@ func Attach(ctx context.Context, dir string, o Options, id string, tokens []byte
 		return err
 	}
 	at := &Attachment{Store: id, Directory: rand.Text(), Place: place}
-	return s.changeMeta(func(m *metaRow) { m.Attachment = at })
+	return s.updateMeta(func(m *metaRow) { m.Attachment = at })
 }
 
-// complete fails if the file was not closed properly.
-func (m *metaRow) complete() error {
+// checkCleanShutdown fails if the file was not closed properly.
+func (m *metaRow) checkCleanShutdown() error {
 	if m.Open {
 		return errors.New("the newest changes could not be moved from the journal to oncelog.db; make room on the disk, and try again")
 	}
@@ -156,30 +158,30 @@ func Load(ctx context.Context, dir string, base io.Reader, o LoadOptions) (err e
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	old, at, err := openAttached(dir)
+	old, at, err := openAttachedDataDir(dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		err = vacant(dir)
+		err = checkNoExistingStore(dir)
 	case err == nil:
 		defer func() { err = errors.Join(err, old.Close()) }()
 		if at.Store != o.Store {
-			err = openError(dir, ErrNotAttached)
+			err = wrapOpenError(dir, ErrNotAttached)
 		}
 	}
 	if err != nil {
 		return err
 	}
-	work, err := os.MkdirTemp(dir, workPattern)
+	work, err := os.MkdirTemp(dir, tempDirPattern)
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(work) //nolint:errcheck // the next start removes it
 	path := filepath.Join(work, fileName)
-	if err := receiveBase(ctx, path, base, &o); err != nil {
+	if err := receiveBaseBackup(ctx, path, base, &o); err != nil {
 		return err
 	}
 	if old == nil {
-		return publish(path, dir)
+		return installStoreFile(path, dir)
 	}
 	if runtime.GOOS == "windows" { // which cannot replace an open file
 		if err := old.Close(); err != nil {
@@ -189,16 +191,16 @@ func Load(ctx context.Context, dir string, base io.Reader, o LoadOptions) (err e
 	if err := os.Rename(path, filepath.Join(dir, fileName)); err != nil {
 		return err
 	}
-	return removeJournal(dir)
+	return removeJournalFiles(dir)
 }
 
-// receiveBase writes a base to a file, and makes that an attached store.
-func receiveBase(ctx context.Context, path string, base io.Reader, o *LoadOptions) error {
-	if err := receive(ctx, path, base, &o.SHA256); err != nil {
+// receiveBaseBackup writes a base to a file, and makes that an attached store.
+func receiveBaseBackup(ctx context.Context, path string, base io.Reader, o *LoadOptions) error {
+	if err := writeAndVerifyFile(ctx, path, base, &o.SHA256); err != nil {
 		return err
 	}
 	var tokens []byte
-	err := change(path, func(db *bbolt.DB) error {
+	err := modifyBackupFile(path, func(db *bbolt.DB) error {
 		old, err := readMeta(db)
 		if err != nil {
 			return err
@@ -207,7 +209,7 @@ func receiveBase(ctx context.Context, path string, base io.Reader, o *LoadOption
 		meta.History, meta.Attachment = old.History, &Attachment{Store: o.Store, Directory: rand.Text(), Place: o.Place}
 		for range 2 { // once for each of bbolt's meta pages
 			err = errors.Join(err, db.Update(func(tx *bbolt.Tx) (err error) {
-				tokens, err = readTokens(tx)
+				tokens, err = readAccessTokens(tx)
 				return errors.Join(err, upgradeFile(tx), putMeta(tx, meta))
 			}))
 		}
@@ -219,7 +221,7 @@ func receiveBase(ctx context.Context, path string, base io.Reader, o *LoadOption
 	return err
 }
 
-func readTokens(tx *bbolt.Tx) ([]byte, error) {
+func readAccessTokens(tx *bbolt.Tx) ([]byte, error) {
 	v := row.InMeta.Of(tx).Get(keyTokens)
 	if v == nil {
 		return nil, nil
@@ -233,7 +235,7 @@ func readTokens(tx *bbolt.Tx) ([]byte, error) {
 // directory can neither follow nor lead until Leave has run again. It fails with [ErrNotAttached].
 func Leave(dir string, o Options) error {
 	o.Replica = nil
-	s, err := open(dir, o, false, func(s *Store, meta *metaRow) error {
+	s, err := openAndRecover(dir, o, false, func(s *Store, meta *metaRow) error {
 		if meta.Attachment == nil {
 			return fmt.Errorf("%w, nor to any other", ErrNotAttached)
 		}
@@ -242,25 +244,25 @@ func Leave(dir string, o Options) error {
 	if err != nil {
 		return err
 	}
-	err = s.changeMeta(func(m *metaRow) { m.Attachment.Leaving = true })
+	err = s.updateMeta(func(m *metaRow) { m.Attachment.Leaving = true })
 	if err == nil {
-		err = s.absorbJournal()
+		err = s.flushAndMarkClean()
 	}
 	if err = errors.Join(err, s.journal.Close()); err == nil {
-		err = removeJournal(dir)
+		err = removeJournalFiles(dir)
 	}
 	if err == nil {
-		err = adopt(s.db)
+		err = convertToIndependentStore(s.db)
 	}
 	return errors.Join(err, s.db.Close())
 }
 
-// absorbJournal moves all changes into the file and marks it as closed, so that it opens without its journal.
-func (s *Store) absorbJournal() error {
-	if err := s.flush(); err != nil {
+// flushAndMarkClean moves all changes into the file and marks it as closed, so that it opens without its journal.
+func (s *Store) flushAndMarkClean() error {
+	if err := s.flushToBoltFile(); err != nil {
 		return err
 	}
-	return s.mark(false)
+	return s.setUncleanFlag(false)
 }
 
 // dropStaleJournal removes the journal of an attached file that is closed. Such a journal can only be left over from
@@ -276,15 +278,15 @@ func (s *Store) dropStaleJournal(meta *metaRow) error {
 // one could not be opened at all.
 func (s *Store) dropJournal(meta *metaRow) error {
 	if meta.Open {
-		if err := s.changeMeta(func(m *metaRow) { m.Open = false }); err != nil {
+		if err := s.updateMeta(func(m *metaRow) { m.Open = false }); err != nil {
 			return err
 		}
 		meta.Open = false
 	}
-	return removeJournal(s.path)
+	return removeJournalFiles(s.path)
 }
 
-func removeJournal(dir string) error {
+func removeJournalFiles(dir string) error {
 	for _, name := range journal.Files {
 		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err

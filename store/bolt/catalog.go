@@ -11,56 +11,56 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// catalog has the topics in the order of their names. mu of the store guards it.
-type catalog struct {
-	all      btree.Map[string, *topic]
-	consumed btree.Set[string] // those with consumers
-	peak     int               // the most partitions that shrinkIndexes has seen since it last acted
+// topicCatalog has the topics in the order of their names. mu of the store guards it.
+type topicCatalog struct {
+	all            btree.Map[string, *topic]
+	withConsumers  btree.Set[string] // those with consumers
+	peakPartitions int               // the most partitions that shrinkIndexes has seen since it last acted
 }
 
-func (c *catalog) remove(t *topic) {
+func (c *topicCatalog) remove(t *topic) {
 	c.all.Delete(t.name)
-	c.consumed.Delete(t.name)
+	c.withConsumers.Delete(t.name)
 }
 
-func (c *catalog) addConsumer(t *topic, of *consumer) {
+func (c *topicCatalog) addConsumer(t *topic, added *consumer) {
 	if t.consumers == nil {
 		t.consumers = map[string]*consumer{}
-		c.consumed.Insert(t.name)
+		c.withConsumers.Insert(t.name)
 	}
-	t.consumers[of.name] = of
+	t.consumers[added.name] = added
 }
 
-func (c *catalog) removeConsumer(t *topic, name string) {
+func (c *topicCatalog) removeConsumer(t *topic, name string) {
 	if delete(t.consumers, name); len(t.consumers) == 0 {
 		t.consumers = nil
-		c.consumed.Delete(t.name)
+		c.withConsumers.Delete(t.name)
 	}
 }
 
-// shrinkIndexes gives back the memory of the maps and the schedule after most topics have gone; they never do that by
+// shrinkTopicMaps gives back the memory of the maps and the schedule after most topics have gone; they never do that by
 // themselves. Only the committer calls it.
-func (s *Store) shrinkIndexes() {
-	const worthwhile = 4096
+func (s *Store) shrinkTopicMaps() {
+	const minPeak = 4096
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.catalog.peak = max(s.catalog.peak, len(s.partitions)); s.catalog.peak < worthwhile || len(s.partitions) > s.catalog.peak/8 {
+	if s.catalog.peakPartitions = max(s.catalog.peakPartitions, len(s.partitions)); s.catalog.peakPartitions < minPeak || len(s.partitions) > s.catalog.peakPartitions/8 {
 		return
 	}
 	s.topics, s.partitions = maps.Collect(maps.All(s.topics)), maps.Collect(maps.All(s.partitions))
-	s.due, s.catalog.peak = slices.Clone(s.due), len(s.partitions)
+	s.schedule, s.catalog.peakPartitions = slices.Clone(s.schedule), len(s.partitions)
 }
 
-// eachTopic visits the topics from a name on, in order, until visit returns false. visit runs with mu locked for
+// forEachTopic visits the topics from a name on, in order, until visit returns false. visit runs with mu locked for
 // reading. The lock is released now and then, so that appends never wait long.
-func (s *Store) eachTopic(from string, visit func(t *topic) bool) error {
-	const atOnce = 1024
+func (s *Store) forEachTopic(from string, visit func(t *topic) bool) error {
+	const topicsPerLock = 1024
 	for more := true; more; {
-		if err := s.usable(); err != nil {
+		if err := s.checkNotClosing(); err != nil {
 			return err
 		}
 		more = false
-		left := atOnce
+		left := topicsPerLock
 		s.mu.RLock()
 		s.catalog.all.Ascend(from, func(name string, t *topic) bool {
 			if left--; left < 0 {
@@ -81,7 +81,7 @@ func (s *Store) Topics(ctx context.Context, after string, limit int) ([]store.To
 
 // SearchTopics lists the topics whose names match; see [store.Catalog].
 func (s *Store) SearchTopics(_ context.Context, match func(name string) bool, after string, limit int) (found []store.Topic, err error) {
-	err = s.eachTopic(after, func(t *topic) bool {
+	err = s.forEachTopic(after, func(t *topic) bool {
 		if len(found) < limit && t.name > after && match(t.name) {
 			found = append(found, s.describeTopic(t))
 		}
@@ -95,9 +95,9 @@ func (s *Store) CountPartitions(_ context.Context, prefix string) (n int, err er
 	if prefix == "" {
 		s.mu.RLock()
 		defer s.mu.RUnlock()
-		return len(s.partitions), s.usable()
+		return len(s.partitions), s.checkNotClosing()
 	}
-	err = s.eachTopic(prefix, func(t *topic) bool {
+	err = s.forEachTopic(prefix, func(t *topic) bool {
 		if !strings.HasPrefix(t.name, prefix) {
 			return false
 		}
@@ -111,5 +111,5 @@ func (s *Store) CountPartitions(_ context.Context, prefix string) (n int, err er
 func (s *Store) ConsumedTopics(context.Context) ([]string, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.catalog.consumed.Keys(), s.usable()
+	return s.catalog.withConsumers.Keys(), s.checkNotClosing()
 }

@@ -10,10 +10,10 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// limitGrowth makes a write transaction fail with bbolt's ErrMaxSizeReached if the disk has no room for the file's
+// limitFileGrowth makes a write transaction fail with bbolt's ErrMaxSizeReached if the disk has no room for the file's
 // next size. Only Windows needs this. There bbolt unmaps the file to grow it, and if the disk then turns out to be
 // full, nothing can be read any more.
-func limitGrowth(tx *bbolt.Tx) {
+func limitFileGrowth(tx *bbolt.Tx) {
 	if runtime.GOOS != "windows" {
 		return
 	}
@@ -26,11 +26,11 @@ func limitGrowth(tx *bbolt.Tx) {
 }
 
 // growthMargin is more than a write transaction normally adds to the bbolt file.
-const growthMargin = 2 * mostPending
+const growthMargin = 2 * maxPendingBytes
 
-// mayRemap reports whether the next write transaction may outgrow bbolt's memory map. That happens only on Windows,
+// nextWriteMayRemap reports whether the next write transaction may outgrow bbolt's memory map. That happens only on Windows,
 // where the map is as large as the file; other systems map initialMmap.
-func (s *Store) mayRemap() bool {
+func (s *Store) nextWriteMayRemap() bool {
 	if runtime.GOOS != "windows" {
 		return false
 	}
@@ -42,20 +42,20 @@ func (s *Store) mayRemap() bool {
 // waits for all read transactions and blocks new ones. If a write waited for a backup there instead of here, it would
 // stop all reads until the copy is complete.
 func (s *Store) lockRemap() {
-	if s.remap.TryLock() {
+	if s.remapMu.TryLock() {
 		return
 	}
 	s.waitingForBackup.Store(true)
 	defer s.waitingForBackup.Store(false)
-	s.remap.Lock()
-	if since := s.savingSince.Load(); since != 0 { // Ready must not mistake the wait for a slow disk.
-		s.savingSince.CompareAndSwap(since, time.Now().UnixNano())
+	s.remapMu.Lock()
+	if since := s.checkpointWriteStart.Load(); since != 0 { // Ready must not mistake the wait for a slow disk.
+		s.checkpointWriteStart.CompareAndSwap(since, time.Now().UnixNano())
 	}
 }
 
 // viewForBackup is view for the long read transaction of a backup; see lockRemap.
 func (s *Store) viewForBackup(fn func(tx *bbolt.Tx) error) error {
-	s.remap.Lock()
-	defer s.remap.Unlock()
+	s.remapMu.Lock()
+	defer s.remapMu.Unlock()
 	return s.view(fn)
 }

@@ -31,7 +31,7 @@ func TestGrowthDuringBackupBlocksNoReads(t *testing.T) {
 		write.Go(func() error { return s.update(grow) })
 		for start := time.Now(); s.stats.fileBytes.Load() == sizeBefore; time.Sleep(time.Millisecond) {
 			if s.waitingForBackup.Load() {
-				s.savingSince.Store(start.Add(-time.Hour).UnixNano()) // This simulates a checkpoint that has waited long.
+				s.checkpointWriteStart.Store(start.Add(-time.Hour).UnixNano()) // This simulates a checkpoint that has waited long.
 				break
 			}
 			if time.Since(start) > 30*time.Second {
@@ -43,7 +43,7 @@ func TestGrowthDuringBackupBlocksNoReads(t *testing.T) {
 	if err := errors.Join(err, write.Wait()); err != nil {
 		t.Fatal(err)
 	}
-	if since := s.savingSince.Load(); since != 0 && time.Since(time.Unix(0, since)) >= time.Hour {
+	if since := s.checkpointWriteStart.Load(); since != 0 && time.Since(time.Unix(0, since)) >= time.Hour {
 		t.Error("the wait for the backup counts as a wait for the disk")
 	}
 }

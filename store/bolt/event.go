@@ -12,10 +12,10 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// event is a change of a partition: a batch was appended, a producer expired, or tombstones were
+// partitionEvent is a change of a partition: a batch was appended, a producer expired, or tombstones were
 // dropped. The events of a partition are numbered. Replayed in order, they give the state of its
 // producers.
-type event struct {
+type partitionEvent struct {
 	kind   eventKind
 	number uint64
 	offset int64 // the end of the partition before the event
@@ -37,9 +37,9 @@ type event struct {
 type eventKind byte
 
 const (
-	eventBatch  eventKind = 1
-	eventExpiry eventKind = 2
-	eventLimit  eventKind = 3 // tombstones were dropped
+	eventBatch          eventKind = 1
+	eventExpiry         eventKind = 2
+	eventTombstoneLimit eventKind = 3 // tombstones were dropped
 )
 
 // Flags of a batch.
@@ -48,44 +48,46 @@ const (
 	flagNamed
 )
 
-var errEvent = errors.New("damaged event")
+var errCorruptEvent = errors.New("damaged event")
 
-func (e *event) lastOffset() int64 { return e.offset + int64(e.count) - 1 }
+func (e *partitionEvent) lastOffset() int64 { return e.offset + int64(e.count) - 1 }
 
-// next is the end of the partition after the event.
-func (e *event) next() int64 { return e.offset + int64(e.count) }
+// nextOffset is the end of the partition after the event.
+func (e *partitionEvent) nextOffset() int64 { return e.offset + int64(e.count) }
 
-// span returns the offsets of its records.
-func (e *event) span() records.Span { return records.Span{From: e.offset, To: e.next()} }
+// offsetRange returns the offsets of its records.
+func (e *partitionEvent) offsetRange() records.Span {
+	return records.Span{From: e.offset, To: e.nextOffset()}
+}
 
-func (e *event) attempt() sequence.Attempt {
+func (e *partitionEvent) toSequenceAttempt() sequence.Attempt {
 	return sequence.Attempt{
 		Epoch: e.producer.Epoch, BaseSeq: e.producer.BaseSeq, Count: e.count, Digest: e.digest,
 		Named: e.named, Claimed: e.producer.Epoch,
 	}
 }
 
-// stored returns what the rows of its batch have to match.
-func (e *event) stored() records.Batch {
-	return records.Batch{Span: e.span(), Length: e.length, CRC: e.crc}
+// expectedBatch returns what the rows of its batch have to match.
+func (e *partitionEvent) expectedBatch() records.Batch {
+	return records.Batch{Span: e.offsetRange(), Length: e.length, CRC: e.crc}
 }
 
-func (e *event) header() store.BatchHeader {
+func (e *partitionEvent) batchHeader() store.BatchHeader {
 	return store.BatchHeader{
 		BaseOffset: e.offset, LastOffset: e.lastOffset(), Bytes: e.length,
-		Producer: e.producer, AppendedAt: millis(e.at), CRC: e.crc, Digest: e.digest,
+		Producer: e.producer, AppendedAt: timeFromMillis(e.at), CRC: e.crc, Digest: e.digest,
 	}
 }
 
-// append encodes the event without its offset and number, which are in the key. FORMAT.md has the
+// appendEncoded encodes the event without its offset and number, which are in the key. FORMAT.md has the
 // fields.
-func (e *event) append(b []byte) []byte {
+func (e *partitionEvent) appendEncoded(b []byte) []byte {
 	b = append(b, byte(e.kind))
 	b = binary.AppendUvarint(b, uint64(e.at))
 	if e.kind == eventExpiry {
 		return binary.AppendUvarint(b, uint64(e.pid))
 	}
-	if e.kind == eventLimit {
+	if e.kind == eventTombstoneLimit {
 		return binary.AppendUvarint(b, uint64(e.tombstones))
 	}
 	flags := byte(0)
@@ -109,13 +111,13 @@ func (e *event) append(b []byte) []byte {
 }
 
 // decode reads an event from the front of b.
-func (e *event) decode(b *row.Reader) {
+func (e *partitionEvent) decode(b *row.Reader) {
 	e.kind = eventKind(b.Byte())
 	e.at = b.Number(sequence.Max)
 	switch e.kind {
 	case eventExpiry:
 		e.pid = b.Number(sequence.Max)
-	case eventLimit:
+	case eventTombstoneLimit:
 		e.tombstones = b.Number(math.MaxInt32)
 	case eventBatch:
 		flags := b.Byte()
@@ -136,95 +138,95 @@ func (e *event) decode(b *row.Reader) {
 }
 
 // decodeEvent reads a row of the history.
-func decodeEvent(k, v []byte) (e event, err error) {
+func decodeEvent(k, v []byte) (e partitionEvent, err error) {
 	body, err := row.Unseal(k, v)
 	if err != nil || len(k) != row.OffsetKeyLen+8 {
-		return event{}, errEvent
+		return partitionEvent{}, errCorruptEvent
 	}
 	b := row.Reader{Rest: body}
 	e.decode(&b)
 	e.offset, e.number = row.OffsetOf(k), row.NumberOf(k)
 	if b.Failed || len(b.Rest) > 0 {
-		return event{}, errEvent
+		return partitionEvent{}, errCorruptEvent
 	}
 	return e, nil
 }
 
-// record is a single change: an event or a snapshot of a partition, a row that is put or deleted, or an
+// journalEntry is a single change: an event or a snapshot of a partition, a row that is put or deleted, or an
 // idempotency key. The journal contains nothing else.
-type record struct {
-	step step
-	p    *partition // of an event and a snapshot
-	event
+type journalEntry struct {
+	entryKind entryKind
+	p         *partition // of an event and a snapshot
+	partitionEvent
 	reason     store.SnapshotReason
 	bucket     row.Bucket
 	key, value []byte // value is nil for a row that is deleted
 }
 
-type step byte
+type entryKind byte
 
 const (
-	stepEvent    step = 1
-	stepSnapshot step = 2
-	stepPut      step = 3
-	stepDelete   step = 4
-	stepKey      step = 5 // the hash and entry of an idempotency key
+	entryEvent    entryKind = 1
+	entrySnapshot entryKind = 2
+	entryPut      entryKind = 3
+	entryDelete   entryKind = 4
+	entryKey      entryKind = 5 // the hash and entry of an idempotency key
 )
 
-// append encodes a record for the journal.
-func (r *record) append(b []byte) []byte {
-	b = append(b, byte(r.step))
-	switch r.step {
-	case stepEvent:
-		b = binary.AppendUvarint(b, r.p.uid)
-		b = binary.AppendUvarint(b, uint64(r.offset))
-		b = binary.AppendUvarint(b, r.number)
-		b = r.event.append(b)
-		return append(b, r.batch...)
-	case stepSnapshot:
-		b = binary.AppendUvarint(b, r.p.uid)
-		b = binary.AppendUvarint(b, uint64(r.at))
-		return row.AppendText(b, []byte(r.reason))
-	case stepKey:
-		return row.AppendText(append(b, r.key...), r.value)
+// appendEncoded encodes a record for the journal.
+func (e *journalEntry) appendEncoded(b []byte) []byte {
+	b = append(b, byte(e.entryKind))
+	switch e.entryKind {
+	case entryEvent:
+		b = binary.AppendUvarint(b, e.p.uid)
+		b = binary.AppendUvarint(b, uint64(e.offset))
+		b = binary.AppendUvarint(b, e.number)
+		b = e.partitionEvent.appendEncoded(b)
+		return append(b, e.batch...)
+	case entrySnapshot:
+		b = binary.AppendUvarint(b, e.p.uid)
+		b = binary.AppendUvarint(b, uint64(e.at))
+		return row.AppendText(b, []byte(e.reason))
+	case entryKey:
+		return row.AppendText(append(b, e.key...), e.value)
 	default:
-		b = row.AppendText(append(b, byte(r.bucket)), r.key)
-		if r.step == stepPut {
-			b = row.AppendText(b, r.value)
+		b = row.AppendText(append(b, byte(e.bucket)), e.key)
+		if e.entryKind == entryPut {
+			b = row.AppendText(b, e.value)
 		}
 		return b
 	}
 }
 
 // decode reads a record from the front of b.
-func (r *record) decode(s *Store, b *row.Reader) error {
-	r.step = step(b.Byte())
-	switch r.step {
-	case stepEvent, stepSnapshot:
-		r.p = s.partitions[uint64(b.Number(1<<63-1))]
-		if r.step == stepSnapshot {
-			r.at, r.reason = b.Number(sequence.Max), store.SnapshotReason(b.Text())
+func (e *journalEntry) decode(s *Store, b *row.Reader) error {
+	e.entryKind = entryKind(b.Byte())
+	switch e.entryKind {
+	case entryEvent, entrySnapshot:
+		e.p = s.partitions[uint64(b.Number(1<<63-1))]
+		if e.entryKind == entrySnapshot {
+			e.at, e.reason = b.Number(sequence.Max), store.SnapshotReason(b.Text())
 			break
 		}
-		r.offset, r.number = b.Number(sequence.Max), uint64(b.Number(1<<63-1))
-		r.event.decode(b)
-		if r.kind == eventBatch {
-			r.batch = b.Bytes(int(r.length))
+		e.offset, e.number = b.Number(sequence.Max), uint64(b.Number(1<<63-1))
+		e.partitionEvent.decode(b)
+		if e.kind == eventBatch {
+			e.batch = b.Bytes(int(e.length))
 		}
-	case stepKey:
-		r.key = b.Bytes(len(keyindex.Hash{}))
-		r.value = b.Text()
-	case stepPut, stepDelete:
-		r.bucket = row.Bucket(b.Byte())
-		r.key = b.Text()
-		if r.step == stepPut {
-			r.value = b.Text()
+	case entryKey:
+		e.key = b.Bytes(len(keyindex.Hash{}))
+		e.value = b.Text()
+	case entryPut, entryDelete:
+		e.bucket = row.Bucket(b.Byte())
+		e.key = b.Text()
+		if e.entryKind == entryPut {
+			e.value = b.Text()
 		}
 	default:
 		b.Fail()
 	}
 	if b.Failed {
-		return errEvent
+		return errCorruptEvent
 	}
 	return nil
 }

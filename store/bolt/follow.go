@@ -22,15 +22,15 @@ import (
 //
 // To lead, close it, and [Open] the directory with a [Replica].
 type Follower struct {
-	s     *Store
-	at    Attachment
-	saved time.Duration // the steady clock when the last checkpoint began
+	s                *Store
+	attachment       Attachment
+	lastCheckpointAt time.Duration // the steady clock when the last checkpoint began
 }
 
 // JournalGroups returns the groups that an attached directory has only in its journal, as far as that is intact. No
 // process may have the directory open. It changes nothing, and fails like [Attached].
 func JournalGroups(dir string) (groups []Group, err error) {
-	db, _, err := openAttached(dir)
+	db, _, err := openAttachedDataDir(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func JournalGroups(dir string) (groups []Group, err error) {
 		})
 	})
 	if err != nil {
-		return nil, openError(dir, err)
+		return nil, wrapOpenError(dir, err)
 	}
 	j, err := journal.View(dir, journal.ID(meta.Journal))
 	if err == nil {
@@ -70,8 +70,8 @@ func JournalGroups(dir string) (groups []Group, err error) {
 func OpenFollower(dir string, o Options) (*Follower, error) {
 	o.Replica = nil
 	var at Attachment
-	s, err := open(dir, o, false, func(s *Store, meta *metaRow) error {
-		if err := meta.attached(); err != nil {
+	s, err := openAndRecover(dir, o, false, func(s *Store, meta *metaRow) error {
+		if err := meta.checkAttached(); err != nil {
 			return err
 		}
 		at = *meta.Attachment
@@ -80,26 +80,26 @@ func OpenFollower(dir string, o Options) (*Follower, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = s.failed(); err == nil && len(s.damages) > 0 {
-		err = fmt.Errorf("%w: data directory %s: %s", ErrDamaged, dir, s.damages[0])
+	if err = s.fatalError(); err == nil && len(s.corruptions) > 0 {
+		err = fmt.Errorf("%w: data directory %s: %s", ErrDamaged, dir, s.corruptions[0])
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.closeFiles())
 	}
-	s.clock.Set(s.time)
-	s.place = &at.Place
-	s.upkeep.Go(s.keepTidy)
-	return &Follower{s: s, at: at, saved: s.opts.Steady()}, nil
+	s.clock.Set(s.savedClock)
+	s.logPosition = &at.Place
+	s.background.Go(s.tidyLoop)
+	return &Follower{s: s, attachment: at, lastCheckpointAt: s.opts.Steady()}, nil
 }
 
 // Attachment describes the directory. Its place is the last one that was followed.
-func (f *Follower) Attachment() Attachment { return f.at }
+func (f *Follower) Attachment() Attachment { return f.attachment }
 
 // Group returns the number of the last group that the follower has.
 func (f *Follower) Group() uint64 {
-	f.s.following.Lock()
-	defer f.s.following.Unlock()
-	return f.s.pending.group
+	f.s.followMu.Lock()
+	defer f.s.followMu.Unlock()
+	return f.s.pending.lastGroup
 }
 
 // Tokens returns what [Store.PutTokens] has stored last, or nil.
@@ -121,56 +121,56 @@ func (f *Follower) SettingsFeed() store.SettingsFeed { return f.s.settings.table
 // nothing more is written.
 func (f *Follower) Follow(at Place, groups []Group, saveTokens func(content []byte) error) error {
 	s := f.s
-	if err := s.failed(); err != nil {
+	if err := s.fatalError(); err != nil {
 		return err
 	}
-	s.following.Lock()
-	defer s.following.Unlock()
-	f.at.Place, s.place = at, &at
+	s.followMu.Lock()
+	defer s.followMu.Unlock()
+	f.attachment.Place, s.logPosition = at, &at
 	for i := range groups {
-		if groups[i].Number <= s.pending.group {
+		if groups[i].Number <= s.pending.lastGroup {
 			continue
 		}
-		if err := f.apply(&groups[i], saveTokens); err != nil {
-			return s.abandon("the log cannot be followed", err)
+		if err := f.applyReplicatedGroup(&groups[i], saveTokens); err != nil {
+			return s.stopAcceptingWrites("the log cannot be followed", err)
 		}
 		s.checkpointIfDue()
 	}
-	if now := s.opts.Steady(); now-f.saved >= checkpointAge*time.Millisecond {
-		f.saved = now
-		s.tendKeys(s.time.Last)
-		s.checkpoint()
+	if now := s.opts.Steady(); now-f.lastCheckpointAt >= checkpointAgeMs*time.Millisecond {
+		f.lastCheckpointAt = now
+		s.maintainKeyIndex(s.savedClock.Last)
+		s.startCheckpoint()
 	}
-	if c := s.saving.Load(); c != nil && c.failed() {
-		return s.abandon("the follower cannot write to its disk", c.err)
+	if c := s.activeCheckpoint.Load(); c != nil && c.failed() {
+		return s.stopAcceptingWrites("the follower cannot write to its disk", c.err)
 	}
 	return nil
 }
 
-func (f *Follower) apply(g *Group, saveTokens func([]byte) error) error {
+func (f *Follower) applyReplicatedGroup(g *Group, saveTokens func([]byte) error) error {
 	s := f.s
-	if g.Number != s.pending.group+1 {
-		return fmt.Errorf("%w: group %d follows group %d in the log", ErrDamaged, g.Number, s.pending.group)
+	if g.Number != s.pending.lastGroup+1 {
+		return fmt.Errorf("%w: group %d follows group %d in the log", ErrDamaged, g.Number, s.pending.lastGroup)
 	}
 	var errTokens error
-	c := checker{store: s, report: &Report{}}
-	check := func(r *record) error {
-		if saveTokens != nil && r.changesTokens() {
+	c := integrityChecker{store: s, report: &Report{}}
+	check := func(r *journalEntry) error {
+		if saveTokens != nil && r.changesAccessTokens() {
 			errTokens = saveTokens(bytes.Clone(r.value))
 			return errTokens
 		}
-		if r.step == stepEvent && r.p != nil && r.number != r.p.events() {
-			return fmt.Errorf("event %d is where event %d belongs", r.number, r.p.events())
+		if r.entryKind == entryEvent && r.p != nil && r.number != r.p.eventCount() {
+			return fmt.Errorf("event %d is where event %d belongs", r.number, r.p.eventCount())
 		}
-		return c.judge(r)
+		return c.checkJournalEntry(r)
 	}
 	b := row.Reader{Rest: g.Payload}
 	now := b.Number(sequence.Max)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err := errEvent
+	err := errCorruptEvent
 	if !b.Failed {
-		err = boltfile.Read(func() error { return s.replayGroup(b.Rest, check) })
+		err = boltfile.Read(func() error { return s.replayCommitGroup(b.Rest, check) })
 	}
 	if errTokens != nil {
 		return errTokens
@@ -178,24 +178,24 @@ func (f *Follower) apply(g *Group, saveTokens func([]byte) error) error {
 	if err != nil {
 		return fmt.Errorf("%w: group %d of the log: %w", ErrDamaged, g.Number, err)
 	}
-	s.pending.group, s.time.Last = g.Number, max(s.time.Last, now)
-	s.clock.Set(s.time)
+	s.pending.lastGroup, s.savedClock.Last = g.Number, max(s.savedClock.Last, now)
+	s.clock.Set(s.savedClock)
 	return nil
 }
 
-func (r *record) changesTokens() bool {
-	return (r.step == stepPut || r.step == stepDelete) && r.bucket == row.InMeta && bytes.Equal(r.key, keyTokens)
+func (e *journalEntry) changesAccessTokens() bool {
+	return (e.entryKind == entryPut || e.entryKind == entryDelete) && e.bucket == row.InMeta && bytes.Equal(e.key, keyTokens)
 }
 
 // Close writes all that was followed to the file. If it fails, the directory must not lead. Call it once.
 func (f *Follower) Close() error {
 	s := f.s
 	s.close()
-	s.upkeep.Wait()
-	err := s.flush()
-	return errors.Join(err, s.failed(), s.closeFiles())
+	s.background.Wait()
+	err := s.flushToBoltFile()
+	return errors.Join(err, s.fatalError(), s.closeFiles())
 }
 
 // Full reports whether the directory has no room for records: as the leader, it would refuse appends with
 // storage-full. A follower itself follows on, into the reserve.
-func (f *Follower) Full() bool { return f.s.lookAtDisk() <= 0 }
+func (f *Follower) Full() bool { return f.s.refreshFreeSpace() <= 0 }

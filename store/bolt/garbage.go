@@ -10,24 +10,24 @@ import (
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
-// discard has checkpoints delete rows when their space is needed.
-func (s *Store) discard(rows garbageRow) {
-	s.garbage = append(s.garbage, garbage{number: s.nextGarbage, garbageRow: rows})
-	s.pending.note(row.InGarbage, row.UIDKey(s.nextGarbage), row.Encode(rows))
+// scheduleRowDeletion has checkpoints delete rows when their space is needed.
+func (s *Store) scheduleRowDeletion(rows garbageRow) {
+	s.garbage = append(s.garbage, garbageRange{number: s.nextGarbage, garbageRow: rows})
+	s.pending.setRow(row.InGarbage, row.UIDKey(s.nextGarbage), row.Encode(rows))
 	s.nextGarbage++
 }
 
-// garbage is a range of keys to delete.
-type garbage struct {
+// garbageRange is a range of keys to delete.
+type garbageRange struct {
 	number uint64
 	garbageRow
 }
 
-// collect deletes garbage, and returns the rest. The next transaction can use the pages that become free.
-func (s *Store) collect(tx *bbolt.Tx, all []garbage, most int64) ([]garbage, error) {
+// collectGarbage deletes garbage, and returns the rest. The next transaction can use the pages that become free.
+func (s *Store) collectGarbage(tx *bbolt.Tx, all []garbageRange, budget int64) ([]garbageRange, error) {
 	for i := range all {
 		g := all[i] // a copy, because the transaction may fail
-		if err := g.delete(tx, &most); err != nil {
+		if err := g.deleteRows(tx, &budget); err != nil {
 			return nil, err
 		}
 		key := row.UIDKey(g.number)
@@ -43,56 +43,56 @@ func (s *Store) collect(tx *bbolt.Tx, all []garbage, most int64) ([]garbage, err
 	return nil, nil
 }
 
-// delete deletes the first rows of a range, and subtracts them from the limit. When the range is empty,
+// deleteRows deletes the first rows of a range, and subtracts them from the limit. When the range is empty,
 // no buckets are left.
-func (g *garbage) delete(tx *bbolt.Tx, most *int64) error {
+func (g *garbageRange) deleteRows(tx *bbolt.Tx, budget *int64) error {
 	for ; len(g.Buckets) > 0; g.Buckets = g.Buckets[1:] {
 		b := g.Buckets[0].Of(tx)
-		var doomed [][]byte
+		var keys [][]byte
 		c := b.Cursor()
-		for k, v := c.Seek(g.From); *most > 0 && k != nil && bytes.Compare(k, g.To) < 0; k, v = c.Next() {
-			doomed = append(doomed, k)
+		for k, v := c.Seek(g.From); *budget > 0 && k != nil && bytes.Compare(k, g.To) < 0; k, v = c.Next() {
+			keys = append(keys, k)
 			g.Bytes = max(0, g.Bytes-int64(len(v)))
-			*most -= int64(len(v) + rowBytes)
+			*budget -= int64(len(v) + rowOverheadBytes)
 		}
-		for _, k := range doomed {
+		for _, k := range keys {
 			if err := b.Delete(k); err != nil {
 				return err
 			}
 		}
-		if *most <= 0 {
+		if *budget <= 0 {
 			return nil
 		}
 	}
 	return nil
 }
 
-// makeFree deletes some garbage after the disk had no room for a checkpoint.
-func (s *Store) makeFree(c *saving) bool {
-	if c.stored == 0 {
+// freeSpaceForCheckpoint deletes some garbage after the disk had no room for a checkpoint.
+func (s *Store) freeSpaceForCheckpoint(c *checkpoint) bool {
+	if c.persistedGarbage == 0 {
 		return false
 	}
-	left, err := s.reclaim(c.garbage[:c.stored])
+	left, err := s.collectGarbageOnFullDisk(c.garbage[:c.persistedGarbage])
 	if err != nil {
 		return false
 	}
 	s.mu.Lock()
-	s.garbage = append(slices.Clone(left), s.garbage[c.stored:]...)
+	s.garbage = append(slices.Clone(left), s.garbage[c.persistedGarbage:]...)
 	s.mu.Unlock()
-	c.garbage = append(slices.Clone(left), c.garbage[c.stored:]...)
-	c.stored = len(left)
+	c.garbage = append(slices.Clone(left), c.garbage[c.persistedGarbage:]...)
+	c.persistedGarbage = len(left)
 	return true
 }
 
-// reclaim deletes some garbage on a full disk, and returns the rest. Deleting a few rows fits into the
+// collectGarbageOnFullDisk deletes some garbage on a full disk, and returns the rest. Deleting a few rows fits into the
 // pages that are still free, and frees more.
-func (s *Store) reclaim(all []garbage) (left []garbage, err error) {
-	for most := int64(discardBytes); most > 0; most /= 16 {
+func (s *Store) collectGarbageOnFullDisk(all []garbageRange) (left []garbageRange, err error) {
+	for budget := int64(garbageBudgetBytes); budget > 0; budget /= 16 {
 		err = s.update(func(tx *bbolt.Tx) (err error) {
-			left, err = s.collect(tx, all, most)
+			left, err = s.collectGarbage(tx, all, budget)
 			return err
 		})
-		if !errors.Is(err, errNoRoom) {
+		if !errors.Is(err, errNoSpace) {
 			break
 		}
 	}

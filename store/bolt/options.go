@@ -37,18 +37,18 @@ type Options struct {
 	// Open, according to Now.
 	Steady func() time.Duration
 
-	// enoughFree is the number of free pages from which on no garbage is deleted. 0: enoughFree.
-	enoughFree int
+	// enoughFreePages is the number of free pages from which on no garbage is deleted. 0: enoughFree.
+	enoughFreePages int
 	// sliceBytes is how many bytes of idempotency keys become a slice. 0: the default of the index.
 	sliceBytes int
-	// allTombstones limits the expired producers of all partitions together. 0: see MaxTombstones.
-	allTombstones int64
+	// maxTotalTombstones limits the expired producers of all partitions together. 0: see MaxTombstones.
+	maxTotalTombstones int64
 	// maxPositions limits the positions of all consumers together. 0: see MaxProducers.
 	maxPositions int
-	// roundEvery is the time from one round of tidying to the next. 0: roundEvery.
-	roundEvery time.Duration
-	// noRounds means that no round starts by itself, and noHoles that the file system is treated as one without holes.
-	noRounds, noHoles bool
+	// tidyInterval is the time from one round of tidying to the next. 0: roundEvery.
+	tidyInterval time.Duration
+	// noAutoTidy means that no round starts by itself, and noHoles that the file system is treated as one without holes.
+	noAutoTidy, noHolePunching bool
 }
 
 func (o Options) withDefaults() Options {
@@ -60,10 +60,10 @@ func (o Options) withDefaults() Options {
 	o.QueueLength = cmp.Or(o.QueueLength, 4096)
 	o.QueueBytes = cmp.Or(o.QueueBytes, 256<<20)
 	o.MaxTombstones = cmp.Or(o.MaxTombstones, 1_000_000)
-	o.enoughFree = cmp.Or(o.enoughFree, enoughFree)
-	o.roundEvery = cmp.Or(o.roundEvery, roundEvery)
+	o.enoughFreePages = cmp.Or(o.enoughFreePages, enoughFreePages)
+	o.tidyInterval = cmp.Or(o.tidyInterval, tidyInterval)
 	if o.MaxProducers > 0 {
-		o.allTombstones = cmp.Or(o.allTombstones, max(4*o.MaxProducers, 1_000_000))
+		o.maxTotalTombstones = cmp.Or(o.maxTotalTombstones, max(4*o.MaxProducers, 1_000_000))
 		o.maxPositions = cmp.Or(o.maxPositions, max(int(o.MaxProducers/2), 100_000))
 	}
 	now := o.Now

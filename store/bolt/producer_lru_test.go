@@ -10,13 +10,13 @@ import (
 func TestArrivals(t *testing.T) {
 	t.Parallel()
 	rnd := rand.New(rand.NewPCG(1, 2))
-	var q arrivals
-	var want []arrival
+	var q producerLRU
+	var want []lruEntry
 	for offset := range int64(5000) {
 		growing := offset/500%2 == 0
 		if rnd.IntN(4) > 0 == growing {
-			q.push(arrival{offset, offset % 7})
-			want = append(want, arrival{offset, offset % 7})
+			q.push(lruEntry{offset, offset % 7})
+			want = append(want, lruEntry{offset, offset % 7})
 		} else if len(want) > 0 {
 			i := rnd.IntN(len(want))
 			if !q.remove(want[i].offset) || q.remove(want[i].offset) {
@@ -24,8 +24,8 @@ func TestArrivals(t *testing.T) {
 			}
 			want = slices.Delete(want, i, i+1)
 		}
-		var got []arrival
-		for rest := q.list; len(rest) > 0; rest = skipGaps(rest[1:]) {
+		var got []lruEntry
+		for rest := q.list; len(rest) > 0; rest = skipRemovedEntries(rest[1:]) {
 			got = append(got, rest[0])
 		}
 		if !slices.Equal(got, want) || q.count != len(want) || len(q.list) > 2*len(want) {

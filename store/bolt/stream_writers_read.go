@@ -24,125 +24,127 @@ import (
 const (
 	// A step ends when it has found this many producers, whose rows fit into the journal's spare room, or has read this
 	// many bytes.
-	stepWriters = 2048
-	stepBytes   = 64 << 20
-	// mostReadingWriters is how many steps may run at once. Each holds a batch in memory.
-	mostReadingWriters = 2
+	maxWritersPerStep = 2048
+	maxBytesPerStep   = 64 << 20
+	// maxConcurrentWriterScans is how many steps may run at once. Each holds a batch in memory.
+	maxConcurrentWriterScans = 2
 )
 
-// errWritersUnread is how the committer says that it cannot remove records yet, because their headers are still needed.
-var errWritersUnread = errors.New("the writers of the stream have not been read")
+// errWriterScanNeeded is how the committer says that it cannot remove records yet, because their headers are still needed.
+var errWriterScanNeeded = errors.New("the writers of the stream have not been read")
 
-// writersUnread reports whether a partition is that of a Durable Stream whose state still needs some of the records below
+// needsWriterScan reports whether a partition is that of a Durable Stream whose state still needs some of the records below
 // an offset. The caller holds mu or is the committer.
-func (p *partition) writersUnread(before int64) bool {
+func (p *partition) needsWriterScan(before int64) bool {
 	stream := p.streamRow()
 	return !stream.complete && stream.readTo < before && store.IsDurable(p.topic.name, len(p.topic.partitions))
 }
 
-// afterReadingWriters calls remove, which removes records of a topic. If that fails with errWritersUnread, it reads the
+// retryAfterWriterScan calls remove, which removes records of a topic. If that fails with errWritersUnread, it reads the
 // writers and calls remove again.
-func (s *Store) afterReadingWriters(ctx context.Context, topic string, remove func() error) error {
+func (s *Store) retryAfterWriterScan(ctx context.Context, topic string, remove func() error) error {
 	for {
-		if err := remove(); !errors.Is(err, errWritersUnread) {
+		if err := remove(); !errors.Is(err, errWriterScanNeeded) {
 			return err
 		}
-		if err := s.readWriters(ctx, topic, forRemoval); err != nil {
+		if err := s.scanStreamWriters(ctx, topic, forRemoval); err != nil {
 			return err
 		}
 	}
 }
 
-// readPurpose says why readWriters is called.
-type readPurpose int
+// writerScanPurpose says why readWriters is called.
+type writerScanPurpose int
 
 const (
 	// forWrite completes the state. It fails if records are damaged, because a numbered write might then be stored twice.
-	forWrite readPurpose = iota
+	forWrite writerScanPurpose = iota
 	// forRemoval leaves the state open. It skips damaged records, because trimming is how an operator gets rid of them.
 	forRemoval
 )
 
-// readWriters adds the records that a Durable Stream has now to its state, unless that is complete.
-func (s *Store) readWriters(ctx context.Context, topic string, purpose readPurpose) error {
-	first, _, err := s.lookStream(topic)
+// scanStreamWriters adds the records that a Durable Stream has now to its state, unless that is complete.
+func (s *Store) scanStreamWriters(ctx context.Context, topic string, purpose writerScanPurpose) error {
+	first, _, err := s.findStream(topic)
 	for err == nil {
-		step := writersStep{topic: topic, end: first.next, purpose: purpose, last: map[writerKey][]byte{}}
-		if step.of, step.stream, err = s.lookStream(topic); err != nil || step.done() || step.of.uid != first.uid {
+		step := writerScanStep{topic: topic, end: first.next, purpose: purpose, writers: map[writerKey][]byte{}}
+		if step.partition, step.stream, err = s.findStream(topic); err != nil || step.isDone() || step.partition.uid != first.uid {
 			break
 		}
-		if err = s.readingWriters.Acquire(ctx, 1); err == nil {
+		if err = s.writerScanSem.Acquire(ctx, 1); err == nil {
 			err = step.run(ctx, s)
-			s.readingWriters.Release(1)
+			s.writerScanSem.Release(1)
 		}
 	}
 	return err
 }
 
-// writersStep is one step of readWriters.
-type writersStep struct {
-	topic   string
-	of      streamPartition
-	end     int64 // the offset up to which all steps together read
-	purpose readPurpose
+// writerScanStep is one step of readWriters.
+type writerScanStep struct {
+	topic     string
+	partition streamPartition
+	end       int64 // the offset up to which all steps together read
+	purpose   writerScanPurpose
 
-	stream streamRow            // as the step will leave it, but for the revision
-	last   map[writerKey][]byte // the rows of the producers that it has found
+	stream  streamRow            // as the step will leave it, but for the revision
+	writers map[writerKey][]byte // the rows of the producers that it has found
 }
 
-// done reports whether earlier steps have left nothing to do.
-func (w *writersStep) done() bool {
+// isDone reports whether earlier steps have left nothing to do.
+func (w *writerScanStep) isDone() bool {
 	return w.stream.complete || w.purpose == forRemoval && w.stream.readTo >= w.end
 }
 
-func (w *writersStep) run(ctx context.Context, s *Store) error {
-	w.stream.readTo = max(w.stream.readTo, w.of.earliest)
-	err := w.read(ctx, s)
+func (w *writerScanStep) run(ctx context.Context, s *Store) error {
+	w.stream.readTo = max(w.stream.readTo, w.partition.earliest)
+	err := w.scanRecords(ctx, s)
 	if err == nil {
-		err = w.countNew(s)
+		err = w.countNewProducers(s)
 	}
-	if _, now, errLook := s.lookStream(w.topic); errLook == nil && now.revision != w.stream.revision {
+	if _, now, errLook := s.findStream(w.topic); errLook == nil && now.revision != w.stream.revision {
 		return nil // another caller has taken this step, and may have trimmed what this one was reading
 	}
 	if err != nil {
 		return err
 	}
 	w.stream.complete = w.purpose == forWrite && w.stream.readTo >= w.end
-	return s.control(ctx, func(g *group) error {
-		p := s.partitions[w.of.uid]
+	return s.submitExclusive(ctx, func(g *commitGroup) error {
+		p := s.partitions[w.partition.uid]
 		if p == nil || p.streamRow().revision != w.stream.revision {
 			return nil
 		}
-		for key, value := range w.last {
-			g.putBytes(row.InWriters, key[:], value)
+		for key, value := range w.writers {
+			g.putRawRow(row.InWriters, key[:], value)
 		}
 		g.putStream(p, &w.stream)
 		return nil
 	})
 }
 
-func (w *writersStep) full() bool { return len(w.last) >= stepWriters || w.stream.readTo >= w.end }
+func (w *writerScanStep) isFull() bool {
+	return len(w.writers) >= maxWritersPerStep || w.stream.readTo >= w.end
+}
 
-// read notes the writers of the next records.
-func (w *writersStep) read(ctx context.Context, s *Store) error {
+// scanRecords notes the writers of the next records.
+func (w *writerScanStep) scanRecords(ctx context.Context, s *Store) error {
 	r := store.Read{Partition: store.Partition{Topic: w.topic}, MaxRecords: store.MaxReadRecords, MaxBytes: 1 << 20}
-	for bytes := 0; bytes < stepBytes && !w.full() && ctx.Err() == nil; {
+	for bytes := 0; bytes < maxBytesPerStep && !w.isFull() && ctx.Err() == nil; {
 		r.Offset = w.stream.readTo
 		page, err := s.Read(ctx, r)
 		if store.CodeOf(err) == store.CodeRecordsDamaged && w.purpose == forRemoval {
-			w.skip(ctx, s, err)
+			w.skipCorruptBatch(ctx, s, err)
 			continue
 		}
-		if err == nil && page.Bounds.TopicID != w.of.topicID {
+		if err == nil && page.Bounds.TopicID != w.partition.topicID {
 			err = store.UnknownTopic(w.topic)
 		}
 		for i := 0; err == nil && i < len(page.Batches); i++ {
-			err = w.note(&page.Batches[i])
+			err = w.scanBatch(&page.Batches[i])
 		}
 		if err != nil {
 			return err
 		}
-		if !w.full() {
+		if !w.isFull() {
 			w.stream.readTo = page.End(r.Offset)
 		}
 		bytes, r.Buffer = bytes+len(page.Buffer), page.Buffer
@@ -150,12 +152,12 @@ func (w *writersStep) read(ctx context.Context, s *Store) error {
 	return ctx.Err()
 }
 
-// note notes the writers of a batch's records, until the step is full.
-func (w *writersStep) note(b *store.StoredBatch) error {
+// scanBatch notes the writers of a batch's records, until the step is full.
+func (w *writerScanStep) scanBatch(b *store.StoredBatch) error {
 	var reader batch.Reader
 	var rec batch.Record
 	err := reader.ResetVerified(b.Bytes)
-	for offset := b.BaseOffset; err == nil && offset <= b.LastOffset && !w.full(); offset++ {
+	for offset := b.BaseOffset; err == nil && offset <= b.LastOffset && !w.isFull(); offset++ {
 		if _, err = reader.Next(&rec); err != nil || offset < w.stream.readTo {
 			continue
 		}
@@ -164,15 +166,15 @@ func (w *writersStep) note(b *store.StoredBatch) error {
 			w.stream.streamSeq = strings.Clone(write.StreamSeq)
 		}
 		if write.Producer != "" {
-			w.last[newWriterKey(w.of.uid, write.Producer)] = encodeWriter(&write)
+			w.writers[newWriterKey(w.partition.uid, write.Producer)] = encodeWriter(&write)
 		}
 		w.stream.readTo = offset + 1
 	}
 	return err
 }
 
-// skip goes past a damaged batch. If it cannot tell where that ends, it gives up on the rest of the stream.
-func (w *writersStep) skip(ctx context.Context, s *Store, cause error) {
+// skipCorruptBatch goes past a damaged batch. If it cannot tell where that ends, it gives up on the rest of the stream.
+func (w *writerScanStep) skipCorruptBatch(ctx context.Context, s *Store, cause error) {
 	s.log.WarnContext(ctx, "a Durable Stream may not know the last writes of its producers, because some of its records are damaged", slog.Any("error", cause))
 	headers, err := s.Headers(ctx, store.Partition{Topic: w.topic}, w.stream.readTo, 1)
 	if w.stream.readTo = w.end; err == nil && len(headers) == 1 {
@@ -180,12 +182,12 @@ func (w *writersStep) skip(ctx context.Context, s *Store, cause error) {
 	}
 }
 
-// countNew counts the producers that no earlier step has found.
-func (w *writersStep) countNew(s *Store) error {
-	for key := range w.last {
+// countNewProducers counts the producers that no earlier step has found.
+func (w *writerScanStep) countNewProducers(s *Store) error {
+	for key := range w.writers {
 		value, err := s.findWriter(key)
 		if err != nil && !errors.Is(err, row.ErrDamaged) { // the step replaces a damaged row
-			return writersError(w.topic, err)
+			return wrapWriterReadError(w.topic, err)
 		}
 		if value == nil && err == nil {
 			w.stream.producers++

@@ -17,19 +17,19 @@ import (
 //   - no write transaction is running, because that may be about to use it, and
 //   - no read transaction is older than the older meta page, because the lists include pages that such a one still reads.
 
-// punchBytes is how much is punched at most before checkpoints are let in.
-const punchBytes = 16 << 20
+// maxPunchBytes is how much is punched at most before checkpoints are let in.
+const maxPunchBytes = 16 << 20
 
 // punchFreePages gives free pages back to the file system. Where that is not possible, it overwrites them if they may
 // have removed records.
 func (s *Store) punchFreePages(ctx context.Context, removed bool) (err error) {
 	// After one more transaction, the older meta page also lists the pages that the round has freed.
-	errCommit := s.upToDate(ctx)
-	if errCommit != nil && !errors.Is(errCommit, errNoRoom) {
+	errCommit := s.checkpointAndWait(ctx)
+	if errCommit != nil && !errors.Is(errCommit, errNoSpace) {
 		return errCommit
 	}
-	punched := s.readers.newest()
-	puncher, err := boltfile.NewPuncher(s.db.Path(), removed, s.opts.noHoles)
+	punched := s.readers.lastCommittedTxID()
+	puncher, err := boltfile.NewPuncher(s.db.Path(), removed, s.opts.noHolePunching)
 	if err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (s *Store) punchFreePages(ctx context.Context, removed bool) (err error) {
 	}
 	for done := false; !done; {
 		var waits bool
-		if done, waits, err = s.punchSome(puncher); err == nil && waits {
+		if done, waits, err = s.punchNextPages(puncher); err == nil && waits {
 			time.Sleep(10 * time.Millisecond)
 		}
 		if err := cmp.Or(err, ctx.Err()); err != nil {
@@ -47,58 +47,58 @@ func (s *Store) punchFreePages(ctx context.Context, removed bool) (err error) {
 		}
 	}
 	if err := puncher.Sync(); err != nil {
-		return s.fail(err)
+		return s.handleWriteError(err)
 	}
-	s.lookAtDisk()
+	s.refreshFreeSpace()
 	if errCommit == nil {
-		s.tidier.punched = punched
+		s.tidier.punchedTxID = punched
 	}
 	return errCommit
 }
 
-// punchSome punches the next pages, unless it has to wait for a reader.
-func (s *Store) punchSome(puncher *boltfile.Puncher) (done, waits bool, err error) {
-	s.writer.Lock()
-	defer s.writer.Unlock()
-	if err := s.failed(); err != nil {
+// punchNextPages punches the next pages, unless it has to wait for a reader.
+func (s *Store) punchNextPages(puncher *boltfile.Puncher) (done, waits bool, err error) {
+	s.writeTxMu.Lock()
+	defer s.writeTxMu.Unlock()
+	if err := s.fatalError(); err != nil {
 		return false, false, err
 	}
-	if s.readers.oldest() < s.readers.newest()-1 {
+	if s.readers.oldestReadTxID() < s.readers.lastCommittedTxID()-1 {
 		return false, true, nil
 	}
-	switch done, err = puncher.Punch(punchBytes); {
+	switch done, err = puncher.Punch(maxPunchBytes); {
 	case err == nil, errors.Is(err, boltfile.ErrUnreadable):
 		return done, false, err
 	case journal.IsFull(err):
-		return false, false, errNoRoomToTidy(err)
+		return false, false, newTidyNoSpaceError(err)
 	}
-	return false, false, s.fail(err)
+	return false, false, s.handleWriteError(err)
 }
 
-// readers knows which transactions of the file are being read. bbolt does too, but does not tell.
-type readers struct {
+// readTxTracker knows which transactions of the file are being read. bbolt does too, but does not tell.
+type readTxTracker struct {
 	mu        sync.Mutex
 	committed int64         // id of the last write transaction
 	open      map[int64]int // how many began after each
 }
 
-// commit notes that a write transaction has ended.
-func (r *readers) commit(id int) {
+// recordCommit notes that a write transaction has ended.
+func (r *readTxTracker) recordCommit(id int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.committed = int64(id)
 }
 
-// enter is called before a read transaction begins, which therefore sees the transaction that it returns or a later one.
+// beginRead is called before a read transaction begins, which therefore sees the transaction that it returns or a later one.
 // Afterwards would be too late: the reader could be overtaken by two commits and a round.
-func (r *readers) enter() int64 {
+func (r *readTxTracker) beginRead() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.open[r.committed]++
 	return r.committed
 }
 
-func (r *readers) leave(id int64) {
+func (r *readTxTracker) endRead(id int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.open[id]--; r.open[id] == 0 {
@@ -106,14 +106,14 @@ func (r *readers) leave(id int64) {
 	}
 }
 
-func (r *readers) newest() int64 {
+func (r *readTxTracker) lastCommittedTxID() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.committed
 }
 
-// oldest returns the oldest transaction that somebody may be reading.
-func (r *readers) oldest() int64 {
+// oldestReadTxID returns the oldest transaction that somebody may be reading.
+func (r *readTxTracker) oldestReadTxID() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	oldest := r.committed
