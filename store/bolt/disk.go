@@ -10,9 +10,9 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// limitFileGrowth makes a write transaction fail with bbolt's ErrMaxSizeReached if the disk has no room for the file's
-// next size. Only Windows needs this. There bbolt unmaps the file to grow it, and if the disk then turns out to be
-// full, nothing can be read any more.
+// limitFileGrowth makes a write transaction fail with bbolt's ErrMaxSizeReached if the disk has no space for
+// the file to grow. Only Windows needs this. There bbolt unmaps the file to grow it, and if the disk then turns
+// out to be full, all later reads fail.
 func limitFileGrowth(tx *bbolt.Tx) {
 	if runtime.GOOS != "windows" {
 		return
@@ -38,7 +38,7 @@ func (s *Store) nextWriteMayRemap() bool {
 	return err == nil && info.Size()-s.stats.fileBytes.Load() < growthMargin
 }
 
-// lockRemap waits until no backup is copying the bbolt file, and returns with s.remap locked. To remap the file, bbolt
+// lockRemap waits until no backup is copying the bbolt file, and returns with s.remapMu locked. To remap the file, bbolt
 // waits for all read transactions and blocks new ones. If a write waited for a backup there instead of here, it would
 // stop all reads until the copy is complete.
 func (s *Store) lockRemap() {
@@ -53,7 +53,8 @@ func (s *Store) lockRemap() {
 	}
 }
 
-// viewForBackup is view for the long read transaction of a backup; see lockRemap.
+// viewForBackup runs a backup's long read transaction while holding s.remapMu, so that no write tries to remap
+// the bbolt file in the meantime.
 func (s *Store) viewForBackup(fn func(tx *bbolt.Tx) error) error {
 	s.remapMu.Lock()
 	defer s.remapMu.Unlock()

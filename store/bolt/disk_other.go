@@ -6,5 +6,6 @@ import "io/fs"
 
 func allocatedBytes(info fs.FileInfo) int64 { return info.Size() }
 
-// diskFree is unknown on this system. Only MaxBytes limits the store.
+// diskFree returns -1, because free disk space cannot be determined on this system. Only Options.MaxBytes
+// limits the store's size.
 func diskFree(string) int64 { return -1 }

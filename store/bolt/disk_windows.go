@@ -14,7 +14,7 @@ func diskFree(dir string) int64 {
 	if err != nil {
 		return -1
 	}
-	var free uint64 // within the user's quota
+	var free uint64 // free bytes, taking the user's disk quota into account
 	if err := windows.GetDiskFreeSpaceEx(name, &free, nil, nil); err != nil {
 		return -1
 	}

@@ -12,26 +12,26 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// partitionEvent is a change of a partition: a batch was appended, a producer expired, or tombstones were
-// dropped. The events of a partition are numbered. Replayed in order, they give the state of its
-// producers.
+// A partitionEvent is one change in a partition's history: a batch was appended, a producer expired, or
+// producer tombstones were dropped. Each partition numbers its events consecutively. Replaying them in order
+// rebuilds the partition's producer state.
 type partitionEvent struct {
 	kind   eventKind
 	number uint64
-	offset int64 // the end of the partition before the event
-	at     int64 // arrival (ms)
+	offset int64 // the partition's end offset before the event; for a batch, its base offset
+	at     int64 // timestamp in Unix ms
 
-	// For a batch:
+	// The following fields are set only for an appended batch (eventBatch).
 	count    int32
-	named    bool // whether the producer has a name
+	named    bool // whether the batch is from a named producer
 	crc      uint32
-	length   int64              // of the encoded batch
-	producer *store.ProducerSeq // nil for a plain append
+	length   int64              // size of the encoded batch in bytes
+	producer *store.ProducerSeq // nil if the batch was sent without a producer ID
 	digest   sequence.Digest
-	batch    []byte // nil in the history, because the file has batches in a bucket of their own
+	batch    []byte // the encoded batch; nil in events read from bbolt, which stores batches separately
 
-	pid        int64 // of a producer that expired
-	tombstones int64 // how many are kept if some were dropped
+	pid        int64 // for eventExpiry, the ID of the expired producer
+	tombstones int64 // for eventTombstoneLimit, the maximum number of tombstones to keep
 }
 
 type eventKind byte
@@ -39,10 +39,11 @@ type eventKind byte
 const (
 	eventBatch          eventKind = 1
 	eventExpiry         eventKind = 2
-	eventTombstoneLimit eventKind = 3 // tombstones were dropped
+	eventTombstoneLimit eventKind = 3 // producer tombstones in excess of a limit were dropped
 )
 
-// Flags of a batch.
+// These flags in an encoded batch event say whether the batch has a producer ID, and whether that producer is
+// named.
 const (
 	flagProducer = 1 << iota
 	flagNamed
@@ -52,10 +53,10 @@ var errCorruptEvent = errors.New("damaged event")
 
 func (e *partitionEvent) lastOffset() int64 { return e.offset + int64(e.count) - 1 }
 
-// nextOffset is the end of the partition after the event.
+// nextOffset returns the partition's end offset after the event.
 func (e *partitionEvent) nextOffset() int64 { return e.offset + int64(e.count) }
 
-// offsetRange returns the offsets of its records.
+// offsetRange returns the half-open range of offsets that the event's batch occupies.
 func (e *partitionEvent) offsetRange() records.Span {
 	return records.Span{From: e.offset, To: e.nextOffset()}
 }
@@ -67,7 +68,7 @@ func (e *partitionEvent) toSequenceAttempt() sequence.Attempt {
 	}
 }
 
-// expectedBatch returns what the rows of its batch have to match.
+// expectedBatch returns the offsets, length and CRC against which the stored batch is validated.
 func (e *partitionEvent) expectedBatch() records.Batch {
 	return records.Batch{Span: e.offsetRange(), Length: e.length, CRC: e.crc}
 }
@@ -79,8 +80,8 @@ func (e *partitionEvent) batchHeader() store.BatchHeader {
 	}
 }
 
-// appendEncoded encodes the event without its offset and number, which are in the key. FORMAT.md has the
-// fields.
+// appendEncoded appends the event's binary encoding to b, as described in FORMAT.md. It omits the offset and
+// the event number, which are part of the row's key.
 func (e *partitionEvent) appendEncoded(b []byte) []byte {
 	b = append(b, byte(e.kind))
 	b = binary.AppendUvarint(b, uint64(e.at))
@@ -137,7 +138,7 @@ func (e *partitionEvent) decode(b *row.Reader) {
 	}
 }
 
-// decodeEvent reads a row of the history.
+// decodeEvent verifies and decodes an event from a row of the history bucket.
 func decodeEvent(k, v []byte) (e partitionEvent, err error) {
 	body, err := row.Unseal(k, v)
 	if err != nil || len(k) != row.OffsetKeyLen+8 {
@@ -152,11 +153,11 @@ func decodeEvent(k, v []byte) (e partitionEvent, err error) {
 	return e, nil
 }
 
-// journalEntry is a single change: an event or a snapshot of a partition, a row that is put or deleted, or an
-// idempotency key. The journal contains nothing else.
+// A journalEntry is a single change in the write-ahead log: a partition event, a request for a producer
+// snapshot, a row to put or delete, or a new idempotency key.
 type journalEntry struct {
 	entryKind entryKind
-	p         *partition // of an event and a snapshot
+	p         *partition // set only for entryEvent and entrySnapshot
 	partitionEvent
 	reason     store.SnapshotReason
 	bucket     row.Bucket
@@ -170,10 +171,10 @@ const (
 	entrySnapshot entryKind = 2
 	entryPut      entryKind = 3
 	entryDelete   entryKind = 4
-	entryKey      entryKind = 5 // the hash and entry of an idempotency key
+	entryKey      entryKind = 5 // a new idempotency key: its hash and its index entry
 )
 
-// appendEncoded encodes a record for the journal.
+// appendEncoded appends the entry to b in the format of the write-ahead log.
 func (e *journalEntry) appendEncoded(b []byte) []byte {
 	b = append(b, byte(e.entryKind))
 	switch e.entryKind {
@@ -198,7 +199,7 @@ func (e *journalEntry) appendEncoded(b []byte) []byte {
 	}
 }
 
-// decode reads a record from the front of b.
+// decode reads a write-ahead log entry from the front of b.
 func (e *journalEntry) decode(s *Store, b *row.Reader) error {
 	e.entryKind = entryKind(b.Byte())
 	switch e.entryKind {

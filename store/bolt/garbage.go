@@ -10,23 +10,25 @@ import (
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
-// scheduleRowDeletion has checkpoints delete rows when their space is needed.
+// scheduleRowDeletion marks a range of rows as garbage. Checkpoints delete them when free pages are needed, and
+// online compaction deletes the rest.
 func (s *Store) scheduleRowDeletion(rows garbageRow) {
 	s.garbage = append(s.garbage, garbageRange{number: s.nextGarbage, garbageRow: rows})
 	s.pending.setRow(row.InGarbage, row.UIDKey(s.nextGarbage), row.Encode(rows))
 	s.nextGarbage++
 }
 
-// garbageRange is a range of keys to delete.
+// A garbageRange is a range of obsolete bbolt rows that await deletion.
 type garbageRange struct {
 	number uint64
 	garbageRow
 }
 
-// collectGarbage deletes garbage, and returns the rest. The next transaction can use the pages that become free.
+// collectGarbage deletes about budget bytes of obsolete rows at most, and returns the ranges that remain. The
+// freed pages become available to the next transaction.
 func (s *Store) collectGarbage(tx *bbolt.Tx, all []garbageRange, budget int64) ([]garbageRange, error) {
 	for i := range all {
-		g := all[i] // a copy, because the transaction may fail
+		g := all[i] // work on a copy, because the transaction may be rolled back
 		if err := g.deleteRows(tx, &budget); err != nil {
 			return nil, err
 		}
@@ -43,8 +45,9 @@ func (s *Store) collectGarbage(tx *bbolt.Tx, all []garbageRange, budget int64) (
 	return nil, nil
 }
 
-// deleteRows deletes the first rows of a range, and subtracts them from the limit. When the range is empty,
-// no buckets are left.
+// deleteRows deletes rows from the start of the range until the byte budget is spent, and subtracts their cost
+// from it. It removes each finished bucket from g.Buckets, so an empty list means that the whole range is
+// deleted.
 func (g *garbageRange) deleteRows(tx *bbolt.Tx, budget *int64) error {
 	for ; len(g.Buckets) > 0; g.Buckets = g.Buckets[1:] {
 		b := g.Buckets[0].Of(tx)
@@ -67,7 +70,8 @@ func (g *garbageRange) deleteRows(tx *bbolt.Tx, budget *int64) error {
 	return nil
 }
 
-// freeSpaceForCheckpoint deletes some garbage after the disk had no room for a checkpoint.
+// freeSpaceForCheckpoint deletes some obsolete rows after a checkpoint ran out of disk space. It reports
+// whether the checkpoint is worth retrying.
 func (s *Store) freeSpaceForCheckpoint(c *checkpoint) bool {
 	if c.persistedGarbage == 0 {
 		return false
@@ -84,8 +88,8 @@ func (s *Store) freeSpaceForCheckpoint(c *checkpoint) bool {
 	return true
 }
 
-// collectGarbageOnFullDisk deletes some garbage on a full disk, and returns the rest. Deleting a few rows fits into the
-// pages that are still free, and frees more.
+// collectGarbageOnFullDisk deletes some obsolete rows and returns the ranges that remain. In bbolt even a
+// deletion needs free pages, so it tries smaller and smaller transactions until one fits.
 func (s *Store) collectGarbageOnFullDisk(all []garbageRange) (left []garbageRange, err error) {
 	for budget := int64(garbageBudgetBytes); budget > 0; budget /= 16 {
 		err = s.update(func(tx *bbolt.Tx) (err error) {

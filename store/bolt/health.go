@@ -14,21 +14,23 @@ import (
 	"github.com/oncelog/oncelog/store/journal"
 )
 
-// diskHealth says whether the disk takes writes. Whoever writes sets it, and any goroutine may read it.
+// diskHealth tracks whether the store can write to its disk. The goroutines that write update it, and any
+// goroutine may read it.
 type diskHealth struct {
-	failure           atomic.Pointer[store.Error] // why nothing more is written
-	full              atomic.Bool                 // whether free space is below the reserve, or the data above MaxBytes
-	checkpointBlocked atomic.Bool                 // whether the disk has no room for a checkpoint, and much is pending
-	lastNoSpaceAt     atomic.Int64                // when the disk last had no room (ns)
-	// When the running write to the journal and the one to the file began (ns), 0 if there is none.
+	failure           atomic.Pointer[store.Error] // the fatal error that stopped all writes, or nil
+	full              atomic.Bool                 // whether free space is below DiskReserve, or the data exceeds MaxBytes
+	checkpointBlocked atomic.Bool                 // whether a checkpoint larger than maxPendingBytes ran out of disk space
+	lastNoSpaceAt     atomic.Int64                // when a write last failed on a full disk, in Unix ns
+	// These fields hold the start times of the write-ahead log write and the checkpoint write that are in
+	// progress, in Unix nanoseconds, or 0 if there is none.
 	journalWriteStart, checkpointWriteStart atomic.Int64
 	// waitingForBackup is set while the write to the bbolt file is waiting for a backup, and not for the disk.
 	waitingForBackup atomic.Bool
 }
 
 const (
-	// notReadyAfterNoSpace is how long Ready fails after the disk had no room. A quota, or a file system that
-	// does not report its free space, can only be noticed by trying.
+	// notReadyAfterNoSpace is how long Ready keeps failing after a write ran out of disk space. A failed write
+	// is the only way to detect an exhausted quota, or a full file system that does not report its free space.
 	notReadyAfterNoSpace = 10 * time.Second
 	// slowDiskThreshold is how long a write may take before Ready fails.
 	slowDiskThreshold = 5 * time.Second
@@ -54,7 +56,7 @@ func (s *Store) Ready() error {
 	return s.checkWritable()
 }
 
-// fatalError returns why nothing more is written, or nil.
+// fatalError returns the error that has stopped all writes until a restart, or nil.
 func (s *Store) fatalError() error {
 	if f := s.failure.Load(); f != nil {
 		return f
@@ -62,7 +64,7 @@ func (s *Store) fatalError() error {
 	return nil
 }
 
-// checkWritable returns why appends are refused, or nil.
+// checkWritable returns an error if appends must be rejected because the store is full or a write has failed.
 func (s *Store) checkWritable() error {
 	if err := s.fatalError(); err != nil {
 		return err
@@ -73,8 +75,9 @@ func (s *Store) checkWritable() error {
 	return nil
 }
 
-// handleWriteError notes that a write has failed. If the disk was full, nothing has been written. Otherwise it is
-// unknown what is on the disk, because the system may treat pages as written that never reached it.
+// handleWriteError records a failed write and returns the error for clients. A full disk is recoverable,
+// because nothing was written. Any other error stops all writes until a restart: the kernel may treat pages as
+// written that never reached the disk, so the disk's contents are unknown.
 func (s *Store) handleWriteError(err error) error {
 	if errors.Is(err, errNoSpace) && s.fatalError() == nil {
 		s.lastNoSpaceAt.Store(time.Now().UnixNano())
@@ -91,12 +94,12 @@ func (s *Store) handleWriteError(err error) error {
 	return s.fatalError()
 }
 
-// isDiskFullError reports whether a transaction failed because the disk was full, without changing the store:
-// the system refused to grow the file or to write to a free page. If an fsync reports a full disk, the
-// state of the file is unknown. Such an error comes without the path of a file.
+// isDiskFullError reports whether a bbolt transaction ran out of space without changing the store, while
+// growing the file or writing a free page. A full disk reported by fsync does not count, because it leaves the
+// file in an unknown state. Such an error has no file path, or has the operation "sync".
 func isDiskFullError(err error) bool {
 	if errors.Is(err, berrors.ErrMaxSizeReached) || strings.HasPrefix(err.Error(), "file resize error") {
-		return true // bbolt wraps the second as text
+		return true // bbolt does not wrap resize errors, so they can only be matched by their text
 	}
 	pe, ok := errors.AsType[*fs.PathError](err)
 	return ok && pe.Op != "sync" && journal.IsFull(pe)

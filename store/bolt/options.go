@@ -8,46 +8,55 @@ import (
 
 // Options configure a [Store]. The zero value is ready for use.
 type Options struct {
-	// Logger gets messages for operators. Nil: nothing is logged.
+	// Logger receives messages for operators. If it is nil, nothing is logged.
 	Logger *slog.Logger
-	// MaxBytes limits the data in the store. Beyond it, appends fail with storage-full. 0: no limit.
+	// MaxBytes limits the size of the stored data. Above it, appends fail with storage-full. Zero means no
+	// limit.
 	MaxBytes int64
-	// DiskReserve is the free space on the file system below which appends fail with storage-full. 0: 64
-	// MiB. Negative: none.
+	// DiskReserve is the number of free bytes on the file system below which appends fail with storage-full.
+	// Zero means 64 MiB, and a negative value means no reserve.
 	DiskReserve int64
-	// RetentionInterval is how often retention and producer expiry are applied. 0: one second.
+	// RetentionInterval is how often retention and producer expiry are applied. Zero means one second.
 	RetentionInterval time.Duration
-	// QueueLength and QueueBytes limit the requests that wait for the committer. Further ones are
-	// refused as overloaded. 0: 4096 and 256 MiB.
+	// QueueLength and QueueBytes limit the number and total size of the requests that are waiting to be
+	// committed. Further requests are rejected as overloaded. Zero means 4096 and 256 MiB, respectively.
 	QueueLength int
 	QueueBytes  int64
-	// MaxProducers limits the producers of all partitions together. A producer counts once in each
-	// partition. Beyond the limit, those that have been idle longest expire. Consumers may have half as many
-	// positions, or 100,000 if that is more. 0: no limit.
+	// MaxProducers limits the producers of all partitions together, counting a producer once for each partition
+	// that it writes to. Above the limit, the longest-idle producers expire. It also limits the per-partition
+	// positions of all consumers to half this number, or 100,000 if that is more. Zero means no limit.
 	MaxProducers int64
-	// MaxTombstones limits how many expired producers a partition remembers individually. Beyond it,
-	// those with the lowest ids are merged. 0: a million. All partitions together remember at most four
-	// for each producer of MaxProducers, or a million if that is more. Each takes a tenth of the memory of a producer.
+	// MaxTombstones limits how many expired producers a partition remembers individually. Above it, the
+	// tombstones with the lowest producer IDs are merged into one summary. Zero means one million.
+	//
+	// If MaxProducers is set, all partitions together keep at most four times that many tombstones, or one
+	// million if that is more. A tombstone takes a tenth of the memory of a live producer.
 	MaxTombstones int
-	// Replica keeps the log of an attached directory, which cannot be opened without one. Nil: there is no log.
+	// Replica receives every commit for replication. It is required for a directory that has been set up with
+	// [Attach] or [Load]. If it is nil, the store is not replicated.
 	Replica Replica
-	// Now is the wall clock, which may be set. Nil: time.Now.
+	// Now reads the wall clock, which may jump forwards or backwards. If it is nil, time.Now is used.
 	Now func() time.Time
-	// Steady is a clock that cannot be set, and stops while the machine sleeps. Nil: the time since
-	// Open, according to Now.
+	// Steady reads a monotonic clock that stops while the machine is suspended. If it is nil, the time since
+	// Open is used, as measured by Now.
 	Steady func() time.Duration
 
-	// enoughFreePages is the number of free pages from which on no garbage is deleted. 0: enoughFree.
+	// enoughFreePages is the number of free bbolt pages at which checkpoints stop deleting obsolete rows. Zero
+	// selects the default.
 	enoughFreePages int
-	// sliceBytes is how many bytes of idempotency keys become a slice. 0: the default of the index.
+	// sliceBytes is how many bytes of idempotency keys are buffered in memory before they are flushed to disk
+	// as a sorted run. Zero selects the index's default.
 	sliceBytes int
-	// maxTotalTombstones limits the expired producers of all partitions together. 0: see MaxTombstones.
+	// maxTotalTombstones limits the tombstones of expired producers across all partitions. If it is zero, the
+	// limit is derived from MaxProducers.
 	maxTotalTombstones int64
-	// maxPositions limits the positions of all consumers together. 0: see MaxProducers.
+	// maxPositions limits the per-partition positions of all consumers together. If it is zero, the limit is
+	// derived from MaxProducers.
 	maxPositions int
-	// tidyInterval is the time from one round of tidying to the next. 0: roundEvery.
+	// tidyInterval is the time between automatic passes of online compaction. Zero selects the default.
 	tidyInterval time.Duration
-	// noAutoTidy means that no round starts by itself, and noHoles that the file system is treated as one without holes.
+	// Tests set noAutoTidy to disable automatic compaction, and noHolePunching to simulate a file system
+	// without sparse files.
 	noAutoTidy, noHolePunching bool
 }
 
@@ -72,7 +81,7 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Steady == nil {
 		start := now()
-		o.Steady = func() time.Duration { return now().Sub(start) } // monotonic with time.Now
+		o.Steady = func() time.Duration { return now().Sub(start) } // Sub uses the monotonic clock if now is time.Now
 	}
 	o.Now = now
 	return o

@@ -5,20 +5,22 @@ import (
 	"slices"
 )
 
-// producerLRU are producers in the order of their newest records. Each append moves its producer to the end, so that
-// has to be cheap: the producer leaves a gap, and the gaps are closed when they are half of the list.
+// A producerLRU orders a partition's producers by the offset of their latest record, so the longest-idle
+// producer comes first. Every append moves its producer to the end. To keep that cheap, the old entry is only
+// marked as removed, and the list is compacted when more than half of its entries are marked.
 type producerLRU struct {
-	list  []lruEntry // by offset; the first is never a gap
-	count int        // without the gaps
+	list  []lruEntry // sorted by offset; the first entry is never a removed one
+	count int        // number of entries that are not marked as removed
 }
 
-// lruEntry is the offset of a producer's newest record.
+// An lruEntry is a producer ID together with the offset of that producer's latest record.
 type lruEntry struct{ offset, id int64 }
 
-// removedID is the id of an arrival whose producer has moved on or expired.
+// removedID replaces the producer ID in an LRU entry that is obsolete, because its producer has appended again
+// or expired.
 const removedID = -1
 
-// push adds a producer whose newest record is the newest of the partition.
+// push adds a producer as the most recently active one. Its offset must be higher than all others in the list.
 func (q *producerLRU) push(a lruEntry) {
 	q.list = append(q.list, a)
 	q.count++
@@ -34,14 +36,14 @@ func (q *producerLRU) remove(offset int64) bool {
 	if q.count--; len(q.list) > 2*q.count {
 		q.list = slices.DeleteFunc(q.list, func(a lruEntry) bool { return a.id == removedID })
 		if cap(q.list) > 8*(q.count+1) {
-			q.list = slices.Clone(q.list) // many have expired
+			q.list = slices.Clone(q.list) // release the unused capacity after many producers have expired
 		}
 	}
 	q.list = skipRemovedEntries(q.list)
 	return true
 }
 
-// skipRemovedEntries returns a list from its first producer on.
+// skipRemovedEntries returns list without any leading entries that are marked as removed.
 func skipRemovedEntries(list []lruEntry) []lruEntry {
 	for len(list) > 0 && list[0].id == removedID {
 		list = list[1:]
@@ -49,8 +51,8 @@ func skipRemovedEntries(list []lruEntry) []lruEntry {
 	return list
 }
 
-// sortByOffset sorts by one byte of the offsets after the other, which for a million producers takes a
-// tenth of the time of a sort that compares. It reuses all.
+// sortByOffset sorts the entries with a radix sort, which is ten times as fast as a comparison sort for a
+// million producers. It overwrites its argument.
 func sortByOffset(all []lruEntry) []lruEntry {
 	if len(all) < 2 {
 		return all
@@ -61,7 +63,7 @@ func sortByOffset(all []lruEntry) []lruEntry {
 	}
 	sorted := make([]lruEntry, len(all))
 	for shift := 0; top>>shift > 0; shift += 8 {
-		var next [257]int // where the next arrival with this byte goes
+		var next [257]int // next output index for each byte value
 		for _, a := range all {
 			next[int(byte(a.offset>>shift))+1]++
 		}

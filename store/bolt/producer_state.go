@@ -8,12 +8,14 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// partitionProducers is what a partition knows about its producers. There may be a million of them, so nothing
-// that happens often may walk over all, and there are few pointers for the garbage collector to follow.
+// partitionProducers is the producer state of one partition, like Kafka's ProducerStateManager. For each
+// producer it holds a sequence.State with the epoch and the last five batches. There may be a million
+// producers, so frequent operations must not visit them all, and the structures contain few pointers for the
+// garbage collector to follow.
 type partitionProducers struct {
 	producerTable
-	// lru starts with the live producer that has been idle longest. Producers with a name are not in it,
-	// because they neither expire nor make room for others.
+	// lru lists the live producers, longest idle first. It omits named producers, which are never expired or
+	// evicted.
 	lru producerLRU
 }
 
@@ -25,32 +27,35 @@ func (ps *partitionProducers) longestIdle() *sequence.State {
 	return ps.liveState(ps.lru.list[0].id)
 }
 
-// producerTable is the part of producers that a snapshot holds. A copy is cheap and never changes: the trees are
-// copied on write, and a state is replaced, not changed.
+// A producerTable maps producer IDs to their state in one partition. It is the data that a producer snapshot
+// saves. A clone is cheap and is unaffected by later changes, because the trees are copy-on-write and states
+// are replaced instead of modified.
 type producerTable struct {
-	live       *btree.Map[int64, *sequence.State]   // by id
-	tombstones *btree.Map[int64, producerTombstone] // by id
-	floor      tombstoneFloor                       // stands for tombstones that were dropped
+	live       *btree.Map[int64, *sequence.State]   // producers that have not expired, by producer ID
+	tombstones *btree.Map[int64, producerTombstone] // expired producers, by producer ID
+	floor      tombstoneFloor                       // summary of the tombstones that were dropped to save memory
 }
 
-// producerEntry is a producer with its state.
+// A producerEntry is a producer ID with its sequence state.
 type producerEntry struct {
 	id    int64
 	state *sequence.State
 }
 
-// producerTombstone is what remains of an expired producer.
+// A producerTombstone records an expired producer's last epoch, next sequence and expiry time, so that a late
+// retry is not stored a second time.
 type producerTombstone struct{ epoch, next, at int64 }
 
-// tombstoneFloor stands for tombstones that were dropped to limit their number. A producer below it that is
-// otherwise unknown counts as expired, with the epoch of the cut. So anything it sent before is refused
-// for good, and it can continue with a higher epoch, as after any expiry. The tombstones with the lowest
-// ids are dropped first. Ids are issued in rising order, so these producers are usually long gone, and
-// new ones are above the cut.
+// A tombstoneFloor summarizes the tombstones of expired producers that were dropped to limit memory use. Any
+// unknown producer whose ID is less than Below is treated as expired in the floor's epoch. Retries of its old
+// batches are therefore rejected permanently, but it can continue with a higher epoch, as after any expiry.
+//
+// Tombstones with the lowest IDs are dropped first. Since IDs are issued in ascending order, those producers
+// are usually long gone, and new producers are above the floor.
 type tombstoneFloor struct {
-	Below int64 `json:"below"` // producer ids
+	Below int64 `json:"below"` // exclusive upper bound of the producer IDs covered
 	Epoch int64 `json:"epoch"` // the highest epoch of a dropped tombstone
-	At    int64 `json:"at"`    // when the last ones were dropped (ms)
+	At    int64 `json:"at"`    // when tombstones were last dropped, in Unix ms
 }
 
 func newProducerTable() *producerTable {
@@ -61,7 +66,7 @@ func (pt *producerTable) clone() *producerTable {
 	return &producerTable{live: pt.live.Copy(), tombstones: pt.tombstones.Copy(), floor: pt.floor}
 }
 
-// size is the number of producers that a snapshot has to hold.
+// size returns the number of live producers plus the number of tombstones.
 func (pt *producerTable) size() int { return pt.live.Len() + pt.tombstones.Len() }
 
 // liveState returns the state of a live producer, or nil. The caller must not change it.
@@ -70,7 +75,8 @@ func (pt *producerTable) liveState(id int64) *sequence.State {
 	return st
 }
 
-// state returns the state of a producer, also of an expired or unknown one.
+// state returns a producer's sequence state. That is a tombstone if the producer has expired, and the zero
+// value if it is unknown.
 func (pt *producerTable) state(id int64) sequence.State {
 	if st := pt.liveState(id); st != nil {
 		return *st
@@ -84,7 +90,8 @@ func (pt *producerTable) state(id int64) sequence.State {
 	return sequence.State{}
 }
 
-// apply updates the state with an event. It reports whether a producer has become live.
+// apply updates the producer table and the LRU order for an event. It reports whether a previously unknown or
+// expired producer has become live.
 func (ps *partitionProducers) apply(e *partitionEvent) (becameLive bool) {
 	before, after := ps.producerTable.apply(e)
 	inLRU := !e.named
@@ -97,8 +104,8 @@ func (ps *partitionProducers) apply(e *partitionEvent) (becameLive bool) {
 	return before == nil && after != nil
 }
 
-// apply updates the state with an event. It returns the states of its producer before and after it, each
-// nil if the producer was not live.
+// apply updates the table for an appended batch, a producer expiry or a tombstone cleanup. It returns the
+// affected producer's state before and after the event. Each is nil if the producer was not live at that point.
 func (pt *producerTable) apply(e *partitionEvent) (before, after *sequence.State) {
 	switch {
 	case e.kind == eventExpiry:
@@ -120,15 +127,17 @@ func (pt *producerTable) apply(e *partitionEvent) (before, after *sequence.State
 }
 
 const (
-	// extraDropDivisor is the extra share of the limit that is dropped at once, so that not every expiry has to
-	// drop tombstones.
+	// When the tombstones exceed their limit, an extra 1/extraDropDivisor of the limit is dropped, so that the
+	// next expiry does not trigger another cleanup.
 	extraDropDivisor = 16
-	// maxPlausibleEpoch is an epoch that no client reaches by counting up. Tombstones above it stay, up to
-	// half of the limit, because a cut with such an epoch would shut out all producers below it.
+	// maxPlausibleEpoch is higher than any epoch that a client reaches by counting up. Tombstones with a higher
+	// epoch are kept unless they make up more than half of the limit. Dropping one would raise the
+	// tombstoneFloor to its epoch, and so fence every unknown producer with a lower ID.
 	maxPlausibleEpoch = 1_000_000
 )
 
-// limitTombstones drops tombstones if there are more than most.
+// limitTombstones drops the tombstones with the lowest producer IDs if there are more than limit, and raises
+// the tombstoneFloor to cover them.
 func (pt *producerTable) limitTombstones(limit int, at int64) {
 	drop := pt.tombstones.Len() - limit
 	if drop <= 0 {
@@ -155,7 +164,7 @@ func (pt *producerTable) limitTombstones(limit int, at int64) {
 	}
 }
 
-// listLiveAfter returns the live producers with ids above id, up to last, in order, at most limit.
+// listLiveAfter returns up to limit live producers with IDs in the range (id, last], in ascending order.
 func (pt *producerTable) listLiveAfter(id, last int64, limit int) []producerEntry {
 	var out []producerEntry
 	pt.live.Ascend(id+1, func(id int64, st *sequence.State) bool {
@@ -168,7 +177,7 @@ func (pt *producerTable) listLiveAfter(id, last int64, limit int) []producerEntr
 	return out
 }
 
-// forEach iterates over live and expired producers in the order of their ids.
+// forEach iterates over the live and expired producers in ascending order of ID.
 func (pt *producerTable) forEach(yield func(id int64, st *sequence.State) bool) {
 	dead := pt.tombstones.Iter()
 	more := dead.First()
@@ -191,7 +200,7 @@ func (pt *producerTable) forEach(yield func(id int64, st *sequence.State) bool) 
 	}
 }
 
-// loadSnapshotChunks fills it with the contents of a snapshot, in the order of their ids.
+// loadSnapshotChunks fills an empty table from a decoded snapshot, whose producers must be sorted by ID.
 func (pt *producerTable) loadSnapshotChunks(chunks [][]producerEntry, c tombstoneFloor) {
 	pt.floor = c
 	live := slices.Concat(chunks...)
@@ -205,7 +214,7 @@ func (pt *producerTable) loadSnapshotChunks(chunks [][]producerEntry, c tombston
 	bulkLoadTree(pt.live, len(live), func(i int) (int64, *sequence.State) { return live[i].id, live[i].state })
 }
 
-// withLRU returns what the partition knows, together with the order in which its producers became idle.
+// withLRU returns the producer table together with a newly built LRU list of its unnamed producers.
 func (pt *producerTable) withLRU(isNamed func(id int64) bool) partitionProducers {
 	idle := make([]lruEntry, 0, pt.live.Len())
 	pt.live.Scan(func(id int64, st *sequence.State) bool {
@@ -217,8 +226,8 @@ func (pt *producerTable) withLRU(isNamed func(id int64) bool) partitionProducers
 	return partitionProducers{producerTable: *pt, lru: producerLRU{list: sortByOffset(idle), count: len(idle)}}
 }
 
-// bulkLoadTree adds sorted entries to an empty tree. It adds every other one first, because the nodes would stay
-// half empty if all came in order.
+// bulkLoadTree adds n sorted entries to an empty B-tree. It adds the even entries first and then the odd ones,
+// because inserting all of them in order would leave the nodes half empty.
 func bulkLoadTree[V any](tree *btree.Map[int64, V], n int, entry func(i int) (int64, V)) {
 	for first := range 2 {
 		for i := first; i < n; i += 2 {

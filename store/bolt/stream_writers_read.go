@@ -11,37 +11,41 @@ import (
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
-// A Durable Stream that release 0.4 has written, or that is a copy, has its writers only in the headers of its records.
-// This file builds the stream's state from them. That must happen before the stream loses a record: otherwise a producer
-// whose records are gone would be refused its next write, and its retry would bring an erased record back.
+// This file rebuilds the producer state of a Durable Stream by scanning its record headers. A stream needs this
+// if it was written by release 0.4 or copied from another topic. The scan must happen before records are
+// removed. Otherwise a producer whose records are gone would have its next write rejected, and a retry could
+// bring back an erased record.
 //
-// Only a numbered write completes the state. A removal reads the records so far and leaves it open, because the next run
-// of a copy may bring more of them. If their producers were missed, a retry would be stored a second time.
+// Only a write with a sequence number marks the state as complete. A scan before a removal leaves it
+// incomplete, because a later run of the copy may add more records. If their producers were missed, a retry
+// would be stored twice.
 //
-// The stream is read in steps, each of which ends with a group. So memory does not depend on the size of the stream, and
-// if the caller gives up or the server is killed, the next caller goes on from there.
+// The scan proceeds in steps, each of which commits its progress. Memory use is therefore independent of the
+// stream's size, and after a cancellation or a crash the next scan resumes where the last one stopped.
 
 const (
-	// A step ends when it has found this many producers, whose rows fit into the journal's spare room, or has read this
-	// many bytes.
+	// A scan step ends after finding maxWritersPerStep producers or reading maxBytesPerStep bytes. The first
+	// limit makes the step's rows fit in the write-ahead log's reserved space.
 	maxWritersPerStep = 2048
 	maxBytesPerStep   = 64 << 20
-	// maxConcurrentWriterScans is how many steps may run at once. Each holds a batch in memory.
+	// maxConcurrentWriterScans limits how many streams are scanned at once, because each scan holds a batch in
+	// memory.
 	maxConcurrentWriterScans = 2
 )
 
-// errWriterScanNeeded is how the committer says that it cannot remove records yet, because their headers are still needed.
+// errWriterScanNeeded means that records of a Durable Stream cannot be removed yet, because its producer state
+// must first be rebuilt from their headers.
 var errWriterScanNeeded = errors.New("the writers of the stream have not been read")
 
-// needsWriterScan reports whether a partition is that of a Durable Stream whose state still needs some of the records below
-// an offset. The caller holds mu or is the committer.
+// needsWriterScan reports whether the partition is a Durable Stream with records below the given offset that
+// have not been scanned for producer state. The caller must hold s.mu or be the commit loop.
 func (p *partition) needsWriterScan(before int64) bool {
 	stream := p.streamRow()
 	return !stream.complete && stream.readTo < before && store.IsDurable(p.topic.name, len(p.topic.partitions))
 }
 
-// retryAfterWriterScan calls remove, which removes records of a topic. If that fails with errWritersUnread, it reads the
-// writers and calls remove again.
+// retryAfterWriterScan calls remove, which removes records from a topic. If that fails with
+// errWriterScanNeeded, it rebuilds the Durable Stream's producer state and retries.
 func (s *Store) retryAfterWriterScan(ctx context.Context, topic string, remove func() error) error {
 	for {
 		if err := remove(); !errors.Is(err, errWriterScanNeeded) {
@@ -53,17 +57,20 @@ func (s *Store) retryAfterWriterScan(ctx context.Context, topic string, remove f
 	}
 }
 
-// writerScanPurpose says why readWriters is called.
+// A writerScanPurpose says why a Durable Stream's producer state is being rebuilt from its records.
 type writerScanPurpose int
 
 const (
-	// forWrite completes the state. It fails if records are damaged, because a numbered write might then be stored twice.
+	// forWrite is a scan before a write, which marks the producer state as complete. It fails on corrupt
+	// records, because missing a producer could let a retry be stored twice.
 	forWrite writerScanPurpose = iota
-	// forRemoval leaves the state open. It skips damaged records, because trimming is how an operator gets rid of them.
+	// forRemoval is a scan before a trim or erasure, which leaves the producer state incomplete. It skips
+	// corrupt records, because trimming is how an operator gets rid of them.
 	forRemoval
 )
 
-// scanStreamWriters adds the records that a Durable Stream has now to its state, unless that is complete.
+// scanStreamWriters rebuilds a Durable Stream's producer state from its record headers, up to the current end
+// offset. It does nothing if the state is already complete.
 func (s *Store) scanStreamWriters(ctx context.Context, topic string, purpose writerScanPurpose) error {
 	first, _, err := s.findStream(topic)
 	for err == nil {
@@ -79,18 +86,18 @@ func (s *Store) scanStreamWriters(ctx context.Context, topic string, purpose wri
 	return err
 }
 
-// writerScanStep is one step of readWriters.
+// A writerScanStep scans a bounded part of a Durable Stream for producer state, and commits what it finds.
 type writerScanStep struct {
 	topic     string
 	partition streamPartition
-	end       int64 // the offset up to which all steps together read
+	end       int64 // the offset at which the whole scan ends
 	purpose   writerScanPurpose
 
-	stream  streamRow            // as the step will leave it, but for the revision
-	writers map[writerKey][]byte // the rows of the producers that it has found
+	stream  streamRow            // the stream state to commit, with its revision not yet incremented
+	writers map[writerKey][]byte // the latest encoded state of each producer found
 }
 
-// isDone reports whether earlier steps have left nothing to do.
+// isDone reports whether earlier steps have already finished the scan.
 func (w *writerScanStep) isDone() bool {
 	return w.stream.complete || w.purpose == forRemoval && w.stream.readTo >= w.end
 }
@@ -102,7 +109,9 @@ func (w *writerScanStep) run(ctx context.Context, s *Store) error {
 		err = w.countNewProducers(s)
 	}
 	if _, now, errLook := s.findStream(w.topic); errLook == nil && now.revision != w.stream.revision {
-		return nil // another caller has taken this step, and may have trimmed what this one was reading
+		// A concurrent scan has already committed this step. Ignore any read error, because that caller may
+		// have trimmed the records since.
+		return nil
 	}
 	if err != nil {
 		return err
@@ -125,7 +134,8 @@ func (w *writerScanStep) isFull() bool {
 	return len(w.writers) >= maxWritersPerStep || w.stream.readTo >= w.end
 }
 
-// scanRecords notes the writers of the next records.
+// scanRecords reads records and collects producer state from their headers, until the step reaches one of its
+// limits.
 func (w *writerScanStep) scanRecords(ctx context.Context, s *Store) error {
 	r := store.Read{Partition: store.Partition{Topic: w.topic}, MaxRecords: store.MaxReadRecords, MaxBytes: 1 << 20}
 	for bytes := 0; bytes < maxBytesPerStep && !w.isFull() && ctx.Err() == nil; {
@@ -152,7 +162,8 @@ func (w *writerScanStep) scanRecords(ctx context.Context, s *Store) error {
 	return ctx.Err()
 }
 
-// scanBatch notes the writers of a batch's records, until the step is full.
+// scanBatch collects producer state from the record headers of one batch, until the step reaches one of its
+// limits.
 func (w *writerScanStep) scanBatch(b *store.StoredBatch) error {
 	var reader batch.Reader
 	var rec batch.Record
@@ -173,7 +184,8 @@ func (w *writerScanStep) scanBatch(b *store.StoredBatch) error {
 	return err
 }
 
-// skipCorruptBatch goes past a damaged batch. If it cannot tell where that ends, it gives up on the rest of the stream.
+// skipCorruptBatch advances the scan past a corrupt batch. If the batch's last offset is unknown, it skips the
+// rest of the stream.
 func (w *writerScanStep) skipCorruptBatch(ctx context.Context, s *Store, cause error) {
 	s.log.WarnContext(ctx, "a Durable Stream may not know the last writes of its producers, because some of its records are damaged", slog.Any("error", cause))
 	headers, err := s.Headers(ctx, store.Partition{Topic: w.topic}, w.stream.readTo, 1)
@@ -182,11 +194,11 @@ func (w *writerScanStep) skipCorruptBatch(ctx context.Context, s *Store, cause e
 	}
 }
 
-// countNewProducers counts the producers that no earlier step has found.
+// countNewProducers adds the producers that no earlier scan step has found to the stream's producer count.
 func (w *writerScanStep) countNewProducers(s *Store) error {
 	for key := range w.writers {
 		value, err := s.findWriter(key)
-		if err != nil && !errors.Is(err, row.ErrDamaged) { // the step replaces a damaged row
+		if err != nil && !errors.Is(err, row.ErrDamaged) { // a corrupt row is harmless, because this step overwrites it
 			return wrapWriterReadError(w.topic, err)
 		}
 		if value == nil && err == nil {

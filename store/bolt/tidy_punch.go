@@ -11,19 +11,24 @@ import (
 	"github.com/oncelog/oncelog/store/journal"
 )
 
-// A free page keeps its contents, and its place on the disk. Step 5 of a round punches it out of the file, but only if
+// A free bbolt page keeps its old contents and its disk space. The last step of online compaction releases such
+// pages by punching holes in the file. That is safe only if all of the following hold:
 //
-//   - both meta pages list it as free, because bbolt returns to the older one if the newer one is torn,
-//   - no write transaction is running, because that may be about to use it, and
-//   - no read transaction is older than the older meta page, because the lists include pages that such a one still reads.
+//   - Both meta pages list the page as free, because bbolt falls back to the older one if the newer one is
+//     torn.
+//   - No write transaction is running, because it might be about to reuse the page.
+//   - No read transaction is older than the older meta page, because the freelists include pages that such a
+//     reader still uses.
 
-// maxPunchBytes is how much is punched at most before checkpoints are let in.
+// maxPunchBytes limits how many bytes are hole-punched before the write lock is released to let checkpoints
+// run.
 const maxPunchBytes = 16 << 20
 
-// punchFreePages gives free pages back to the file system. Where that is not possible, it overwrites them if they may
-// have removed records.
+// punchFreePages returns bbolt's free pages to the file system by hole punching. If the file system does not
+// support that, and removed says that the pages may contain deleted records, it overwrites them instead.
 func (s *Store) punchFreePages(ctx context.Context, removed bool) (err error) {
-	// After one more transaction, the older meta page also lists the pages that the round has freed.
+	// Commit one more transaction, so that both of bbolt's meta pages list the pages that this compaction pass
+	// has freed.
 	errCommit := s.checkpointAndWait(ctx)
 	if errCommit != nil && !errors.Is(errCommit, errNoSpace) {
 		return errCommit
@@ -34,7 +39,7 @@ func (s *Store) punchFreePages(ctx context.Context, removed bool) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, puncher.Close()) }()
-	if err := puncher.Find(); err != nil { // without the writer's lock, because it can take seconds
+	if err := puncher.Find(); err != nil { // runs without the write lock, because it can take seconds
 		return cmp.Or(errCommit, err)
 	}
 	for done := false; !done; {
@@ -56,7 +61,8 @@ func (s *Store) punchFreePages(ctx context.Context, removed bool) (err error) {
 	return errCommit
 }
 
-// punchNextPages punches the next pages, unless it has to wait for a reader.
+// punchNextPages hole-punches up to maxPunchBytes of free pages. If an old read transaction may still use them,
+// it does nothing and sets waits.
 func (s *Store) punchNextPages(puncher *boltfile.Puncher) (done, waits bool, err error) {
 	s.writeTxMu.Lock()
 	defer s.writeTxMu.Unlock()
@@ -75,22 +81,24 @@ func (s *Store) punchNextPages(puncher *boltfile.Puncher) (done, waits bool, err
 	return false, false, s.handleWriteError(err)
 }
 
-// readTxTracker knows which transactions of the file are being read. bbolt does too, but does not tell.
+// A readTxTracker tracks which versions of the bbolt file are being read, so that hole punching can avoid their
+// pages. bbolt tracks this too, but does not expose it.
 type readTxTracker struct {
 	mu        sync.Mutex
-	committed int64         // id of the last write transaction
-	open      map[int64]int // how many began after each
+	committed int64         // ID of the last committed write transaction
+	open      map[int64]int // number of open readers, by the last transaction committed before they began
 }
 
-// recordCommit notes that a write transaction has ended.
+// recordCommit records the ID of a write transaction that has just committed.
 func (r *readTxTracker) recordCommit(id int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.committed = int64(id)
 }
 
-// beginRead is called before a read transaction begins, which therefore sees the transaction that it returns or a later one.
-// Afterwards would be too late: the reader could be overtaken by two commits and a round.
+// beginRead registers a reader, and returns the ID of the oldest transaction that it may see. Call it before
+// opening the read transaction. Otherwise two commits and a compaction pass could run in between, and punch out
+// pages that the reader needs.
 func (r *readTxTracker) beginRead() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -112,7 +120,7 @@ func (r *readTxTracker) lastCommittedTxID() int64 {
 	return r.committed
 }
 
-// oldestReadTxID returns the oldest transaction that somebody may be reading.
+// oldestReadTxID returns the ID of the oldest transaction whose pages a reader may still be using.
 func (r *readTxTracker) oldestReadTxID() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
