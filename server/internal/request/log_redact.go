@@ -25,9 +25,9 @@ func (x *Exchange) redactedPath(r *http.Request) (path string, whole bool) {
 	if strings.HasSuffix(r.Pattern, "/{key}") {
 		end = min(end, strings.LastIndexByte(strings.TrimSuffix(path, "/"), '/')+1)
 	}
-	// A ticket (a URL credential) differs from a topic name only in length. A request with a ticket misplaced
-	// in its path fails authentication or routing, so long segments are redacted only then. Other requests keep
-	// their long topic names in the log.
+	// A ticket (a URL credential) looks like a long topic name. A request with a ticket misplaced in its path
+	// fails authentication or routing, so long segments are redacted only then. Other requests keep their long
+	// topic names in the log.
 	if x.Caller == nil && x.status >= http.StatusBadRequest {
 		end = lengthBeforeLongSegment(path[:end])
 	}
