@@ -20,8 +20,8 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// token makes a token for the gateway's directory. If the server runs, it has read it.
-func (g *gateway) token(args ...string) string {
+// token makes a token for the server's directory. If the server runs, it has read it.
+func (g *serverProcess) token(args ...string) string {
 	g.tb.Helper()
 	token := strings.TrimSpace(g.admin(append([]string{"token", "create"}, args...)...))
 	if g.running() {
@@ -31,8 +31,8 @@ func (g *gateway) token(args ...string) string {
 	return token
 }
 
-// admin runs a command on the gateway's directory, whether or not the server runs.
-func (g *gateway) admin(args ...string) string {
+// admin runs a command on the server's directory, whether or not the server runs.
+func (g *serverProcess) admin(args ...string) string {
 	g.tb.Helper()
 	cmd := exec.Command("oncelog", append(args, "--data", g.data)...)
 	var stderr strings.Builder
@@ -44,9 +44,9 @@ func (g *gateway) admin(args ...string) string {
 	return string(out)
 }
 
-// newLockedGateway starts one that asks for tokens. Its client and its client commands
-// have one that may do everything.
-func newLockedGateway(t *testing.T, flags ...string) *gateway {
+// newLockedServer starts a server that requires tokens. Its client and its client commands
+// have a token that may do everything.
+func newLockedServer(t *testing.T, flags ...string) *serverProcess {
 	t.Helper()
 	g := unstarted(t, flags...)
 	root := g.token("--scope", "admin", "--name", "root")
@@ -56,8 +56,8 @@ func newLockedGateway(t *testing.T, flags ...string) *gateway {
 	return g
 }
 
-// as is a client of the gateway with a token.
-func (g *gateway) as(token string) *producer.Client {
+// as is a client of the server with a token.
+func (g *serverProcess) as(token string) *producer.Client {
 	g.tb.Helper()
 	c, err := producer.NewClient(g.url, producer.WithToken(token))
 	if err != nil {
@@ -99,7 +99,7 @@ func is(t *testing.T, err error, code producer.Code) {
 // file does not switch it off again.
 func TestFirstTokenSwitchesAccessOn(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	token := g.token("--scope", "admin")
 	eventually(t, func() error {
@@ -134,7 +134,7 @@ func TestFirstTokenSwitchesAccessOn(t *testing.T) {
 // seconds and without a restart; a command line made with the token gets no further.
 func TestRevokeWhileClientsWait(t *testing.T) {
 	t.Parallel()
-	g := newLockedGateway(t)
+	g := newLockedServer(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	spy := g.token("--scope", "consume", "--name", "spy", "--topic-prefix", "t")
 	rootEnv := g.env
@@ -177,7 +177,7 @@ func TestRevokeWhileClientsWait(t *testing.T) {
 func TestRevokeWhileAClientIsBehind(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g := newLockedGateway(t)
+	g := newLockedServer(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	const all = 40
 	large := strings.Repeat("x", 1<<20-1)
@@ -206,7 +206,7 @@ func TestRevokeWhileAClientIsBehind(t *testing.T) {
 // before or after.
 func TestTwoPrincipalsAndAKill(t *testing.T) {
 	t.Parallel()
-	g := newLockedGateway(t)
+	g := newLockedServer(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	alice, mallory := g.as(g.token("--scope", "produce", "--name", "alice")), g.as(g.token("--scope", "produce", "--name", "mallory"))
 	id, err := alice.AllocateProducer(t.Context())
@@ -242,7 +242,7 @@ func TestTwoPrincipalsAndAKill(t *testing.T) {
 func TestTokenIsReplacedUnderLoad(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g := newLockedGateway(t)
+	g := newLockedServer(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	file := filepath.Join(t.TempDir(), "token")
 	write := func(token string) {
@@ -304,7 +304,7 @@ func TestAnonymousStaysOnThisMachine(t *testing.T) {
 	if _, err := os.Stat(data); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a server that did not start has made a directory: %v", err)
 	}
-	aloud := func(g *gateway, words string) {
+	aloud := func(g *serverProcess, words string) {
 		t.Helper()
 		eventually(t, func() error { // the line is on its way through a pipe
 			if !strings.Contains(g.logs.tail(100), words) {
@@ -313,8 +313,8 @@ func TestAnonymousStaysOnThisMachine(t *testing.T) {
 			return nil
 		})
 	}
-	start := func(flags ...string) *gateway {
-		g := &gateway{tb: t, data: filepath.Join(t.TempDir(), "data"), listen: "0.0.0.0:0", flags: flags}
+	start := func(flags ...string) *serverProcess {
+		g := &serverProcess{tb: t, data: filepath.Join(t.TempDir(), "data"), listen: "0.0.0.0:0", flags: flags}
 		t.Cleanup(g.finish)
 		return g
 	}
@@ -331,7 +331,7 @@ func TestAnonymousStaysOnThisMachine(t *testing.T) {
 // is told nothing.
 func TestForeignHostOnLoopback(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t, "--allow-host", "log.internal")
+	g := newServerProcess(t, "--allow-host", "log.internal")
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	for host, want := range map[string]int{"evil.example": 403, "log.internal:80": 200, "localhost": 200, "": 200} {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, g.url+"/topics", nil)
@@ -354,7 +354,7 @@ func TestForeignHostOnLoopback(t *testing.T) {
 // neither the server nor any client command has written it anywhere.
 func TestNoSecretIsLogged(t *testing.T) {
 	t.Parallel()
-	g := newLockedGateway(t, "--log-level", "debug", "--quota-requests", "100000")
+	g := newLockedServer(t, "--log-level", "debug", "--quota-requests", "100000")
 	token := strings.TrimPrefix(g.env[0], tokenVariable+"=")
 	secret := token[len("oncelog_")+10:]
 	var said strings.Builder
@@ -408,7 +408,7 @@ func TestNoSecretIsLogged(t *testing.T) {
 // TestQuotaFlags: the defaults of all principals, and what a token has of its own.
 func TestQuotaFlags(t *testing.T) {
 	t.Parallel()
-	g := &gateway{tb: t, data: filepath.Join(t.TempDir(), "data"), listen: "127.0.0.1:0", flags: []string{"--quota-producers", "2"}}
+	g := &serverProcess{tb: t, data: filepath.Join(t.TempDir(), "data"), listen: "127.0.0.1:0", flags: []string{"--quota-producers", "2"}}
 	t.Cleanup(g.finish)
 	plain := g.token("--scope", "produce", "--name", "plain")
 	more := g.token("--scope", "produce", "--name", "more", "--quota-producers", "4", "--quota-requests", "1000")

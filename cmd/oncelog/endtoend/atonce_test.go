@@ -27,7 +27,7 @@ import (
 // This file is about commands that make many requests at once, to be quick at a distance.
 
 // proxyOf returns the URL of a proxy that shows each request to before, which may answer it instead of the server.
-func proxyOf(t *testing.T, g *gateway, before func(http.ResponseWriter, *http.Request) (answered bool)) string {
+func proxyOf(t *testing.T, g *serverProcess, before func(http.ResponseWriter, *http.Request) (answered bool)) string {
 	t.Helper()
 	target, err := url.Parse(g.url)
 	must(t, err)
@@ -65,7 +65,7 @@ func gathering(t *testing.T, callers int64) (arrive func()) {
 func TestCommandsAskAtOnce(t *testing.T) {
 	t.Parallel()
 	const n = 4
-	g, other := newGateway(t), newGateway(t)
+	g, other := newServerProcess(t), newServerProcess(t)
 	for i := range n {
 		g.createTopic(fmt.Sprint("t", i), n, openapi.TopicConfig{})
 		for p := range n {
@@ -104,7 +104,7 @@ func TestCommandsAskAtOnce(t *testing.T) {
 
 func TestCopyMarksOnlyTheConsumerThatItCreates(t *testing.T) {
 	t.Parallel()
-	from, to := newGateway(t), newGateway(t)
+	from, to := newServerProcess(t), newServerProcess(t)
 	from.createTopic("empty", 1, openapi.TopicConfig{})
 	from.createTopic("t", 2, openapi.TopicConfig{})
 	for _, want := range []bool{true, false} {
@@ -125,7 +125,7 @@ func TestCopyMarksOnlyTheConsumerThatItCreates(t *testing.T) {
 func TestImportSpreadsItsLines(t *testing.T) {
 	t.Parallel()
 	const lines, partitions = 100, 8
-	g := newGateway(t)
+	g := newServerProcess(t)
 	for topic, c := range map[string]struct {
 		line60 string
 		code   int
@@ -177,7 +177,7 @@ func importFile(t *testing.T, file string, args ...string) (code int, said strin
 
 func TestResendAtOnceKeepsEachKeysOrder(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t, "--push-allow", "127.0.0.1")
+	g := newServerProcess(t, "--push-allow", "127.0.0.1")
 	resendsInOrder(t, g, func(letters int) {
 		printed := strings.Split(g.oncelog("push", "resend", "t", "shop", "--all"), "\n")
 		for offset := range letters {
@@ -189,7 +189,7 @@ func TestResendAtOnceKeepsEachKeysOrder(t *testing.T) {
 }
 
 func TestPageResendsAtOnce(t *testing.T) {
-	g := newPageGateway(t, "--push-allow", "127.0.0.1")
+	g := newPageServer(t, "--push-allow", "127.0.0.1")
 	resendsInOrder(t, g, func(letters int) {
 		p := openPage(t, g)
 		p.visit("#/consumers/t/shop", "shop – oncelog")
@@ -201,7 +201,7 @@ func TestPageResendsAtOnce(t *testing.T) {
 
 // resendsInOrder makes four letters for each of six customers, and checks what their push with a concurrency of 4 sends
 // during resendAll.
-func resendsInOrder(t *testing.T, g *gateway, resendAll func(letters int)) {
+func resendsInOrder(t *testing.T, g *serverProcess, resendAll func(letters int)) {
 	t.Helper()
 	const letters, customers, concurrency = 24, 6, 4
 	g.createTopic("t", 1, openapi.TopicConfig{})

@@ -110,7 +110,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	const partitions, workers = 2, 4
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", partitions, openapi.TopicConfig{})
 	s := &senders{client: g.client}
 	s.more = sync.NewCond(&s.mu)
@@ -166,7 +166,7 @@ func TestBackupUnderLoad(t *testing.T) {
 // TestBackupFollowsNoLinks: root may make backups in a directory of somebody else.
 func TestBackupFollowsNoLinks(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	dir := t.TempDir()
 	file, secret := filepath.Join(dir, "backup.db"), filepath.Join(dir, "secret")
 	must(t, os.WriteFile(secret, []byte("secret"), 0o600))
@@ -178,7 +178,7 @@ func TestBackupFollowsNoLinks(t *testing.T) {
 }
 
 // total is how many records a topic has ever had.
-func (g *gateway) total(topic string, partitions int) (n int64) {
+func (g *serverProcess) total(topic string, partitions int) (n int64) {
 	g.tb.Helper()
 	for p := range partitions {
 		info, err := g.client.Partition(context.Background(), topic, p)
@@ -221,7 +221,7 @@ func (p *halfway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // that is not.
 func TestBackupThatDoesNotCome(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	fillLog(t, g, "t", 1, 8, 1<<19)
 	var client *exec.Cmd
@@ -280,7 +280,7 @@ func TestBackupThatDoesNotCome(t *testing.T) {
 func TestBackupOfADyingServer(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	fillLog(t, g, "t", 1, 32, 1<<20-64) // more than sockets hold
 	resp, err := http.Get(g.url + "/backup")

@@ -29,7 +29,7 @@ import (
 func TestBenchNumbersAgree(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	for size, topic := range map[int]string{1: "single", 7: "batches"} {
 		g.oncelog("topic", "create", topic, "--partitions", "3")
 		out := g.oncelog("bench", topic, "--output", "json", "--duration", "200ms", "--connections", "4",
@@ -55,7 +55,7 @@ func TestBenchNumbersAgree(t *testing.T) {
 // TestBenchClaimsAndNewTopics: both are measured against the appends, and no topic is left behind.
 func TestBenchClaimsAndNewTopics(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	out := g.oncelog("bench", "--claims", "--new-topics", "--output", "json", "--duration", "100ms", "--connections", "3", "--partitions", "3")
 	var r benchReport
 	if err := json.Unmarshal([]byte(out), &r); err != nil {
@@ -71,7 +71,7 @@ func TestBenchClaimsAndNewTopics(t *testing.T) {
 
 // behind is a proxy in front of the server that may change the nth answer to an append, and
 // the others if n is 0.
-func (g *gateway) behind(change func(n int64, r *http.Response, body string) string) *httputil.ReverseProxy {
+func (g *serverProcess) behind(change func(n int64, r *http.Response, body string) string) *httputil.ReverseProxy {
 	g.tb.Helper()
 	to, err := url.Parse(g.url)
 	if err != nil {
@@ -101,7 +101,7 @@ func (g *gateway) behind(change func(n int64, r *http.Response, body string) str
 // and a retry of every second batch, the third append is the first retry.
 func TestBenchFindsWrongAnswers(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	nth := func(n int64, old, changed string) func(int64, *http.Response, string) string {
 		return func(at int64, _ *http.Response, body string) string {
 			if at == n {
@@ -155,7 +155,7 @@ func TestBenchFindsWrongAnswers(t *testing.T) {
 // answers come in chunks, as from some proxies.
 func TestBenchSendsRefusedBatchesAgain(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	s := httptest.NewServer(g.behind(func(n int64, r *http.Response, body string) string {
 		if n > 0 && n <= 3 {
 			r.StatusCode = http.StatusGatewayTimeout
@@ -175,7 +175,7 @@ func TestBenchSendsRefusedBatchesAgain(t *testing.T) {
 // Credentials go with every request, over TLS.
 func TestBenchCredentials(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	proxy := g.behind(func(_ int64, _ *http.Response, body string) string { return body })
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer secret" {
@@ -211,7 +211,7 @@ func TestBenchCredentials(t *testing.T) {
 // Whoever interrupts a run gets what has been measured so far, and no topic is left.
 func TestBenchInterrupted(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	appended := make(chan struct{})
 	s := httptest.NewServer(g.behind(func(n int64, _ *http.Response, body string) string {
 		if n == 100 {

@@ -45,7 +45,7 @@ func TestExpiredKeyIsNamedAndRenewed(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	s3 := newStoreInMockS3(t)
-	g := newGateway(t, s3.serving()...)
+	g := newServerProcess(t, s3.serving()...)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	s3.setRefusal(func(r *http.Request) (int, string) {
 		if strings.Contains(r.Header.Get("Authorization"), "=first/") {

@@ -19,7 +19,7 @@ const defaultLimit = 1 << 20
 func TestLinesStayAsTheyAre(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	random := make([]byte, 100_000)
 	_, _ = rand.Read(random) // never fails
 	longest := strings.Repeat("x", defaultLimit)
@@ -56,7 +56,7 @@ func TestLinesStayAsTheyAre(t *testing.T) {
 // failure that names it.
 func TestLineTooLong(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	cmd := exec.Command("oncelog", "produce", "--url", g.url, "t")
 	cmd.Stdin = strings.NewReader("a\nb\n" + strings.Repeat("x", defaultLimit+1) + "\nc\n")

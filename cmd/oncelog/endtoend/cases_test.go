@@ -17,7 +17,7 @@ import (
 func TestCases(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	storetest.Cases(t, func(tb testing.TB, topic string) storetest.CaseTarget {
 		tb.Helper()
 		c := &caseTarget{tb: tb, g: g, topic: topic}
@@ -31,7 +31,7 @@ func TestCases(t *testing.T) {
 // caseTarget is a topic that is reached by plain HTTP requests.
 type caseTarget struct {
 	tb    testing.TB
-	g     *gateway
+	g     *serverProcess
 	topic string
 }
 

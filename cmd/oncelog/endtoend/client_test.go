@@ -48,7 +48,7 @@ func (s *said) String() string {
 }
 
 // run starts a client command against the server.
-func (g *gateway) run(args ...string) *client {
+func (g *serverProcess) run(args ...string) *client {
 	g.tb.Helper()
 	c := &client{tb: g.tb, cmd: exec.Command("oncelog", args...)}
 	c.cmd.Env = append(append(os.Environ(), "ONCELOG_URL="+g.url), g.env...)
@@ -110,7 +110,7 @@ func (c *client) interrupt(code int) string {
 // once, and to end with code 0 when it is interrupted.
 func TestConsumeFollows(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 2, openapi.TopicConfig{})
 	follow := g.run("consume", "t", "--follow", "--from", "latest")
 	// Its place is "latest" until it has seen a record, so wait for its long poll.
@@ -133,7 +133,7 @@ func TestConsumeFollows(t *testing.T) {
 
 // waitForInFlight waits until the server is answering n requests, that for its metrics
 // included.
-func (g *gateway) waitForInFlight(n int) {
+func (g *serverProcess) waitForInFlight(n int) {
 	g.tb.Helper()
 	want := fmt.Sprintf("\noncelog_http_requests_in_flight %d\n", n)
 	eventually(g.tb, func() error {
@@ -154,7 +154,7 @@ func TestProduceGivesUp(t *testing.T) {
 	t.Parallel()
 	t.Run("unknown", func(t *testing.T) {
 		t.Parallel()
-		g := newGateway(t)
+		g := newServerProcess(t)
 		g.createTopic("t", 1, openapi.TopicConfig{})
 		p := g.run("produce", "t", "--give-up-after", "5s")
 		fmt.Fprint(p.in, "a\nb\n")
@@ -170,7 +170,7 @@ func TestProduceGivesUp(t *testing.T) {
 	})
 	t.Run("refused", func(t *testing.T) {
 		t.Parallel()
-		g := newGateway(t)
+		g := newServerProcess(t)
 		g.createTopic("t", 1, openapi.TopicConfig{})
 		p := g.run("produce", "t")
 		fmt.Fprint(p.in, "a\nb\n")
@@ -188,7 +188,7 @@ func TestProduceGivesUp(t *testing.T) {
 	})
 	t.Run("full", func(t *testing.T) {
 		t.Parallel()
-		g := newGateway(t, "--max-store-bytes", "2MiB")
+		g := newServerProcess(t, "--max-store-bytes", "2MiB")
 		g.createTopic("t", 1, openapi.TopicConfig{})
 		p := g.run("produce", "t", "--give-up-after", "2s")
 		fmt.Fprint(p.in, strings.Repeat(strings.Repeat("x", 1000)+"\n", 20_000))
@@ -203,7 +203,7 @@ func TestProduceGivesUp(t *testing.T) {
 // that it is not all.
 func TestProduceInterrupted(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	p := g.run("produce", "t")
 	fmt.Fprint(p.in, "a\nb\n")
@@ -221,7 +221,7 @@ func TestProduceInterrupted(t *testing.T) {
 // find it when it comes.
 func TestProduceWaitsForServer(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.kill()
 	p := g.run("produce", "t")

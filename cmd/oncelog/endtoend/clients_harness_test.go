@@ -26,7 +26,7 @@ const crowdTopic = "/topics/t/partitions/0"
 
 // crowded is a server as users have it, with a topic t, for tests in which many clients
 // behave badly.
-func crowded(t *testing.T, flags ...string) *gateway {
+func crowded(t *testing.T, flags ...string) *serverProcess {
 	t.Helper()
 	g := unstarted(t, append(flags, "--log-successes", "1")...)
 	g.program = plainBinary(t)
@@ -36,7 +36,7 @@ func crowded(t *testing.T, flags ...string) *gateway {
 }
 
 // connect opens a connection. It is closed when the test ends.
-func (g *gateway) connect() *net.TCPConn {
+func (g *serverProcess) connect() *net.TCPConn {
 	g.tb.Helper()
 	c, err := net.Dial("tcp", g.listen)
 	for errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) { // a full server can reset it before Dial returns
@@ -86,7 +86,7 @@ type citizen struct {
 	err        error
 }
 
-func newCitizen(t *testing.T, g *gateway) *citizen {
+func newCitizen(t *testing.T, g *serverProcess) *citizen {
 	t.Helper()
 	c := &citizen{quit: make(chan struct{}), done: make(chan struct{})}
 	client := &http.Client{Transport: &http.Transport{}, Timeout: beforeTimeouts}
@@ -172,7 +172,7 @@ func soon(t *testing.T, within time.Duration, what string, ok func() bool) {
 
 // memory is the memory that the server's process has, and the most it has had since forget,
 // in bytes; 0 where the system does not tell.
-func (g *gateway) memory() (now, most int64) {
+func (g *serverProcess) memory() (now, most int64) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", g.cmd.Process.Pid))
 	if err != nil {
 		return 0, 0
@@ -189,7 +189,7 @@ func (g *gateway) memory() (now, most int64) {
 }
 
 // bounded logs the most memory that the server has had, and fails when it is above limit.
-func (g *gateway) bounded(t *testing.T, what string, limit int64) {
+func (g *serverProcess) bounded(t *testing.T, what string, limit int64) {
 	t.Helper()
 	_, most := g.memory()
 	t.Logf("%s: the server has had %d MiB of memory at most", what, most>>20)
@@ -199,7 +199,7 @@ func (g *gateway) bounded(t *testing.T, what string, limit int64) {
 }
 
 // gauge is the value of a metric, with its labels as they are written.
-func (g *gateway) gauge(t testing.TB, name string) float64 {
+func (g *serverProcess) gauge(t testing.TB, name string) float64 {
 	t.Helper()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: startTimeout}
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, g.url+"/metrics", http.NoBody)
@@ -229,7 +229,7 @@ func (g *gateway) gauge(t testing.TB, name string) float64 {
 }
 
 // givenBack fails unless requests hold no memory any more, soon.
-func (g *gateway) givenBack(t *testing.T) {
+func (g *serverProcess) givenBack(t *testing.T) {
 	t.Helper()
 	for _, of := range []string{"bodies", "answers"} {
 		soon(t, startTimeout, of+" hold no memory any more", func() bool {

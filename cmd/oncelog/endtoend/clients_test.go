@@ -48,7 +48,7 @@ func atOnce(n int, f func(i int)) {
 }
 
 // crowd opens n connections, some at a time, and has each greeted.
-func (g *gateway) crowd(t *testing.T, n int, greet func(i int, conn net.Conn)) []net.Conn {
+func (g *serverProcess) crowd(t *testing.T, n int, greet func(i int, conn net.Conn)) []net.Conn {
 	t.Helper()
 	conns := make([]net.Conn, n)
 	atOnce(n, func(i int) {

@@ -146,7 +146,7 @@ func (e *emulated) exits(code int, says string, args ...string) string {
 }
 
 // server returns a server of the store that has not been started.
-func (e *emulated) server(flags ...string) *gateway {
+func (e *emulated) server(flags ...string) *serverProcess {
 	g := unstarted(e.t, append(flags, "--bucket", e.url, "--bucket-every", "10ms", "--bucket-endpoint", e.endpoint)...)
 	g.serverEnv = e.env
 	return g

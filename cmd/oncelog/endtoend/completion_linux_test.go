@@ -14,7 +14,7 @@ import (
 // TestTabInBash types each line up to its | into an interactive bash, and then Tab, which must add the rest.
 func TestTabInBash(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	server := "--url " + g.url
 	lines := []string{

@@ -13,7 +13,7 @@ import (
 // where they have stopped, also after the server was killed.
 func TestConsumeAsConsumer(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 3, openapi.TopicConfig{})
 	produce := func(from, to int) (lines []string) {
 		for n := from; n < to; n++ {

@@ -18,7 +18,7 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// front is a proxy before a gateway that notes when reads of records come, and can
+// front is a proxy in front of a server that notes when reads of records come, and can
 // harm them.
 type front struct {
 	*httptest.Server
@@ -35,7 +35,7 @@ type frontRead struct {
 
 // newFront starts one. harm is called for the n-th read of records, counted from 1, and
 // reports whether it has answered it.
-func newFront(t *testing.T, g *gateway, harm func(n int, w http.ResponseWriter, r *http.Request) bool) *front {
+func newFront(t *testing.T, g *serverProcess, harm func(n int, w http.ResponseWriter, r *http.Request) bool) *front {
 	t.Helper()
 	target, err := url.Parse(g.url)
 	if err != nil {
@@ -87,7 +87,7 @@ func (f *front) pauses(t *testing.T, n int) []time.Duration {
 func TestConsumeFollowsAddedPartitions(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	follow := g.run("consume", "t", "--follow")
 	line := func(partition int) {
@@ -107,7 +107,7 @@ func TestConsumeFollowsAddedPartitions(t *testing.T) {
 // created again while nobody read it. At the old offset there is another record by then, and those before it would be missing.
 func TestConsumeNoticesLostRecords(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	for topic, c := range map[string]struct{ flag, want string }{
 		"trimmed":       {"--from=earliest", "some records were deleted"},
 		"created-again": {"--from=earliest", "position-lost"},
@@ -146,7 +146,7 @@ func TestConsumeNoticesLostRecords(t *testing.T) {
 // TestConsumeNoticesANewTopic expects an error if the topic is created again between two partitions.
 func TestConsumeNoticesANewTopic(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	for topic, want := range map[string]string{"refilled": "created again", "empty": "has become shorter"} {
 		g.createTopic(topic, 2, openapi.TopicConfig{})
 		appendForms(t, g, topic, 0)
@@ -171,7 +171,7 @@ func TestConsumeNoticesANewTopic(t *testing.T) {
 // poll wait.
 func TestConsumePausesAfterEmptyAnswers(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	f := newFront(t, g, func(_ int, _ http.ResponseWriter, r *http.Request) bool {
 		q := r.URL.Query()
@@ -195,7 +195,7 @@ func TestConsumeSaysThatItTries(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	const failures = 8
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 2, openapi.TopicConfig{})
 	failed := make(chan struct{})
 	f := newFront(t, g, func(n int, w http.ResponseWriter, _ *http.Request) bool {
@@ -239,7 +239,7 @@ func TestConsumeSaysThatItTries(t *testing.T) {
 // TestProduceSaysThatItWaits expects a word about a server that is not there yet.
 func TestProduceSaysThatItWaits(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.kill()
 	p := g.run("produce", "t")
@@ -255,7 +255,7 @@ func TestProduceSaysThatItWaits(t *testing.T) {
 // configuration too.
 func TestLogsAreReadable(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t, "--log-level", "debug", "--log-format", "json")
+	g := newServerProcess(t, "--log-level", "debug", "--log-format", "json")
 	g.oncelog("topic", "list")
 	g.stop()
 	durations := 0

@@ -14,7 +14,7 @@ import (
 var _ = map[producer.Read]bool{} // programs may compare reads
 
 // download returns the body and the cursor of an export.
-func (g *gateway) download(path string) (body, cursor string) {
+func (g *serverProcess) download(path string) (body, cursor string) {
 	g.tb.Helper()
 	resp, err := http.Get(g.url + path)
 	if err != nil {
@@ -30,7 +30,7 @@ func (g *gateway) download(path string) (body, cursor string) {
 
 func TestConsumeSelects(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 2, openapi.TopicConfig{})
 	g.appendTexts("t", `{"to":"anna","n":1}`, `{"to":"bert","n":2}`)
 	_, cursor := g.download("/topics/t/export.csv")
@@ -70,7 +70,7 @@ func TestConsumeSelects(t *testing.T) {
 // restores whitespace and a byte order mark.
 func TestExportRestoresExactBytes(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t, "--auto-create-topics", "1")
+	g := newServerProcess(t, "--auto-create-topics", "1")
 	values := []string{"\ufeff{\"a\":1}", "\ufeff [1,\r\n 2]\n", " {\"a\": \"b c\"} ", `"<é>"`, "plain\n", "\xff"}
 	for _, value := range values {
 		resp, err := http.Post(g.url+"/topics/t/records?key=k", "", strings.NewReader(value))

@@ -20,7 +20,7 @@ func timeBetweenArrivals() string {
 
 func TestConsumeUntil(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 2, openapi.TopicConfig{})
 	consume := func(flags string) (code int, values []string, said string) {
 		var out, errs bytes.Buffer

@@ -12,9 +12,9 @@ import (
 )
 
 // copiedOnce returns two servers after a copy of the offsets 2 to 9, which are 0 to 7 in the target.
-func copiedOnce(t *testing.T) (from, to *gateway) {
+func copiedOnce(t *testing.T) (from, to *serverProcess) {
 	t.Helper()
-	from, to = newGateway(t), newGateway(t)
+	from, to = newServerProcess(t), newServerProcess(t)
 	from.createTopic("t", 1, openapi.TopicConfig{})
 	from.appendCustomers(0, 0, 10)
 	from.oncelog("topic", "trim", "t", "--before", "2")
@@ -23,7 +23,7 @@ func copiedOnce(t *testing.T) (from, to *gateway) {
 }
 
 // snapshotOfTarget copies a server's data directory, and returns a function that restarts the server on that copy.
-func snapshotOfTarget(t *testing.T, g *gateway) (rollBack func()) {
+func snapshotOfTarget(t *testing.T, g *serverProcess) (rollBack func()) {
 	t.Helper()
 	snapshot := filepath.Join(t.TempDir(), "snapshot")
 	g.stop()
@@ -90,7 +90,7 @@ func TestCopyTakesNoDeletionOrSeekForARollback(t *testing.T) {
 	topic, err := to.client.Topic(t.Context(), "t")
 	must(t, err)
 	for i, c := range []struct {
-		on      *gateway
+		on      *serverProcess
 		command string
 		warns   bool
 	}{

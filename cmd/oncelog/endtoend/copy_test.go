@@ -23,10 +23,10 @@ import (
 func TestCopyThroughKills(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	copyThroughKills(t, newGateway(t), newGateway(t))
+	copyThroughKills(t, newServerProcess(t), newServerProcess(t))
 }
 
-func copyThroughKills(t *testing.T, from, to *gateway) {
+func copyThroughKills(t *testing.T, from, to *serverProcess) {
 	t.Helper()
 	r := rand.New(rand.NewPCG(seed(t), 0))
 	retention, small := int64(1<<40), int64(8<<10)
@@ -65,7 +65,7 @@ func copyThroughKills(t *testing.T, from, to *gateway) {
 // TestCopyNoticesANewSource: the offsets of a topic that is created again during a copy belong to other records.
 func TestCopyNoticesANewSource(t *testing.T) {
 	t.Parallel()
-	from, to := newGateway(t), newGateway(t)
+	from, to := newServerProcess(t), newServerProcess(t)
 	create := func() {
 		from.createTopic("t", 1, openapi.TopicConfig{})
 		appendForms(t, from, "t", 0)
@@ -89,8 +89,8 @@ func TestCopyAfterARestore(t *testing.T) {
 	t.Parallel()
 	for i, side := range []string{"source", "target"} {
 		t.Run(side, func(t *testing.T) {
-			from, to := newGateway(t), newGateway(t)
-			g, file := []*gateway{from, to}[i], filepath.Join(t.TempDir(), "backup")
+			from, to := newServerProcess(t), newServerProcess(t)
+			g, file := []*serverProcess{from, to}[i], filepath.Join(t.TempDir(), "backup")
 			from.createTopic("t", 1, openapi.TopicConfig{})
 			appendForms(t, from, "t", 0)
 			to.oncelog("copy", from.url, to.url)
@@ -112,7 +112,7 @@ func TestCopyAfterARestore(t *testing.T) {
 
 func TestCopyNoticesANewTarget(t *testing.T) {
 	t.Parallel()
-	from, to := newGateway(t), newGateway(t)
+	from, to := newServerProcess(t), newServerProcess(t)
 	from.createTopic("t", 1, openapi.TopicConfig{})
 	appendForms(t, from, "t", 0)
 	f := newFront(t, from, func(_ int, _ http.ResponseWriter, r *http.Request) bool {
@@ -140,7 +140,7 @@ func TestCopyNoticesANewTarget(t *testing.T) {
 // the source has grown.
 func TestCopyGoesOn(t *testing.T) {
 	t.Parallel()
-	from, to := newGateway(t), newGateway(t)
+	from, to := newServerProcess(t), newServerProcess(t)
 	from.createTopic("t", 2, openapi.TopicConfig{})
 	for range 2 {
 		appendForms(t, from, "t", 0)
@@ -175,7 +175,7 @@ func (shortAnswers) RoundTrip(r *http.Request) (*http.Response, error) {
 // TestCopyFromShortAnswers interrupts the command between a batch and its commit. Then the source returns less.
 func TestCopyFromShortAnswers(t *testing.T) {
 	t.Parallel()
-	from, to := newGateway(t), newGateway(t)
+	from, to := newServerProcess(t), newServerProcess(t)
 	from.createTopic("t", 1, openapi.TopicConfig{})
 	appendForms(t, from, "t", 0)
 	appendForms(t, from, "t", 0)
@@ -203,7 +203,7 @@ func TestCopyFromShortAnswers(t *testing.T) {
 // TestCopyTrimmed trims the source where the copy was interrupted between a batch and its commit.
 func TestCopyTrimmed(t *testing.T) {
 	t.Parallel()
-	from, to := newGateway(t), newGateway(t)
+	from, to := newServerProcess(t), newServerProcess(t)
 	from.createTopic("t", 1, openapi.TopicConfig{})
 	var all, want []openapi.StoredRecord
 	grow := func() {
@@ -271,7 +271,7 @@ func TestCopyTrimmed(t *testing.T) {
 func TestCopyBack(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	old, next := newGateway(t), newGateway(t)
+	old, next := newServerProcess(t), newServerProcess(t)
 	old.createTopic("t", 2, openapi.TopicConfig{})
 	appendForms(t, old, "t", 0)
 	appendForms(t, old, "t", 1)
@@ -297,7 +297,7 @@ func TestCopyBack(t *testing.T) {
 // TestCopyOutlastsItsKeys: the source is away between a batch and its commit, until the target has forgotten the key.
 func TestCopyOutlastsItsKeys(t *testing.T) {
 	t.Parallel()
-	from, to := newGateway(t), newGateway(t)
+	from, to := newServerProcess(t), newServerProcess(t)
 	short := int64(1000)
 	from.createTopic("t", 1, openapi.TopicConfig{IdempotencyMs: &short})
 	appendForms(t, from, "t", 0)
@@ -321,7 +321,7 @@ func TestCopyOutlastsItsKeys(t *testing.T) {
 func TestCopyBySomebodyElse(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	from, to := newGateway(t), newLockedGateway(t)
+	from, to := newServerProcess(t), newLockedServer(t)
 	from.createTopic("t", 1, openapi.TopicConfig{})
 	appendForms(t, from, "t", 0)
 	first := to.token("--scope", "admin", "--name", "first")
@@ -353,7 +353,7 @@ func TestCopyBySomebodyElse(t *testing.T) {
 }
 
 // appendForms appends records of every form.
-func appendForms(t *testing.T, g *gateway, topic string, partition int) {
+func appendForms(t *testing.T, g *serverProcess, topic string, partition int) {
 	t.Helper()
 	text, blob, at := "text", "AP8=", []byte(`"2001-02-03T04:05:06.789Z"`)
 	_, err := g.client.Append(t.Context(), topic, partition, openapi.AppendRequest{Records: []openapi.AppendRecord{
@@ -376,7 +376,7 @@ func appendForms(t *testing.T, g *gateway, topic string, partition int) {
 }
 
 // produceMixed appends n records to the partitions of a topic.
-func produceMixed(t *testing.T, g *gateway, n int) {
+func produceMixed(t *testing.T, g *serverProcess, n int) {
 	t.Helper()
 	c := g.run("produce", "mixed", "--key-separator", ":", "--batch-bytes", "2KiB")
 	for i := range n {
@@ -386,7 +386,7 @@ func produceMixed(t *testing.T, g *gateway, n int) {
 }
 
 // appended is the number of records that a topic has had.
-func appended(t *testing.T, g *gateway, topic string) (n int64) {
+func appended(t *testing.T, g *serverProcess, topic string) (n int64) {
 	t.Helper()
 	d, err := g.client.Topic(t.Context(), topic)
 	for i := range d.Partitions {
@@ -403,7 +403,7 @@ func appended(t *testing.T, g *gateway, topic string) (n int64) {
 }
 
 // expectCopy compares all records of a topic.
-func expectCopy(t *testing.T, from, to *gateway, topic string) {
+func expectCopy(t *testing.T, from, to *serverProcess, topic string) {
 	t.Helper()
 	d, err := from.client.Topic(t.Context(), topic)
 	if err != nil {
@@ -423,7 +423,7 @@ func expectCopy(t *testing.T, from, to *gateway, topic string) {
 }
 
 // storedRecords reads a partition, without the offsets.
-func storedRecords(t *testing.T, g *gateway, topic string, partition int) (all []openapi.StoredRecord) {
+func storedRecords(t *testing.T, g *serverProcess, topic string, partition int) (all []openapi.StoredRecord) {
 	t.Helper()
 	for r, err := range g.client.Read(t.Context(), topic, partition, producer.Read{Limit: 10_000}) {
 		if err != nil {

@@ -11,7 +11,7 @@ import (
 // TestCopyResendsNoOtherRecord: the trim shifts the offsets of one topic, and not those of the other.
 func TestCopyResendsNoOtherRecord(t *testing.T) {
 	t.Parallel()
-	h, from, to := newFaultyHandler(t), newGateway(t, "--push-allow", "127.0.0.1"), newGateway(t, "--push-allow", "127.0.0.1")
+	h, from, to := newFaultyHandler(t), newServerProcess(t, "--push-allow", "127.0.0.1"), newServerProcess(t, "--push-allow", "127.0.0.1")
 	push := openapi.PushRequest{URL: h.URL, DeadLetterTopic: "dead", MaxAttempts: new(1)}
 	from.createTopic("dead", 1, openapi.TopicConfig{})
 	for _, topic := range []string{"shifted", "kept"} {
@@ -40,7 +40,7 @@ func TestCopyResendsNoOtherRecord(t *testing.T) {
 
 func TestCopyNamesWhatItLeavesBehind(t *testing.T) {
 	t.Parallel()
-	from, to := newLockedGateway(t), newGateway(t)
+	from, to := newLockedServer(t), newServerProcess(t)
 	from.oncelog("source", "set", "hooks", "--preset", "github", "--secret-file", fileWith(t, "secret"))
 	if status := postGitHubHook(t, from.url+"/hooks/hooks", "secret", "1"); status != http.StatusOK {
 		t.Fatal(status)

@@ -13,7 +13,7 @@ import (
 func TestCopyTakesWhatASourceTook(t *testing.T) {
 	t.Parallel()
 	const mostBody = 2 << 20
-	from, to := newGateway(t, "--max-body-bytes", "2MiB"), newGateway(t, "--max-body-bytes", "2MiB")
+	from, to := newServerProcess(t, "--max-body-bytes", "2MiB"), newServerProcess(t, "--max-body-bytes", "2MiB")
 	limits := map[string]int64{"small": 1000, "large": 4 << 20}
 	for topic, limit := range limits {
 		from.createTopic(topic, 1, openapi.TopicConfig{MaxBatchBytes: &limit})

@@ -32,7 +32,7 @@ const (
 // no gap, neither in offsets nor in a producer's sequence.
 func TestKills(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t, "--reorder-wait", "20ms")
+	g := newServerProcess(t, "--reorder-wait", "20ms")
 	l := startLoad(t, g, crashWorkers, 5*time.Second)
 	reader := newLogReader()
 	for round := range *killRounds {
@@ -122,7 +122,7 @@ type crashWorker struct {
 	h      *history
 }
 
-func newCrashWorker(t *testing.T, g *gateway, h *history, i int, timeout time.Duration) (*crashWorker, error) {
+func newCrashWorker(t *testing.T, g *serverProcess, h *history, i int, timeout time.Duration) (*crashWorker, error) {
 	t.Helper()
 	client, err := producer.NewClient(g.url, append(g.options, producer.WithRequestTimeout(timeout))...)
 	if err != nil {
@@ -214,7 +214,7 @@ func newLogReader() *logReader {
 }
 
 // read reads each partition up to its end as it is at the first answer.
-func (l *logReader) read(t *testing.T, g *gateway) {
+func (l *logReader) read(t *testing.T, g *serverProcess) {
 	t.Helper()
 	for n := range l.parts {
 		at := &l.parts[n]

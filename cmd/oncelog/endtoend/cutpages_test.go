@@ -19,7 +19,7 @@ import (
 
 // cuttingProxy ends one page after its first line or batch, as if that were all of it. With old, it hides the header
 // that servers before release 0.7 lack.
-func cuttingProxy(t *testing.T, g *gateway, old bool) (address string) {
+func cuttingProxy(t *testing.T, g *serverProcess, old bool) (address string) {
 	t.Helper()
 	target, err := url.Parse(g.url)
 	if err != nil {
@@ -62,7 +62,7 @@ func TestCommandsAskAgainForACutPage(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		t.Run(fmt.Sprint("old server ", old), func(t *testing.T) {
 			t.Parallel()
-			g, target, in := newGateway(t), newGateway(t), newInbox(t)
+			g, target, in := newServerProcess(t), newServerProcess(t), newInbox(t)
 			g.createTopic("t", 1, openapi.TopicConfig{})
 			values := []string{"one", "two", "three"}
 			for _, v := range values {
@@ -78,7 +78,7 @@ func TestCommandsAskAgainForACutPage(t *testing.T) {
 			if got := target.oncelog("consume", "t"); got != strings.Join(values, "\n")+"\n" {
 				t.Errorf("the copy has\n%s", got)
 			}
-			startForward(t, &gateway{url: cuttingProxy(t, g, old)}, in.URL, "--from", "earliest")
+			startForward(t, &serverProcess{url: cuttingProxy(t, g, old)}, in.URL, "--from", "earliest")
 			for _, v := range values {
 				in.gets(asText + v)
 			}

@@ -15,7 +15,7 @@ import (
 func TestCheckFindsDamage(t *testing.T) {
 	t.Parallel()
 	const payload = "a payload that is found nowhere else in the file"
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	cmd := exec.Command("oncelog", "produce", "--url", g.url, "t")
 	cmd.Stdin = strings.NewReader("before\n" + payload + "\nafter\n")

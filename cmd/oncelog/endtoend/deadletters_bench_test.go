@@ -20,7 +20,7 @@ import (
 func BenchmarkDeadLetters(b *testing.B) {
 	for _, letters := range []int{10, 100_000} {
 		b.Run(fmt.Sprint(letters), func(b *testing.B) {
-			g, ctx := newGateway(b, "--push-allow", "127.0.0.1"), b.Context()
+			g, ctx := newServerProcess(b, "--push-allow", "127.0.0.1"), b.Context()
 			g.storeLetters(letters)
 			g.restart(false)
 			began := time.Now()
@@ -53,7 +53,7 @@ func BenchmarkDeadLetters(b *testing.B) {
 }
 
 // storeLetters gives the topic t records, a paused push, and a dead letter with a full answer for each record.
-func (g *gateway) storeLetters(count int) {
+func (g *serverProcess) storeLetters(count int) {
 	g.tb.Helper()
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.createTopic("dead", 1, openapi.TopicConfig{})
@@ -78,7 +78,7 @@ func (g *gateway) storeLetters(count int) {
 }
 
 // watchEvents follows the status page's stream. stop returns the longest time between two of its lines.
-func (g *gateway) watchEvents() (stop func() time.Duration) {
+func (g *serverProcess) watchEvents() (stop func() time.Duration) {
 	g.tb.Helper()
 	ctx, cancel := context.WithCancel(g.tb.Context())
 	g.tb.Cleanup(cancel)

@@ -63,7 +63,7 @@ func (h *faultyHandler) progress() (accepted, newIDs int) {
 }
 
 // appendRecords stores records in one batch.
-func (g *gateway) appendRecords(topic string, partition int, records ...batch.Record) {
+func (g *serverProcess) appendRecords(topic string, partition int, records ...batch.Record) {
 	g.tb.Helper()
 	var b batch.Builder
 	for _, r := range records {
@@ -80,7 +80,7 @@ func textRecord(text string) batch.Record {
 }
 
 // awaitOpen waits until the consumer shop has a number of open letters.
-func (g *gateway) awaitOpen(topic string, open int) {
+func (g *serverProcess) awaitOpen(topic string, open int) {
 	g.tb.Helper()
 	eventually(g.tb, func() error {
 		list, err := g.client.DeadLetters(context.Background(), topic, "shop", producer.Page{Limit: 1})
@@ -92,7 +92,7 @@ func (g *gateway) awaitOpen(topic string, open int) {
 }
 
 // prints runs a command, and expects its exit code and some texts in its output.
-func (g *gateway) prints(code int, command string, texts ...string) {
+func (g *serverProcess) prints(code int, command string, texts ...string) {
 	g.tb.Helper()
 	var out bytes.Buffer
 	got := run(context.Background(), append(strings.Fields(command), "--url", g.url), nil, &out, &out)
@@ -103,7 +103,7 @@ func (g *gateway) prints(code int, command string, texts ...string) {
 
 func TestCommandsOfTheDayAfter(t *testing.T) {
 	t.Parallel()
-	h, g := newFaultyHandler(t), newGateway(t, "--push-allow", "127.0.0.1")
+	h, g := newFaultyHandler(t), newServerProcess(t, "--push-allow", "127.0.0.1")
 	g.createTopic("dead", 1, openapi.TopicConfig{})
 	g.prints(0, "source set t --preset standard --secret-file "+fileWith(t, commandSecret))
 	g.prints(0, "push set t shop "+h.URL+" --dead-letter-topic dead --max-attempts 1")
@@ -136,7 +136,7 @@ func TestCommandsOfTheDayAfter(t *testing.T) {
 
 func TestLettersOfOneCustomer(t *testing.T) {
 	t.Parallel()
-	h, g := newFaultyHandler(t), newGateway(t, "--push-allow", "127.0.0.1")
+	h, g := newFaultyHandler(t), newServerProcess(t, "--push-allow", "127.0.0.1")
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.createTopic("dead", 1, openapi.TopicConfig{})
 	const odd = "zoë+1&key=cus_7"
@@ -209,7 +209,7 @@ func TestResendThroughKills(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	const letters, partitions, kills = 1000, 4, 10
-	h, g := newFaultyHandler(t), newGateway(t, "--push-allow", "127.0.0.1")
+	h, g := newFaultyHandler(t), newServerProcess(t, "--push-allow", "127.0.0.1")
 	g.createTopic("t", partitions, openapi.TopicConfig{})
 	g.createTopic("dead", 2, openapi.TopicConfig{})
 	for partition := range partitions {
@@ -245,7 +245,7 @@ func TestResendThroughKills(t *testing.T) {
 func TestKafkaDeadLetters(t *testing.T) {
 	k, h := testCluster(t), newFaultyHandler(t)
 	flags := []string{"--kafka", k.addresses, "--secret-key-file", fileWith(t, rand.Text()+rand.Text()), "--push-allow", "127.0.0.1"}
-	a, b := newGateway(t, flags...), newGateway(t, flags...)
+	a, b := newServerProcess(t, flags...), newServerProcess(t, flags...)
 	topic := "letters-" + rand.Text()
 	dead := topic + "-dead"
 	k.topics(a, 1, topic, dead)

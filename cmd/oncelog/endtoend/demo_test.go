@@ -19,7 +19,7 @@ import (
 // takes another port if its own is taken, and leaves nothing behind.
 func TestDemo(t *testing.T) {
 	testrun.Long(t)
-	g := newGateway(t) // has the port
+	g := newServerProcess(t) // has the port
 	cmd := exec.Command("oncelog", "demo", "--listen", g.listen)
 	dir := t.TempDir()
 	cmd.Env = append(os.Environ(), "TMPDIR="+dir, "ONCELOG_KAFKA=not-for-the-demo:9092")

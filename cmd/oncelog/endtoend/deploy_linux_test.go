@@ -128,10 +128,10 @@ func (d *deployment) start() (kill func()) {
 }
 
 // client returns what runs commands against the server, once that is ready.
-func (d *deployment) client() *gateway {
+func (d *deployment) client() *serverProcess {
 	d.t.Helper()
 	awaitAnswer(d.t, d.url+"/readyz", "200 ")
-	return &gateway{tb: d.t, url: d.url, env: []string{"ONCELOG_TOKEN=" + d.token}}
+	return &serverProcess{tb: d.t, url: d.url, env: []string{"ONCELOG_TOKEN=" + d.token}}
 }
 
 func (d *deployment) setSource(topic string) {

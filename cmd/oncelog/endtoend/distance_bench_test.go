@@ -90,7 +90,7 @@ type layout struct {
 	b       *testing.B
 	program string // of servers and commands; "": today's
 	far     string // client, bucket, or "" for nothing
-	servers []*gateway
+	servers []*serverProcess
 }
 
 func (l *layout) time(prepare func(*layout, int) func(), count int) time.Duration {
@@ -113,7 +113,7 @@ func (l *layout) must(err error) {
 
 // server starts a server with the topics t0, t1 and so on, which have records of 1 KiB in each partition. It also returns
 // the URL by which the measured client reaches it.
-func (l *layout) server(topics, partitions, records int) (g *gateway, url string) {
+func (l *layout) server(topics, partitions, records int) (g *serverProcess, url string) {
 	g = unstarted(l.b, "--push-allow", "127.0.0.1", "--stream-prefix", "answer.")
 	if g.program = l.program; l.far == "bucket" {
 		l.giveBucket(g)
@@ -141,7 +141,7 @@ func (l *layout) server(topics, partitions, records int) (g *gateway, url string
 }
 
 // giveBucket gives a server that has not started an empty store in a bucket that is far away.
-func (l *layout) giveBucket(g *gateway) {
+func (l *layout) giveBucket(g *serverProcess) {
 	endpoint, user, password := os.Getenv("ONCELOG_TEST_MINIO"), os.Getenv("ONCELOG_TEST_MINIO_USER"), os.Getenv("ONCELOG_TEST_MINIO_PASSWORD")
 	if endpoint == "" {
 		l.b.Skip("this needs a MinIO: run it under bash .ci/minio --")

@@ -1,3 +1,5 @@
-// Package endtoend has the tests that build the command oncelog and start it as users do: with real files, signals and
-// kills, behind proxies, and beside browsers, Kafka and MinIO. harness_test.go has the server that most of them use.
+// Package endtoend contains the tests that build the oncelog binary and run it as users do: with real files, signals
+// and crashes, behind proxies, and together with browsers, Kafka and MinIO.
+//
+// Start reading at harness_test.go. It defines serverProcess, which most tests use to start and stop a server.
 package endtoend

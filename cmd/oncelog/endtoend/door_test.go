@@ -49,7 +49,7 @@ func TestSlowRequestsMakeRoom(t *testing.T) {
 			start := crowded
 			anybody := strings.HasPrefix(name, "bodies") || strings.HasPrefix(name, "answers") // can send these without a token
 			if anybody {
-				start = newLockedGateway
+				start = newLockedServer
 			}
 			g := start(t, "--max-connections", strconv.Itoa(most))
 			if name == "short answers" {
@@ -77,7 +77,7 @@ func TestSlowRequestsMakeRoom(t *testing.T) {
 const crowdPoll = crowdTopic + "/records?offset=latest&waitMs=60000"
 
 // letsIn reports whether a new connection gets an answer.
-func (g *gateway) letsIn() bool {
+func (g *serverProcess) letsIn() bool {
 	conn, err := net.Dial("tcp", g.listen)
 	if err != nil {
 		return false
@@ -91,7 +91,7 @@ func (g *gateway) letsIn() bool {
 // TestWaitingTakesTurns: whoever has the most requests that wait makes room, and nobody else.
 func TestWaitingTakesTurns(t *testing.T) {
 	const most, few = 20, 3
-	g := newLockedGateway(t, "--max-connections", strconv.Itoa(most))
+	g := newLockedServer(t, "--max-connections", strconv.Itoa(most))
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	poll := func(token string) *net.TCPConn {
 		conn := g.connect()
@@ -135,7 +135,7 @@ func TestWaitingTakesTurns(t *testing.T) {
 func TestOneCallerFollowsMuch(t *testing.T) {
 	t.Parallel()
 	const most, partitions = 20, 30
-	g := newLockedGateway(t, "--max-connections", strconv.Itoa(most))
+	g := newLockedServer(t, "--max-connections", strconv.Itoa(most))
 	g.createTopic("t", partitions, openapi.TopicConfig{})
 	for n := range partitions {
 		_, err := g.client.AppendBatch(t.Context(), "t", n, nil, storetest.Texts("x").Bytes)
@@ -166,7 +166,7 @@ func TestOneCallerFollowsMuch(t *testing.T) {
 // TestTurnsOfSlowReaders: polls do not cut off answers of the same caller that are on their way.
 func TestTurnsOfSlowReaders(t *testing.T) {
 	const most, size = 20, 1 << 20
-	g := newLockedGateway(t, "--max-connections", strconv.Itoa(most))
+	g := newLockedServer(t, "--max-connections", strconv.Itoa(most))
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	_, err := g.client.AppendBatch(t.Context(), "t", 0, nil, storetest.Texts(strings.Repeat("x", size)).Bytes)
 	must(t, err)
@@ -202,7 +202,7 @@ func TestTurnsOfSlowStreams(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	const most = 20
-	g := newLockedGateway(t, "--max-connections", strconv.Itoa(most))
+	g := newLockedServer(t, "--max-connections", strconv.Itoa(most))
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	for range 200 { // more than the system keeps for a client that does not read
 		_, err := g.client.AppendBatch(t.Context(), "t", 0, nil, storetest.Texts(strings.Repeat("x", 64<<10)).Bytes)
@@ -277,7 +277,7 @@ func TestConnectionsAreSmall(t *testing.T) {
 // answers.
 func TestUnreadListsAreBounded(t *testing.T) {
 	testrun.Long(t)
-	g := newGateway(t, "--request-memory", "64MiB")
+	g := newServerProcess(t, "--request-memory", "64MiB")
 	g.createTopic("t", 1024, openapi.TopicConfig{})
 	const path = "/topics/t/partitions?limit=1000" // 200 KB
 	for range 400 {

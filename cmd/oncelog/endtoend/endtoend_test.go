@@ -51,7 +51,7 @@ func TestExactlyOnceFromEndToEnd(t *testing.T) {
 	t.Parallel()
 	const workers, partitions = 3, 5
 	r := rand.New(rand.NewPCG(seed(t), 0))
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("lines", partitions, openapi.TopicConfig{})
 	g.createTopic("results", partitions, openapi.TopicConfig{})
 	want := sendRealLines(t, g, "lines", partitions, *endToEndLines)
@@ -91,7 +91,7 @@ func TestExactlyOnceFromEndToEnd(t *testing.T) {
 
 // sendRealLines sends lines of the standard library's source and returns what is to become of
 // them in each partition.
-func sendRealLines(t *testing.T, g *gateway, topic string, partitions int, n int64) [][]string {
+func sendRealLines(t *testing.T, g *serverProcess, topic string, partitions int, n int64) [][]string {
 	t.Helper()
 	source := filepath.Join(t.TempDir(), "source.txt")
 	concatenateStandardLibrary(t, source, n)
@@ -116,7 +116,7 @@ func sendRealLines(t *testing.T, g *gateway, topic string, partitions int, n int
 }
 
 // waitForRecords waits until a topic has n records.
-func waitForRecords(t *testing.T, g *gateway, topic string, partitions int, n int64) {
+func waitForRecords(t *testing.T, g *serverProcess, topic string, partitions int, n int64) {
 	t.Helper()
 	last, since := int64(-1), time.Now()
 	for time.Since(since) < startTimeout {
@@ -132,7 +132,7 @@ func waitForRecords(t *testing.T, g *gateway, topic string, partitions int, n in
 	t.Fatalf("topic %s has %d records, and no more come", topic, last)
 }
 
-func storedValues(t *testing.T, g *gateway, topic string, partition int) (values []string) {
+func storedValues(t *testing.T, g *serverProcess, topic string, partition int) (values []string) {
 	t.Helper()
 	for r, err := range g.client.Read(t.Context(), topic, partition, producer.Read{Limit: 10_000}) {
 		if err != nil {

@@ -38,7 +38,7 @@ func customers(from, count int) []byte {
 	return b.Encode().Bytes
 }
 
-func (g *gateway) appendCustomers(partition, from, count int) openapi.AppendResponse {
+func (g *serverProcess) appendCustomers(partition, from, count int) openapi.AppendResponse {
 	g.tb.Helper()
 	ack, err := g.client.AppendKeyed(g.tb.Context(), "t", partition, fmt.Sprint("from-", from), customers(from, count))
 	if err != nil {
@@ -67,7 +67,7 @@ func kept(t *testing.T, dir string, numbers ...int) (found []int) {
 // TestEraseCustomer follows docs/erase.md.
 func TestEraseCustomer(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 2, openapi.TopicConfig{})
 	g.appendCustomers(0, 0, 10)
 	g.appendCustomers(1, 10, 10)
@@ -104,7 +104,7 @@ func TestEraseCustomer(t *testing.T) {
 // TestPushSkipsHoles: also a record that is erased while it is being retried, and holes at the end.
 func TestPushSkipsHoles(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t, "--push-allow", "127.0.0.1")
+	g := newServerProcess(t, "--push-allow", "127.0.0.1")
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.appendCustomers(0, 0, 6)
 	g.oncelog("topic", "erase", "t", "--partition", "0", "--offset", "0,5")
@@ -143,7 +143,7 @@ func TestPushSkipsHoles(t *testing.T) {
 // TestCopyWithHoles: it counts records. If it cannot tell where a killed run has ended, it asks instead of guessing.
 func TestCopyWithHoles(t *testing.T) {
 	t.Parallel()
-	from, to := newGateway(t), newGateway(t)
+	from, to := newServerProcess(t), newServerProcess(t)
 	from.createTopic("t", 1, openapi.TopicConfig{})
 	from.appendCustomers(0, 0, 10)
 	from.oncelog("topic", "erase", "t", "--partition", "0", "--offset", "0,4,9")
@@ -176,7 +176,7 @@ func TestCopyWithHoles(t *testing.T) {
 func TestKillsDuringRounds(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{SegmentBytes: new(int64(2 << 20))})
 	rnd, erased, next := rand.New(rand.NewPCG(39, 0)), map[int]bool{}, 0
 	var gone []int
@@ -258,7 +258,7 @@ func TestReleasesArePacked(t *testing.T) {
 }
 
 // everything returns the batches of all partitions. With roll, it closes their segments, and so their last runs.
-func (g *gateway) everything(roll bool) (all []byte) {
+func (g *serverProcess) everything(roll bool) (all []byte) {
 	g.tb.Helper()
 	ctx := g.tb.Context()
 	topics, err := g.client.Topics(ctx, producer.Page{})

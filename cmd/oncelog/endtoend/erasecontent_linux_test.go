@@ -36,7 +36,7 @@ func typedOnTerminal(t *testing.T, line string) *os.File {
 
 func TestEraseAsks(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t, "--auto-create-topics", "1")
+	g := newServerProcess(t, "--auto-create-topics", "1")
 	g.appendTexts("t", "anna")
 	for _, c := range []struct {
 		answer, left string

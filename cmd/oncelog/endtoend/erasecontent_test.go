@@ -21,7 +21,7 @@ import (
 )
 
 // appendTexts appends one batch of texts to the first partition of a topic.
-func (g *gateway) appendTexts(topic string, texts ...string) {
+func (g *serverProcess) appendTexts(topic string, texts ...string) {
 	g.tb.Helper()
 	var b batch.Builder
 	for _, text := range texts {
@@ -40,7 +40,7 @@ func (g *gateway) appendTexts(topic string, texts ...string) {
 
 // behindProxy returns the URL of a proxy to the server, which calls before for each request and passes it on
 // unless before has answered it.
-func (g *gateway) behindProxy(before func(w http.ResponseWriter, r *http.Request) (answered bool)) string {
+func (g *serverProcess) behindProxy(before func(w http.ResponseWriter, r *http.Request) (answered bool)) string {
 	to, _ := url.Parse(g.url)
 	forward := httputil.NewSingleHostReverseProxy(to)
 	forward.Transport = &http.Transport{DisableKeepAlives: true}
@@ -68,7 +68,7 @@ func filesWith(t *testing.T, dir, text string) (names []string) {
 // TestErasePerson: one command removes a customer from a webhook topic, from its dead letters, and from the disk.
 func TestErasePerson(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t, "--push-allow", "127.0.0.1")
+	g := newServerProcess(t, "--push-allow", "127.0.0.1")
 	g.oncelog("source", "set", "payments", "--preset", "token", "--header", "X-Token", "--secret-file", fileWith(t, commandSecret), "--idempotency-key-from", "digest")
 	g.createTopic("payments-failed", 1, openapi.TopicConfig{})
 	shop := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -114,7 +114,7 @@ func TestErasePerson(t *testing.T) {
 func TestEraseFindsWhatArrivesMeanwhile(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g := newGateway(t, "--auto-create-topics", "1")
+	g := newServerProcess(t, "--auto-create-topics", "1")
 	g.appendTexts("a", "anna", "bert")
 	g.appendTexts("b", "anna")
 	var erasures atomic.Int64
@@ -138,7 +138,7 @@ func TestEraseFindsWhatArrivesMeanwhile(t *testing.T) {
 func TestSearchesOfManyPages(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g := newGateway(t, "--auto-create-topics", "1")
+	g := newServerProcess(t, "--auto-create-topics", "1")
 	others := strings.Fields(strings.Repeat("x ", 10_000))
 	for _, texts := range [][]string{others, {"anna 1"}, others, {"anna 2"}, others} {
 		g.appendTexts("t", texts...)
@@ -169,7 +169,7 @@ func TestSearchesOfManyPages(t *testing.T) {
 // TestEraseOnOtherServers: a gateway and an old server are refused before the search, and a bucket is named.
 func TestEraseOnOtherServers(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	for limits, want := range map[string]string{
 		`{"capabilities":["search"]}`:                                 "cannot erase",
@@ -195,7 +195,7 @@ func TestEraseOnOtherServers(t *testing.T) {
 func TestEraseGoesOnAfterDamage(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g := newGateway(t, "--auto-create-topics", "1")
+	g := newServerProcess(t, "--auto-create-topics", "1")
 	g.appendTexts("a", "anna")
 	g.appendTexts("b", "anna", "bert")
 	proxy := g.behindProxy(func(w http.ResponseWriter, r *http.Request) bool {

@@ -34,7 +34,7 @@ func runPrinted(t *testing.T, said, more string) string {
 }
 
 // eraseAt runs erase with the server in a flag, and returns all that it prints.
-func (g *gateway) eraseAt(args ...string) string {
+func (g *serverProcess) eraseAt(args ...string) string {
 	g.tb.Helper()
 	var said bytes.Buffer
 	if code := run(g.tb.Context(), append([]string{"erase", "--url", g.url}, args...), nil, &said, &said); code != exitOK {
@@ -46,7 +46,7 @@ func (g *gateway) eraseAt(args ...string) string {
 // TestEraseTakesSpellingsAndNothingElse: a name goes however it is written, and names that only begin or end like it stay.
 func TestEraseTakesSpellingsAndNothingElse(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t, "--auto-create-topics", "1")
+	g := newServerProcess(t, "--auto-create-topics", "1")
 	g.appendTexts("t", "René", "RENE\u0301.pdf", "Ren&eacute;", `"Ren\u0026#xE9;"`, "name=Ren%E9", "Rene", "Ren&eacute;e", "Ren%E9e")
 	g.oncelog("topic", "create", "latin")
 	latin := exec.Command("oncelog", "produce", "latin", "--url", g.url)
@@ -65,7 +65,7 @@ func TestEraseTakesSpellingsAndNothingElse(t *testing.T) {
 // TestErasePointsOutLanguageSpellings: they stay, until the user runs the printed command, which keeps all other conditions.
 func TestErasePointsOutLanguageSpellings(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t, "--auto-create-topics", "1")
+	g := newServerProcess(t, "--auto-create-topics", "1")
 	const name, capitals = "-O'Groß $HOME", "-O'GROSS $HOME"
 	g.appendTexts("t", name, name+" or "+capitals, capitals, capitals+"S")
 	g.appendTexts("other", capitals)
@@ -81,7 +81,7 @@ func TestErasePointsOutLanguageSpellings(t *testing.T) {
 // TestEraseCountsOtherPlaces: Stripe's customer.created has the customer's id in another place than the other events.
 func TestEraseCountsOtherPlaces(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t, "--auto-create-topics", "1")
+	g := newServerProcess(t, "--auto-create-topics", "1")
 	g.appendTexts("payments", `{"type":"customer.created","data":{"object":{"id":"cus_17"}}}`,
 		`{"data":{"object":{"customer":"cus_17"}}}`, `{"data":{"object":{"customer":"cus_170"}}}`)
 	const where = "body:/data/object/customer=cus_17"
@@ -100,7 +100,7 @@ func TestEraseCountsOtherPlaces(t *testing.T) {
 // TestEraseNamesCopiedTopics: only those with matches, and only if the consumer is that of a real copy.
 func TestEraseNamesCopiedTopics(t *testing.T) {
 	t.Parallel()
-	g, target := newGateway(t, "--auto-create-topics", "1"), newGateway(t)
+	g, target := newServerProcess(t, "--auto-create-topics", "1"), newServerProcess(t)
 	g.appendTexts("copied", "anna")
 	g.appendTexts("unaffected", "bert")
 	g.appendTexts("edited", "anna")

@@ -66,9 +66,9 @@ func BenchmarkExport(b *testing.B) {
 }
 
 // exportedTopic returns a tidied server with n JSON records of 100 bytes in the topic t, and a file of zstd with their values.
-func exportedTopic(b *testing.B, n int) (g *gateway, valuesFile string) {
+func exportedTopic(b *testing.B, n int) (g *serverProcess, valuesFile string) {
 	b.Helper()
-	g = newGateway(b)
+	g = newServerProcess(b)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	rnd := rand.New(rand.NewPCG(1, 2))
 	var values []byte
@@ -123,7 +123,7 @@ func timeCommand(b *testing.B, command, want string) time.Duration {
 
 // memoryOfExports restarts the server, and returns the most MiB that it has during some exports in a row. That leaves
 // out the pages of its mapped file, which belong to the kernel's cache.
-func (g *gateway) memoryOfExports(b *testing.B, times int) (most float64) {
+func (g *serverProcess) memoryOfExports(b *testing.B, times int) (most float64) {
 	b.Helper()
 	g.restart(false)
 	curl := exec.Command("curl", append([]string{"-fsS"}, slices.Repeat([]string{g.url + "/topics/t/export.csv"}, times)...)...)
@@ -144,7 +144,7 @@ func (g *gateway) memoryOfExports(b *testing.B, times int) (most float64) {
 }
 
 // anonymousMemory returns the MiB that the server has in memory, without mapped files.
-func (g *gateway) anonymousMemory() float64 {
+func (g *serverProcess) anonymousMemory() float64 {
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", g.cmd.Process.Pid))
 	kib, _ := strconv.ParseFloat(string(regexp.MustCompile(`RssAnon:\s+(\d+)`).FindSubmatch(status)[1]), 64)
 	return kib / 1024

@@ -17,7 +17,7 @@ func TestCrashCutsAnExportOverHTTP10(t *testing.T) {
 	for _, way := range []string{"directly", "nginx"} {
 		t.Run(way, func(t *testing.T) {
 			t.Parallel()
-			g := newGateway(t)
+			g := newServerProcess(t)
 			g.createTopic("t", 1, openapi.TopicConfig{})
 			const records, size = 16, 1_000_000
 			for range records { // in the export, twice as much, and more than all buffers on the way hold

@@ -101,7 +101,7 @@ var damages = []struct {
 func TestDamagedFile(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("ill", 1, openapi.TopicConfig{})
 	for n := range damagedBatches {
 		appendText(t, g, "ill", illValue(n))
@@ -126,11 +126,11 @@ func TestDamagedFile(t *testing.T) {
 			}
 			s.streamIll(t, d.bad[0])
 			p := *well
-			p.g = s.gateway
+			p.g = s.serverProcess
 			p.whole(t, 0)
 			p.must(t)
 			p.whole(t, 0)
-			appendText(t, s.gateway, "ill", illValue(damagedBatches))
+			appendText(t, s.serverProcess, "ill", illValue(damagedBatches))
 			s.readIll(t, damagedBatches, false)
 			s.stop()
 		})
@@ -150,13 +150,13 @@ func TestDamagedFile(t *testing.T) {
 	})
 }
 
-// spoiledGateway is a server on a damaged copy of another one's data. What it leaves is
+// spoiledServer is a server on a damaged copy of another one's data. What it leaves is
 // not checked.
-type spoiledGateway struct{ *gateway }
+type spoiledServer struct{ *serverProcess }
 
-func spoiled(t *testing.T, g *gateway, spoil func(file []byte) []byte) spoiledGateway {
+func spoiled(t *testing.T, g *serverProcess, spoil func(file []byte) []byte) spoiledServer {
 	t.Helper()
-	s := &gateway{tb: t, data: t.TempDir(), listen: "127.0.0.1:0"}
+	s := &serverProcess{tb: t, data: t.TempDir(), listen: "127.0.0.1:0"}
 	err := os.CopyFS(s.data, os.DirFS(g.data))
 	path := filepath.Join(s.data, "oncelog.db")
 	file, errRead := os.ReadFile(path)
@@ -171,7 +171,7 @@ func spoiled(t *testing.T, g *gateway, spoil func(file []byte) []byte) spoiledGa
 			s.kill()
 		}
 	})
-	return spoiledGateway{s}
+	return spoiledServer{s}
 }
 
 // written leaves out the end of a file that was never written to, which is long.
@@ -196,7 +196,7 @@ func checkOf(t *testing.T, data string) string {
 }
 
 // readIll reads one batch of topic "ill", which is damaged or not.
-func (s spoiledGateway) readIll(t *testing.T, n int, bad bool) {
+func (s spoiledServer) readIll(t *testing.T, n int, bad bool) {
 	t.Helper()
 	list, err := s.client.Records(t.Context(), "ill", 0, producer.Read{Offset: strconv.Itoa(n), Limit: 1})
 	e, ok := errors.AsType[*producer.Error](err)
@@ -212,7 +212,7 @@ func (s spoiledGateway) readIll(t *testing.T, n int, bad bool) {
 
 // streamIll reads topic "ill" as a stream: what comes before the damage comes, as it was
 // stored, and nothing of or after it.
-func (s spoiledGateway) streamIll(t *testing.T, bad int) {
+func (s spoiledServer) streamIll(t *testing.T, bad int) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.url+"/topics/ill/partitions/0/records", nil)
 	if err != nil {
@@ -243,7 +243,7 @@ func (s spoiledGateway) streamIll(t *testing.T, bad int) {
 // and says why; what is whole of it is read; the other one goes on.
 func TestDamagedHeader(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	ill, well := newProbe(t, g, "ill", 10), newProbe(t, g, "well", 11) // other checksums
 	for range 5 {
 		ill.must(t)
@@ -268,7 +268,7 @@ func TestDamagedHeader(t *testing.T) {
 		t.Errorf("one damaged partition keeps the server from being ready: %v", err)
 	}
 	p, q := *ill, *well
-	p.g, q.g = s.gateway, s.gateway
+	p.g, q.g = s.serverProcess, s.serverProcess
 	e, ok := errors.AsType[*producer.Error](p.send(t.Context()))
 	if !ok || e.Code != producer.CodeRecordsDamaged || e.Status != http.StatusInternalServerError || e.Outcome != openapi.NotApplied || !strings.Contains(e.Detail, "out of service") {
 		t.Errorf("append to the damaged partition: %v", e)

@@ -15,8 +15,8 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// faultyGateway is a server whose data lies on a disk that fails when it is told to.
-func faultyGateway(t *testing.T, flags ...string) (*gateway, *faultfs.FS) {
+// faultyServer is a server whose data lies on a disk that fails when it is told to.
+func faultyServer(t *testing.T, flags ...string) (*serverProcess, *faultfs.FS) {
 	t.Helper()
 	fs := faultfs.New(t)
 	g := unstarted(t, flags...)
@@ -33,7 +33,7 @@ func faultyGateway(t *testing.T, flags ...string) (*gateway, *faultfs.FS) {
 func TestDiskFaults(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g, fs := faultyGateway(t, "--reorder-wait", "20ms")
+	g, fs := faultyServer(t, "--reorder-wait", "20ms")
 	p := newProbe(t, g, "probe", 1)
 	p.must(t)
 	l := startLoad(t, g, 4, 5*time.Second)
@@ -117,7 +117,7 @@ func stoppedForGood(t *testing.T, p *probe) {
 }
 
 // restartAfterFailure ends the server, checks what it leaves, and starts it again.
-func restartAfterFailure(t *testing.T, g *gateway) {
+func restartAfterFailure(t *testing.T, g *serverProcess) {
 	t.Helper()
 	g.signal(syscall.SIGTERM)
 	if code := g.exitCode(); code != exitFailure { // the snapshot at the end could not be taken
@@ -134,7 +134,7 @@ func restartAfterFailure(t *testing.T, g *gateway) {
 func TestFsyncFailsForGood(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g, fs := faultyGateway(t)
+	g, fs := faultyServer(t)
 	p := newProbe(t, g, "probe", 1)
 	for range 10 {
 		p.must(t)
@@ -156,7 +156,7 @@ func TestFsyncFailsForGood(t *testing.T) {
 
 // waitUntilOpen waits until the server, which may not be ready to take writes, has opened
 // its store.
-func waitUntilOpen(t *testing.T, g *gateway, topic string) {
+func waitUntilOpen(t *testing.T, g *serverProcess, topic string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
 	defer cancel()

@@ -27,7 +27,7 @@ const fullProbe = 200_000
 func TestStoreIsFull(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g := newGateway(t, "--max-store-bytes", "6MiB", "--retention-interval", "10ms")
+	g := newServerProcess(t, "--max-store-bytes", "6MiB", "--retention-interval", "10ms")
 	p := newProbe(t, g, "probe", fullProbe)
 	first := int64(0)
 	for range 3 {
@@ -84,7 +84,7 @@ func TestOutputIsFull(t *testing.T) {
 	if err := os.WriteFile(ballast, make([]byte, 31<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	var lines strings.Builder
 	for n := range 3000 {

@@ -18,14 +18,14 @@ import (
 // load is producers that append to the partitions of topic t, and send again what they get
 // no answer for or what may be sent again, whatever happens to the server.
 type load struct {
-	g       *gateway
+	g       *serverProcess
 	h       *history
 	stop    context.CancelFunc
 	workers errgroup.Group
 }
 
 // startLoad creates the topic and starts so many workers, which wait so long for an answer.
-func startLoad(t *testing.T, g *gateway, workers int, timeout time.Duration) *load {
+func startLoad(t *testing.T, g *serverProcess, workers int, timeout time.Duration) *load {
 	t.Helper()
 	// Small segments, so that faults also meet rolls and their snapshots.
 	segment := int64(64 << 10)
@@ -34,7 +34,7 @@ func startLoad(t *testing.T, g *gateway, workers int, timeout time.Duration) *lo
 }
 
 // startWorkers is startLoad for a topic that is there.
-func startWorkers(t *testing.T, g *gateway, h *history, workers int, timeout time.Duration) *load {
+func startWorkers(t *testing.T, g *serverProcess, h *history, workers int, timeout time.Duration) *load {
 	t.Helper()
 	l := &load{g: g, h: h}
 	var ctx context.Context
@@ -83,14 +83,14 @@ func (h *history) count() int {
 
 // probe is one producer in a topic of its own, which asks how the server takes writes.
 type probe struct {
-	g     *gateway
+	g     *serverProcess
 	topic string
 	pid   int64
 	next  int64
 	size  int // bytes of each record
 }
 
-func newProbe(t *testing.T, g *gateway, topic string, size int) *probe {
+func newProbe(t *testing.T, g *serverProcess, topic string, size int) *probe {
 	t.Helper()
 	g.createTopic(topic, 1, openapi.TopicConfig{})
 	id, err := g.client.AllocateProducer(t.Context())

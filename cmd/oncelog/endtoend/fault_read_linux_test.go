@@ -24,7 +24,7 @@ func TestReadErrorOfTheDisk(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	const batches, bad = 12, 2
-	g, fs := faultyGateway(t)
+	g, fs := faultyServer(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	value := func(n int) string { return strings.Repeat("batch "+strconv.Itoa(n)+" ", 30_000) } // some pages
 	for n := range batches {

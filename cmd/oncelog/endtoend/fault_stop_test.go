@@ -23,7 +23,7 @@ import (
 func TestStopUnderLoad(t *testing.T) {
 	testrun.Long(t)
 	const halves, held, polls = 40, 8, 8
-	g := newGateway(t, "--reorder-wait", "3s")
+	g := newServerProcess(t, "--reorder-wait", "3s")
 	g.createTopic("half", 1, openapi.TopicConfig{})
 	g.createTopic("quiet", 1, openapi.TopicConfig{})
 	l := startLoad(t, g, 4, 5*time.Second)
@@ -80,7 +80,7 @@ func TestStopUnderLoad(t *testing.T) {
 
 // appendAhead sends a batch that has to wait for its predecessor, and expects to be told so
 // when the server stops.
-func (g *gateway) appendAhead(ctx context.Context, topic string, id openapi.ProducerID) error {
+func (g *serverProcess) appendAhead(ctx context.Context, topic string, id openapi.ProducerID) error {
 	seq, value := int64(1), "ahead"
 	_, err := g.client.Append(ctx, topic, 0, openapi.AppendRequest{
 		PID: &id.PID, Epoch: &id.Epoch, BaseSeq: &seq, Records: []openapi.AppendRecord{{ValueText: &value}},
@@ -93,13 +93,13 @@ func (g *gateway) appendAhead(ctx context.Context, topic string, id openapi.Prod
 }
 
 // waitForAtLeast waits until a metric without labels has at least a value.
-func (g *gateway) waitForAtLeast(t *testing.T, name string, want int) {
+func (g *serverProcess) waitForAtLeast(t *testing.T, name string, want int) {
 	t.Helper()
 	eventually(t, func() error { return unless(g.metric(t, name) >= want, "%s is never %d", name, want) })
 }
 
 // metric reads a metric without labels.
-func (g *gateway) metric(t *testing.T, name string) (n int) {
+func (g *serverProcess) metric(t *testing.T, name string) (n int) {
 	t.Helper()
 	resp, err := http.Get(g.url + "/metrics")
 	if err != nil {
@@ -128,7 +128,7 @@ func (g *gateway) metric(t *testing.T, name string) (n int) {
 func TestPaused(t *testing.T) {
 	testrun.Long(t)
 	const pauses, pause = 5, 150 * time.Millisecond
-	g := newGateway(t, "--reorder-wait", "20ms")
+	g := newServerProcess(t, "--reorder-wait", "20ms")
 	short := pause.Milliseconds() / 2
 	g.createTopic("short", 1, openapi.TopicConfig{ProducerExpiryMs: &short})
 	idle := &probe{g: g, topic: "short", size: 1}

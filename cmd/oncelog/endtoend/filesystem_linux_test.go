@@ -8,9 +8,9 @@ import (
 
 func TestWarningAboutUnreliableLocks(t *testing.T) {
 	t.Parallel()
-	onFUSE, _ := faultyGateway(t) // Its data directory does not exist before the server starts.
-	local := newGateway(t)
-	for server, want := range map[*gateway]bool{onFUSE: true, local: false} {
+	onFUSE, _ := faultyServer(t) // Its data directory does not exist before the server starts.
+	local := newServerProcess(t)
+	for server, want := range map[*serverProcess]bool{onFUSE: true, local: false} {
 		server.stop()
 		warned := slices.ContainsFunc(server.logs.lines, func(line string) bool {
 			return strings.Contains(line, `"WARN"`) && strings.Contains(line, "file locks may not work")

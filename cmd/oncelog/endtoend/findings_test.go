@@ -15,7 +15,7 @@ import (
 )
 
 // awaitFindings runs oncelog findings until it exits with a code and prints some words, and returns all that it printed.
-func (g *gateway) awaitFindings(t *testing.T, code int, words string) string {
+func (g *serverProcess) awaitFindings(t *testing.T, code int, words string) string {
 	t.Helper()
 	var out strings.Builder
 	soon(t, startTimeout, "oncelog findings prints "+words, func() bool {
@@ -26,7 +26,7 @@ func (g *gateway) awaitFindings(t *testing.T, code int, words string) string {
 }
 
 // runAdvised runs the command that a pattern finds in a text.
-func (g *gateway) runAdvised(t *testing.T, text, pattern string) {
+func (g *serverProcess) runAdvised(t *testing.T, text, pattern string) {
 	t.Helper()
 	found := regexp.MustCompile("oncelog " + pattern).FindStringSubmatch(text)
 	if found == nil {
@@ -36,7 +36,7 @@ func (g *gateway) runAdvised(t *testing.T, text, pattern string) {
 }
 
 // runWithURL runs a subcommand whose line may have "--", after which no flag can follow. It returns all that it printed.
-func (g *gateway) runWithURL(t *testing.T, line string) string {
+func (g *serverProcess) runWithURL(t *testing.T, line string) string {
 	t.Helper()
 	var out strings.Builder
 	if code := run(t.Context(), slices.Insert(strings.Fields(line), 2, "--url", g.url), nil, &out, &out); code != 0 {
@@ -60,7 +60,7 @@ func TestAdviceOfFindingsWorksForNamesThatLookLikeFlags(t *testing.T) {
 	for _, names := range [][2]string{{"-t", "--all"}, {"--", "--"}} {
 		t.Run(names[0], func(t *testing.T) {
 			t.Parallel()
-			g := newGateway(t, "--push-allow", "127.0.0.1", "--stuck-after", "1s")
+			g := newServerProcess(t, "--push-allow", "127.0.0.1", "--stuck-after", "1s")
 			url, status := newTargetWithStatus(t, http.StatusBadRequest)
 			both := " -- " + names[0] + " " + names[1]
 			g.createTopic(names[0], 1, openapi.TopicConfig{})
@@ -101,7 +101,7 @@ func TestFindingsCommandFailsIfTheServerCouldNotLook(t *testing.T) {
 func TestPortForWebhooksRevealsOnlyWhetherItIsReady(t *testing.T) {
 	t.Parallel()
 	hooks := ownAddress(t)
-	g := newGateway(t, "--hooks-listen", hooks, "--drain-delay", "10m")
+	g := newServerProcess(t, "--hooks-listen", hooks, "--drain-delay", "10m")
 	defer g.kill()
 	for _, path := range []string{"/findings", "/livez", "/readyz/../topics"} {
 		if answer := fetchText("http://" + hooks + path); !strings.HasPrefix(answer, "404 ") {
@@ -121,7 +121,7 @@ func TestPortForWebhooksRevealsOnlyWhetherItIsReady(t *testing.T) {
 }
 
 func TestPageShowsAnOutageBesideADeadLetterAndThenAPause(t *testing.T) {
-	g := newPageGateway(t, "--push-allow", "127.0.0.1", "--stuck-after", "2s")
+	g := newPageServer(t, "--push-allow", "127.0.0.1", "--stuck-after", "2s")
 	url, status := newTargetWithStatus(t, http.StatusOK)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.createTopic("dead", 1, openapi.TopicConfig{})

@@ -21,7 +21,7 @@ type forwarding struct {
 	output string // a file, which a test can read while the command writes to it
 }
 
-func startForward(t *testing.T, g *gateway, target string, flags ...string) *forwarding {
+func startForward(t *testing.T, g *serverProcess, target string, flags ...string) *forwarding {
 	t.Helper()
 	f := &forwarding{t: t, output: filepath.Join(t.TempDir(), "output")}
 	out, err := os.Create(f.output)
@@ -58,7 +58,7 @@ const asText = "text/plain; charset=utf-8 "
 
 func TestForwardSkipsNothingAfterARestore(t *testing.T) {
 	t.Parallel()
-	in, g, backup := newInbox(t), newGateway(t), filepath.Join(t.TempDir(), "backup")
+	in, g, backup := newInbox(t), newServerProcess(t), filepath.Join(t.TempDir(), "backup")
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.appendRecords("t", 0, textRecord("before"))
 	g.oncelog("backup", backup) // without the consumer
@@ -80,7 +80,7 @@ func TestForwardSkipsNothingAfterARestore(t *testing.T) {
 
 func TestTwoForwardsSendEachRecordOnce(t *testing.T) {
 	t.Parallel()
-	in, g := newInbox(t), newGateway(t)
+	in, g := newInbox(t), newServerProcess(t)
 	g.createTopic("t", 4, openapi.TopicConfig{})
 	startForward(t, g, in.URL)
 	startForward(t, g, in.URL)
@@ -92,7 +92,7 @@ func TestTwoForwardsSendEachRecordOnce(t *testing.T) {
 
 func TestStoryOfARecordThatForwardSkipped(t *testing.T) {
 	t.Parallel()
-	in, g := newInbox(t), newGateway(t)
+	in, g := newInbox(t), newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	startForward(t, g, in.URL, "--skip-after", "1")
 	g.appendRecords("t", 0, textRecord("first"), textRecord("bad"), textRecord("last"))
@@ -107,7 +107,7 @@ func TestStoryOfARecordThatForwardSkipped(t *testing.T) {
 func TestForwardFollowsANewTopicOfTheSameName(t *testing.T) {
 	testrun.Long(t) // it waits for the next claim
 	t.Parallel()
-	in, g := newInbox(t), newGateway(t)
+	in, g := newInbox(t), newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	f := startForward(t, g, in.URL)
 	g.appendRecords("t", 0, textRecord("old"))
@@ -131,7 +131,7 @@ func TestForwardFollowsANewTopicOfTheSameName(t *testing.T) {
 func TestForwardReportsFencingAndTrims(t *testing.T) {
 	testrun.Long(t) // it waits for retries
 	t.Parallel()
-	in, g := newInbox(t), newGateway(t)
+	in, g := newInbox(t), newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	in.hangs.Store(true)
 	f := startForward(t, g, in.URL, "--timeout", "6s")
@@ -151,7 +151,7 @@ func TestForwardTrustsAPrivateAuthority(t *testing.T) {
 	t.Parallel()
 	target := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(target.Close)
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.appendRecords("t", 0, textRecord("a"))
 	startForward(t, g, target.URL, "--from", "earliest", "--consumer", "other").says("--ca-file")

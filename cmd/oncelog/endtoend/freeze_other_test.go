@@ -2,6 +2,6 @@
 
 package endtoend
 
-func (g *gateway) freeze() { g.tb.Skip("this system has no SIGSTOP") }
+func (g *serverProcess) freeze() { g.tb.Skip("this system has no SIGSTOP") }
 
-func (*gateway) thaw() {}
+func (*serverProcess) thaw() {}

@@ -7,7 +7,7 @@ import (
 )
 
 // freeze stops the process without ending it, and waits until that has taken effect.
-func (g *gateway) freeze() {
+func (g *serverProcess) freeze() {
 	g.tb.Helper()
 	g.signal(syscall.SIGSTOP)
 	if _, err := syscall.Wait4(g.cmd.Process.Pid, nil, syscall.WUNTRACED, nil); err != nil {
@@ -16,7 +16,7 @@ func (g *gateway) freeze() {
 }
 
 // thaw lets a frozen process continue.
-func (g *gateway) thaw() {
+func (g *serverProcess) thaw() {
 	g.tb.Helper()
 	g.signal(syscall.SIGCONT)
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // closedBacklog fills the topic t with thousands of small records that have 1,000 keys, and closes it.
-func closedBacklog(b *testing.B, g *gateway, thousands int) {
+func closedBacklog(b *testing.B, g *serverProcess, thousands int) {
 	b.Helper()
 	records := make([]batch.Record, 1000)
 	for i := range records {
@@ -33,7 +33,7 @@ func closedBacklog(b *testing.B, g *gateway, thousands int) {
 // BenchmarkGoWorker works off one partition with 64 calls at once that take 200 ms each, which allows 320 a second.
 func BenchmarkGoWorker(b *testing.B) {
 	const thousands = 3
-	g, runs := newGateway(b), 0
+	g, runs := newServerProcess(b), 0
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	closedBacklog(b, g, thousands)
 	for b.Loop() {
@@ -53,7 +53,7 @@ func BenchmarkGoWorker(b *testing.B) {
 // release's consume --consumer, with that release's server.
 func BenchmarkGoWorkerAgainstRelease(b *testing.B) {
 	runs := 0
-	raceRelease(b, func(g *gateway) { closedBacklog(b, g, 50) }, func(g *gateway) {
+	raceRelease(b, func(g *serverProcess) { closedBacklog(b, g, 50) }, func(g *serverProcess) {
 		runs++
 		cmd := exec.Command(cmp.Or(g.program, "oncelog"), "consume", "t", "--url", g.url, "--consumer", strconv.Itoa(runs), "--follow")
 		if err := cmd.Run(); err != nil {

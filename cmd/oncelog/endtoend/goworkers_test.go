@@ -53,7 +53,7 @@ func TestKafkaConcurrentWorkers(t *testing.T) {
 // sharing is two programs at work on a topic with two partitions. The value of a record counts the records of its key.
 type sharing struct {
 	t           *testing.T
-	g           *gateway
+	g           *serverProcess
 	topic, file string
 	programs    [2]*exec.Cmd
 	random      *rand.Rand
@@ -62,7 +62,7 @@ type sharing struct {
 }
 
 // shareThroughKills stops each program, and then kills each and the server, always in the middle of a backlog.
-func shareThroughKills(t *testing.T, g *gateway, topic string) {
+func shareThroughKills(t *testing.T, g *serverProcess, topic string) {
 	t.Helper()
 	s := &sharing{
 		t: t, g: g, topic: topic, file: filepath.Join(t.TempDir(), "handled"),

@@ -25,9 +25,9 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// gateway is a server process with a data directory of its own. When the test ends, it
+// serverProcess is an `oncelog serve` process with its own data directory. When the test ends, it
 // is stopped, and `oncelog check` must find nothing in the directory.
-type gateway struct {
+type serverProcess struct {
 	tb     testing.TB
 	data   string
 	listen string // an address; if its port is 0, the one of the first start is taken again
@@ -50,18 +50,18 @@ type gateway struct {
 
 const startTimeout = time.Minute
 
-// newGateway starts one in a fresh directory.
-func newGateway(tb testing.TB, flags ...string) *gateway {
+// newServerProcess starts a server in a fresh data directory.
+func newServerProcess(tb testing.TB, flags ...string) *serverProcess {
 	tb.Helper()
 	g := unstarted(tb, flags...)
 	g.start()
 	return g
 }
 
-// unstarted is newGateway that does not start it yet.
-func unstarted(tb testing.TB, flags ...string) *gateway {
+// unstarted sets up a server with a fresh data directory, but does not start it.
+func unstarted(tb testing.TB, flags ...string) *serverProcess {
 	tb.Helper()
-	g := &gateway{tb: tb, data: filepath.Join(tb.TempDir(), "data"), listen: ownAddress(tb), flags: flags}
+	g := &serverProcess{tb: tb, data: filepath.Join(tb.TempDir(), "data"), listen: ownAddress(tb), flags: flags}
 	tb.Cleanup(g.finish)
 	return g
 }
@@ -96,7 +96,7 @@ func ownAddress(tb testing.TB) string {
 }
 
 // finish ends what still runs and checks what it leaves behind.
-func (g *gateway) finish() {
+func (g *serverProcess) finish() {
 	if g.running() {
 		g.stop()
 	}
@@ -116,7 +116,7 @@ func checkData(tb testing.TB, dir string) {
 	}
 }
 
-func (g *gateway) running() bool {
+func (g *serverProcess) running() bool {
 	if g.cmd == nil {
 		return false
 	}
@@ -129,7 +129,7 @@ func (g *gateway) running() bool {
 }
 
 // start starts the process and waits until it is ready.
-func (g *gateway) start() {
+func (g *serverProcess) start() {
 	g.tb.Helper()
 	g.launch()
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
@@ -146,7 +146,7 @@ func (g *gateway) start() {
 }
 
 // launch starts the process and waits until it listens.
-func (g *gateway) launch() {
+func (g *serverProcess) launch() {
 	g.tb.Helper()
 	args := append([]string{"serve", "--data", g.data, "--listen", g.listen, "--disk-reserve", "0"}, g.flags...)
 	g.cmd = exec.Command(cmp.Or(g.program, "oncelog"), args...)
@@ -187,14 +187,14 @@ func (g *gateway) launch() {
 }
 
 // kill ends the process as loss of power would, save for what the kernel still holds.
-func (g *gateway) kill() {
+func (g *serverProcess) kill() {
 	g.tb.Helper()
 	g.signal(syscall.SIGKILL)
 	<-g.exited
 }
 
 // stop asks the process to end and expects it to do so properly.
-func (g *gateway) stop() {
+func (g *serverProcess) stop() {
 	g.tb.Helper()
 	g.signal(syscall.SIGTERM)
 	if code := g.exitCode(); code != exitOK {
@@ -202,7 +202,7 @@ func (g *gateway) stop() {
 	}
 }
 
-func (g *gateway) signal(s os.Signal) {
+func (g *serverProcess) signal(s os.Signal) {
 	g.tb.Helper()
 	if err := g.cmd.Process.Signal(s); err != nil {
 		g.tb.Fatal(err)
@@ -210,7 +210,7 @@ func (g *gateway) signal(s os.Signal) {
 }
 
 // insist asks the process again to stop, until it ends at once, with code 1.
-func (g *gateway) insist() {
+func (g *serverProcess) insist() {
 	g.tb.Helper()
 	for g.cmd.Process.Signal(syscall.SIGTERM) == nil {
 		select {
@@ -224,7 +224,7 @@ func (g *gateway) insist() {
 }
 
 // exitCode waits for the end of the process.
-func (g *gateway) exitCode() int {
+func (g *serverProcess) exitCode() int {
 	g.tb.Helper()
 	select {
 	case <-g.exited:
@@ -236,7 +236,7 @@ func (g *gateway) exitCode() int {
 
 // restart ends the process, cleanly or not, and starts it again on the same data and
 // port.
-func (g *gateway) restart(crash bool) {
+func (g *serverProcess) restart(crash bool) {
 	g.tb.Helper()
 	if crash {
 		g.kill()
@@ -246,7 +246,7 @@ func (g *gateway) restart(crash bool) {
 	g.start()
 }
 
-func (g *gateway) createTopic(name string, partitions int, c openapi.TopicConfig) {
+func (g *serverProcess) createTopic(name string, partitions int, c openapi.TopicConfig) {
 	g.tb.Helper()
 	r := openapi.CreateTopicRequest{Name: name, Partitions: &partitions, TopicConfig: c}
 	if _, err := g.client.CreateTopic(context.Background(), r); err != nil {
@@ -255,7 +255,7 @@ func (g *gateway) createTopic(name string, partitions int, c openapi.TopicConfig
 }
 
 // oncelog runs a client command against the server and returns what it prints.
-func (g *gateway) oncelog(args ...string) string {
+func (g *serverProcess) oncelog(args ...string) string {
 	g.tb.Helper()
 	cmd := exec.Command("oncelog", args...)
 	cmd.Env = append(append(os.Environ(), "ONCELOG_URL="+g.url), g.env...)

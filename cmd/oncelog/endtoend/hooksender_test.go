@@ -14,14 +14,14 @@ import (
 
 var hookSecrets = []string{"whsec_YSBzZWNyZXQgZm9yIHRoZSB0ZXN0cw=="}
 
-func (g *gateway) putSource(topic string, s openapi.SourceSettings) {
+func (g *serverProcess) putSource(topic string, s openapi.SourceSettings) {
 	g.tb.Helper()
 	if _, err := g.client.PutSource(context.Background(), topic, openapi.SourceRequest{SourceSettings: s, Secrets: hookSecrets}); err != nil {
 		g.tb.Fatal(err)
 	}
 }
 
-func (g *gateway) putPush(topic, consumer string, p openapi.PushRequest) {
+func (g *serverProcess) putPush(topic, consumer string, p openapi.PushRequest) {
 	g.tb.Helper()
 	p.Secrets = hookSecrets
 	if _, err := g.client.PutPush(context.Background(), topic, consumer, p); err != nil {

@@ -53,13 +53,13 @@ func testCluster(t *testing.T) *cluster {
 }
 
 // gateway starts a gateway to the cluster.
-func (k *cluster) gateway() *gateway {
+func (k *cluster) gateway() *serverProcess {
 	k.t.Helper()
-	return newGateway(k.t, "--kafka", k.addresses)
+	return newServerProcess(k.t, "--kafka", k.addresses)
 }
 
 // topics creates topics, which end with the test. All at once, as every broker has to know them.
-func (k *cluster) topics(g *gateway, partitions int, names ...string) {
+func (k *cluster) topics(g *serverProcess, partitions int, names ...string) {
 	k.t.Helper()
 	each := func(do func(name string) error) {
 		var all errgroup.Group
@@ -166,7 +166,7 @@ func (k *cluster) consume(records int) *logReader {
 
 // either sends each request to any of several gateways, and loses some of the answers.
 type either struct {
-	gateways []*gateway
+	gateways []*serverProcess
 	http.RoundTripper
 }
 
@@ -187,11 +187,11 @@ func (e *either) RoundTrip(r *http.Request) (*http.Response, error) {
 // order, and at the offset that was acknowledged.
 func TestKafkaStorm(t *testing.T) {
 	k := testCluster(t)
-	gateways := []*gateway{k.gateway(), k.gateway()}
+	gateways := []*serverProcess{k.gateway(), k.gateway()}
 	k.topics(gateways[0], crashPartitions, "t")
 	transport := &http.Transport{MaxIdleConnsPerHost: 100}
 	defer transport.CloseIdleConnections()
-	front := &gateway{
+	front := &serverProcess{
 		url: gateways[0].url, client: gateways[0].client,
 		options: []producer.ClientOption{producer.WithTransport(&either{gateways, transport})},
 	}
@@ -345,7 +345,7 @@ func TestKafkaForgottenProducer(t *testing.T) {
 }
 
 // overtake lets the first batches of many new producers overtake each other.
-func overtake(t *testing.T, g *gateway, h *history) {
+func overtake(t *testing.T, g *serverProcess, h *history) {
 	t.Helper()
 	const producers, batches, parallel = 100, 4, 8
 	var all errgroup.Group

@@ -224,7 +224,7 @@ func (k *cluster) tool(in, class string, args ...string) string {
 // TestKafkaCopy moves a topic from a server to a cluster while both are killed, and back.
 func TestKafkaCopy(t *testing.T) {
 	t.Parallel()
-	from, through, back := newGateway(t), testCluster(t).gateway(), newGateway(t)
+	from, through, back := newServerProcess(t), testCluster(t).gateway(), newServerProcess(t)
 	copyThroughKills(t, from, through)
 	back.oncelog("copy", through.url, back.url, "mixed")
 	expectCopy(t, from, back, "mixed")
@@ -237,7 +237,7 @@ func TestKafkaCopy(t *testing.T) {
 // command does not guess where that batch has ended.
 func TestKafkaCopyTrimmed(t *testing.T) {
 	t.Parallel()
-	from, to := testCluster(t).gateway(), newGateway(t)
+	from, to := testCluster(t).gateway(), newServerProcess(t)
 	from.createTopic("trimmed", 1, openapi.TopicConfig{})
 	appendForms(t, from, "trimmed", 0)
 	c := transfer.Copier{Source: from.client, Target: to.client}
@@ -260,7 +260,7 @@ func TestKafkaCopyTrimmed(t *testing.T) {
 // text that looks like JSON.
 func TestKafkaCopyOfOldRecords(t *testing.T) {
 	t.Parallel()
-	from, to := newGateway(t), testCluster(t).gateway()
+	from, to := newServerProcess(t), testCluster(t).gateway()
 	from.createTopic("old", 1, openapi.TopicConfig{})
 	text, records := "{"+strings.Repeat("x", 39), make([]openapi.AppendRecord, 10_000)
 	for i := range records {

@@ -47,7 +47,7 @@ func TestKafkaListsSourcesAndPushes(t *testing.T) {
 	if err := os.WriteFile(secret, []byte(strings.Repeat("0123456789abcdef", 4)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	g := newGateway(t, "--kafka", k.addresses, "--secret-key-file", secret, "--push-allow", "127.0.0.0/8")
+	g := newServerProcess(t, "--kafka", k.addresses, "--secret-key-file", secret, "--push-allow", "127.0.0.0/8")
 	topic := "lists-" + rand.Text()
 	k.topics(g, 1, topic)
 	g.oncelog("source", "set", topic, "--preset", "github", "--secret-file", secret)

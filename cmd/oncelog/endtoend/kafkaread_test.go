@@ -70,7 +70,7 @@ func TestKafkaBacklogInBatches(t *testing.T) {
 
 // writeMixedBacklog fills partition 0 with the records of a Kafka client, and with transactions, whose markers leave gaps
 // in the offsets. It returns the number of records.
-func (k *cluster) writeMixedBacklog(g *gateway, topic string) (total int) {
+func (k *cluster) writeMixedBacklog(g *serverProcess, topic string) (total int) {
 	k.t.Helper()
 	native, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(k.addresses, ",")...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {

@@ -118,7 +118,7 @@ type kafkaCall struct {
 }
 
 // to tries again while the gateway is not ready: on a busy machine it can lose touch with the broker for a moment.
-func (c kafkaCall) to(g *gateway) error {
+func (c kafkaCall) to(g *serverProcess) error {
 	for deadline := time.Now().Add(startTimeout); ; time.Sleep(50 * time.Millisecond) {
 		if err := c.once(g); err == nil || !strings.Contains(err.Error(), "/problems/not-ready") || time.Now().After(deadline) {
 			return err
@@ -126,7 +126,7 @@ func (c kafkaCall) to(g *gateway) error {
 	}
 }
 
-func (c kafkaCall) once(g *gateway) error {
+func (c kafkaCall) once(g *serverProcess) error {
 	parts := append(strings.SplitN(c.request, " ", 3), "")
 	r, err := http.NewRequestWithContext(g.tb.Context(), parts[0], g.url+parts[1], strings.NewReader(parts[2]))
 	if err != nil {
@@ -148,7 +148,7 @@ func (c kafkaCall) once(g *gateway) error {
 	return err
 }
 
-func (g *gateway) answersKafkaCalls(calls ...kafkaCall) {
+func (g *serverProcess) answersKafkaCalls(calls ...kafkaCall) {
 	g.tb.Helper()
 	for _, c := range calls {
 		if err := c.to(g); err != nil {
@@ -166,7 +166,7 @@ func TestSecureKafkaUsualRights(t *testing.T) {
 	topic := k.addTopic(k.name, nil)
 	stamped := k.addTopic(k.name+"-stamped", map[string]*string{"message.timestamp.type": new("LogAppendTime")})
 	roomy := k.addTopic(k.name+"-roomy", map[string]*string{"max.message.bytes": new("4000000")})
-	g := newGateway(t, k.addUser(kadm.ScramSha512)...)
+	g := newServerProcess(t, k.addUser(kadm.ScramSha512)...)
 	large := ` {"records":[` + strings.Repeat(`{"valueText":"`+strings.Repeat("x", 1<<19)+`"},`, 3) + `{"value":1}]}`
 	g.answersKafkaCalls(
 		kafkaCall{"POST " + topic + `/records {"n":1}`, "a", 200, `"duplicate":false`},
@@ -202,7 +202,7 @@ func TestSecureKafkaNamesMissingRights(t *testing.T) {
 	t.Parallel()
 	k := testSecureCluster(t)
 	topic := k.addTopic(k.name, nil)
-	g := newGateway(t, k.addUser(kadm.ScramSha512)...)
+	g := newServerProcess(t, k.addUser(kadm.ScramSha512)...)
 	needs := func(c kafkaCall, right string, on *kadm.ACLBuilder, operation kadm.ACLOperation) {
 		t.Helper()
 		if err := (kafkaCall{c.request, c.key, 403, "lacks the right " + right}).to(g); err != nil {
@@ -291,11 +291,11 @@ func TestSecureKafkaRightsForSources(t *testing.T) {
 }
 
 // appendsAs expects that a gateway with these flags acts as a user of the cluster.
-func (k *secureCluster) appendsAs(user string, flags []string) *gateway {
+func (k *secureCluster) appendsAs(user string, flags []string) *serverProcess {
 	k.t.Helper()
 	topic := k.addTopic(k.name, nil)
 	k.grant(user, aclsNamed().Topics(k.name), kadm.OpWrite)
-	g := newGateway(k.t, flags...)
+	g := newServerProcess(k.t, flags...)
 	g.answersKafkaCalls(kafkaCall{"POST " + topic + "/records 1", "a", 200, `"offset":0`})
 	return g
 }

@@ -34,7 +34,7 @@ const (
 // syncs before it answers. It needs redis-server and redis-benchmark, 8.6 or later.
 func BenchmarkEachAgainstRedis(b *testing.B) {
 	port := startRedis(b)
-	g := newGateway(b)
+	g := newServerProcess(b)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	var ids atomic.Int64
 	var ours, theirs float64 // seconds
@@ -139,12 +139,12 @@ func BenchmarkAppendsAgainstRelease(b *testing.B) {
 	}
 	for _, keys := range []string{"--keys=false", "--keys=true"} {
 		b.Run(keys[2:], func(b *testing.B) {
-			today, release := newGateway(b), unstarted(b)
+			today, release := newServerProcess(b), unstarted(b)
 			release.program = program
 			release.start()
-			appends := map[*gateway]float64{}
+			appends := map[*serverProcess]float64{}
 			for b.Loop() {
-				for _, g := range []*gateway{today, release, release, today} {
+				for _, g := range []*serverProcess{today, release, release, today} {
 					var r benchReport
 					if err := json.Unmarshal([]byte(g.oncelog("bench", keys, "--duration", "2s", "--output", "json")), &r); err != nil {
 						b.Fatal(err)

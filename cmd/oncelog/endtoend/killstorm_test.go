@@ -85,7 +85,7 @@ func TestProducersThroughKills(t *testing.T) {
 	}
 }
 
-func (k *killStorm) run(t *testing.T, g *gateway, proxy *badProxy) {
+func (k *killStorm) run(t *testing.T, g *serverProcess, proxy *badProxy) {
 	t.Helper()
 	var sending sync.WaitGroup
 	sent := make([][]*sentRecord, k.producers)
@@ -192,7 +192,7 @@ type storedAt struct {
 
 // read reads the topic. It checks the order of each producer's records, and by that
 // also that none is there twice.
-func (k *killStorm) read(t *testing.T, g *gateway) map[string]storedAt {
+func (k *killStorm) read(t *testing.T, g *serverProcess) map[string]storedAt {
 	t.Helper()
 	found := map[string]storedAt{}
 	for n := range k.partitions {

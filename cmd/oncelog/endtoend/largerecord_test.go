@@ -20,11 +20,11 @@ func TestLargestRecord(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	flags := []string{"--max-body-bytes", "32MiB", "--request-memory", "16MiB"}
-	g := newGateway(t, flags...)
+	g := newServerProcess(t, flags...)
 	g.createTopic("t", 1, openapi.TopicConfig{MaxBatchBytes: new(int64(store.MaxPayloadBytes))})
 	value := make([]byte, store.MaxPayloadBytes)
 	rand.Read(value)
-	ask := func(g *gateway, method, path string, body []byte) []byte {
+	ask := func(g *serverProcess, method, path string, body []byte) []byte {
 		t.Helper()
 		r, err := http.NewRequestWithContext(t.Context(), method, g.url+"/topics/t"+path, bytes.NewReader(body))
 		if err != nil {
@@ -44,7 +44,7 @@ func TestLargestRecord(t *testing.T) {
 		return got
 	}
 	const send = "/records?idempotencyKeyFrom=digest"
-	holdsItOnce := func(g *gateway, when string) {
+	holdsItOnce := func(g *serverProcess, when string) {
 		t.Helper()
 		if got := ask(g, "POST", send, value); !bytes.Contains(got, []byte(`"offset":0,"duplicate":true`)) {
 			t.Errorf("%s: a retry is answered with %s", when, got)

@@ -83,11 +83,11 @@ func (p *prefixInMinIO) reaching(args ...string) []string {
 }
 
 // server returns a server of the store that has not been started.
-func (p *prefixInMinIO) server(flags ...string) *gateway {
+func (p *prefixInMinIO) server(flags ...string) *serverProcess {
 	return unstarted(p.t, p.reaching(append([]string{"--bucket", p.url, "--bucket-every", "10ms"}, flags...)...)...)
 }
 
-func (p *prefixInMinIO) writer(flags ...string) *gateway {
+func (p *prefixInMinIO) writer(flags ...string) *serverProcess {
 	p.t.Helper()
 	g := p.server(flags...)
 	g.start()
@@ -95,7 +95,7 @@ func (p *prefixInMinIO) writer(flags ...string) *gateway {
 }
 
 // standby starts a server and waits until it has caught up.
-func (p *prefixInMinIO) standby(flags ...string) *gateway {
+func (p *prefixInMinIO) standby(flags ...string) *serverProcess {
 	p.t.Helper()
 	g := p.server(flags...)
 	g.launch()
@@ -183,13 +183,13 @@ func awaitAnswer(t *testing.T, url, words string) {
 }
 
 // loseMachine kills the server and deletes its directory.
-func (g *gateway) loseMachine() {
+func (g *serverProcess) loseMachine() {
 	g.tb.Helper()
 	g.kill()
 	g.loseDirectory()
 }
 
-func (g *gateway) loseDirectory() {
+func (g *serverProcess) loseDirectory() {
 	g.tb.Helper()
 	if err := os.RemoveAll(g.data); err != nil {
 		g.tb.Fatal(err)

@@ -33,7 +33,7 @@ type blindLoad struct {
 
 const blindTopic = "orders"
 
-func startBlindLoad(t *testing.T, writer *gateway, others ...*gateway) *blindLoad {
+func startBlindLoad(t *testing.T, writer *serverProcess, others ...*serverProcess) *blindLoad {
 	t.Helper()
 	writer.createTopic(blindTopic, 1, openapi.TopicConfig{})
 	ctx, stop := context.WithCancel(context.Background())
@@ -136,7 +136,7 @@ func (l *blindLoad) await(n int64) {
 }
 
 // check ends the load. The log must have every acknowledged record once, where producers and readers were told, and no other.
-func (l *blindLoad) check(writer *gateway) {
+func (l *blindLoad) check(writer *serverProcess) {
 	l.t.Helper()
 	l.stop()
 	l.running.Wait()

@@ -21,7 +21,7 @@ import (
 )
 
 // appendOnce appends a text with itself as the idempotency key, and expects an offset.
-func appendOnce(t *testing.T, g *gateway, value string, offset int64, duplicate bool) {
+func appendOnce(t *testing.T, g *serverProcess, value string, offset int64, duplicate bool) {
 	t.Helper()
 	ack, err := g.client.AppendKeyed(t.Context(), "orders", 0, value, textBatch(value))
 	if err != nil || *ack.BaseOffset != offset || ack.Duplicate != duplicate {
@@ -61,7 +61,7 @@ func TestMinIOKeepsTokensConsumersAndKeys(t *testing.T) {
 	witness := p.standby("--take-over-after", "never")
 	later := strings.TrimSpace(g.oncelog("token", "create", "--data", g.data, "--scope", "consume"))
 	awaitAnswer(t, witness.url+"/version", "401 ")
-	withLater := func(g *gateway) error {
+	withLater := func(g *serverProcess) error {
 		client, err := producer.NewClient(g.url, producer.WithToken(later))
 		if err == nil {
 			defer client.CloseIdleConnections()
@@ -202,7 +202,7 @@ func TestMinIORestoreAndLeave(t *testing.T) {
 		t.Errorf("the bucket had %v, and now has %v", before, after)
 	}
 	g.flags = nil
-	for server, hasBoth := range map[*gateway]bool{then: false, all: true, g: true} {
+	for server, hasBoth := range map[*serverProcess]bool{then: false, all: true, g: true} {
 		server.start()
 		appendOnce(t, server, "one", 0, true)
 		appendOnce(t, server, "two", 1, hasBoth)

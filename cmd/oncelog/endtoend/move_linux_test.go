@@ -31,12 +31,12 @@ import (
 func TestMoveToASecondServer(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	moveServer(t, newGateway(t, "--push-allow", "127.0.0.1"), "")
+	moveServer(t, newServerProcess(t, "--push-allow", "127.0.0.1"), "")
 }
 
 func TestKafkaMove(t *testing.T) {
 	k, suffix := testCluster(t), "-"+rand.Text()
-	to := newGateway(t, "--kafka", k.addresses, "--secret-key-file", fileWith(t, rand.Text()+rand.Text()), "--push-allow", "127.0.0.1")
+	to := newServerProcess(t, "--kafka", k.addresses, "--secret-key-file", fileWith(t, rand.Text()+rand.Text()), "--push-allow", "127.0.0.1")
 	t.Cleanup(func() {
 		for _, topic := range []string{"payments" + suffix, "payments" + suffix + "-failed", "books" + suffix + "-failed", "orders" + suffix} {
 			_ = to.client.DeleteTopic(context.Background(), topic) // a test that fails may not have made it
@@ -123,7 +123,7 @@ func (p *publicAddress) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // pointAt changes the server, which may be nil.
-func (p *publicAddress) pointAt(g *gateway) {
+func (p *publicAddress) pointAt(g *serverProcess) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.server = nil; g != nil {
@@ -174,7 +174,7 @@ func (m *moving) keepSending() (sent *atomic.Int64, stop func() []string) {
 }
 
 // work runs a worker until its consumer has no lag. It knows an event by the header that the guide names.
-func (m *moving) work(g *gateway) {
+func (m *moving) work(g *serverProcess) {
 	m.t.Helper()
 	ctx := m.t.Context()
 	for m.lag(g, m.worker) > 0 {
@@ -196,7 +196,7 @@ func (m *moving) work(g *gateway) {
 }
 
 // giveUp stores a dead letter as the clients' workers do.
-func (m *moving) giveUp(g *gateway, c *openapi.ConsumerClaim, r *openapi.StoredRecord) {
+func (m *moving) giveUp(g *serverProcess, c *openapi.ConsumerClaim, r *openapi.StoredRecord) {
 	m.t.Helper()
 	letter := openapi.AppendRecord{Key: r.Key, Value: r.Value, Headers: []openapi.Header{
 		{Name: "oncelog-origin", Value: fmt.Sprintf("%s/%d/%d", m.topic, c.Partition, r.Offset)}, {Name: "oncelog-consumer", Value: m.worker},
@@ -208,19 +208,19 @@ func (m *moving) giveUp(g *gateway, c *openapi.ConsumerClaim, r *openapi.StoredR
 	must(m.t, err)
 }
 
-func (m *moving) lag(g *gateway, consumer string) int64 {
+func (m *moving) lag(g *serverProcess, consumer string) int64 {
 	m.t.Helper()
 	c, err := g.client.Consumer(m.t.Context(), m.topic, consumer)
 	must(m.t, err)
 	return c.Lag
 }
 
-func (m *moving) awaitPush(g *gateway) {
+func (m *moving) awaitPush(g *serverProcess) {
 	m.t.Helper()
 	soon(m.t, startTimeout, "the push has no lag", func() bool { return m.lag(g, "shop") == 0 })
 }
 
-func (m *moving) hasOpen(g *gateway, consumer string, want int) {
+func (m *moving) hasOpen(g *serverProcess, consumer string, want int) {
 	m.t.Helper()
 	if list, err := g.client.DeadLetters(m.t.Context(), m.topic, consumer, producer.Page{}); err != nil || list.Open != want {
 		m.t.Fatalf("%s has the letters %+v, want %d: %v", consumer, list, want, err)
@@ -228,9 +228,9 @@ func (m *moving) hasOpen(g *gateway, consumer string, want int) {
 }
 
 // moveServer moves a new server to another. The suffix makes the names in the guide unique in a shared cluster.
-func moveServer(t *testing.T, to *gateway, suffix string) {
+func moveServer(t *testing.T, to *serverProcess, suffix string) {
 	t.Helper()
-	w, old := newWalkthrough(t, "move"), newGateway(t, "--push-allow", "127.0.0.1")
+	w, old := newWalkthrough(t, "move"), newServerProcess(t, "--push-allow", "127.0.0.1")
 	shop, address := newLedger("closed", "open"), &publicAddress{}
 	receiver, proxy := httptest.NewServer(shop), httptest.NewServer(address)
 	t.Cleanup(receiver.Close)
@@ -310,7 +310,7 @@ var kafkaLacks = regexp.MustCompile(`(?s)segmentBytes=4096.*producerExpiryMs=864
 
 // relayOutbox posts rows to the guide's URL as a relay does that crashes once before it has marked them.
 // .ci/databases runs the whole relay, with Postgres.
-func relayOutbox(t *testing.T, g *gateway, topic string) {
+func relayOutbox(t *testing.T, g *serverProcess, topic string) {
 	t.Helper()
 	query := regexp.MustCompile(`/records\?[^"]*`).FindString(testkit.Pages(t)["move"])
 	g.createTopic(topic, 1, openapi.TopicConfig{})

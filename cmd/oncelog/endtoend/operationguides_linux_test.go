@@ -9,7 +9,7 @@ import (
 func TestGuidesToOperationAndBackup(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g, w := newGateway(t), newWalkthrough(t, "operation")
+	g, w := newServerProcess(t), newWalkthrough(t, "operation")
 	w.talkTo(g)
 	w.run("oncelog topic create payments && echo 1 | oncelog produce payments")
 	workerGets(t, g, "1")

@@ -69,7 +69,7 @@ func (a *appender) append(request string, t *tally) {
 	}
 }
 
-func appenders(t *testing.T, g *gateway, n int) []*appender {
+func appenders(t *testing.T, g *serverProcess, n int) []*appender {
 	t.Helper()
 	all := make([]*appender, n)
 	for i := range all {
@@ -234,7 +234,7 @@ func TestSystemKeepsLittle(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			g := newLockedGateway(t, "--max-connections", strconv.Itoa(most))
+			g := newLockedServer(t, "--max-connections", strconv.Itoa(most))
 			request := []byte(request)
 			var all sync.WaitGroup
 			for range 5 * most {
@@ -255,7 +255,7 @@ func TestSystemKeepsLittle(t *testing.T) {
 }
 
 // queued is how many bytes of answers and of requests the system keeps of the server's connections.
-func (g *gateway) queued(t *testing.T) (sent, received int64) {
+func (g *serverProcess) queued(t *testing.T) (sent, received int64) {
 	t.Helper()
 	text, err := os.ReadFile("/proc/net/tcp")
 	must(t, err)
@@ -281,7 +281,7 @@ func (g *gateway) queued(t *testing.T) (sent, received int64) {
 // long polls, again and again.
 func TestFarAway(t *testing.T) {
 	const most = 40
-	g := newLockedGateway(t, "--max-connections", strconv.Itoa(most))
+	g := newLockedServer(t, "--max-connections", strconv.Itoa(most))
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	greedy := g.token("--scope", "consume", "--name", "greedy")
 	fill := func() {

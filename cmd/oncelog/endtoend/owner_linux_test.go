@@ -74,7 +74,7 @@ func TestRestoreFollowsNoLinks(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("takes root")
 	}
-	g := newGateway(t)
+	g := newServerProcess(t)
 	old, data := t.TempDir(), t.TempDir()
 	secret, file := filepath.Join(t.TempDir(), "secret.db"), filepath.Join(old, "oncelog.db")
 	if out, err := exec.Command("oncelog", "backup", "--url", g.url, secret).CombinedOutput(); err != nil {
@@ -103,7 +103,7 @@ func TestRootStaysInside(t *testing.T) {
 		t.Skip("takes root")
 	}
 	const user, other = 54321, 54322
-	g := newGateway(t)
+	g := newServerProcess(t)
 	home, store := t.TempDir(), t.TempDir()
 	link, fresh, file := filepath.Join(home, "data"), filepath.Join(home, "new"), filepath.Join(store, "oncelog.db")
 	if out, err := exec.Command("oncelog", "backup", "--url", g.url, file).CombinedOutput(); err != nil {
@@ -220,7 +220,7 @@ func TestRootResolvesLikeTheSystem(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("takes root")
 	}
-	g := newGateway(t)
+	g := newServerProcess(t)
 	script := exec.Command("bash", "-exc", `
 		mkdir -p releases/1 data
 		chown 54321 data

@@ -47,7 +47,7 @@ func (p *page) setWindowState(state cdpbrowser.WindowState) {
 }
 
 func TestPageNoticesAFrozenServer(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	g.newSender("orders", 0).stored(0, 0, paid)
 	p := openPage(t, g)
@@ -69,7 +69,7 @@ func TestPageNoticesAFrozenServer(t *testing.T) {
 }
 
 func TestPagePollsWhileHidden(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	p := openPage(t, g)
 	p.refusals.Store(true)
@@ -102,7 +102,7 @@ func TestPageWithStorageBlocked(t *testing.T) {
 	testrun.Long(t)
 	findChromium(t)
 	t.Parallel()
-	g := newLockedGateway(t)
+	g := newLockedServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	p := openPage(t, g)
 	p.refusals.Store(true)
@@ -121,7 +121,7 @@ func TestPageWithStorageBlocked(t *testing.T) {
 }
 
 func TestPageShowsNothingBeforeTheFirstResponse(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	target, err := url.Parse(g.url)
 	must(t, err)
 	forward := httputil.NewSingleHostReverseProxy(target)
@@ -136,7 +136,7 @@ func TestPageShowsNothingBeforeTheFirstResponse(t *testing.T) {
 	}))
 	t.Cleanup(front.Close)
 	t.Cleanup(front.CloseClientConnections) // Close would wait for the event stream.
-	p := openPage(t, &gateway{url: front.URL})
+	p := openPage(t, &serverProcess{url: front.URL})
 	p.refusals.Store(true)
 
 	p.untilText("#sentence", "The server does not answer.")
@@ -159,7 +159,7 @@ func TestPageShowsNothingBeforeTheFirstResponse(t *testing.T) {
 }
 
 func TestPageNavigationAt320Pixels(t *testing.T) {
-	p := openPage(t, newPageGateway(t))
+	p := openPage(t, newPageServer(t))
 	p.screen(320, 640)
 	p.untilText("#sentence", "Ready.")
 	crowded := eval[[]string](p, `document.fonts.ready.then(() => [...document.querySelectorAll(".page-nav a + a")].filter((link) => {

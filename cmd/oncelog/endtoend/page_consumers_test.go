@@ -11,7 +11,7 @@ import (
 )
 
 func TestPageNamesTheRecordsOfLettersAndAttempts(t *testing.T) {
-	g := newPageGateway(t, "--push-allow", "127.0.0.1")
+	g := newPageServer(t, "--push-allow", "127.0.0.1")
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Oncelog-Offset") != "3" {
 			http.Error(w, "no customer "+r.Header.Get("Oncelog-Key"), http.StatusUnprocessableEntity)
@@ -53,7 +53,7 @@ func TestPageNamesTheRecordsOfLettersAndAttempts(t *testing.T) {
 }
 
 func TestPageLinksAStuckConsumerToItsRecord(t *testing.T) {
-	g := newPageGateway(t, "--stuck-after", "1s")
+	g := newPageServer(t, "--stuck-after", "1s")
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	g.appendRecords("orders", 0, textRecord("fine"), textRecord("poison"))
 	if _, err := g.client.CommitPosition(t.Context(), "orders", "mail", 0, openapi.CommitRequest{NextOffset: 1}); err != nil {
@@ -78,7 +78,7 @@ func TestPageLinksAStuckConsumerToItsRecord(t *testing.T) {
 }
 
 func TestPageShowsHowToRetryAWorkersLetters(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	g.createTopic("refunds", 1, openapi.TopicConfig{})
 	g.createTopic("failed", 1, openapi.TopicConfig{})
 	g.appendRecords("refunds", 0, textRecord("a refund"))

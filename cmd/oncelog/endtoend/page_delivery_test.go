@@ -48,12 +48,12 @@ func notFoundForCus7(key string) int {
 }
 
 // startWorker runs a worker of the Go client until stop is called, or the test ends.
-func (g *gateway) startWorker(topic, name string) (stop func()) {
+func (g *serverProcess) startWorker(topic, name string) (stop func()) {
 	return g.runWorker(consumer.Consumer{Topic: topic, Name: name}, "")
 }
 
 // runWorker is startWorker for a worker whose handler fails for one key, unless that is empty.
-func (g *gateway) runWorker(worker consumer.Consumer, failsFor string) (stop func()) {
+func (g *serverProcess) runWorker(worker consumer.Consumer, failsFor string) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -70,12 +70,12 @@ func (g *gateway) runWorker(worker consumer.Consumer, failsFor string) (stop fun
 }
 
 // appendEvents appends events of 50 customers.
-func (g *gateway) appendEvents(topic string, n int) {
+func (g *serverProcess) appendEvents(topic string, n int) {
 	g.tb.Helper()
 	g.appendEventsOf(topic, n, func(i int) int { return i % 50 })
 }
 
-func (g *gateway) appendEventsOf(topic string, n int, customer func(i int) int) {
+func (g *serverProcess) appendEventsOf(topic string, n int, customer func(i int) int) {
 	g.tb.Helper()
 	events := make([]batch.Record, n)
 	for i := range events {
@@ -91,7 +91,7 @@ func deliveryRow(topic, name string) string {
 }
 
 func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
-	g := newPageGateway(t, "--push-allow", "127.0.0.1", "--stuck-after", "4s")
+	g := newPageServer(t, "--push-allow", "127.0.0.1", "--stuck-after", "4s")
 	down := httptest.NewServer(nil)
 	down.Close()
 	limiter := rate.NewLimiter(20, 20)
@@ -156,7 +156,7 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 }
 
 func TestPageOverviewTellsHowWorkersDo(t *testing.T) {
-	g := newPageGateway(t, "--push-allow", "127.0.0.1", "--stuck-after", "4s")
+	g := newPageServer(t, "--push-allow", "127.0.0.1", "--stuck-after", "4s")
 	for _, topic := range []string{"refunds", "orders"} {
 		g.createTopic(topic, 1, openapi.TopicConfig{})
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 func TestPageCombinesConditions(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.appendRecords("payments", 0,
 		jsonRecord("cus_17", `{"type":"charge.refunded","name":"Anna Smith","amount":5}`),
@@ -68,7 +68,7 @@ func TestPageCombinesConditions(t *testing.T) {
 }
 
 func TestPageListsEvents(t *testing.T) {
-	g := newPageGateway(t, "--push-allow", "127.0.0.1")
+	g := newPageServer(t, "--push-allow", "127.0.0.1")
 	handler := &brokenHandler{}
 	target := httptest.NewServer(handler)
 	t.Cleanup(target.Close)
@@ -135,7 +135,7 @@ func TestPageListsEvents(t *testing.T) {
 }
 
 func TestPageLimitsIndentation(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	deep := strings.Repeat("[", 10_000) + strings.Repeat("]", 10_000)
 	wide := strings.Repeat("[", 15) + strings.Repeat("0,", 100_000) + "0" + strings.Repeat("]", 15)

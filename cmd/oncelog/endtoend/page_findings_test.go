@@ -12,7 +12,7 @@ import (
 )
 
 func TestPageShowsRefusals(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	p := openPage(t, g)
 	p.refusals.Store(true)
@@ -47,7 +47,7 @@ func TestPageShowsRefusals(t *testing.T) {
 
 // TestPageSearchesAllTopics: the page loads 1,000 topics at most.
 func TestPageSearchesAllTopics(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	var all sync.WaitGroup
 	for i := range 50 {
 		all.Go(func() {

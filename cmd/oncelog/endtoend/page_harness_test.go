@@ -27,7 +27,7 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// page is the status page of a gateway in a real browser. When the test ends, it must
+// page is the status page of a server in a real browser. When the test ends, it must
 // not have written an error to the console, broken its policy, or asked another machine
 // for anything.
 type page struct {
@@ -55,8 +55,8 @@ var browser struct {
 	stop func()
 }
 
-// openPage shows the page of the gateway in a tab that shares nothing with others.
-func openPage(t *testing.T, g *gateway) *page {
+// openPage shows the page of the server in a tab that shares nothing with others.
+func openPage(t *testing.T, g *serverProcess) *page {
 	t.Helper()
 	program := findChromium(t)
 	browser.once.Do(func() {
@@ -94,16 +94,16 @@ func openPage(t *testing.T, g *gateway) *page {
 	return p
 }
 
-// newPageGateway is newGateway for a test with a browser, which runs beside others. Without a browser it
+// newPageServer starts a server for a test with a browser, which runs beside others. Without a browser it
 // starts nothing. A tab takes seconds of processor time, so it is for long runs, and for taking pictures.
-func newPageGateway(t *testing.T, flags ...string) *gateway {
+func newPageServer(t *testing.T, flags ...string) *serverProcess {
 	t.Helper()
 	if os.Getenv(screenshots) == "" {
 		testrun.Long(t)
 	}
 	findChromium(t)
 	t.Parallel()
-	return newGateway(t, flags...)
+	return newServerProcess(t, flags...)
 }
 
 // findChromium finds a browser. Without one the test is skipped, but not where one has
@@ -274,7 +274,7 @@ func axe(t *testing.T) string {
 
 // sender is a producer that a test plays, request by request.
 type sender struct {
-	g         *gateway
+	g         *serverProcess
 	topic     string
 	partition int
 	pid       int64
@@ -289,7 +289,7 @@ func (smallIDs) RoundTrip(r *http.Request) (*http.Response, error) {
 	return (&http.Transport{DisableKeepAlives: true}).RoundTrip(r)
 }
 
-func (g *gateway) newSender(topic string, partition int) *sender {
+func (g *serverProcess) newSender(topic string, partition int) *sender {
 	g.tb.Helper()
 	client, err := producer.NewClient(g.url, append(slices.Clip(g.options), producer.WithTransport(smallIDs{}))...)
 	if err != nil {

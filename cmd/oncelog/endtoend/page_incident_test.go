@@ -62,12 +62,12 @@ func (b *brokenHandler) expectResent(t *testing.T, places ...int) {
 
 // incident starts a server with tokens, on which the push shop has given up the events evt_0, evt_1 and so on of the
 // topic payments. The page shows it to an admin.
-func incident(t *testing.T, events int) (*gateway, *page, *brokenHandler) {
+func incident(t *testing.T, events int) (*serverProcess, *page, *brokenHandler) {
 	t.Helper()
 	testrun.Long(t)
 	findChromium(t)
 	t.Parallel()
-	g, handler := newLockedGateway(t, "--push-allow", "127.0.0.1"), &brokenHandler{}
+	g, handler := newLockedServer(t, "--push-allow", "127.0.0.1"), &brokenHandler{}
 	target := httptest.NewServer(handler)
 	t.Cleanup(target.Close)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
@@ -219,7 +219,7 @@ func TestPageDismissesAndErases(t *testing.T) {
 }
 
 func TestPageShowsEndsAndOutages(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	g.createTopic("chat.17", 1, openapi.TopicConfig{ExpireAfterMs: new((24 * time.Hour).Milliseconds())})
 	g.newSender("chat.17", 0).stored(0, 0, paid)
 	if _, err := g.client.CloseTopic(t.Context(), "chat.17"); err != nil {

@@ -24,7 +24,7 @@ import (
 
 // lostAnswer is a proxy that lets the first append through and cuts the connection
 // instead of giving its answer back.
-func lostAnswer(t *testing.T, g *gateway) *producer.Client {
+func lostAnswer(t *testing.T, g *serverProcess) *producer.Client {
 	t.Helper()
 	target, err := url.Parse(g.url)
 	if err != nil {
@@ -54,7 +54,7 @@ func lostAnswer(t *testing.T, g *gateway) *producer.Client {
 // a retry after a lost answer, an overtaking request, a batch that was dropped, a fenced
 // instance, a sequence that is used twice.
 func TestPageShowsWhatHappens(t *testing.T) {
-	g := newPageGateway(t, "--reorder-wait", "29s")
+	g := newPageServer(t, "--reorder-wait", "29s")
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	p := openPage(t, g)
 	p.untilText("#sentence", "Ready.")
@@ -119,7 +119,7 @@ func TestPageShowsWhatHappens(t *testing.T) {
 
 // sameTotals fails unless the counts of the last minutes, in which all has happened, are those of
 // the metrics.
-func (p *page) sameTotals(g *gateway) {
+func (p *page) sameTotals(g *serverProcess) {
 	p.tb.Helper()
 	metrics := g.metrics()
 	for id, name := range map[string]string{
@@ -130,7 +130,7 @@ func (p *page) sameTotals(g *gateway) {
 }
 
 // metrics are those without labels.
-func (g *gateway) metrics() map[string]int64 {
+func (g *serverProcess) metrics() map[string]int64 {
 	g.tb.Helper()
 	r, err := http.Get(g.url + "/metrics")
 	if err != nil {
@@ -156,7 +156,7 @@ func (g *gateway) metrics() map[string]int64 {
 // started anew, and begins its counts with it. Where only the connection broke, nothing is
 // missing. A gap that was open still is.
 func TestPageComesBack(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	p := openPage(t, g)
 	p.refusals.Store(true)
@@ -186,7 +186,7 @@ func TestPageComesBack(t *testing.T) {
 }
 
 // openPageBehindProxy opens the page through a proxy that answers in its own words while the server is away.
-func openPageBehindProxy(t *testing.T, g *gateway) (p *page, setAway func(bool)) {
+func openPageBehindProxy(t *testing.T, g *serverProcess) (p *page, setAway func(bool)) {
 	t.Helper()
 	target, err := url.Parse(g.url)
 	if err != nil {
@@ -204,7 +204,7 @@ func openPageBehindProxy(t *testing.T, g *gateway) (p *page, setAway func(bool))
 	}))
 	t.Cleanup(s.Close)
 	t.Cleanup(s.CloseClientConnections) // Close waits for event streams
-	p = openPage(t, &gateway{url: s.URL})
+	p = openPage(t, &serverProcess{url: s.URL})
 	p.refusals.Store(true)
 	return p, func(now bool) {
 		away.Store(now)
@@ -214,7 +214,7 @@ func openPageBehindProxy(t *testing.T, g *gateway) (p *page, setAway func(bool))
 
 // TestPageBehindAProxy: a view comes back after a proxy has answered for the server.
 func TestPageBehindAProxy(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	p, setAway := openPageBehindProxy(t, g)
 	p.visit("#/topics", "Topics – oncelog")
@@ -232,7 +232,7 @@ func TestFollowExample(t *testing.T) {
 	testrun.Long(t)
 	findChromium(t)
 	t.Parallel()
-	g := newLockedGateway(t)
+	g := newLockedServer(t)
 	g.createTopic("parcels", 1, openapi.TopicConfig{})
 	text, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "http.md"))
 	if err != nil {
@@ -273,7 +273,7 @@ func TestPageWithToken(t *testing.T) {
 	testrun.Long(t)
 	findChromium(t)
 	t.Parallel()
-	g := newLockedGateway(t)
+	g := newLockedServer(t)
 	token := g.token("--scope", "consume", "--name", "screen")
 	p := openPage(t, g)
 	p.refusals.Store(true)

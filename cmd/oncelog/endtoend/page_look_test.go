@@ -35,7 +35,7 @@ const paid = `{"order":17,"state":"paid","amount":129.9}`
 
 // play is what a healthy day looks like: producers that write at their pace, some of whose
 // batches come twice or overtake each other.
-func play(g *gateway) {
+func play(g *serverProcess) {
 	g.tb.Helper()
 	g.createTopic("orders", 2, openapi.TopicConfig{})
 	g.createTopic("payments", 2, openapi.TopicConfig{})
@@ -90,7 +90,7 @@ func wave(t time.Duration, phase float64) float64 {
 
 // rough is what is long over when the pictures of a long scene are taken: an old instance
 // that is fenced off, and a gap that is filled.
-func rough(g *gateway) {
+func rough(g *serverProcess) {
 	g.tb.Helper()
 	a, b := g.newSender("orders", 0), g.newSender("payments", 0)
 	a.stored(0, 0, paid)
@@ -101,7 +101,7 @@ func rough(g *gateway) {
 }
 
 // trouble adds everything that can go wrong. It gives a producer that waits for a batch.
-func trouble(g *gateway) (waits int64) {
+func trouble(g *serverProcess) (waits int64) {
 	g.tb.Helper()
 	g.createTopic("refunds", 1, openapi.TopicConfig{})
 	a, b, c := g.newSender("refunds", 0), g.newSender("refunds", 0), g.newSender("refunds", 0)
@@ -142,7 +142,7 @@ func sceneLength(t *testing.T) time.Duration {
 // TestPageLook shows every view to a checker of accessibility, in both themes and at two
 // widths, and holds it to the width of the window. It can also take pictures.
 func TestPageLook(t *testing.T) {
-	g := newPageGateway(t, "--reorder-wait", "29s", "--push-allow", "127.0.0.1")
+	g := newPageServer(t, "--reorder-wait", "29s", "--push-allow", "127.0.0.1")
 	play(g)
 	t.Cleanup(g.kill) // to stop it would take until the end of what is held
 	if length := sceneLength(t); length > 2*time.Minute {
@@ -249,7 +249,7 @@ func (p *page) picture(name string) {
 // TestPageKeyboard: without a mouse one gets to the content, to a view, and is told where
 // one is.
 func TestPageKeyboard(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	p := openPage(t, g)
 	p.untilText("#live", "live")
 	focus := func() string {
@@ -274,7 +274,7 @@ func TestPageKeyboard(t *testing.T) {
 
 // TestPageTheme: the page follows the system until another theme is chosen, and keeps it.
 func TestPageTheme(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	p := openPage(t, g)
 	ground := func() string { return eval[string](p, `getComputedStyle(document.body).backgroundColor`) }
 	p.theme("light")

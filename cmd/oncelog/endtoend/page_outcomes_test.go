@@ -11,7 +11,7 @@ import (
 // on the second of cus_7.
 func TestPageShowsWhatAConsumerHasNotFinished(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.oncelog("topic", "create", "orders")
 	for _, key := range []string{"cus_7", "cus_7", "cus_8", "cus_7", "cus_8"} {
 		g.appendRecords("orders", 0, jsonRecord(key, `{}`))

@@ -16,7 +16,7 @@ import (
 )
 
 // behindProxy starts nginx or Caddy with the settings in docs/proxy.md, and returns the URL of g behind it.
-func behindProxy(t *testing.T, g *gateway, name string) string {
+func behindProxy(t *testing.T, g *serverProcess, name string) string {
 	t.Helper()
 	return runProxyRecipe(t, name, 0, "127.0.0.1:8080", strings.TrimPrefix(g.url, "http://")) + "/log"
 }
@@ -77,7 +77,7 @@ func TestPagesBelowAPrefix(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"nginx", "caddy"} {
 		t.Run(name, func(t *testing.T) {
-			p := openPage(t, &gateway{url: behindProxy(t, newPageGateway(t), name)})
+			p := openPage(t, &serverProcess{url: behindProxy(t, newPageServer(t), name)})
 			p.refusals.Store(true)
 			p.untilText("#live", "live")
 			p.untilText(".first-run", p.url+"/topics/orders")

@@ -50,7 +50,7 @@ func TestPageSearchesAndExports(t *testing.T) {
 	testrun.Long(t)
 	findChromium(t)
 	t.Parallel()
-	g := newLockedGateway(t)
+	g := newLockedServer(t)
 	g.createTopic("orders", 2, openapi.TopicConfig{})
 	g.appendRecords("orders", 0, jsonRecord("anna", `{"type":"invoice.paid","mail":"Anna+shop@example.org"}`), jsonRecord("bert", `{"type":"refund"}`))
 	g.appendRecords("orders", 1, jsonRecord("carl", fmt.Sprintf(`{"type":"invoice.sent","padding":"%s","note":%q}`, strings.Repeat("x", 500), markup)))
@@ -101,7 +101,7 @@ func TestPageSearchesAndExports(t *testing.T) {
 }
 
 func TestPageSearchesAMillionRecords(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	g.createTopic("orders", 2, openapi.TopicConfig{})
 	const perBatch, perPartition = 5000, 500_000
 	var want []string

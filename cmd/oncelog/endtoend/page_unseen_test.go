@@ -109,7 +109,7 @@ type refusal struct {
 }
 
 // refusingProxy returns the URL of a proxy in front of g, and a function that tells it what to refuse.
-func refusingProxy(t *testing.T, g *gateway) (address string, refuse func(pattern string, status int, code string)) {
+func refusingProxy(t *testing.T, g *serverProcess) (address string, refuse func(pattern string, status int, code string)) {
 	t.Helper()
 	target, err := url.Parse(g.url)
 	must(t, err)
@@ -130,11 +130,11 @@ func refusingProxy(t *testing.T, g *gateway) (address string, refuse func(patter
 }
 
 func TestPageSaysWhenItCouldNotLook(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	g.appendRecords("orders", 0, textRecord("old"))
 	address, refuse := refusingProxy(t, g)
-	p := openPage(t, &gateway{url: address})
+	p := openPage(t, &serverProcess{url: address})
 	p.refusals.Store(true)
 
 	refuse(`/story\?(eventId|idempotencyKey)=|/0/producers|^/snapshots`, http.StatusNotImplemented, "unsupported") // like a gateway
@@ -168,7 +168,7 @@ func TestPageSaysWhenItCouldNotLook(t *testing.T) {
 }
 
 func TestPageTellsOfARestore(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	backup := filepath.Join(t.TempDir(), "backup.db")
 	g.oncelog("backup", backup)

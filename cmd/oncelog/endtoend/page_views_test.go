@@ -19,7 +19,7 @@ import (
 )
 
 // busy starts producers that write, repeat and overtake until stop is called.
-func (g *gateway) busy(topic string, partitions int) (stop func()) {
+func (g *serverProcess) busy(topic string, partitions int) (stop func()) {
 	g.tb.Helper()
 	g.createTopic(topic, partitions, openapi.TopicConfig{})
 	done := make(chan struct{})
@@ -68,7 +68,7 @@ func commas(n int64) string {
 // TestPageViews loads each view with traffic running, and compares what it says with the
 // API when the traffic has ended.
 func TestPageViews(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	stop := g.busy("orders", 3)
 	if _, err := g.client.Claim(t.Context(), "orders", "billing", openapi.ClaimRequest{Member: "worker-1", TTLMs: new(time.Hour.Milliseconds())}); err != nil {
 		t.Fatal(err)
@@ -128,7 +128,7 @@ func TestPageViews(t *testing.T) {
 
 // TestPageStandsStill: while somebody points at a table, its texts change and its rows do not move.
 func TestPageStandsStill(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	for _, topic := range []string{"a", "b", "c"} {
 		g.createTopic(topic, 1, openapi.TopicConfig{})
 	}
@@ -153,7 +153,7 @@ func TestPageStandsStill(t *testing.T) {
 // TestPageRecords: values are shown as they were sent, whatever JSON.parse would make of
 // them, a line each, and found by offset and by key.
 func TestPageRecords(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	g.createTopic("orders", 2, openapi.TopicConfig{})
 	s := g.newSender("orders", 1)
 	for i := range int64(30) {
@@ -194,7 +194,7 @@ func TestPageRecords(t *testing.T) {
 
 // TestPageRecordsOfANewTopic: the page goes on with a topic that is deleted and created again while it is open.
 func TestPageRecordsOfANewTopic(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	g.newSender("orders", 0).stored(0, 0, `"old"`)
 	p := openPage(t, g)
@@ -209,7 +209,7 @@ func TestPageRecordsOfANewTopic(t *testing.T) {
 
 // TestPageSnapshots takes a snapshot and compares it with the log.
 func TestPageSnapshots(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	g.createTopic("orders", 2, openapi.TopicConfig{})
 	g.newSender("orders", 1).stored(0, 0, `1`, `2`)
 	p := openPage(t, g)
@@ -224,7 +224,7 @@ func TestPageSnapshots(t *testing.T) {
 // TestPageFirstRun: a server without topics offers the commands of a first append, and no empty
 // charts. The commands work as they stand, the last of them twice.
 func TestPageFirstRun(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	p := openPage(t, g)
 	p.until(`!document.querySelector(".first-run").hidden && document.querySelector(".lanes").hidden`)
 	p.screen(390, 900)
@@ -246,7 +246,7 @@ func TestPageFirstRun(t *testing.T) {
 // TestPageTryIt does what the view offers. It leaves nothing behind, and the server has nothing to
 // say of it.
 func TestPageTryIt(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	p := openPage(t, g)
 	p.refusals.Store(true)
 	p.visit("#/try", "Try it – oncelog")
@@ -279,7 +279,7 @@ func TestPageTryIt(t *testing.T) {
 
 // TestPageOfNowhere: whoever mistypes an address gets a page, with the way back.
 func TestPageOfNowhere(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	p := openPage(t, g)
 	p.refusals.Store(true)
 	p.visit("#/nowhere", "There is nothing here – oncelog")
@@ -297,7 +297,7 @@ const many = "ONCELOG_MANY"
 const longestTask = 200
 
 // fill creates a topic and lets producers write to it. It gives their number.
-func fill(t *testing.T, g *gateway, topic string) (partitions, producers int) {
+func fill(t *testing.T, g *serverProcess, topic string) (partitions, producers int) {
 	t.Helper()
 	partitions, producers = 120, 130
 	if text := os.Getenv(many); text != "" {
@@ -332,7 +332,7 @@ func fill(t *testing.T, g *gateway, topic string) (partitions, producers int) {
 // TestPageOfMany: lists are paged by the server, so the page stays small and quick, however
 // much there is.
 func TestPageOfMany(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	partitions, producers := fill(t, g, "orders")
 	again := &sender{g: g, topic: "orders", partition: 77 % partitions, pid: 77}
 	again.stored(0, 0, `1`)

@@ -46,7 +46,7 @@ func (p *page) findEvent(id, words string) {
 }
 
 func TestPageShowsASource(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.putSource("payments", openapi.SourceSettings{Preset: "standard", KeyFrom: "body:/" + markup})
 	sender := newHookSender(t, "standard")
@@ -86,7 +86,7 @@ func TestPageShowsASource(t *testing.T) {
 }
 
 func TestPageShowsAPush(t *testing.T) {
-	g := newPageGateway(t, "--push-allow", "127.0.0.1")
+	g := newPageServer(t, "--push-allow", "127.0.0.1")
 	var mended atomic.Bool
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Oncelog-Offset") != "0" && !mended.Load() {
@@ -127,7 +127,7 @@ func TestPageShowsAPush(t *testing.T) {
 }
 
 func TestPageShowsAWrongSecretKey(t *testing.T) {
-	g := newPageGateway(t)
+	g := newPageServer(t)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.putSource("payments", openapi.SourceSettings{Preset: "standard"})
 	g.stop()
@@ -145,7 +145,7 @@ func TestPageFindsEventsWithoutAdmin(t *testing.T) {
 	testrun.Long(t)
 	findChromium(t)
 	t.Parallel()
-	g := newLockedGateway(t)
+	g := newLockedServer(t)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.putSource("payments", openapi.SourceSettings{Preset: "standard"})
 	newHookSender(t, "standard").expect(http.StatusOK, g.url+"/hooks/payments", "evt_1", paid, time.Now())

@@ -33,13 +33,13 @@ func BenchmarkProduceFile(b *testing.B) {
 		lines /= 10
 	}
 	file, parts := writeJSONLines(b, lines)
-	produce := func(program string, flags ...string) func(*gateway) {
-		return func(g *gateway) {
+	produce := func(program string, flags ...string) func(*serverProcess) {
+		return func(g *serverProcess) {
 			runWithInput(b, file, program, append([]string{"produce", "t", "--url", g.url}, flags...)...)
 		}
 	}
-	curl := func(requestsPerRun int) func(*gateway) {
-		return func(g *gateway) {
+	curl := func(requestsPerRun int) func(*serverProcess) {
+		return func(g *serverProcess) {
 			for some := range slices.Chunk(parts, requestsPerRun) {
 				var args []string
 				for _, part := range some {
@@ -51,8 +51,8 @@ func BenchmarkProduceFile(b *testing.B) {
 		}
 	}
 	// rate starts a new server each time, so that the background work after one turn does not slow down the next.
-	rate := func(server string, store func(*gateway)) float64 {
-		g := &gateway{tb: b, data: filepath.Join(b.TempDir(), "data"), listen: ownAddress(b), program: server}
+	rate := func(server string, store func(*serverProcess)) float64 {
+		g := &serverProcess{tb: b, data: filepath.Join(b.TempDir(), "data"), listen: ownAddress(b), program: server}
 		g.start()
 		defer os.RemoveAll(g.data)
 		defer g.kill()

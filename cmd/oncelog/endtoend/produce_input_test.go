@@ -16,14 +16,14 @@ import (
 )
 
 // pipe runs a client command in this process, with the given input.
-func (g *gateway) pipe(input string, args ...string) (code int, stdout, stderr string) {
+func (g *serverProcess) pipe(input string, args ...string) (code int, stdout, stderr string) {
 	var out, said bytes.Buffer
 	code = run(g.tb.Context(), append(args, "--url", g.url), strings.NewReader(input), &out, &said)
 	return code, out.String(), said.String()
 }
 
 // mustPipe is pipe for a command that must succeed.
-func (g *gateway) mustPipe(input string, args ...string) string {
+func (g *serverProcess) mustPipe(input string, args ...string) string {
 	g.tb.Helper()
 	code, out, said := g.pipe(input, args...)
 	if code != exitOK {
@@ -35,7 +35,7 @@ func (g *gateway) mustPipe(input string, args ...string) string {
 func TestProduceTakesTextAsItIsSaved(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	for kind, c := range map[string]struct {
 		flags      []string
 		text, want string
@@ -65,7 +65,7 @@ func TestProduceTakesTextAsItIsSaved(t *testing.T) {
 
 func TestUsualSpellingsInRecords(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.mustPipe(`{"key":null,"headers":null,"contentType":null,"value":null,"valueText":"a","timestamp":"2026-01-02 04:00:00.123+01"}
 {"value":{"cut":"\ud83d"},"timestamp":1767322800123}
@@ -83,7 +83,7 @@ func TestUsualSpellingsInRecords(t *testing.T) {
 // TestWhatGoesInComesOut pipes consume into produce.
 func TestWhatGoesInComesOut(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	bodies := [][2]string{
 		{"application/json", " {\n  \"id\": \"e\\u0031\"\n}\r\n"},
@@ -121,7 +121,7 @@ func TestWhatGoesInComesOut(t *testing.T) {
 
 func TestProduceToATopicThatItCreates(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t, "--auto-create-topics", "12")
+	g := newServerProcess(t, "--auto-create-topics", "12")
 	var lines strings.Builder
 	for i := range 50 {
 		fmt.Fprintln(&lines, "100:48069", i)
@@ -137,7 +137,7 @@ func TestProduceToATopicThatItCreates(t *testing.T) {
 func TestLargeRecords(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	from, to := newGateway(t, "--max-body-bytes", "32MiB"), newGateway(t, "--max-body-bytes", "32MiB")
+	from, to := newServerProcess(t, "--max-body-bytes", "32MiB"), newServerProcess(t, "--max-body-bytes", "32MiB")
 	lines := "before\n" + strings.Repeat("x", 9<<20) + "\nafter\n" // more than the client's largest batch
 	from.mustPipe("", "topic", "create", "t", "--max-batch-bytes", "9MiB")
 	from.mustPipe(lines, "produce", "t")
@@ -155,7 +155,7 @@ func TestLargeRecords(t *testing.T) {
 // TestOldConsumeFollows: in the first release, consume --topic waited at the end.
 func TestOldConsumeFollows(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	follow := g.run("consume", "--topic", "t")
 	for _, line := range []string{"first", "second"} {
@@ -171,7 +171,7 @@ func BenchmarkConsumeAgainstProduce(b *testing.B) {
 	for i := range 2_000_000 {
 		fmt.Fprintf(&lines, "line number %d\n", i)
 	}
-	g := newGateway(b)
+	g := newServerProcess(b)
 	var producing, consuming float64
 	for n := 0; b.Loop(); n++ {
 		topic := fmt.Sprint("t", n)

@@ -17,7 +17,7 @@ import (
 func TestNamedProduceThroughKills(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("lines", 1, openapi.TopicConfig{})
 	var text strings.Builder
 	for n := range 20_000 {
@@ -64,7 +64,7 @@ func TestNamedProduceThroughKills(t *testing.T) {
 // TestProduceNoticesALoss: the server is restored from a backup that is older than the id of the producer.
 func TestProduceNoticesALoss(t *testing.T) {
 	t.Parallel()
-	g, file := newGateway(t), filepath.Join(t.TempDir(), "backup")
+	g, file := newServerProcess(t), filepath.Join(t.TempDir(), "backup")
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.oncelog("backup", file)
 	c := g.run("produce", "t")

@@ -17,7 +17,7 @@ import (
 // TestProduceEach: an import may run again with other lines, in another order, however the file was saved.
 func TestProduceEach(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t, "--max-body-bytes", "64KiB")
+	g := newServerProcess(t, "--max-body-bytes", "64KiB")
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	produce := func(input string, code int, said string, more ...string) {
 		t.Helper()
@@ -52,7 +52,7 @@ func TestProduceEach(t *testing.T) {
 
 func TestAppendEach(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 2, openapi.TopicConfig{})
 	send := func(from string, values ...string) (openapi.AppendRecordResponse, error) {
 		r := producer.EachRequest{IdempotencyKeyFrom: from, Partition: new(1)}
@@ -81,7 +81,7 @@ func TestEachThroughKills(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	const senders, records, kills = 3, 450_000, 4 // enough for two flushes of keys
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	values := make([][]byte, records)
 	for n := range values {

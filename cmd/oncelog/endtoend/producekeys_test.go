@@ -27,7 +27,7 @@ func TestProduceKeyFrom(t *testing.T) {
 		input += value
 		want[batch.KeyPartition([]byte(key[1]), partitions)] += key[1] + "|" + value
 	}
-	g := newGateway(t)
+	g := newServerProcess(t)
 	for topic, flags := range map[string][]string{"plain": nil, "each": {"--idempotency-key-from", "each:/id"}} {
 		// The values fit into one batch, but not with their keys.
 		g.createTopic(topic, partitions, openapi.TopicConfig{MaxBatchBytes: new(int64(len(input)))})
@@ -63,7 +63,7 @@ func TestKeyFromNeedsTheCapability(t *testing.T) {
 		fmt.Fprint(w, `{"name":"t","partitions":2,"maxBatchBytes":1000,"capabilities":["record-keys"]}`) // for the topic and /limits
 	}))
 	defer old.Close()
-	g := &gateway{tb: t, url: old.URL}
+	g := &serverProcess{tb: t, url: old.URL}
 	code, _, said := g.pipe(`{"id":1}`, "produce", "t", "--idempotency-key-from", "each:/id", "--key-from", "body:/id")
 	if code != exitFailure || !strings.Contains(said, "lacks the capability key-from") {
 		t.Errorf("exit %d, %s", code, said)
@@ -72,7 +72,7 @@ func TestKeyFromNeedsTheCapability(t *testing.T) {
 
 func TestProduceStoresLinesWithoutKey(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	produce := []string{"produce", "t", "--idempotency-key-from", "each:/id"}
 	if code, _, said := g.pipe("{}\n", produce...); code != exitFailure || !strings.Contains(said, "--missing-key store") {
@@ -107,7 +107,7 @@ func TestProduceStoresLinesWithoutKey(t *testing.T) {
 // go unnoticed.
 func TestProduceSaysWhatTheRecordsLack(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 2, openapi.TopicConfig{})
 	for _, c := range []struct {
 		flags, input, want string
@@ -138,7 +138,7 @@ func TestLargeFirstBatchCreatesItsTopic(t *testing.T) {
 	t.Parallel()
 	input := strings.Repeat(strings.Repeat("x", 219)+"\n", 3000)
 	for _, flags := range [][]string{{"--stream-prefix", "chat."}, {"--auto-create-topics", "1"}} {
-		g := newGateway(t, append(flags, "--max-body-bytes", "64KiB")...)
+		g := newServerProcess(t, append(flags, "--max-body-bytes", "64KiB")...)
 		g.mustPipe(input, "produce", "chat.a")
 		if got := g.mustPipe("", "consume", "chat.a"); got != input {
 			t.Errorf("%s: %d lines are stored", flags, strings.Count(got, "\n"))

@@ -12,7 +12,7 @@ import (
 func TestProducersGuide(t *testing.T) {
 	t.Parallel()
 	page := testkit.Pages(t)["producers"]
-	r, g := newReader(t), newGateway(t)
+	r, g := newReader(t), newServerProcess(t)
 	r.url = g.url
 	r.directCurl()
 	r.run(shellBlock.FindStringSubmatch(page)[1])

@@ -9,7 +9,7 @@ import (
 
 func TestProduceValues(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	for _, c := range []struct {
 		input, flags string

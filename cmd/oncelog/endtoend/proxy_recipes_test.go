@@ -52,7 +52,7 @@ func TestProxyRefusesPathsOutsideThePrefix(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			needProxy(t, name)
-			g := newGateway(t)
+			g := newServerProcess(t)
 			g.createTopic("payments", 1, openapi.TopicConfig{})
 			g.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", fileWith(t, "secret"))
 			proxy := runProxyRecipe(t, name, 0, "127.0.0.1:8080", g.listen)
@@ -80,7 +80,7 @@ func TestCaddyRefusesNoWebhookDuringARestart(t *testing.T) {
 	needProxy(t, "caddy")
 	advice := regexp.MustCompile("Start the server with `([^`]*)`").FindStringSubmatch(testkit.Pages(t)["proxy"])[1]
 	hooks := ownAddress(t)
-	g := newGateway(t, append(strings.Fields(advice), "--hooks-listen", hooks)...)
+	g := newServerProcess(t, append(strings.Fields(advice), "--hooks-listen", hooks)...)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", fileWith(t, "secret"))
 	// So that a slow machine changes nothing, Caddy asks more often and holds requests for longer.
@@ -155,7 +155,7 @@ func TestNginxLeavesADeadServerAlone(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	}))
 	defer dead.Close()
-	g, address := newGateway(t), dead.Listener.Addr().String()
+	g, address := newServerProcess(t), dead.Listener.Addr().String()
 	attemptsWith := func(replacements ...string) int64 {
 		proxy := runProxyRecipe(t, "nginx", 1, append(replacements, "10.0.0.2:8080", g.listen)...)
 		for range 6 {

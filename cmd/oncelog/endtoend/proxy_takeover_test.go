@@ -27,7 +27,7 @@ func TestTakeoverBehindAProxy(t *testing.T) {
 			awaitAnswer(t, second.url+"/readyz", "is a standby")
 
 			var sent strings.Builder
-			send := func(when string, standby *gateway) {
+			send := func(when string, standby *serverProcess) {
 				t.Helper()
 				if name == "caddy" && standby != nil {
 					awaitHealthChecks(t, standby)
@@ -56,11 +56,11 @@ func TestTakeoverBehindAProxy(t *testing.T) {
 
 // pairBehind runs a proxy's recipe for a writer and a standby. The first server has started, and has the source events.
 // So that a slow machine changes nothing, no silence leads to a takeover, and Caddy holds requests for longer.
-func pairBehind(t *testing.T, name string) (first, second *gateway, proxy string) {
+func pairBehind(t *testing.T, name string) (first, second *serverProcess, proxy string) {
 	t.Helper()
 	needProxy(t, name)
 	flags := newStoreInMockS3(t).serving("--secret-key-file", fileWith(t, strings.Repeat("k", 32)), "--take-over-after", "1h")
-	first, second = newGateway(t, flags...), unstarted(t, flags...)
+	first, second = newServerProcess(t, flags...), unstarted(t, flags...)
 	first.createTopic("events", 1, openapi.TopicConfig{})
 	first.oncelog("source", "set", "events", "--preset", "github", "--secret-file", fileWith(t, "secret"))
 	proxy = runProxyRecipe(t, name, 1, "10.0.0.1:8080", first.listen, "10.0.0.2:8080", second.listen, "lb_try_duration 30s", "lb_try_duration 2m")
@@ -70,7 +70,7 @@ func pairBehind(t *testing.T, name string) (first, second *gateway, proxy string
 var failedChecks = regexp.MustCompile(`(?m)^oncelog_http_requests_total\{code="503",method="GET",route="/readyz"\} (\d+)$`)
 
 // awaitHealthChecks waits until Caddy knows that a server is not ready. It has acted on one answer when it asks again.
-func awaitHealthChecks(t *testing.T, standby *gateway) {
+func awaitHealthChecks(t *testing.T, standby *serverProcess) {
 	t.Helper()
 	count := func() (n int) {
 		if line := failedChecks.FindStringSubmatch(fetchText(standby.url + "/metrics")); line != nil {

@@ -223,7 +223,7 @@ func TestProduceThroughBadProxy(t *testing.T) {
 	const lines, partitions, kills = 9000, 3, 3
 	s := seed(t)
 	r := rand.New(rand.NewPCG(s, 0))
-	g := newGateway(t)
+	g := newServerProcess(t)
 	segment := int64(64 << 10) // kills meet rolls as well
 	g.createTopic("t", partitions, openapi.TopicConfig{SegmentBytes: &segment})
 	proxy := newBadProxy(t, g.listen, 0.3, s)

@@ -16,7 +16,7 @@ import (
 
 // withBacklog starts a server whose topic t has events of 1 KiB from 1,000 customers, in one partition. program is that
 // of the server; "": today's.
-func withBacklog(b *testing.B, program string, events int) *gateway {
+func withBacklog(b *testing.B, program string, events int) *serverProcess {
 	b.Helper()
 	g := unstarted(b, "--push-allow", "127.0.0.1")
 	g.program = program
@@ -99,9 +99,9 @@ func racePushes(b *testing.B, program string, events, concurrency int, takes tim
 			done <- struct{}{}
 		}
 	})
-	took := map[*gateway]time.Duration{}
+	took := map[*serverProcess]time.Duration{}
 	for b.Loop() {
-		for _, g := range []*gateway{today, release, release, today} {
+		for _, g := range []*serverProcess{today, release, release, today} {
 			began := time.Now()
 			g.putPush("t", fmt.Sprint("consumer-", arrived.Load()), openapi.PushRequest{URL: url, Concurrency: &concurrency})
 			<-done
@@ -173,16 +173,16 @@ func BenchmarkPushLetters(b *testing.B) {
 func BenchmarkPushMemory(b *testing.B) {
 	url, _ := slowTarget(b, http.StatusInternalServerError)
 	small, large := withBacklog(b, "", 10_000), withBacklog(b, "", 100_000)
-	for _, g := range []*gateway{small, large} {
+	for _, g := range []*serverProcess{small, large} {
 		g.restart(false) // which frees what the appends have used
 	}
-	most := map[*gateway]float64{}
-	for _, g := range []*gateway{small, large} {
+	most := map[*serverProcess]float64{}
+	for _, g := range []*serverProcess{small, large} {
 		g.putPush("t", "shop", openapi.PushRequest{URL: url, Concurrency: new(64)})
 	}
 	for b.Loop() {
 		time.Sleep(100 * time.Millisecond)
-		for _, g := range []*gateway{small, large} {
+		for _, g := range []*serverProcess{small, large} {
 			most[g] = max(most[g], g.anonymousMemory())
 		}
 	}

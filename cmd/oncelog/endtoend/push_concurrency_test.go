@@ -48,7 +48,7 @@ func customerRecords(first, events, customers int, filler string) (records []bat
 }
 
 // newBurst stores the events in a topic with one partition, and sets the push shop. Nothing is accepted yet.
-func newBurst(t *testing.T, g *gateway, topic, dead string) *burst {
+func newBurst(t *testing.T, g *serverProcess, topic, dead string) *burst {
 	t.Helper()
 	b := &burst{t: t, topic: topic, dead: dead, events: 4 * burstCustomers, accepted: map[int]bool{}}
 	receiver := httptest.NewServer(b)
@@ -108,7 +108,7 @@ func (b *burst) deliver(total int) {
 }
 
 // awaitRanges waits until the position has ranges, which the next server must then go by.
-func (b *burst) awaitRanges(g *gateway) {
+func (b *burst) awaitRanges(g *serverProcess) {
 	b.t.Helper()
 	eventually(b.t, func() error {
 		p, err := g.client.Push(b.t.Context(), b.topic, "shop")
@@ -117,7 +117,7 @@ func (b *burst) awaitRanges(g *gateway) {
 }
 
 // finish expects that all other customers get all their events, and that each of the failing one's has one letter.
-func (b *burst) finish(g *gateway) {
+func (b *burst) finish(g *serverProcess) {
 	b.t.Helper()
 	b.deliver(b.events - b.events/burstCustomers)
 	b.hold(b.events) // repeats are answered too
@@ -132,7 +132,7 @@ func (b *burst) finish(g *gateway) {
 
 func TestBurstThroughKills(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t, "--push-allow", "127.0.0.1")
+	g := newServerProcess(t, "--push-allow", "127.0.0.1")
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.createTopic("dead", 1, openapi.TopicConfig{})
 	b := newBurst(t, g, "t", "dead")
@@ -149,7 +149,7 @@ func TestBurstThroughTakeovers(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	flags := newStoreInMockS3(t).serving("--push-allow", "127.0.0.1", "--secret-key-file", fileWith(t, commandSecret), "--take-over-after", "0s")
-	writer := newGateway(t, flags...)
+	writer := newServerProcess(t, flags...)
 	writer.createTopic("t", 1, openapi.TopicConfig{})
 	writer.createTopic("dead", 1, openapi.TopicConfig{})
 	b := newBurst(t, writer, "t", "dead")
@@ -158,7 +158,7 @@ func TestBurstThroughTakeovers(t *testing.T) {
 			b.awaitRanges(writer)
 		}
 		writer.kill()
-		writer = newGateway(t, flags...)
+		writer = newServerProcess(t, flags...)
 	}
 	b.finish(writer)
 }
@@ -168,12 +168,12 @@ func TestBurstThroughTakeovers(t *testing.T) {
 func TestKafkaBurst(t *testing.T) {
 	k := testCluster(t)
 	flags := []string{"--kafka", k.addresses, "--secret-key-file", fileWith(t, rand.Text()+rand.Text()), "--push-allow", "127.0.0.1"}
-	first, topic := newGateway(t, flags...), "burst-"+rand.Text()
+	first, topic := newServerProcess(t, flags...), "burst-"+rand.Text()
 	k.topics(first, 1, topic, topic+"-dead")
 	b := newBurst(t, first, topic, topic+"-dead")
 	b.deliver(100)
 	b.awaitRanges(first)
-	second := newGateway(t, flags...)
+	second := newServerProcess(t, flags...)
 	first.stop()
 	b.deliver(700)
 	second.kill()
@@ -183,7 +183,7 @@ func TestKafkaBurst(t *testing.T) {
 
 func TestCommandsOfAConcurrentPush(t *testing.T) {
 	t.Parallel()
-	in, secret, g := newInbox(t), fileWith(t, commandSecret), newGateway(t, "--push-allow", "127.0.0.1")
+	in, secret, g := newInbox(t), fileWith(t, commandSecret), newServerProcess(t, "--push-allow", "127.0.0.1")
 	set := func(wantCode int, says string, flags ...string) {
 		t.Helper()
 		code, _, said := g.pipe("", append([]string{"push", "set", "t", "shop", in.URL, "--secret-file", secret}, flags...)...)

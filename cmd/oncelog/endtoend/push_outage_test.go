@@ -14,7 +14,7 @@ func TestPushGoesOnAfterAnOutageOfTheBucket(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	s3, in := newStoreInMockS3(t), newInbox(t)
-	g := newGateway(t, s3.serving("--push-allow", "127.0.0.1", "--secret-key-file", fileWith(t, commandSecret))...)
+	g := newServerProcess(t, s3.serving("--push-allow", "127.0.0.1", "--secret-key-file", fileWith(t, commandSecret))...)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.oncelog("push", "set", "t", "c", in.URL, "--secret-file", fileWith(t, commandSecret))
 	g.appendRecords("t", 0, textRecord("before"))

@@ -64,7 +64,7 @@ func TestPushWithThousandsOfRanges(t *testing.T) {
 	t.Parallel()
 	const rounds, each = 3, 4000
 	flags := newStoreInMockS3(t).serving("--push-allow", "127.0.0.1", "--secret-key-file", fileWith(t, commandSecret), "--take-over-after", "0s")
-	g := newGateway(t, flags...)
+	g := newServerProcess(t, flags...)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.createTopic("dead", 1, openapi.TopicConfig{})
 	r := &rangeReceiver{t: t, requests: map[int]int{}, newest: map[string]int{}}
@@ -93,7 +93,7 @@ func TestPushWithThousandsOfRanges(t *testing.T) {
 			g.restart(true)
 		case 1:
 			g.kill()
-			g = newGateway(t, flags...)
+			g = newServerProcess(t, flags...)
 		}
 		awaitLag((round + 1) * each / 2)
 	}

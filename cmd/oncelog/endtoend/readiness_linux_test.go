@@ -19,7 +19,7 @@ import (
 )
 
 // readiness is what /readyz answers: "ok", or the code of the problem.
-func readiness(t *testing.T, g *gateway) string {
+func readiness(t *testing.T, g *serverProcess) string {
 	t.Helper()
 	status, header, body := fetch(t, g, "/readyz")
 	if status == http.StatusOK {
@@ -37,7 +37,7 @@ func readiness(t *testing.T, g *gateway) string {
 	return p.Code
 }
 
-func fetch(t *testing.T, g *gateway, path string) (int, http.Header, []byte) {
+func fetch(t *testing.T, g *serverProcess, path string) (int, http.Header, []byte) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, g.url+path, nil)
 	if err != nil {
@@ -57,7 +57,7 @@ func fetch(t *testing.T, g *gateway, path string) (int, http.Header, []byte) {
 
 // becomes waits until /readyz answers so, and expects the metric to say the same and the
 // process to live.
-func becomes(t *testing.T, g *gateway, want string) {
+func becomes(t *testing.T, g *serverProcess, want string) {
 	t.Helper()
 	eventually(t, func() error {
 		got := readiness(t, g)
@@ -87,7 +87,7 @@ func becomes(t *testing.T, g *gateway, want string) {
 func TestReadiness(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g, fs := faultyGateway(t)
+	g, fs := faultyServer(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	p := newProbe(t, g, "probe", 1)
 	p.must(t)
@@ -124,7 +124,7 @@ func TestNotify(t *testing.T) {
 	}
 	defer socket.Close()
 	t.Setenv("NOTIFY_SOCKET", path)
-	g := newGateway(t)
+	g := newServerProcess(t)
 	told := func() string {
 		b := make([]byte, 100)
 		n, err := socket.Read(b)
@@ -146,7 +146,7 @@ func TestNotify(t *testing.T) {
 // while whatever still comes is stored.
 func TestDrainDelay(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t, "--drain-delay", "1h", "--max-producers", "7")
+	g := newServerProcess(t, "--drain-delay", "1h", "--max-producers", "7")
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	becomes(t, g, "ok")
 	if _, _, metrics := fetch(t, g, "/metrics"); !strings.Contains(string(metrics), "oncelog_producers_max 7\n") {

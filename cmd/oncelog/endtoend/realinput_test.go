@@ -29,7 +29,7 @@ func TestRealInput(t *testing.T) {
 	if lines < leastLines {
 		t.Fatalf("the standard library has %d lines, %d are needed", lines, leastLines)
 	}
-	g := newGateway(t)
+	g := newServerProcess(t)
 	segment := size / 4
 	g.createTopic("source", 1, openapi.TopicConfig{SegmentBytes: &segment})
 
@@ -140,7 +140,7 @@ func produceFile(t *testing.T, url, path string) error {
 
 // waitForOffset waits until a partition has so many records. It fails when whoever
 // writes them has ended before.
-func waitForOffset(t *testing.T, g *gateway, topic string, offset int64, done chan error) {
+func waitForOffset(t *testing.T, g *serverProcess, topic string, offset int64, done chan error) {
 	t.Helper()
 	for ; ; time.Sleep(2 * time.Millisecond) {
 		ended := len(done) > 0

@@ -27,7 +27,7 @@ func TestRecoveryOfLargeLog(t *testing.T) {
 		workers    = 4
 	)
 	batches, segmentBytes := *recoveryMiB, int64(*recoveryMiB)<<20/16
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("large", 1, openapi.TopicConfig{SegmentBytes: &segmentBytes})
 	start := time.Now()
 	fillLog(t, g, "large", workers, batches/workers, batchBytes)
@@ -67,7 +67,7 @@ func TestRecoveryOfLargeLog(t *testing.T) {
 }
 
 // fillLog appends batches of one record from several producers.
-func fillLog(t *testing.T, g *gateway, topic string, workers, batches, size int) {
+func fillLog(t *testing.T, g *serverProcess, topic string, workers, batches, size int) {
 	t.Helper()
 	payload := make([]byte, size)
 	_, _ = rand.Read(payload) // never fails

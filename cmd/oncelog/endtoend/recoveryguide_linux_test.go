@@ -34,7 +34,7 @@ func bucketWalkthrough(p *prefixInMinIO, page string) *walkthrough {
 }
 
 // shopWithBucket starts a writer in oncelog-data, whose topic payments has a source and the event 1.
-func shopWithBucket(t *testing.T) (*prefixInMinIO, *walkthrough, *gateway) {
+func shopWithBucket(t *testing.T) (*prefixInMinIO, *walkthrough, *serverProcess) {
 	t.Helper()
 	p := newStoreInMinIO(t)
 	w := bucketWalkthrough(p, "recovery")
@@ -46,7 +46,7 @@ func shopWithBucket(t *testing.T) (*prefixInMinIO, *walkthrough, *gateway) {
 	return p, w, g
 }
 
-func deliverEvents(t *testing.T, g *gateway, ids ...string) {
+func deliverEvents(t *testing.T, g *serverProcess, ids ...string) {
 	t.Helper()
 	for _, id := range ids {
 		if status := postGitHubHook(t, g.url+"/hooks/payments", "secret", id); status != http.StatusOK {
@@ -55,7 +55,7 @@ func deliverEvents(t *testing.T, g *gateway, ids ...string) {
 	}
 }
 
-func hasEvents(t *testing.T, g *gateway, want string) {
+func hasEvents(t *testing.T, g *serverProcess, want string) {
 	t.Helper()
 	if got := strings.Join(strings.Fields(g.oncelog("consume", "payments")), " "); got != want {
 		t.Fatalf("the topic has the events %q, want %q", got, want)
@@ -223,7 +223,7 @@ func TestMinIORecoveryFromAFullDisk(t *testing.T) {
 }
 
 // listsOutageFrom expects the newest period to redeliver to include a time.
-func listsOutageFrom(t *testing.T, g *gateway, at time.Time) {
+func listsOutageFrom(t *testing.T, g *serverProcess, at time.Time) {
 	t.Helper()
 	_, periods, _ := strings.Cut(g.oncelog("source", "show", "payments"), "redeliver them:\n")
 	var from, to string
@@ -235,7 +235,7 @@ func listsOutageFrom(t *testing.T, g *gateway, at time.Time) {
 }
 
 // workerGets runs a worker of the consumer books until it has handled some events.
-func workerGets(t *testing.T, g *gateway, events ...string) {
+func workerGets(t *testing.T, g *serverProcess, events ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
 	defer cancel()

@@ -12,7 +12,7 @@ import (
 // TestRefusalsAreProblems: net/http itself refuses these, on a new connection and on one in use.
 func TestRefusalsAreProblems(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	const get, localhost = "GET /limits HTTP/1.1\r\n", "Host: localhost\r\n"
 	for name, c := range map[string]struct {
 		request, code string

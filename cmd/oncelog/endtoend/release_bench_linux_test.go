@@ -19,22 +19,22 @@ import (
 
 // raceRelease gives the same work to today's program and to the one that ONCELOG_RELEASE names, in turns. Each has a
 // topic t, and has been prepared.
-func raceRelease(b *testing.B, prepare, work func(*gateway)) {
+func raceRelease(b *testing.B, prepare, work func(*serverProcess)) {
 	b.Helper()
 	program := os.Getenv("ONCELOG_RELEASE")
 	if program == "" {
 		b.Skip("ONCELOG_RELEASE does not name the program of a release")
 	}
-	today, release := newGateway(b), unstarted(b)
+	today, release := newServerProcess(b), unstarted(b)
 	release.program = program
 	release.start()
-	for _, g := range []*gateway{today, release} {
+	for _, g := range []*serverProcess{today, release} {
 		g.createTopic("t", 1, openapi.TopicConfig{})
 		prepare(g)
 	}
-	took := map[*gateway]time.Duration{}
+	took := map[*serverProcess]time.Duration{}
 	for b.Loop() {
-		for _, g := range []*gateway{today, release, release, today} {
+		for _, g := range []*serverProcess{today, release, release, today} {
 			start := time.Now()
 			work(g)
 			took[g] += time.Since(start)
@@ -47,7 +47,7 @@ func raceRelease(b *testing.B, prepare, work func(*gateway)) {
 func BenchmarkEachAgainstRelease(b *testing.B) {
 	const requests = 50 // of each connection in one turn
 	var ids atomic.Int64
-	raceRelease(b, func(*gateway) {}, func(g *gateway) {
+	raceRelease(b, func(*serverProcess) {}, func(g *serverProcess) {
 		var senders errgroup.Group
 		for range eachConnections {
 			senders.Go(func() error { return sendEach(g.listen, requests, &ids) })
@@ -62,7 +62,7 @@ func BenchmarkEachAgainstRelease(b *testing.B) {
 func BenchmarkCursorReadsAgainstRelease(b *testing.B) {
 	const records, pageSize = 2560, 10
 	for _, partitions := range []int{1, 256} {
-		fill := func(g *gateway) {
+		fill := func(g *serverProcess) {
 			g.createTopic("read", partitions, openapi.TopicConfig{})
 			for p := range partitions {
 				for range records / pageSize / partitions {
@@ -72,7 +72,7 @@ func BenchmarkCursorReadsAgainstRelease(b *testing.B) {
 			g.restart(false)
 		}
 		b.Run(strconv.Itoa(partitions), func(b *testing.B) {
-			raceRelease(b, fill, func(g *gateway) {
+			raceRelease(b, fill, func(g *serverProcess) {
 				place := "from=earliest"
 				for range records / pageSize {
 					body, _ := g.download(fmt.Sprintf("/topics/read/records?limit=%d&%s", pageSize, place))
@@ -91,11 +91,11 @@ func BenchmarkCursorReadsAgainstRelease(b *testing.B) {
 // BenchmarkPackedReadsAgainstRelease reads a packed topic from its start, as binary batches.
 func BenchmarkPackedReadsAgainstRelease(b *testing.B) {
 	batches, _ := someBatches(scaled(5000), 1, webhookEvents(b))
-	pack := func(g *gateway) {
+	pack := func(g *serverProcess) {
 		g.load(batches, false, func(n int) bool { return n < len(batches) }, func(int) {})
 		g.packAll()
 	}
-	raceRelease(b, pack, func(g *gateway) {
+	raceRelease(b, pack, func(g *serverProcess) {
 		for cursor, more := "", true; more; {
 			page, err := g.client.ReadBatches(b.Context(), "t", 0, producer.Read{Cursor: cursor, Limit: 10_000})
 			if err != nil {

@@ -101,7 +101,7 @@ func tryReleasesBucket(t *testing.T, archive string) {
 type releaseFixture struct {
 	t           *testing.T
 	dir         string
-	server      *gateway
+	server      *serverProcess
 	firstEngine bool
 	restored    bool
 

@@ -17,7 +17,7 @@ import (
 // until the old records are gone.
 func TestSequencesUsedAgain(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	c := &caseTarget{tb: t, g: g, topic: "t"}
 	send := func(pid, epoch any, seq int, value string) storetest.CaseResult {
@@ -57,7 +57,7 @@ func TestSequencesUsedAgain(t *testing.T) {
 // sent before.
 func TestJSONWrittenInAnotherWay(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	c := &caseTarget{tb: t, g: g, topic: "t"}
 	pid := c.Producer().Body["pid"]

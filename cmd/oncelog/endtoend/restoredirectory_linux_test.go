@@ -16,7 +16,7 @@ import (
 // A killed server's directory is what a snapshot of a running one has: its newest records are only in the journal.
 func TestRestoreTakesADirectory(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	old, restored := g.data, filepath.Join(t.TempDir(), "restored")
 	refuses := func(from string, want int, cause string) {
@@ -63,7 +63,7 @@ func TestRestoreTakesADirectory(t *testing.T) {
 // without its tokens.
 func TestRestoreWithUnreadableDirectories(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.stop()
 	g.token("--scope", "admin")
 	for target, wantRestored := range map[string]bool{"below": true, ".": false} {

@@ -31,7 +31,7 @@ func TestScripts(t *testing.T) {
 			if !ok {
 				return os.ErrInvalid
 			}
-			env.Values["gateway"] = &gateway{
+			env.Values["gateway"] = &serverProcess{
 				tb: tb, data: filepath.Join(env.WorkDir, "data"), listen: ownAddress(tb), dir: env.WorkDir,
 			}
 			return nil
@@ -44,7 +44,7 @@ func TestScripts(t *testing.T) {
 }
 
 func serverCommand(ts *testscript.TestScript, neg bool, args []string) {
-	g, ok := ts.Value("gateway").(*gateway)
+	g, ok := ts.Value("gateway").(*serverProcess)
 	if !ok || neg || len(args) == 0 {
 		ts.Fatalf("usage: server start [flags] | stop | kill")
 	}

@@ -13,7 +13,7 @@ import (
 // TestSeekRefusesToDropAWaitingRecord: the consumer stands at a failing record in partition 0, and has finished the rest.
 func TestSeekRefusesToDropAWaitingRecord(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.oncelog("topic", "create", "t", "--partitions", "2")
 	for partition := range 2 {
 		g.mustPipe("0\n1\n2\n3\n", "produce", "t", "--partition", strconv.Itoa(partition))

@@ -26,10 +26,10 @@ func TestHTTP2WithoutTLS(t *testing.T) {
 	t.Parallel()
 	var only http.Protocols
 	only.SetUnencryptedHTTP2(true)
-	if status, _ := getWith(t, &http.Transport{Protocols: &only}, newGateway(t).url+"/topics"); status != 0 {
+	if status, _ := getWith(t, &http.Transport{Protocols: &only}, newServerProcess(t).url+"/topics"); status != 0 {
 		t.Errorf("by default: %d", status)
 	}
-	g := newGateway(t, "--http2", "--queue-bytes", "1MiB")
+	g := newServerProcess(t, "--http2", "--queue-bytes", "1MiB")
 	if status, version := getWith(t, &http.Transport{Protocols: &only}, g.url+"/topics"); status != http.StatusOK || version != 2 {
 		t.Errorf("with --http2: %d by HTTP/%d", status, version)
 	}
@@ -38,7 +38,7 @@ func TestHTTP2WithoutTLS(t *testing.T) {
 // TestCertificatesWithoutGrants: --tls-client-scope says what they may do, until they get a grant. This also uses HTTP/2.
 func TestCertificatesWithoutGrants(t *testing.T) {
 	t.Parallel()
-	s := newSecureGateway(t)
+	s := newSecureServer(t)
 	pair := s.users.Issue(certtest.Template{CommonName: "billing"}).TLS(t)
 	expect := func(path string, want, wantVersion int) {
 		t.Helper()

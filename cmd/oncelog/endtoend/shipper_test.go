@@ -31,7 +31,7 @@ func TestSyslogNG(t *testing.T) {
 	if err != nil && os.Getenv("ONCELOG_REQUIRE_SHIPPER") == "" {
 		t.Skip("syslog-ng is not installed")
 	}
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("logs", 1, openapi.TopicConfig{})
 	target, err := url.Parse(g.url)
 	if err != nil {

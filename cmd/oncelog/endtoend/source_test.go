@@ -11,7 +11,7 @@ import (
 
 func TestSourceShowNamesThePeriodToRedeliver(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.oncelog("source", "set", "billing", "--secret-file", fileWith(t, "secret"), "--preset", "hmac", "--header", "Paddle-Signature", "--prefix", "h1=",
 		"--signed", "{timestamp}:{body}", "--timestamp-from", "part:ts", "--verify-token", "hello", "--idempotency-key-from", "body:/event_id")
 	for restarts, crash := range []bool{true, false} {

@@ -32,7 +32,7 @@ const (
 
 // beginAppend sends the head of an append and waits until the handler asks for the
 // body, so it is known to be in flight.
-func beginAppend(t *testing.T, g *gateway, topic string) *halfAppend {
+func beginAppend(t *testing.T, g *serverProcess, topic string) *halfAppend {
 	t.Helper()
 	conn, err := net.Dial("tcp", g.listen)
 	if err != nil {
@@ -69,7 +69,7 @@ func (a *halfAppend) finish(t *testing.T) int {
 // time for those of others.
 func TestStrangersDoNotDelayAStop(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	conn := g.connect()
 	say(t, conn, "OPTIONS * HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n")
 	if _, err := conn.Read(make([]byte, 1)); err != nil { // the server waits for the body
@@ -82,7 +82,7 @@ func TestStrangersDoNotDelayAStop(t *testing.T) {
 }
 
 // waitUntilClosed waits until nobody listens any more.
-func waitUntilClosed(t *testing.T, g *gateway) {
+func waitUntilClosed(t *testing.T, g *serverProcess) {
 	t.Helper()
 	eventually(t, func() error {
 		conn, err := net.Dial("tcp", g.listen)
@@ -97,7 +97,7 @@ func waitUntilClosed(t *testing.T, g *gateway) {
 // flight, to take a snapshot, and to leave with code 0.
 func TestStopDrains(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	poll := make(chan error, 1)
 	go func() {
@@ -138,7 +138,7 @@ func TestStopDrains(t *testing.T) {
 // TestStopTwice expects a second signal to end the server at once, with code 1.
 func TestStopTwice(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	beginAppend(t, g, "t")
 	g.signal(syscall.SIGTERM)
@@ -150,7 +150,7 @@ func TestStopTwice(t *testing.T) {
 // ending.
 func TestDrainTimeout(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t, "--drain-timeout", "200ms")
+	g := newServerProcess(t, "--drain-timeout", "200ms")
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	beginAppend(t, g, "t")
 	g.stop()
@@ -162,7 +162,7 @@ func TestOneDirectoryOneServer(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "url")
-	g := newGateway(t, "--listen-file", file)
+	g := newServerProcess(t, "--listen-file", file)
 	defer func() {
 		if text, err := os.ReadFile(file); err != nil || strings.TrimSpace(string(text)) != g.url {
 			t.Errorf("the file says %q, %v", text, err)

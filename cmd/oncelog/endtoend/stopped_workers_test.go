@@ -12,7 +12,7 @@ import (
 )
 
 // awaitStoppedWorkers waits until the server says of one consumer that its workers have stopped.
-func (g *gateway) awaitStoppedWorkers() {
+func (g *serverProcess) awaitStoppedWorkers() {
 	g.tb.Helper()
 	eventually(g.tb, func() error {
 		answer, err := http.Get(g.url + "/metrics")
@@ -29,7 +29,7 @@ func (g *gateway) awaitStoppedWorkers() {
 }
 
 // workAndStop runs a worker for a moment, and leaves records for it.
-func (g *gateway) workAndStop(topic string) {
+func (g *serverProcess) workAndStop(topic string) {
 	g.tb.Helper()
 	stop := g.startWorker(topic, topic)
 	eventually(g.tb, func() error {
@@ -42,7 +42,7 @@ func (g *gateway) workAndStop(topic string) {
 
 func TestStoppedWorkersAreMissedAfterAKill(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t, "--stuck-after", "1s")
+	g := newServerProcess(t, "--stuck-after", "1s")
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	g.workAndStop("orders")
 	g.awaitStoppedWorkers()
@@ -53,8 +53,8 @@ func TestStoppedWorkersAreMissedAfterAKill(t *testing.T) {
 
 func TestKafkaStoppedWorkersAreMissedAtEveryGateway(t *testing.T) {
 	k, topic := testCluster(t), "stopped-"+rand.Text()
-	other := newGateway(t, "--kafka", k.addresses, "--stuck-after", "1s")
-	g := newGateway(t, "--kafka", k.addresses, "--stuck-after", "1s")
+	other := newServerProcess(t, "--kafka", k.addresses, "--stuck-after", "1s")
+	g := newServerProcess(t, "--kafka", k.addresses, "--stuck-after", "1s")
 	k.topics(other, 1, topic)
 	g.workAndStop(topic)
 	g.awaitStoppedWorkers()

@@ -129,7 +129,7 @@ func (r *streamRace) follow(path string) (values []string) {
 func TestClosingRacesWithKills(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g := newGateway(t, "--stream-prefix", "chat.")
+	g := newServerProcess(t, "--stream-prefix", "chat.")
 	raceStreams(t, g.url, func(progress func(string)) {
 		for range 15 {
 			progress(g.url)
@@ -158,7 +158,7 @@ func TestMinIOClosingRacesWithTakeovers(t *testing.T) {
 
 func TestStreamPrefixFlag(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t, "--stream-prefix", "chat.", "--stream-prefix", "job-=1d2h, kept.=0s", "--stream-prefix", "brief.=1ms", "--retention-interval", "10ms")
+	g := newServerProcess(t, "--stream-prefix", "chat.", "--stream-prefix", "job-=1d2h, kept.=0s", "--stream-prefix", "brief.=1ms", "--retention-interval", "10ms")
 	limits, err := g.client.Limits(t.Context())
 	if got := fmt.Sprint(limits.StreamPrefixes); err != nil || got != "[{chat. 86400000} {job- 93600000} {kept. 0} {brief. 1}]" {
 		t.Errorf("the prefixes are %s, %v", got, err)

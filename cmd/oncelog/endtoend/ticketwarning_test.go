@@ -9,7 +9,7 @@ import (
 func TestServerWarnsOnceOfTicketsThatARestartEnds(t *testing.T) {
 	t.Parallel()
 	for warnings, flags := range [][]string{{"--secret-key-file", fileWith(t, strings.Repeat("k", 32))}, nil} {
-		g := newGateway(t, newStoreInMockS3(t).serving(flags...)...)
+		g := newServerProcess(t, newStoreInMockS3(t).serving(flags...)...)
 		for range 2 {
 			answer, err := http.Post(g.url+"/tickets", "application/json", strings.NewReader(`{"path":"/topics/t/records"}`))
 			must(t, err)

@@ -121,7 +121,7 @@ func someBatches(n, records int, event func(*rand.Rand) []byte) (batches [][]byt
 }
 
 // load appends to the topic t for as long as before returns true. It calls after with what before was called with.
-func (g *gateway) load(batches [][]byte, keyed bool, before func(n int) bool, after func(n int)) {
+func (g *serverProcess) load(batches [][]byte, keyed bool, before func(n int) bool, after func(n int)) {
 	g.tb.Helper()
 	var next atomic.Int64
 	writers, ctx := errgroup.WithContext(g.tb.Context())
@@ -143,23 +143,23 @@ func (g *gateway) load(batches [][]byte, keyed bool, before func(n int) bool, af
 	}
 }
 
-func loadedGateway(b *testing.B, batches [][]byte, keyed bool, appends int) *gateway {
+func loadedServer(b *testing.B, batches [][]byte, keyed bool, appends int) *serverProcess {
 	b.Helper()
-	g := newGateway(b)
+	g := newServerProcess(b)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.load(batches, keyed, func(n int) bool { return n < appends }, func(int) {})
 	return g
 }
 
 // packAll runs rounds until one has had time to spare, and returns how long they took.
-func (g *gateway) packAll() (took time.Duration) {
+func (g *serverProcess) packAll() (took time.Duration) {
 	for last := time.Hour; last >= 10*time.Second; took += last {
 		last = g.timeRound()
 	}
 	return took
 }
 
-func (g *gateway) timeRound() time.Duration {
+func (g *serverProcess) timeRound() time.Duration {
 	start := time.Now()
 	if err := g.client.Tidy(context.Background()); err != nil {
 		g.tb.Error(err)
@@ -168,7 +168,7 @@ func (g *gateway) timeRound() time.Duration {
 }
 
 // rateFor appends as fast as possible for some time, and returns the appends per second.
-func (g *gateway) rateFor(batches [][]byte, d time.Duration) float64 {
+func (g *serverProcess) rateFor(batches [][]byte, d time.Duration) float64 {
 	var done atomic.Int64
 	start := time.Now()
 	g.load(batches, false, func(int) bool { return time.Since(start) < d }, func(int) { done.Add(1) })
@@ -190,7 +190,7 @@ func BenchmarkTidySizes(b *testing.B) {
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			batches, payload := someBatches(scaled(c.appends), c.records, c.event)
-			g := loadedGateway(b, batches, c.records == 1, len(batches))
+			g := loadedServer(b, batches, c.records == 1, len(batches))
 			b.ReportMetric(g.packAll().Seconds(), "s/tidying")
 			allocated := int64(g.gauge(b, "oncelog_store_allocated_bytes"))
 			b.ReportMetric(float64(allocated)/float64(payload*len(batches)), "bytes/byte")
@@ -202,7 +202,7 @@ func BenchmarkTidySizes(b *testing.B) {
 // BenchmarkTidyReads compares reading a topic from its start before and after it is packed.
 func BenchmarkTidyReads(b *testing.B) {
 	batches, _ := someBatches(scaled(5000), 1, webhookEvents(b))
-	g := loadedGateway(b, batches, false, len(batches))
+	g := loadedServer(b, batches, false, len(batches))
 	best := func(binary bool) time.Duration {
 		best := time.Hour
 		for range 3 {
@@ -241,7 +241,7 @@ func BenchmarkTidyReads(b *testing.B) {
 // BenchmarkTidyLatency appends at half the highest rate, and compares the 99th percentile during rounds with that between them.
 func BenchmarkTidyLatency(b *testing.B) {
 	batches, _ := someBatches(1000, 1, kibibyteEvent)
-	g := loadedGateway(b, batches, false, 1000)
+	g := loadedServer(b, batches, false, 1000)
 	g.packAll()
 	interval := time.Duration(2 * float64(time.Second) / g.rateFor(batches, scaled(5*time.Second)))
 	var mu sync.Mutex
@@ -312,7 +312,7 @@ func BenchmarkTidyIdle(b *testing.B) {
 	batches, payload := someBatches(100, 500, kibibyteEvent)
 	for _, size := range []int{1, 10} {
 		b.Run(fmt.Sprint(size, "GiB"), func(b *testing.B) {
-			g := loadedGateway(b, batches, false, scaled(size*(1<<30/payload)))
+			g := loadedServer(b, batches, false, scaled(size*(1<<30/payload)))
 			g.restart(false)
 			b.ReportMetric(g.packAll().Seconds(), "s/packing")
 			b.ReportMetric(g.peakMemory(), "peak-MiB")
@@ -327,7 +327,7 @@ func BenchmarkTidyIdle(b *testing.B) {
 }
 
 // peakMemory returns the most MiB that the server has had in memory, mapped pages included.
-func (g *gateway) peakMemory() float64 {
+func (g *serverProcess) peakMemory() float64 {
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", g.cmd.Process.Pid))
 	_, peak, _ := bytes.Cut(status, []byte("VmHWM:"))
 	var kibibytes float64

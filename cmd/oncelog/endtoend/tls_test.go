@@ -30,9 +30,9 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// secureGateway is one with TLS, client certificates included.
-type secureGateway struct {
-	*gateway
+// secureServer is a server with TLS, client certificates included.
+type secureServer struct {
+	*serverProcess
 	t              *testing.T
 	servers, users *certtest.CA
 	cert, key      string
@@ -40,10 +40,10 @@ type secureGateway struct {
 	usersPEM       string
 }
 
-func newSecureGateway(t *testing.T) *secureGateway {
+func newSecureServer(t *testing.T) *secureServer {
 	t.Helper()
 	dir := t.TempDir()
-	s := &secureGateway{
+	s := &secureServer{
 		t: t, servers: certtest.NewCA(t, "servers"), users: certtest.NewCA(t, "users"),
 		cert: filepath.Join(dir, "cert.pem"), key: filepath.Join(dir, "key.pem"),
 		serversPEM: filepath.Join(dir, "servers.pem"), usersPEM: filepath.Join(dir, "users.pem"),
@@ -51,7 +51,7 @@ func newSecureGateway(t *testing.T) *secureGateway {
 	s.servers.Server().Write(t, s.cert, s.key)
 	certtest.Replace(t, s.serversPEM, s.servers.PEM())
 	certtest.Replace(t, s.usersPEM, s.users.PEM())
-	s.gateway = &gateway{
+	s.serverProcess = &serverProcess{
 		tb: t, data: filepath.Join(t.TempDir(), "data"), listen: ownAddress(t),
 		flags: []string{"--tls-cert", s.cert, "--tls-key", s.key, "--tls-client-ca", s.usersPEM},
 	}
@@ -71,7 +71,7 @@ func newSecureGateway(t *testing.T) *secureGateway {
 // with a client certificate; without the CA file nothing is trusted.
 func TestClientsOverTLS(t *testing.T) {
 	t.Parallel()
-	s := newSecureGateway(t)
+	s := newSecureServer(t)
 	if !strings.HasPrefix(s.url, "https://") {
 		t.Fatalf("the URL is %s", s.url)
 	}
@@ -115,7 +115,7 @@ func TestClientsOverTLS(t *testing.T) {
 // of memory.
 func TestVeryManyCertificates(t *testing.T) {
 	t.Parallel()
-	s := newSecureGateway(t)
+	s := newSecureServer(t)
 	pair := s.users.Issue(certtest.Template{CommonName: "x"})
 	for certificates, answered := range map[int]bool{10: true, 100: false} {
 		own := pair
@@ -135,7 +135,7 @@ func TestVeryManyCertificates(t *testing.T) {
 // TestLongClientHello: the server hangs up before a stranger has sent one that takes a lot of memory.
 func TestLongClientHello(t *testing.T) {
 	t.Parallel()
-	s := newSecureGateway(t)
+	s := newSecureServer(t)
 	for protocols, answered := range map[int]bool{1_000: true, 10_000: false} {
 		config := &tls.Config{RootCAs: s.servers.Pool(), NextProtos: append(slices.Repeat([]string{"x"}, protocols), "http/1.1")}
 		conn, err := tls.Dial("tcp", strings.TrimPrefix(s.url, "https://"), config)
@@ -151,7 +151,7 @@ func TestLongClientHello(t *testing.T) {
 // TestLateHandshakeMessage: the server hangs up before a stranger has sent a long one after the handshake.
 func TestLateHandshakeMessage(t *testing.T) {
 	t.Parallel()
-	s := newSecureGateway(t)
+	s := newSecureServer(t)
 	var secrets strings.Builder
 	conn, err := tls.Dial("tcp", strings.TrimPrefix(s.url, "https://"), &tls.Config{RootCAs: s.servers.Pool(), KeyLogWriter: &secrets})
 	must(t, err)
@@ -186,7 +186,7 @@ func TestLateHandshakeMessage(t *testing.T) {
 
 func TestPlainHTTPOnASecurePort(t *testing.T) {
 	t.Parallel()
-	resp, err := http.Get(strings.Replace(newSecureGateway(t).url, "https", "http", 1))
+	resp, err := http.Get(strings.Replace(newSecureServer(t).url, "https", "http", 1))
 	must(t, err)
 	defer resp.Body.Close()
 	if said, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusBadRequest || !strings.Contains(string(said), "https://") {
@@ -199,7 +199,7 @@ func TestPlainHTTPOnASecurePort(t *testing.T) {
 func TestCertificateReloadUnderLoad(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	s := newSecureGateway(t)
+	s := newSecureServer(t)
 	s.createTopic("t", 1, openapi.TopicConfig{})
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -253,7 +253,7 @@ func TestCertificateReloadUnderLoad(t *testing.T) {
 }
 
 // serves fails unless a new connection shows the certificate.
-func (s *secureGateway) serves(want *x509.Certificate) error {
+func (s *secureServer) serves(want *x509.Certificate) error {
 	d := tls.Dialer{Config: &tls.Config{RootCAs: s.servers.Pool(), NextProtos: []string{"http/1.1"}}}
 	conn, err := d.DialContext(s.t.Context(), "tcp", s.listen)
 	if err != nil {
@@ -272,7 +272,7 @@ func (s *secureGateway) serves(want *x509.Certificate) error {
 func TestAuthorityDroppedWhileClientsAreThere(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	s := newSecureGateway(t)
+	s := newSecureServer(t)
 	s.createTopic("t", 1, openapi.TopicConfig{})
 	s.admin("token", "create", "--certificate", "CN=reader", "--scope", "consume")
 	pair := s.users.Issue(certtest.Template{CommonName: "reader"})
@@ -317,7 +317,7 @@ func TestAuthorityDroppedWhileClientsAreThere(t *testing.T) {
 }
 
 // waitForReads waits until n requests are in flight, that for the metrics left out.
-func (s *secureGateway) waitForReads(n int) {
+func (s *secureServer) waitForReads(n int) {
 	s.t.Helper()
 	want := fmt.Sprintf("\noncelog_http_requests_in_flight %d\n", n+1)
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: s.servers.Pool()}}

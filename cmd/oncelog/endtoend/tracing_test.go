@@ -63,7 +63,7 @@ func newSpanReceiver(t *testing.T) *spanReceiver {
 }
 
 // traced sends a request as part of a trace.
-func traced(t *testing.T, g *gateway, method, path, body, id, traceparent string, headers ...string) {
+func traced(t *testing.T, g *serverProcess, method, path, body, id, traceparent string, headers ...string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, g.url+path, strings.NewReader(body))
 	if err != nil {
@@ -88,7 +88,7 @@ func traced(t *testing.T, g *gateway, method, path, body, id, traceparent string
 }
 
 // requestLine is the log line of a request of a server that has ended.
-func requestLine(t *testing.T, g *gateway, id string) map[string]any {
+func requestLine(t *testing.T, g *serverProcess, id string) map[string]any {
 	t.Helper()
 	g.logs.mu.Lock()
 	defer g.logs.mu.Unlock()
@@ -118,7 +118,7 @@ func TestTraces(t *testing.T) {
 	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "x-key=collectors-own")
 	t.Setenv("OTEL_RESOURCE_ATTRIBUTES", "deployment.environment.name=test")
 	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "3600000") // only the end of the process makes it send
-	g := newGateway(t, "--log-successes", "-1")
+	g := newServerProcess(t, "--log-successes", "-1")
 	traced(t, g, "PUT", "/topics/orders", "{}", "put", "", "Content-Type: application/json")
 	traced(t, g, "POST", "/topics/orders/partitions/0/batches", "secret-value", "append", sampled,
 		"Content-Type: text/plain", "Authorization: Bearer secret-token", "Record-Key: secret-key")
@@ -189,7 +189,7 @@ func TestTraceparentWithoutCollector(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", c.url)
 			t.Setenv(env[0], env[1])
-			g := newGateway(t)
+			g := newServerProcess(t)
 			traced(t, g, "GET", "/topics", "", "with", sampled)
 			traced(t, g, "GET", "/topics", "", "without", "")
 			traced(t, g, "GET", "/topics", "", "nonsense", "00-zz-"+clientSpan+"-01")
@@ -216,7 +216,7 @@ func TestTracesDoNotHoldUpTheEnd(t *testing.T) {
 	gone.Close()
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", gone.URL)
 	t.Setenv("OTEL_EXPORTER_OTLP_TIMEOUT", "100")
-	g := newGateway(t)
+	g := newServerProcess(t)
 	traced(t, g, "GET", "/topics", "", "one", "")
 	g.stop()
 	var line struct{ Level, Error string }
@@ -229,7 +229,7 @@ func TestTracesDoNotHoldUpTheEnd(t *testing.T) {
 // those for requests that are refused.
 func TestLogSuccesses(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t, "--log-successes", "1")
+	g := newServerProcess(t, "--log-successes", "1")
 	start := time.Now()
 	for i := range 30 {
 		traced(t, g, "GET", "/topics", "", fmt.Sprintf("good %d", i), "")

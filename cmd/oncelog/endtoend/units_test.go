@@ -24,7 +24,7 @@ func TestSameKeyThroughKills(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	const connections, keys = 50, 6
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 3, openapi.TopicConfig{})
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: connections}, Timeout: startTimeout}
 	defer client.CloseIdleConnections()
@@ -74,7 +74,7 @@ func TestSameKeyThroughKills(t *testing.T) {
 }
 
 // records is how many records a topic has.
-func (g *gateway) records(topic string, partitions int) (n int64) {
+func (g *serverProcess) records(topic string, partitions int) (n int64) {
 	g.tb.Helper()
 	for partition := range partitions {
 		p, err := g.client.Partition(context.Background(), topic, partition)
@@ -92,7 +92,7 @@ func TestLeaseOfADeadWorker(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	const lease = 2 * time.Second
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.createTopic("results", 1, openapi.TopicConfig{})
 	if _, err := g.client.Append(t.Context(), "t", 0, openapi.AppendRequest{Records: []openapi.AppendRecord{{ValueText: new("x")}}}); err != nil {

@@ -7,7 +7,7 @@ import (
 )
 
 // says runs a command, and expects its exit code and a match for each pattern in what it prints.
-func (g *gateway) says(wantCode int, line string, patterns ...string) {
+func (g *serverProcess) says(wantCode int, line string, patterns ...string) {
 	g.tb.Helper()
 	code, out, said := g.pipe("", strings.Fields(line)...)
 	for _, pattern := range patterns {
@@ -19,7 +19,7 @@ func (g *gateway) says(wantCode int, line string, patterns ...string) {
 
 func TestPushUpdateKeepsWhatSetDrops(t *testing.T) {
 	t.Parallel()
-	in, moved, g := newInbox(t), newInbox(t), newGateway(t, "--push-allow", "127.0.0.1")
+	in, moved, g := newInbox(t), newInbox(t), newServerProcess(t, "--push-allow", "127.0.0.1")
 	g.oncelog("topic", "create", "t")
 	g.oncelog("topic", "create", "dead")
 	g.oncelog("push", "set", "t", "shop", in.URL, "--secret-file", fileWith(t, commandSecret), "--header-file", fileWith(t, "Authorization: a"),
@@ -49,7 +49,7 @@ func TestPushUpdateKeepsWhatSetDrops(t *testing.T) {
 
 func TestSourceUpdateKeepsWhatSetDrops(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	set := "source set t --preset hmac --header X-Sig --idempotency-key-from body:/id --secret-file " + fileWith(t, "old")
 	g.says(exitOK, set+" --key-from body:/customer --verify-token hidden --hash sha1", "^oncelog: created topic t\noncelog: give the sender")
 	g.says(exitOK, "source update t --clear hash -o json --secret-file "+fileWith(t, "new\nold"), `"keyFrom":"body:/customer","header":"X-Sig","verifyToken":"hidden","secretCount":2`)
@@ -61,7 +61,7 @@ func TestSourceUpdateKeepsWhatSetDrops(t *testing.T) {
 // A key in Latin-1 must not be taken for the key that has U+FFFD in the place of its umlaut.
 func TestKeyThatIsNotUTF8IsRefused(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	for _, command := range []string{"dead-letters dismiss t c", "dead-letters list t c", "push resend t c", "topic erase t"} {
 		g.says(exitUsage, command+" --key M\xfcller", `"M\\xfcller" is not UTF-8`)
 	}

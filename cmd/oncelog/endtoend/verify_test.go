@@ -15,7 +15,7 @@ import (
 // whole all the same.
 func TestVerifyMissesNoTopic(t *testing.T) {
 	t.Parallel()
-	g := newGateway(t)
+	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	p := g.run("produce", "t")
 	fmt.Fprintln(p.in, "x")
@@ -35,7 +35,7 @@ func TestVerifyMissesNoTopic(t *testing.T) {
 }
 
 // flipTopic changes a bit in the row of a topic, or changes it back.
-func (g *gateway) flipTopic(name string) {
+func (g *serverProcess) flipTopic(name string) {
 	g.tb.Helper()
 	db, err := bbolt.Open(filepath.Join(g.data, "oncelog.db"), 0o600, nil)
 	if err != nil {

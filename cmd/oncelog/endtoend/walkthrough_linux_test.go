@@ -24,7 +24,7 @@ type walkthrough struct {
 	instead map[string]func()
 	// serveFlags are added to each oncelog serve. served is the server that the last one has started.
 	serveFlags []string
-	served     *gateway
+	served     *serverProcess
 }
 
 func newWalkthrough(t *testing.T, page string) *walkthrough {
@@ -50,7 +50,7 @@ func (w *walkthrough) save(name, content string) string {
 }
 
 // talkTo makes g the server that commands use by default.
-func (w *walkthrough) talkTo(g *gateway) {
+func (w *walkthrough) talkTo(g *serverProcess) {
 	w.env = append(append(w.env, "ONCELOG_URL="+g.url), g.env...)
 }
 

@@ -72,7 +72,7 @@ func BenchmarkWebhookIntake(b *testing.B) {
 	const connections, events = 64, 3200
 	for _, preset := range []string{"standard", "stripe"} {
 		b.Run(preset, func(b *testing.B) {
-			g, sender := newGateway(b), newHookSender(b, preset)
+			g, sender := newServerProcess(b), newHookSender(b, preset)
 			g.createTopic("hooked", 1, openapi.TopicConfig{})
 			g.createTopic("plain", 1, openapi.TopicConfig{})
 			g.putSource("hooked", openapi.SourceSettings{Preset: preset})
@@ -90,7 +90,7 @@ func BenchmarkWebhookIntake(b *testing.B) {
 // BenchmarkWebhookPush compares a push of a backlog in 8 partitions with a bare client that has 8 connections.
 func BenchmarkWebhookPush(b *testing.B) {
 	const partitions, events = 8, 16_000
-	g := newGateway(b, "--push-allow", "127.0.0.1")
+	g := newServerProcess(b, "--push-allow", "127.0.0.1")
 	g.createTopic("t", partitions, openapi.TopicConfig{})
 	body := kibEvent("evt_1")
 	for partition := range partitions {
@@ -142,7 +142,7 @@ func BenchmarkWebhookPush(b *testing.B) {
 func BenchmarkWebhookDelay(b *testing.B) {
 	for _, idle := range []time.Duration{50 * time.Millisecond, 2500 * time.Millisecond} {
 		b.Run(idle.String(), func(b *testing.B) {
-			g := newGateway(b, "--push-allow", "127.0.0.1")
+			g := newServerProcess(b, "--push-allow", "127.0.0.1")
 			g.createTopic("t", 1, openapi.TopicConfig{})
 			arrived := make(chan time.Time, 1)
 			g.putPush("t", "shop", openapi.PushRequest{URL: promptTarget(b, func() { arrived <- time.Now() })})
@@ -170,7 +170,7 @@ func BenchmarkWebhookDelay(b *testing.B) {
 // of one core. The baseline is a server beside it with the same topics. An idle push claims once a minute, so this needs
 // -benchtime 60s or more.
 func BenchmarkWebhookIdle(b *testing.B) {
-	with, without := newGateway(b, "--push-allow", "127.0.0.1"), newGateway(b)
+	with, without := newServerProcess(b, "--push-allow", "127.0.0.1"), newServerProcess(b)
 	url := promptTarget(b, func() { b.Error("an idle push has sent a request") })
 	for n := range 1000 {
 		topic := fmt.Sprint("t", n)
@@ -178,7 +178,7 @@ func BenchmarkWebhookIdle(b *testing.B) {
 		with.createTopic(topic, 1, openapi.TopicConfig{})
 		with.putPush(topic, "shop", openapi.PushRequest{URL: url})
 	}
-	used := func(g *gateway) float64 {
+	used := func(g *serverProcess) float64 {
 		metrics, err := g.client.Metrics(b.Context())
 		found := regexp.MustCompile(`(?m)^process_cpu_seconds_total (.*)`).FindSubmatch(metrics)
 		if found == nil {

@@ -36,8 +36,8 @@ const (
 // chain is a log that takes signed webhooks, and pushes them to the source of a second log.
 type chain struct {
 	t      *testing.T
-	first  []*gateway // a server, or gateways of one cluster
-	second *gateway
+	first  []*serverProcess // a server, or gateways of one cluster
+	second *serverProcess
 	rand   *mathrand.Rand
 	sender *hookSender
 }
@@ -53,7 +53,7 @@ type chainEvent struct {
 func TestWebhooksExactlyOnceThroughKills(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	first := newGateway(t, "--push-allow", "127.0.0.1")
+	first := newServerProcess(t, "--push-allow", "127.0.0.1")
 	first.createTopic(chainTopic, chainPartitions, openapi.TopicConfig{})
 	newChain(t, first).run()
 }
@@ -66,14 +66,14 @@ func TestKafkaWebhooksExactlyOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	flags := []string{"--kafka", k.addresses, "--secret-key-file", key, "--push-allow", "127.0.0.1"}
-	a, b := newGateway(t, flags...), newGateway(t, flags...)
+	a, b := newServerProcess(t, flags...), newServerProcess(t, flags...)
 	k.topics(a, chainPartitions, chainTopic)
 	newChain(t, a, b).run()
 }
 
-func newChain(t *testing.T, first ...*gateway) *chain {
+func newChain(t *testing.T, first ...*serverProcess) *chain {
 	t.Helper()
-	c := &chain{t: t, first: first, second: newGateway(t), rand: mathrand.New(mathrand.NewPCG(seed(t), 0)), sender: newHookSender(t, "stripe")}
+	c := &chain{t: t, first: first, second: newServerProcess(t), rand: mathrand.New(mathrand.NewPCG(seed(t), 0)), sender: newHookSender(t, "stripe")}
 	c.second.createTopic(chainTopic, chainPartitions, openapi.TopicConfig{})
 	c.second.putSource(chainTopic, openapi.SourceSettings{Preset: "standard", KeyFrom: "header:oncelog-partition"})
 	first[0].putSource(chainTopic, openapi.SourceSettings{Preset: "stripe", KeyFrom: "body:/account"})
@@ -223,7 +223,7 @@ func (c *chain) check(each int) {
 }
 
 // read returns the events of a log in groups.
-func (c *chain) read(g *gateway, group func(*producer.Stored) string) map[string][]chainEvent {
+func (c *chain) read(g *serverProcess, group func(*producer.Stored) string) map[string][]chainEvent {
 	c.t.Helper()
 	all := map[string][]chainEvent{}
 	for partition := range chainPartitions {

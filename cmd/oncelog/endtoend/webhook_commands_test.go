@@ -104,7 +104,7 @@ func statusOf(t *testing.T, method, url, id, media, body string) int {
 func TestTwoCommandsVerifyStoreAndDeliver(t *testing.T) {
 	t.Parallel()
 	in, secret := newInbox(t), fileWith(t, "\ufeff"+commandSecret+"\r\n\r\n")
-	g := newGateway(t, "--push-allow", "127.0.0.1/32,192.0.2.1", "--hooks-listen", "127.0.0.1:0")
+	g := newServerProcess(t, "--push-allow", "127.0.0.1/32,192.0.2.1", "--hooks-listen", "127.0.0.1:0")
 	g.oncelog("source", "set", "payments", "--preset", "standard", "--secret-file", secret)
 	g.oncelog("push", "set", "payments", "shop", in.URL, "--secret-file", secret)
 	var hooks struct{ Address string }
@@ -143,7 +143,7 @@ func TestTwoCommandsVerifyStoreAndDeliver(t *testing.T) {
 func TestRestoreNeedsTheKeyAndPausesPushes(t *testing.T) {
 	t.Parallel()
 	in, secret, backup := newInbox(t), fileWith(t, commandSecret), filepath.Join(t.TempDir(), "backup")
-	g := newGateway(t, "--push-allow", "127.0.0.1")
+	g := newServerProcess(t, "--push-allow", "127.0.0.1")
 	g.oncelog("source", "set", "t", "--preset", "standard", "--secret-file", secret)
 	g.oncelog("push", "set", "t", "c", in.URL, "--secret-file", secret)
 	g.oncelog("backup", backup)
@@ -168,7 +168,7 @@ func TestRestoreNeedsTheKeyAndPausesPushes(t *testing.T) {
 
 func TestForwardSendsWhatArrivedMeanwhile(t *testing.T) {
 	t.Parallel()
-	in, g := newInbox(t), newGateway(t)
+	in, g := newInbox(t), newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	add := func(media, body string) { statusOf(t, "POST", g.url+"/topics/t/records", "", media, body) }
 	forward := func(during func()) string {

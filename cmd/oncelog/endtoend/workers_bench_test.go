@@ -103,7 +103,7 @@ func BenchmarkWorkerWrites(b *testing.B) {
 // workerBench is a server with a topic and a worker. The value of an event is its number.
 type workerBench struct {
 	*layout
-	g     *gateway
+	g     *serverProcess
 	p     *producer.Producer
 	topic string
 	stop  func() // the worker
@@ -116,7 +116,7 @@ func newWorkerBench(b *testing.B, far string, partitions int) *workerBench {
 	b.Helper()
 	w := &workerBench{layout: &layout{b: b, far: far}, topic: rand.Text(), handled: map[int]time.Time{}, stop: func() {}}
 	if far == "kafka" {
-		w.g = newGateway(b, "--kafka", w.farBroker())
+		w.g = newServerProcess(b, "--kafka", w.farBroker())
 	} else {
 		w.g, _ = w.server(0, 0, 0)
 	}
