@@ -11,51 +11,51 @@ import (
 	"golang.org/x/text/encoding/charmap"
 )
 
-// longestName is the length of the longest name of an entity, CounterClockwiseContourIntegral.
-const longestName = 31
+// maxEntityNameLen is the length of the longest name of an entity, CounterClockwiseContourIntegral.
+const maxEntityNameLen = 31
 
-// entity returns the meaning and the length of the HTML entity with which data begins. An ampersand that begins no
+// decodeHTMLEntity returns the meaning and the length of the HTML entity with which data begins. An ampersand that begins no
 // entity means itself. An entity must end in a semicolon: browsers also take &reg without one, but then the query
 // a=1&regina@example.org would lose its address.
-func entity(data []byte) (meant rune, length int) {
-	name := nameAt(data[1:])
+func decodeHTMLEntity(data []byte) (decoded rune, length int) {
+	name := leadingEntityName(data[1:])
 	end := 1 + len(name)
 	if len(name) < 2 || end == len(data) || data[end] != ';' {
 		return '&', 1
 	}
 	if name[0] == '#' {
-		meant = numbered(name[1:])
+		decoded = decodeNumericEntity(name[1:])
 	} else {
-		meant = named()[string(name)]
+		decoded = entitiesByName()[string(name)]
 	}
-	if meant == 0 {
+	if decoded == 0 {
 		return '&', 1
 	}
-	return meant, end + 1
+	return decoded, end + 1
 }
 
-// nameAt returns the beginning of data as far as it could be the name or the number of an entity.
-func nameAt(data []byte) []byte {
-	data = data[:min(len(data), longestName)]
+// leadingEntityName returns the beginning of data as far as it could be the name or the number of an entity.
+func leadingEntityName(data []byte) []byte {
+	data = data[:min(len(data), maxEntityNameLen)]
 	for i, c := range data {
-		if !inName[c] {
+		if !isEntityNameByte[c] {
 			return data[:i]
 		}
 	}
 	return data
 }
 
-// nameBefore is [nameAt] for the end of data.
-func nameBefore(data []byte) []byte {
+// trailingEntityName is [nameAt] for the end of data.
+func trailingEntityName(data []byte) []byte {
 	start := len(data)
-	for start > max(len(data)-longestName, 0) && inName[data[start-1]] {
+	for start > max(len(data)-maxEntityNameLen, 0) && isEntityNameByte[data[start-1]] {
 		start--
 	}
 	return data[start:]
 }
 
-// inName has the bytes that can stand between the & and the ; of an entity.
-var inName = func() (set [256]bool) {
+// isEntityNameByte has the bytes that can stand between the & and the ; of an entity.
+var isEntityNameByte = func() (set [256]bool) {
 	for c := range set {
 		set[c] = isAlphanumeric(byte(c)) || c == '#'
 	}
@@ -64,14 +64,14 @@ var inName = func() (set [256]bool) {
 
 func isAlphanumeric(c byte) bool { return 'a' <= c|0x20 && c|0x20 <= 'z' || '0' <= c && c <= '9' }
 
-// numbered returns the character with a number such as 235 or xEB, or 0 if there is none.
-func numbered(digits []byte) rune {
+// decodeNumericEntity returns the character with a number such as 235 or xEB, or 0 if there is none.
+func decodeNumericEntity(digits []byte) rune {
 	base, r := rune(10), rune(0)
 	if digits[0] == 'x' || digits[0] == 'X' {
 		base, digits = 16, digits[1:]
 	}
 	for _, c := range digits {
-		digit := rune(digitValue[c])
+		digit := rune(hexDigitValues[c])
 		if r = r*base + digit; digit >= base || r > unicode.MaxRune {
 			return 0
 		}
@@ -91,8 +91,8 @@ func numbered(digits []byte) rune {
 //go:embed entities.txt
 var entityNames string
 
-// named returns the character that each name of an entity stands for.
-var named = sync.OnceValue(func() map[string]rune {
+// entitiesByName returns the character that each name of an entity stands for.
+var entitiesByName = sync.OnceValue(func() map[string]rune {
 	meanings := map[string]rune{}
 	for name := range strings.FieldsSeq(entityNames) {
 		meanings[name], _ = utf8.DecodeRuneInString(html.UnescapeString("&" + name + ";"))

@@ -10,15 +10,15 @@ import (
 // This file parses the escapes of JSON (\" \n \u00eb), of URLs (%C3%AB) and of HTML (&euml; &#235;). They count wherever
 // they occur, so that a text is also found in broken JSON, or under a wrong media type.
 
-// opensEscape reports whether an escape can begin with a character.
-func opensEscape[C byte | rune](c C) bool { return c == '\\' || c == '%' || c == '&' }
+// isEscapeStart reports whether an escape can begin with a character.
+func isEscapeStart[C byte | rune](c C) bool { return c == '\\' || c == '%' || c == '&' }
 
-// nextOpening returns the first index from at on where an escape may begin, or the length of data. It looks at eight
+// indexEscapeStart returns the first index from at on where an escape may begin, or the length of data. It looks at eight
 // bytes at a time.
-func nextOpening(data []byte, at int) int {
+func indexEscapeStart(data []byte, at int) int {
 	const ones, tops = 0x0101010101010101, 0x8080808080808080
 	for ; at+1 < len(data); at++ {
-		if !opensEscape(data[at]) && at+8 < len(data) {
+		if !isEscapeStart(data[at]) && at+8 < len(data) {
 			word := binary.LittleEndian.Uint64(data[at:])
 			a, b, c := word^ones*'\\', word^ones*'%', word^ones*'&'
 			zeros := ((a-ones)&^a | (b-ones)&^b | (c-ones)&^c) & tops // the lowest bit marks the first zero byte
@@ -28,7 +28,7 @@ func nextOpening(data []byte, at int) int {
 			}
 			at += bits.TrailingZeros64(zeros) / 8
 		}
-		if opensEscape(data[at]) && mayBeEscape(data[at:]) {
+		if isEscapeStart(data[at]) && mayBeEscape(data[at:]) {
 			return at
 		}
 	}
@@ -37,39 +37,39 @@ func nextOpening(data []byte, at int) int {
 
 // mayBeEscape rules out most openings that begin no escape, and is quicker than [escapeAt].
 func mayBeEscape(data []byte) bool {
-	return data[0] == '\\' && shortEscapes[data[1]] != 0 || len(data) > 2 && inName[data[1]] && inName[data[2]]
+	return data[0] == '\\' && shortEscapes[data[1]] != 0 || len(data) > 2 && isEntityNameByte[data[1]] && isEntityNameByte[data[2]]
 }
 
-// escapeAt returns the meaning and the length of the escape with which data begins. If there is none, the first byte
+// decodeEscape returns the meaning and the length of the escape with which data begins. If there is none, the first byte
 // means itself. A percent escape means a byte, and any other a character that is no longer than the escape.
-func escapeAt(data []byte) (meant rune, length int) {
+func decodeEscape(data []byte) (decoded rune, length int) {
 	switch data[0] {
 	case '\\':
-		return jsonEscape(data)
+		return decodeJSONEscape(data)
 	case '&':
-		return entity(data)
+		return decodeHTMLEntity(data)
 	case '%':
-		if b, ok := hexByte(data[1:]); ok {
-			return b, percentEscape
+		if b, ok := parseHexByte(data[1:]); ok {
+			return b, percentEscapeLen
 		}
 	}
 	return rune(data[0]), 1
 }
 
-// percentEscape is the length of %40.
-const percentEscape = 3
+// percentEscapeLen is the length of %40.
+const percentEscapeLen = 3
 
-// hexByte parses the two hexadecimal digits with which data begins.
-func hexByte(data []byte) (rune, bool) {
+// parseHexByte parses the two hexadecimal digits with which data begins.
+func parseHexByte(data []byte) (rune, bool) {
 	if len(data) < 2 {
 		return 0, false
 	}
-	high, low := digitValue[data[0]], digitValue[data[1]]
+	high, low := hexDigitValues[data[0]], hexDigitValues[data[1]]
 	return rune(high)<<4 | rune(low), high|low < 16
 }
 
-// digitValue has the value of each hexadecimal digit, and 16 for any other byte.
-var digitValue = func() (values [256]byte) {
+// hexDigitValues has the value of each hexadecimal digit, and 16 for any other byte.
+var hexDigitValues = func() (values [256]byte) {
 	for c := range values {
 		values[c] = 16
 	}
@@ -84,36 +84,36 @@ var shortEscapes = [256]byte{'"': '"', '\\': '\\', '/': '/', 'b': '\b', 'f': '\f
 
 // The lengths of \u00eb, and of a surrogate pair.
 const (
-	unitEscape        = 6
-	longestJSONEscape = 2 * unitEscape
+	unicodeEscapeLen       = 6
+	surrogatePairEscapeLen = 2 * unicodeEscapeLen
 )
 
-// jsonEscape returns the meaning and the length of the escape with which data begins. A backslash that begins no
+// decodeJSONEscape returns the meaning and the length of the escape with which data begins. A backslash that begins no
 // valid escape means itself.
-func jsonEscape(data []byte) (meant rune, length int) {
+func decodeJSONEscape(data []byte) (decoded rune, length int) {
 	if len(data) > 1 && shortEscapes[data[1]] != 0 {
 		return rune(shortEscapes[data[1]]), 2
 	}
-	first, ok := codeUnit(data)
+	first, ok := parseUnicodeEscape(data)
 	if !ok {
 		return '\\', 1
 	}
 	if !utf16.IsSurrogate(first) {
-		return first, unitEscape
+		return first, unicodeEscapeLen
 	}
-	second, _ := codeUnit(data[unitEscape:])
+	second, _ := parseUnicodeEscape(data[unicodeEscapeLen:])
 	if pair := utf16.DecodeRune(first, second); pair != utf8.RuneError {
-		return pair, longestJSONEscape
+		return pair, surrogatePairEscapeLen
 	}
 	return '\\', 1
 }
 
-// codeUnit parses an escape such as \u00eb at the beginning of data.
-func codeUnit(data []byte) (rune, bool) {
-	if len(data) < unitEscape || data[0] != '\\' || data[1] != 'u' {
+// parseUnicodeEscape parses an escape such as \u00eb at the beginning of data.
+func parseUnicodeEscape(data []byte) (rune, bool) {
+	if len(data) < unicodeEscapeLen || data[0] != '\\' || data[1] != 'u' {
 		return 0, false
 	}
-	high, okHigh := hexByte(data[2:])
-	low, okLow := hexByte(data[4:])
+	high, okHigh := parseHexByte(data[2:])
+	low, okLow := parseHexByte(data[4:])
 	return high<<8 | low, okHigh && okLow
 }

@@ -24,57 +24,57 @@ func (m Match) Partial() bool {
 	if len(m.Before) > 0 && isAlphanumeric(m.Before[len(m.Before)-1]) || len(m.After) > 0 && isAlphanumeric(m.After[0]) {
 		return true // the usual case, and the quickest
 	}
-	return beginsInWord(m.After) || endsInWord(m.Before) || m.beginsInEscape() ||
-		splitsCharacter(m.Before, m.Found) || splitsCharacter(m.Found, m.After)
+	return startsWithWordChar(m.After) || endsWithWordChar(m.Before) || m.beginsInEscape() ||
+		splitsUTF8Rune(m.Before, m.Found) || splitsUTF8Rune(m.Found, m.After)
 }
 
 // Accented reports whether what follows the match may make another character of its last one. Rene is such a match in
 // a decomposed René, and so is 하나 in a decomposed 하난. In their composed forms, these names do not have the text at all.
 func (m Match) Accented() bool {
 	last, _ := utf8.DecodeLastRune(m.Found)
-	for rest, seen := m.After, 0; len(rest) > 0 && seen < reach; seen++ {
+	for rest, seen := m.After, 0; len(rest) > 0 && seen < maxLookaround; seen++ {
 		r, n := firstCharacter(rest)
-		switch kind := kindOf(r); {
-		case kind == accent, kind == mark && seen == 0 && theLetters().composing[[2]rune{last, r}]:
+		switch kind := classifyRune(r); {
+		case kind == classAccent, kind == classMark && seen == 0 && letterVariants().composing[[2]rune{last, r}]:
 			return true
-		case kind != mark:
-			return r == hidden
+		case kind != classMark:
+			return r == deeplyEscaped
 		}
 		rest = rest[n:]
 	}
 	return false
 }
 
-// reach is how many marks or invisible characters are looked past.
-const reach = 8
+// maxLookaround is how many marks or invisible characters are looked past.
+const maxLookaround = 8
 
-// beginsInWord reports whether the first visible character of data may belong to a word.
-func beginsInWord(data []byte) bool {
+// startsWithWordChar reports whether the first visible character of data may belong to a word.
+func startsWithWordChar(data []byte) bool {
 	for seen := 0; len(data) > 0; seen++ {
 		r, n := firstCharacter(data)
-		if kind := kindOf(r); kind != joiner || seen == reach {
-			return kind != separator || isForeignEscape(r, data[n:])
+		if kind := classifyRune(r); kind != classJoiner || seen == maxLookaround {
+			return kind != classSeparator || isUnsupportedLetterEscape(r, data[n:])
 		}
 		data = data[n:]
 	}
 	return false
 }
 
-// endsInWord reports whether the last visible character of data may belong to a word.
-func endsInWord(data []byte) bool {
+// endsWithWordChar reports whether the last visible character of data may belong to a word.
+func endsWithWordChar(data []byte) bool {
 	for seen := 0; len(data) > 0; seen++ {
 		r, n := lastCharacter(data)
-		if kind := kindOf(r); kind != joiner || seen == reach {
-			return kind != separator
+		if kind := classifyRune(r); kind != classJoiner || seen == maxLookaround {
+			return kind != classSeparator
 		}
 		data = data[:len(data)-n]
 	}
 	return false
 }
 
-// splitsCharacter reports whether a character of UTF-8 begins in left and ends in right. A match in windows-1252 can
+// splitsUTF8Rune reports whether a character of UTF-8 begins in left and ends in right. A match in windows-1252 can
 // have such an edge in binary data that also has UTF-8.
-func splitsCharacter(left, right []byte) bool {
+func splitsUTF8Rune(left, right []byte) bool {
 	if len(right) == 0 || utf8.RuneStart(right[0]) {
 		return false
 	}
@@ -95,34 +95,34 @@ func (m *Match) beginsInEscape() bool {
 	if bytes.HasSuffix(m.Before, []byte("&#")) {
 		opening--
 	}
-	if opening < 0 || !opensEscape(m.Before[opening]) {
+	if opening < 0 || !isEscapeStart(m.Before[opening]) {
 		return false
 	}
-	var memory [2 * longestEscape]byte
+	var memory [2 * maxEscapeLen]byte
 	length := copy(memory[:], m.Before[opening:])
 	length += copy(memory[length:], m.Found)
 	length += copy(memory[length:], m.After)
-	meant, n := escapeAt(memory[:length])
+	decoded, n := decodeEscape(memory[:length])
 	switch m.Before[opening] {
 	case '%': // as 22123 does in %22123%22. Other bytes look like the beginning of many names, as in LIKE '%david%'.
-		return n > 1 && ' ' <= meant && meant < utf8.RuneSelf
+		return n > 1 && ' ' <= decoded && decoded < utf8.RuneSelf
 	case '&':
-		return n > 1 || hidesEscape(memory[:length])
+		return n > 1 || startsWithNestedEscape(memory[:length])
 	}
 	// As nanna does in "Dear\nanna". The escapes of a quote or a slash mean what they show. Outside of JSON, a backslash
 	// before a name is more likely what it seems, as in CORP\tom.
-	return n > 1 && isAlphanumeric(memory[1]) && (len(m.Before)-len(bytes.TrimRight(m.Before, `\`)))%2 == 1 && m.inJSON()
+	return n > 1 && isAlphanumeric(memory[1]) && (len(m.Before)-len(bytes.TrimRight(m.Before, `\`)))%2 == 1 && m.dataLooksLikeJSON()
 }
 
-// inJSON reports whether the data begins like JSON that has strings.
-func (m *Match) inJSON() bool {
+// dataLooksLikeJSON reports whether the data begins like JSON that has strings.
+func (m *Match) dataLooksLikeJSON() bool {
 	rest := m.Before[min(m.indent, len(m.Before)):]
-	rest = rest[indentOf(rest):]
+	rest = rest[countLeadingSpaceAndBrackets(rest):]
 	return len(rest) > 0 && (rest[0] == '"' || rest[0] == '{')
 }
 
-// indentOf returns the number of blanks and opening brackets with which data begins.
-func indentOf(data []byte) int {
+// countLeadingSpaceAndBrackets returns the number of blanks and opening brackets with which data begins.
+func countLeadingSpaceAndBrackets(data []byte) int {
 	for i, c := range data {
 		if c != ' ' && c != '[' && (c < '\t' || c > '\r') {
 			return i

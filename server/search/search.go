@@ -23,30 +23,30 @@ import (
 
 // Text is a text to search for. It has buffers, so only one goroutine may use it at a time.
 type Text struct {
-	decoder           decoder
-	folder            *folder
-	legacy            *folder // for data that is not UTF-8; nil: folder does for that too
-	shortest, longest int     // no match has fewer or more bytes
-	folded            folded  // one window of a reading
+	unescaper                unescaper
+	folder                   *caseFolder
+	windows1252Folder        *caseFolder // for data that is not UTF-8; nil: folder does for that too
+	minMatchLen, maxMatchLen int         // no match has fewer or more bytes
+	folded                   foldedText  // one window of a reading
 }
 
 // New returns a text to search for, which must be UTF-8 and not empty.
 func New(text string) *Text {
-	spellings := spellingsOf(text)
-	t := &Text{decoder: newDecoder(text), folder: newFolder(spellings), shortest: len(text)}
-	t.legacy = t.folder.forLegacy(spellings)
+	spellings := equivalentSpellings(text)
+	t := &Text{unescaper: newUnescaper(text), folder: newCaseFolder(spellings), minMatchLen: len(text)}
+	t.windows1252Folder = t.folder.forWindows1252(spellings)
 	for _, spelling := range spellings {
 		n := utf8.RuneCountInString(spelling)
-		t.shortest, t.longest = min(t.shortest, n), max(t.longest, n*utf8.UTFMax)
+		t.minMatchLen, t.maxMatchLen = min(t.minMatchLen, n), max(t.maxMatchLen, n*utf8.UTFMax)
 	}
 	return t
 }
 
-// spellingsOf returns the forms in which Unicode can write a text. Converting the text once is far cheaper than
+// equivalentSpellings returns the forms in which Unicode can write a text. Converting the text once is far cheaper than
 // normalizing every record.
-func spellingsOf(text string) []string {
+func equivalentSpellings(text string) []string {
 	decomposed, composed := norm.NFD.String(text), norm.NFC.String(text)
-	spellings := []string{text, decomposed, composed, theLetters().precomposer.Replace(composed)}
+	spellings := []string{text, decomposed, composed, letterVariants().precomposer.Replace(composed)}
 	// Some letters have a composed form in only one case, such as ǰ and İ.
 	for _, toCase := range []func(rune) rune{unicode.ToLower, unicode.ToUpper} {
 		spellings = append(spellings, norm.NFC.String(strings.Map(func(r rune) rune {
@@ -66,28 +66,28 @@ func spellingsOf(text string) []string {
 	return slices.Compact(spellings)
 }
 
-// folderFor returns the folder that suits a reading. The bytes of windows-1252 also occur inside other characters of
+// chooseCaseFolder returns the folder that suits a reading. The bytes of windows-1252 also occur inside other characters of
 // UTF-8, so in valid UTF-8 they must not count: José would be found in Jos金.
-func (t *Text) folderFor(reading []byte) *folder {
-	if t.legacy != nil && !utf8.Valid(reading) {
-		return t.legacy
+func (t *Text) chooseCaseFolder(version []byte) *caseFolder {
+	if t.windows1252Folder != nil && !utf8.Valid(version) {
+		return t.windows1252Folder
 	}
 	return t.folder
 }
 
 // In reports whether data contains the text. It needs memory for one copy of data.
-func (t *Text) In(data []byte) bool { return t.in(nil, data) }
+func (t *Text) In(data []byte) bool { return t.occursIn(nil, data) }
 
 // InContext is [Text.In] that gives up soon after ctx has ended, however long data is, and then fails with
 // the error of ctx.
 func (t *Text) InContext(ctx context.Context, data []byte) (bool, error) {
-	if t.in(ctx.Done(), data) {
+	if t.occursIn(ctx.Done(), data) {
 		return true, nil
 	}
 	return false, ctx.Err()
 }
 
-func (t *Text) in(done <-chan struct{}, data []byte) (found bool) {
+func (t *Text) occursIn(done <-chan struct{}, data []byte) (found bool) {
 	t.eachMatch(done, data, func(Match) bool {
 		found = true
 		return false
@@ -101,32 +101,32 @@ func (t *Text) Matches(data []byte) iter.Seq[Match] {
 	return func(yield func(Match) bool) { t.eachMatch(nil, data, yield) }
 }
 
-// window is how many bytes of a reading are folded and searched at a time, besides those that a match at its end needs.
-const window = 32 << 10
+// chunkBytes is how many bytes of a reading are folded and searched at a time, besides those that a match at its end needs.
+const chunkBytes = 32 << 10
 
 // eachMatch calls yield with the matches in all readings of data, until it returns false or done is closed.
 func (t *Text) eachMatch(done <-chan struct{}, data []byte, yield func(Match) bool) {
-	if len(data) < t.shortest { // unescaping never makes data longer
+	if len(data) < t.minMatchLen { // unescaping never makes data longer
 		return
 	}
-	t.decoder.eachReading(done, data, func(reading []byte) bool { return t.eachInReading(done, reading, yield) })
+	t.unescaper.eachUnescapedVersion(done, data, func(version []byte) bool { return t.eachMatchWithoutUnescaping(done, version, yield) })
 }
 
-// eachInReading is [Text.eachMatch] for one reading. It reports whether it came to the end.
-func (t *Text) eachInReading(done <-chan struct{}, reading []byte, yield func(Match) bool) bool {
-	f, indent := t.folderFor(reading), indentOf(reading)
-	for from := 0; from < len(reading); from += window {
+// eachMatchWithoutUnescaping is [Text.eachMatch] for one reading. It reports whether it came to the end.
+func (t *Text) eachMatchWithoutUnescaping(done <-chan struct{}, version []byte, yield func(Match) bool) bool {
+	f, indent := t.chooseCaseFolder(version), countLeadingSpaceAndBrackets(version)
+	for from := 0; from < len(version); from += chunkBytes {
 		if isClosed(done) {
 			return false
 		}
-		f.fold(&t.folded, reading[from:min(from+window+t.longest, len(reading))])
-		var lostAtStart, lostAtEnd int
+		f.fold(&t.folded, version[from:min(from+chunkBytes+t.maxMatchLen, len(version))])
+		var droppedAtStart, droppedAtEnd int
 		for start, end := range f.automaton.matches(t.folded.bytes) {
-			lostAtStart, lostAtEnd = t.folded.lostBefore(start, lostAtStart), t.folded.lostBefore(end, lostAtEnd)
-			if start, end = from+start+lostAtStart, from+end+lostAtEnd; start >= from+window {
+			droppedAtStart, droppedAtEnd = t.folded.droppedBytesBefore(start, droppedAtStart), t.folded.droppedBytesBefore(end, droppedAtEnd)
+			if start, end = from+start+droppedAtStart, from+end+droppedAtEnd; start >= from+chunkBytes {
 				continue // the next window has it
 			}
-			if !yield(Match{Before: reading[:start], Found: reading[start:end], After: reading[end:], indent: indent}) {
+			if !yield(Match{Before: version[:start], Found: version[start:end], After: version[end:], indent: indent}) {
 				return false
 			}
 		}

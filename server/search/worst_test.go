@@ -50,7 +50,7 @@ func hardCases() []hardCase {
 // escapes, and one in which the text could begin.
 func (c hardCase) prepare() (*Text, []byte) {
 	t := New(c.text)
-	t.decoder.head = []byte("A") // whatever the text is
+	t.unescaper.termPrefix = []byte("A") // whatever the text is
 	return t, []byte(strings.Repeat(c.unit, max(1<<20/len(c.unit), 1)) + `x\\\\\\\\n%7A`)
 }
 
@@ -74,12 +74,12 @@ func TestWorkIsBounded(t *testing.T) {
 	for _, c := range hardCases() {
 		text, record := c.prepare()
 		readings := 0
-		text.decoder.eachReading(nil, record[len(record)-10_000:], func([]byte) bool {
+		text.unescaper.eachUnescapedVersion(nil, record[len(record)-10_000:], func([]byte) bool {
 			readings++
 			return true
 		})
-		if readings < 3 || readings > 5 || text.decoder.passes != 6 {
-			t.Errorf("%s: %d readings in %d passes", c.name, readings, text.decoder.passes)
+		if readings < 3 || readings > 5 || text.unescaper.passes != 6 {
+			t.Errorf("%s: %d readings in %d passes", c.name, readings, text.unescaper.passes)
 		}
 	}
 }
@@ -89,9 +89,9 @@ func TestWorkIsBounded(t *testing.T) {
 func TestSearchOfOneRecordEnds(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	text, record := New("anna"), []byte(strings.Repeat("%2525 ", window)+"anna")
-	if found, err := text.InContext(ended, record); found || !errors.Is(err, context.Canceled) || text.decoder.passes > 0 {
-		t.Errorf("found: %v, after %d passes, with the error %v", found, text.decoder.passes, err)
+	text, record := New("anna"), []byte(strings.Repeat("%2525 ", chunkBytes)+"anna")
+	if found, err := text.InContext(ended, record); found || !errors.Is(err, context.Canceled) || text.unescaper.passes > 0 {
+		t.Errorf("found: %v, after %d passes, with the error %v", found, text.unescaper.passes, err)
 	}
 	if found, err := text.InContext(t.Context(), record); !found || err != nil {
 		t.Errorf("found: %v, with the error %v", found, err)

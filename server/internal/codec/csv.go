@@ -44,8 +44,8 @@ func (w *Writer) BeginExport(escape Escape, stop func() error) {
 // not UTF-8. A broken connection is not enough, because `curl | psql` would commit the rows up to there, and a proxy
 // may end the answer as if it were complete.
 func (w *Writer) BreakOff(cause store.Code) {
-	if w.stopped != nil {
-		w.buf, w.stopped = w.buf[:0], nil
+	if w.stopErr != nil {
+		w.buf, w.stopErr = w.buf[:0], nil
 	}
 	switch {
 	case w.inRecord && w.media == MediaCSV: // pieces end only inside quotes
@@ -59,88 +59,88 @@ func (w *Writer) BreakOff(cause store.Code) {
 	w.buf = append(w.buf, `"the export is incomplete: `+string(cause)+" \xff"...)
 }
 
-// row appends the record as a row of a CSV file. What the record does not have is an empty cell without quotes,
+// writeCSVRow appends the record as a row of a CSV file. What the record does not have is an empty cell without quotes,
 // which Postgres takes for NULL.
-func (w *Writer) row(offset int64, appended time.Time) {
+func (w *Writer) writeCSVRow(offset int64, appended time.Time) {
 	r := &w.rec
-	w.room = room{left: firstRoom}
-	b := append(strconv.AppendInt(w.buf, int64(w.of), 10), ',')
+	w.cell = cellBudget{remaining: firstCellChars}
+	b := append(strconv.AppendInt(w.buf, int64(w.partition), 10), ',')
 	b = append(strconv.AppendInt(b, offset, 10), ',')
-	b = append(append(b, bytes.Trim(w.timestamp(appended), `"`)...), ',')
+	b = append(append(b, bytes.Trim(w.timestampJSON(appended), `"`)...), ',')
 	switch {
 	case r.Key == nil:
 		b = append(b, ',')
 	case r.KeyForm == batch.FormText && !hasNUL(r.Key):
-		b = append(w.textCell(b, r.Key), ',')
+		b = append(w.appendTextCell(b, r.Key), ',')
 	default:
-		b = w.base64Cell(append(b, ','), r.Key)
+		b = w.appendBase64Cell(append(b, ','), r.Key)
 	}
-	switch form := w.form(); {
-	case form == formNone:
+	switch form := w.chooseValueFormat(); {
+	case form == formatTombstone:
 		b = append(b, ",none,"...)
-	case form == formJSON:
+	case form == formatJSON:
 		b = w.endCell(w.appendJSONInCell(append(b, `,json,"`...), r.Value))
-	case form == formText && !hasNUL(r.Value):
-		b = w.textCell(append(b, ",text,"...), r.Value)
+	case form == formatText && !hasNUL(r.Value):
+		b = w.appendTextCell(append(b, ",text,"...), r.Value)
 	default:
-		b = w.base64Cell(append(b, ",base64,"...), r.Value)
+		b = w.appendBase64Cell(append(b, ",base64,"...), r.Value)
 	}
 	if b = append(b, ','); r.ValueForm == batch.FormRaw && r.ContentType != "" {
-		b = w.textCell(b, []byte(strings.ReplaceAll(r.ContentType, "\x00", "\ufffd")))
+		b = w.appendTextCell(b, []byte(strings.ReplaceAll(r.ContentType, "\x00", "\ufffd")))
 	}
-	w.buf = append(w.headersCell(append(b, ',')), '\r', '\n')
+	w.buf = append(w.appendHeadersCell(append(b, ',')), '\r', '\n')
 }
 
 // hasNUL reports whether a text has the one character that Postgres cannot store.
 func hasNUL(text []byte) bool { return bytes.IndexByte(text, 0) >= 0 }
 
-// formulaStarts are the characters with which a formula can begin, and the one that escapes them.
-const formulaStarts = "=+-@\t\r\n'"
+// formulaStartChars are the characters with which a formula can begin, and the one that escapes them.
+const formulaStartChars = "=+-@\t\r\n'"
 
-func (w *Writer) textCell(b, text []byte) []byte {
-	if b = append(b, '"'); w.needsApostrophe(text) {
+func (w *Writer) appendTextCell(b, text []byte) []byte {
+	if b = append(b, '"'); w.needsFormulaEscape(text) {
 		b = append(b, '\'')
 	}
 	if w.escape == EscapeSpreadsheet {
-		return w.endCell(w.appendGuarded(b, text))
+		return w.endCell(w.appendWithFormulasEscaped(b, text))
 	}
-	return append(w.appendDoubled(b, text), '"')
+	return append(w.appendWithDoubledQuotes(b, text), '"')
 }
 
-// needsApostrophe reports whether the cell of a text must begin with an apostrophe.
-func (w *Writer) needsApostrophe(text []byte) bool {
+// needsFormulaEscape reports whether the cell of a text must begin with an apostrophe.
+func (w *Writer) needsFormulaEscape(text []byte) bool {
 	if w.escape == EscapeSpreadsheet {
-		if _, formula := formulaAt(text); formula {
+		if _, formula := startsWithFormula(text); formula {
 			return true
 		}
 	}
-	return w.escape != EscapeNone && len(text) > 0 && strings.IndexByte(formulaStarts, text[0]) >= 0
+	return w.escape != EscapeNone && len(text) > 0 && strings.IndexByte(formulaStartChars, text[0]) >= 0
 }
 
 // appendJSONInCell appends valid JSON to a cell that has its opening quote.
 func (w *Writer) appendJSONInCell(b, v []byte) []byte {
 	if w.escape == EscapeSpreadsheet {
-		return w.appendOneLine(b, v)
+		return w.appendJSONWithoutCellSeparators(b, v)
 	}
-	return w.appendDoubled(b, v)
+	return w.appendWithDoubledQuotes(b, v)
 }
 
-func (w *Writer) base64Cell(b, data []byte) []byte {
+func (w *Writer) appendBase64Cell(b, data []byte) []byte {
 	const plus = 62 // the digit + of base64, its only one that begins a formula
 	if b = append(b, '"'); w.escape != EscapeNone && len(data) > 0 && data[0]>>2 == plus {
 		b = append(b, '\'')
 	}
 	if w.escape == EscapeSpreadsheet {
-		data = w.fittingBase64(data)
+		data = w.truncateForBase64Cell(data)
 	}
-	return w.endCell(w.appendEncoded(b, data))
+	return w.endCell(w.appendBase64InChunks(b, data))
 }
 
-// headersCell appends the headers as the JSON array that a read has.
-func (w *Writer) headersCell(b []byte) []byte {
+// appendHeadersCell appends the headers as the JSON array that a read has.
+func (w *Writer) appendHeadersCell(b []byte) []byte {
 	b = append(b, `"[`...)
 	for i, h := range w.rec.Headers {
-		if i > 0 && !w.room.cut {
+		if i > 0 && !w.cell.truncated {
 			b = append(b, ',')
 		}
 		// AppendQuote fails only for invalid UTF-8, which appends refuse.
@@ -152,12 +152,12 @@ func (w *Writer) headersCell(b []byte) []byte {
 	return w.endCell(append(b, ']'))
 }
 
-// appendDoubled appends a text to b, the buffer of w, with each quotation mark doubled. It sends a long text in pieces.
-func (w *Writer) appendDoubled(b, text []byte) []byte {
-	for piece := range slices.Chunk(text, FlushAt/2) {
-		b = slices.Grow(w.spill(b), 2*len(piece))
+// appendWithDoubledQuotes appends a text to b, the buffer of w, with each quotation mark doubled. It sends a long text in pieces.
+func (w *Writer) appendWithDoubledQuotes(b, text []byte) []byte {
+	for chunk := range slices.Chunk(text, FlushAt/2) {
+		b = slices.Grow(w.flushIfFull(b), 2*len(chunk))
 		out, n := b[len(b):cap(b)], 0
-		for _, c := range piece { // JSON has too many quotation marks for a search to pay, so it writes one after every byte
+		for _, c := range chunk { // JSON has too many quotation marks for a search to pay, so it writes one after every byte
 			out[n], out[n+1] = c, '"'
 			if n++; c == '"' {
 				n++

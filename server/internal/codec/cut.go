@@ -27,17 +27,17 @@ type Cut struct {
 // A search lets others go first, and looks whether its request has ended, after every strideBytes. Each record counts as
 // perRecord bytes more than it has, because even an empty one takes time.
 const (
-	strideBytes = 128 << 10
-	perRecord   = 64
+	yieldEveryBytes     = 128 << 10
+	recordOverheadBytes = 64
 )
 
 // CutRecords selects records until Limit or MaxBytes allows no more. The first record may exceed
 // MaxBytes, but not room. It fails with the error of ctx soon after that has ended.
-func CutRecords(ctx context.Context, recs *store.Records, from int64, q Selection, room int) (Cut, error) {
-	if c, ok := wholeBatches(recs, from, q); ok {
+func CutRecords(ctx context.Context, recs *store.Records, from int64, q Selection, maxFirstRecordBytes int) (Cut, error) {
+	if c, ok := selectAllIfWithinLimits(recs, from, q); ok {
 		return c, nil
 	}
-	c, stride := Cut{End: from}, 0
+	c, sinceYield := Cut{End: from}, 0
 	if q.Filter != nil {
 		c.Selected = []int64{}
 	}
@@ -63,11 +63,11 @@ func CutRecords(ctx context.Context, recs *store.Records, from int64, q Selectio
 			if selected, err := q.Filter.Selects(ctx, &rec); err != nil {
 				return c, err
 			} else if selected {
-				most := q.MaxBytes
+				maxBytes := q.MaxBytes
 				if c.Records == 0 {
-					most = room
+					maxBytes = maxFirstRecordBytes
 				}
-				if c.Records == q.Limit || c.Bytes+size > most {
+				if c.Records == q.Limit || c.Bytes+size > maxBytes {
 					return c, nil
 				}
 				if c.Records, c.Bytes = c.Records+1, c.Bytes+size; q.Filter != nil {
@@ -75,9 +75,9 @@ func CutRecords(ctx context.Context, recs *store.Records, from int64, q Selectio
 				}
 			}
 			c.End, c.Searched = offset+1, c.Searched+1
-			if stride += size + perRecord; stride >= strideBytes {
+			if sinceYield += size + recordOverheadBytes; sinceYield >= yieldEveryBytes {
 				fair.GiveWay()
-				if stride = 0; ctx.Err() != nil {
+				if sinceYield = 0; ctx.Err() != nil {
 					return c, ctx.Err()
 				}
 			}
@@ -87,9 +87,9 @@ func CutRecords(ctx context.Context, recs *store.Records, from int64, q Selectio
 	return c, nil
 }
 
-// wholeBatches is a fast path of CutRecords. It succeeds if all records fit, and decodes
+// selectAllIfWithinLimits is a fast path of CutRecords. It succeeds if all records fit, and decodes
 // nothing: the records are never larger than the encoded batches.
-func wholeBatches(recs *store.Records, from int64, q Selection) (c Cut, ok bool) {
+func selectAllIfWithinLimits(recs *store.Records, from int64, q Selection) (c Cut, ok bool) {
 	c.End = recs.End(from)
 	var rd batch.Reader
 	for i := range recs.Batches {
@@ -104,9 +104,9 @@ func wholeBatches(recs *store.Records, from int64, q Selection) (c Cut, ok bool)
 }
 
 // SizeOf returns the size of the batches in bytes, with some more for each.
-func SizeOf(recs *store.Records, each int64) (n int64) {
+func SizeOf(recs *store.Records, overheadPerBatch int64) (n int64) {
 	for i := range recs.Batches {
-		n += each + int64(len(recs.Batches[i].Bytes))
+		n += overheadPerBatch + int64(len(recs.Batches[i].Bytes))
 	}
 	return n
 }

@@ -18,8 +18,8 @@ const GzipMemory = 1536 << 10
 // gzipHeader begins a file without a name or a time (RFC 1952).
 const gzipHeader = "\x1f\x8b\x08\x00\x00\x00\x00\x00\x04\xff"
 
-// gzipEnd is an empty last block of a deflate stream (RFC 1951).
-const gzipEnd = "\x03\x00"
+// deflateFinalBlock is an empty last block of a deflate stream (RFC 1951).
+const deflateFinalBlock = "\x03\x00"
 
 // compressor is the memory of a [Gzip].
 type compressor struct {
@@ -36,7 +36,7 @@ func (c *compressor) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-var compressors = sync.Pool{New: func() any {
+var compressorPool = sync.Pool{New: func() any {
 	c := new(compressor)
 	c.deflate, _ = flate.NewWriter(c, flate.BestSpeed) // fails only for an unknown level
 	return c
@@ -48,56 +48,56 @@ var compressors = sync.Pool{New: func() any {
 // turn or its quota. Here each Push gives the compressor back, and the next Send continues the same deflate stream with
 // another one. The file has only one member: if each page were a member, a cut between two would go unnoticed.
 type Gzip struct {
-	to        Sink
-	held      *compressor // nil: all that was written has been sent
-	started   bool        // the header has been written
-	sum, size uint32      // of the bytes before compression
+	sink           Sink
+	compressor     *compressor // nil: all that was written has been sent
+	headerWritten  bool        // the header has been written
+	checksum, size uint32      // of the bytes before compression
 }
 
 // NewGzip returns a sink that compresses into another. Only [Gzip.End] makes the file complete.
-func NewGzip(to Sink) *Gzip { return &Gzip{to: to} }
+func NewGzip(to Sink) *Gzip { return &Gzip{sink: to} }
 
 // Begun implements [Sink].
-func (g *Gzip) Begun() bool { return g.to.Begun() }
+func (g *Gzip) Begun() bool { return g.sink.Begun() }
 
 // Send implements [Sink]. It sends the previous piece, and compresses b in the background. Compressing takes as long as
 // all the rest of an export, which would otherwise run at half its speed.
 func (g *Gzip) Send(b []byte) error {
-	c := g.accept(b)
+	c := g.prepareForChunk(b)
 	c.in = append(c.in[:0], b...)
 	c.sending, c.out = c.out, c.sending[:0]
 	c.busy.Go(func() { _, _ = c.deflate.Write(c.in) })
-	return g.to.Send(c.sending)
+	return g.sink.Send(c.sending)
 }
 
 // Push implements [Sink]. Afterwards the client can unpack all that was written.
 func (g *Gzip) Push(b []byte) error {
-	c := g.accept(b)
+	c := g.prepareForChunk(b)
 	_, _ = c.deflate.Write(b)
 	_ = c.deflate.Flush()
 	rest := bytes.Clone(c.out) // so that the compressor is free while the client is slow
-	g.held = nil
-	compressors.Put(c)
-	return g.to.Push(rest)
+	g.compressor = nil
+	compressorPool.Put(c)
+	return g.sink.Push(rest)
 }
 
 // End sends the end of the file. It must follow a Push.
 func (g *Gzip) End() error {
-	end := binary.LittleEndian.AppendUint32([]byte(gzipEnd), g.sum)
-	return g.to.Push(binary.LittleEndian.AppendUint32(end, g.size))
+	end := binary.LittleEndian.AppendUint32([]byte(deflateFinalBlock), g.checksum)
+	return g.sink.Push(binary.LittleEndian.AppendUint32(end, g.size))
 }
 
-// accept counts b as part of the file, and returns the compressor when that is ready for it.
-func (g *Gzip) accept(b []byte) *compressor {
-	if g.held == nil {
-		g.held = compressors.Get().(*compressor) //nolint:errcheck,forcetypeassert // nothing else is put there
-		g.held.out = g.held.out[:0]
-		g.held.deflate.Reset(g.held)
+// prepareForChunk counts b as part of the file, and returns the compressor when that is ready for it.
+func (g *Gzip) prepareForChunk(b []byte) *compressor {
+	if g.compressor == nil {
+		g.compressor = compressorPool.Get().(*compressor) //nolint:errcheck,forcetypeassert // nothing else is put there
+		g.compressor.out = g.compressor.out[:0]
+		g.compressor.deflate.Reset(g.compressor)
 	}
-	if !g.started {
-		g.held.out, g.started = append(g.held.out, gzipHeader...), true
+	if !g.headerWritten {
+		g.compressor.out, g.headerWritten = append(g.compressor.out, gzipHeader...), true
 	}
-	g.sum, g.size = crc32.Update(g.sum, crc32.IEEETable, b), g.size+uint32(len(b)) // the format counts modulo 2³²
-	g.held.busy.Wait()
-	return g.held
+	g.checksum, g.size = crc32.Update(g.checksum, crc32.IEEETable, b), g.size+uint32(len(b)) // the format counts modulo 2³²
+	g.compressor.busy.Wait()
+	return g.compressor
 }

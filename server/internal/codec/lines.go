@@ -24,16 +24,16 @@ func JSONText(body []byte) ([]byte, error) {
 	default:
 		return nil, problem.Malformed("", "is in "+name+"; JSON must be in UTF-8")
 	}
-	if body = place.TrimBOM(body); blank(body) {
+	if body = place.TrimBOM(body); isBlank(body) {
 		return nil, nil
 	}
 	return body, nil
 }
 
-func blank(text []byte) bool { return spaceLen(text) == len(text) }
+func isBlank(text []byte) bool { return leadingSpaceLen(text) == len(text) }
 
-// spaceLen returns the length of the white space with which a text begins.
-func spaceLen(text []byte) int {
+// leadingSpaceLen returns the length of the white space with which a text begins.
+func leadingSpaceLen(text []byte) int {
 	for i, c := range text {
 		if c != ' ' && c != '\n' && c != '\r' && c != '\t' {
 			return i
@@ -47,13 +47,13 @@ func spaceLen(text []byte) int {
 func Lines(text []byte) iter.Seq2[int, []byte] {
 	return func(yield func(int, []byte) bool) {
 		for number := 0; len(text) > 0; number++ {
-			if n := bytes.LastIndexByte(text[:spaceLen(text)], '\n') + 1; n > 0 { // all at once: there may be millions
+			if n := bytes.LastIndexByte(text[:leadingSpaceLen(text)], '\n') + 1; n > 0 { // all at once: there may be millions
 				number += bytes.Count(text[:n], []byte("\n"))
 				text = text[n:]
 			}
 			var line []byte
 			line, text, _ = bytes.Cut(text, []byte("\n"))
-			if line = bytes.TrimRight(place.TrimBOM(line), "\r"); !blank(line) && !yield(number, line) {
+			if line = bytes.TrimRight(place.TrimBOM(line), "\r"); !isBlank(line) && !yield(number, line) {
 				return
 			}
 		}
@@ -75,24 +75,24 @@ func (d *decoder) eachLine(read func() error) error {
 }
 
 func (d *decoder) readLine(number int, line []byte, read func() error) error {
-	d.prefix = strconv.AppendInt(append(d.prefix[:0], "/records/"...), int64(number), 10)
-	d.open(line)
+	d.pointerPrefix = strconv.AppendInt(append(d.pointerPrefix[:0], "/records/"...), int64(number), 10)
+	d.resetInput(line)
 	if err := read(); err != nil {
 		return err
 	}
-	return d.atEnd()
+	return d.checkNoTrailingData()
 }
 
-// atEnd fails if anything follows the value that was read.
-func (d *decoder) atEnd() error {
-	if blank(d.text[d.dec.InputOffset():]) {
+// checkNoTrailingData fails if anything follows the value that was read.
+func (d *decoder) checkNoTrailingData() error {
+	if isBlank(d.text[d.dec.InputOffset():]) {
 		return nil
 	}
 	advice := "one value on each line needs Content-Type: " + MediaNDJSON
-	if len(d.prefix) > 0 {
+	if len(d.pointerPrefix) > 0 {
 		advice = "each value needs a line of its own, ended by LF or CRLF (curl -d removes line breaks; use --data-binary)"
 	}
-	return problem.Malformed(string(d.prefix), "something follows the JSON value; "+advice)
+	return problem.Malformed(string(d.pointerPrefix), "something follows the JSON value; "+advice)
 }
 
 // CountLines returns the number of lines that are not blank, but at most as many as a batch may have.
@@ -105,8 +105,8 @@ func CountLines(body []byte) (n int64) {
 	return n
 }
 
-// byLine puts the line number into the detail of a problem with NDJSON. The first line is 1.
-func byLine(err error) error {
+// withLineNumber puts the line number into the detail of a problem with NDJSON. The first line is 1.
+func withLineNumber(err error) error {
 	p, ok := errors.AsType[*problem.Error](err)
 	if !ok {
 		return err
@@ -115,8 +115,8 @@ func byLine(err error) error {
 	digits := rest[:len(rest)-len(strings.TrimLeft(rest, "0123456789"))]
 	if n, err := strconv.Atoi(digits); err == nil {
 		rest = rest[len(digits):]
-		if member, ok := strings.CutPrefix(rest, "/"); ok {
-			rest = ", " + member
+		if field, ok := strings.CutPrefix(rest, "/"); ok {
+			rest = ", " + field
 		}
 		p.Detail = "line " + strconv.Itoa(n+1) + rest
 	}

@@ -18,23 +18,23 @@ import (
 // Unmarshal parses an object into dst, a pointer to a struct. It refuses unknown members, and fails unless all
 // required ones are there. Others may be null, which leaves their fields as they are; it returns their names.
 func Unmarshal(object []byte, dst any, required []string) (nulls []string, err error) {
-	if bytes.Count(object, []byte{':'}) > manyMembers {
+	if bytes.Count(object, []byte{':'}) > maxObjectFields {
 		return nil, problem.Malformed("", "has too many members")
 	}
-	var members map[string]jsontext.Value
-	if err := json.Unmarshal(object, &members); err != nil {
-		return nil, jsonProblem("", err)
+	var fields map[string]jsontext.Value
+	if err := json.Unmarshal(object, &fields); err != nil {
+		return nil, newJSONError("", err)
 	}
-	if members == nil { // it is null
+	if fields == nil { // it is null
 		return nil, problem.Malformed("", mustBeObject)
 	}
-	for _, name := range slices.Sorted(maps.Keys(members)) {
-		if members[name].Kind() == 'n' {
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if fields[name].Kind() == 'n' {
 			nulls = append(nulls, name)
 		}
 	}
 	for _, name := range required {
-		switch members[name].Kind() {
+		switch fields[name].Kind() {
 		case 0:
 			return nil, problem.Malformed("/"+name, "is missing")
 		case 'n':
@@ -44,13 +44,13 @@ func Unmarshal(object []byte, dst any, required []string) (nulls []string, err e
 	}
 	err = json.Unmarshal(object, dst, json.RejectUnknownMembers(true), json.WithUnmarshalers(strictIntegers))
 	if err != nil {
-		return nil, jsonProblem("", err)
+		return nil, newJSONError("", err)
 	}
 	return nulls, nil
 }
 
-// manyMembers is far more members than a body of settings has. Very many take 20 times the memory of their text.
-const manyMembers = 8 << 10
+// maxObjectFields is far more members than a body of settings has. Very many take 20 times the memory of their text.
+const maxObjectFields = 8 << 10
 
 const mustBeObject = "must be a JSON object"
 
@@ -74,21 +74,21 @@ func readInteger[T int | int64](dec *jsontext.Decoder, to *T) error {
 	return nil
 }
 
-// jsonProblem describes what is wrong with a JSON text. prefix is the pointer to the text in the
+// newJSONError describes what is wrong with a JSON text. prefix is the pointer to the text in the
 // body.
-func jsonProblem(prefix string, err error) *problem.Error {
+func newJSONError(prefix string, err error) *problem.Error {
 	var pointer jsontext.Pointer
 	detail := err.Error()
 	if e, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
-		pointer, detail = e.JSONPointer, "is not valid JSON: "+cause(e.Err)
+		pointer, detail = e.JSONPointer, "is not valid JSON: "+describeJSONError(e.Err)
 	}
 	if e, ok := errors.AsType[*json.SemanticError](err); ok {
 		pointer, detail = e.JSONPointer, "has the wrong type"
 		switch {
 		case errors.Is(e.Err, json.ErrUnknownName):
-			detail = problem.Unknown("member", pointer.LastToken(), members(e.GoType))
+			detail = problem.Unknown("member", pointer.LastToken(), jsonFieldNames(e.GoType))
 		case e.Err != nil:
-			detail += ": " + cause(e.Err)
+			detail += ": " + describeJSONError(e.Err)
 		case pointer == "":
 			detail = mustBeObject
 		case e.GoType == reflect.TypeFor[string]():
@@ -109,8 +109,8 @@ func jsonProblem(prefix string, err error) *problem.Error {
 	return problem.Malformed(prefix+strings.ToValidUTF8(string(pointer), "\ufffd"), detail)
 }
 
-// members returns the JSON names of a struct's fields.
-func members(t reflect.Type) []string {
+// jsonFieldNames returns the JSON names of a struct's fields.
+func jsonFieldNames(t reflect.Type) []string {
 	var names []string
 	for _, f := range reflect.VisibleFields(t) {
 		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" {
@@ -120,7 +120,7 @@ func members(t reflect.Type) []string {
 	return names
 }
 
-func cause(err error) string {
+func describeJSONError(err error) string {
 	if err == nil {
 		return "it ends early or holds a wrong character"
 	}

@@ -15,7 +15,7 @@ func escapeQuotes(b, text []byte) (_ []byte, done int) {
 	for done+8 <= len(text) {
 		word := binary.LittleEndian.Uint64(text[done:])
 		binary.LittleEndian.PutUint64(b[at:], word) // what follows the plain bytes is overwritten
-		found := escapes(word)
+		found := jsonEscapeMask(word)
 		if found == 0 {
 			at, done = at+8, done+8
 			continue

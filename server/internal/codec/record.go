@@ -23,65 +23,65 @@ const (
 	hasContentType
 )
 
-// recordMembers returns the members of a record.
-func (d *decoder) recordMembers() []member {
+// recordFieldSpecs returns the members of a record.
+func (d *decoder) recordFieldSpecs() []fieldSpec {
 	r := &d.rec
-	return []member{
-		{name: "value", to: d.value, nullable: true},
-		{name: "valueText", to: d.bytes(batch.FormText, &r.ValueForm, &r.Value)},
-		{name: "valueBase64", to: d.bytes(batch.FormBytes, &r.ValueForm, &r.Value)},
-		{name: "key", to: d.bytes(batch.FormText, &r.KeyForm, &r.Key)},
-		{name: "keyBase64", to: d.bytes(batch.FormBytes, &r.KeyForm, &r.Key)},
-		{name: "contentType", to: &r.ContentType},
-		{name: "headers", to: func() error { return d.array(d.header) }},
-		{name: "timestamp", to: d.timestamp},
+	return []fieldSpec{
+		{name: "value", target: d.readValueField, nullable: true},
+		{name: "valueText", target: d.newBytesFieldReader(batch.FormText, &r.ValueForm, &r.Value)},
+		{name: "valueBase64", target: d.newBytesFieldReader(batch.FormBytes, &r.ValueForm, &r.Value)},
+		{name: "key", target: d.newBytesFieldReader(batch.FormText, &r.KeyForm, &r.Key)},
+		{name: "keyBase64", target: d.newBytesFieldReader(batch.FormBytes, &r.KeyForm, &r.Key)},
+		{name: "contentType", target: &r.ContentType},
+		{name: "headers", target: func() error { return d.readArray(d.readHeader) }},
+		{name: "timestamp", target: d.readTimestamp},
 	}
 }
 
-// record reads one record and adds it to the batch.
-func (d *decoder) record() error {
-	if err := roomForRecord(d.builder.Len()); err != nil {
+// readRecord reads one record and adds it to the batch.
+func (d *decoder) readRecord() error {
+	if err := checkCanAddRecord(d.builder.Len()); err != nil {
 		return err
 	}
-	d.scratch, d.json = d.scratch[:0], nil
+	d.scratch, d.jsonValue = d.scratch[:0], nil
 	d.rec = batch.Record{Headers: d.rec.Headers[:0], Timestamp: batch.NoTimestamp, ValueForm: batch.FormJSON}
-	given, err := d.object(d.members)
-	if d.json == nil && given&(hasValueText|hasValueBase64) != 0 { // a null beside them is no tombstone
+	given, err := d.readObject(d.recordFields)
+	if d.jsonValue == nil && given&(hasValueText|hasValueBase64) != 0 { // a null beside them is no tombstone
 		given &^= hasValue
 	}
 	switch {
 	case err != nil:
 		return err
 	case bits.OnesCount(given&(hasValue|hasValueText|hasValueBase64)) != 1:
-		return d.fault("must have exactly one of value, valueText and valueBase64")
+		return d.newMalformedError("must have exactly one of value, valueText and valueBase64")
 	case given&hasKey != 0 && given&hasKeyBase64 != 0:
-		return d.fault("must have at most one of key and keyBase64")
+		return d.newMalformedError("must have at most one of key and keyBase64")
 	}
-	if err := d.chooseForm(); err != nil {
+	if err := d.chooseValueEncoding(); err != nil {
 		return err
 	}
-	d.limiter.record(&d.rec, d.at)
+	d.violations.checkRecord(&d.rec, d.jsonPointer)
 	d.builder.Add(&d.rec)
 	return nil
 }
 
-// value reads the member value.
-func (d *decoder) value() (err error) {
-	if d.json, err = d.raw(); string(d.json) == "null" {
-		d.json = nil
+// readValueField reads the member value.
+func (d *decoder) readValueField() (err error) {
+	if d.jsonValue, err = d.readRawValue(); string(d.jsonValue) == "null" {
+		d.jsonValue = nil
 	}
 	return err
 }
 
-// chooseForm decides how the value of the record is stored. JSON that a strict reader would refuse becomes a raw
+// chooseValueEncoding decides how the value of the record is stored. JSON that a strict reader would refuse becomes a raw
 // value, so that it cannot break the answer to a read.
-func (d *decoder) chooseForm() error {
+func (d *decoder) chooseValueEncoding() error {
 	r := &d.rec
-	if d.json != nil {
-		r.Value = d.json
-		if !place.Strict(d.json) {
-			if !utf8.Valid(d.json) { // then it is the whole body that has another encoding
-				return problem.Malformed(d.at("/value"), notUTF8)
+	if d.jsonValue != nil {
+		r.Value = d.jsonValue
+		if !place.Strict(d.jsonValue) {
+			if !utf8.Valid(d.jsonValue) { // then it is the whole body that has another encoding
+				return problem.Malformed(d.jsonPointer("/value"), notUTF8)
 			}
 			r.ContentType = cmp.Or(r.ContentType, MediaJSON)
 		}
@@ -90,7 +90,7 @@ func (d *decoder) chooseForm() error {
 		return nil
 	}
 	if _, err := place.ParseType(r.ContentType); err != nil {
-		return problem.Malformed(d.at("/contentType"), "is not a media type")
+		return problem.Malformed(d.jsonPointer("/contentType"), "is not a media type")
 	}
 	r.ValueForm = batch.FormRaw
 	if r.ContentType == MediaJSON && place.Unchanged(r.Value) {
@@ -99,11 +99,11 @@ func (d *decoder) chooseForm() error {
 	return nil
 }
 
-// bytes returns a function that reads a record key or a value as text or as base64.
-func (d *decoder) bytes(form batch.Form, as *batch.Form, to *[]byte) func() error {
-	read := d.string
+// newBytesFieldReader returns a function that reads a record key or a value as text or as base64.
+func (d *decoder) newBytesFieldReader(form batch.Form, as *batch.Form, to *[]byte) func() error {
+	read := d.readString
 	if form == batch.FormBytes {
-		read = d.base64
+		read = d.readBase64
 	}
 	return func() (err error) {
 		*as = form
@@ -112,14 +112,14 @@ func (d *decoder) bytes(form batch.Form, as *batch.Form, to *[]byte) func() erro
 	}
 }
 
-func (d *decoder) header() error {
+func (d *decoder) readHeader() error {
 	if len(d.rec.Headers) > store.MaxHeaders { // there may be millions more
-		return problem.Invalid(strings.TrimSuffix(d.at(""), "/"+strconv.Itoa(store.MaxHeaders)), tooManyHeaders)
+		return problem.Invalid(strings.TrimSuffix(d.jsonPointer(""), "/"+strconv.Itoa(store.MaxHeaders)), tooManyHeaders)
 	}
 	var h batch.Header
-	given, err := d.object([]member{{name: "name", to: &h.Name}, {name: "value", to: &h.Value}})
+	given, err := d.readObject([]fieldSpec{{name: "name", target: &h.Name}, {name: "value", target: &h.Value}})
 	if err == nil && given != 0b11 {
-		err = d.fault("must have name and value")
+		err = d.newMalformedError("must have name and value")
 	}
 	d.rec.Headers = append(d.rec.Headers, h)
 	return err

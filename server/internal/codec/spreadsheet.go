@@ -16,97 +16,97 @@ import (
 // cell can begin after any semicolon, tab or line break in a record.
 
 const (
-	byteOrderMark = "\ufeff" // without it, Excel does not read the file as UTF-8
-	separators    = ";\t\r\n"
-	formulaSigns  = "=+-@＝＋－＠"
+	byteOrderMark  = "\ufeff" // without it, Excel does not read the file as UTF-8
+	cellSeparators = ";\t\r\n"
+	formulaSigns   = "=+-@＝＋－＠"
 )
 
 // Excel holds 32,767 characters in a cell, and puts the rest into new rows without regard to quotes, so that a formula
 // could begin at any character. A whole row must fit, because it is one cell where lines are split at semicolons.
 const (
-	cellRoom  = 1000               // characters that each later cell of a row has at least
-	firstRoom = 32000 - 3*cellRoom // for the record key; what a cell leaves goes to the next one
-	cutMark   = "… (cut off)"
+	minCellChars     = 1000                   // characters that each later cell of a row has at least
+	firstCellChars   = 32000 - 3*minCellChars // for the record key; what a cell leaves goes to the next one
+	truncationMarker = "… (cut off)"
 )
 
-// room is how much a cell for spreadsheets may still take.
-type room struct {
-	left int // in the units of UTF-16, as Excel counts
-	cut  bool
+// cellBudget is how much a cell for spreadsheets may still take.
+type cellBudget struct {
+	remaining int // in the units of UTF-16, as Excel counts
+	truncated bool
 }
 
-// appendFitting appends as much of a text as the cell has room for, like appendDoubled.
-func (w *Writer) appendFitting(b, text []byte) []byte {
+// appendUpToCellLimit appends as much of a text as the cell has room for, like appendDoubled.
+func (w *Writer) appendUpToCellLimit(b, text []byte) []byte {
 	n := 0
-	for n < len(text) && !w.room.cut {
+	for n < len(text) && !w.cell.truncated {
 		r, size := utf8.DecodeRune(text[n:])
 		units := 1
 		if r == '"' || utf16.RuneLen(r) == 2 {
 			units = 2
 		}
-		if w.room.cut = units > w.room.left; !w.room.cut {
-			n, w.room.left = n+size, w.room.left-units
+		if w.cell.truncated = units > w.cell.remaining; !w.cell.truncated {
+			n, w.cell.remaining = n+size, w.cell.remaining-units
 		}
 	}
-	return w.appendDoubled(b, text[:n])
+	return w.appendWithDoubledQuotes(b, text[:n])
 }
 
-// fittingBase64 returns as much of data as the cell has room for in base64.
-func (w *Writer) fittingBase64(data []byte) []byte {
-	if most := w.room.left / 4 * 3; len(data) > most {
-		data, w.room.cut = data[:most], true
+// truncateForBase64Cell returns as much of data as the cell has room for in base64.
+func (w *Writer) truncateForBase64Cell(data []byte) []byte {
+	if most := w.cell.remaining / 4 * 3; len(data) > most {
+		data, w.cell.truncated = data[:most], true
 	}
-	w.room.left -= base64.StdEncoding.EncodedLen(len(data))
+	w.cell.remaining -= base64.StdEncoding.EncodedLen(len(data))
 	return data
 }
 
 // endCell appends the closing quote of a cell, after a mark if the cell had no room for all of its text.
 func (w *Writer) endCell(b []byte) []byte {
-	if w.room.cut {
-		b = append(b, cutMark...)
+	if w.cell.truncated {
+		b = append(b, truncationMarker...)
 	}
-	w.room = room{left: w.room.left + cellRoom}
+	w.cell = cellBudget{remaining: w.cell.remaining + minCellChars}
 	return append(b, '"')
 }
 
-// appendGuarded appends a text like appendFitting, with an apostrophe after each separator that a formula follows.
-func (w *Writer) appendGuarded(b, text []byte) []byte {
+// appendWithFormulasEscaped appends a text like appendFitting, with an apostrophe after each separator that a formula follows.
+func (w *Writer) appendWithFormulasEscaped(b, text []byte) []byte {
 	for {
-		n := bytes.IndexAny(text, separators) + 1
+		n := bytes.IndexAny(text, cellSeparators) + 1
 		if n == 0 {
-			return w.appendFitting(b, text)
+			return w.appendUpToCellLimit(b, text)
 		}
-		b, text = w.appendFitting(b, text[:n]), text[n:]
-		padding, formula := formulaAt(text)
+		b, text = w.appendUpToCellLimit(b, text[:n]), text[n:]
+		padding, formula := startsWithFormula(text)
 		text = text[len(padding):]
 		if !formula {
-			b = w.appendFitting(b, padding)
+			b = w.appendUpToCellLimit(b, padding)
 			continue
 		}
 		for part := range bytes.SplitAfterSeq(padding, []byte("\t")) { // a cell can also begin after each of these tabs
-			b = w.appendFitting(w.appendFitting(b, []byte("'")), part)
+			b = w.appendUpToCellLimit(w.appendUpToCellLimit(b, []byte("'")), part)
 		}
 	}
 }
 
-// formulaAt returns the quotes and blanks with which a text begins, and reports whether the sign of a formula follows
+// startsWithFormula returns the quotes and blanks with which a text begins, and reports whether the sign of a formula follows
 // them. A spreadsheet may drop them, and so would run `"=4+4`.
-func formulaAt(text []byte) (padding []byte, formula bool) {
+func startsWithFormula(text []byte) (padding []byte, formula bool) {
 	rest := bytes.TrimLeftFunc(text, func(r rune) bool { return r == '"' || unicode.IsSpace(r) && r != '\r' && r != '\n' })
 	sign, _ := utf8.DecodeRune(rest)
 	return text[:len(text)-len(rest)], strings.ContainsRune(formulaSigns, sign)
 }
 
-// appendOneLine appends valid JSON like appendFitting, but without any separator: it leaves out the whitespace between
+// appendJSONWithoutCellSeparators appends valid JSON like appendFitting, but without any separator: it leaves out the whitespace between
 // tokens, and escapes semicolons, which can only be in strings. The value stays the same.
-func (w *Writer) appendOneLine(b, v []byte) []byte {
+func (w *Writer) appendJSONWithoutCellSeparators(b, v []byte) []byte {
 	for v = place.TrimBOM(v); len(v) > 0; {
-		n := untilWhitespace(v)
+		n := indexWhitespaceOutsideStrings(v)
 		for tokens, more := v[:n], true; more; {
 			var before []byte
 			before, tokens, more = bytes.Cut(tokens, []byte(";"))
-			if b = w.appendFitting(b, before); more {
-				b = w.appendFitting(b, []byte(`\u003b`))
+			if b = w.appendUpToCellLimit(b, before); more {
+				b = w.appendUpToCellLimit(b, []byte(`\u003b`))
 			}
 		}
 		v = bytes.TrimLeft(v[n:], " \t\r\n")

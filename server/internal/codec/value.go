@@ -30,53 +30,53 @@ const (
 // Known reports whether a request may ask for the style.
 func (v ValueStyle) Known() bool { return v == valuesBase64 || v == valuesBoth || v == ValuesExact }
 
-// form is how an answer shows a value.
-type form int
+// valueFormat is how an answer shows a value.
+type valueFormat int
 
 const (
-	formNone form = iota // a tombstone
-	formJSON
-	formText
-	formBase64
+	formatTombstone valueFormat = iota // a tombstone
+	formatJSON
+	formatText
+	formatBase64
 )
 
-// form returns how the value of the record is shown. JSON may have a byte order mark.
-func (w *Writer) form() form {
+// chooseValueFormat returns how the value of the record is shown. JSON may have a byte order mark.
+func (w *Writer) chooseValueFormat() valueFormat {
 	r := &w.rec
 	switch {
 	case r.Value == nil:
-		return formNone
+		return formatTombstone
 	case w.values == valuesBase64:
-		return formBase64
+		return formatBase64
 	}
 	shown := r.ValueForm
 	if shown == batch.FormRaw {
-		shown, _ = w.parseType(r.ContentType).ReadForm(r.Value, place.Portable)
+		shown, _ = w.parseContentType(r.ContentType).ReadForm(r.Value, place.Portable)
 	}
-	return shownForms[shown]
+	return formatByStoredForm[shown]
 }
 
-var shownForms = [...]form{batch.FormBytes: formBase64, batch.FormText: formText, batch.FormJSON: formJSON}
+var formatByStoredForm = [...]valueFormat{batch.FormBytes: formatBase64, batch.FormText: formatText, batch.FormJSON: formatJSON}
 
 // appendValue appends the members that hold the value.
 func (w *Writer) appendValue(b []byte) []byte {
 	value, encoded := w.rec.Value, w.values == valuesBoth
-	switch w.form() {
-	case formNone:
+	switch w.chooseValueFormat() {
+	case formatTombstone:
 		return append(b, `,"value":null`...)
-	case formJSON:
+	case formatJSON:
 		var written int
 		b, written = w.appendJSON(append(b, `,"value":`...), place.TrimBOM(value))
 		encoded = encoded || w.values == ValuesExact && written < len(value)
-	case formText:
-		b = appendText(w, append(b, `,"valueText":`...), value)
-	case formBase64:
+	case formatText:
+		b = appendJSONString(w, append(b, `,"valueText":`...), value)
+	case formatBase64:
 		encoded = true
 	}
 	if !encoded {
 		return b
 	}
-	return w.appendBase64(append(b, `,"valueBase64":`...), value)
+	return w.appendQuotedBase64(append(b, `,"valueBase64":`...), value)
 }
 
 // appendJSON appends valid JSON, and returns how many of its bytes it has written. It keeps all of them, unless the
@@ -85,18 +85,18 @@ func (w *Writer) appendJSON(b, v []byte) (_ []byte, written int) {
 	has := func(c byte) bool { return bytes.IndexByte(v, c) >= 0 }
 	exact := w.values == ValuesExact
 	if compact := (exact || w.media != MediaJSON) && (has('\n') || has('\r')) || exact && (has(' ') || has('\t')); !compact {
-		return w.appendLong(b, v), len(v)
+		return w.appendInChunks(b, v), len(v)
 	}
 	for len(v) > 0 {
-		n := untilWhitespace(v)
-		b, written = w.appendLong(w.spill(b), v[:n]), written+n
+		n := indexWhitespaceOutsideStrings(v)
+		b, written = w.appendInChunks(w.flushIfFull(b), v[:n]), written+n
 		v = bytes.TrimLeft(v[n:], " \t\r\n")
 	}
 	return b, written
 }
 
-// untilWhitespace returns how many bytes of JSON come before the first whitespace between its tokens.
-func untilWhitespace(v []byte) int {
+// indexWhitespaceOutsideStrings returns how many bytes of JSON come before the first whitespace between its tokens.
+func indexWhitespaceOutsideStrings(v []byte) int {
 	inString := false
 	for i := 0; i < len(v); i++ {
 		switch c := v[i]; {
@@ -111,17 +111,17 @@ func untilWhitespace(v []byte) int {
 	return len(v)
 }
 
-// appendLong appends data to b, the buffer of w, without ever holding a second copy of a large value.
-func (w *Writer) appendLong(b, data []byte) []byte {
+// appendInChunks appends data to b, the buffer of w, without ever holding a second copy of a large value.
+func (w *Writer) appendInChunks(b, data []byte) []byte {
 	for ; len(data) > FlushAt; data = data[FlushAt:] {
-		b = w.spill(append(b, data[:FlushAt]...))
+		b = w.flushIfFull(append(b, data[:FlushAt]...))
 	}
 	return append(b, data...)
 }
 
-// spill sends b, the buffer of w, if it is full and the answer has begun. It returns the buffer to continue with.
-func (w *Writer) spill(b []byte) []byte {
-	if len(b) < FlushAt || !w.to.Begun() {
+// flushIfFull sends b, the buffer of w, if it is full and the answer has begun. It returns the buffer to continue with.
+func (w *Writer) flushIfFull(b []byte) []byte {
+	if len(b) < FlushAt || !w.sink.Begun() {
 		return b
 	}
 	fair.GiveWay()
@@ -129,16 +129,16 @@ func (w *Writer) spill(b []byte) []byte {
 	return b[:0]
 }
 
-// appendText appends a JSON string to b, the buffer of w. Escapes can make a text six times as long, so it sends long ones
+// appendJSONString appends a JSON string to b, the buffer of w. Escapes can make a text six times as long, so it sends long ones
 // in pieces.
-func appendText[T ~string | ~[]byte](w *Writer, b []byte, text T) []byte {
-	if len(text) <= FlushAt && isPlain([]byte(text)) { // three times as fast, and true for most text
+func appendJSONString[T ~string | ~[]byte](w *Writer, b []byte, text T) []byte {
+	if len(text) <= FlushAt && needsNoJSONEscapes([]byte(text)) { // three times as fast, and true for most text
 		b = append(b, '"')
 		b = append(b, text...)
 		return append(b, '"')
 	}
 	for b = append(b, '"'); len(text) > 0; {
-		b = w.spill(b)
+		b = w.flushIfFull(b)
 		n := min(len(text), FlushAt/4)
 		for n < len(text) && !utf8.RuneStart(text[n]) {
 			n++
@@ -152,12 +152,12 @@ func appendText[T ~string | ~[]byte](w *Writer, b []byte, text T) []byte {
 	return append(b, '"')
 }
 
-// isPlain reports whether text is ASCII that needs no escapes in a JSON string.
-func isPlain(text []byte) bool {
+// needsNoJSONEscapes reports whether text is ASCII that needs no escapes in a JSON string.
+func needsNoJSONEscapes(text []byte) bool {
 	for ; len(text) >= 32; text = text[32:] {
 		words := text[:32]
-		if escapes(binary.LittleEndian.Uint64(words))|escapes(binary.LittleEndian.Uint64(words[8:]))|
-			escapes(binary.LittleEndian.Uint64(words[16:]))|escapes(binary.LittleEndian.Uint64(words[24:])) != 0 {
+		if jsonEscapeMask(binary.LittleEndian.Uint64(words))|jsonEscapeMask(binary.LittleEndian.Uint64(words[8:]))|
+			jsonEscapeMask(binary.LittleEndian.Uint64(words[16:]))|jsonEscapeMask(binary.LittleEndian.Uint64(words[24:])) != 0 {
 			return false
 		}
 	}
@@ -169,10 +169,10 @@ func isPlain(text []byte) bool {
 	return true
 }
 
-// escapes returns 0 if all eight bytes of w are plain. Each term sets the top bit of the bytes
+// jsonEscapeMask returns 0 if all eight bytes of w are plain. Each term sets the top bit of the bytes
 // that it detects. A borrow or carry can set a wrong bit only above a byte that is itself not
 // plain, so the result is right.
-func escapes(w uint64) uint64 {
+func jsonEscapeMask(w uint64) uint64 {
 	const ones, tops = 0x0101010101010101, 0x8080808080808080
 	control := w - ones*' '             // below a space
 	high := w | (w + ones)              // above a tilde
@@ -181,22 +181,22 @@ func escapes(w uint64) uint64 {
 	return (control | high | quote | backslash) & tops
 }
 
-// appendBase64 appends data as a JSON string in base64.
-func (w *Writer) appendBase64(b, data []byte) []byte {
-	return append(w.appendEncoded(append(b, '"'), data), '"')
+// appendQuotedBase64 appends data as a JSON string in base64.
+func (w *Writer) appendQuotedBase64(b, data []byte) []byte {
+	return append(w.appendBase64InChunks(append(b, '"'), data), '"')
 }
 
-// appendEncoded appends data in base64 to b, the buffer of w. It sends long data in pieces.
-func (w *Writer) appendEncoded(b, data []byte) []byte {
-	const piece = FlushAt / 4 * 3 // a multiple of three needs no padding
-	for ; len(data) > piece; data = data[piece:] {
-		b = w.spill(base64.StdEncoding.AppendEncode(b, data[:piece]))
+// appendBase64InChunks appends data in base64 to b, the buffer of w. It sends long data in pieces.
+func (w *Writer) appendBase64InChunks(b, data []byte) []byte {
+	const chunk = FlushAt / 4 * 3 // a multiple of three needs no padding
+	for ; len(data) > chunk; data = data[chunk:] {
+		b = w.flushIfFull(base64.StdEncoding.AppendEncode(b, data[:chunk]))
 	}
 	return base64.StdEncoding.AppendEncode(b, data)
 }
 
-// parseType parses the media type of a raw body. It caches the result, because consecutive records often have the same type.
-func (w *Writer) parseType(contentType string) place.Type {
+// parseContentType parses the media type of a raw body. It caches the result, because consecutive records often have the same type.
+func (w *Writer) parseContentType(contentType string) place.Type {
 	if contentType != w.rawType.Field {
 		w.rawType, _ = place.ParseType(contentType) // A body with a malformed type is shown as bytes.
 		w.rawType.Field = contentType

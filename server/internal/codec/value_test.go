@@ -18,7 +18,7 @@ func TestPlainText(t *testing.T) {
 					for _, b := range text {
 						want = want && b >= ' ' && b <= '~' && b != '"' && b != '\\'
 					}
-					if got := isPlain(text); got != want {
+					if got := needsNoJSONEscapes(text); got != want {
 						t.Fatalf("%q: %v, want %v", text, got, want)
 					}
 				}

@@ -18,15 +18,15 @@ func EachValueLine(body []byte, anyText bool, add func(line []byte, json bool)) 
 	}
 	d := newDecoder(body)
 	defer d.release()
-	skipValue := func() error { _, err := d.raw(); return err }
+	skipValue := func() error { _, err := d.readRawValue(); return err }
 	records := 0
 	for number, line := range Lines(text) {
-		err := roomForRecord(records)
+		err := checkCanAddRecord(records)
 		if err == nil && !anyText {
 			err = d.readLine(number, line, skipValue)
 		}
 		if err != nil {
-			return byLine(err)
+			return withLineNumber(err)
 		}
 		add(line, !anyText || jsontext.Value(line).IsValid(place.Lenient))
 		records++
@@ -38,17 +38,17 @@ func EachValueLine(body []byte, anyText bool, add func(line []byte, json bool)) 
 func Elements(text []byte) (elements [][]byte, _ error) {
 	d := newDecoder(text)
 	defer d.release()
-	d.open(text)
-	err := d.array(func() error {
-		if err := roomForRecord(len(elements)); err != nil {
+	d.resetInput(text)
+	err := d.readArray(func() error {
+		if err := checkCanAddRecord(len(elements)); err != nil {
 			return err
 		}
-		element, err := d.raw()
+		element, err := d.readRawValue()
 		elements = append(elements, element)
 		return err
 	})
 	if err == nil {
-		err = d.atEnd()
+		err = d.checkNoTrailingData()
 	}
 	if err != nil {
 		return nil, err
@@ -64,16 +64,16 @@ func CheckSyntax(body []byte) error {
 	}
 	d := newDecoder(body)
 	defer d.release()
-	d.open(text)
-	if _, err := d.raw(); err != nil {
+	d.resetInput(text)
+	if _, err := d.readRawValue(); err != nil {
 		return err
 	}
-	return d.atEnd()
+	return d.checkNoTrailingData()
 }
 
 // CheckRecord fails if a record is beyond a limit. The problem names the parameter or header that is the cause.
 func CheckRecord(rec *batch.Record) error {
-	var l limiter
-	l.record(rec, nameIn("key"))
+	var l limitViolations
+	l.checkRecord(rec, rawRequestFieldNamer("key"))
 	return l.err()
 }

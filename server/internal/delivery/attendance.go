@@ -6,97 +6,97 @@ import (
 	"time"
 )
 
-// admittedAfter is how long a claim is under way before it counts as a waiting worker. The engine tells only at the end
+// minIdleClaimAge is how long a claim is under way before it counts as a waiting worker. The engine tells only at the end
 // whether it has admitted a claim, but it refuses sooner than this.
-const admittedAfter = 250 * time.Millisecond
+const minIdleClaimAge = 250 * time.Millisecond
 
-// attendance knows which consumers have had workers at this server. The zero value is ready, and safe for concurrent use.
-type attendance struct {
-	mu sync.Mutex
-	of map[consumerName]*presence
+// workerTracker knows which consumers have had workers at this server. The zero value is ready, and safe for concurrent use.
+type workerTracker struct {
+	mu         sync.Mutex
+	byConsumer map[consumerName]*workerActivity
 }
 
-// presence is what this server has seen of one consumer's workers.
-type presence struct {
-	first, last time.Time               // signs of life; zero: none
-	claims      map[*time.Time]struct{} // the beginnings of those under way
+// workerActivity is what this server has seen of one consumer's workers.
+type workerActivity struct {
+	firstSeen, lastSeen time.Time               // signs of life; zero: none
+	claims              map[*time.Time]struct{} // the beginnings of those under way
 }
 
-func (p *presence) seenAt(t time.Time) {
-	if p.first.IsZero() {
-		p.first = t
+func (a *workerActivity) markSeen(t time.Time) {
+	if a.firstSeen.IsZero() {
+		a.firstSeen = t
 	}
-	p.last = latest(p.last, t)
+	a.lastSeen = latest(a.lastSeen, t)
 }
 
-// idle returns the number of claims that wait for records.
-func (p *presence) idle(now time.Time) (n int) {
-	for began := range p.claims {
-		if now.Sub(*began) >= admittedAfter {
+// countIdleWorkers returns the number of claims that wait for records.
+func (a *workerActivity) countIdleWorkers(now time.Time) (n int) {
+	for began := range a.claims {
+		if now.Sub(*began) >= minIdleClaimAge {
 			n++
 		}
 	}
 	return n
 }
 
-// with runs f on a consumer's presence. It keeps only one that knows something: refused claims can name any number of consumers.
-func (a *attendance) with(id consumerName, f func(*presence)) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	p := a.of[id]
-	if p == nil {
-		p = &presence{}
+// withActivity runs f on a consumer's presence. It keeps only one that knows something: refused claims can name any number of consumers.
+func (t *workerTracker) withActivity(id consumerName, f func(*workerActivity)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	a := t.byConsumer[id]
+	if a == nil {
+		a = &workerActivity{}
 	}
-	if f(p); p.last.IsZero() && len(p.claims) == 0 {
-		delete(a.of, id)
+	if f(a); a.lastSeen.IsZero() && len(a.claims) == 0 {
+		delete(t.byConsumer, id)
 		return
 	}
-	if a.of == nil {
-		a.of = map[consumerName]*presence{}
+	if t.byConsumer == nil {
+		t.byConsumer = map[consumerName]*workerActivity{}
 	}
-	a.of[id] = p
+	t.byConsumer[id] = a
 }
 
 // Claiming notes that a worker asks for records. Call done with the engine's error: a refused claim is no sign of life.
 func (w *Watcher) Claiming(topic, consumer string) (done func(error)) {
 	id, began := consumerName{topic, consumer}, new(w.config.Now())
-	w.attendance.with(id, func(p *presence) {
-		if p.claims == nil {
-			p.claims = map[*time.Time]struct{}{}
+	w.workers.withActivity(id, func(a *workerActivity) {
+		if a.claims == nil {
+			a.claims = map[*time.Time]struct{}{}
 		}
-		p.claims[began] = struct{}{}
+		a.claims[began] = struct{}{}
 	})
 	return func(err error) {
-		w.attendance.with(id, func(p *presence) {
-			if delete(p.claims, began); err == nil {
-				p.seenAt(*began)
-				p.seenAt(w.config.Now())
+		w.workers.withActivity(id, func(a *workerActivity) {
+			if delete(a.claims, began); err == nil {
+				a.markSeen(*began)
+				a.markSeen(w.config.Now())
 			}
 		})
 	}
 }
 
-// note takes in a look, which may have seen a worker in the consumer's leases. It returns the first and the last sign of life.
-func (a *attendance) note(id consumerName, now time.Time, atWork bool) (first, last time.Time) {
-	a.with(id, func(p *presence) {
-		if atWork || p.idle(now) > 0 {
-			p.seenAt(now)
+// updateLastSeen takes in a look, which may have seen a worker in the consumer's leases. It returns the first and the last sign of life.
+func (t *workerTracker) updateLastSeen(id consumerName, now time.Time, workerActive bool) (first, last time.Time) {
+	t.withActivity(id, func(a *workerActivity) {
+		if workerActive || a.countIdleWorkers(now) > 0 {
+			a.markSeen(now)
 		}
-		first, last = p.first, p.last
+		first, last = a.firstSeen, a.lastSeen
 	})
 	return first, last
 }
 
-func (a *attendance) forget(id consumerName) {
-	a.with(id, func(p *presence) { *p = presence{claims: p.claims} })
+func (t *workerTracker) forgetConsumer(id consumerName) {
+	t.withActivity(id, func(a *workerActivity) { *a = workerActivity{claims: a.claims} })
 }
 
-// forgetOthers forgets the consumers that a complete look has not found.
-func (a *attendance) forgetOthers(l *look) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	maps.DeleteFunc(a.of, func(id consumerName, p *presence) bool {
-		return !l.found[id] && len(p.claims) == 0 && p.last.Before(l.now) // a later claim may have created it
+// pruneDeletedConsumers forgets the consumers that a complete look has not found.
+func (t *workerTracker) pruneDeletedConsumers(sc *scan) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.byConsumer, func(id consumerName, a *workerActivity) bool {
+		return !sc.found[id] && len(a.claims) == 0 && a.lastSeen.Before(sc.now) // a later claim may have created it
 	})
 }
 

@@ -13,50 +13,50 @@ import (
 )
 
 const (
-	// agesTime is how long a scrape looks for the oldest waiting records. The next one goes on where it has stopped.
-	agesTime = 3 * time.Second
-	// ageTime is one consumer's share of that. A read that hangs would otherwise hide the ages of all later consumers.
-	ageTime = agesTime / 6
+	// scrapeReadBudget is how long a scrape looks for the oldest waiting records. The next one goes on where it has stopped.
+	scrapeReadBudget = 3 * time.Second
+	// consumerReadTimeout is one consumer's share of that. A read that hangs would otherwise hide the ages of all later consumers.
+	consumerReadTimeout = scrapeReadBudget / 6
 )
 
-// find returns the id of a consumer's entry, and brings the roster up to date.
-func (w *Watcher) find(ctx context.Context, st store.Engine, topic, consumer string) (entryID, error) {
+// resolveSettingsKey returns the id of a consumer's entry, and brings the roster up to date.
+func (w *Watcher) resolveSettingsKey(ctx context.Context, st store.Engine, topic, consumer string) (settingsKey, error) {
 	t, err := st.Topic(ctx, topic)
 	if err == nil {
-		err = w.roster.refresh(ctx, st)
+		err = w.settings.refresh(ctx, st)
 	}
-	return entryID{consumerName{topic, consumer}, t.ID}, err
+	return settingsKey{consumerName{topic, consumer}, t.ID}, err
 }
 
 // Describe notes in a consumer's summary what is known of its workers, and whether it is scheduled.
 func (w *Watcher) Describe(ctx context.Context, c *openapi.ConsumerSummary) {
-	var stored entry
+	var stored consumerSettings
 	if st, _ := w.config.State(); st != nil {
-		id, _ := w.find(ctx, st, c.Topic, c.Name) // if it fails, what this server knows must do
-		stored, c.Scheduled = w.roster.entry(id)
+		id, _ := w.resolveSettingsKey(ctx, st, c.Topic, c.Name) // if it fails, what this server knows must do
+		stored, c.Scheduled = w.settings.get(id)
 	}
-	w.attendance.with(consumerName{c.Topic, c.Name}, func(p *presence) {
-		c.IdleWorkers, c.WorkerSeenAt = p.idle(w.config.Now()), codec.TimeOrNil(latest(p.last, stored.record.Until))
+	w.workers.withActivity(consumerName{c.Topic, c.Name}, func(p *workerActivity) {
+		c.IdleWorkers, c.WorkerSeenAt = p.countIdleWorkers(w.config.Now()), codec.TimeOrNil(latest(p.lastSeen, stored.record.Until))
 	})
 }
 
 // SetScheduled marks a consumer as scheduled, or removes the mark. The findings follow within a second or two.
 func (w *Watcher) SetScheduled(ctx context.Context, st store.Engine, topic, consumer string, scheduled bool) error {
-	id, err := w.find(ctx, st, topic, consumer)
+	id, err := w.resolveSettingsKey(ctx, st, topic, consumer)
 	if err != nil {
 		return err
 	}
 	defer w.outdated.Store(true)
-	return w.roster.mark(ctx, st, id, scheduled)
+	return w.settings.setScheduled(ctx, st, id, scheduled)
 }
 
 // Forget drops what is known of a deleted consumer, so that a new one of that name does not inherit its mark. What
 // it cannot delete, the next look does.
 func (w *Watcher) Forget(ctx context.Context, st store.Engine, topic, consumer string) {
-	w.attendance.forget(consumerName{topic, consumer})
-	w.Waiting.forget(consumerName{topic, consumer})
-	if id, err := w.find(ctx, st, topic, consumer); err == nil {
-		_ = w.roster.remove(ctx, st, id)
+	w.workers.forgetConsumer(consumerName{topic, consumer})
+	w.Waiting.forgetConsumer(consumerName{topic, consumer})
+	if id, err := w.resolveSettingsKey(ctx, st, topic, consumer); err == nil {
+		_ = w.settings.remove(ctx, st, id)
 	}
 	w.outdated.Store(true)
 }
@@ -67,19 +67,19 @@ func (w *Watcher) Export(e status.Exporter) {
 	if st == nil || problem.CodeOf(err) == store.CodeNotReady {
 		return // the cluster or the bucket does not answer
 	}
-	left := agesTime // listing the consumers of a cluster may take longer, and does not count
+	left := scrapeReadBudget // listing the consumers of a cluster may take longer, and does not count
 	peek := store.Peek(context.Background())
-	_ = w.roster.refresh(peek, st)
-	_ = allConsumers(peek, st, func(id entryID, c *store.Consumer) {
+	_ = w.settings.refresh(peek, st)
+	_ = forEachConsumer(peek, st, func(id settingsKey, c *store.Consumer) {
 		labels := []string{"topic", c.Topic, "consumer", c.Name}
-		e.Gauge("consumer_lag_records", "Records that a consumer has not committed yet.", lagOf(c), labels...)
-		if _, scheduled := w.roster.entry(id); scheduled {
+		e.Gauge("consumer_lag_records", "Records that a consumer has not committed yet.", totalLag(c), labels...)
+		if _, scheduled := w.settings.get(id); scheduled {
 			if push, _ := w.config.Push(peek, c.Topic, c.Name); push == nil || push.Paused { // a running push is always expected to deliver
 				e.Gauge("consumer_scheduled", "1 for a consumer that is marked as scheduled and has no running push; absent for others.", 1, labels...)
 			}
 		}
 		began := time.Now()
-		ctx, cancel := context.WithTimeout(peek, min(left, ageTime))
+		ctx, cancel := context.WithTimeout(peek, min(left, consumerReadTimeout))
 		defer cancel()
 		oldest, err := w.Waiting.Since(ctx, st, c)
 		if left -= time.Since(began); err == nil {

@@ -17,13 +17,13 @@ func TestTrend(t *testing.T) {
 		{"growing", []int64{100, 130, 120, 160}, 10},
 		{"committing in batches", []int64{100, 150, 200, 100, 150, 200, 100}, 0},
 	} {
-		var b lagWatch
+		var b lagTracker
 		for i, lag := range c.lags {
-			if b.samples = append(b.samples, sample{at: time.Unix(2*int64(i), 0), lag: lag}); i < 2 && b.trend() != nil {
+			if b.samples = append(b.samples, lagSample{at: time.Unix(2*int64(i), 0), lag: lag}); i < 2 && b.lagGrowthPerSecond() != nil {
 				t.Errorf("%s: a trend after %d looks", c.name, i+1)
 			}
 		}
-		if got := *b.trend(); got != c.want {
+		if got := *b.lagGrowthPerSecond(); got != c.want {
 			t.Errorf("%s: %v a second, want %v", c.name, got, c.want)
 		}
 	}
@@ -42,11 +42,11 @@ func TestEstimateNeedsAFallingAge(t *testing.T) {
 		{"killed on the way", []int64{400, 300, 200, 200, 200, 200}, []int64{40, 30, 20, 22, 24, 26}, 0},
 		{"more arrives than is done", []int64{100, 200, 300, 400}, []int64{40, 38, 36, 34}, 0},
 	} {
-		var b lagWatch
+		var b lagTracker
 		for i, lag := range c.lags {
-			b.samples = append(b.samples, sample{time.Unix(2*int64(i), 0), lag, time.Duration(c.waits[i]) * time.Second})
+			b.samples = append(b.samples, lagSample{time.Unix(2*int64(i), 0), lag, time.Duration(c.waits[i]) * time.Second})
 		}
-		if got := b.doneIn(); got != c.want {
+		if got := b.estimateCatchUpTime(); got != c.want {
 			t.Errorf("%s: done in %v, want %v", c.name, got, c.want)
 		}
 	}
@@ -54,18 +54,18 @@ func TestEstimateNeedsAFallingAge(t *testing.T) {
 
 func TestFailingAndBusyConsumersComeBeforeForgottenOnes(t *testing.T) {
 	t.Parallel()
-	l := &look{now: time.Now(), period: time.Minute}
-	add := func(name string, age time.Duration, s standing) {
-		s.id.name, s.oldest, s.lagWatch = name, l.now.Add(-age), &lagWatch{samples: []sample{{lag: 1}}}
+	l := &scan{now: time.Now(), stuckAfter: time.Minute}
+	add := func(name string, age time.Duration, s consumerStatus) {
+		s.id.name, s.oldest, s.lagTracker = name, l.now.Add(-age), &lagTracker{samples: []lagSample{{lag: 1}}}
 		l.behind = append(l.behind, s)
 	}
-	for range maxListed {
-		add("forgotten", 100*time.Hour, standing{})
+	for range maxListedConsumers {
+		add("forgotten", 100*time.Hour, consumerStatus{})
 	}
-	add("busy", time.Second, standing{held: true})
-	add("slow", time.Hour, standing{held: true})
-	add("dead", time.Minute, standing{urgent: true})
-	if got := l.furthest(); len(got) != maxListed || got[0].Name != "dead" || got[1].Name != "slow" || got[2].Name != "busy" {
+	add("busy", time.Second, consumerStatus{leased: true})
+	add("slow", time.Hour, consumerStatus{leased: true})
+	add("dead", time.Minute, consumerStatus{hasFinding: true})
+	if got := l.mostDelayedConsumers(); len(got) != maxListedConsumers || got[0].Name != "dead" || got[1].Name != "slow" || got[2].Name != "busy" {
 		t.Errorf("%+v", got)
 	}
 }

@@ -14,39 +14,39 @@ import (
 )
 
 const (
-	// longestSilence is how long workers may stay away from overdue records, and how long they have to come back after
+	// maxWorkerAbsence is how long workers may stay away from overdue records, and how long they have to come back after
 	// a start of the server. A shorter [Config.StuckAfter] takes its place.
-	longestSilence = time.Minute
+	maxWorkerAbsence = time.Minute
 )
 
-// findings returns what needs attention. Overdue records that have one finding get another when that ends, so the page
+// diagnose returns what needs attention. Overdue records that have one finding get another when that ends, so the page
 // cannot turn green while they wait.
-func (s *standing) findings(c *store.Consumer, l *look) []openapi.Finding {
-	stuck := s.stuck(c, l)
+func (s *consumerStatus) diagnose(c *store.Consumer, sc *scan) []openapi.Finding {
+	stuck := s.findStuckPartitions(c, sc)
 	overdue := !s.overdueSince.IsZero()
-	away := s.push == nil && !s.held && l.now.Sub(latest(s.active, s.began)) >= min(longestSilence, l.period)
+	away := s.push == nil && !s.leased && sc.now.Sub(latest(s.activeAt, s.laggingSince)) >= min(maxWorkerAbsence, sc.stuckAfter)
 	paused := s.push != nil && s.push.Paused
 	switch {
 	case paused && overdue && !s.scheduled:
-		return []openapi.Finding{s.leftPaused()}
+		return []openapi.Finding{s.newPushPausedFinding()}
 	case paused, away && s.scheduled:
 		return nil
 	case away && overdue:
-		return []openapi.Finding{s.stopped()}
+		return []openapi.Finding{s.newWorkersStoppedFinding()}
 	case len(stuck) > 0 || !overdue:
 		return stuck
-	case s.push != nil && s.progressed.IsZero() && l.now.Sub(s.began) < l.period:
+	case s.push != nil && s.progressedAt.IsZero() && sc.now.Sub(s.laggingSince) < sc.stuckAfter:
 		return nil // it has only just been given old records
 	case s.push != nil:
-		return []openapi.Finding{s.pushBehind()}
-	case s.scheduled || l.now.Sub(s.began) < l.period: // a nightly job begins with old records, and so does a replay
+		return []openapi.Finding{s.newPushBehindFinding()}
+	case s.scheduled || sc.now.Sub(s.laggingSince) < sc.stuckAfter: // a nightly job begins with old records, and so does a replay
 		return nil
 	}
-	return []openapi.Finding{s.behind(c, l)}
+	return []openapi.Finding{s.newConsumerBehindFinding(c, sc)}
 }
 
-// finding returns a finding without advice. The format gets the consumer, the topic, and a sentence about its records.
-func (s *standing) finding(code, format string) openapi.Finding {
+// newFinding returns a finding without advice. The format gets the consumer, the topic, and a sentence about its records.
+func (s *consumerStatus) newFinding(code, format string) openapi.Finding {
 	waiting := fmt.Sprintf("%s records wait, the oldest since %s.", status.Grouped(s.lag()), codec.FormatTime(s.oldest))
 	if s.lag() == 1 {
 		waiting = fmt.Sprintf("1 record has waited since %s.", codec.FormatTime(s.oldest))
@@ -57,47 +57,47 @@ func (s *standing) finding(code, format string) openapi.Finding {
 	}
 }
 
-func (s *standing) pushBehind() openapi.Finding {
-	f, why := s.finding(status.CodePushBehind, "The push %s of %s is behind: %s"), s.push.Explain()
+func (s *consumerStatus) newPushBehindFinding() openapi.Finding {
+	f, why := s.newFinding(status.CodePushBehind, "The push %s of %s is behind: %s"), s.push.Explain()
 	f.Cause, f.Key, f.Sentence = why.Cause, why.Key, strings.TrimSpace(f.Sentence+" "+why.Sentence)
 	f.Advice = cmp.Or(why.Advice, "Only the server that sends its records knows why, so on a cluster, look at the other gateways' status pages.")
 	return f
 }
 
-// command returns a command line about the consumer.
-func (s *standing) command(name, flags string) string {
+// formatCLICommand returns a command line about the consumer.
+func (s *consumerStatus) formatCLICommand(name, flags string) string {
 	return status.Command(name, flags, s.id.topic, s.id.name)
 }
 
-func (s *standing) leftPaused() openapi.Finding {
-	f := s.finding(status.CodePushLeftPaused, "The push %s of %s is paused: %s")
+func (s *consumerStatus) newPushPausedFinding() openapi.Finding {
+	f := s.newFinding(status.CodePushLeftPaused, "The push %s of %s is paused: %s")
 	f.Advice = fmt.Sprintf("When its target is ready, run %s. Retention does not wait for a push. If you pause it regularly, run %s. "+
-		"Its pauses then raise no finding.", s.command("push resume", ""), s.command("consumers update", "--scheduled"))
+		"Its pauses then raise no finding.", s.formatCLICommand("push resume", ""), s.formatCLICommand("consumers update", "--scheduled"))
 	return f
 }
 
-func (s *standing) stopped() openapi.Finding {
-	f := s.finding(status.CodeWorkersStopped, "No worker of the consumer %s asks for records of %s: %s")
-	f.Since = codec.FormatTime(cmp.Or(s.seen, s.oldest))
-	if !s.seen.IsZero() {
+func (s *consumerStatus) newWorkersStoppedFinding() openapi.Finding {
+	f := s.newFinding(status.CodeWorkersStopped, "No worker of the consumer %s asks for records of %s: %s")
+	f.Since = codec.FormatTime(cmp.Or(s.workerSeenAt, s.oldest))
+	if !s.workerSeenAt.IsZero() {
 		f.Advice = fmt.Sprintf("The last one was seen at %s. ", f.Since)
 	}
 	f.Advice += fmt.Sprintf("Start a worker: it goes on where the last one stopped. If the consumer runs only now and then, as a nightly job does, "+
-		"run %s. If it is no longer needed, %s forgets its position.", s.command("consumers update", "--scheduled"), s.command("consumers delete", ""))
+		"run %s. If it is no longer needed, %s forgets its position.", s.formatCLICommand("consumers update", "--scheduled"), s.formatCLICommand("consumers delete", ""))
 	return f
 }
 
-// behind describes workers that are neither stuck nor gone. It says only what the looks have seen, because a worker
+// newConsumerBehindFinding describes workers that are neither stuck nor gone. It says only what the looks have seen, because a worker
 // that was killed still holds its lease for a while.
-func (s *standing) behind(c *store.Consumer, l *look) openapi.Finding {
-	f := s.finding(status.CodeConsumerBehind, "The consumer %s of %s is behind: %s")
+func (s *consumerStatus) newConsumerBehindFinding(c *store.Consumer, sc *scan) openapi.Finding {
+	f := s.newFinding(status.CodeConsumerBehind, "The consumer %s of %s is behind: %s")
 	passesOver := slices.ContainsFunc(c.Partitions, func(p store.ConsumerPosition) bool {
-		return !p.Done.Empty() && l.now.Sub(s.standstills[p.Partition].since) >= min(unattendedAfter, l.period/2)
+		return !p.Done.Empty() && sc.now.Sub(s.stalls[p.Partition].since) >= min(unattendedAfter, sc.stuckAfter/2)
 	})
-	switch quiet := latest(s.progressed, s.began); {
+	switch quiet := latest(s.progressedAt, s.laggingSince); {
 	case passesOver:
 		f.Advice = "Its workers have finished later records, but not the oldest, and the others with its key wait. Look at the workers' log."
-	case l.now.Sub(quiet) >= min(recently, l.period):
+	case sc.now.Sub(quiet) >= min(maxCommitGap, sc.stuckAfter):
 		f.Advice = fmt.Sprintf("Its workers have committed nothing since %s. Check that they still run, and look at their log.", codec.FormatTime(quiet))
 	default:
 		f.Advice = "Records wait longer than --stuck-after. If the workers' log shows no failures, raise their concurrency, so that they " +

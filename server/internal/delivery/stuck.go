@@ -11,52 +11,52 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// maxStuck limits the findings of a consumer: a broken worker can be stuck in a thousand partitions.
-const maxStuck = 8
+// maxStuckFindings limits the findings of a consumer: a broken worker can be stuck in a thousand partitions.
+const maxStuckFindings = 8
 
-// standstill is a position that lags, and has not moved since it was first seen.
-type standstill struct {
+// stalledPartition is a position that lags, and has not moved since it was first seen.
+type stalledPartition struct {
 	offset, generation int64
 	since              time.Time
 	// firstUse and lastUse are the looks at which it was in use. They are zero until then, and after a period without.
 	firstUse, lastUse time.Time
 }
 
-// stuck finds the partitions in which workers are busy without getting anywhere, as they are when a handler fails on the
+// findStuckPartitions finds the partitions in which workers are busy without getting anywhere, as they are when a handler fails on the
 // same record again and again. A consumer without workers is not stuck; see [standing.stopped].
-func (s *standing) stuck(c *store.Consumer, l *look) (findings []openapi.Finding) {
-	lagging := map[int]standstill{}
+func (s *consumerStatus) findStuckPartitions(c *store.Consumer, sc *scan) (findings []openapi.Finding) {
+	lagging := map[int]stalledPartition{}
 	for i := range c.Partitions {
 		p := &c.Partitions[i]
 		if p.Lag == 0 {
 			continue
 		}
-		still, known := s.standstills[p.Partition]
-		still.follow(p, known, l)
-		lagging[p.Partition] = still
-		if still.lastUse.Sub(still.firstUse) >= l.period && len(findings) < maxStuck {
-			findings = append(findings, s.stuckFinding(p, still.firstUse))
+		stall, known := s.stalls[p.Partition]
+		stall.update(p, known, sc)
+		lagging[p.Partition] = stall
+		if stall.lastUse.Sub(stall.firstUse) >= sc.stuckAfter && len(findings) < maxStuckFindings {
+			findings = append(findings, s.newStuckFinding(p, stall.firstUse))
 		}
 	}
-	s.standstills = lagging
+	s.stalls = lagging
 	return findings
 }
 
-// follow takes in a look. known says that the position lagged at the one before too.
-func (s *standstill) follow(p *store.ConsumerPosition, known bool, l *look) {
-	inUse := p.Holder != "" || known && p.Generation != s.generation // a worker that fails may hold it only for a moment
-	if !known || s.offset != p.NextOffset {
-		*s = standstill{offset: p.NextOffset, since: l.now}
-	} else if !inUse && l.now.Sub(s.lastUse) >= l.period {
+// update takes in a look. known says that the position lagged at the one before too.
+func (s *stalledPartition) update(p *store.ConsumerPosition, wasLagging bool, sc *scan) {
+	inUse := p.Holder != "" || wasLagging && p.Generation != s.generation // a worker that fails may hold it only for a moment
+	if !wasLagging || s.offset != p.NextOffset {
+		*s = stalledPartition{offset: p.NextOffset, since: sc.now}
+	} else if !inUse && sc.now.Sub(s.lastUse) >= sc.stuckAfter {
 		s.firstUse, s.lastUse = time.Time{}, time.Time{}
 	}
 	s.generation = p.Generation
 	if inUse {
-		s.firstUse, s.lastUse = cmp.Or(s.firstUse, l.now), l.now
+		s.firstUse, s.lastUse = cmp.Or(s.firstUse, sc.now), sc.now
 	}
 }
 
-func (s *standing) stuckFinding(p *store.ConsumerPosition, since time.Time) openapi.Finding {
+func (s *consumerStatus) newStuckFinding(p *store.ConsumerPosition, since time.Time) openapi.Finding {
 	// The server cannot see whether the workers have a dead-letter topic, nor whether the handler fails or hangs.
 	const remedy = " Look at the workers' log, and fix the handler. With a dead-letter topic, workers put a failing record aside by themselves. " +
 		"If no dead letter will come, oncelog consumers seek can skip the record, but that leaves no copy. If the work takes this long, raise --stuck-after."
@@ -65,9 +65,9 @@ func (s *standing) stuckFinding(p *store.ConsumerPosition, since time.Time) open
 	case s.push != nil:
 		advice = "Its push gets no further than this record. Only the server that sends it knows why, so on a cluster, " +
 			"look at the other gateways' status pages. If the target takes this long, raise --stuck-after."
-	case p.Holder != "" && !s.active.After(since):
+	case p.Holder != "" && !s.activeAt.After(since):
 		advice = fmt.Sprintf("A worker holds the partition, but has given no sign of life since %s. It is busy with this record, or it has died. "+
-			"At %s its lease ends, and another worker can take over.", codec.FormatTime(cmp.Or(s.active, since)), codec.FormatTime(p.ExpiresAt))
+			"At %s its lease ends, and another worker can take over.", codec.FormatTime(cmp.Or(s.activeAt, since)), codec.FormatTime(p.ExpiresAt))
 	case !p.Done.Empty():
 		advice = "Its workers have finished later records, but not this one, and the others with its key wait." + remedy
 	}

@@ -155,7 +155,7 @@ func TestOldestWaitingRecordCostsFewReads(t *testing.T) {
 	if reads := b.expect(0, 2); reads > maxRereads {
 		t.Errorf("%d reads for a busy consumer", reads)
 	}
-	b.clock.Add(trustFor)
+	b.clock.Add(boundFreshFor)
 	b.expect(40, 1)
 	b.seek(45, 0)
 	b.expect(45, 0)
@@ -175,19 +175,19 @@ func TestOldestWaitingRecordReportsWhatCannotBeRead(t *testing.T) {
 
 func TestSightingsAreBounded(t *testing.T) {
 	t.Parallel()
-	w, seen := newWaiting(time.Now), sightings{}
+	w, seen := newWaiting(time.Now), arrivalBoundsByPartition{}
 	for n := range 1000 {
-		seen[n] = sighting{}
+		seen[n] = arrivalTimeBound{}
 	}
-	for n := range 2 * maxSightings / len(seen) {
-		w.remember(consumerName{"t", strconv.Itoa(n)}, seen)
+	for n := range 2 * maxCachedBounds / len(seen) {
+		w.cacheBounds(consumerName{"t", strconv.Itoa(n)}, seen)
 	}
-	if w.count != maxSightings || len(w.known)*len(seen) != maxSightings {
-		t.Errorf("%d sightings of %d consumers", w.count, len(w.known))
+	if w.count != maxCachedBounds || len(w.cache)*len(seen) != maxCachedBounds {
+		t.Errorf("%d sightings of %d consumers", w.count, len(w.cache))
 	}
-	w.forget(consumerName{"t", "0"})
-	w.keep(map[consumerName]bool{{"t", "0"}: true, {"t", "1"}: true})
-	if w.count != len(seen) || len(w.known) != 1 {
-		t.Errorf("%d sightings of %d consumers are left", w.count, len(w.known))
+	w.forgetConsumer(consumerName{"t", "0"})
+	w.retainConsumers(map[consumerName]bool{{"t", "0"}: true, {"t", "1"}: true})
+	if w.count != len(seen) || len(w.cache) != 1 {
+		t.Errorf("%d sightings of %d consumers are left", w.count, len(w.cache))
 	}
 }

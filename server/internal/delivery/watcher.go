@@ -17,13 +17,13 @@ import (
 )
 
 const (
-	// looksPerPeriod is how often the consumers are looked at within [Config.StuckAfter], at least.
-	looksPerPeriod = 5
+	// minScansPerStuckAfter is how often the consumers are looked at within [Config.StuckAfter], at least.
+	minScansPerStuckAfter = 5
 	// While somebody watches, the next look follows after watchedPause, or after restraint times the duration of the last.
-	watchedPause = 2 * time.Second
-	restraint    = 50
-	// slowLook is how long a look may take before the result of the previous one is out of date.
-	slowLook = time.Minute
+	watchedScanInterval = 2 * time.Second
+	scanPauseFactor     = 50
+	// slowScanThreshold is how long a look may take before the result of the previous one is out of date.
+	slowScanThreshold = time.Minute
 	// maxFindings limits the findings about pushes and consumers that are held up.
 	maxFindings = 50
 )
@@ -54,24 +54,24 @@ type Watcher struct {
 	// Waiting tells how long the records of consumers have waited.
 	Waiting *Waiting
 
-	config     Config
-	attendance attendance
-	roster     roster
-	once       sync.Once
-	watchers   atomic.Int64
-	outdated   atomic.Bool                // somebody has changed a consumer, and expects to see the effect
-	result     atomic.Pointer[lookResult] // of the last look
+	config   Config
+	workers  workerTracker
+	settings settingsCache
+	once     sync.Once
+	watchers atomic.Int64
+	outdated atomic.Bool                // somebody has changed a consumer, and expects to see the effect
+	result   atomic.Pointer[scanResult] // of the last look
 
 	// Only looks use the rest, one after the other.
-	lagging map[consumerName]*lagWatch
-	listed  bool      // a look has found all consumers
-	ended   time.Time // of the last look
-	took    time.Duration
+	lagging          map[consumerName]*lagTracker
+	listedAll        bool      // a look has found all consumers
+	lastScanEnd      time.Time // of the last look
+	lastScanDuration time.Duration
 }
 
 type consumerName struct{ topic, name string }
 
-type lookResult struct {
+type scanResult struct {
 	ended    time.Time
 	delivery openapi.Delivery
 	findings []openapi.Finding
@@ -79,7 +79,7 @@ type lookResult struct {
 
 // New returns a watcher. It does not look until [Watcher.Begin] is called.
 func New(c Config) *Watcher {
-	return &Watcher{Waiting: newWaiting(c.Now), config: c, roster: roster{now: c.Now}, lagging: map[consumerName]*lagWatch{}}
+	return &Watcher{Waiting: newWaiting(c.Now), config: c, settings: settingsCache{now: c.Now}, lagging: map[consumerName]*lagTracker{}}
 }
 
 // Begin begins the looks, once. Call it as soon as there is an engine.
@@ -95,20 +95,20 @@ func (w *Watcher) tick() {
 	if w.config.Draining.Err() != nil {
 		return
 	}
-	pause := w.config.StuckAfter / looksPerPeriod
+	pause := w.config.StuckAfter / minScansPerStuckAfter
 	check := min(pause, time.Second)
 	if w.outdated.Load() {
-		pause = min(pause, restraint*w.took)
+		pause = min(pause, scanPauseFactor*w.lastScanDuration)
 	} else if w.watchers.Load() > 0 {
-		pause = min(pause, max(watchedPause, restraint*w.took))
+		pause = min(pause, max(watchedScanInterval, scanPauseFactor*w.lastScanDuration))
 	}
-	if st, _ := w.config.State(); st != nil && time.Since(w.ended) >= pause {
+	if st, _ := w.config.State(); st != nil && time.Since(w.lastScanEnd) >= pause {
 		w.outdated.Store(false)
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(store.Peek(w.config.Draining), max(w.config.StuckAfter, time.Minute))
-		w.look(ctx, st)
+		w.scanConsumers(ctx, st)
 		cancel()
-		w.ended, w.took = time.Now(), time.Since(began)
+		w.lastScanEnd, w.lastScanDuration = time.Now(), time.Since(began)
 	}
 	time.AfterFunc(check, w.tick)
 }
@@ -119,11 +119,11 @@ func (w *Watcher) tick() {
 // up, only the worst and the newest are listed: a worker that has just died must not hide behind forgotten consumers.
 func (w *Watcher) Report(others []openapi.Finding) status.Report {
 	var out status.Report
-	var held []openapi.Finding
+	var delayed []openapi.Finding
 	blocked := map[consumerName]bool{}
 	for _, f := range others {
 		if f.Code == status.CodePushBlocked {
-			held, blocked[consumerName{f.Topic, f.Consumer}] = append(held, f), true
+			delayed, blocked[consumerName{f.Topic, f.Consumer}] = append(delayed, f), true
 		} else {
 			out.Findings = append(out.Findings, f)
 		}
@@ -132,17 +132,17 @@ func (w *Watcher) Report(others []openapi.Finding) status.Report {
 	if last != nil {
 		for _, f := range last.findings {
 			if !blocked[consumerName{f.Topic, f.Consumer}] {
-				held = append(held, f)
+				delayed = append(delayed, f)
 			}
 		}
 	}
-	sortForListing(held)
-	listed := min(len(held), maxFindings)
-	out.Findings, out.Unlisted = append(out.Findings, held[:listed]...), held[listed:]
+	sortForListing(delayed)
+	listed := min(len(delayed), maxFindings)
+	out.Findings, out.Unlisted = append(out.Findings, delayed[:listed]...), delayed[listed:]
 	if last == nil {
 		return out
 	}
-	complete := last.delivery.Complete && w.isCurrent(last)
+	complete := last.delivery.Complete && w.isResultFresh(last)
 	if complete {
 		out.LookedAt = last.ended
 	}
@@ -154,18 +154,18 @@ func (w *Watcher) Report(others []openapi.Finding) status.Report {
 }
 
 // sortForListing puts the worst finding first, because it may become the headline, and then the others from new to old.
-func sortForListing(held []openapi.Finding) {
-	slices.SortStableFunc(held, func(a, b openapi.Finding) int { return cmp.Compare(b.Since, a.Since) })
-	if len(held) > 0 {
-		worst := slices.MinFunc(held, status.WorstFirst)
-		copy(held[1:], held[:slices.Index(held, worst)])
-		held[0] = worst
+func sortForListing(delayed []openapi.Finding) {
+	slices.SortStableFunc(delayed, func(a, b openapi.Finding) int { return cmp.Compare(b.Since, a.Since) })
+	if len(delayed) > 0 {
+		worst := slices.MinFunc(delayed, status.WorstFirst)
+		copy(delayed[1:], delayed[:slices.Index(delayed, worst)])
+		delayed[0] = worst
 	}
 }
 
-// isCurrent reports whether a result still holds. While the store does not answer, a look can take minutes, and the one
+// isResultFresh reports whether a result still holds. While the store does not answer, a look can take minutes, and the one
 // before must not pass for the present.
-func (w *Watcher) isCurrent(last *lookResult) bool {
+func (w *Watcher) isResultFresh(last *scanResult) bool {
 	_, err := w.config.State()
-	return problem.CodeOf(err) != store.CodeNotReady && time.Since(last.ended) < w.config.StuckAfter/looksPerPeriod+slowLook
+	return problem.CodeOf(err) != store.CodeNotReady && time.Since(last.ended) < w.config.StuckAfter/minScansPerStuckAfter+slowScanThreshold
 }

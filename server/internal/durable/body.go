@@ -11,31 +11,31 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// content is the body of a PUT or POST.
-type content struct {
+// requestBody is the body of a PUT or POST.
+type requestBody struct {
 	empty bool        // it has no bytes
 	batch batch.Batch // without records if it is empty, [] or faulty
-	// fault is why it cannot be stored. A POST reports that last, because a retry succeeds whatever its body is.
-	fault error
+	// err is why it cannot be stored. A POST reports that last, because a retry succeeds whatever its body is.
+	err error
 }
 
-// decode reads the request's body. Its last record gets the headers.
-func (c *call) decode(t place.Type, headers []batch.Header) (out content) {
-	out.fault = c.x.Decode(func(body []byte) (err error) {
+// decodeBody reads the request's body. Its last record gets the headers.
+func (c *streamRequest) decodeBody(t place.Type, headers []batch.Header) (out requestBody) {
+	out.err = c.x.Decode(func(body []byte) (err error) {
 		if out.empty = len(body) == 0; !out.empty {
-			out.batch, err = toBatch(body, t, headers)
+			out.batch, err = bodyToBatch(body, t, headers)
 		}
 		return err
 	})
 	return out
 }
 
-// toBatch turns a body that is not empty into records.
-func toBatch(body []byte, t place.Type, headers []batch.Header) (batch.Batch, error) {
+// bodyToBatch turns a body that is not empty into records.
+func bodyToBatch(body []byte, t place.Type, headers []batch.Header) (batch.Batch, error) {
 	values := [][]byte{body}
 	if t.Media == place.MediaJSON {
 		var err error
-		if values, err = messages(body); len(values) == 0 {
+		if values, err = splitJSONMessages(body); len(values) == 0 {
 			return batch.Batch{}, err
 		}
 	}
@@ -53,8 +53,8 @@ func toBatch(body []byte, t place.Type, headers []batch.Header) (batch.Batch, er
 	return b.Build(), nil
 }
 
-// messages returns the elements of an outer JSON array, or else the one value of the body. They are parts of body.
-func messages(body []byte) ([][]byte, error) {
+// splitJSONMessages returns the elements of an outer JSON array, or else the one value of the body. They are parts of body.
+func splitJSONMessages(body []byte) ([][]byte, error) {
 	text, err := codec.JSONText(body)
 	if err != nil {
 		return nil, err

@@ -14,8 +14,8 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// pieceBytes is how much content is buffered or escaped at a time.
-const pieceBytes = 16 << 10
+// chunkBytes is how much content is buffered or escaped at a time.
+const chunkBytes = 16 << 10
 
 // eachRecord visits the records of a read from an offset up to another.
 func eachRecord(recs *store.Records, from, end int64, visit func(*batch.Record)) error {
@@ -38,9 +38,9 @@ func eachRecord(recs *store.Records, from, end int64, visit func(*batch.Record))
 	return nil
 }
 
-// writeContent writes the values of a page: as an array in a JSON stream, and otherwise one after the other. It
+// writePageValues writes the values of a page: as an array in a JSON stream, and otherwise one after the other. It
 // ignores the errors of w, which has to remember them, as a [bufio.Writer] does.
-func writeContent(w io.Writer, media string, p *page) error {
+func writePageValues(w io.Writer, media string, p *recordPage) error {
 	if media != place.MediaJSON {
 		return eachRecord(&p.records, p.from, p.end, func(rec *batch.Record) { _, _ = w.Write(rec.Value) })
 	}
@@ -48,7 +48,7 @@ func writeContent(w io.Writer, media string, p *page) error {
 	separator := ""
 	err := eachRecord(&p.records, p.from, p.end, func(rec *batch.Record) {
 		writeText(w, separator)
-		writeJSON(w, rec)
+		writeValueAsJSON(w, rec)
 		separator = ","
 	})
 	writeText(w, "]")
@@ -57,9 +57,9 @@ func writeContent(w io.Writer, media string, p *page) error {
 
 func writeText(w io.Writer, text string) { _, _ = io.WriteString(w, text) }
 
-// writeJSON writes a value as an element of a JSON array. The server's own routes can store any value in a JSON
+// writeValueAsJSON writes a value as an element of a JSON array. The server's own routes can store any value in a JSON
 // stream, and one that is not JSON would make the whole answer unreadable, so it becomes a string.
-func writeJSON(w io.Writer, rec *batch.Record) {
+func writeValueAsJSON(w io.Writer, rec *batch.Record) {
 	switch {
 	case rec.Value == nil:
 		writeText(w, "null")
@@ -76,7 +76,7 @@ func writeJSON(w io.Writer, rec *batch.Record) {
 	}
 	writeText(w, `"`)
 	if plain {
-		writeEscaped(w, rec.Value)
+		writeJSONEscaped(w, rec.Value)
 	} else {
 		encoder := base64.NewEncoder(base64.StdEncoding, w)
 		_, _ = encoder.Write(rec.Value)
@@ -85,11 +85,11 @@ func writeJSON(w io.Writer, rec *batch.Record) {
 	writeText(w, `"`)
 }
 
-// writeEscaped writes UTF-8 as the inside of a JSON string.
-func writeEscaped(w io.Writer, text []byte) {
+// writeJSONEscaped writes UTF-8 as the inside of a JSON string.
+func writeJSONEscaped(w io.Writer, text []byte) {
 	var quoted []byte
 	for len(text) > 0 {
-		n := min(len(text), pieceBytes)
+		n := min(len(text), chunkBytes)
 		for n < len(text) && !utf8.RuneStart(text[n]) {
 			n++
 		}
@@ -99,21 +99,23 @@ func writeEscaped(w io.Writer, text []byte) {
 	}
 }
 
-// counter counts what is written to it.
-type counter struct{ bytes int64 }
+// byteCounter counts what is written to it.
+type byteCounter struct{ bytes int64 }
 
-func (c *counter) Write(b []byte) (int, error) {
+func (c *byteCounter) Write(b []byte) (int, error) {
 	c.bytes += int64(len(b))
 	return len(b), nil
 }
 
-// sender returns a writer of the answer, which must have begun.
-func (c *call) sender() *bufio.Writer { return bufio.NewWriterSize(exchangeWriter{c.x}, pieceBytes) }
+// newResponseWriter returns a writer of the answer, which must have begun.
+func (c *streamRequest) newResponseWriter() *bufio.Writer {
+	return bufio.NewWriterSize(responseBodyWriter{c.x}, chunkBytes)
+}
 
-// exchangeWriter gives each write the server's write timeout.
-type exchangeWriter struct{ x *request.Exchange }
+// responseBodyWriter gives each write the server's write timeout.
+type responseBodyWriter struct{ x *request.Exchange }
 
-func (w exchangeWriter) Write(b []byte) (int, error) {
+func (w responseBodyWriter) Write(b []byte) (int, error) {
 	if err := w.x.Send(b); err != nil {
 		return 0, err
 	}

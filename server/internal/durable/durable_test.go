@@ -46,7 +46,7 @@ func FuzzWriter(f *testing.F) {
 		for name, value := range map[string]string{headerProducerID: id, headerProducerEpoch: epoch, headerProducerSeq: seq, headerSeq: streamSeq} {
 			h.Set(name, value)
 		}
-		if w, err := parseNumbers(h); err == nil && w != store.WriteOf(w.Headers()) {
+		if w, err := parseSequenceHeaders(h); err == nil && w != store.WriteOf(w.Headers()) {
 			t.Errorf("%+v came back as %+v", w, store.WriteOf(w.Headers()))
 		}
 	})
@@ -58,7 +58,7 @@ func FuzzJSONBody(f *testing.F) {
 		f.Add([]byte(body))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		b, err := toBatch(body, place.Type{Field: place.MediaJSON, Media: place.MediaJSON}, nil)
+		b, err := bodyToBatch(body, place.Type{Field: place.MediaJSON, Media: place.MediaJSON}, nil)
 		if err != nil || b.Count == 0 || store.TooDeep(body) {
 			return
 		}
@@ -67,8 +67,8 @@ func FuzzJSONBody(f *testing.F) {
 		}
 		stored := store.StoredBatch{BatchHeader: store.BatchHeader{LastOffset: int64(b.Count) - 1}, Bytes: b.Bytes}
 		var out bytes.Buffer
-		p := page{records: store.Records{Batches: []store.StoredBatch{stored}}, end: int64(b.Count)}
-		if err := writeContent(&out, place.MediaJSON, &p); err != nil {
+		p := recordPage{records: store.Records{Batches: []store.StoredBatch{stored}}, end: int64(b.Count)}
+		if err := writePageValues(&out, place.MediaJSON, &p); err != nil {
 			t.Fatal(err)
 		}
 		var elements []jsontext.Value

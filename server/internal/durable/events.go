@@ -18,26 +18,26 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// followTime is how long an event stream lasts. Its client then connects again.
-const followTime = time.Minute
+// maxSSEDuration is how long an event stream lasts. Its client then connects again.
+const maxSSEDuration = time.Minute
 
-// control is the data of a control event.
-type control struct {
+// controlEvent is the data of a control event.
+type controlEvent struct {
 	NextOffset string `json:"streamNextOffset"`
 	Cursor     string `json:"streamCursor,omitzero"`
 	UpToDate   bool   `json:"upToDate,omitzero"`
 	Closed     bool   `json:"streamClosed,omitzero"`
 }
 
-// follow answers with an event stream.
-func (c *call) follow(ctx context.Context, s *stream, q *readQuery) error {
+// serveSSE answers with an event stream.
+func (c *streamRequest) serveSSE(ctx context.Context, s *stream, q *readQuery) error {
 	if c.config.Draining.Err() != nil {
 		return problem.Draining()
 	}
-	media, h := s.media(), c.x.Header()
-	data := &eventData{}
+	media, h := s.mediaType(), c.x.Header()
+	data := &sseDataWriter{}
 	if isText(media) {
-		c.lookBack(ctx, s, q.at.record, data)
+		c.loadPrecedingBytes(ctx, s, q.at.record, data)
 	}
 	p, err := c.readPage(ctx, s, q.at, request.SmallRead)
 	if err != nil {
@@ -54,15 +54,15 @@ func (c *call) follow(ctx context.Context, s *stream, q *readQuery) error {
 	c.config.Followers.Add(1)
 	defer c.config.Followers.Add(-1)
 
-	cursor := nextCursor(c.config.Now(), q.cursor)
-	for end := time.Now().Add(followTime); ; {
+	cursor := nextCacheBustingCursor(c.config.Now(), q.cursor)
+	for end := time.Now().Add(maxSSEDuration); ; {
 		if err := c.sendEvents(data, media, &p, cursor); err != nil || p.closed() {
 			return err
 		}
-		err := c.wait(ctx, s, &p, min(c.config.Heartbeat, time.Until(end)))
+		err := c.waitForRecords(ctx, s, &p, min(c.config.Heartbeat, time.Until(end)))
 		c.x.Meter.Pace(ctx)
 		if err == nil && c.config.Draining.Err() == nil && time.Now().Before(end) {
-			if p, err = c.readPage(ctx, s, p.next(), request.SmallRead); err == nil {
+			if p, err = c.readPage(ctx, s, p.nextOffset(), request.SmallRead); err == nil {
 				continue
 			}
 		}
@@ -70,17 +70,17 @@ func (c *call) follow(ctx context.Context, s *stream, q *readQuery) error {
 	}
 }
 
-// lookBack shows data the last bytes before an offset. A reader may connect, or connect again, between two appends that
+// loadPrecedingBytes shows data the last bytes before an offset. A reader may connect, or connect again, between two appends that
 // split a character or a CRLF. If those records cannot be read, the reader starts without them.
-func (c *call) lookBack(ctx context.Context, s *stream, end int64, data *eventData) {
-	const most = utf8.UTFMax - 1 // bytes, and so records, that can belong to an unfinished character
+func (c *streamRequest) loadPrecedingBytes(ctx context.Context, s *stream, end int64, data *sseDataWriter) {
+	const maxPartialBytes = utf8.UTFMax - 1 // bytes, and so records, that can belong to an unfinished character
 	var last []byte
-	for at := max(end-most, s.bounds.Earliest); at < end; {
+	for at := max(end-maxPartialBytes, s.bounds.Earliest); at < end; {
 		read := store.Read{Partition: s.partition(), Offset: at, MaxRecords: int(end - at), MaxBytes: request.SmallRead}
 		recs, err := c.x.ReadRecords(ctx, c.engine, read, false)
 		if err == nil {
 			err = eachRecord(&recs, at, end, func(rec *batch.Record) {
-				last = append(last, rec.Value[max(len(rec.Value)-most, 0):]...)
+				last = append(last, rec.Value[max(len(rec.Value)-maxPartialBytes, 0):]...)
 			})
 		}
 		if err != nil || recs.End(at) == at {
@@ -88,7 +88,7 @@ func (c *call) lookBack(ctx context.Context, s *stream, end int64, data *eventDa
 		}
 		at = recs.End(at)
 	}
-	data.skip(last)
+	data.primeWithPrecedingBytes(last)
 }
 
 func isText(media string) bool { return strings.HasPrefix(media, "text/") }
@@ -97,16 +97,16 @@ func isText(media string) bool { return strings.HasPrefix(media, "text/") }
 func isBinary(media string) bool { return media != place.MediaJSON && !isText(media) }
 
 // sendEvents sends a data event if the page has content, and a control event.
-func (c *call) sendEvents(data *eventData, media string, p *page, cursor string) error {
-	out := c.sender()
-	data.begin(out)
+func (c *streamRequest) sendEvents(data *sseDataWriter, media string, p *recordPage, cursor string) error {
+	out := c.newResponseWriter()
+	data.beginEvent(out)
 	if p.count > 0 {
-		if err := writeData(data, media, p); err != nil {
+		if err := writeEventData(data, media, p); err != nil {
 			return err
 		}
 	}
-	data.end(p.closed())
-	event := control{NextOffset: p.next().String(), UpToDate: p.upToDate(), Closed: p.closed()}
+	data.endEvent(p.closed())
+	event := controlEvent{NextOffset: p.nextOffset().String(), UpToDate: p.upToDate(), Closed: p.closed()}
 	if !event.Closed {
 		event.Cursor = cursor
 	}
@@ -121,13 +121,13 @@ func (c *call) sendEvents(data *eventData, media string, p *page, cursor string)
 	return c.x.Push(nil)
 }
 
-// writeData writes the content of a page as the data of an event.
-func writeData(data *eventData, media string, p *page) error {
+// writeEventData writes the content of a page as the data of an event.
+func writeEventData(data *sseDataWriter, media string, p *recordPage) error {
 	if !isBinary(media) {
-		return writeContent(data, media, p)
+		return writePageValues(data, media, p)
 	}
 	encoder := base64.NewEncoder(base64.StdEncoding, data)
-	if err := writeContent(encoder, media, p); err != nil {
+	if err := writePageValues(encoder, media, p); err != nil {
 		return err
 	}
 	return encoder.Close()

@@ -11,8 +11,8 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// label is what the PUT of a stream has asked for. It is stored as JSON in the label of the topic.
-type label struct {
+// streamMetadata is what the PUT of a stream has asked for. It is stored as JSON in the label of the topic.
+type streamMetadata struct {
 	ContentType string    `json:"contentType"`
 	TTL         *int64    `json:"ttl,omitzero"` // in seconds
 	ExpiresAt   time.Time `json:"expiresAt,omitzero"`
@@ -23,11 +23,11 @@ type label struct {
 	Filled bool `json:"filled,omitzero"`
 }
 
-// readLabel returns what a topic's label says about the stream, and whether it is the label of a stream at all. A topic
+// metadataFromTopicLabel returns what a topic's label says about the stream, and whether it is the label of a stream at all. A topic
 // with another label, or with none, is an ordinary topic, which the protocol treats as a JSON stream.
-func readLabel(text string) (l label, isStream bool) {
-	if json.Unmarshal([]byte(text), &l) != nil || l.media() == "" {
-		return label{ContentType: place.MediaJSON}, false
+func metadataFromTopicLabel(text string) (l streamMetadata, isStream bool) {
+	if json.Unmarshal([]byte(text), &l) != nil || l.mediaType() == "" {
+		return streamMetadata{ContentType: place.MediaJSON}, false
 	}
 	return l, true
 }
@@ -38,8 +38,8 @@ func CheckLabel(t *store.Topic, wanted string) error {
 	if !strings.HasPrefix(t.Name, store.DurablePrefix) || wanted == t.Config.Label {
 		return nil
 	}
-	_, isStream := readLabel(t.Config.Label)
-	_, wouldBeStream := readLabel(wanted)
+	_, isStream := metadataFromTopicLabel(t.Config.Label)
+	_, wouldBeStream := metadataFromTopicLabel(wanted)
 	switch {
 	case isStream:
 		return problem.Invalid("/label", "cannot be changed, because the topic is a Durable Stream and its label has the stream's content type")
@@ -49,20 +49,20 @@ func CheckLabel(t *store.Topic, wanted string) error {
 	return nil
 }
 
-// media returns the content type in lower case and without parameters; "": it is not valid.
-func (l *label) media() string {
-	t, _ := place.ParseType(l.ContentType)
+// mediaType returns the content type in lower case and without parameters; "": it is not valid.
+func (m *streamMetadata) mediaType() string {
+	t, _ := place.ParseType(m.ContentType)
 	return t.Media
 }
 
-// difference names what a repeated PUT would have to change; "": nothing.
-func (l *label) difference(other *label) string {
+// firstDifferingHeader names what a repeated PUT would have to change; "": nothing.
+func (m *streamMetadata) firstDifferingHeader(other *streamMetadata) string {
 	switch {
-	case l.media() != other.media():
+	case m.mediaType() != other.mediaType():
 		return "Content-Type"
-	case (l.TTL == nil) != (other.TTL == nil), l.TTL != nil && *l.TTL != *other.TTL:
+	case (m.TTL == nil) != (other.TTL == nil), m.TTL != nil && *m.TTL != *other.TTL:
 		return headerTTL
-	case !l.ExpiresAt.Equal(other.ExpiresAt):
+	case !m.ExpiresAt.Equal(other.ExpiresAt):
 		return headerExpiresAt
 	}
 	return ""

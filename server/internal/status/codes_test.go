@@ -32,8 +32,8 @@ func captured(pattern, text string) []string {
 	return slices.Compact(all)
 }
 
-func codesWith(has func(codeUse) bool) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(codes)), func(code string) bool { return !has(codes[code]) })
+func codesWith(has func(findingCodeInfo) bool) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(findingCodes)), func(code string) bool { return !has(findingCodes[code]) })
 }
 
 func isProblemCode(code string) bool {
@@ -50,8 +50,8 @@ func sameCodes(t *testing.T, where string, got, want []string) {
 func TestEveryCodeIsInTheTable(t *testing.T) {
 	t.Parallel()
 	constants := captured(`\tCode\w+ += "(.*)"`, projectFile(t, "server/internal/status/codes.go"))
-	sameCodes(t, "the list of constants", constants, slices.Sorted(maps.Keys(codes)))
-	for code := range codes {
+	sameCodes(t, "the list of constants", constants, slices.Sorted(maps.Keys(findingCodes)))
+	for code := range findingCodes {
 		if isProblemCode(code) {
 			t.Errorf("%s is a problem code too", code)
 		}
@@ -61,8 +61,8 @@ func TestEveryCodeIsInTheTable(t *testing.T) {
 func TestAlertsAskForTheCodesOfTheTable(t *testing.T) {
 	t.Parallel()
 	asked := captured(`oncelog_findings_open\{code="([^"]*)"`, projectFile(t, "docs/deploy/alerts.yaml"))
-	sameCodes(t, "alerts.yaml", asked, codesWith(func(u codeUse) bool { return u.alert }))
-	sameCodes(t, "the metric of an idle server", slices.Sorted(maps.Keys(new(Monitor).openByCode())), asked)
+	sameCodes(t, "alerts.yaml", asked, codesWith(func(u findingCodeInfo) bool { return u.alert }))
+	sameCodes(t, "the metric of an idle server", slices.Sorted(maps.Keys(new(Monitor).countOpenFindingsByCode())), asked)
 }
 
 func TestPageNamesTheCodesOfTheTable(t *testing.T) {
@@ -75,8 +75,8 @@ func TestPageNamesTheCodesOfTheTable(t *testing.T) {
 			return isProblemCode(code) || code == "duplicate" || code == "held" // the page makes up these two itself
 		})
 	}
-	sameCodes(t, "words in overview.js", keys("words"), codesWith(func(u codeUse) bool { return u.tag }))
-	sameCodes(t, "headlines in overview.js", keys("headlines"), codesWith(func(u codeUse) bool { return u.headline }))
+	sameCodes(t, "words in overview.js", keys("words"), codesWith(func(u findingCodeInfo) bool { return u.tag }))
+	sameCodes(t, "headlines in overview.js", keys("headlines"), codesWith(func(u findingCodeInfo) bool { return u.headline }))
 }
 
 // A comparison with a mistyped code is never true, and nothing else would notice.
@@ -88,7 +88,7 @@ func TestPageComparesOnlyWithCodesThatExist(t *testing.T) {
 		source := projectFile(t, "web/static/status/"+filepath.Base(script))
 		for _, code := range captured(`(?:\bcode [!=]== |\bfound\()"([a-z-]+)"`, source) {
 			compared++
-			if _, known := codes[code]; !known && !isProblemCode(code) {
+			if _, known := findingCodes[code]; !known && !isProblemCode(code) {
 				t.Errorf("%s compares with %q, which is the code of neither a finding nor a problem", filepath.Base(script), code)
 			}
 		}
@@ -102,7 +102,7 @@ func TestAPIDescribesEveryCode(t *testing.T) {
 	t.Parallel()
 	_, rest, _ := strings.Cut(projectFile(t, "openapi/service.go"), "type Finding struct")
 	comment, _, _ := strings.Cut(rest, "\tCode string")
-	for code := range codes {
+	for code := range findingCodes {
 		if !strings.Contains(comment, code) {
 			t.Errorf("the comment of openapi.Finding.Code lacks %s", code)
 		}

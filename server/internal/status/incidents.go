@@ -12,8 +12,8 @@ import (
 	"github.com/oncelog/oncelog/server/internal/codec"
 )
 
-// maxIncidents limits the findings that name a topic. Beyond it, incidents are counted by their code alone.
-const maxIncidents = 50
+// maxIncidentSeries limits the findings that name a topic. Beyond it, incidents are counted by their code alone.
+const maxIncidentSeries = 50
 
 // maxRefusalsPerSeries limits the unresolved refusals that a finding tracks. With more, only time ends the finding.
 const maxRefusalsPerSeries = 1000
@@ -37,16 +37,16 @@ type Incident struct {
 type Incidents struct {
 	Retries Retries
 
-	mu      sync.Mutex
-	tallies map[incidentKey]*tally
+	mu     sync.Mutex
+	series map[incidentKey]*incidentSeries
 }
 
 type incidentKey struct{ code, topic, consumer string }
 
 func (in *Incident) key() incidentKey { return incidentKey{in.Code, in.Topic, in.Consumer} }
 
-// tally is the latest of a series of incidents.
-type tally struct {
+// incidentSeries is the latest of a series of incidents.
+type incidentSeries struct {
 	Incident
 	first, last      time.Time
 	times            int64
@@ -56,35 +56,35 @@ type tally struct {
 	lastUnresolvable time.Time  // the latest of all other incidents
 }
 
-// over reports whether the series needs no attention.
-func (t *tally) over(now time.Time) bool {
-	urgent := func(r *Refusal) bool { return r.isUrgent(now, t.Urgent) }
-	return t.ended || now.Sub(t.lastUnresolvable) >= t.Urgent && !slices.ContainsFunc(t.refusals, urgent)
+// isResolved reports whether the series needs no attention.
+func (s *incidentSeries) isResolved(now time.Time) bool {
+	urgent := func(r *Refusal) bool { return r.isRecentAndUnresolved(now, s.Urgent) }
+	return s.ended || now.Sub(s.lastUnresolvable) >= s.Urgent && !slices.ContainsFunc(s.refusals, urgent)
 }
 
 // Note counts an incident, and reports whether it begins a new series.
 func (l *Incidents) Note(now time.Time, in Incident) (first bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	t := l.tallies[in.key()]
-	if t == nil && in.Topic != "" && !l.makeRoom(now) {
+	s := l.series[in.key()]
+	if s == nil && in.Topic != "" && !l.evictIfFull(now) {
 		in.Topic, in.Consumer = "", ""
-		t = l.tallies[in.key()]
+		s = l.series[in.key()]
 	}
 	in.Topic = strings.Clone(in.Topic) // a part of the request line would keep all of it in memory
-	if first = t == nil || t.Urgent > 0 && t.over(now); first {
-		if l.tallies == nil {
-			l.tallies = map[incidentKey]*tally{}
+	if first = s == nil || s.Urgent > 0 && s.isResolved(now); first {
+		if l.series == nil {
+			l.series = map[incidentKey]*incidentSeries{}
 		}
-		t = &tally{first: now} // trouble that comes back is new, even to somebody who has marked it as seen
-		l.tallies[in.key()] = t
+		s = &incidentSeries{first: now} // trouble that comes back is new, even to somebody who has marked it as seen
+		l.series[in.key()] = s
 	}
-	t.Incident, t.last = in, now
-	t.times += max(in.Count, 1)
-	if in.Refusal != nil && len(t.refusals) < maxRefusalsPerSeries {
-		t.refusals = append(t.refusals, in.Refusal)
+	s.Incident, s.last = in, now
+	s.times += max(in.Count, 1)
+	if in.Refusal != nil && len(s.refusals) < maxRefusalsPerSeries {
+		s.refusals = append(s.refusals, in.Refusal)
 	} else {
-		t.lastUnresolvable = now
+		s.lastUnresolvable = now
 	}
 	return first
 }
@@ -93,26 +93,26 @@ func (l *Incidents) Note(now time.Time, in Incident) (first bool) {
 func (l *Incidents) End(code, topic, consumer string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if t := l.tallies[incidentKey{code, topic, consumer}]; t != nil {
-		t.ended = true
+	if s := l.series[incidentKey{code, topic, consumer}]; s != nil {
+		s.ended = true
 	}
 }
 
-// endTopic ends all series in a topic.
-func (l *Incidents) endTopic(topic string) {
+// resolveAllInTopic ends all series in a topic.
+func (l *Incidents) resolveAllInTopic(topic string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for key, t := range l.tallies {
-		t.ended = t.ended || key.topic == topic
+	for key, s := range l.series {
+		s.ended = s.ended || key.topic == topic
 	}
 }
 
-// openInTopics returns the series that name a topic and need attention.
-func (l *Incidents) openInTopics(now time.Time) (keys []incidentKey) {
+// unresolvedKeysWithTopic returns the series that name a topic and need attention.
+func (l *Incidents) unresolvedKeysWithTopic(now time.Time) (keys []incidentKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for key, t := range l.tallies {
-		if key.topic != "" && !t.over(now) {
+	for key, s := range l.series {
+		if key.topic != "" && !s.isResolved(now) {
 			keys = append(keys, key)
 		}
 	}
@@ -123,19 +123,19 @@ func (l *Incidents) openInTopics(now time.Time) (keys []incidentKey) {
 func (l *Incidents) setTopicExists(key incidentKey, exists bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if t := l.tallies[key]; t != nil {
-		t.ended, t.topicExisted = t.ended || t.topicExisted && !exists, exists
+	if s := l.series[key]; s != nil {
+		s.ended, s.topicExisted = s.ended || s.topicExisted && !exists, exists
 	}
 }
 
-// makeRoom reports whether another tally fits. It forgets one that is over if necessary.
-func (l *Incidents) makeRoom(now time.Time) bool {
-	if len(l.tallies) < maxIncidents {
+// evictIfFull reports whether another tally fits. It forgets one that is over if necessary.
+func (l *Incidents) evictIfFull(now time.Time) bool {
+	if len(l.series) < maxIncidentSeries {
 		return true
 	}
-	for key, t := range l.tallies {
-		if key.topic != "" && t.over(now) {
-			delete(l.tallies, key)
+	for key, s := range l.series {
+		if key.topic != "" && s.isResolved(now) {
+			delete(l.series, key)
 			return true
 		}
 	}
@@ -147,22 +147,22 @@ func (l *Incidents) Findings(now time.Time) []openapi.Finding {
 	l.Retries.prune(now)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	maps.DeleteFunc(l.tallies, func(_ incidentKey, t *tally) bool { return now.Sub(t.last) > forgetTrouble })
+	maps.DeleteFunc(l.series, func(_ incidentKey, s *incidentSeries) bool { return now.Sub(s.last) > findingRetention })
 	var out []openapi.Finding
-	for _, t := range slices.SortedFunc(maps.Values(l.tallies), func(a, b *tally) int {
+	for _, s := range slices.SortedFunc(maps.Values(l.series), func(a, b *incidentSeries) int {
 		return cmp.Or(b.first.Compare(a.first), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Consumer, b.Consumer), cmp.Compare(a.Code, b.Code))
 	}) {
-		t.refusals = stillUrgent(t.refusals, now, t.Urgent)
+		s.refusals = dropResolvedAndExpired(s.refusals, now, s.Urgent)
 		level := LevelAttention
-		if t.over(now) {
+		if s.isResolved(now) {
 			level = LevelOver
-			if !t.ended && now.Sub(t.first) < t.Urgent { // no refusal has aged out, so all were resolved
-				t.Advice = "The refused requests were sent again and accepted. There is nothing to do."
+			if !s.ended && now.Sub(s.first) < s.Urgent { // no refusal has aged out, so all were resolved
+				s.Advice = "The refused requests were sent again and accepted. There is nothing to do."
 			}
 		}
 		out = append(out, openapi.Finding{
-			Level: level, Code: t.Code, Topic: t.Topic, Consumer: t.Consumer, Since: codec.FormatTime(t.first), Times: t.times,
-			Sentence: t.Sentence(t.Topic, t.times), Advice: t.Advice,
+			Level: level, Code: s.Code, Topic: s.Topic, Consumer: s.Consumer, Since: codec.FormatTime(s.first), Times: s.times,
+			Sentence: s.Sentence(s.Topic, s.times), Advice: s.Advice,
 		})
 	}
 	return out

@@ -24,7 +24,7 @@ func TestWorstFindingGetsTheHeadline(t *testing.T) {
 	want[0].Sentence = "The worst."
 	reversed := slices.Clone(want)
 	slices.Reverse(reversed)
-	var f figures
+	var f engineStats
 	f.DiskFree = -1
 	if got := diagnose(nil, nil, &f, 0, time.Now(), reversed); got.Sentence != "The worst." || !slices.Equal(got.Findings, want) {
 		t.Errorf("%+v", got)

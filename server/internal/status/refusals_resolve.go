@@ -21,8 +21,8 @@ const (
 
 const headerIdempotencyKey = "Idempotency-Key"
 
-// challengeFingerprint identifies a request by what is known before its body is read.
-func challengeFingerprint(r *http.Request) Fingerprint {
+// authChallengeFingerprint identifies a request by what is known before its body is read.
+func authChallengeFingerprint(r *http.Request) Fingerprint {
 	host, _, _ := net.SplitHostPort(r.RemoteAddr) // the second request may use a new connection
 	return requestIdentity{
 		remoteHost: host, userAgent: r.UserAgent(), url: r.URL.RequestURI(), contentLength: r.ContentLength,
@@ -34,7 +34,7 @@ func challengeFingerprint(r *http.Request) Fingerprint {
 // not wait for the append, which may be a long upload and gets its own finding if it is refused.
 func (m *Monitor) BasicAuthenticated(r *http.Request) {
 	if retries := &m.incidents.Retries; !retries.empty() {
-		retries.resolveNewest(challengeFingerprint(r), m.config.Now().Add(-challengeTimeout))
+		retries.resolveNewest(authChallengeFingerprint(r), m.config.Now().Add(-challengeTimeout))
 	}
 }
 
@@ -60,8 +60,8 @@ func fingerprintAppend(r *http.Request, topic string, caller *access.Caller, bod
 	return f
 }
 
-// ofRetry returns the fingerprint that the retry of a refused append must have.
-func (f appendFingerprints) ofRetry(code store.Code) Fingerprint {
+// expectedForRetry returns the fingerprint that the retry of a refused append must have.
+func (f appendFingerprints) expectedForRetry(code store.Code) Fingerprint {
 	switch code { //nolint:exhaustive // most codes need no rule of their own
 	case access.CodeUnauthenticated: // an equal body is not enough, since a sender with a valid token may send it too
 		return f.keyAndBody
@@ -79,21 +79,21 @@ func (m *Monitor) RequestSucceeded(r *http.Request, caller *access.Caller, bodyD
 	if m.incidents.Retries.empty() {
 		return
 	}
-	if topic, appends := m.meantAsAppend(r, ""); appends {
+	if topic, appends := m.isAppendAttempt(r, ""); appends {
 		f := fingerprintAppend(r, topic, caller, bodyDigest)
 		m.incidents.Retries.Resolve(f.callerAndKey, f.callerAndBody, f.keyAndBody, f.body)
 	}
 }
 
 // TopicDeleted ends the findings about the incidents in a topic.
-func (m *Monitor) TopicDeleted(topic string) { m.incidents.endTopic(topic) }
+func (m *Monitor) TopicDeleted(topic string) { m.incidents.resolveAllInTopic(topic) }
 
 // detectDeletedTopics notices the deletions for which no request calls TopicDeleted: a topic can expire, or be deleted
 // through another gateway. A topic that has never existed keeps its findings, since its sender needs to be corrected.
 func (m *Monitor) detectDeletedTopics(st store.Engine, now time.Time) {
 	ctx, cancel := context.WithTimeout(store.Peek(context.Background()), samplePeriod) // a cluster may not respond
 	defer cancel()
-	for _, series := range m.incidents.openInTopics(now) {
+	for _, series := range m.incidents.unresolvedKeysWithTopic(now) {
 		if series.code == string(store.CodeUnknownTopic) {
 			continue
 		}

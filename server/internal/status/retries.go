@@ -77,7 +77,7 @@ func (r *Retries) Resolve(fingerprints ...Fingerprint) {
 		for _, refusal := range r.awaited[f] {
 			refusal.resolved.Store(true)
 		}
-		r.replace(f, nil)
+		r.setRefusalsLocked(f, nil)
 	}
 }
 
@@ -88,7 +88,7 @@ func (r *Retries) resolveNewest(f Fingerprint, since time.Time) {
 	refusals := r.awaited[f]
 	if last := len(refusals) - 1; last >= 0 && refusals[last].At.After(since) {
 		refusals[last].resolved.Store(true)
-		r.replace(f, refusals[:last])
+		r.setRefusalsLocked(f, refusals[:last])
 	}
 }
 
@@ -97,12 +97,12 @@ func (r *Retries) prune(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for f, refusals := range r.awaited {
-		r.replace(f, stillUrgent(refusals, now, refusalUrgent))
+		r.setRefusalsLocked(f, dropResolvedAndExpired(refusals, now, refusalAlertDuration))
 	}
 }
 
-// replace sets the refusals of a fingerprint. The caller holds mu.
-func (r *Retries) replace(f Fingerprint, refusals []*Refusal) {
+// setRefusalsLocked sets the refusals of a fingerprint. The caller holds mu.
+func (r *Retries) setRefusalsLocked(f Fingerprint, refusals []*Refusal) {
 	r.count.Add(int64(len(refusals) - len(r.awaited[f])))
 	if len(refusals) == 0 {
 		delete(r.awaited, f)
@@ -111,12 +111,12 @@ func (r *Retries) replace(f Fingerprint, refusals []*Refusal) {
 	}
 }
 
-// isUrgent reports whether the refusal is unresolved and younger than maxAge.
-func (r *Refusal) isUrgent(now time.Time, maxAge time.Duration) bool {
+// isRecentAndUnresolved reports whether the refusal is unresolved and younger than maxAge.
+func (r *Refusal) isRecentAndUnresolved(now time.Time, maxAge time.Duration) bool {
 	return !r.resolved.Load() && now.Sub(r.At) < maxAge
 }
 
-// stillUrgent removes, in place, the refusals that are resolved or have reached maxAge.
-func stillUrgent(refusals []*Refusal, now time.Time, maxAge time.Duration) []*Refusal {
-	return slices.DeleteFunc(refusals, func(r *Refusal) bool { return !r.isUrgent(now, maxAge) })
+// dropResolvedAndExpired removes, in place, the refusals that are resolved or have reached maxAge.
+func dropResolvedAndExpired(refusals []*Refusal, now time.Time, maxAge time.Duration) []*Refusal {
+	return slices.DeleteFunc(refusals, func(r *Refusal) bool { return !r.isRecentAndUnresolved(now, maxAge) })
 }

@@ -15,18 +15,18 @@ import (
 )
 
 const (
-	// usualSilence is how long a standby may find nothing new in the bucket although the writer is well: an idle
+	// maxWriterSilence is how long a standby may find nothing new in the bucket although the writer is well: an idle
 	// writer adds an object every five seconds.
-	usualSilence = 7 * time.Second
-	// takeoverIsNews is how long the verdict of a new writer says that it has taken over.
-	takeoverIsNews = time.Hour
+	maxWriterSilence = 7 * time.Second
+	// takeoverAlertDuration is how long the verdict of a new writer says that it has taken over.
+	takeoverAlertDuration = time.Hour
 )
 
 // BackedUp notes that a client has received a whole backup.
-func (m *Monitor) BackedUp() { m.backedUp.Store(m.config.Now().Unix()) }
+func (m *Monitor) BackedUp() { m.lastBackupUnix.Store(m.config.Now().Unix()) }
 
-// secondCopy describes the copy in the bucket for an event.
-func secondCopy(r *store.ReplicaStatus) *openapi.EventBucket {
+// summarizeReplicaStatus describes the copy in the bucket for an event.
+func summarizeReplicaStatus(r *store.ReplicaStatus) *openapi.EventBucket {
 	out := &openapi.EventBucket{
 		URL: r.Bucket, Role: string(r.Role), Slot: int64(r.Slot), Writer: r.Writer, Reachable: r.Outage == "", // ten a second
 		SilenceMs: r.Silence.Milliseconds(), UncopiedMs: r.Uncopied.Milliseconds(),
@@ -40,23 +40,23 @@ func secondCopy(r *store.ReplicaStatus) *openapi.EventBucket {
 	return out
 }
 
-// unexplained returns the reason why the server refuses appends, unless the bucket explains it: being a standby is no
+// ignoreStandbyOrOutageError returns the reason why the server refuses appends, unless the bucket explains it: being a standby is no
 // trouble, and an outage has a finding of its own.
-func unexplained(r *store.ReplicaStatus, unready error) error {
+func ignoreStandbyOrOutageError(r *store.ReplicaStatus, unready error) error {
 	if problem.CodeOf(unready) == store.CodeNotReady && (r.Role == store.RoleStandby || r.Outage != "") {
 		return nil
 	}
 	return unready
 }
 
-// tellRole replaces the verdict of a server without problems if it is a standby, or has only just stopped being one.
-func tellRole(status *openapi.ServerStatus, r *store.ReplicaStatus, now time.Time) {
+// showReplicaRoleInStatus replaces the verdict of a server without problems if it is a standby, or has only just stopped being one.
+func showReplicaRoleInStatus(status *openapi.ServerStatus, r *store.ReplicaStatus, now time.Time) {
 	switch {
 	case status.Level != LevelOK:
 	case r.Role == store.RoleStandby:
 		status.Sentence = "Standing by."
 		status.Advice = "This server follows " + cmp.Or(r.Writer, "the writer") + ". It serves no records unless it takes over."
-	case now.Sub(r.Takeover.At) < takeoverIsNews:
+	case now.Sub(r.Takeover.At) < takeoverAlertDuration:
 		f := takeoverFinding(&r.Takeover)
 		status.Sentence, status.Advice = f.Sentence, f.Advice
 	}
@@ -66,11 +66,11 @@ func tellRole(status *openapi.ServerStatus, r *store.ReplicaStatus, now time.Tim
 // requests succeed again, so nothing else shows that a server is down.
 func takeoverFindings(r *store.ReplicaStatus, now time.Time) []openapi.Finding {
 	age := now.Sub(r.Takeover.At)
-	if age > forgetTrouble { // as is the age of the zero time
+	if age > findingRetention { // as is the age of the zero time
 		return nil
 	}
 	f := takeoverFinding(&r.Takeover)
-	if !r.Takeover.Clean && age < takeoverIsNews {
+	if !r.Takeover.Clean && age < takeoverAlertDuration {
 		f.Level = LevelAttention
 	}
 	return []openapi.Finding{f}
@@ -94,7 +94,7 @@ func bucketFindings(r *store.ReplicaStatus) (out []openapi.Finding) {
 		out = append(out, outageFinding(r))
 	}
 	// While the bucket cannot be reached, a standby cannot know whether the writer is silent.
-	if r.Role == store.RoleStandby && r.Outage == "" && r.Silence > usualSilence {
+	if r.Role == store.RoleStandby && r.Outage == "" && r.Silence > maxWriterSilence {
 		out = append(out, openapi.Finding{
 			Level: LevelTrouble, Code: CodeWriterSilent, Sentence: "The writer is silent.",
 			Advice: "This standby has seen no write from " + cmp.Or(r.Writer, "the writer") + ", so probably no server takes appends. " +
@@ -139,18 +139,18 @@ func outageFinding(r *store.ReplicaStatus) openapi.Finding {
 	}
 }
 
-// exportCopies exports the state of the second copy or, if there is none, when the last backup was taken.
-func (m *Monitor) exportCopies(e Exporter, st store.Engine) {
+// exportReplicaOrBackupMetrics exports the state of the second copy or, if there is none, when the last backup was taken.
+func (m *Monitor) exportReplicaOrBackupMetrics(e Exporter, st store.Engine) {
 	if m.config.Replica != nil {
 		r := m.config.Replica.ReplicaStatus()
-		e.bucket(&r)
+		e.exportReplicaStatus(&r)
 	} else if _, ok := store.As[store.Backups](st); ok {
 		e.Gauge("last_backup_timestamp_seconds",
-			"When a client last received a whole backup; 0: not since the server started. Absent with a bucket or a cluster.", m.backedUp.Load())
+			"When a client last received a whole backup; 0: not since the server started. Absent with a bucket or a cluster.", m.lastBackupUnix.Load())
 	}
 }
 
-func (e Exporter) bucket(r *store.ReplicaStatus) {
+func (e Exporter) exportReplicaStatus(r *store.ReplicaStatus) {
 	oneIf := func(is bool) int64 { return map[bool]int64{true: 1}[is] }
 	for _, role := range []store.Role{store.RoleStarting, store.RoleStandby, store.RoleWriter, store.RoleStopped} {
 		e.Gauge("bucket_role", "1 for what the server does with its bucket, else 0.", oneIf(r.Role == role), "role", string(role), "bucket", r.Bucket)
@@ -161,7 +161,7 @@ func (e Exporter) bucket(r *store.ReplicaStatus) {
 	e.send(prometheus.GaugeValue, "bucket_slot", "The last slot of the log that the server has written or followed.", float64(r.Slot))
 	e.send(prometheus.GaugeValue, "bucket_uncopied_seconds", "Age of the oldest change that the bucket lacks. No client has seen it.", r.Uncopied.Seconds())
 	e.send(prometheus.GaugeValue, "bucket_silence_seconds", "How long a standby has found no new slot.", r.Silence.Seconds())
-	e.histogram("bucket_wait_duration_seconds", "Time for which results were held until the bucket had what they depend on.", &r.HeldTimes, r.HeldNanos)
+	e.exportHistogram("bucket_wait_duration_seconds", "Time for which results were held until the bucket had what they depend on.", &r.HeldTimes, r.HeldNanos)
 	for _, q := range r.Requests {
 		e.Counter("bucket_requests_total", "Requests to the bucket, by operation and outcome.", q.Count, "operation", q.Operation, "outcome", q.Outcome)
 	}
