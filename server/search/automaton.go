@@ -5,25 +5,26 @@ import (
 	"iter"
 )
 
-// ahoCorasick finds the folded spellings of a text in one pass, by the method of Aho and Corasick. Its time depends
-// neither on their number nor on their length. [bytes.Index] can be made to compare most of a long text at each byte.
+// ahoCorasick is an Aho-Corasick automaton that finds all case-folded spellings of the search term in one pass.
+// Its running time depends on neither their number nor their length. With [bytes.Index], crafted data could
+// force most of a long term to be compared at every byte.
 type ahoCorasick struct {
-	// states has one element for each prefix of a spelling. The first is the empty prefix, and the next ones are those
-	// of the first spelling.
+	// states holds the trie, with one node for each prefix of a search pattern. Node 0 is the root. The first
+	// pattern is inserted first, so its prefix of length n is node n.
 	states       []trieNode
-	commonPrefix []byte // all spellings begin so
-	atSign       int    // the index of an @ in shared, or -1
+	commonPrefix []byte // a prefix that all search patterns share, used to skip ahead quickly
+	atSign       int    // the index of the first @ in commonPrefix, or -1
 }
 
 type trieNode struct {
-	lastByte       byte  // of the prefix
-	child, sibling int32 // a prefix that is one byte longer, and another with the same parent; 0: none
-	fallback       int32 // the longest other prefix in which this one ends
-	matchLen       int32 // the length of the spelling in which it ends, or 0
+	lastByte       byte  // the byte on the trie edge that leads to this node
+	child, sibling int32 // the indexes of the first child and the next sibling in the trie, or 0 if none
+	fallback       int32 // the failure link: the node for the longest proper suffix that is also in the trie
+	matchLen       int32 // the length of the longest search pattern that ends at this node, or 0
 }
 
 func newAhoCorasick(spellings [][]byte) ahoCorasick {
-	const maxCommonPrefix = 16 // bytes.Index has fast code for so short a text on all common processors
+	const maxCommonPrefix = 16 // bytes.Index is optimized for patterns up to this length on all common CPUs.
 	a := ahoCorasick{states: make([]trieNode, 1), commonPrefix: spellings[0][:min(len(spellings[0]), maxCommonPrefix)]}
 	for _, spelling := range spellings {
 		for !bytes.HasPrefix(spelling, a.commonPrefix) {
@@ -40,7 +41,8 @@ func newAhoCorasick(spellings [][]byte) ahoCorasick {
 		a.states[at].matchLen = int32(len(spelling))
 	}
 	a.atSign = bytes.IndexByte(a.commonPrefix, '@')
-	for queue := []int32{0}; len(queue) > 0; queue = queue[1:] { // shorter prefixes first
+	// Compute the failure links breadth first, because each depends on those of shallower nodes.
+	for queue := []int32{0}; len(queue) > 0; queue = queue[1:] {
 		parent := queue[0]
 		for at := a.states[parent].child; at != 0; at = a.states[at].sibling {
 			s := &a.states[at]
@@ -53,7 +55,7 @@ func newAhoCorasick(spellings [][]byte) ahoCorasick {
 	return a
 }
 
-// child returns the state whose prefix is longer by c, or 0.
+// child returns the child of the given trie node for byte c, or 0 if there is none.
 func (a *ahoCorasick) child(at int32, c byte) int32 {
 	for at = a.states[at].child; at != 0 && a.states[at].lastByte != c; {
 		at = a.states[at].sibling
@@ -61,7 +63,7 @@ func (a *ahoCorasick) child(at int32, c byte) int32 {
 	return at
 }
 
-// nextState returns the state after one more byte.
+// nextState returns the automaton's state after it consumes c, following failure links as needed.
 func (a *ahoCorasick) nextState(at int32, c byte) int32 {
 	for ; ; at = a.states[at].fallback {
 		if next := a.child(at, c); next != 0 || at == 0 {
@@ -70,8 +72,9 @@ func (a *ahoCorasick) nextState(at int32, c byte) int32 {
 	}
 }
 
-// indexCommonPrefix is [bytes.Index], but faster for an address. That function stops wherever data has the first letter of
-// the text, and an @ is much rarer. If data turns out to be full of them, it takes over.
+// indexCommonPrefix returns the index of a.commonPrefix in data, or -1. For an email address it scans for the
+// @, which is much rarer than the first letter that [bytes.Index] scans for. It falls back to bytes.Index if
+// data contains many @ signs.
 func (a *ahoCorasick) indexCommonPrefix(data []byte) int {
 	const bytesPerTry = 32
 	from := 0

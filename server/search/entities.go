@@ -11,12 +11,12 @@ import (
 	"golang.org/x/text/encoding/charmap"
 )
 
-// maxEntityNameLen is the length of the longest name of an entity, CounterClockwiseContourIntegral.
+// maxEntityNameLen is the length of the longest HTML entity name, CounterClockwiseContourIntegral.
 const maxEntityNameLen = 31
 
-// decodeHTMLEntity returns the meaning and the length of the HTML entity with which data begins. An ampersand that begins no
-// entity means itself. An entity must end in a semicolon: browsers also take &reg without one, but then the query
-// a=1&regina@example.org would lose its address.
+// decodeHTMLEntity decodes the HTML entity at the start of data, and returns its length. It returns ('&', 1) if
+// there is no valid entity. Unlike a browser, it requires the closing semicolon. Otherwise the &reg in
+// a=1&regina@example.org would be decoded, which would destroy the email address.
 func decodeHTMLEntity(data []byte) (decoded rune, length int) {
 	name := leadingEntityName(data[1:])
 	end := 1 + len(name)
@@ -34,7 +34,7 @@ func decodeHTMLEntity(data []byte) (decoded rune, length int) {
 	return decoded, end + 1
 }
 
-// leadingEntityName returns the beginning of data as far as it could be the name or the number of an entity.
+// leadingEntityName returns the longest prefix of data that could be the name or number of an HTML entity.
 func leadingEntityName(data []byte) []byte {
 	data = data[:min(len(data), maxEntityNameLen)]
 	for i, c := range data {
@@ -45,7 +45,7 @@ func leadingEntityName(data []byte) []byte {
 	return data
 }
 
-// trailingEntityName is [nameAt] for the end of data.
+// trailingEntityName returns the longest suffix of data that could be the name or number of an HTML entity.
 func trailingEntityName(data []byte) []byte {
 	start := len(data)
 	for start > max(len(data)-maxEntityNameLen, 0) && isEntityNameByte[data[start-1]] {
@@ -54,7 +54,7 @@ func trailingEntityName(data []byte) []byte {
 	return data[start:]
 }
 
-// isEntityNameByte has the bytes that can stand between the & and the ; of an entity.
+// isEntityNameByte is true for the bytes that can appear between the & and the ; of an HTML entity.
 var isEntityNameByte = func() (set [256]bool) {
 	for c := range set {
 		set[c] = isAlphanumeric(byte(c)) || c == '#'
@@ -64,7 +64,8 @@ var isEntityNameByte = func() (set [256]bool) {
 
 func isAlphanumeric(c byte) bool { return 'a' <= c|0x20 && c|0x20 <= 'z' || '0' <= c && c <= '9' }
 
-// decodeNumericEntity returns the character with a number such as 235 or xEB, or 0 if there is none.
+// decodeNumericEntity returns the character for the digits of a numeric HTML entity, such as "235" or "xEB". It
+// returns 0 if they are invalid.
 func decodeNumericEntity(digits []byte) rune {
 	base, r := rune(10), rune(0)
 	if digits[0] == 'x' || digits[0] == 'X' {
@@ -79,19 +80,19 @@ func decodeNumericEntity(digits []byte) rune {
 	switch {
 	case !utf8.ValidRune(r):
 		return 0
-	case 0x80 <= r && r <= 0x9f: // HTML gives these numbers the meaning that they have in windows-1252
+	case 0x80 <= r && r <= 0x9f: // HTML interprets this range as Windows-1252.
 		return charmap.Windows1252.DecodeByte(byte(r))
 	}
 	return r
 }
 
-// entityNames are HTML's names for single characters. Package html does not list them, and takes too long for each
-// name to be asked about a record that is full of unknown ones.
+// entityNames lists the names of the HTML entities that stand for a single character. Package html does not
+// export its table, and calling it for each name would be too slow on a record full of unknown names.
 //
 //go:embed entities.txt
 var entityNames string
 
-// entitiesByName returns the character that each name of an entity stands for.
+// entitiesByName returns a map from HTML entity names to their characters, which is built on first use.
 var entitiesByName = sync.OnceValue(func() map[string]rune {
 	meanings := map[string]rune{}
 	for name := range strings.FieldsSeq(entityNames) {

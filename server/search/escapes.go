@@ -7,21 +7,23 @@ import (
 	"unicode/utf8"
 )
 
-// This file parses the escapes of JSON (\" \n \u00eb), of URLs (%C3%AB) and of HTML (&euml; &#235;). They count wherever
-// they occur, so that a text is also found in broken JSON, or under a wrong media type.
+// This file decodes the escape sequences of JSON (\" \n \u00eb), URLs (%C3%AB) and HTML (&euml; &#235;). They
+// are decoded wherever they occur, so that a search term is also found in malformed JSON, or in a record with
+// the wrong media type.
 
-// isEscapeStart reports whether an escape can begin with a character.
+// isEscapeStart reports whether c can start a JSON, URL or HTML escape sequence.
 func isEscapeStart[C byte | rune](c C) bool { return c == '\\' || c == '%' || c == '&' }
 
-// indexEscapeStart returns the first index from at on where an escape may begin, or the length of data. It looks at eight
-// bytes at a time.
+// indexEscapeStart returns the first index i >= at where an escape sequence may start, or len(data) if there is
+// none. It scans eight bytes at a time.
 func indexEscapeStart(data []byte, at int) int {
 	const ones, tops = 0x0101010101010101, 0x8080808080808080
 	for ; at+1 < len(data); at++ {
 		if !isEscapeStart(data[at]) && at+8 < len(data) {
 			word := binary.LittleEndian.Uint64(data[at:])
 			a, b, c := word^ones*'\\', word^ones*'%', word^ones*'&'
-			zeros := ((a-ones)&^a | (b-ones)&^b | (c-ones)&^c) & tops // the lowest bit marks the first zero byte
+			// The lowest set bit of zeros marks the first byte of the word that is a backslash, % or &.
+			zeros := ((a-ones)&^a | (b-ones)&^b | (c-ones)&^c) & tops
 			if zeros == 0 {
 				at += 7
 				continue
@@ -35,13 +37,15 @@ func indexEscapeStart(data []byte, at int) int {
 	return len(data)
 }
 
-// mayBeEscape rules out most openings that begin no escape, and is quicker than [escapeAt].
+// mayBeEscape is a cheap check before [decodeEscape]. It rules out most cases in which the backslash, % or & at
+// data[0] starts no escape sequence.
 func mayBeEscape(data []byte) bool {
 	return data[0] == '\\' && shortEscapes[data[1]] != 0 || len(data) > 2 && isEntityNameByte[data[1]] && isEntityNameByte[data[2]]
 }
 
-// decodeEscape returns the meaning and the length of the escape with which data begins. If there is none, the first byte
-// means itself. A percent escape means a byte, and any other a character that is no longer than the escape.
+// decodeEscape decodes the escape sequence at the start of data, and returns its length. If there is none, it
+// returns the first byte and 1. A percent escape decodes to a single byte. Any other escape decodes to a
+// character whose UTF-8 encoding is no longer than the escape.
 func decodeEscape(data []byte) (decoded rune, length int) {
 	switch data[0] {
 	case '\\':
@@ -56,7 +60,7 @@ func decodeEscape(data []byte) (decoded rune, length int) {
 	return rune(data[0]), 1
 }
 
-// percentEscapeLen is the length of %40.
+// percentEscapeLen is the length of a percent escape such as %40.
 const percentEscapeLen = 3
 
 // parseHexByte parses the two hexadecimal digits with which data begins.
@@ -68,7 +72,7 @@ func parseHexByte(data []byte) (rune, bool) {
 	return rune(high)<<4 | rune(low), high|low < 16
 }
 
-// hexDigitValues has the value of each hexadecimal digit, and 16 for any other byte.
+// hexDigitValues maps each hexadecimal digit to its value, and any other byte to 16.
 var hexDigitValues = func() (values [256]byte) {
 	for c := range values {
 		values[c] = 16
@@ -79,17 +83,17 @@ var hexDigitValues = func() (values [256]byte) {
 	return values
 }()
 
-// shortEscapes has the meaning of each character that makes an escape with a backslash before it.
+// shortEscapes maps the second byte of a two-byte JSON escape, such as the n of \n, to the decoded byte.
 var shortEscapes = [256]byte{'"': '"', '\\': '\\', '/': '/', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t'}
 
-// The lengths of \u00eb, and of a surrogate pair.
+// The lengths in bytes of a JSON escape such as \u00eb, and of two such escapes that form a surrogate pair.
 const (
 	unicodeEscapeLen       = 6
 	surrogatePairEscapeLen = 2 * unicodeEscapeLen
 )
 
-// decodeJSONEscape returns the meaning and the length of the escape with which data begins. A backslash that begins no
-// valid escape means itself.
+// decodeJSONEscape decodes the JSON escape at the start of data, and returns its length. If the escape is
+// invalid, it returns a backslash and 1.
 func decodeJSONEscape(data []byte) (decoded rune, length int) {
 	if len(data) > 1 && shortEscapes[data[1]] != 0 {
 		return rune(shortEscapes[data[1]]), 2

@@ -9,17 +9,23 @@ import (
 	"golang.org/x/text/encoding/charmap"
 )
 
-// caseFolder gives all forms of a letter the same bytes, and never more than the letter has.
+// A caseFolder maps all cases and Unicode equivalents of a letter to the same bytes, for one search term. The
+// output is never longer than the input.
 type caseFolder struct {
-	letters     *letterVariantTable
-	leadBytes   [256]bool // the first bytes of the text's letters outside of ASCII; no other letter can be part of a match
-	foldedBytes [256]byte // the folded form of all other bytes
-	windows1252 []byte    // by the lowest form of a letter, the byte of windows-1252 to which it is folded, or 0
+	letters *letterVariantTable
+	// leadBytes marks the first UTF-8 byte of each variant of the search term's non-ASCII letters. Other
+	// non-ASCII characters cannot be part of a match, so they are not decoded.
+	leadBytes [256]bool
+	// foldedBytes maps each single byte to its case-folded value.
+	foldedBytes [256]byte
+	// windows1252 maps a letter's canonical code point to the Windows-1252 byte that it folds to, or to 0. It
+	// is nil when folding valid UTF-8.
+	windows1252 []byte
 
-	automaton ahoCorasick // of the text's spellings, folded
+	automaton ahoCorasick // matches the case-folded spellings of the search term
 }
 
-// newCaseFolder returns the folder for data in UTF-8.
+// newCaseFolder returns a caseFolder for finding the given spellings of a search term in UTF-8 data.
 func newCaseFolder(spellings []string) *caseFolder {
 	f := &caseFolder{letters: letterVariants()}
 	for c := range f.foldedBytes {
@@ -37,11 +43,14 @@ func newCaseFolder(spellings []string) *caseFolder {
 	return f
 }
 
-// forWindows1252 returns the folder for data that is not UTF-8, or nil if the text needs none. It folds a letter of
-// windows-1252, which includes Latin-1, to one byte, whether the data has the letter as such a byte or in UTF-8. Data
-// can mix the two: a browser sends Dvořák from a Latin-1 page with an entity for ř, and a byte for á.
+// forWindows1252 returns a caseFolder for data that is not valid UTF-8, or nil if the search term has no
+// non-ASCII character of Windows-1252 (a superset of Latin-1).
+//
+// The result folds such a character to one byte, whether the data encodes it in Windows-1252 or in UTF-8.
+// Unescaped data can mix the two: from a Latin-1 page, a browser submits Dvořák with an HTML entity for ř and a
+// single byte for á.
 func (f *caseFolder) forWindows1252(spellings []string) *caseFolder {
-	const highest = '™' // of the characters in windows-1252
+	const highest = '™' // the highest code point that Windows-1252 can encode
 	l := *f
 	for _, spelling := range spellings {
 		for _, r := range spelling {
@@ -66,7 +75,8 @@ func (f *caseFolder) forWindows1252(spellings []string) *caseFolder {
 	return &l
 }
 
-// buildAutomaton makes the automaton.
+// buildAutomaton case-folds the spellings of the search term, and builds the Aho-Corasick automaton that
+// matches them.
 func (f *caseFolder) buildAutomaton(spellings []string) {
 	var all [][]byte
 	for _, spelling := range spellings {
@@ -77,14 +87,16 @@ func (f *caseFolder) buildAutomaton(spellings []string) {
 	f.automaton = newAhoCorasick(all)
 }
 
-// foldedText is data after folding.
+// foldedText holds case-folded data, and what is needed to map its indexes back to the original data.
 type foldedText struct {
 	bytes []byte
-	// droppedAt has an element for each byte by which a letter has become shorter: the index in bytes after that letter.
+	// droppedAt records where case folding shortened the data. For each byte that a letter lost, it holds the
+	// index just after that letter in the folded output.
 	droppedAt []int32
 }
 
-// droppedBytesBefore returns by how much the data before an index has become shorter, given the result for an index nearby.
+// droppedBytesBefore returns how many bytes case folding removed before an index in the folded output. near is
+// the result for a nearby index, and serves as the starting point of the search.
 func (f *foldedText) droppedBytesBefore(index, near int) int {
 	for near < len(f.droppedAt) && int(f.droppedAt[near]) <= index {
 		near++
@@ -95,7 +107,7 @@ func (f *foldedText) droppedBytesBefore(index, near int) int {
 	return near
 }
 
-// fold replaces the contents of to with the folded form of data.
+// fold case-folds data into *to, reusing its buffers.
 func (f *caseFolder) fold(to *foldedText, data []byte) {
 	out, droppedAt := slices.Grow(to.bytes[:0], len(data))[:len(data)], to.droppedAt[:0]
 	read, written := 0, 0
@@ -119,7 +131,8 @@ func (f *caseFolder) fold(to *foldedText, data []byte) {
 	to.bytes, to.droppedAt = out[:written], droppedAt
 }
 
-// foldLetter folds the first letter of data, or else its first byte. It returns how many bytes it has read and written.
+// foldLetter case-folds the first character of data into out, or only the first byte if the character needs no
+// folding. It returns the numbers of bytes read and written.
 func (f *caseFolder) foldLetter(out, data []byte) (read, written int) {
 	r, n := utf8.DecodeRune(data)
 	lowest, hasVariants := f.letters.canonicalVariant(r)
@@ -137,7 +150,8 @@ func (f *caseFolder) foldLetter(out, data []byte) (read, written int) {
 // asciiBlockSize is the number of bytes that foldASCII takes at a time.
 const asciiBlockSize = 16
 
-// foldASCII folds data in whole steps for as long as it is ASCII, and returns how many bytes it has written to out.
+// foldASCII converts data to upper case in blocks of asciiBlockSize bytes, and stops at the first block that is
+// incomplete or not all ASCII. It returns the number of bytes written to out.
 func foldASCII(out, data []byte) (n int) {
 	const tops = 0x8080808080808080
 	for ; n+asciiBlockSize <= len(data); n += asciiBlockSize {
@@ -152,7 +166,8 @@ func foldASCII(out, data []byte) (n int) {
 	return n
 }
 
-// upperASCII turns eight ASCII characters into upper case. Each sum sets the top bit of the bytes from a letter on.
+// upperASCII converts eight packed ASCII bytes to upper case. The two additions set the top bit of each byte
+// that is >= 'a' and > 'z', respectively, which together identify the lower-case letters.
 func upperASCII(word uint64) uint64 {
 	const ones, tops = 0x0101010101010101, 0x8080808080808080
 	fromA, afterZ := word+ones*(0x80-'a'), word+ones*(0x80-'z'-1)

@@ -14,15 +14,20 @@ import (
 // maxRuneWithVariants is the highest code point that has another case or a canonical decomposition.
 const maxRuneWithVariants = 0x2fa1d
 
-// letterVariantTable says which characters are the same letter. The forms of a letter are its cases, and the characters that
-// Unicode declares equal to one of them, such as a compatibility ideograph. Packages unicode and norm know all this,
-// but are too slow to be asked about each character of a record.
+// A letterVariantTable groups the characters that a search treats as the same letter. A letter's variants are
+// its cases and their canonical Unicode equivalents, such as compatibility ideographs. Packages unicode and
+// norm have this data, but are too slow to call for every character of a record.
 type letterVariantTable struct {
-	canonical []rune          // by character, the lowest form of its letter, which is also the shortest; 0: it has no other
-	variants  map[rune][]rune // by the lowest, in ascending order
-	// precomposer gives a text in NFC the letters that keyboards write but NFC never makes, such as U+09DF.
+	// canonical maps each character to the lowest code point among its cases and Unicode equivalents, which
+	// also has the shortest UTF-8 encoding. The entry is 0 if the character has no other variant.
+	canonical []rune
+	// variants lists all cases and Unicode equivalents of a letter in ascending order, keyed by the lowest.
+	variants map[rune][]rune
+	// precomposer rewrites NFC text to use the precomposed letters that keyboards produce but NFC excludes,
+	// such as U+09DF.
 	precomposer *strings.Replacer
-	// composing has the pairs of characters that NFC joins. The first is 0 for an accent, whatever letter it follows.
+	// composing holds the pairs of characters that NFC combines into one. For a combining accent, the first
+	// element is 0, which stands for any base letter.
 	composing map[[2]rune]bool
 }
 
@@ -64,7 +69,8 @@ func smallestCaseVariant(r rune) rune {
 	return lowest
 }
 
-// addComposingPairs notes the parts of a composed character.
+// addComposingPairs adds each adjacent pair of code points in a character's Unicode decomposition to
+// l.composing.
 func (l *letterVariantTable) addComposingPairs(parts []rune) {
 	for i := 1; i < len(parts); i++ {
 		pair := [2]rune{parts[i-1], parts[i]}
@@ -75,7 +81,8 @@ func (l *letterVariantTable) addComposingPairs(parts []rune) {
 	}
 }
 
-// newPrecomposer returns what replaces the parts of some letters with those letters, the ones with most parts first.
+// newPrecomposer returns a replacer that turns the decomposed (NFD) form of each given letter back into that
+// letter. It tries the longest decompositions first.
 func newPrecomposer(composed []string) *strings.Replacer {
 	slices.SortStableFunc(composed, func(a, b string) int { return cmp.Compare(len(norm.NFD.String(b)), len(norm.NFD.String(a))) })
 	var pairs []string
@@ -85,7 +92,8 @@ func newPrecomposer(composed []string) *strings.Replacer {
 	return strings.NewReplacer(pairs...)
 }
 
-// canonicalVariant returns the lowest form of a letter, and reports whether it has several.
+// canonicalVariant returns the lowest code point among r's cases and Unicode equivalents, and reports whether r
+// has any variant besides itself.
 func (l *letterVariantTable) canonicalVariant(r rune) (canonical rune, hasVariants bool) {
 	if int(r) < len(l.canonical) && l.canonical[r] != 0 {
 		return l.canonical[r], true
@@ -93,7 +101,7 @@ func (l *letterVariantTable) canonicalVariant(r rune) (canonical rune, hasVarian
 	return r, false
 }
 
-// variantsOf returns the forms of a letter, the lowest first.
+// variantsOf returns r with all its cases and Unicode equivalents, in ascending order.
 func (l *letterVariantTable) variantsOf(r rune) []rune {
 	if lowest, hasVariants := l.canonicalVariant(r); hasVariants {
 		return l.variants[lowest]

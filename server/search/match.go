@@ -5,31 +5,32 @@ import (
 	"unicode/utf8"
 )
 
-// Match is one occurrence of a text. Its parts may have had their escapes undone, and are valid until the next match.
-// They are not UTF-8 if the data is not.
+// Match is one occurrence of the search term, with the data before and after it. The slices may refer to an
+// unescaped copy of the data, and are valid only until the next match. They need not be valid UTF-8.
 //
-// A record can have a match at each byte, so the methods look only at the nearest characters, and through one level of
-// escapes. If a neighbour is escaped more deeply, they report true, because an erasure must not guess. The same
-// occurrence then comes again with that level undone.
+// A record can have a match at every byte, so the methods inspect only the nearest characters, and decode only
+// one level of escaping. If an adjacent character is escaped more deeply, they return true, so that a record is
+// never erased on a guess. The search then yields the same occurrence again from a further unescaped copy.
 type Match struct {
 	Before, Found, After []byte
 
-	indent int // so many bytes at the beginning of the data are known to be blanks or [
+	indent int // the number of leading bytes of the data known to be whitespace or "[", cached to avoid rescanning
 }
 
-// Partial reports whether the match may be a part of something else: it adjoins a letter, a digit or a combining
-// mark, as cus_17 does in cus_170, or it lies in an escape, as 8217 does in &#8217;. A neighbour counts however it is
-// written.
+// Partial reports whether the match may be only part of a longer token. That is the case if it is adjacent to a
+// letter, digit or combining mark, as cus_17 is in cus_170, or if it lies inside an escape sequence, as 8217
+// does in &#8217;. An adjacent character counts even if it is escaped.
 func (m Match) Partial() bool {
 	if len(m.Before) > 0 && isAlphanumeric(m.Before[len(m.Before)-1]) || len(m.After) > 0 && isAlphanumeric(m.After[0]) {
-		return true // the usual case, and the quickest
+		return true // Fast path: the match is adjacent to an ASCII letter or digit.
 	}
 	return startsWithWordChar(m.After) || endsWithWordChar(m.Before) || m.beginsInEscape() ||
 		splitsUTF8Rune(m.Before, m.Found) || splitsUTF8Rune(m.Found, m.After)
 }
 
-// Accented reports whether what follows the match may make another character of its last one. Rene is such a match in
-// a decomposed René, and so is 하나 in a decomposed 하난. In their composed forms, these names do not have the text at all.
+// Accented reports whether the match may be followed by a combining character that changes its last letter. For
+// example, Rene matches a decomposed (NFD) René, and 하나 matches a decomposed 하난, although the composed forms of
+// these names do not contain the search term.
 func (m Match) Accented() bool {
 	last, _ := utf8.DecodeLastRune(m.Found)
 	for rest, seen := m.After, 0; len(rest) > 0 && seen < maxLookaround; seen++ {
@@ -45,7 +46,8 @@ func (m Match) Accented() bool {
 	return false
 }
 
-// maxLookaround is how many marks or invisible characters are looked past.
+// maxLookaround limits how many combining marks, invisible characters or backslashes are skipped when the
+// characters next to a match are inspected.
 const maxLookaround = 8
 
 // startsWithWordChar reports whether the first visible character of data may belong to a word.
@@ -72,8 +74,8 @@ func endsWithWordChar(data []byte) bool {
 	return false
 }
 
-// splitsUTF8Rune reports whether a character of UTF-8 begins in left and ends in right. A match in windows-1252 can
-// have such an edge in binary data that also has UTF-8.
+// splitsUTF8Rune reports whether a UTF-8 character starts in left and ends in right. A Windows-1252 match can
+// start or end inside such a character when binary data also contains UTF-8.
 func splitsUTF8Rune(left, right []byte) bool {
 	if len(right) == 0 || utf8.RuneStart(right[0]) {
 		return false
@@ -89,7 +91,7 @@ func splitsUTF8Rune(left, right []byte) bool {
 	return false
 }
 
-// beginsInEscape reports whether the match begins inside an escape.
+// beginsInEscape reports whether the match starts inside a JSON, URL or HTML escape sequence.
 func (m *Match) beginsInEscape() bool {
 	opening := len(m.Before) - 1
 	if bytes.HasSuffix(m.Before, []byte("&#")) {
@@ -104,24 +106,28 @@ func (m *Match) beginsInEscape() bool {
 	length += copy(memory[length:], m.After)
 	decoded, n := decodeEscape(memory[:length])
 	switch m.Before[opening] {
-	case '%': // as 22123 does in %22123%22. Other bytes look like the beginning of many names, as in LIKE '%david%'.
+	case '%':
+		// For example, the match 22123 starts inside an escape in %22123%22. Only escapes of ASCII from the
+		// space upwards count, because many names start with two hex digits, as in LIKE '%david%'.
 		return n > 1 && ' ' <= decoded && decoded < utf8.RuneSelf
 	case '&':
 		return n > 1 || startsWithNestedEscape(memory[:length])
 	}
-	// As nanna does in "Dear\nanna". The escapes of a quote or a slash mean what they show. Outside of JSON, a backslash
-	// before a name is more likely what it seems, as in CORP\tom.
+	// The match follows a backslash. For example, the match nanna starts inside the escape \n in "Dear\nanna".
+	// The escapes \" and \/ do not count, because they decode to the character that was matched. Outside JSON,
+	// a backslash before a name is probably literal, as in CORP\tom.
 	return n > 1 && isAlphanumeric(memory[1]) && (len(m.Before)-len(bytes.TrimRight(m.Before, `\`)))%2 == 1 && m.dataLooksLikeJSON()
 }
 
-// dataLooksLikeJSON reports whether the data begins like JSON that has strings.
+// dataLooksLikeJSON reports whether the searched data starts with a JSON string or object, possibly inside
+// arrays.
 func (m *Match) dataLooksLikeJSON() bool {
 	rest := m.Before[min(m.indent, len(m.Before)):]
 	rest = rest[countLeadingSpaceAndBrackets(rest):]
 	return len(rest) > 0 && (rest[0] == '"' || rest[0] == '{')
 }
 
-// countLeadingSpaceAndBrackets returns the number of blanks and opening brackets with which data begins.
+// countLeadingSpaceAndBrackets returns the number of whitespace and "[" bytes at the start of data.
 func countLeadingSpaceAndBrackets(data []byte) int {
 	for i, c := range data {
 		if c != ' ' && c != '[' && (c < '\t' || c > '\r') {

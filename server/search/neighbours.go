@@ -9,20 +9,29 @@ import (
 	"golang.org/x/text/unicode/rangetable"
 )
 
-// This file reads the characters on either side of a match, each in a time that does not depend on the data.
+// This file decodes and classifies the characters on either side of a match, to detect word boundaries. Each
+// character takes bounded time, whatever the data.
 
-// deeplyEscaped stands for a character that is behind several levels of escapes.
+// deeplyEscaped is a placeholder for a character that was not decoded because it has several levels of
+// escaping.
 const deeplyEscaped rune = -1
 
-// charClass says what a character does next to a match.
+// charClass classifies a character next to a match, to decide whether the match ends at a word boundary.
 type charClass uint8
 
 const (
 	classSeparator charClass = iota
-	classJoiner              // it is invisible and does not end a word, like a soft hyphen or the joiners in Persian names
-	classLetter              // or a digit, or hidden, or U+FFFD, which programs write for a letter that they could not decode
-	classMark                // it belongs to the letter before it
-	classAccent              // it can make another letter of that, as the rest of a Korean syllable can too
+	// classJoiner is an invisible character that does not end a word, such as a soft hyphen or the zero-width
+	// joiners in Persian names.
+	classJoiner
+	// classLetter is a letter or digit. It includes unknown characters that might be letters: deeplyEscaped and
+	// the replacement character U+FFFD.
+	classLetter
+	// classMark is a combining mark, which belongs to the preceding letter.
+	classMark
+	// classAccent is a character that can compose with the preceding letter to form a different one, such as a
+	// combining accent or the rest of a Korean syllable.
+	classAccent
 )
 
 func classifyRune(r rune) charClass {
@@ -35,7 +44,8 @@ func classifyRune(r rune) charClass {
 	return classSeparator
 }
 
-// charClasses has the kind of each character. The tables of package unicode are ten times as slow.
+// charClasses returns a lookup table with the class of every code point. Querying package unicode instead is
+// ten times slower.
 var charClasses = sync.OnceValue(func() []charClass {
 	all := make([]charClass, unicode.MaxRune+1)
 	for table, k := range map[*unicode.RangeTable]charClass{unicode.Cf: classJoiner, unicode.Letter: classLetter, unicode.Digit: classLetter, unicode.Mark: classMark} {
@@ -54,12 +64,15 @@ var charClasses = sync.OnceValue(func() []charClass {
 	return all
 })
 
-// firstCharacter returns the character with which data begins, which may be escaped, and its length there.
+// firstCharacter decodes the first character of data, which may be escaped, and returns the number of bytes
+// that it occupies.
 func firstCharacter(data []byte) (r rune, length int) {
 	if !isEscapeStart(data[0]) {
 		return decodeUTF8OrWindows1252(data)
 	}
-	doubled := 0 // each level of JSON doubles the backslashes of the one inside it
+	// Skip and count repeated backslashes. Each time JSON is nested in a JSON string, its backslashes are
+	// doubled.
+	doubled := 0
 	for data[0] == '\\' && len(data) > 1 && data[1] == '\\' {
 		if data, doubled = data[1:], doubled+1; doubled == maxLookaround {
 			return deeplyEscaped, doubled
@@ -75,7 +88,8 @@ func firstCharacter(data []byte) (r rune, length int) {
 	return r, doubled + length
 }
 
-// decodePercentEncodedRune is [firstCharacter] for data that begins with a percent escape.
+// decodePercentEncodedRune decodes the percent-encoded character at the start of data, such as %C3%AB, and
+// returns the number of bytes that it occupies.
 func decodePercentEncodedRune(data []byte) (r rune, length int) {
 	var memory [utf8.UTFMax]byte
 	decoded := memory[:0]
@@ -90,7 +104,8 @@ func decodePercentEncodedRune(data []byte) (r rune, length int) {
 	return r, length * percentEscapeLen
 }
 
-// decodeUTF8OrWindows1252 is [utf8.DecodeRune], but takes a stray byte for a character of windows-1252.
+// decodeUTF8OrWindows1252 decodes the first character of data as UTF-8. If that is invalid, it decodes the
+// first byte as Windows-1252.
 func decodeUTF8OrWindows1252(data []byte) (r rune, length int) {
 	if r, length = utf8.DecodeRune(data); r == utf8.RuneError && length == 1 {
 		r = charmap.Windows1252.DecodeByte(data[0])
@@ -98,7 +113,8 @@ func decodeUTF8OrWindows1252(data []byte) (r rune, length int) {
 	return r, length
 }
 
-// startsWithNestedEscape reports whether data may begin with an escape of which a later part is escaped, as &eacute%3B does.
+// startsWithNestedEscape reports whether data may start with an escape sequence that is itself partly escaped.
+// An example is &eacute%3B, whose semicolon is percent-encoded.
 func startsWithNestedEscape(data []byte) bool {
 	for range maxEscapeDepth {
 		data = data[1+len(leadingEntityName(data[1:])):]
@@ -116,8 +132,9 @@ func canBePartOfEscape(r rune) bool {
 	return r < utf8.RuneSelf && (isEntityNameByte[r] || r == ';' || isEscapeStart(r))
 }
 
-// lastCharacter returns the character with which data ends, and its length there. Of the escapes it needs to know only
-// entities: any other ends in a letter or a digit, and so counts as one, or in the character that it means.
+// lastCharacter decodes the last character of data, and returns the number of bytes that it occupies. The only
+// escapes that it decodes are HTML entities. Any other escape ends either in a letter or digit, and is then
+// treated as part of a word, or in the very character that it encodes.
 func lastCharacter(data []byte) (r rune, length int) {
 	last := data[len(data)-1]
 	if last >= utf8.RuneSelf {
@@ -126,7 +143,7 @@ func lastCharacter(data []byte) (r rune, length int) {
 	if last != ';' && last != '#' {
 		return rune(last), 1
 	}
-	const maxNestedEntities = 5 // as in &amp;amp;amp;amp;eacute;
+	const maxNestedEntities = 5 // enough for a repeatedly escaped HTML entity such as &amp;amp;amp;amp;eacute;
 	at := len(data) - 1
 	for seen := 0; seen == 0 || at >= 0 && data[at] == ';' && seen < maxNestedEntities; seen++ {
 		at -= len(trailingEntityName(data[:at])) + 1
@@ -142,24 +159,27 @@ func lastCharacter(data []byte) (r rune, length int) {
 	return rune(last), 1
 }
 
-// lastNonASCIICharacter is [lastCharacter] for data whose last byte is not ASCII.
+// lastNonASCIICharacter decodes the last character of data, whose last byte must not be ASCII. It tries UTF-8,
+// and falls back to Windows-1252.
 func lastNonASCIICharacter(data []byte) (r rune, length int) {
 	if r, length = utf8.DecodeLastRune(data); length > 1 {
 		return r, length
 	}
 	for stray := 1; stray < utf8.UTFMax && stray+percentEscapeLen <= len(data); stray++ {
 		at := len(data) - stray - percentEscapeLen
-		if b, ok := parseHexByte(data[at+1:]); data[at] == '%' && ok && b >= utf8.RuneSelf { // an earlier byte of the character
+		// A percent escape just before the trailing bytes may encode an earlier byte of the same UTF-8
+		// character.
+		if b, ok := parseHexByte(data[at+1:]); data[at] == '%' && ok && b >= utf8.RuneSelf {
 			return deeplyEscaped, 1
 		}
 	}
 	return charmap.Windows1252.DecodeByte(data[len(data)-1]), 1
 }
 
-// isUnsupportedLetterEscape reports whether a character and what follows it begin a letter outside of ASCII, in a notation that
-// the search does not decode: =C3=A9 in a mail, and \xC3\xA9, \303\251 or %u00E9 in a log.
+// isUnsupportedLetterEscape reports whether first and rest start an escaped non-ASCII letter in a notation that
+// the search does not decode: =C3=A9 in email, or \xC3\xA9, \303\251 and %u00E9 in logs.
 func isUnsupportedLetterEscape(first rune, rest []byte) bool {
-	const leadByte = 0xc0 // of UTF-8, and the first letter of Latin-1
+	const leadByte = 0xc0 // UTF-8 lead bytes and the accented Latin-1 letters both start at 0xC0.
 	if len(rest) < 2 {
 		return false
 	}

@@ -1,13 +1,14 @@
-// Package search finds a text in the bytes of a record, as the parameter contains of a read does. The server uses it
-// to select records, and `oncelog erase` to tell a person's address from a longer one that contains it.
+// Package search finds a search term in the bytes of a record. The server uses it for the "contains" parameter
+// of a read, and `oncelog erase` uses it to distinguish a person's email address from a longer address that
+// contains it. Start with [Text] in search.go.
 //
-// It finds the same text however it is written:
-//   - in any letter case, by Unicode's simple folding, which is the same for all languages
-//   - composed (NFC), decomposed (NFD), or in other characters that Unicode declares equal
-//   - behind JSON escapes, percent-encoding and HTML entities, up to three levels deep
-//   - in windows-1252 or Latin-1, if the data is not UTF-8
+// The term is found however it is written:
+//   - in any letter case, by Unicode's simple case folding, which is the same for all languages
+//   - composed (NFC), decomposed (NFD), or in other canonically equivalent characters
+//   - with JSON escapes, percent-encoding and HTML entities, nested up to three levels deep
+//   - in Windows-1252 or Latin-1, if the data is not valid UTF-8
 //
-// Anybody who can store a record chooses what is searched, so the time grows only with the length of the data.
+// The searched data is untrusted, so the running time is linear in its length even in the worst case.
 package search
 
 import (
@@ -21,16 +22,16 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Text is a text to search for. It has buffers, so only one goroutine may use it at a time.
+// Text is a compiled search term. It reuses internal buffers, so it is not safe for concurrent use.
 type Text struct {
 	unescaper                unescaper
 	folder                   *caseFolder
-	windows1252Folder        *caseFolder // for data that is not UTF-8; nil: folder does for that too
-	minMatchLen, maxMatchLen int         // no match has fewer or more bytes
-	folded                   foldedText  // one window of a reading
+	windows1252Folder        *caseFolder // used for data that is not valid UTF-8; nil if the term needs no special handling there
+	minMatchLen, maxMatchLen int         // bounds on the length of a match, in bytes
+	folded                   foldedText  // a reusable buffer for the case-folded chunk that is being searched
 }
 
-// New returns a text to search for, which must be UTF-8 and not empty.
+// New compiles a search term, which must be valid UTF-8 and not empty.
 func New(text string) *Text {
 	spellings := equivalentSpellings(text)
 	t := &Text{unescaper: newUnescaper(text), folder: newCaseFolder(spellings), minMatchLen: len(text)}
@@ -42,21 +43,25 @@ func New(text string) *Text {
 	return t
 }
 
-// equivalentSpellings returns the forms in which Unicode can write a text. Converting the text once is far cheaper than
-// normalizing every record.
+// equivalentSpellings returns the equivalent Unicode representations of a search term, such as NFC and NFD.
+// Converting the term once is far cheaper than normalizing every record.
 func equivalentSpellings(text string) []string {
 	decomposed, composed := norm.NFD.String(text), norm.NFC.String(text)
 	spellings := []string{text, decomposed, composed, letterVariants().precomposer.Replace(composed)}
-	// Some letters have a composed form in only one case, such as ǰ and İ.
+	// Some letters have a precomposed form only in lower case (ǰ) or only in upper case (İ), so compose the
+	// term in both cases.
 	for _, toCase := range []func(rune) rune{unicode.ToLower, unicode.ToUpper} {
 		spellings = append(spellings, norm.NFC.String(strings.Map(func(r rune) rune {
-			if unicode.SimpleFold(r) == r { // the Turkish ı has the capital I, but is not the same letter as i
+			// Leave letters without case folding unchanged. The Turkish ı would otherwise become I, and wrongly
+			// match i.
+			if unicode.SimpleFold(r) == r {
 				return r
 			}
 			return toCase(r)
 		}, decomposed)))
 	}
-	// A form has a + for each space. The decoder leaves it if the text has a + too, which it could not tell apart.
+	// URL-encoded forms write a space as +. If the search term contains a literal +, the unescaper cannot tell
+	// the two apart and leaves every + alone, so also search for the term with + in place of its spaces.
 	if strings.Contains(text, "+") {
 		for _, spelling := range spellings {
 			spellings = append(spellings, strings.ReplaceAll(spelling, " ", "+"))
@@ -66,8 +71,9 @@ func equivalentSpellings(text string) []string {
 	return slices.Compact(spellings)
 }
 
-// chooseCaseFolder returns the folder that suits a reading. The bytes of windows-1252 also occur inside other characters of
-// UTF-8, so in valid UTF-8 they must not count: José would be found in Jos金.
+// chooseCaseFolder returns the Windows-1252 case folder if there is one and the data is not valid UTF-8, and
+// the UTF-8 case folder otherwise. Windows-1252 bytes also occur inside multi-byte UTF-8 characters, so
+// matching them in valid UTF-8 would find José in Jos金.
 func (t *Text) chooseCaseFolder(version []byte) *caseFolder {
 	if t.windows1252Folder != nil && !utf8.Valid(version) {
 		return t.windows1252Folder
@@ -75,11 +81,11 @@ func (t *Text) chooseCaseFolder(version []byte) *caseFolder {
 	return t.folder
 }
 
-// In reports whether data contains the text. It needs memory for one copy of data.
+// In reports whether data contains the search term. It may allocate one copy of data.
 func (t *Text) In(data []byte) bool { return t.occursIn(nil, data) }
 
-// InContext is [Text.In] that gives up soon after ctx has ended, however long data is, and then fails with
-// the error of ctx.
+// InContext reports whether data contains the search term. If ctx is cancelled, it soon stops and returns the
+// context's error, however large data is.
 func (t *Text) InContext(ctx context.Context, data []byte) (bool, error) {
 	if t.occursIn(ctx.Done(), data) {
 		return true, nil
@@ -95,24 +101,28 @@ func (t *Text) occursIn(done <-chan struct{}, data []byte) (found bool) {
 	return found
 }
 
-// Matches yields each occurrence of the text in data. The same occurrence can come several times, with and without
-// the escapes around it.
+// Matches yields each occurrence of the search term in data. One occurrence may be yielded several times,
+// because both the original data and unescaped versions of it are searched.
 func (t *Text) Matches(data []byte) iter.Seq[Match] {
 	return func(yield func(Match) bool) { t.eachMatch(nil, data, yield) }
 }
 
-// chunkBytes is how many bytes of a reading are folded and searched at a time, besides those that a match at its end needs.
+// chunkBytes is how many bytes of data are case-folded and searched at a time. Each chunk is extended by the
+// maximum match length, so that matches across a chunk boundary are found.
 const chunkBytes = 32 << 10
 
-// eachMatch calls yield with the matches in all readings of data, until it returns false or done is closed.
+// eachMatch calls yield for each match in data and in its unescaped versions, until yield returns false or done
+// is closed.
 func (t *Text) eachMatch(done <-chan struct{}, data []byte, yield func(Match) bool) {
-	if len(data) < t.minMatchLen { // unescaping never makes data longer
+	// Unescaping never makes data longer, so data this short cannot contain a match.
+	if len(data) < t.minMatchLen {
 		return
 	}
 	t.unescaper.eachUnescapedVersion(done, data, func(version []byte) bool { return t.eachMatchWithoutUnescaping(done, version, yield) })
 }
 
-// eachMatchWithoutUnescaping is [Text.eachMatch] for one reading. It reports whether it came to the end.
+// eachMatchWithoutUnescaping calls yield for each match in one version of the data. It returns false if it
+// stopped early, because yield returned false or done was closed.
 func (t *Text) eachMatchWithoutUnescaping(done <-chan struct{}, version []byte, yield func(Match) bool) bool {
 	f, indent := t.chooseCaseFolder(version), countLeadingSpaceAndBrackets(version)
 	for from := 0; from < len(version); from += chunkBytes {
@@ -124,7 +134,7 @@ func (t *Text) eachMatchWithoutUnescaping(done <-chan struct{}, version []byte, 
 		for start, end := range f.automaton.matches(t.folded.bytes) {
 			droppedAtStart, droppedAtEnd = t.folded.droppedBytesBefore(start, droppedAtStart), t.folded.droppedBytesBefore(end, droppedAtEnd)
 			if start, end = from+start+droppedAtStart, from+end+droppedAtEnd; start >= from+chunkBytes {
-				continue // the next window has it
+				continue // This match starts in the next chunk, and will be reported there.
 			}
 			if !yield(Match{Before: version[:start], Found: version[start:end], After: version[end:], indent: indent}) {
 				return false

@@ -9,23 +9,25 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// maxEscapeDepth is how deeply escapes are undone. Amazon SNS sends JSON inside a JSON string, Slack sends JSON inside a form,
-// and what they carry may be HTML.
+// maxEscapeDepth is the number of nested levels of escaping that a search decodes. Amazon SNS sends JSON inside
+// a JSON string, Slack sends JSON inside a URL-encoded form, and either payload may contain HTML.
 const maxEscapeDepth = 3
 
-// unescaper makes the readings of data: what it means with more and more of its escapes undone. One pass undoes a level
-// of all kinds of escapes. Trying the kinds in every order would let one record cost dozens of passes.
+// An unescaper produces progressively unescaped versions of the data to search. Each pass decodes one level of
+// JSON, URL and HTML escapes together, because trying the three kinds in every order could cost dozens of
+// passes per record.
 //
-// A pass can also destroy a match, if a part of the text only looks like an escape: the %20 in a URL that is searched
-// for, or the %da in LIKE '%david%'. Such data gets one more reading, in which those escapes stay as they are.
+// Unescaping can also destroy a match if part of the search term only looks like an escape, such as the %20 in
+// a URL that is searched for, or the %da in LIKE '%david%'. For such data, the unescaper produces one more
+// version that leaves those escapes intact.
 type unescaper struct {
-	plusIsSpace bool            // a + means a space, as in a form; see also [spellingsOf]
-	termPrefix  []byte          // the first characters of the text, as far as they are ASCII, in upper case
-	termEscapes map[string]bool // the escapes in the text, in upper case
-	termSuffix  []byte          // the end of the text, if an escape may begin there, in upper case
+	plusIsSpace bool            // whether to decode + as a space, as in a URL-encoded form; see [equivalentSpellings]
+	termPrefix  []byte          // the leading ASCII characters of the search term, in upper case
+	termEscapes map[string]bool // the escape sequences that occur in the search term, in upper case
+	termSuffix  []byte          // the end of the search term in upper case, if it could be the start of an escape sequence
 
 	buffer []byte
-	passes int // counts the work
+	passes int // the number of unescaping passes so far, which tests check
 }
 
 func newUnescaper(text string) unescaper {
@@ -42,7 +44,8 @@ func newUnescaper(text string) unescaper {
 			continue
 		}
 		rest := written[at:]
-		// The case of the text does not count, but that of \n does.
+		// Also try the search term in lower case. The search ignores case, so \N in the term matches \n in the
+		// data, which is an escape.
 		for _, cased := range [][]byte{rest, bytes.ToLower(rest[:min(len(rest), maxEscapeLen)])} {
 			if _, n := decodeEscape(cased); n > 1 {
 				u.termEscapes[string(appendUpper(nil, cased[:n]))] = true
@@ -55,7 +58,7 @@ func newUnescaper(text string) unescaper {
 	return u
 }
 
-// maxEscapeLen is the length of the longest escape, an entity.
+// maxEscapeLen is the length of the longest escape sequence, which is a named HTML entity.
 const maxEscapeLen = maxEntityNameLen + len("&;")
 
 func upper(c byte) byte {
@@ -72,7 +75,8 @@ func appendUpper(buffer, data []byte) []byte {
 	return buffer
 }
 
-// eachUnescapedVersion calls visit with data and with its readings, until visit returns false or done is closed.
+// eachUnescapedVersion calls visit with data, and then with unescaped versions of it, until visit returns false
+// or done is closed.
 func (u *unescaper) eachUnescapedVersion(done <-chan struct{}, data []byte, visit func([]byte) bool) {
 	defer u.dropLargeBuffer()
 	if !visit(data) || u.hasNothingToUnescape(data) {
@@ -89,7 +93,8 @@ func (u *unescaper) eachUnescapedVersion(done <-chan struct{}, data []byte, visi
 				break
 			}
 			version, unseen, overlapsTerm = p.result, true, overlapsTerm || p.overlapsTerm
-			// Most texts last into the deepest reading. One with escapes of its own may be whole at only one level.
+			// Most search terms survive unescaping, so only the fully unescaped data needs another search. A
+			// term that itself contains escapes may be intact at only one level, so every level is searched.
 			if !keepTermEscapes && u.searchTermHasEscapes() {
 				if unseen = false; !visit(version) {
 					return
@@ -102,7 +107,8 @@ func (u *unescaper) eachUnescapedVersion(done <-chan struct{}, data []byte, visi
 	}
 }
 
-// hasNothingToUnescape reports whether data has nothing to undo. Most records have nothing, and this is far quicker than a pass.
+// hasNothingToUnescape reports whether data has no byte that could start an escape. That is true of most
+// records, and the check is much faster than an unescaping pass.
 func (u *unescaper) hasNothingToUnescape(data []byte) bool {
 	lacks := func(c byte) bool { return bytes.IndexByte(data, c) < 0 }
 	return lacks('\\') && lacks('%') && lacks('&') && (!u.plusIsSpace || lacks('+'))
@@ -110,22 +116,23 @@ func (u *unescaper) hasNothingToUnescape(data []byte) bool {
 
 func (u *unescaper) searchTermHasEscapes() bool { return len(u.termEscapes)+len(u.termSuffix) > 0 }
 
-// dropLargeBuffer frees the memory that a large record has needed. An event stream may keep its [Text] for days.
+// dropLargeBuffer frees the buffer if a large record has grown it, because a streaming read may keep its search
+// state for days.
 func (u *unescaper) dropLargeBuffer() {
 	if cap(u.buffer) > chunkBytes {
 		u.buffer = nil
 	}
 }
 
-// unescapeResult is the outcome of undoing one level of escapes.
+// unescapeResult is the result of decoding one level of escapes.
 type unescapeResult struct {
 	result       []byte
 	changed      bool
-	overlapsTerm bool // one of the escapes may have been a part of the text
+	overlapsTerm bool // whether one of the escapes may have overlapped an occurrence of the search term
 }
 
-// unescapeOneLevel undoes one level of escapes. With spare, it leaves those that may be a part of the text. data may be the result
-// of the previous pass, which is then overwritten.
+// unescapeOneLevel decodes one level of escapes in data. If keepTermEscapes is set, it skips escapes that may
+// overlap the search term. data may be the result of the previous call, which is then overwritten in place.
 func (u *unescaper) unescapeOneLevel(data []byte, keepTermEscapes bool) (p unescapeResult) {
 	u.passes++
 	if u.plusIsSpace && bytes.IndexByte(data, '+') >= 0 {
@@ -168,7 +175,8 @@ func (u *unescaper) unescapeOneLevel(data []byte, keepTermEscapes bool) (p unesc
 	return p
 }
 
-// escapeMayOverlapTerm reports whether the escape in the first n bytes of data may lie in the text, or across one of its ends.
+// escapeMayOverlapTerm reports whether the escape sequence in data[:n] may lie inside an occurrence of the
+// search term, or overlap its start or end.
 func (u *unescaper) escapeMayOverlapTerm(data []byte, n int) bool {
 	if u.searchTermHasEscapes() {
 		var memory [maxEscapeLen]byte
@@ -182,14 +190,17 @@ func (u *unescaper) escapeMayOverlapTerm(data []byte, n int) bool {
 			continue
 		}
 		if common := min(n-start, len(u.termPrefix)); bytes.EqualFold(data[start:start+common], u.termPrefix[:common]) &&
-			(common == len(u.termPrefix) || mayStartWith(data[n:], u.termPrefix[common])) { // otherwise each %3A would seem to begin anna
+			// Also check the character after the escape. Otherwise the A of every %3A would look like the start
+			// of the search term "anna".
+			(common == len(u.termPrefix) || mayStartWith(data[n:], u.termPrefix[common])) {
 			return true
 		}
 	}
 	return false
 }
 
-// mayStartWith reports whether data may begin with an ASCII character, which is given in upper case.
+// mayStartWith reports whether data starts with the ASCII character c, either literally or escaped, ignoring
+// case. c must be in upper case.
 func mayStartWith(data []byte, c byte) bool {
 	if len(data) == 0 {
 		return false

@@ -46,7 +46,7 @@ func hardCases() []hardCase {
 	}
 }
 
-// prepare returns the search, and a record of about a MiB. Its end calls for every reading: it has three levels of
+// prepare returns the search, and a record of about a MiB. Its end needs every unescaping pass: it has three levels of
 // escapes, and one in which the text could begin.
 func (c hardCase) prepare() (*Text, []byte) {
 	t := New(c.text)
@@ -85,7 +85,7 @@ func TestWorkIsBounded(t *testing.T) {
 }
 
 // TestSearchOfOneRecordEnds: once its context has ended, a search goes neither to the end of a record nor to its next
-// reading.
+// unescaped version.
 func TestSearchOfOneRecordEnds(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -7,10 +7,10 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// This file reads bodies that hold bare values, and not records in oncelog's own format.
+// This file decodes request bodies that contain only record values, without the {"key": …, "value": …} wrapper.
 
-// EachValueLine calls add for each line of a body whose lines are the values of records. It fails at a line that is not
-// JSON, unless anyText is set.
+// EachValueLine calls add for each non-blank line of a body that has one record value per line. It fails at a
+// line that is not valid JSON, unless anyText is set.
 func EachValueLine(body []byte, anyText bool, add func(line []byte, json bool)) error {
 	text, err := JSONText(body)
 	if err != nil {
@@ -34,7 +34,8 @@ func EachValueLine(body []byte, anyText bool, add func(line []byte, json bool)) 
 	return nil
 }
 
-// Elements returns the elements of a JSON array, as parts of the text. It fails if they are too many for a batch.
+// Elements returns the elements of a JSON array as subslices of text. It fails if there are more elements than
+// a batch can hold.
 func Elements(text []byte) (elements [][]byte, _ error) {
 	d := newDecoder(text)
 	defer d.release()
@@ -71,7 +72,8 @@ func CheckSyntax(body []byte) error {
 	return d.checkNoTrailingData()
 }
 
-// CheckRecord fails if a record is beyond a limit. The problem names the parameter or header that is the cause.
+// CheckRecord fails if a field of the record exceeds a limit. The error names the query parameter or header
+// that supplied the field.
 func CheckRecord(rec *batch.Record) error {
 	var l limitViolations
 	l.checkRecord(rec, rawRequestFieldNamer("key"))

@@ -2,13 +2,16 @@ package codec
 
 import "github.com/oncelog/oncelog/store"
 
-// Bulk is what stores the records of one request. Package intake makes it. It is declared here because the exported
-// webhook.Delivery has a field of this type.
+// Bulk holds the atomic writes that store the records of one request. Package intake builds it. It is declared
+// here because the exported webhook.Delivery has a field of this type.
 type Bulk struct {
-	// Units has a unit for each partition that gets records. The first unit has the first record.
+	// Units holds one atomic write for each partition that receives records. Units[0] contains the request's
+	// first record.
 	Units []store.Unit
-	// Keys are the idempotency keys of all records, in their order; nil if the request has one key for all.
+	// Keys holds the idempotency key of each record, in request order. It is nil if one key covers the whole
+	// request.
 	Keys []string
-	// WithoutKey is how many records had no usable idempotency key; nil unless such records are stored.
+	// WithoutKey counts the records that had no usable idempotency key. It is nil unless the request allows
+	// such records to be stored.
 	WithoutKey *int64
 }

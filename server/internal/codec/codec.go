@@ -1,7 +1,9 @@
-// Package codec turns the bodies of requests into batches, and records into the bodies of answers. It also has
-// cursors, and the forms of numbers and times. It works on bytes, and does not handle requests.
+// Package codec decodes request bodies into record batches, and encodes stored records as response bodies. It
+// also defines read cursors and the API's formats for integers and times. It works on bytes, and contains no
+// HTTP handlers.
 //
-// batches.go, transaction.go and values.go are the ways in, with the decoder beneath them. [Writer] is the way out.
+// For decoding, start with batches.go, transaction.go and bare_values.go, which all use the JSON decoder in
+// decoder.go. For encoding, start with [Writer] in writer.go.
 package codec
 
 import (
@@ -11,14 +13,15 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// Media types of records, besides that of package batch.
+// Media types in which records are sent and returned. Package batch defines the media type of the binary
+// format.
 const (
 	MediaJSON        = place.MediaJSON
 	MediaNDJSON      = place.MediaNDJSON
 	MediaEventStream = "text/event-stream"
 )
 
-// Names of header fields that problems with a body refer to.
+// Names of the HTTP headers that this package's error messages refer to.
 const (
 	HeaderRecordKey      = "Record-Key"
 	HeaderIdempotencyKey = "Idempotency-Key"
@@ -27,7 +30,7 @@ const (
 // ParseInteger parses an integer from 0 to 2^53−1, which must consist only of digits and not start
 // with an unnecessary zero.
 func ParseInteger[T ~string | ~[]byte](v T) (int64, bool) {
-	const maxDigits = 16 // of 2^53−1
+	const maxDigits = 16 // 2^53−1 has 16 decimal digits.
 	if len(v) == 0 || len(v) > maxDigits || (v[0] == '0' && len(v) > 1) {
 		return 0, false
 	}
@@ -45,10 +48,10 @@ func ParseInteger[T ~string | ~[]byte](v T) (int64, bool) {
 // timeLayout is RFC 3339 in UTC with milliseconds.
 const timeLayout = "2006-01-02T15:04:05.000Z"
 
-// FormatTime formats a time as all answers do.
+// FormatTime formats a time for an API response: RFC 3339 in UTC, with milliseconds.
 func FormatTime(t time.Time) string { return t.UTC().Format(timeLayout) }
 
-// TimeOrNil returns nil, which JSON shows as null, for an unknown time.
+// TimeOrNil formats t with [FormatTime]. For the zero time it returns nil, which is encoded as JSON null.
 func TimeOrNil(t time.Time) *string {
 	if t.IsZero() {
 		return nil
@@ -56,7 +59,8 @@ func TimeOrNil(t time.Time) *string {
 	return new(FormatTime(t))
 }
 
-// OffsetOrNil returns nil, which JSON shows as null, for an unknown number, which is −1.
+// OffsetOrNil returns a pointer to n. A negative n means "unknown" and yields nil, which is encoded as JSON
+// null.
 func OffsetOrNil(n int64) *int64 {
 	if n < 0 {
 		return nil

@@ -18,18 +18,24 @@ const MediaCSV = "text/csv; charset=utf-8"
 
 const csvHeader = "partition,offset,timestamp,key,keyBase64,form,value,contentType,headers\r\n"
 
-// Escape is the parameter escape of an export as CSV. It says how spreadsheets are kept from running a text as a formula.
+// Escape is the value of a CSV export's "escape" query parameter. It selects the protection against CSV
+// injection, in which a spreadsheet evaluates record data as a formula.
 type Escape string
 
-// The values of the parameter.
+// The modes of formula escaping in a CSV export.
 const (
-	EscapeStarts      Escape = ""            // an apostrophe before a cell that begins like a formula
-	EscapeNone        Escape = "none"        // not at all
-	EscapeSpreadsheet Escape = "spreadsheet" // also inside cells; see spreadsheet.go
+	// EscapeStarts, the default, puts an apostrophe before a cell that starts like a formula.
+	EscapeStarts Escape = ""
+	// EscapeNone does not escape formulas.
+	EscapeNone Escape = "none"
+	// EscapeSpreadsheet escapes formulas both at the start of a cell and inside it; see csv_spreadsheet.go.
+	EscapeSpreadsheet Escape = "spreadsheet"
 )
 
-// BeginExport writes what comes before the records of an export. Once stop returns an error, the writer sends no more
-// records, not even the rest of a large one, so that a slow client soon gets the line of [Writer.BreakOff].
+// BeginExport starts an export, and writes the byte order mark and CSV header row where they apply. The writer
+// calls stop before it sends each chunk. Once stop returns an error, the writer sends no more record data, even
+// in the middle of a large record, so that a slow client promptly receives the error line from
+// [Writer.BreakOff].
 func (w *Writer) BeginExport(escape Escape, stop func() error) {
 	w.stop = stop
 	if w.escape = escape; escape == EscapeSpreadsheet {
@@ -40,15 +46,16 @@ func (w *Writer) BeginExport(escape Escape, stop func() error) {
 	}
 }
 
-// BreakOff ends an export that has failed with a line that no parser accepts: it has an open quote, and a byte that is
-// not UTF-8. A broken connection is not enough, because `curl | psql` would commit the rows up to there, and a proxy
-// may end the answer as if it were complete.
+// BreakOff aborts a failed export with a deliberately invalid line, which has an unclosed quote and a byte that
+// is not UTF-8. Closing the connection would not be enough: `curl | psql` would commit the rows received so
+// far, and a proxy may end the response as if it were complete.
 func (w *Writer) BreakOff(cause store.Code) {
 	if w.stopErr != nil {
 		w.buf, w.stopErr = w.buf[:0], nil
 	}
 	switch {
-	case w.inRecord && w.media == MediaCSV: // pieces end only inside quotes
+	case w.inRecord && w.media == MediaCSV:
+		// A partly sent CSV row always ends inside a quoted cell, so close that quote first.
 		w.buf = append(w.buf, "\"\r\n"...)
 	case w.inRecord:
 		w.buf = append(w.buf, '\n')
@@ -59,8 +66,8 @@ func (w *Writer) BreakOff(cause store.Code) {
 	w.buf = append(w.buf, `"the export is incomplete: `+string(cause)+" \xff"...)
 }
 
-// writeCSVRow appends the record as a row of a CSV file. What the record does not have is an empty cell without quotes,
-// which Postgres takes for NULL.
+// writeCSVRow writes w.rec as one CSV row. An absent field becomes an unquoted empty cell, which Postgres
+// imports as NULL.
 func (w *Writer) writeCSVRow(offset int64, appended time.Time) {
 	r := &w.rec
 	w.cell = cellBudget{remaining: firstCellChars}
@@ -91,10 +98,11 @@ func (w *Writer) writeCSVRow(offset int64, appended time.Time) {
 	w.buf = append(w.appendHeadersCell(append(b, ',')), '\r', '\n')
 }
 
-// hasNUL reports whether a text has the one character that Postgres cannot store.
+// hasNUL reports whether text contains a NUL byte, which Postgres cannot store in a text column.
 func hasNUL(text []byte) bool { return bytes.IndexByte(text, 0) >= 0 }
 
-// formulaStartChars are the characters with which a formula can begin, and the one that escapes them.
+// formulaStartChars holds the characters that can start a spreadsheet formula, and the apostrophe that escapes
+// them.
 const formulaStartChars = "=+-@\t\r\n'"
 
 func (w *Writer) appendTextCell(b, text []byte) []byte {
@@ -107,7 +115,8 @@ func (w *Writer) appendTextCell(b, text []byte) []byte {
 	return append(w.appendWithDoubledQuotes(b, text), '"')
 }
 
-// needsFormulaEscape reports whether the cell of a text must begin with an apostrophe.
+// needsFormulaEscape reports whether a CSV cell with this text needs a leading apostrophe, which keeps a
+// spreadsheet from evaluating it as a formula.
 func (w *Writer) needsFormulaEscape(text []byte) bool {
 	if w.escape == EscapeSpreadsheet {
 		if _, formula := startsWithFormula(text); formula {
@@ -117,7 +126,7 @@ func (w *Writer) needsFormulaEscape(text []byte) bool {
 	return w.escape != EscapeNone && len(text) > 0 && strings.IndexByte(formulaStartChars, text[0]) >= 0
 }
 
-// appendJSONInCell appends valid JSON to a cell that has its opening quote.
+// appendJSONInCell appends valid JSON to a CSV cell whose opening quote has already been written.
 func (w *Writer) appendJSONInCell(b, v []byte) []byte {
 	if w.escape == EscapeSpreadsheet {
 		return w.appendJSONWithoutCellSeparators(b, v)
@@ -126,7 +135,8 @@ func (w *Writer) appendJSONInCell(b, v []byte) []byte {
 }
 
 func (w *Writer) appendBase64Cell(b, data []byte) []byte {
-	const plus = 62 // the digit + of base64, its only one that begins a formula
+	// The base64 digit with the value 62 is "+", the only one that can start a spreadsheet formula.
+	const plus = 62
 	if b = append(b, '"'); w.escape != EscapeNone && len(data) > 0 && data[0]>>2 == plus {
 		b = append(b, '\'')
 	}
@@ -136,14 +146,14 @@ func (w *Writer) appendBase64Cell(b, data []byte) []byte {
 	return w.endCell(w.appendBase64InChunks(b, data))
 }
 
-// appendHeadersCell appends the headers as the JSON array that a read has.
+// appendHeadersCell appends a CSV cell with the record's headers, as the JSON array that read responses use.
 func (w *Writer) appendHeadersCell(b []byte) []byte {
 	b = append(b, `"[`...)
 	for i, h := range w.rec.Headers {
 		if i > 0 && !w.cell.truncated {
 			b = append(b, ',')
 		}
-		// AppendQuote fails only for invalid UTF-8, which appends refuse.
+		// AppendQuote fails only for invalid UTF-8, and the server never stores a header with invalid UTF-8.
 		w.header, _ = jsontext.AppendQuote(append(w.header[:0], `{"name":`...), h.Name)
 		w.header, _ = jsontext.AppendQuote(append(w.header, `,"value":`...), h.Value)
 		w.header = append(w.header, '}')
@@ -152,12 +162,15 @@ func (w *Writer) appendHeadersCell(b []byte) []byte {
 	return w.endCell(append(b, ']'))
 }
 
-// appendWithDoubledQuotes appends a text to b, the buffer of w, with each quotation mark doubled. It sends a long text in pieces.
+// appendWithDoubledQuotes appends text to b, and doubles each quotation mark as CSV requires. b must be w's
+// buffer, because long text is flushed in chunks.
 func (w *Writer) appendWithDoubledQuotes(b, text []byte) []byte {
 	for chunk := range slices.Chunk(text, FlushAt/2) {
 		b = slices.Grow(w.flushIfFull(b), 2*len(chunk))
 		out, n := b[len(b):cap(b)], 0
-		for _, c := range chunk { // JSON has too many quotation marks for a search to pay, so it writes one after every byte
+		// Write a quote after every byte, and keep it only if the byte was itself a quote. JSON contains so
+		// many quotes that searching for them would be slower.
+		for _, c := range chunk {
 			out[n], out[n+1] = c, '"'
 			if n++; c == '"' {
 				n++

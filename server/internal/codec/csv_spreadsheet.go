@@ -11,31 +11,38 @@ import (
 	"github.com/oncelog/oncelog/server/internal/place"
 )
 
-// This file has what [EscapeSpreadsheet] adds to a CSV file. In much of Europe, spreadsheets split lines at semicolons,
-// and some split at tabs. The quotes of our cells then stand in the middle of their cells and protect nothing, so a
-// cell can begin after any semicolon, tab or line break in a record.
+// This file implements [EscapeSpreadsheet], the stricter protection against formula injection in CSV exports.
+// In much of Europe, spreadsheets split lines at semicolons instead of commas, and some split at tabs. Our CSV
+// quotes then fall in the middle of a cell and have no effect, so a new cell, and thus a formula, can start
+// after any semicolon, tab or line break in a record.
 
 const (
-	byteOrderMark  = "\ufeff" // without it, Excel does not read the file as UTF-8
+	byteOrderMark  = "\ufeff" // Excel needs a byte order mark to read the file as UTF-8.
 	cellSeparators = ";\t\r\n"
 	formulaSigns   = "=+-@＝＋－＠"
 )
 
-// Excel holds 32,767 characters in a cell, and puts the rest into new rows without regard to quotes, so that a formula
-// could begin at any character. A whole row must fit, because it is one cell where lines are split at semicolons.
+// Rows are truncated to fit Excel's limit of 32,767 characters per cell. Excel moves any excess into new rows
+// and ignores quoting, so a formula could start at any character. The limit applies to a whole row, because a
+// spreadsheet that splits at semicolons reads the row as one cell.
 const (
-	minCellChars     = 1000                   // characters that each later cell of a row has at least
-	firstCellChars   = 32000 - 3*minCellChars // for the record key; what a cell leaves goes to the next one
+	// minCellChars is the number of characters reserved for each of the value, content type and headers cells.
+	minCellChars = 1000
+	// firstCellChars is the character limit of a row's first variable-length cell, normally the record key.
+	// Unused characters carry over to the next cell.
+	firstCellChars   = 32000 - 3*minCellChars
 	truncationMarker = "… (cut off)"
 )
 
-// cellBudget is how much a cell for spreadsheets may still take.
+// A cellBudget tracks how many more characters fit into the current CSV cell before it must be truncated for
+// Excel.
 type cellBudget struct {
-	remaining int // in the units of UTF-16, as Excel counts
+	remaining int // in UTF-16 code units, which is how Excel measures a cell's length
 	truncated bool
 }
 
-// appendUpToCellLimit appends as much of a text as the cell has room for, like appendDoubled.
+// appendUpToCellLimit appends as much of text as fits into the current CSV cell, and doubles its quotation
+// marks.
 func (w *Writer) appendUpToCellLimit(b, text []byte) []byte {
 	n := 0
 	for n < len(text) && !w.cell.truncated {
@@ -51,7 +58,8 @@ func (w *Writer) appendUpToCellLimit(b, text []byte) []byte {
 	return w.appendWithDoubledQuotes(b, text[:n])
 }
 
-// truncateForBase64Cell returns as much of data as the cell has room for in base64.
+// truncateForBase64Cell returns the prefix of data whose base64 encoding fits into the current CSV cell, and
+// deducts the encoded length from the cell's budget.
 func (w *Writer) truncateForBase64Cell(data []byte) []byte {
 	if most := w.cell.remaining / 4 * 3; len(data) > most {
 		data, w.cell.truncated = data[:most], true
@@ -60,7 +68,8 @@ func (w *Writer) truncateForBase64Cell(data []byte) []byte {
 	return data
 }
 
-// endCell appends the closing quote of a cell, after a mark if the cell had no room for all of its text.
+// endCell appends the closing quote of a CSV cell, preceded by truncationMarker if the cell was truncated. It
+// also sets the character budget of the next cell.
 func (w *Writer) endCell(b []byte) []byte {
 	if w.cell.truncated {
 		b = append(b, truncationMarker...)
@@ -69,7 +78,8 @@ func (w *Writer) endCell(b []byte) []byte {
 	return append(b, '"')
 }
 
-// appendWithFormulasEscaped appends a text like appendFitting, with an apostrophe after each separator that a formula follows.
+// appendWithFormulasEscaped appends as much of text as fits into the current CSV cell. Where a formula follows
+// a semicolon, tab or line break, it inserts an apostrophe so that a spreadsheet does not evaluate the formula.
 func (w *Writer) appendWithFormulasEscaped(b, text []byte) []byte {
 	for {
 		n := bytes.IndexAny(text, cellSeparators) + 1
@@ -83,22 +93,25 @@ func (w *Writer) appendWithFormulasEscaped(b, text []byte) []byte {
 			b = w.appendUpToCellLimit(b, padding)
 			continue
 		}
-		for part := range bytes.SplitAfterSeq(padding, []byte("\t")) { // a cell can also begin after each of these tabs
+		// A spreadsheet may start a new cell after any tab before the formula, so each tab needs its own
+		// apostrophe.
+		for part := range bytes.SplitAfterSeq(padding, []byte("\t")) {
 			b = w.appendUpToCellLimit(w.appendUpToCellLimit(b, []byte("'")), part)
 		}
 	}
 }
 
-// startsWithFormula returns the quotes and blanks with which a text begins, and reports whether the sign of a formula follows
-// them. A spreadsheet may drop them, and so would run `"=4+4`.
+// startsWithFormula reports whether text starts with a formula character such as "=", ignoring leading quotes
+// and spaces, which it returns as padding. A spreadsheet may strip that padding, and so would evaluate `"=4+4`.
 func startsWithFormula(text []byte) (padding []byte, formula bool) {
 	rest := bytes.TrimLeftFunc(text, func(r rune) bool { return r == '"' || unicode.IsSpace(r) && r != '\r' && r != '\n' })
 	sign, _ := utf8.DecodeRune(rest)
 	return text[:len(text)-len(rest)], strings.ContainsRune(formulaSigns, sign)
 }
 
-// appendJSONWithoutCellSeparators appends valid JSON like appendFitting, but without any separator: it leaves out the whitespace between
-// tokens, and escapes semicolons, which can only be in strings. The value stays the same.
+// appendJSONWithoutCellSeparators appends as much of the valid JSON v as fits into the current CSV cell,
+// without the semicolons, tabs and line breaks at which a spreadsheet might split it. It drops the whitespace
+// between tokens and escapes semicolons, which can occur only in strings. Neither changes the JSON's meaning.
 func (w *Writer) appendJSONWithoutCellSeparators(b, v []byte) []byte {
 	for v = place.TrimBOM(v); len(v) > 0; {
 		n := indexWhitespaceOutsideStrings(v)

@@ -12,43 +12,57 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// Cursor is a position that names its topic, which may be deleted and created again, and its history,
-// which may end when the store is restored. Clients get one with each read, and as the id of each event.
+// Cursor is a read position that clients receive as an opaque token, with each read response and as the ID of
+// each server-sent event. Besides offsets, it records the topic's ID and restore history. The server can
+// therefore detect that the topic was recreated, or restored from a backup, since the cursor was issued.
 type Cursor struct {
-	topicIDHash uint64  // hash of the topic's id
-	History     uint32  // the same for all of its partitions
-	Partition   int     // the one to read next, or the only one
-	Offsets     []int64 // of the next record in each partition, or in the only one
-	Beyond      []int64 // the same for partitions that another server of a cluster knows, and this one not yet
-	// LastArrivalMs is a time after which no record before the offsets has arrived; 0: unknown. Take it from bounds that
-	// are no older than the offsets. Otherwise an append in between makes a good cursor look lost.
+	topicIDHash uint64
+	// History changes when the store is restored from a backup. All partitions of a topic share the value.
+	History uint32
+	// Partition is the partition to read next or, in a single-partition cursor, the partition that the offset
+	// belongs to.
+	Partition int
+	// Offsets holds the next offset to read in each partition. A single-partition cursor has one element.
+	Offsets []int64
+	// Beyond holds the next offsets of newly added Kafka partitions that another server already knows about,
+	// but this server does not.
+	Beyond []int64
+	// LastArrivalMs is an upper bound, in Unix milliseconds, on the arrival time of the records before Offsets.
+	// It is used to detect a rolled-back disk, and is 0 if unknown. Take it from partition bounds that were
+	// read no earlier than the offsets, or a concurrent append would make a valid cursor look invalid.
 	LastArrivalMs int64
 }
 
-// The first byte of a cursor is its version, which also keeps it from consisting only of digits.
+// The first byte of an encoded cursor is its format version. That byte also ensures that a cursor's text is
+// never all digits, so it cannot be mistaken for an offset.
 const (
-	cursorVersionUntimed = 1 // gateways make only these, so older gateways can read all of theirs
-	cursorVersionTimed   = 2 // has LastArrivalMs after the partition
+	// cursorVersionUntimed omits LastArrivalMs. Kafka gateways issue only this version, so that gateways of
+	// older releases can parse their cursors.
+	cursorVersionUntimed = 1
+	// cursorVersionTimed encodes LastArrivalMs after the partition number.
+	cursorVersionTimed = 2
 )
 
-// maxCursorBytes is more than any cursor has. One in a body could otherwise take many times its size in memory.
+// maxCursorBytes is an upper bound on the length of a valid cursor. Without the limit, a huge cursor in a
+// request body would decode to many times its size in memory.
 const maxCursorBytes = 12 * store.MaxPartitions
 
-// NewCursor returns a cursor in the topic and the history of b.
+// NewCursor returns a cursor at the given offsets. It takes the topic ID, restore history and last arrival time
+// from b.
 func NewCursor(b *store.Bounds, partition int, offsets ...int64) Cursor {
 	return Cursor{topicIDHash: topicHash(b.TopicID), History: b.History, Partition: partition, Offsets: offsets, LastArrivalMs: b.LastArrivalMs}
 }
 
 func topicHash(id string) uint64 {
 	h := fnv.New64a()
-	_, _ = h.Write([]byte(id)) // never fails
+	_, _ = h.Write([]byte(id)) // Writing to a hash never fails.
 	return h.Sum64()
 }
 
 // String returns the cursor as text that can go into a URL.
 func (c *Cursor) String() string { return string(c.appendEncoded(nil)) }
 
-// appendEncoded appends what String returns.
+// appendEncoded appends the cursor in its text form, which is URL-safe base64.
 func (c *Cursor) appendEncoded(to []byte) []byte {
 	var memory [64]byte
 	b := append(memory[:0], cursorVersionUntimed)
@@ -68,7 +82,8 @@ func (c *Cursor) appendEncoded(to []byte) []byte {
 	return base64.RawURLEncoding.AppendEncode(to, b)
 }
 
-// ParseCursor parses the text of a cursor. at is the name of its parameter or header field.
+// ParseCursor parses the text form of a cursor. paramName names the query parameter or header in the error
+// message.
 func ParseCursor(paramName, text string) (*Cursor, error) {
 	const headerLen, checksumLen = 1 + 8 + 4, 4
 	errInvalid := problem.Malformed(paramName, "is not what a read has given, or not the whole of it")
@@ -116,7 +131,8 @@ func (c *Cursor) Positions() iter.Seq2[int, int64] {
 	}
 }
 
-// Offset returns the position in a partition. In one that was added after the cursor was made, that is 0.
+// Offset returns the next offset to read in a partition. It returns 0 for a partition that was added after the
+// cursor was issued.
 func (c *Cursor) Offset(partition int) int64 {
 	if partition >= len(c.Offsets) {
 		return 0
@@ -124,7 +140,9 @@ func (c *Cursor) Offset(partition int) int64 {
 	return c.Offsets[partition]
 }
 
-// Lost fails if a partition no longer holds what there was below an offset of the cursor.
+// Lost returns a position-lost error if the cursor cannot resume at offset in the partition with bounds b. That
+// happens if the cursor belongs to a different or recreated topic, or if a restore from backup dropped records
+// before the offset.
 func (c *Cursor) Lost(b *store.Bounds, offset int64) *store.Error {
 	var detail string
 	switch {
@@ -135,5 +153,6 @@ func (c *Cursor) Lost(b *store.Bounds, offset int64) *store.Error {
 	default:
 		return nil
 	}
-	return &store.Error{Code: store.CodePositionLost, Detail: detail, Bounds: new(*b)} // a copy, so that b needs no allocation
+	// The error gets a copy of b, so that b does not escape to the heap.
+	return &store.Error{Code: store.CodePositionLost, Detail: detail, Bounds: new(*b)}
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// The members of a record, as the bits that object returns for recordMembers.
+// These bits in the result of readObject say which JSON fields a record had. Their order must match
+// recordFieldSpecs.
 const (
 	hasValue = 1 << iota
 	hasValueText
@@ -23,7 +24,7 @@ const (
 	hasContentType
 )
 
-// recordFieldSpecs returns the members of a record.
+// recordFieldSpecs returns the JSON fields that a record object may have, each with its decoding target.
 func (d *decoder) recordFieldSpecs() []fieldSpec {
 	r := &d.rec
 	return []fieldSpec{
@@ -46,7 +47,8 @@ func (d *decoder) readRecord() error {
 	d.scratch, d.jsonValue = d.scratch[:0], nil
 	d.rec = batch.Record{Headers: d.rec.Headers[:0], Timestamp: batch.NoTimestamp, ValueForm: batch.FormJSON}
 	given, err := d.readObject(d.recordFields)
-	if d.jsonValue == nil && given&(hasValueText|hasValueBase64) != 0 { // a null beside them is no tombstone
+	// "value": null next to valueText or valueBase64 is treated as absent, not as a tombstone.
+	if d.jsonValue == nil && given&(hasValueText|hasValueBase64) != 0 {
 		given &^= hasValue
 	}
 	switch {
@@ -65,7 +67,7 @@ func (d *decoder) readRecord() error {
 	return nil
 }
 
-// readValueField reads the member value.
+// readValueField reads a record's "value" field into d.jsonValue. A JSON null becomes nil.
 func (d *decoder) readValueField() (err error) {
 	if d.jsonValue, err = d.readRawValue(); string(d.jsonValue) == "null" {
 		d.jsonValue = nil
@@ -73,14 +75,16 @@ func (d *decoder) readValueField() (err error) {
 	return err
 }
 
-// chooseValueEncoding decides how the value of the record is stored. JSON that a strict reader would refuse becomes a raw
-// value, so that it cannot break the answer to a read.
+// chooseValueEncoding decides whether the current record's value is stored as JSON or as raw bytes with a
+// content type. JSON that a strict parser would reject is stored as raw bytes, so that it cannot make a read
+// response unparsable.
 func (d *decoder) chooseValueEncoding() error {
 	r := &d.rec
 	if d.jsonValue != nil {
 		r.Value = d.jsonValue
 		if !place.Strict(d.jsonValue) {
-			if !utf8.Valid(d.jsonValue) { // then it is the whole body that has another encoding
+			// Invalid UTF-8 means that the whole request body is in the wrong encoding, so reject the request.
+			if !utf8.Valid(d.jsonValue) {
 				return problem.Malformed(d.jsonPointer("/value"), notUTF8)
 			}
 			r.ContentType = cmp.Or(r.ContentType, MediaJSON)
@@ -99,7 +103,8 @@ func (d *decoder) chooseValueEncoding() error {
 	return nil
 }
 
-// newBytesFieldReader returns a function that reads a record key or a value as text or as base64.
+// newBytesFieldReader returns a function that reads a record key or value from a JSON string, and decodes
+// base64 if form is batch.FormBytes. The function stores the bytes in *to and the form in *as.
 func (d *decoder) newBytesFieldReader(form batch.Form, as *batch.Form, to *[]byte) func() error {
 	read := d.readString
 	if form == batch.FormBytes {
@@ -113,7 +118,8 @@ func (d *decoder) newBytesFieldReader(form batch.Form, as *batch.Form, to *[]byt
 }
 
 func (d *decoder) readHeader() error {
-	if len(d.rec.Headers) > store.MaxHeaders { // there may be millions more
+	// Stop decoding once the limit is exceeded, because the body may contain millions more headers.
+	if len(d.rec.Headers) > store.MaxHeaders {
 		return problem.Invalid(strings.TrimSuffix(d.jsonPointer(""), "/"+strconv.Itoa(store.MaxHeaders)), tooManyHeaders)
 	}
 	var h batch.Header

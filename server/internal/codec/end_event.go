@@ -1,9 +1,10 @@
 package codec
 
-// EndID is the name and the id of the last event in the stream of a closed topic.
+// EndID is both the name and the ID of the final server-sent event that a reader of a closed topic receives.
 const EndID = "end"
 
-// EndEvent writes the last event of a stream, with the position after its last record.
+// EndEvent writes the final server-sent event for a closed topic. The event carries the cursor after the last
+// record.
 func (w *Writer) EndEvent() {
 	w.buf = append(w.buf, "event: "+EndID+"\nid: "+EndID+"\ndata: {\"cursor\":\""...)
 	w.buf = append(w.eventCursor.appendEncoded(w.buf), "\"}\n\n"...)
@@ -13,7 +14,7 @@ func (w *Writer) EndEvent() {
 // Ended reports whether EndEvent has been called.
 func (w *Writer) Ended() bool { return w.ended }
 
-// jsonFieldIfTrue returns a member that follows others in an object and is there only if it is true.
+// jsonFieldIfTrue returns `,"name":true` if set is true, and "" otherwise.
 func jsonFieldIfTrue(name string, set bool) string {
 	if !set {
 		return ""

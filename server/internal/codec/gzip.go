@@ -12,25 +12,27 @@ import (
 // MediaGzip is the media type of a compressed export.
 const MediaGzip = "application/gzip"
 
-// GzipMemory is how many bytes a [Gzip] needs from its first Send until its next Push.
+// GzipMemory is the number of bytes of memory that a [Gzip] holds from a call to Send until the next call to
+// Push.
 const GzipMemory = 1536 << 10
 
-// gzipHeader begins a file without a name or a time (RFC 1952).
+// gzipHeader is a gzip file header without a file name or modification time (RFC 1952).
 const gzipHeader = "\x1f\x8b\x08\x00\x00\x00\x00\x00\x04\xff"
 
-// deflateFinalBlock is an empty last block of a deflate stream (RFC 1951).
+// deflateFinalBlock is an empty block that marks the end of a deflate stream (RFC 1951).
 const deflateFinalBlock = "\x03\x00"
 
-// compressor is the memory of a [Gzip].
+// A compressor holds the deflate state and buffers that a [Gzip] borrows from the pool.
 type compressor struct {
-	busy    sync.WaitGroup // the goroutine that uses deflate, in and out
+	busy    sync.WaitGroup // tracks the background compression goroutine, which owns deflate, in and out while it runs
 	deflate *flate.Writer
-	in      []byte // to be compressed
-	out     []byte // compressed, and not sent yet
-	sending []byte // the previous out
+	in      []byte // input waiting to be compressed
+	out     []byte // compressed output that has not been sent yet
+	sending []byte // compressed output that is being sent while the next chunk is compressed
 }
 
-// Write implements [io.Writer] for deflate. It never fails, and so neither does deflate.
+// Write implements [io.Writer] by collecting the output of c.deflate. It never fails, so writes to c.deflate
+// cannot fail either.
 func (c *compressor) Write(b []byte) (int, error) {
 	c.out = append(c.out, b...)
 	return len(b), nil
@@ -38,30 +40,33 @@ func (c *compressor) Write(b []byte) (int, error) {
 
 var compressorPool = sync.Pool{New: func() any {
 	c := new(compressor)
-	c.deflate, _ = flate.NewWriter(c, flate.BestSpeed) // fails only for an unknown level
+	c.deflate, _ = flate.NewWriter(c, flate.BestSpeed) // NewWriter fails only for an invalid compression level.
 	return c
 }}
 
-// Gzip is a [Sink] that turns an answer that has begun into a gzip file.
+// Gzip is a [Sink] that compresses a streaming response into a gzip file.
 //
-// It writes the frame of the file itself, because a gzip.Writer would keep its memory while an export waits for its
-// turn or its quota. Here each Push gives the compressor back, and the next Send continues the same deflate stream with
-// another one. The file has only one member: if each page were a member, a cut between two would go unnoticed.
+// It writes the gzip header and trailer itself, because a gzip.Writer would hold its memory while an export is
+// queued or rate limited. Instead, each Push returns the compressor to a pool, and the next Send continues the
+// same deflate stream with another compressor. The file is a single gzip member. With one member per page of
+// records, a file truncated between two pages would look complete.
 type Gzip struct {
 	sink           Sink
-	compressor     *compressor // nil: all that was written has been sent
-	headerWritten  bool        // the header has been written
-	checksum, size uint32      // of the bytes before compression
+	compressor     *compressor // nil until data is written, and again after each Push
+	headerWritten  bool
+	checksum, size uint32 // CRC-32 and length of the uncompressed data, for the gzip trailer
 }
 
-// NewGzip returns a sink that compresses into another. Only [Gzip.End] makes the file complete.
+// NewGzip returns a sink that writes compressed data to another sink. The gzip file is incomplete until
+// [Gzip.End] is called.
 func NewGzip(to Sink) *Gzip { return &Gzip{sink: to} }
 
 // Begun implements [Sink].
 func (g *Gzip) Begun() bool { return g.sink.Begun() }
 
-// Send implements [Sink]. It sends the previous piece, and compresses b in the background. Compressing takes as long as
-// all the rest of an export, which would otherwise run at half its speed.
+// Send implements [Sink]. It compresses b in the background while it sends the previously compressed chunk.
+// Compression takes as long as all the other work of an export, so running it inline would halve the
+// throughput.
 func (g *Gzip) Send(b []byte) error {
 	c := g.prepareForChunk(b)
 	c.in = append(c.in[:0], b...)
@@ -70,34 +75,38 @@ func (g *Gzip) Send(b []byte) error {
 	return g.sink.Send(c.sending)
 }
 
-// Push implements [Sink]. Afterwards the client can unpack all that was written.
+// Push implements [Sink]. It flushes the compressor, so the client can decompress everything written so far.
 func (g *Gzip) Push(b []byte) error {
 	c := g.prepareForChunk(b)
 	_, _ = c.deflate.Write(b)
 	_ = c.deflate.Flush()
-	rest := bytes.Clone(c.out) // so that the compressor is free while the client is slow
+	// Copy the output, so that the compressor can return to the pool before the write to a possibly slow
+	// client.
+	rest := bytes.Clone(c.out)
 	g.compressor = nil
 	compressorPool.Put(c)
 	return g.sink.Push(rest)
 }
 
-// End sends the end of the file. It must follow a Push.
+// End sends the final deflate block and the gzip trailer. Call Push first.
 func (g *Gzip) End() error {
 	end := binary.LittleEndian.AppendUint32([]byte(deflateFinalBlock), g.checksum)
 	return g.sink.Push(binary.LittleEndian.AppendUint32(end, g.size))
 }
 
-// prepareForChunk counts b as part of the file, and returns the compressor when that is ready for it.
+// prepareForChunk adds b to the gzip checksum and size, waits for the previous chunk to be compressed, and
+// returns the compressor. It takes a compressor from the pool if g has none.
 func (g *Gzip) prepareForChunk(b []byte) *compressor {
 	if g.compressor == nil {
-		g.compressor = compressorPool.Get().(*compressor) //nolint:errcheck,forcetypeassert // nothing else is put there
+		g.compressor = compressorPool.Get().(*compressor) //nolint:errcheck,forcetypeassert // The pool holds only this type.
 		g.compressor.out = g.compressor.out[:0]
 		g.compressor.deflate.Reset(g.compressor)
 	}
 	if !g.headerWritten {
 		g.compressor.out, g.headerWritten = append(g.compressor.out, gzipHeader...), true
 	}
-	g.checksum, g.size = crc32.Update(g.checksum, crc32.IEEETable, b), g.size+uint32(len(b)) // the format counts modulo 2³²
+	// The size may overflow, because gzip stores it modulo 2³².
+	g.checksum, g.size = crc32.Update(g.checksum, crc32.IEEETable, b), g.size+uint32(len(b))
 	g.compressor.busy.Wait()
 	return g.compressor
 }

@@ -11,11 +11,11 @@ var (
 // maxHintedLength bounds the text that [IntegerHint] examines. No program prints a number that long.
 const maxHintedLength = 64
 
-// IntegerHint explains why [ParseInteger] refused a text that its sender would call an integer. The result continues a
-// sentence such as "must be an integer", and is "" if there is nothing to add.
+// IntegerHint explains why [ParseInteger] rejected input that the client probably considers an integer. The
+// result continues a sentence such as "must be an integer", and is "" if there is nothing to add.
 //
-// An exponent is refused even if the number is whole: awk prints 4599490001 as 4.59949e+09, which may be the id of
-// another producer.
+// An exponent is rejected even if the number is whole: awk prints 4599490001 as 4.59949e+09, which may be the
+// ID of another producer.
 func IntegerHint[T ~string | ~[]byte](text T) string {
 	switch {
 	case len(text) > maxHintedLength:

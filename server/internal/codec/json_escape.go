@@ -6,15 +6,17 @@ import (
 	"slices"
 )
 
-// escapeQuotes appends the beginning of text as the content of a JSON string, and returns how many bytes of text that was.
-// It is the fast path for JSON that was stored as text. It goes on for as long as there are eight more bytes, and only
-// quotation marks and backslashes need an escape.
+// escapeQuotes appends a JSON-escaped prefix of text to b, and returns how many bytes of text it consumed. It
+// is the fast path for JSON that was stored as a string, and escapes only quotation marks and backslashes. It
+// stops at a control character or non-ASCII byte, or when fewer than eight bytes remain.
 func escapeQuotes(b, text []byte) (_ []byte, done int) {
 	at := len(b)
 	b = slices.Grow(b, 2*len(text))[:at+2*len(text)]
 	for done+8 <= len(text) {
 		word := binary.LittleEndian.Uint64(text[done:])
-		binary.LittleEndian.PutUint64(b[at:], word) // what follows the plain bytes is overwritten
+		// Copy all eight bytes optimistically. If one needs escaping, the output from that byte on is
+		// overwritten.
+		binary.LittleEndian.PutUint64(b[at:], word)
 		found := jsonEscapeMask(word)
 		if found == 0 {
 			at, done = at+8, done+8

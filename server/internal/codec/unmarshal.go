@@ -15,8 +15,8 @@ import (
 	"github.com/oncelog/oncelog/server/internal/problem"
 )
 
-// Unmarshal parses an object into dst, a pointer to a struct. It refuses unknown members, and fails unless all
-// required ones are there. Others may be null, which leaves their fields as they are; it returns their names.
+// Unmarshal parses a JSON object into dst, which must point to a struct. It rejects unknown fields, and
+// required fields that are missing or null. Optional fields may be null, and their names are returned in nulls.
 func Unmarshal(object []byte, dst any, required []string) (nulls []string, err error) {
 	if bytes.Count(object, []byte{':'}) > maxObjectFields {
 		return nil, problem.Malformed("", "has too many members")
@@ -25,7 +25,7 @@ func Unmarshal(object []byte, dst any, required []string) (nulls []string, err e
 	if err := json.Unmarshal(object, &fields); err != nil {
 		return nil, newJSONError("", err)
 	}
-	if fields == nil { // it is null
+	if fields == nil { // The body is the JSON literal null.
 		return nil, problem.Malformed("", mustBeObject)
 	}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
@@ -49,12 +49,14 @@ func Unmarshal(object []byte, dst any, required []string) (nulls []string, err e
 	return nulls, nil
 }
 
-// maxObjectFields is far more members than a body of settings has. Very many take 20 times the memory of their text.
+// maxObjectFields limits the number of JSON fields that [Unmarshal] accepts, and is far above what any settings
+// request needs. A body of many tiny fields takes 20 times its size in memory when parsed.
 const maxObjectFields = 8 << 10
 
 const mustBeObject = "must be a JSON object"
 
-// strictIntegers reads integers like ParseInteger.
+// strictIntegers makes json.Unmarshal parse int and int64 fields with [ParseInteger], which rejects fractions,
+// exponents and values above 2^53−1.
 var strictIntegers = json.JoinUnmarshalers(json.UnmarshalFromFunc(readInteger[int]), json.UnmarshalFromFunc(readInteger[int64]))
 
 func readInteger[T int | int64](dec *jsontext.Decoder, to *T) error {
@@ -64,7 +66,9 @@ func readInteger[T int | int64](dec *jsontext.Decoder, to *T) error {
 	}
 	digits, negative := bytes.CutPrefix(v, []byte("-"))
 	n, ok := ParseInteger(digits)
-	if name := dec.StackPointer(); negative { // −1 keeps everything; the validator refuses the others
+	// Only the retention settings may be negative, because −1 means unlimited retention. Other negative values
+	// are rejected later, when the settings are validated.
+	if name := dec.StackPointer(); negative {
 		n, ok = -n, ok && n > 0 && (name == "/retentionMs" || name == "/retentionBytes")
 	}
 	if !ok {
@@ -74,8 +78,8 @@ func readInteger[T int | int64](dec *jsontext.Decoder, to *T) error {
 	return nil
 }
 
-// newJSONError describes what is wrong with a JSON text. prefix is the pointer to the text in the
-// body.
+// newJSONError converts a JSON decoding error into a malformed-request error with a readable message. prefix is
+// the JSON pointer of the decoded text within the request body.
 func newJSONError(prefix string, err error) *problem.Error {
 	var pointer jsontext.Pointer
 	detail := err.Error()

@@ -13,34 +13,37 @@ import (
 	"github.com/oncelog/oncelog/store/fair"
 )
 
-// ValueStyle is the parameter values of a read or a claim; "": each value in the form in which it was stored.
+// ValueStyle is the "values" parameter of a read or claim request, which selects how record values are encoded
+// in the response. The empty style returns each value in the form in which it was stored.
 type ValueStyle string
 
 const (
-	valuesBase64 ValueStyle = "base64" // only valueBase64
-	valuesBoth   ValueStyle = "both"   // valueBase64 beside value or valueText
+	valuesBase64 ValueStyle = "base64" // Records carry only the valueBase64 field.
+	valuesBoth   ValueStyle = "both"   // Records carry valueBase64 in addition to value or valueText.
 
-	// ValuesExact has JSON without whitespace, and valueBase64 beside it if that has changed the value's bytes.
+	// ValuesExact returns JSON values without whitespace. If that differs from the stored bytes, the record
+	// also carries the original in valueBase64.
 	ValuesExact ValueStyle = "exact"
 
-	// ValuesRule says what Known accepts.
+	// ValuesRule is the error message for a "values" parameter that [ValueStyle.Known] rejects.
 	ValuesRule = "must be base64, both or exact"
 )
 
-// Known reports whether a request may ask for the style.
+// Known reports whether v is one of the styles that a request may specify.
 func (v ValueStyle) Known() bool { return v == valuesBase64 || v == valuesBoth || v == ValuesExact }
 
-// valueFormat is how an answer shows a value.
+// valueFormat is the representation of a record value in a response.
 type valueFormat int
 
 const (
-	formatTombstone valueFormat = iota // a tombstone
+	formatTombstone valueFormat = iota
 	formatJSON
 	formatText
 	formatBase64
 )
 
-// chooseValueFormat returns how the value of the record is shown. JSON may have a byte order mark.
+// chooseValueFormat returns how the value of w.rec is represented in the response. A value with formatJSON may
+// still start with a byte order mark.
 func (w *Writer) chooseValueFormat() valueFormat {
 	r := &w.rec
 	switch {
@@ -58,7 +61,8 @@ func (w *Writer) chooseValueFormat() valueFormat {
 
 var formatByStoredForm = [...]valueFormat{batch.FormBytes: formatBase64, batch.FormText: formatText, batch.FormJSON: formatJSON}
 
-// appendValue appends the members that hold the value.
+// appendValue appends the value of w.rec as the JSON field value, valueText or valueBase64. Some value styles
+// add valueBase64 to one of the other two.
 func (w *Writer) appendValue(b []byte) []byte {
 	value, encoded := w.rec.Value, w.values == valuesBoth
 	switch w.chooseValueFormat() {
@@ -79,8 +83,9 @@ func (w *Writer) appendValue(b []byte) []byte {
 	return w.appendQuotedBase64(append(b, `,"valueBase64":`...), value)
 }
 
-// appendJSON appends valid JSON, and returns how many of its bytes it has written. It keeps all of them, unless the
-// style is ValuesExact, or the JSON has line breaks and the record must fit on one line. Then it leaves out the whitespace.
+// appendJSON appends the valid JSON v, and returns how many of its bytes were written. It normally copies v
+// unchanged. It strips the whitespace if the style is ValuesExact, or if v has line breaks and the response
+// format needs each record on one line.
 func (w *Writer) appendJSON(b, v []byte) (_ []byte, written int) {
 	has := func(c byte) bool { return bytes.IndexByte(v, c) >= 0 }
 	exact := w.values == ValuesExact
@@ -111,7 +116,8 @@ func indexWhitespaceOutsideStrings(v []byte) int {
 	return len(v)
 }
 
-// appendInChunks appends data to b, the buffer of w, without ever holding a second copy of a large value.
+// appendInChunks appends data to b, which must be w's buffer. It flushes after each chunk, so that a streaming
+// response never buffers a full copy of a large value.
 func (w *Writer) appendInChunks(b, data []byte) []byte {
 	for ; len(data) > FlushAt; data = data[FlushAt:] {
 		b = w.flushIfFull(append(b, data[:FlushAt]...))
@@ -119,20 +125,22 @@ func (w *Writer) appendInChunks(b, data []byte) []byte {
 	return append(b, data...)
 }
 
-// flushIfFull sends b, the buffer of w, if it is full and the answer has begun. It returns the buffer to continue with.
+// flushIfFull sends b, which must be w's buffer, if it is full and the response is being streamed. It returns
+// the buffer to continue with.
 func (w *Writer) flushIfFull(b []byte) []byte {
 	if len(b) < FlushAt || !w.sink.Begun() {
 		return b
 	}
 	fair.GiveWay()
-	_ = w.send(b, true) // if this fails, so does the next write
+	_ = w.send(b, true) // If this send fails, the next one fails too and reports the error.
 	return b[:0]
 }
 
-// appendJSONString appends a JSON string to b, the buffer of w. Escapes can make a text six times as long, so it sends long ones
-// in pieces.
+// appendJSONString appends text as a quoted JSON string to b, which must be w's buffer. Escaping can make a
+// string six times as long, so long strings are flushed in chunks.
 func appendJSONString[T ~string | ~[]byte](w *Writer, b []byte, text T) []byte {
-	if len(text) <= FlushAt && needsNoJSONEscapes([]byte(text)) { // three times as fast, and true for most text
+	// Most strings need no escaping, and copying them directly is three times as fast.
+	if len(text) <= FlushAt && needsNoJSONEscapes([]byte(text)) {
 		b = append(b, '"')
 		b = append(b, text...)
 		return append(b, '"')
@@ -146,8 +154,10 @@ func appendJSONString[T ~string | ~[]byte](w *Writer, b []byte, text T) []byte {
 		var done int
 		b, done = escapeQuotes(b, []byte(text[:n]))
 		at := len(b)
-		b, _ = jsontext.AppendQuote(b, text[done:n])            // fails only for invalid UTF-8, which appends refuse
-		b, text = append(b[:at], b[at+1:len(b)-1]...), text[n:] // without its quotes
+		// AppendQuote fails only for invalid UTF-8, which the server never stores as text.
+		b, _ = jsontext.AppendQuote(b, text[done:n])
+		// Remove the quotes that AppendQuote put around this chunk.
+		b, text = append(b[:at], b[at+1:len(b)-1]...), text[n:]
 	}
 	return append(b, '"')
 }
@@ -169,15 +179,15 @@ func needsNoJSONEscapes(text []byte) bool {
 	return true
 }
 
-// jsonEscapeMask returns 0 if all eight bytes of w are plain. Each term sets the top bit of the bytes
-// that it detects. A borrow or carry can set a wrong bit only above a byte that is itself not
-// plain, so the result is right.
+// jsonEscapeMask tests the eight bytes of w at once, and returns 0 if they are all printable ASCII that needs
+// no JSON escaping. Otherwise it sets the top bit of each offending byte. A borrow or carry can set a false bit
+// only above an offending byte, so the lowest set bit is always correct.
 func jsonEscapeMask(w uint64) uint64 {
 	const ones, tops = 0x0101010101010101, 0x8080808080808080
-	control := w - ones*' '             // below a space
-	high := w | (w + ones)              // above a tilde
-	quote := (w ^ ones*'"') - ones      // a quotation mark
-	backslash := (w ^ ones*'\\') - ones // a backslash
+	control := w - ones*' '             // detects control characters, which are below 0x20
+	high := w | (w + ones)              // detects DEL and non-ASCII bytes
+	quote := (w ^ ones*'"') - ones      // detects quotation marks
+	backslash := (w ^ ones*'\\') - ones // detects backslashes
 	return (control | high | quote | backslash) & tops
 }
 
@@ -186,9 +196,9 @@ func (w *Writer) appendQuotedBase64(b, data []byte) []byte {
 	return append(w.appendBase64InChunks(append(b, '"'), data), '"')
 }
 
-// appendBase64InChunks appends data in base64 to b, the buffer of w. It sends long data in pieces.
+// appendBase64InChunks appends data in base64 to b, which must be w's buffer. Long data is flushed in chunks.
 func (w *Writer) appendBase64InChunks(b, data []byte) []byte {
-	const chunk = FlushAt / 4 * 3 // a multiple of three needs no padding
+	const chunk = FlushAt / 4 * 3 // A multiple of three bytes encodes to base64 without padding.
 	for ; len(data) > chunk; data = data[chunk:] {
 		b = w.flushIfFull(base64.StdEncoding.AppendEncode(b, data[:chunk]))
 	}

@@ -13,13 +13,16 @@ import (
 )
 
 const (
-	// scrapeReadBudget is how long a scrape looks for the oldest waiting records. The next one goes on where it has stopped.
+	// scrapeReadBudget is the total time that a metrics scrape may spend finding each consumer's oldest
+	// unprocessed record. Results are cached, so the next scrape continues where this one stopped.
 	scrapeReadBudget = 3 * time.Second
-	// consumerReadTimeout is one consumer's share of that. A read that hangs would otherwise hide the ages of all later consumers.
+	// consumerReadTimeout limits how long a metrics scrape looks for one consumer's oldest unprocessed record.
+	// Without it, one hanging read would use up scrapeReadBudget and leave all later consumers without that
+	// metric.
 	consumerReadTimeout = scrapeReadBudget / 6
 )
 
-// resolveSettingsKey returns the id of a consumer's entry, and brings the roster up to date.
+// resolveSettingsKey returns a consumer's key in the settings cache, and refreshes the cache.
 func (w *Watcher) resolveSettingsKey(ctx context.Context, st store.Engine, topic, consumer string) (settingsKey, error) {
 	t, err := st.Topic(ctx, topic)
 	if err == nil {
@@ -28,11 +31,12 @@ func (w *Watcher) resolveSettingsKey(ctx context.Context, st store.Engine, topic
 	return settingsKey{consumerName{topic, consumer}, t.ID}, err
 }
 
-// Describe notes in a consumer's summary what is known of its workers, and whether it is scheduled.
+// Describe fills in the IdleWorkers, WorkerSeenAt and Scheduled fields of a consumer's summary.
 func (w *Watcher) Describe(ctx context.Context, c *openapi.ConsumerSummary) {
 	var stored consumerSettings
 	if st, _ := w.config.State(); st != nil {
-		id, _ := w.resolveSettingsKey(ctx, st, c.Topic, c.Name) // if it fails, what this server knows must do
+		// If the lookup fails, fall back to what this server has in memory.
+		id, _ := w.resolveSettingsKey(ctx, st, c.Topic, c.Name)
 		stored, c.Scheduled = w.settings.get(id)
 	}
 	w.workers.withActivity(consumerName{c.Topic, c.Name}, func(p *workerActivity) {
@@ -40,7 +44,8 @@ func (w *Watcher) Describe(ctx context.Context, c *openapi.ConsumerSummary) {
 	})
 }
 
-// SetScheduled marks a consumer as scheduled, or removes the mark. The findings follow within a second or two.
+// SetScheduled sets or clears a consumer's scheduled flag. A scheduled consumer, such as a nightly job, raises
+// no alert for lagging between its runs. The status page reflects the change within a second or two.
 func (w *Watcher) SetScheduled(ctx context.Context, st store.Engine, topic, consumer string, scheduled bool) error {
 	id, err := w.resolveSettingsKey(ctx, st, topic, consumer)
 	if err != nil {
@@ -50,8 +55,8 @@ func (w *Watcher) SetScheduled(ctx context.Context, st store.Engine, topic, cons
 	return w.settings.setScheduled(ctx, st, id, scheduled)
 }
 
-// Forget drops what is known of a deleted consumer, so that a new one of that name does not inherit its mark. What
-// it cannot delete, the next look does.
+// Forget drops all state of a deleted consumer, so that a new consumer with the same name does not inherit its
+// scheduled flag. If the stored settings cannot be deleted now, the next scan deletes them.
 func (w *Watcher) Forget(ctx context.Context, st store.Engine, topic, consumer string) {
 	w.workers.forgetConsumer(consumerName{topic, consumer})
 	w.Waiting.forgetConsumer(consumerName{topic, consumer})
@@ -61,20 +66,25 @@ func (w *Watcher) Forget(ctx context.Context, st store.Engine, topic, consumer s
 	w.outdated.Store(true)
 }
 
-// Export exports the metrics of each consumer. It leaves out what it cannot find out: an age that is too low would end an alert.
+// Export exports the lag metrics of each consumer. It omits a value that it cannot determine, because reporting
+// too short a wait would wrongly resolve an alert.
 func (w *Watcher) Export(e status.Exporter) {
 	st, err := w.config.State()
 	if st == nil || problem.CodeOf(err) == store.CodeNotReady {
-		return // the cluster or the bucket does not answer
+		return // The store is not open yet, or Kafka or the bucket is unreachable.
 	}
-	left := scrapeReadBudget // listing the consumers of a cluster may take longer, and does not count
+	// Only the search for unprocessed records counts against the budget. Listing the consumers of a Kafka
+	// cluster can by itself take longer than that.
+	left := scrapeReadBudget
 	peek := store.Peek(context.Background())
 	_ = w.settings.refresh(peek, st)
 	_ = forEachConsumer(peek, st, func(id settingsKey, c *store.Consumer) {
 		labels := []string{"topic", c.Topic, "consumer", c.Name}
 		e.Gauge("consumer_lag_records", "Records that a consumer has not committed yet.", totalLag(c), labels...)
 		if _, scheduled := w.settings.get(id); scheduled {
-			if push, _ := w.config.Push(peek, c.Topic, c.Name); push == nil || push.Paused { // a running push is always expected to deliver
+			// A running push (webhook delivery) is always expected to keep up, so its scheduled flag is not
+			// exported.
+			if push, _ := w.config.Push(peek, c.Topic, c.Name); push == nil || push.Paused {
 				e.Gauge("consumer_scheduled", "1 for a consumer that is marked as scheduled and has no running push; absent for others.", 1, labels...)
 			}
 		}

@@ -14,13 +14,14 @@ import (
 )
 
 const (
-	// maxWorkerAbsence is how long workers may stay away from overdue records, and how long they have to come back after
-	// a start of the server. A shorter [Config.StuckAfter] takes its place.
+	// maxWorkerAbsence is how long a consumer with overdue records may have no workers before they are reported
+	// as stopped. It is also the time that workers get to reconnect after a server restart. [Config.StuckAfter]
+	// applies instead if it is shorter.
 	maxWorkerAbsence = time.Minute
 )
 
-// diagnose returns what needs attention. Overdue records that have one finding get another when that ends, so the page
-// cannot turn green while they wait.
+// diagnose returns the findings (status-page alerts) for a lagging consumer. When one finding stops applying
+// while records are still overdue, another replaces it, so the status page does not turn green too early.
 func (s *consumerStatus) diagnose(c *store.Consumer, sc *scan) []openapi.Finding {
 	stuck := s.findStuckPartitions(c, sc)
 	overdue := !s.overdueSince.IsZero()
@@ -36,16 +37,21 @@ func (s *consumerStatus) diagnose(c *store.Consumer, sc *scan) []openapi.Finding
 	case len(stuck) > 0 || !overdue:
 		return stuck
 	case s.push != nil && s.progressedAt.IsZero() && sc.now.Sub(s.laggingSince) < sc.stuckAfter:
-		return nil // it has only just been given old records
+		// The push (webhook delivery) has only just started on a backlog of old records, so it is too early to
+		// report it as behind.
+		return nil
 	case s.push != nil:
 		return []openapi.Finding{s.newPushBehindFinding()}
-	case s.scheduled || sc.now.Sub(s.laggingSince) < sc.stuckAfter: // a nightly job begins with old records, and so does a replay
+	case s.scheduled || sc.now.Sub(s.laggingSince) < sc.stuckAfter:
+		// A scheduled job or a fresh replay is expected to start with old records, so neither is reported as
+		// behind.
 		return nil
 	}
 	return []openapi.Finding{s.newConsumerBehindFinding(c, sc)}
 }
 
-// newFinding returns a finding without advice. The format gets the consumer, the topic, and a sentence about its records.
+// newFinding returns a finding (status-page alert) about the consumer, with Advice left empty. format receives
+// three arguments: the consumer's name, the topic, and a sentence about the backlog.
 func (s *consumerStatus) newFinding(code, format string) openapi.Finding {
 	waiting := fmt.Sprintf("%s records wait, the oldest since %s.", status.Grouped(s.lag()), codec.FormatTime(s.oldest))
 	if s.lag() == 1 {
@@ -64,7 +70,7 @@ func (s *consumerStatus) newPushBehindFinding() openapi.Finding {
 	return f
 }
 
-// formatCLICommand returns a command line about the consumer.
+// formatCLICommand returns an oncelog command line with this consumer's topic and name as its arguments.
 func (s *consumerStatus) formatCLICommand(name, flags string) string {
 	return status.Command(name, flags, s.id.topic, s.id.name)
 }
@@ -87,8 +93,9 @@ func (s *consumerStatus) newWorkersStoppedFinding() openapi.Finding {
 	return f
 }
 
-// newConsumerBehindFinding describes workers that are neither stuck nor gone. It says only what the looks have seen, because a worker
-// that was killed still holds its lease for a while.
+// newConsumerBehindFinding returns the alert for a consumer that lags although its workers are neither stuck
+// nor stopped. The advice states only what the scans have observed, because a killed worker keeps its lease for
+// a while and so still appears to be running.
 func (s *consumerStatus) newConsumerBehindFinding(c *store.Consumer, sc *scan) openapi.Finding {
 	f := s.newFinding(status.CodeConsumerBehind, "The consumer %s of %s is behind: %s")
 	passesOver := slices.ContainsFunc(c.Partitions, func(p store.ConsumerPosition) bool {

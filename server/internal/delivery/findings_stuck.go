@@ -11,19 +11,23 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// maxStuckFindings limits the findings of a consumer: a broken worker can be stuck in a thousand partitions.
+// maxStuckFindings limits the stuck-partition alerts per consumer, because a broken worker can be stuck in a
+// thousand partitions.
 const maxStuckFindings = 8
 
-// stalledPartition is a position that lags, and has not moved since it was first seen.
+// A stalledPartition tracks how long a consumer's committed offset has stayed the same in a partition where it
+// lags.
 type stalledPartition struct {
 	offset, generation int64
 	since              time.Time
-	// firstUse and lastUse are the looks at which it was in use. They are zero until then, and after a period without.
+	// firstUse and lastUse are the times of the first and the latest scan that saw a worker use the partition
+	// at this offset. They are reset to zero when no worker has used it for [Config.StuckAfter].
 	firstUse, lastUse time.Time
 }
 
-// findStuckPartitions finds the partitions in which workers are busy without getting anywhere, as they are when a handler fails on the
-// same record again and again. A consumer without workers is not stuck; see [standing.stopped].
+// findStuckPartitions returns alerts for the partitions in which workers are active but commit no progress, as
+// happens when a handler keeps failing on one record. A consumer without workers does not count as stuck; see
+// [consumerStatus.newWorkersStoppedFinding].
 func (s *consumerStatus) findStuckPartitions(c *store.Consumer, sc *scan) (findings []openapi.Finding) {
 	lagging := map[int]stalledPartition{}
 	for i := range c.Partitions {
@@ -42,9 +46,12 @@ func (s *consumerStatus) findStuckPartitions(c *store.Consumer, sc *scan) (findi
 	return findings
 }
 
-// update takes in a look. known says that the position lagged at the one before too.
+// update records the partition's current committed offset, and whether a worker is using the partition.
+// wasLagging says whether the partition also lagged in the previous scan.
 func (s *stalledPartition) update(p *store.ConsumerPosition, wasLagging bool, sc *scan) {
-	inUse := p.Holder != "" || wasLagging && p.Generation != s.generation // a worker that fails may hold it only for a moment
+	// A new lease generation counts as use too, because a failing worker may take and release the lease between
+	// two scans.
+	inUse := p.Holder != "" || wasLagging && p.Generation != s.generation
 	if !wasLagging || s.offset != p.NextOffset {
 		*s = stalledPartition{offset: p.NextOffset, since: sc.now}
 	} else if !inUse && sc.now.Sub(s.lastUse) >= sc.stuckAfter {
@@ -57,7 +64,8 @@ func (s *stalledPartition) update(p *store.ConsumerPosition, wasLagging bool, sc
 }
 
 func (s *consumerStatus) newStuckFinding(p *store.ConsumerPosition, since time.Time) openapi.Finding {
-	// The server cannot see whether the workers have a dead-letter topic, nor whether the handler fails or hangs.
+	// The advice covers several cases, because the server cannot see whether the workers have a dead-letter
+	// topic, or whether the handler fails or hangs.
 	const remedy = " Look at the workers' log, and fix the handler. With a dead-letter topic, workers put a failing record aside by themselves. " +
 		"If no dead letter will come, oncelog consumers seek can skip the record, but that leaves no copy. If the work takes this long, raise --stuck-after."
 	advice := "Its workers take the partition, but commit no progress, so the later records wait." + remedy

@@ -9,36 +9,42 @@ import (
 )
 
 const (
-	// trendWindow is how far back the samples go from which the trend follows.
+	// trendWindow is how long lag samples are kept for computing a consumer's lag trend.
 	trendWindow = time.Minute
-	// minTrendWindow is the least time over which a trend is measured.
+	// minTrendWindow is the shortest time span over which a lag trend is computed.
 	minTrendWindow = 3 * time.Second
-	// maxCommitGap is a little longer than a busy consumer may take between two commits.
+	// maxCommitGap is slightly longer than the time that a busy consumer may take between two offset commits.
 	maxCommitGap = 5 * time.Second
 )
 
-// lagTracker follows a consumer from look to look, for as long as it has a lag.
+// A lagTracker records a consumer's lag and progress across scans. It is discarded when the lag reaches zero.
 type lagTracker struct {
 	laggingSince time.Time
 	samples      []lagSample // oldest first
-	// positionSum and generations are sums over the partitions, and only tell whether any of these has risen.
+	// positionSum and generationSum add up the committed offsets and the lease generations of all partitions.
+	// They serve only to detect a change between two scans. positionSum also counts the offsets completed out
+	// of order.
 	positionSum, generationSum int64
-	leasedUntil                time.Time // the latest end of a lease that any look has found
-	// The last looks that found progress, and any change at all; zero if none has.
+	leasedUntil                time.Time // the latest expiry of a partition lease that any scan has seen
+	// progressedAt is when a scan last saw the consumer commit progress. changedAt is when a scan last saw
+	// progress, a new lease or a lease renewal. Each is zero until that happens.
 	progressedAt, changedAt time.Time
-	overdueSince            time.Time // the first look of those in a row that found records overdue; zero if the last did not
-	stalls                  map[int]stalledPartition
+	// overdueSince is when scans began to find the oldest unprocessed record older than [Config.StuckAfter]. It
+	// is zero if the latest scan found no such record.
+	overdueSince time.Time
+	stalls       map[int]stalledPartition
 }
 
-// lagSample is what a look has measured.
+// A lagSample is a consumer's lag as measured by one scan.
 type lagSample struct {
 	at     time.Time
 	lag    int64
-	waited time.Duration // by the oldest record
+	waited time.Duration // the age of the oldest unprocessed record
 }
 
-// addSample takes in a look. It reports whether a worker holds a partition, and whether it has done anything since the
-// last look. A lease that runs out is no sign of life.
+// addSample records the consumer's current lag and progress. leased reports whether a worker holds a lease on
+// any partition. workerActive reports whether, in addition, a worker has committed, or taken or renewed a
+// lease, since the previous sample. The expiry of a lease does not count as activity.
 func (t *lagTracker) addSample(c *store.Consumer, now time.Time, waited time.Duration) (leased, workerActive bool) {
 	var positions, generations int64
 	leasedUntil := t.leasedUntil
@@ -65,7 +71,8 @@ func (t *lagTracker) addSample(c *store.Consumer, now time.Time, waited time.Dur
 func (t *lagTracker) lastSample() lagSample { return t.samples[len(t.samples)-1] }
 func (t *lagTracker) lag() int64            { return t.lastSample().lag }
 
-// recentBaselineSample returns the newest sample that is older than the last by [recently], or else the oldest.
+// recentBaselineSample returns the newest sample that is at least [maxCommitGap] older than the latest one. If
+// there is none, it returns the oldest sample.
 func (t *lagTracker) recentBaselineSample() lagSample {
 	for _, s := range slices.Backward(t.samples) {
 		if t.lastSample().at.Sub(s.at) >= maxCommitGap {
@@ -75,7 +82,8 @@ func (t *lagTracker) recentBaselineSample() lagSample {
 	return t.samples[0]
 }
 
-// lagGrowthPerSecond returns by how many records the lag grows in a second; nil while that is unknown.
+// lagGrowthPerSecond returns the change of the lag in records per second, or nil if the samples span too little
+// time.
 func (t *lagTracker) lagGrowthPerSecond() *float64 {
 	perSecond, known := t.slope(func(s lagSample) float64 { return float64(s.lag) })
 	if !known {
@@ -84,22 +92,26 @@ func (t *lagTracker) lagGrowthPerSecond() *float64 {
 	return new(math.Round(100*perSecond) / 100)
 }
 
-// estimateCatchUpTime estimates when the consumer will have caught up; 0 unless both its lag and the wait of its oldest record are
-// falling. The lag alone gives false hope: it falls quickly while all records but one customer's get through.
+// estimateCatchUpTime estimates how long the consumer needs to reach zero lag. It returns 0 unless both the lag
+// and the age of the oldest unprocessed record are falling. The lag alone would mislead, because it also falls
+// quickly while the records of one key are stuck and all others succeed.
 func (t *lagTracker) estimateCatchUpTime() time.Duration {
 	lag, known := t.slope(func(s lagSample) float64 { return float64(s.lag) })
 	wait, _ := t.slope(func(s lagSample) float64 { return s.waited.Seconds() })
 	if !known || lag >= 0 || wait >= 0 {
 		return 0
 	}
-	const longest = 365 * 24 * time.Hour // so that it fits
+	const longest = 365 * 24 * time.Hour // The cap keeps the estimate from overflowing a time.Duration.
 	seconds := max(1, float64(t.lag())/-lag, t.lastSample().waited.Seconds()/-wait)
 	return time.Duration(min(seconds, longest.Seconds())) * time.Second
 }
 
-// slope returns by how much a figure grows in a second, over [trendTime]. If the figure has only been falling since a
-// peak, it measures from there: a burst that is over says nothing about when the rest will be done. And a fall that
-// has ended does not count, or a worker that was killed would seem to catch up for another minute.
+// slope returns the change per second of a metric, such as the lag, over [trendWindow]. known is false if the
+// samples span less than [minTrendWindow].
+//
+// If the metric has been falling since a peak, slope measures from that peak, because a past burst says nothing
+// about how fast the backlog drains. If the metric has stopped falling, slope uses only the recent samples.
+// Otherwise a killed worker would appear to be catching up for another minute.
 func (t *lagTracker) slope(metric func(lagSample) float64) (perSecond float64, known bool) {
 	peak := len(t.samples) - 1
 	for peak > 0 && metric(t.samples[peak-1]) >= metric(t.samples[peak]) {

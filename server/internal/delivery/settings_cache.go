@@ -13,43 +13,50 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// These begin the names of a topic's settings, and a consumer's name follows. Settings outlast a restart, and all
-// gateways share them. The two are apart so that a server that notes a worker cannot undo a mark made at another.
+// Per-consumer state is stored in topic settings, named with one of these prefixes and the consumer's name.
+// Settings survive restarts and are shared by all Kafka gateways. There are two separate settings so that one
+// server's update of the last-seen time cannot overwrite a scheduled flag that another server has just set.
 const (
-	scheduledPrefix = "scheduled/" // it exists while the consumer is marked as scheduled
-	workersPrefix   = "workers/"   // a workerRecord
+	scheduledPrefix = "scheduled/" // This setting exists while the consumer is marked as a scheduled job.
+	workersPrefix   = "workers/"   // This setting holds when a worker was last seen, as a lastSeenRecord.
 )
 
-// maxWritesPerScan limits the consumers whose settings one look changes. The others follow with the next looks.
+// maxWritesPerScan limits the number of consumers whose stored settings one scan updates. Later scans update
+// the rest.
 const maxWritesPerScan = 200
 
-// legacyScheduledNames are those for which release 0.7 expected no worker: the consumers of oncelog forward and oncelog copy.
+// legacyScheduledNames matches the consumers of `oncelog forward` and `oncelog copy`. Release 0.7 raised no
+// alert when they had no worker, so consumers from that release with these names are treated as scheduled jobs.
 var legacyScheduledNames = regexp.MustCompile(`^(forward-|copy-[0-9a-f]{16})`)
 
-// lastSeenRecord is what is stored of a consumer's workers, as JSON.
+// A lastSeenRecord is the JSON value of the topic setting that stores when a consumer last had a worker.
 type lastSeenRecord struct {
-	// Until is when one was last seen. It is renewed once in a period.
+	// Until is when a worker was last seen. The stored value is updated once per [Config.StuckAfter].
 	Until time.Time `json:"until,omitzero"`
-	// CreditMs is only in the records of release 0.7, which took a consumer for scheduled if it was negative.
+	// CreditMs is present only in data written by release 0.7, where a negative value meant that the consumer
+	// is a scheduled job.
 	CreditMs *int64 `json:"creditMs,omitzero"`
 }
 
-// settingsKey knows the topic by its id, because a cluster may still list the settings of a deleted topic.
+// A settingsKey identifies a consumer in the settings cache. It includes the topic ID, because a Kafka cluster
+// may still list the settings of a deleted topic with the same name.
 type settingsKey struct {
 	consumerName
 	topicID string
 }
 
-// consumerSettings is what the settings say of a consumer.
+// consumerSettings holds a consumer's stored scheduled flag, and the stored time at which it last had a worker.
 type consumerSettings struct {
-	markedScheduled, hasRecord bool // which of the two settings exist
+	markedScheduled, hasRecord bool // whether the settings scheduled/NAME and workers/NAME exist, respectively
 	record                     lastSeenRecord
 }
 
-// hasCurrentFormat reports whether the record is newer than release 0.7, so that the consumer has nothing to inherit from that.
+// hasCurrentFormat reports whether the consumer has a lastSeenRecord written by a release after 0.7, and
+// therefore needs no migration.
 func (e consumerSettings) hasCurrentFormat() bool { return e.hasRecord && e.record.CreditMs == nil }
 
-// settingsCache is this server's copy of those settings. It is safe for concurrent use.
+// A settingsCache is this server's in-memory copy of each consumer's stored scheduled flag and worker last-seen
+// time. It is safe for concurrent use.
 type settingsCache struct {
 	now func() time.Time
 
@@ -57,14 +64,16 @@ type settingsCache struct {
 	version uint64
 	changed <-chan struct{}
 	entries map[settingsKey]consumerSettings
-	// legacyScheduled have one of the exemptNames, and existed when this server started.
+	// legacyScheduled holds the consumers that existed at startup and match legacyScheduledNames. Those that
+	// date from release 0.7 are migrated to an explicit scheduled flag.
 	legacyScheduled map[settingsKey]bool
 
-	// writeMu keeps a look from bringing back a mark that a request has just removed.
+	// writeMu serializes read-modify-write updates of the settings, so that a background scan cannot restore a
+	// scheduled flag that a request has just cleared.
 	writeMu sync.Mutex
 }
 
-// refresh takes in the settings that have changed.
+// refresh loads the settings that have changed in the store since the last refresh.
 func (c *settingsCache) refresh(ctx context.Context, st store.Engine) error {
 	settings, ok := store.As[store.Settings](st)
 	if !ok {
@@ -80,7 +89,8 @@ func (c *settingsCache) refresh(ctx context.Context, st store.Engine) error {
 			return nil
 		}
 	}
-	update, err := store.SettingsSince(store.Peek(ctx), settings, version) // without the lock, because a cluster may not answer
+	// c.mu is not held during this call, because a Kafka cluster may be slow to respond.
+	update, err := store.SettingsSince(store.Peek(ctx), settings, version)
 	if err != nil {
 		return err
 	}
@@ -90,7 +100,9 @@ func (c *settingsCache) refresh(ctx context.Context, st store.Engine) error {
 	return nil
 }
 
-// applyUpdate takes in an update, unless another has come in since the one with the channel after.
+// applyUpdate merges changed settings into the cache. after is the value that c.changed had before the update
+// was fetched. If a concurrent refresh has replaced that value, the update may be stale, so applyUpdate
+// discards it and returns false.
 func (c *settingsCache) applyUpdate(after <-chan struct{}, update *store.SettingsUpdate) (applied bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -109,7 +121,7 @@ func (c *settingsCache) applyUpdate(after <-chan struct{}, update *store.Setting
 			e.markedScheduled = len(s.Value) > 0
 		case workersPrefix:
 			e.record, e.hasRecord = lastSeenRecord{}, len(s.Value) > 0
-			_ = json.Unmarshal(s.Value, &e.record) // what cannot be read says nothing
+			_ = json.Unmarshal(s.Value, &e.record) // An unparsable value is treated as empty.
 		default:
 			continue
 		}
@@ -121,14 +133,16 @@ func (c *settingsCache) applyUpdate(after <-chan struct{}, update *store.Setting
 	return true
 }
 
-// get returns what is stored of a consumer, and whether it is scheduled: by its mark, or because release 0.7 took it
-// for that and the mark has not been stored yet.
+// get returns a consumer's cached settings, and whether the consumer is a scheduled job. That is the case if
+// its scheduled flag is set, or if release 0.7 treated it as scheduled and it has not been migrated yet.
 func (c *settingsCache) get(id settingsKey) (e consumerSettings, scheduled bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e = c.entries[id]
 	if e.record.Until.Sub(c.now()) > status.ClockTolerance {
-		e.record.Until = time.Time{} // a wrong clock wrote it, and the workers would count as present until then
+		// Ignore a last-seen time in the future, which a wrong clock wrote. Otherwise the workers would count
+		// as present until that time.
+		e.record.Until = time.Time{}
 	}
 	inherits := !e.hasCurrentFormat() && (c.legacyScheduled[id] || e.hasRecord && *e.record.CreditMs < 0)
 	return e, e.markedScheduled || inherits
@@ -145,15 +159,18 @@ func (c *settingsCache) setLegacyScheduled(id settingsKey, is bool) {
 	}
 }
 
-// shouldWriteLastSeen reports whether a consumer's record should be written, for workers that were first and last seen at these times.
-// A short run leaves none. But a consumer with one of the exemptNames always needs one, or the next start would take
-// it for an elder.
+// shouldWriteLastSeen reports whether a consumer's stored lastSeenRecord needs updating, given when this server
+// first and last saw its workers. Workers that run for less than stuckAfter cause no write.
+//
+// A record from release 0.7 is always rewritten. A consumer that matches legacyScheduledNames always needs a
+// record, or the next startup would mistake it for a scheduled consumer from release 0.7.
 func (c *settingsCache) shouldWriteLastSeen(id settingsKey, first, last time.Time, stuckAfter time.Duration) bool {
 	e, _ := c.get(id)
 	return last.Sub(latest(first, e.record.Until)) >= stuckAfter || !e.hasCurrentFormat() && (e.hasRecord || legacyScheduledNames.MatchString(id.name))
 }
 
-// writeLastSeen stores a consumer's record, with a worker seen at a time. It first stores the mark that the consumer inherits.
+// writeLastSeen stores the time at which a consumer last had a worker. If release 0.7 treated the consumer as
+// scheduled, writeLastSeen first migrates it by storing the scheduled flag.
 func (c *settingsCache) writeLastSeen(ctx context.Context, st store.Engine, id settingsKey, seen time.Time) error {
 	c.writeMu.Lock()
 	defer c.writeMu.Unlock()
@@ -169,7 +186,7 @@ func (c *settingsCache) writeLastSeen(ctx context.Context, st store.Engine, id s
 	return putSetting(ctx, st, id, workersPrefix, lastSeenRecord{Until: latest(seen, e.record.Until)})
 }
 
-// setScheduled sets or removes the mark.
+// setScheduled stores or deletes the flag that marks a consumer as a scheduled job.
 func (c *settingsCache) setScheduled(ctx context.Context, st store.Engine, id settingsKey, scheduled bool) error {
 	if scheduled {
 		return putSetting(ctx, st, id, scheduledPrefix, true)
@@ -179,7 +196,9 @@ func (c *settingsCache) setScheduled(ctx context.Context, st store.Engine, id se
 	if err := c.refresh(ctx, st); err != nil {
 		return err
 	}
-	if e, _ := c.get(id); !e.hasCurrentFormat() { // otherwise it might inherit the mark again
+	// Store a record in the current format first, or the migration from release 0.7 could set the scheduled
+	// flag again.
+	if e, _ := c.get(id); !e.hasCurrentFormat() {
 		if err := putSetting(ctx, st, id, workersPrefix, lastSeenRecord{Until: e.record.Until}); err != nil {
 			return err
 		}
@@ -200,7 +219,7 @@ func (c *settingsCache) remove(ctx context.Context, st store.Engine, id settings
 	return err
 }
 
-// orphanedKeys returns some of the entries whose consumers a look has not found.
+// orphanedKeys returns up to maxWritesPerScan keys of stored settings whose consumers the scan did not find.
 func (c *settingsCache) orphanedKeys(sc *scan) (ids []settingsKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -212,7 +231,7 @@ func (c *settingsCache) orphanedKeys(sc *scan) (ids []settingsKey) {
 	return ids
 }
 
-// putSetting stores a value as JSON, or deletes the setting for nil.
+// putSetting stores value as JSON in one of the consumer's topic settings. A nil value deletes the setting.
 func putSetting(ctx context.Context, st store.Engine, id settingsKey, prefix string, value any) (err error) {
 	settings, ok := store.As[store.Settings](st)
 	if !ok {

@@ -1,5 +1,9 @@
-// Package delivery tells whether the consumers get their records: how long the oldest have waited, whether workers ask
-// for them, and what holds them up. It makes the findings and metrics about that, and the overview's list.
+// Package delivery monitors consumer lag: how long unprocessed records have waited, whether workers are polling
+// for them, and what blocks progress. It produces metrics, findings (status-page alerts), and the status page's
+// list of lagging consumers.
+//
+// Start with [Watcher] in watcher.go, which periodically runs the scan in scan.go. findings.go decides which
+// alerts to raise.
 package delivery
 
 import (
@@ -17,41 +21,48 @@ import (
 )
 
 const (
-	// minScansPerStuckAfter is how often the consumers are looked at within [Config.StuckAfter], at least.
+	// minScansPerStuckAfter is the minimum number of times that the consumers are scanned within
+	// [Config.StuckAfter].
 	minScansPerStuckAfter = 5
-	// While somebody watches, the next look follows after watchedPause, or after restraint times the duration of the last.
+	// watchedScanInterval is the pause between consumer scans while a client is watching the server's status.
 	watchedScanInterval = 2 * time.Second
-	scanPauseFactor     = 50
-	// slowScanThreshold is how long a look may take before the result of the previous one is out of date.
+	// scanPauseFactor limits the cost of the extra scans that clients trigger. Before such a scan, the watcher
+	// pauses for at least this multiple of the previous scan's duration.
+	scanPauseFactor = 50
+	// slowScanThreshold is how long a scan may run before the previous scan's result counts as stale.
 	slowScanThreshold = time.Minute
-	// maxFindings limits the findings about pushes and consumers that are held up.
+	// maxFindings limits how many alerts about delayed consumers and webhook deliveries the status page lists.
 	maxFindings = 50
 )
 
-// Config is what a [Watcher] needs of its server.
+// Config holds the dependencies and settings of a [Watcher].
 type Config struct {
 	Now func() time.Time
-	// State returns the engine, or nil while there is none, and the reason if the server refuses appends.
+	// State returns the storage engine, or nil if it is not open. The error, if any, says why the server is
+	// rejecting appends.
 	State    func() (store.Engine, error)
-	Draining context.Context //nolint:containedctx // it ends when the server drains
-	// Push returns the push of a consumer; nil if it has none. It is called only while there is an engine.
+	Draining context.Context //nolint:containedctx // This context signals server shutdown, and belongs to no request.
+	// Push returns the state of a consumer's webhook delivery, or nil if the consumer has none. It is called
+	// only while the storage engine is open.
 	Push func(ctx context.Context, topic, consumer string) (*Push, error)
-	// StuckAfter, the period, is how long records may wait, and how long a partition may be in use without moving,
-	// before that is a finding.
+	// StuckAfter is the alert threshold. It limits how long a record may stay unprocessed, and how long workers
+	// may hold a partition without committing progress.
 	StuckAfter time.Duration
 }
 
-// Push is a consumer's push.
+// Push is the state of a push, which is a consumer that the server runs itself to deliver records to a webhook
+// URL.
 type Push struct {
 	Paused bool
-	// Explain says why it is not faster, in a finding's Cause, Key, Sentence and Advice. It may know none of them.
+	// Explain returns why webhook delivery is slow, in the Cause, Key, Sentence and Advice fields of the
+	// result. All of them may be empty.
 	Explain func() openapi.Finding
 }
 
-// Watcher looks at all consumers again and again. However many pages are open, they share these looks. It uses a timer
-// instead of a goroutine, because a server need not be closed.
+// Watcher periodically scans all consumers for lag. All open status pages share the results. It runs on a timer
+// instead of a long-lived goroutine, because callers are not required to close a server.
 type Watcher struct {
-	// Waiting tells how long the records of consumers have waited.
+	// Waiting finds the arrival time of each consumer's oldest unprocessed record.
 	Waiting *Waiting
 
 	config   Config
@@ -59,13 +70,13 @@ type Watcher struct {
 	settings settingsCache
 	once     sync.Once
 	watchers atomic.Int64
-	outdated atomic.Bool                // somebody has changed a consumer, and expects to see the effect
-	result   atomic.Pointer[scanResult] // of the last look
+	outdated atomic.Bool                // set when a request changes a consumer, to trigger an early scan
+	result   atomic.Pointer[scanResult] // the result of the latest scan, or nil before the first
 
-	// Only looks use the rest, one after the other.
+	// The remaining fields need no lock, because only scans use them and scans never overlap.
 	lagging          map[consumerName]*lagTracker
-	listedAll        bool      // a look has found all consumers
-	lastScanEnd      time.Time // of the last look
+	listedAll        bool // whether any scan has succeeded in listing all consumers
+	lastScanEnd      time.Time
 	lastScanDuration time.Duration
 }
 
@@ -77,15 +88,17 @@ type scanResult struct {
 	findings []openapi.Finding
 }
 
-// New returns a watcher. It does not look until [Watcher.Begin] is called.
+// New returns a Watcher. It does not scan until [Watcher.Begin] is called.
 func New(c Config) *Watcher {
 	return &Watcher{Waiting: newWaiting(c.Now), config: c, settings: settingsCache{now: c.Now}, lagging: map[consumerName]*lagTracker{}}
 }
 
-// Begin begins the looks, once. Call it as soon as there is an engine.
+// Begin starts the periodic consumer scans. Call it as soon as the storage engine is open. Further calls do
+// nothing.
 func (w *Watcher) Begin() { w.once.Do(func() { time.AfterFunc(0, w.tick) }) }
 
-// Watch makes the looks more frequent, until stop is called.
+// Watch makes the consumer scans more frequent until stop is called. Use it while a client is watching the
+// server's status.
 func (w *Watcher) Watch() (stop func()) {
 	w.watchers.Add(1)
 	return func() { w.watchers.Add(-1) }
@@ -113,10 +126,12 @@ func (w *Watcher) tick() {
 	time.AfterFunc(check, w.tick)
 }
 
-// Report adds the findings of the last look to the others, and returns the figures about delivery.
+// Report merges the findings (status-page alerts) of the latest scan with others, and returns them with a
+// summary of consumer lag.
 //
-// A push that the others call blocked gets no second finding. Of all findings about pushes and consumers that are held
-// up, only the worst and the newest are listed: a worker that has just died must not hide behind forgotten consumers.
+// A webhook delivery that others already reports as blocked gets no second finding. At most maxFindings
+// findings about delayed consumers are listed: the most severe one, and then the newest. That keeps
+// long-abandoned consumers from crowding out a worker that has just died.
 func (w *Watcher) Report(others []openapi.Finding) status.Report {
 	var out status.Report
 	var delayed []openapi.Finding
@@ -153,7 +168,8 @@ func (w *Watcher) Report(others []openapi.Finding) status.Report {
 	return out
 }
 
-// sortForListing puts the worst finding first, because it may become the headline, and then the others from new to old.
+// sortForListing puts the most severe finding first, because it may become the status page's headline, and
+// sorts the rest from newest to oldest.
 func sortForListing(delayed []openapi.Finding) {
 	slices.SortStableFunc(delayed, func(a, b openapi.Finding) int { return cmp.Compare(b.Since, a.Since) })
 	if len(delayed) > 0 {
@@ -163,8 +179,8 @@ func sortForListing(delayed []openapi.Finding) {
 	}
 }
 
-// isResultFresh reports whether a result still holds. While the store does not answer, a look can take minutes, and the one
-// before must not pass for the present.
+// isResultFresh reports whether the latest scan result can still be trusted. While the store is unresponsive, a
+// scan can take minutes, and the previous result must not be presented as current.
 func (w *Watcher) isResultFresh(last *scanResult) bool {
 	_, err := w.config.State()
 	return problem.CodeOf(err) != store.CodeNotReady && time.Since(last.ended) < w.config.StuckAfter/minScansPerStuckAfter+slowScanThreshold

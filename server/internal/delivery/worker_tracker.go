@@ -6,20 +6,22 @@ import (
 	"time"
 )
 
-// minIdleClaimAge is how long a claim is under way before it counts as a waiting worker. The engine tells only at the end
-// whether it has admitted a claim, but it refuses sooner than this.
+// minIdleClaimAge is how long a claim (a worker's long poll for records) must be in flight to count as an idle
+// worker. The engine reports whether it accepted a claim only when the call returns, but it rejects claims
+// faster than this.
 const minIdleClaimAge = 250 * time.Millisecond
 
-// workerTracker knows which consumers have had workers at this server. The zero value is ready, and safe for concurrent use.
+// A workerTracker records when this server last saw a worker of each consumer. The zero value is ready to use,
+// and it is safe for concurrent use.
 type workerTracker struct {
 	mu         sync.Mutex
 	byConsumer map[consumerName]*workerActivity
 }
 
-// workerActivity is what this server has seen of one consumer's workers.
+// workerActivity records when one consumer's workers were active on this server.
 type workerActivity struct {
-	firstSeen, lastSeen time.Time               // signs of life; zero: none
-	claims              map[*time.Time]struct{} // the beginnings of those under way
+	firstSeen, lastSeen time.Time               // when a worker was first and last active, or zero if never
+	claims              map[*time.Time]struct{} // the start times of the claim requests in flight
 }
 
 func (a *workerActivity) markSeen(t time.Time) {
@@ -29,7 +31,7 @@ func (a *workerActivity) markSeen(t time.Time) {
 	a.lastSeen = latest(a.lastSeen, t)
 }
 
-// countIdleWorkers returns the number of claims that wait for records.
+// countIdleWorkers returns the number of workers that are blocked in a claim request, waiting for records.
 func (a *workerActivity) countIdleWorkers(now time.Time) (n int) {
 	for began := range a.claims {
 		if now.Sub(*began) >= minIdleClaimAge {
@@ -39,7 +41,9 @@ func (a *workerActivity) countIdleWorkers(now time.Time) (n int) {
 	return n
 }
 
-// withActivity runs f on a consumer's presence. It keeps only one that knows something: refused claims can name any number of consumers.
+// withActivity calls f with a consumer's activity entry while holding t.mu. It drops the entry if it is empty
+// afterwards, because rejected requests with arbitrary consumer names would otherwise grow the map without
+// bound.
 func (t *workerTracker) withActivity(id consumerName, f func(*workerActivity)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -57,7 +61,8 @@ func (t *workerTracker) withActivity(id consumerName, f func(*workerActivity)) {
 	t.byConsumer[id] = a
 }
 
-// Claiming notes that a worker asks for records. Call done with the engine's error: a refused claim is no sign of life.
+// Claiming records that a worker has started a claim, which is a request for records to process. Call done with
+// the engine's error when the claim returns. A failed claim does not count as worker activity.
 func (w *Watcher) Claiming(topic, consumer string) (done func(error)) {
 	id, began := consumerName{topic, consumer}, new(w.config.Now())
 	w.workers.withActivity(id, func(a *workerActivity) {
@@ -76,7 +81,8 @@ func (w *Watcher) Claiming(topic, consumer string) (done func(error)) {
 	}
 }
 
-// updateLastSeen takes in a look, which may have seen a worker in the consumer's leases. It returns the first and the last sign of life.
+// updateLastSeen marks a consumer's workers as seen now if workerActive is set or a worker is waiting for
+// records. It returns when a worker was first and last seen.
 func (t *workerTracker) updateLastSeen(id consumerName, now time.Time, workerActive bool) (first, last time.Time) {
 	t.withActivity(id, func(a *workerActivity) {
 		if workerActive || a.countIdleWorkers(now) > 0 {
@@ -91,12 +97,15 @@ func (t *workerTracker) forgetConsumer(id consumerName) {
 	t.withActivity(id, func(a *workerActivity) { *a = workerActivity{claims: a.claims} })
 }
 
-// pruneDeletedConsumers forgets the consumers that a complete look has not found.
+// pruneDeletedConsumers drops the worker activity of consumers that sc did not find. sc must have listed all
+// consumers.
 func (t *workerTracker) pruneDeletedConsumers(sc *scan) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.byConsumer, func(id consumerName, a *workerActivity) bool {
-		return !sc.found[id] && len(a.claims) == 0 && a.lastSeen.Before(sc.now) // a later claim may have created it
+		// Keep a consumer that has been active since the scan started, because it may have been created after
+		// its topic was listed.
+		return !sc.found[id] && len(a.claims) == 0 && a.lastSeen.Before(sc.now)
 	})
 }
 

@@ -11,20 +11,23 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// streamMetadata is what the PUT of a stream has asked for. It is stored as JSON in the label of the topic.
+// streamMetadata holds the content type and expiry with which a stream was created. It is stored as JSON in the
+// topic's label.
 type streamMetadata struct {
 	ContentType string    `json:"contentType"`
 	TTL         *int64    `json:"ttl,omitzero"` // in seconds
 	ExpiresAt   time.Time `json:"expiresAt,omitzero"`
-	// Life is the ExpireAfterMs that the topic was given for ExpiresAt. Labels of release 0.4 lack it.
+	// Life is the ExpireAfterMs that the topic was given to implement ExpiresAt. A different value in the topic
+	// shows that an admin has overridden the deadline. Life is 0 for streams created by release 0.4.
 	Life int64 `json:"life,omitzero"`
-	// Filled says that the PUT also had records, or closed the stream. That takes a second step, and a crash may come
-	// between the two. Until the second has been taken, the stream counts as missing.
+	// Filled is true if the PUT that created the stream also had initial records, or closed the stream. That
+	// needs a second write after the topic is created, and the server may crash in between. The stream is
+	// treated as nonexistent until the second write is done.
 	Filled bool `json:"filled,omitzero"`
 }
 
-// metadataFromTopicLabel returns what a topic's label says about the stream, and whether it is the label of a stream at all. A topic
-// with another label, or with none, is an ordinary topic, which the protocol treats as a JSON stream.
+// metadataFromTopicLabel parses the stream metadata in a topic's label. If the label holds no such metadata,
+// isStream is false, and the topic is an ordinary one that is served as a JSON stream.
 func metadataFromTopicLabel(text string) (l streamMetadata, isStream bool) {
 	if json.Unmarshal([]byte(text), &l) != nil || l.mediaType() == "" {
 		return streamMetadata{ContentType: place.MediaJSON}, false
@@ -32,8 +35,9 @@ func metadataFromTopicLabel(text string) (l streamMetadata, isStream bool) {
 	return l, true
 }
 
-// CheckLabel fails if a topic may not get a new label, because that would change what the protocol knows of it. Readers
-// of a text stream would, for example, suddenly get JSON, and its writers would be refused.
+// CheckLabel rejects a change to a topic's label that would add, alter or remove the stream metadata stored
+// there. Otherwise, for example, a text stream could turn into a JSON stream, which would break its readers and
+// writers.
 func CheckLabel(t *store.Topic, wanted string) error {
 	if !strings.HasPrefix(t.Name, store.DurablePrefix) || wanted == t.Config.Label {
 		return nil
@@ -49,13 +53,14 @@ func CheckLabel(t *store.Topic, wanted string) error {
 	return nil
 }
 
-// mediaType returns the content type in lower case and without parameters; "": it is not valid.
+// mediaType returns the stream's content type in lower case and without parameters, or "" if it is invalid.
 func (m *streamMetadata) mediaType() string {
 	t, _ := place.ParseType(m.ContentType)
 	return t.Media
 }
 
-// firstDifferingHeader names what a repeated PUT would have to change; "": nothing.
+// firstDifferingHeader compares the metadata of two streams. It returns the HTTP header name of the first
+// property that differs, or "" if they match.
 func (m *streamMetadata) firstDifferingHeader(other *streamMetadata) string {
 	switch {
 	case m.mediaType() != other.mediaType():

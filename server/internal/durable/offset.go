@@ -9,10 +9,11 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// streamOffset is a position in a stream. It names the topic and its history, so that a reader notices if the stream was
-// created again, or restored from a backup that lacks what it has read.
+// A streamOffset is a read position in a stream. It includes the topic's ID and restore history, so that a
+// client gets an error if the stream was recreated, or restored from a backup that lacks records the client has
+// read.
 type streamOffset struct {
-	record  int64 // the next one
+	record  int64 // the partition offset of the next record to read
 	topicID string
 	history uint32
 }
@@ -21,8 +22,9 @@ func newStreamOffset(b *store.Bounds, record int64) streamOffset {
 	return streamOffset{record: record, topicID: b.TopicID, history: b.History}
 }
 
-// String returns the offset as clients get it. Later offsets sort after earlier ones, as the protocol demands. There
-// is no underscore in it, because the Yjs server takes such offsets for pairs of numbers and calculates with them.
+// String returns the offset as it is sent to clients. Later offsets sort lexicographically after earlier ones,
+// as the protocol requires. The format avoids underscores, because the Yjs server, a client of this protocol,
+// treats an offset with an underscore as a pair of numbers and does arithmetic on it.
 func (o streamOffset) String() string {
 	return fmt.Sprintf("%016d-%s-%08x", o.record, o.topicID, o.history)
 }
@@ -34,12 +36,13 @@ func parseOffset(text string) (streamOffset, error) {
 	if parts == nil {
 		return streamOffset{}, problem.Malformed("offset", "must be -1, now, or a "+headerOffset+" of this stream")
 	}
-	record, _ := strconv.ParseInt(parts[1], 10, 64) // the pattern has checked both
+	record, _ := strconv.ParseInt(parts[1], 10, 64) // offsetPattern guarantees that the numbers parse.
 	history, _ := strconv.ParseUint(parts[3], 16, 32)
 	return streamOffset{record: record, topicID: parts[2], history: uint32(history)}, nil
 }
 
-// checkResumable fails unless a reader at the offset can go on in a partition with these bounds.
+// checkResumable returns a position-lost error if the offset belongs to another topic, or if the partition with
+// bounds b has lost records before it, as after a restore.
 func (o streamOffset) checkResumable(b *store.Bounds) error {
 	switch {
 	case o.topicID != b.TopicID:

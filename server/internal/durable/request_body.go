@@ -11,15 +11,16 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// requestBody is the body of a PUT or POST.
+// requestBody is the decoded body of a PUT or POST request.
 type requestBody struct {
-	empty bool        // it has no bytes
-	batch batch.Batch // without records if it is empty, [] or faulty
-	// err is why it cannot be stored. A POST reports that last, because a retry succeeds whatever its body is.
+	empty bool        // whether the request body has zero length
+	batch batch.Batch // holds no records if the body is empty, an empty JSON array, or invalid
+	// err says why the body cannot be stored. A POST checks it last, because a duplicate of a stored append
+	// must succeed regardless of its body.
 	err error
 }
 
-// decodeBody reads the request's body. Its last record gets the headers.
+// decodeBody reads the request body into a batch, and attaches the given record headers to the last record.
 func (c *streamRequest) decodeBody(t place.Type, headers []batch.Header) (out requestBody) {
 	out.err = c.x.Decode(func(body []byte) (err error) {
 		if out.empty = len(body) == 0; !out.empty {
@@ -30,7 +31,8 @@ func (c *streamRequest) decodeBody(t place.Type, headers []batch.Header) (out re
 	return out
 }
 
-// bodyToBatch turns a body that is not empty into records.
+// bodyToBatch converts a non-empty request body into a batch. A JSON array becomes one record per element, and
+// any other body becomes a single record.
 func bodyToBatch(body []byte, t place.Type, headers []batch.Header) (batch.Batch, error) {
 	values := [][]byte{body}
 	if t.Media == place.MediaJSON {
@@ -53,7 +55,8 @@ func bodyToBatch(body []byte, t place.Type, headers []batch.Header) (batch.Batch
 	return b.Build(), nil
 }
 
-// splitJSONMessages returns the elements of an outer JSON array, or else the one value of the body. They are parts of body.
+// splitJSONMessages returns the elements of a top-level JSON array, or the whole body if it is any other JSON
+// value. The results are subslices of body.
 func splitJSONMessages(body []byte) ([][]byte, error) {
 	text, err := codec.JSONText(body)
 	if err != nil {

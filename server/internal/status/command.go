@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// Command returns a command line for a finding's advice. flags may be empty, and names are those of topics and consumers.
-// A name that begins with a hyphen would be taken for a flag, so the names then come last, after "--".
+// Command formats an oncelog command line for the status page to suggest. names are topic and consumer names,
+// and flags may be empty. If a name starts with a hyphen, the names go last, after "--", so that they are not
+// parsed as flags.
 func Command(command, flags string, names ...string) string {
 	words := slices.Concat(names, strings.Fields(flags))
 	if slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "-") }) {

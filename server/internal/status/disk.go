@@ -10,12 +10,13 @@ import (
 
 const (
 	lowDiskBytes = 256 << 20
-	// sparseStoreFreeBytes is the free space within the store above which it slows checkpoints down: each one writes the whole
-	// list of free pages, which then has 8 MiB.
+	// sparseStoreFreeBytes is the amount of free space inside the bbolt file above which compaction is
+	// recommended. Every checkpoint writes bbolt's whole freelist, which is 8 MiB at this size and slows
+	// checkpoints down.
 	sparseStoreFreeBytes = 32 << 30
 )
 
-// diskFindings describes a disk that runs low, and a store that should be compacted.
+// diskFindings returns status-page alerts if the disk is almost full, or if the store should be compacted.
 func diskFindings(st *store.Stats, ready bool) (out []openapi.Finding) {
 	if left := st.DiskFree + st.FreeBytes - st.ReturnedBytes; ready && st.DiskFree >= 0 && left < lowDiskBytes {
 		out = append(out, openapi.Finding{
@@ -32,7 +33,7 @@ func diskFindings(st *store.Stats, ready bool) (out []openapi.Finding) {
 	return out
 }
 
-// storeSizes returns the sizes of the store for an event.
+// storeSizes returns the store's disk usage for the status page.
 func storeSizes(st *store.Stats) openapi.EventStore {
 	out := openapi.EventStore{Bytes: st.StoreBytes, FreeBytes: st.FreeBytes, DiskFreeBytes: codec.OffsetOrNil(st.DiskFree)}
 	if st.AllocatedBytes > 0 {

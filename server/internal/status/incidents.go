@@ -12,28 +12,34 @@ import (
 	"github.com/oncelog/oncelog/server/internal/codec"
 )
 
-// maxIncidentSeries limits the findings that name a topic. Beyond it, incidents are counted by their code alone.
+// maxIncidentSeries limits the number of per-topic alerts. Once it is reached, further incidents are grouped by
+// their code alone.
 const maxIncidentSeries = 50
 
-// maxRefusalsPerSeries limits the unresolved refusals that a finding tracks. With more, only time ends the finding.
+// maxRefusalsPerSeries limits how many rejected requests one alert tracks while it waits for their retries.
+// Beyond the limit, the alert can only time out; successful retries no longer resolve it.
 const maxRefusalsPerSeries = 1000
 
-// Incident is something that went wrong once. Those with the same code, topic and consumer add up to one finding.
+// Incident is a single occurrence of a problem, such as a rejected request. Incidents with the same code, topic
+// and consumer form a series, which is shown as one finding (status-page alert).
 type Incident struct {
-	Code     string // one of codes.go, or a problem code
-	Topic    string // "": none, or several
-	Consumer string // of the topic; "": none
-	Count    int64  // of the things that it has affected; 0 counts as 1
-	// Urgent is for how long after the last incident the finding needs attention; 0: it never does.
+	Code     string // a finding code from codes.go, or an API error code
+	Topic    string // empty if the incident concerns no topic, or several
+	Consumer string // empty if the incident concerns no particular consumer
+	Count    int64  // the number of affected requests or records; 0 is treated as 1
+	// Urgent is how long the alert stays active after the latest incident. If it is 0, the alert is only
+	// informational.
 	Urgent time.Duration
-	// Sentence says what has happened so far.
+	// Sentence formats the alert's message, given the total count of all its incidents so far.
 	Sentence func(topic string, times int64) string
 	Advice   string
-	// Refusal is set if a retry can resolve the incident before Urgent has passed; see [Retries].
+	// Refusal is set if the incident is a rejected request, whose successful retry resolves the incident early;
+	// see [Retries].
 	Refusal *Refusal
 }
 
-// Incidents turns incidents into findings, in bounded memory. The zero value is ready, and safe for concurrent use.
+// Incidents aggregates incidents into findings (status-page alerts), in bounded memory. The zero value is ready
+// to use, and it is safe for concurrent use.
 type Incidents struct {
 	Retries Retries
 
@@ -45,24 +51,27 @@ type incidentKey struct{ code, topic, consumer string }
 
 func (in *Incident) key() incidentKey { return incidentKey{in.Code, in.Topic, in.Consumer} }
 
-// incidentSeries is the latest of a series of incidents.
+// An incidentSeries aggregates the incidents with the same code, topic and consumer. It embeds the most recent
+// one.
 type incidentSeries struct {
 	Incident
 	first, last      time.Time
 	times            int64
-	ended            bool       // see [Incidents.End]
-	topicExisted     bool       // the topic has been seen to exist during the series
-	refusals         []*Refusal // the incidents that a retry can resolve
-	lastUnresolvable time.Time  // the latest of all other incidents
+	ended            bool       // whether the series was resolved explicitly, or its topic was deleted
+	topicExisted     bool       // whether the topic existed when it was last checked
+	refusals         []*Refusal // the rejected requests that a successful retry can resolve
+	lastUnresolvable time.Time  // the time of the latest incident that no retry can resolve
 }
 
-// isResolved reports whether the series needs no attention.
+// isResolved reports whether the series was ended explicitly, or all its incidents have aged out or been
+// retried successfully.
 func (s *incidentSeries) isResolved(now time.Time) bool {
 	urgent := func(r *Refusal) bool { return r.isRecentAndUnresolved(now, s.Urgent) }
 	return s.ended || now.Sub(s.lastUnresolvable) >= s.Urgent && !slices.ContainsFunc(s.refusals, urgent)
 }
 
-// Note counts an incident, and reports whether it begins a new series.
+// Note records an incident. It reports whether the incident starts a new alert instead of adding to an existing
+// one.
 func (l *Incidents) Note(now time.Time, in Incident) (first bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -71,12 +80,16 @@ func (l *Incidents) Note(now time.Time, in Incident) (first bool) {
 		in.Topic, in.Consumer = "", ""
 		s = l.series[in.key()]
 	}
-	in.Topic = strings.Clone(in.Topic) // a part of the request line would keep all of it in memory
+	// The topic may be a substring of the HTTP request line. Clone it so that the whole line is not kept in
+	// memory.
+	in.Topic = strings.Clone(in.Topic)
 	if first = s == nil || s.Urgent > 0 && s.isResolved(now); first {
 		if l.series == nil {
 			l.series = map[incidentKey]*incidentSeries{}
 		}
-		s = &incidentSeries{first: now} // trouble that comes back is new, even to somebody who has marked it as seen
+		// A problem that recurs gets a new start time, so the status page shows it as new even to an operator
+		// who dismissed it before.
+		s = &incidentSeries{first: now}
 		l.series[in.key()] = s
 	}
 	s.Incident, s.last = in, now
@@ -89,7 +102,7 @@ func (l *Incidents) Note(now time.Time, in Incident) (first bool) {
 	return first
 }
 
-// End says that somebody has dealt with a series of incidents. Its finding stays listed, but is over.
+// End marks the alert for this code, topic and consumer as resolved. The status page continues to list it.
 func (l *Incidents) End(code, topic, consumer string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -98,7 +111,7 @@ func (l *Incidents) End(code, topic, consumer string) {
 	}
 }
 
-// resolveAllInTopic ends all series in a topic.
+// resolveAllInTopic marks all incidents in a topic as resolved.
 func (l *Incidents) resolveAllInTopic(topic string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -107,7 +120,7 @@ func (l *Incidents) resolveAllInTopic(topic string) {
 	}
 }
 
-// unresolvedKeysWithTopic returns the series that name a topic and need attention.
+// unresolvedKeysWithTopic returns the keys of the unresolved incident series that concern a specific topic.
 func (l *Incidents) unresolvedKeysWithTopic(now time.Time) (keys []incidentKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -119,7 +132,8 @@ func (l *Incidents) unresolvedKeysWithTopic(now time.Time) (keys []incidentKey) 
 	return keys
 }
 
-// setTopicExists records whether the topic of a series exists, and ends the series if the topic has disappeared.
+// setTopicExists records whether the topic of an incident series exists. It resolves the series if the topic
+// existed before and is now gone.
 func (l *Incidents) setTopicExists(key incidentKey, exists bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -128,7 +142,8 @@ func (l *Incidents) setTopicExists(key incidentKey, exists bool) {
 	}
 }
 
-// evictIfFull reports whether another tally fits. It forgets one that is over if necessary.
+// evictIfFull reports whether another incident series can be added. At the limit, it tries to make space by
+// evicting a resolved series.
 func (l *Incidents) evictIfFull(now time.Time) bool {
 	if len(l.series) < maxIncidentSeries {
 		return true
@@ -142,7 +157,8 @@ func (l *Incidents) evictIfFull(now time.Time) bool {
 	return false
 }
 
-// Findings returns a finding for each series of the last day, newest series first.
+// Findings returns one finding (status-page alert) for each series with an incident in the last 24 hours,
+// newest series first.
 func (l *Incidents) Findings(now time.Time) []openapi.Finding {
 	l.Retries.prune(now)
 	l.mu.Lock()
@@ -156,7 +172,9 @@ func (l *Incidents) Findings(now time.Time) []openapi.Finding {
 		level := LevelAttention
 		if s.isResolved(now) {
 			level = LevelOver
-			if !s.ended && now.Sub(s.first) < s.Urgent { // no refusal has aged out, so all were resolved
+			// The alert is too recent to have timed out, so it was resolved by successful retries of all its
+			// rejected requests.
+			if !s.ended && now.Sub(s.first) < s.Urgent {
 				s.Advice = "The refused requests were sent again and accepted. There is nothing to do."
 			}
 		}

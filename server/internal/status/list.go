@@ -10,24 +10,27 @@ import (
 )
 
 const (
-	// While no page is open, the looks at the consumers can be a minute apart. If the last one is older than freshLook,
-	// [Monitor.List] waits up to listWait for another, so that somebody who has just fixed a problem sees the effect.
+	// While no status page is open, scans of consumer lag can be a minute apart. If the latest scan is older
+	// than maxScanAge, [Monitor.List] waits up to scanWaitTimeout for a new one, so that an operator who has
+	// just fixed a problem sees the effect.
 	maxScanAge      = 5 * time.Second
 	scanWaitTimeout = 3 * time.Second
-	// staleSampleAge is the age at which a sample shows that the next one hangs, for example on the disk.
+	// staleSampleAge is the age at which the latest status sample is reported as out of date. Samples are taken
+	// every second, so this age means that sampling is blocked, for example on the disk.
 	staleSampleAge = 30 * time.Second
 )
 
-// statusSnapshot is what one sample has found. Its times do not come from [Config.Now], because they go with timers.
+// A statusSnapshot is the server's health as of one sample. Its timestamps use the real clock instead of
+// [Config.Now], because real timers drive the sampling.
 type statusSnapshot struct {
 	openapi.ServerStatus
 	unlisted  []openapi.Finding
 	at        time.Time
-	scannedAt time.Time // see [Report]
-	standby   bool      // it has no consumers to look at
+	scannedAt time.Time // when the latest consumer scan ended, or zero if that scan is incomplete or stale
+	standby   bool      // whether the server is a standby, which does not scan consumers
 }
 
-// List returns the current findings. It fails only if ctx ends.
+// List returns the current findings (status-page alerts). It fails only if ctx is done.
 func (m *Monitor) List(ctx context.Context) (openapi.FindingList, error) {
 	giveUp := time.After(scanWaitTimeout)
 	for {
@@ -47,7 +50,7 @@ func (m *Monitor) List(ctx context.Context) (openapi.FindingList, error) {
 	}
 }
 
-// openFindings returns the findings that need attention, listed or not.
+// openFindings returns all unresolved findings, including those that do not fit on the status page.
 func (s *statusSnapshot) openFindings() []openapi.Finding {
 	return slices.DeleteFunc(slices.Concat(s.Findings, s.unlisted), func(f openapi.Finding) bool { return f.Level == LevelOver })
 }
@@ -55,7 +58,8 @@ func (s *statusSnapshot) openFindings() []openapi.Finding {
 func (s *statusSnapshot) toFindingList() openapi.FindingList {
 	open := s.openFindings()
 	out := openapi.FindingList{Open: len(open), Summary: summarizeFindings(open), Findings: append([]openapi.Finding{}, s.Findings...)}
-	slices.SortStableFunc(out.Findings, WorstFirst) // the status has those of producers at its end
+	// Sort again by severity, because diagnose puts all findings about producers last.
+	slices.SortStableFunc(out.Findings, WorstFirst)
 	if n := len(s.unlisted); n > 0 {
 		out.Summary += fmt.Sprintf("; the list leaves out %d of them", n)
 	}
@@ -73,8 +77,9 @@ func (s *statusSnapshot) toFindingList() openapi.FindingList {
 	return out
 }
 
-// summarizeFindings counts the open findings, and names the worst. It leaves out the finding's sentence, which may quote a
-// record key: the summary reaches logs and uptime monitors, and an erasure does not.
+// summarizeFindings returns one line with the number of unresolved findings, and the code and topic of the most
+// severe. It omits the finding's message, which may quote a record key: the summary ends up in logs and uptime
+// monitors, where erasing the record would not remove the key.
 func summarizeFindings(open []openapi.Finding) string {
 	if len(open) == 0 {
 		return "no finding needs attention"

@@ -11,9 +11,10 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// Clients such as wget first send each request without credentials, and add the password only after the 401 with the
-// Basic challenge. That 401 becomes a finding only after challengeGrace, or a monitor could see it between the two
-// requests. On a slow link, the second request still ends the finding if it comes within challengeTimeout.
+// Clients such as wget first send each request without credentials, and add the password only after a 401 with
+// a Basic challenge. Such a 401 raises an alert only after challengeGrace, so that monitoring does not fire
+// between the two requests. On a slow link, the second request still resolves the alert if it arrives within
+// challengeTimeout.
 const (
 	challengeGrace   = 900 * time.Millisecond
 	challengeTimeout = time.Minute
@@ -21,25 +22,27 @@ const (
 
 const headerIdempotencyKey = "Idempotency-Key"
 
-// authChallengeFingerprint identifies a request by what is known before its body is read.
+// authChallengeFingerprint matches a request that got a 401 with its authenticated retry. It hashes only what
+// is known before the body is read.
 func authChallengeFingerprint(r *http.Request) Fingerprint {
-	host, _, _ := net.SplitHostPort(r.RemoteAddr) // the second request may use a new connection
+	host, _, _ := net.SplitHostPort(r.RemoteAddr) // Ignore the port, because the retry may use a new connection.
 	return requestIdentity{
 		remoteHost: host, userAgent: r.UserAgent(), url: r.URL.RequestURI(), contentLength: r.ContentLength,
 		idempotencyKey: r.Header.Get(headerIdempotencyKey),
 	}.fingerprint()
 }
 
-// BasicAuthenticated resolves the 401 that a request with a valid Basic password has answered, if there was one. It does
-// not wait for the append, which may be a long upload and gets its own finding if it is refused.
+// BasicAuthenticated is called for a request with valid Basic credentials. If the request is the retry after a
+// 401 challenge, it marks that rejection as resolved. It does not wait for the append, which may be a long
+// upload and raises its own alert if it is rejected.
 func (m *Monitor) BasicAuthenticated(r *http.Request) {
 	if retries := &m.incidents.Retries; !retries.empty() {
 		retries.resolveNewest(authChallengeFingerprint(r), m.config.Now().Add(-challengeTimeout))
 	}
 }
 
-// appendFingerprints are the ways to recognise an append when it is sent again. A success in the same topic is not
-// enough, because a healthy sender would then hide one that loses all its records.
+// appendFingerprints holds the hashes by which the retry of a rejected append can be recognised. Matching on
+// the topic alone would let a healthy sender resolve the alert about another sender that loses all its records.
 type appendFingerprints struct {
 	callerAndKey, callerAndBody, keyAndBody, body Fingerprint
 }
@@ -60,21 +63,27 @@ func fingerprintAppend(r *http.Request, topic string, caller *access.Caller, bod
 	return f
 }
 
-// expectedForRetry returns the fingerprint that the retry of a refused append must have.
+// expectedForRetry returns the fingerprint that identifies the retry of an append that was rejected with code.
 func (f appendFingerprints) expectedForRetry(code store.Code) Fingerprint {
 	switch code { //nolint:exhaustive // most codes need no rule of their own
-	case access.CodeUnauthenticated: // an equal body is not enough, since a sender with a valid token may send it too
+	case access.CodeUnauthenticated:
+		// Require the idempotency key as well as the body, because another sender with a valid token may send
+		// an identical body.
 		return f.keyAndBody
-	case access.CodeForbidden: // the retry may have another caller's token
+	case access.CodeForbidden:
+		// Prefer the fingerprint without the caller, because the retry may use a different token.
 		return cmp.Or(f.keyAndBody, f.callerAndKey, f.callerAndBody)
-	case store.CodeKeyReused: // the key belongs to another record
+	case store.CodeKeyReused:
+		// The idempotency key belongs to another record, so a successful retry will have a different key.
 		return f.callerAndBody
-	default: // there is no caller if the request was refused before authentication, as it is for a wrong path
+	default:
+		// Fall back to the fingerprints without a caller if the request was rejected before authentication, for
+		// example for a wrong path.
 		return cmp.Or(f.callerAndKey, f.callerAndBody, f.keyAndBody, f.body)
 	}
 }
 
-// RequestSucceeded resolves the earlier refusals of an append that is now stored.
+// RequestSucceeded marks the earlier rejections of an append as resolved, now that a retry has stored it.
 func (m *Monitor) RequestSucceeded(r *http.Request, caller *access.Caller, bodyDigest uint64) {
 	if m.incidents.Retries.empty() {
 		return
@@ -85,13 +94,15 @@ func (m *Monitor) RequestSucceeded(r *http.Request, caller *access.Caller, bodyD
 	}
 }
 
-// TopicDeleted ends the findings about the incidents in a topic.
+// TopicDeleted resolves the alerts for all incidents in a deleted topic.
 func (m *Monitor) TopicDeleted(topic string) { m.incidents.resolveAllInTopic(topic) }
 
-// detectDeletedTopics notices the deletions for which no request calls TopicDeleted: a topic can expire, or be deleted
-// through another gateway. A topic that has never existed keeps its findings, since its sender needs to be corrected.
+// detectDeletedTopics resolves the alerts of topics that disappeared without a call to TopicDeleted, because
+// they expired or were deleted through another Kafka gateway. Alerts about a topic that never existed stay
+// active, since the sender still needs to be corrected.
 func (m *Monitor) detectDeletedTopics(st store.Engine, now time.Time) {
-	ctx, cancel := context.WithTimeout(store.Peek(context.Background()), samplePeriod) // a cluster may not respond
+	// The timeout keeps an unresponsive Kafka cluster from blocking status updates.
+	ctx, cancel := context.WithTimeout(store.Peek(context.Background()), samplePeriod)
 	defer cancel()
 	for _, series := range m.incidents.unresolvedKeysWithTopic(now) {
 		if series.code == string(store.CodeUnknownTopic) {

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// maxAwaitedRetries limits the refused requests that are remembered. The retry of a further one is not recognised, so
-// its finding needs attention for the full time.
+// maxAwaitedRetries limits how many rejected requests are remembered for matching with their retries. Beyond
+// the limit, a successful retry goes unrecognised, so the alert stays active until it times out.
 const maxAwaitedRetries = 10_000
 
 // A Fingerprint is a hash of what a request has in common with its retry. Zero means that a retry cannot be recognised.
@@ -25,7 +25,8 @@ func BodyFingerprint(topic, caller string, bodyDigest uint64) Fingerprint {
 	return requestIdentity{topic: topic, caller: caller, bodyDigest: bodyDigest}.fingerprint()
 }
 
-// requestIdentity has the properties by which requests are compared. Those that do not matter are left empty.
+// requestIdentity holds the request properties that are hashed into a [Fingerprint]. Fields that should not
+// affect the match are left empty.
 type requestIdentity struct {
 	topic, caller, idempotencyKey string
 	bodyDigest                    uint64
@@ -37,20 +38,22 @@ func (id requestIdentity) fingerprint() Fingerprint {
 	return Fingerprint(maphash.Comparable(fingerprintSeed, id))
 }
 
-// A Refusal is one refused request, which a successful retry resolves.
+// A Refusal represents one rejected request. It is marked as resolved when a retry of the request succeeds.
 type Refusal struct {
 	At       time.Time
 	resolved atomic.Bool
 }
 
-// Retries matches successful requests with earlier refusals. The zero value is ready, and safe for concurrent use.
+// Retries matches successful requests with their earlier rejected attempts, so that alerts clear once a sender
+// recovers. The zero value is ready to use, and it is safe for concurrent use.
 type Retries struct {
-	count   atomic.Int64 // of the entries in awaited; while it is 0, successful requests take no lock
+	count   atomic.Int64 // the number of tracked rejections; while it is 0, successful requests skip the lock
 	mu      sync.Mutex
-	awaited map[Fingerprint][]*Refusal // oldest first
+	awaited map[Fingerprint][]*Refusal // the rejected requests that await a retry, oldest first
 }
 
-// Await registers a refusal, so that a successful request with the fingerprint resolves it.
+// Await registers a rejected request, so that a later successful request with the fingerprint f marks it as
+// resolved.
 func (r *Retries) Await(f Fingerprint, refusal *Refusal) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -66,7 +69,8 @@ func (r *Retries) Await(f Fingerprint, refusal *Refusal) {
 
 func (r *Retries) empty() bool { return r.count.Load() == 0 }
 
-// Resolve resolves all refusals with these fingerprints, because a request may be refused many times before it succeeds.
+// Resolve marks every rejected request with one of these fingerprints as resolved. A request may be rejected
+// many times before it succeeds.
 func (r *Retries) Resolve(fingerprints ...Fingerprint) {
 	if r.empty() {
 		return
@@ -81,7 +85,8 @@ func (r *Retries) Resolve(fingerprints ...Fingerprint) {
 	}
 }
 
-// resolveNewest resolves only the newest refusal with a fingerprint, and only if it happened after since.
+// resolveNewest marks the most recent rejected request with the fingerprint f as resolved, provided that it was
+// rejected after the given time.
 func (r *Retries) resolveNewest(f Fingerprint, since time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -92,7 +97,7 @@ func (r *Retries) resolveNewest(f Fingerprint, since time.Time) {
 	}
 }
 
-// prune forgets the refusals that no longer need attention.
+// prune drops the rejected requests that are resolved or older than refusalAlertDuration.
 func (r *Retries) prune(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -101,7 +106,8 @@ func (r *Retries) prune(now time.Time) {
 	}
 }
 
-// setRefusalsLocked sets the refusals of a fingerprint. The caller holds mu.
+// setRefusalsLocked replaces the rejected requests stored under f, and updates r.count. The caller must hold
+// r.mu.
 func (r *Retries) setRefusalsLocked(f Fingerprint, refusals []*Refusal) {
 	r.count.Add(int64(len(refusals) - len(r.awaited[f])))
 	if len(refusals) == 0 {

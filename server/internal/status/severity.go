@@ -7,21 +7,21 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// severity orders the findings with the level attention, from the least to the worst.
+// severity ranks the findings (status-page alerts) within [LevelAttention]. Higher values are worse.
 type severity int
 
 const (
-	severityMaintenance severity = iota // records come and go as they should
-	severityDeadLetters                 // some records wait for a person, but hold nothing up
-	severityDelay                       // records are late, or some keys wait
-	severityLoss                        // some records were refused, dropped or missed, or are at risk of that
-	severityStalled                     // a consumer or one of its partitions stands still
-	severityOutage                      // a target or a source takes nothing at all
-	severityServerDown                  // the server itself cannot work
+	severityMaintenance severity = iota // Maintenance is needed, but appends and delivery work normally.
+	severityDeadLetters                 // Dead letters await an operator, but block no other records.
+	severityDelay                       // Records are delivered late, or some record keys are blocked.
+	severityLoss                        // Some records were rejected, dropped or missed, or are at risk of that.
+	severityStalled                     // A consumer makes no progress in at least one partition.
+	severityOutage                      // An outbound or inbound webhook fails for every request.
+	severityServerDown                  // The server itself cannot serve requests.
 )
 
-// WorstFirst compares findings for sorting: by level, and then by the harm that they do. The first one becomes the
-// headline, where a single dead letter must not hide an outage.
+// WorstFirst is a comparison function that sorts findings by level and then by severity, worst first. The first
+// finding becomes the status page's headline, so a single dead letter must not outrank an outage.
 func WorstFirst(a, b openapi.Finding) int {
 	if a.Level == LevelAttention && b.Level == LevelAttention {
 		return cmp.Compare(findingSeverity(&b), findingSeverity(&a))
@@ -39,8 +39,9 @@ func findingSeverity(f *openapi.Finding) severity {
 		return severityDelay
 	case known:
 		return use.severity
-	case f.Times > 0: // it counts the requests that were refused with a problem code
+	case f.Times > 0:
+		// A finding with an API error code and a count reports rejected requests.
 		return severityLoss
 	}
-	return severityServerDown // it has the problem code of /readyz
+	return severityServerDown // Any other finding reports why the server is not ready, as /readyz does.
 }
