@@ -21,18 +21,18 @@ import (
 	"strings"
 )
 
-// roots are the calls that do more in a long run. The number of rapid's checks is set in TestMain,
+// longTestMarkers are the calls that do more in a long run. The number of rapid's checks is set in TestMain,
 // and the conformance suite uses rapid.
-var roots = []string{"testrun.Long", "testrun.Size", "rapid.Check", "rapid.MakeCheck", "storetest.Run"}
+var longTestMarkers = []string{"testrun.Long", "testrun.Size", "rapid.Check", "rapid.MakeCheck", "storetest.Run"}
 
 func main() {
 	var tests []string
 	for _, folder := range os.Args[1:] {
-		users, err := usersOfNames(folder)
+		users, err := indexDeclarationsByReference(folder)
 		if err != nil {
 			log.Fatal(err)
 		}
-		tests = append(tests, testsThatReachRoots(users)...)
+		tests = append(tests, findLongTests(users)...)
 	}
 	if len(tests) == 0 {
 		log.Fatal("no test of these packages has a full size")
@@ -41,14 +41,14 @@ func main() {
 	fmt.Printf("^(%s)$\n", strings.Join(slices.Compact(tests), "|"))
 }
 
-// usersOfNames maps each name in a folder's test files to the declarations that mention it.
-func usersOfNames(folder string) (map[string][]string, error) {
+// indexDeclarationsByReference maps each name in a folder's test files to the declarations that mention it.
+func indexDeclarationsByReference(folder string) (map[string][]string, error) {
 	files, err := filepath.Glob(filepath.Join(folder, "*_test.go"))
 	if err != nil {
 		return nil, err
 	}
 	users := map[string][]string{}
-	note := func(user *ast.Ident, declaration ast.Node) {
+	addReferences := func(user *ast.Ident, declaration ast.Node) {
 		for node := range ast.Preorder(declaration) {
 			switch n := node.(type) {
 			case *ast.Ident:
@@ -67,10 +67,10 @@ func usersOfNames(folder string) (map[string][]string, error) {
 		ast.Inspect(file, func(node ast.Node) bool {
 			switch n := node.(type) {
 			case *ast.FuncDecl:
-				note(n.Name, n)
+				addReferences(n.Name, n)
 			case *ast.ValueSpec:
 				for _, variable := range n.Names {
-					note(variable, n)
+					addReferences(variable, n)
 				}
 			default:
 				return true
@@ -81,9 +81,9 @@ func usersOfNames(folder string) (map[string][]string, error) {
 	return users, nil
 }
 
-func testsThatReachRoots(users map[string][]string) (tests []string) {
+func findLongTests(users map[string][]string) (tests []string) {
 	seen := map[string]bool{"_": true, "TestMain": true}
-	for next := slices.Clone(roots); len(next) > 0; next = next[1:] {
+	for next := slices.Clone(longTestMarkers); len(next) > 0; next = next[1:] {
 		name := next[0]
 		if seen[name] {
 			continue

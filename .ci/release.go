@@ -29,7 +29,7 @@ func run(file string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
-	if err := packed(&project); err != nil {
+	if err := checkPackagedFilesExist(&project); err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
 	if len(project.Builds) == 0 {
@@ -51,8 +51,8 @@ func run(file string) error {
 	return nil
 }
 
-// packed fails unless the files of archives and packages are there.
-func packed(project *config.Project) error {
+// checkPackagedFilesExist fails unless the files of archives and packages are there.
+func checkPackagedFilesExist(project *config.Project) error {
 	var patterns []string
 	for _, a := range project.Archives {
 		for _, f := range a.Files {

@@ -23,34 +23,34 @@ var mediaTypes = map[string]string{
 	".woff2": "font/woff2",
 }
 
-// file is a file that changes only with the program. Browsers keep it and ask each time
+// staticFile is a file that changes only with the program. Browsers keep it and ask each time
 // whether it is still the same, so that a page never mixes two versions.
-type file struct {
-	media string
-	head  []byte // precedes data; only in files without small
-	data  []byte
-	tag   string        // entity tag of data as it is
-	small func() []byte // data under gzip, nil when that is not worth it
+type staticFile struct {
+	mediaType string
+	head      []byte // precedes data; only in files without small
+	data      []byte
+	etag      string        // entity tag of data as it is
+	gzipped   func() []byte // data under gzip, nil when that is not worth it
 }
 
-func newFile(media string, data []byte) *file {
+func newStaticFile(media string, data []byte) *staticFile {
 	sum := sha256.Sum256(data)
-	f := &file{media: media, data: data, tag: `"` + base64.RawURLEncoding.EncodeToString(sum[:18]) + `"`}
-	f.small = sync.OnceValue(func() []byte { return compressed(media, data) })
+	f := &staticFile{mediaType: media, data: data, etag: `"` + base64.RawURLEncoding.EncodeToString(sum[:18]) + `"`}
+	f.gzipped = sync.OnceValue(func() []byte { return gzipIfSmaller(media, data) })
 	return f
 }
 
 // ServeHTTP answers GET and HEAD.
-func (f *file) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (f *staticFile) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cache-Control", "no-cache")
 	h.Add("Vary", "Accept-Encoding")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
-	data, tag := f.data, f.tag
+	data, tag := f.data, f.etag
 	if acceptsGzip(r.Header.Get("Accept-Encoding")) {
-		if small := f.small(); small != nil {
-			data, tag = small, strings.TrimSuffix(tag, `"`)+`.gz"` // another representation has another tag
+		if gzipped := f.gzipped(); gzipped != nil {
+			data, tag = gzipped, strings.TrimSuffix(tag, `"`)+`.gz"` // another representation has another tag
 			h.Set("Content-Encoding", "gzip")
 		}
 	}
@@ -61,7 +61,7 @@ func (f *file) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNotModified)
 		return
 	}
-	h.Set("Content-Type", f.media)
+	h.Set("Content-Type", f.mediaType)
 	h.Set("Content-Length", strconv.Itoa(len(f.head)+len(data)))
 	w.WriteHeader(http.StatusOK)
 	_, _ = w.Write(f.head) // a client that has gone needs none
@@ -81,8 +81,8 @@ func acceptsGzip(accept string) bool {
 	return false
 }
 
-// compressed gives data under gzip unless it is compressed already.
-func compressed(media string, data []byte) []byte {
+// gzipIfSmaller gives data under gzip unless it is compressed already.
+func gzipIfSmaller(media string, data []byte) []byte {
 	if strings.HasPrefix(media, "font/") {
 		return nil
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// problemPages renders the page about all problem codes, and the page about each.
-func problemPages(render func(path, name string, data any) error) error {
-	index := problemIndex{}
+// renderProblemPages renders the page about all problem codes, and the page about each.
+func renderProblemPages(render func(path, name string, data any) error) error {
+	index := problemIndexPage{}
 	for i, g := range openapi.ProblemGroups() {
 		part := problemGroup{ID: "group-" + strconv.Itoa(i+1), Name: g.Name}
 		for j := range g.Types {
@@ -33,8 +33,8 @@ func problemPages(render func(path, name string, data any) error) error {
 	return render("/problems", "index", index)
 }
 
-// problemIndex is what the page about all codes shows.
-type problemIndex struct {
+// problemIndexPage is what the page about all codes shows.
+type problemIndexPage struct {
 	Count  int
 	Groups []problemGroup
 }
@@ -57,13 +57,13 @@ type problemPage struct {
 }
 
 func newProblemPage(p *openapi.ProblemType, group problemGroup) (*problemPage, error) {
-	sample, err := sampleAnswer(p)
+	sample, err := formatSampleResponse(p)
 	if err != nil {
 		return nil, err
 	}
 	page := &problemPage{
 		Code: p.Code, Title: p.Title, Status: p.Status, Retryable: p.Retryable, Outcome: p.Outcome,
-		Meaning: paragraphs(p.Meaning), Do: paragraphs(p.Do), RetrySafe: paragraphs(p.RetrySafe()),
+		Meaning: parseParagraphs(p.Meaning), Do: parseParagraphs(p.Do), RetrySafe: parseParagraphs(p.RetrySafe()),
 		Sample: sample, Group: group.Name,
 	}
 	for _, o := range group.Types {
@@ -74,8 +74,8 @@ func newProblemPage(p *openapi.ProblemType, group problemGroup) (*problemPage, e
 	return page, nil
 }
 
-// sampleAnswer is an answer with the problem as curl -i would show it.
-func sampleAnswer(p *openapi.ProblemType) (string, error) {
+// formatSampleResponse is an answer with the problem as curl -i would show it.
+func formatSampleResponse(p *openapi.ProblemType) (string, error) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "HTTP/1.1 %d %s\nContent-Type: %s\n", p.Status, http.StatusText(p.Status), openapi.ProblemContentType)
 	if p.RetryAfter > 0 {
@@ -91,39 +91,39 @@ func sampleAnswer(p *openapi.ProblemType) (string, error) {
 
 // paragraph is a line of a text, or the items of a list in it.
 type paragraph struct {
-	Line  []span
-	Items [][]span
+	Line  []textSpan
+	Items [][]textSpan
 }
 
-// span is a stretch of text, or of code.
-type span struct {
+// textSpan is a stretch of text, or of code.
+type textSpan struct {
 	Text string
 	Code bool
 }
 
-// paragraphs reads the markup of the texts of [openapi.ProblemType].
-func paragraphs(text string) []paragraph {
+// parseParagraphs reads the markup of the texts of [openapi.ProblemType].
+func parseParagraphs(text string) []paragraph {
 	var all []paragraph
 	for line := range strings.SplitSeq(text, "\n") {
 		item, listed := strings.CutPrefix(line, "- ")
 		switch n := len(all) - 1; {
 		case !listed:
-			all = append(all, paragraph{Line: spans(line)})
+			all = append(all, paragraph{Line: splitCodeSpans(line)})
 		case n >= 0 && all[n].Items != nil:
-			all[n].Items = append(all[n].Items, spans(item))
+			all[n].Items = append(all[n].Items, splitCodeSpans(item))
 		default:
-			all = append(all, paragraph{Items: [][]span{spans(item)}})
+			all = append(all, paragraph{Items: [][]textSpan{splitCodeSpans(item)}})
 		}
 	}
 	return all
 }
 
-// spans takes a line apart at its backquotes.
-func spans(line string) []span {
-	var all []span
+// splitCodeSpans takes a line apart at its backquotes.
+func splitCodeSpans(line string) []textSpan {
+	var all []textSpan
 	for i, text := range strings.Split(line, "`") {
 		if text != "" {
-			all = append(all, span{Text: text, Code: i%2 == 1})
+			all = append(all, textSpan{Text: text, Code: i%2 == 1})
 		}
 	}
 	return all

@@ -28,9 +28,9 @@ var static embed.FS
 //go:embed templates
 var templates embed.FS
 
-// policy lets a page use what lies beside it and nothing else: no script and no style
+// contentSecurityPolicy lets a page use what lies beside it and nothing else: no script and no style
 // within the page, no request to another server, no frame around it.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; img-src 'self' data:; " +
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; img-src 'self' data:; " +
 	"connect-src 'self'; manifest-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // FilesPath is where the files that the pages are made of are served, by their names
@@ -42,25 +42,25 @@ const FilesPath = "/static/"
 // Create it with [Load].
 type Pages struct {
 	pages map[string]http.Handler // by path
-	files map[string]*file        // by name
-	// status is the status page as its template has it, with links that begin with a slash.
-	status []byte
+	files map[string]*staticFile  // by name
+	// statusHTML is the status page as its template has it, with links that begin with a slash.
+	statusHTML []byte
 }
 
 // Load returns the pages, which are the same for all servers of a process.
-func Load() (*Pages, error) { return loaded() }
+func Load() (*Pages, error) { return loadOnce() }
 
-var loaded = sync.OnceValues(load)
+var loadOnce = sync.OnceValues(buildPages)
 
-func load() (*Pages, error) {
-	files, err := readFiles(static)
+func buildPages() (*Pages, error) {
+	files, err := readStaticFiles(static)
 	if err != nil {
 		return nil, err
 	}
 	p := &Pages{files: files, pages: map[string]http.Handler{
-		"/openapi.json":     document{newFile("application/json", spec.JSON())},
-		"/openapi-3.0.json": document{newFile("application/json", spec.JSON30())},
-		"/openapi.yaml":     document{newFile("application/yaml", spec.YAML())},
+		"/openapi.json":     openAPIDocument{newStaticFile("application/json", spec.JSON())},
+		"/openapi-3.0.json": openAPIDocument{newStaticFile("application/json", spec.JSON30())},
+		"/openapi.yaml":     openAPIDocument{newStaticFile("application/yaml", spec.YAML())},
 	}}
 	t, err := template.ParseFS(templates, "templates/*.html")
 	if err != nil {
@@ -72,17 +72,17 @@ func load() (*Pages, error) {
 			return fmt.Errorf("page %s: %w", path, err)
 		}
 		if path == "/" {
-			p.status = b.Bytes()
+			p.statusHTML = b.Bytes()
 		}
-		p.pages[path] = page(newFile(mediaHTML, relativeLinks(b.Bytes(), path)))
+		p.pages[path] = withSecurityHeaders(newStaticFile(mediaHTML, makeLinksRelative(b.Bytes(), path)))
 		return nil
 	}
-	return p, errors.Join(render("/", "status.html", nil), render("/docs", "docs.html", nil), problemPages(render))
+	return p, errors.Join(render("/", "status.html", nil), render("/docs", "docs.html", nil), renderProblemPages(render))
 }
 
-// find returns the handler for a path, or nil. A router would write its own pattern into the
+// findHandler returns the handler for a path, or nil. A router would write its own pattern into the
 // request.
-func (p *Pages) find(path string) http.Handler {
+func (p *Pages) findHandler(path string) http.Handler {
 	name, ok := strings.CutPrefix(path, FilesPath)
 	if f := p.files[name]; ok && f != nil {
 		return f
@@ -91,37 +91,37 @@ func (p *Pages) find(path string) http.Handler {
 }
 
 // Has reports whether there is a page or file at a path.
-func (p *Pages) Has(path string) bool { return p.find(path) != nil }
+func (p *Pages) Has(path string) bool { return p.findHandler(path) != nil }
 
 // ServeHTTP answers GET and HEAD. For other paths the status page says that there is nothing.
 func (p *Pages) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if h := p.find(r.URL.Path); h != nil {
+	if h := p.findHandler(r.URL.Path); h != nil {
 		h.ServeHTTP(w, r)
 		return
 	}
 	r.Header.Del("If-None-Match")
 	r.Header.Del("Accept-Encoding") // the page is made for this request, and is too small to be worth compressing
-	page(newFile(mediaHTML, relativeLinks(p.status, r.URL.EscapedPath()))).ServeHTTP(missing{w}, r)
+	withSecurityHeaders(newStaticFile(mediaHTML, makeLinksRelative(p.statusHTML, r.URL.EscapedPath()))).ServeHTTP(notFoundWriter{w}, r)
 }
 
-// missing answers 404 instead of 200.
-type missing struct{ http.ResponseWriter }
+// notFoundWriter answers 404 instead of 200.
+type notFoundWriter struct{ http.ResponseWriter }
 
-func (m missing) WriteHeader(int) { m.ResponseWriter.WriteHeader(http.StatusNotFound) }
+func (w notFoundWriter) WriteHeader(int) { w.ResponseWriter.WriteHeader(http.StatusNotFound) }
 
-// page serves a page under the policy.
-func page(f *file) http.Handler {
+// withSecurityHeaders serves a page under the policy.
+func withSecurityHeaders(f *staticFile) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
-		h.Set("Content-Security-Policy", policy)
+		h.Set("Content-Security-Policy", contentSecurityPolicy)
 		h.Set("Referrer-Policy", "no-referrer")
 		f.ServeHTTP(w, r)
 	})
 }
 
-// readFiles takes in all files that have a media type, by name.
-func readFiles(from fs.FS) (map[string]*file, error) {
-	files := map[string]*file{}
+// readStaticFiles takes in all files that have a media type, by name.
+func readStaticFiles(from fs.FS) (map[string]*staticFile, error) {
+	files := map[string]*staticFile{}
 	err := fs.WalkDir(from, ".", func(p string, d fs.DirEntry, err error) error {
 		media, ok := mediaTypes[path.Ext(p)]
 		if err != nil || d.IsDir() || !ok {
@@ -135,7 +135,7 @@ func readFiles(from fs.FS) (map[string]*file, error) {
 		if err != nil {
 			return fmt.Errorf("file of a page: %w", err)
 		}
-		files[name] = newFile(media, data)
+		files[name] = newStaticFile(media, data)
 		return nil
 	})
 	return files, err

@@ -24,32 +24,32 @@ func main() {
 	config.AddDefaultHeader("Prefer", "random-id")
 	client, ctx := sdk.NewAPIClient(config), context.Background()
 
-	expect("the code without a token", refusal(client.TopicsAPI.PutTopic(ctx, topic).Execute()).Code, "unauthenticated")
+	expect("the code without a token", mustFailWithProblem(client.TopicsAPI.PutTopic(ctx, topic).Execute()).Code, "unauthenticated")
 	ctx = context.WithValue(ctx, sdk.ContextAccessToken, token)
-	answer(client.TopicsAPI.PutTopic(ctx, topic).Execute())
+	mustSucceed(client.TopicsAPI.PutTopic(ctx, topic).Execute())
 
 	const exact = `{"id":9007199254740993}` // as a value, it would be read back rounded
-	producer := answer(client.ProducersAPI.AllocateProducer(ctx).Execute())
+	producer := mustSucceed(client.ProducersAPI.AllocateProducer(ctx).Execute())
 	batch := sdk.NewAppendRequest([]sdk.AppendRecord{{ValueText: sdk.PtrString(exact), ContentType: sdk.PtrString("application/json")}})
 	batch.SetPid(producer.Pid)
 	batch.SetEpoch(producer.Epoch)
 	batch.SetBaseSeq(0)
 	send := client.RecordsAPI.AppendBatch(ctx, topic, 0)
-	expect("duplicate", answer(send.AppendRequest(*batch).Execute()).Duplicate, false)
-	expect("duplicate", answer(send.AppendRequest(*batch).Execute()).Duplicate, true)
+	expect("duplicate", mustSucceed(send.AppendRequest(*batch).Execute()).Duplicate, false)
+	expect("duplicate", mustSucceed(send.AppendRequest(*batch).Execute()).Duplicate, true)
 	batch.SetBaseSeq(5)
-	gap := refusal(send.AppendRequest(*batch).Execute())
+	gap := mustFailWithProblem(send.AppendRequest(*batch).Execute())
 	expect("the gap's code", gap.Code, "out-of-order-sequence")
 	expect("expectedSeq", gap.GetExpectedSeq(), 1)
 
-	stored := answer(client.RecordsAPI.ReadTopic(ctx, topic).Values("base64").Execute()).Records
+	stored := mustSucceed(client.RecordsAPI.ReadTopic(ctx, topic).Values("base64").Execute()).Records
 	expect("the number of records", len(stored), 1)
 	expect("the value", stored[0].GetValueBase64(), base64.StdEncoding.EncodeToString([]byte(exact)))
-	claims := answer(client.ConsumersAPI.ClaimPartitions(ctx, topic, "billing").ClaimRequest(sdk.ClaimRequest{Member: "worker"}).Execute())
+	claims := mustSucceed(client.ConsumersAPI.ClaimPartitions(ctx, topic, "billing").ClaimRequest(sdk.ClaimRequest{Member: "worker"}).Execute())
 	expect("the claim's nextOffset", claims.Claims[0].NextOffset, 1)
 
-	snapshot := answer(client.SnapshotsAPI.TakeSnapshots(ctx).SnapshotRequest(sdk.SnapshotRequest{Topic: &topic}).Execute()).Items[0]
-	expect("match", answer(client.SnapshotsAPI.VerifySnapshot(ctx, topic, 0, snapshot.Offset).Execute()).Match, true)
+	snapshot := mustSucceed(client.SnapshotsAPI.TakeSnapshots(ctx).SnapshotRequest(sdk.SnapshotRequest{Topic: &topic}).Execute()).Items[0]
+	expect("match", mustSucceed(client.SnapshotsAPI.VerifySnapshot(ctx, topic, 0, snapshot.Offset).Execute()).Match, true)
 	fmt.Println("go: all steps done")
 }
 
@@ -59,16 +59,16 @@ func expect[T comparable](what string, got, want T) {
 	}
 }
 
-// answer returns the result of a call that must succeed.
-func answer[T any](result T, _ *http.Response, err error) T {
+// mustSucceed returns the result of a call that must succeed.
+func mustSucceed[T any](result T, _ *http.Response, err error) T {
 	if err != nil {
 		log.Panic(err)
 	}
 	return result
 }
 
-// refusal returns the problem of a call that must be refused.
-func refusal(_ any, _ *http.Response, err error) sdk.Problem {
+// mustFailWithProblem returns the problem of a call that must be refused.
+func mustFailWithProblem(_ any, _ *http.Response, err error) sdk.Problem {
 	var refused *sdk.GenericOpenAPIError
 	if !errors.As(err, &refused) || refused.Model() == nil {
 		log.Panicf("a problem was expected, not %v", err)

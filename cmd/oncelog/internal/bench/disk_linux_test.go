@@ -111,9 +111,9 @@ func BenchmarkSyncServer(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer w.conn.Close()
-	head := fmt.Appendf(nil, "POST / HTTP/1.1\r\n%sContent-Length: %d\r\n\r\n", w.fields, len(value))
+	head := fmt.Appendf(nil, "POST / HTTP/1.1\r\n%sContent-Length: %d\r\n\r\n", w.commonHeaders, len(value))
 	for b.Loop() {
-		if status, _, err := w.send(head, value); err != nil || status != http.StatusOK {
+		if status, _, err := w.roundTrip(head, value); err != nil || status != http.StatusOK {
 			b.Fatal(status, err)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"strings"
 )
 
-// nothing has the same length as a real answer to an append.
-const nothing = `{"topic":"oncelog-bench","partition":0,"baseOffset":1000000,"lastOffset":1000000,"nextSeq":10000,"duplicate":false,"appendedAt":"2026-01-02T03:04:05.678Z"}` + "\n"
+// fakeAppendResponse has the same length as a real answer to an append.
+const fakeAppendResponse = `{"topic":"oncelog-bench","partition":0,"baseOffset":1000000,"lastOffset":1000000,"nextSeq":10000,"duplicate":false,"appendedAt":"2026-01-02T03:04:05.678Z"}` + "\n"
 
 // ServeNothing runs a server that reads every request but stores nothing. It shows the maximum
 // speed of a server with net/http. It writes its URL to out, and stops when in is closed, which
@@ -25,10 +25,10 @@ func ServeNothing(ctx context.Context, in io.Reader, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	s := &http.Server{ReadHeaderTimeout: timeout, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := &http.Server{ReadHeaderTimeout: requestTimeout, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, err := io.Copy(io.Discard, r.Body); err == nil {
 			w.Header().Set("Content-Type", "application/json")
-			_, _ = io.WriteString(w, nothing)
+			_, _ = io.WriteString(w, fakeAppendResponse)
 		}
 	})}
 	go func() {
@@ -73,6 +73,6 @@ func AppendToNothing(ctx context.Context, command string, load *Load) (*Result, 
 		return nil, fmt.Errorf("the server that stores nothing did not start: %w", err)
 	}
 	target := Target{URL: strings.TrimSpace(url), Topic: "nothing", Partitions: 1}
-	result, _, err := target.append(ctx, load)
+	result, _, err := target.measureAppends(ctx, load)
 	return result, err
 }

@@ -19,32 +19,32 @@ import (
 // AppendAndRead measures appends, and then reads of all appended records. own says that nobody else
 // appends to the topic, so it must contain exactly the acknowledged records. If ctx ends early, the
 // results so far are returned with the error.
-func AppendAndRead(ctx context.Context, target *Target, load *Load, own bool) (appends, reads *Result, err error) {
-	before, err := target.bounds(ctx)
+func AppendAndRead(ctx context.Context, target *Target, load *Load, exclusive bool) (appends, reads *Result, err error) {
+	before, err := target.describePartitions(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	appends, told, err := target.append(ctx, load)
+	appends, acked, err := target.measureAppends(ctx, load)
 	if err != nil || ctx.Err() != nil {
 		return appends, nil, errors.Join(err, ctx.Err())
 	}
-	after, err := target.bounds(ctx)
+	after, err := target.describePartitions(ctx)
 	if err != nil {
 		return appends, nil, err
 	}
 	for p := range after {
-		var held stored
-		held.add(before[p].NextOffset, after[p].NextOffset)
-		if held.records < told[p].records || own && held != told[p] {
-			return appends, nil, fmt.Errorf("%w: %d records in partition %d were acknowledged, and it holds %d new ones; if the numbers are equal, two records got the same offset", errAnswer, told[p].records, p, held.records)
+		var stored offsetChecksum
+		stored.addRange(before[p].NextOffset, after[p].NextOffset)
+		if stored.records < acked[p].records || exclusive && stored != acked[p] {
+			return appends, nil, fmt.Errorf("%w: %d records in partition %d were acknowledged, and it holds %d new ones; if the numbers are equal, two records got the same offset", errWrongResponse, acked[p].records, p, stored.records)
 		}
 	}
-	reads, err = target.read(ctx, load.Connections, before, after)
+	reads, err = target.measureReads(ctx, load.Connections, before, after)
 	return appends, reads, err
 }
 
-// bounds describes each partition.
-func (t *Target) bounds(ctx context.Context) ([]openapi.Partition, error) {
+// describePartitions describes each partition.
+func (t *Target) describePartitions(ctx context.Context) ([]openapi.Partition, error) {
 	all := make([]openapi.Partition, t.Partitions)
 	for p := range all {
 		var err error
@@ -55,23 +55,23 @@ func (t *Target) bounds(ctx context.Context) ([]openapi.Partition, error) {
 	return all, nil
 }
 
-// read reads all records that were appended between before and after, and have not been deleted.
-func (t *Target) read(ctx context.Context, connections int, before, after []openapi.Partition) (*Result, error) {
-	tallies, start := make([]tally, t.Partitions), time.Now()
+// measureReads reads all records that were appended between before and after, and have not been deleted.
+func (t *Target) measureReads(ctx context.Context, connections int, before, after []openapi.Partition) (*Result, error) {
+	stats, start := make([]requestStats, t.Partitions), time.Now()
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(connections)
-	for p := range tallies {
-		tallies[p] = newTally()
+	for p := range stats {
+		stats[p] = newRequestStats()
 		group.Go(func() error {
 			from := max(before[p].NextOffset, after[p].EarliestOffset)
-			return t.readPartition(ctx, p, from, after[p].NextOffset, &tallies[p])
+			return t.readPartition(ctx, p, from, after[p].NextOffset, &stats[p])
 		})
 	}
 	err := group.Wait()
-	return sum(tallies, time.Since(start)), err
+	return summarizeStats(stats, time.Since(start)), err
 }
 
-func (t *Target) readPartition(ctx context.Context, p int, from, to int64, tally *tally) error {
+func (t *Target) readPartition(ctx context.Context, p int, from, to int64, stats *requestStats) error {
 	for from < to {
 		start := time.Now()
 		batches, next, err := t.Client.StoredBatches(ctx, t.Topic, p, producer.Read{
@@ -82,16 +82,16 @@ func (t *Target) readPartition(ctx context.Context, p int, from, to int64, tally
 		}
 		took, size := time.Since(start), 0
 		if len(batches) == 0 || batches[0].BaseOffset > from {
-			return fmt.Errorf("%w: partition %d has no record at offset %d", errAnswer, p, from)
+			return fmt.Errorf("%w: partition %d has no record at offset %d", errWrongResponse, p, from)
 		}
 		for _, b := range batches {
 			size += len(b.Bytes)
 			count := binary.BigEndian.Uint32(b.Bytes[4:])
 			if err := batch.Verify(b.Bytes, int32(count)); err != nil {
-				return fmt.Errorf("%w: the batch at offset %d of partition %d: %w", errAnswer, b.BaseOffset, p, err)
+				return fmt.Errorf("%w: the batch at offset %d of partition %d: %w", errWrongResponse, b.BaseOffset, p, err)
 			}
 		}
-		tally.add(took, next-from, int64(size))
+		stats.recordRequest(took, next-from, int64(size))
 		from = next
 	}
 	return nil

@@ -24,33 +24,35 @@ type Result struct {
 	LongestMs float64 `json:"longestMs"`
 }
 
-// tally counts requests on one connection.
-type tally struct {
-	times          *hdrhistogram.Histogram // in microseconds
+// requestStats counts requests on one connection.
+type requestStats struct {
+	latencies      *hdrhistogram.Histogram // in microseconds
 	records, bytes int64
 	refused        int64
 }
 
-// newTally returns an empty tally. Its times have two significant digits: with three, the
+// newRequestStats returns an empty tally. Its times have two significant digits: with three, the
 // histograms of many connections would fill the CPU cache.
-func newTally() tally { return tally{times: hdrhistogram.New(1, (2 * timeout).Microseconds(), 2)} }
+func newRequestStats() requestStats {
+	return requestStats{latencies: hdrhistogram.New(1, (2 * requestTimeout).Microseconds(), 2)}
+}
 
-func (t *tally) add(took time.Duration, records, bytes int64) {
-	_ = t.times.RecordValue(min(max(took.Microseconds(), 1), t.times.HighestTrackableValue())) // cannot fail within the limits
+func (t *requestStats) recordRequest(took time.Duration, records, bytes int64) {
+	_ = t.latencies.RecordValue(min(max(took.Microseconds(), 1), t.latencies.HighestTrackableValue())) // cannot fail within the limits
 	t.records += records
 	t.bytes += bytes
 }
 
-// sum combines the tallies of all connections.
-func sum(tallies []tally, took time.Duration) *Result {
-	all, r := newTally(), &Result{Seconds: took.Seconds()}
-	for _, t := range tallies {
-		all.times.Merge(t.times)
+// summarizeStats combines the tallies of all connections.
+func summarizeStats(stats []requestStats, took time.Duration) *Result {
+	all, r := newRequestStats(), &Result{Seconds: took.Seconds()}
+	for _, t := range stats {
+		all.latencies.Merge(t.latencies)
 		r.Records += t.records
 		r.Bytes += t.bytes
 		r.Refused += t.refused
 	}
-	r.Requests = all.times.TotalCount()
+	r.Requests = all.latencies.TotalCount()
 	if r.Requests == 0 {
 		return r
 	}
@@ -58,6 +60,6 @@ func sum(tallies []tally, took time.Duration) *Result {
 	r.RecordsPerSecond = float64(r.Records) / r.Seconds
 	r.BytesPerSecond = float64(r.Bytes) / r.Seconds
 	ms := func(microseconds int64) float64 { return float64(microseconds) / 1000 }
-	r.P50Ms, r.P99Ms, r.LongestMs = ms(all.times.ValueAtQuantile(50)), ms(all.times.ValueAtQuantile(99)), ms(all.times.Max())
+	r.P50Ms, r.P99Ms, r.LongestMs = ms(all.latencies.ValueAtQuantile(50)), ms(all.latencies.ValueAtQuantile(99)), ms(all.latencies.Max())
 	return r
 }

@@ -85,7 +85,7 @@ func runStream(ctx context.Context, writer *producer.Producer, topic string) err
 
 // awaitExpiry returns when only the server's own topic is left.
 func (p *process) awaitExpiry() {
-	for began := time.Now(); time.Since(began) < timeout; time.Sleep(100 * time.Millisecond) {
+	for began := time.Now(); time.Since(began) < requestTimeout; time.Sleep(100 * time.Millisecond) {
 		list, err := p.Client.Topics(p.b.Context(), producer.Page{Limit: 2})
 		if must(p.b, err); len(list.Items) == 1 {
 			return

@@ -66,7 +66,7 @@ func benchmarkManyTopics(b *testing.B, path string, written bool) {
 	var rates [2]float64
 	for range rounds {
 		for i, p := range []*process{few, many} {
-			r, _, err := p.append(b.Context(), &Load{Connections: 64, RecordBytes: 1 << 10, BatchRecords: 1, Duration: time.Second})
+			r, _, err := p.measureAppends(b.Context(), &Load{Connections: 64, RecordBytes: 1 << 10, BatchRecords: 1, Duration: time.Second})
 			must(b, err)
 			rates[i] += r.RequestsPerSecond
 		}
@@ -136,7 +136,7 @@ func (p *process) start() {
 	p.cmd.Stderr, p.cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	began := time.Now()
 	must(p.b, p.cmd.Start())
-	for ; time.Since(began) < timeout; time.Sleep(5 * time.Millisecond) {
+	for ; time.Since(began) < requestTimeout; time.Sleep(5 * time.Millisecond) {
 		if url, err := os.ReadFile(file); err == nil {
 			p.URL = strings.TrimSpace(string(url))
 			if p.Client, err = producer.NewClient(p.URL); err == nil && p.Client.Ready(p.b.Context()) == nil {
@@ -175,5 +175,5 @@ func (p *process) busy() (total time.Duration) {
 func (p *process) kib(name string) int64 {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
 	must(p.b, err)
-	return number(regexp.MustCompile(name + `:\s+(\d+)`).FindSubmatch(text)[1])
+	return parseLeadingInt(regexp.MustCompile(name + `:\s+(\d+)`).FindSubmatch(text)[1])
 }

@@ -14,29 +14,29 @@ import (
 	"time"
 )
 
-// timeout limits the time of a request, and the time during which a refused batch is retried.
-const timeout = 30 * time.Second
+// requestTimeout limits the time of a request, and the time during which a refused batch is retried.
+const requestTimeout = 30 * time.Second
 
-// wire is an HTTP/1.1 connection for one request at a time. For a 1 KiB append, the client of
+// rawHTTPConn is an HTTP/1.1 connection for one request at a time. For a 1 KiB append, the client of
 // net/http needs three times as much CPU time, which would slow down a server on the same machine.
-type wire struct {
-	conn   net.Conn
-	in     *bufio.Reader
-	path   string // prefix of all paths
-	fields string // header fields of all requests
+type rawHTTPConn struct {
+	conn          net.Conn
+	in            *bufio.Reader
+	pathPrefix    string // prefix of all paths
+	commonHeaders string // header fields of all requests
 }
 
 // dial opens a connection to a target.
-func dial(ctx context.Context, t *Target, media string) (*wire, error) {
+func dial(ctx context.Context, t *Target, media string) (*rawHTTPConn, error) {
 	u, err := url.Parse(t.URL)
 	if err != nil {
 		return nil, err
 	}
-	w := &wire{path: strings.TrimRight(u.EscapedPath(), "/"), fields: "Host: " + u.Host + "\r\nContent-Type: " + media + "\r\n"}
+	c := &rawHTTPConn{pathPrefix: strings.TrimRight(u.EscapedPath(), "/"), commonHeaders: "Host: " + u.Host + "\r\nContent-Type: " + media + "\r\n"}
 	if t.Token != "" {
-		w.fields += "Authorization: Bearer " + t.Token + "\r\n"
+		c.commonHeaders += "Authorization: Bearer " + t.Token + "\r\n"
 	}
-	plain := &net.Dialer{Timeout: timeout}
+	plain := &net.Dialer{Timeout: requestTimeout}
 	dial, port := plain.DialContext, "80"
 	if u.Scheme == "https" {
 		dial, port = (&tls.Dialer{NetDialer: plain, Config: t.TLS}).DialContext, "443"
@@ -44,24 +44,24 @@ func dial(ctx context.Context, t *Target, media string) (*wire, error) {
 	if u.Port() != "" {
 		port = u.Port()
 	}
-	w.conn, err = dial(ctx, "tcp", net.JoinHostPort(u.Hostname(), port))
+	c.conn, err = dial(ctx, "tcp", net.JoinHostPort(u.Hostname(), port))
 	if err != nil {
 		return nil, err
 	}
-	w.in = bufio.NewReader(w.conn)
-	return w, nil
+	c.in = bufio.NewReader(c.conn)
+	return c, nil
 }
 
-// send writes a request and reads the answer.
-func (w *wire) send(head, content []byte) (status int, body []byte, err error) {
-	if err := w.conn.SetDeadline(time.Now().Add(timeout)); err != nil {
+// roundTrip writes a request and reads the answer.
+func (c *rawHTTPConn) roundTrip(head, content []byte) (status int, body []byte, err error) {
+	if err := c.conn.SetDeadline(time.Now().Add(requestTimeout)); err != nil {
 		return 0, nil, err
 	}
 	request := net.Buffers{head, content}
-	if _, err := request.WriteTo(w.conn); err != nil {
+	if _, err := request.WriteTo(c.conn); err != nil {
 		return 0, nil, err
 	}
-	resp, err := http.ReadResponse(w.in, nil)
+	resp, err := http.ReadResponse(c.in, nil)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -70,8 +70,8 @@ func (w *wire) send(head, content []byte) (status int, body []byte, err error) {
 	return resp.StatusCode, body, err
 }
 
-// number parses the digits at the start of b; −1: there are none.
-func number(b []byte) int64 {
+// parseLeadingInt parses the digits at the start of b; −1: there are none.
+func parseLeadingInt(b []byte) int64 {
 	end := 0
 	for end < len(b) && b[end] >= '0' && b[end] <= '9' {
 		end++
@@ -83,12 +83,12 @@ func number(b []byte) int64 {
 	return n
 }
 
-// member returns the integer member of a flat JSON object without white space; −1: it has none.
+// jsonIntField returns the integer member of a flat JSON object without white space; −1: it has none.
 // name includes the quotes and the colon.
-func member(object []byte, name string) int64 {
+func jsonIntField(object []byte, name string) int64 {
 	at := bytes.Index(object, []byte(name))
 	if at < 0 {
 		return -1
 	}
-	return number(object[at+len(name):])
+	return parseLeadingInt(object[at+len(name):])
 }

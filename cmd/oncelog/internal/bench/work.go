@@ -11,50 +11,50 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// errDone means that a connection has run out of work.
-var errDone = errors.New("nothing is left to do")
+// errNoMoreWork means that a connection has run out of work.
+var errNoMoreWork = errors.New("nothing is left to do")
 
-// repeat runs step on each of some connections, again and again, until the time is over, ctx ends, or step returns
+// measureRepeatedly runs step on each of some connections, again and again, until the time is over, ctx ends, or step returns
 // errDone. A step counts as one request with one record.
-func (t *Target) repeat(ctx context.Context, connections int, duration time.Duration, step func(w *wire, n int) error) (*Result, error) {
-	wires, tallies := make([]*wire, connections), make([]tally, connections)
-	for n := range wires {
-		w, err := dial(ctx, t, "application/json")
+func (t *Target) measureRepeatedly(ctx context.Context, connections int, duration time.Duration, step func(conn *rawHTTPConn, n int) error) (*Result, error) {
+	conns, stats := make([]*rawHTTPConn, connections), make([]requestStats, connections)
+	for n := range conns {
+		conn, err := dial(ctx, t, "application/json")
 		if err != nil {
 			return nil, err
 		}
-		defer w.conn.Close() //nolint:errcheck,revive // all stay open until the end, when no request is in progress
-		wires[n], tallies[n] = w, newTally()
+		defer conn.conn.Close() //nolint:errcheck,revive // all stay open until the end, when no request is in progress
+		conns[n], stats[n] = conn, newRequestStats()
 	}
 	begin := time.Now()
 	group, running := errgroup.WithContext(ctx)
-	for n, w := range wires {
+	for n, conn := range conns {
 		group.Go(func() error {
 			for start, first := begin, true; running.Err() == nil && (first || start.Sub(begin) < duration); first = false {
-				if err := step(w, n); errors.Is(err, errDone) {
+				if err := step(conn, n); errors.Is(err, errNoMoreWork) {
 					break
 				} else if err != nil {
 					return err
 				}
 				now := time.Now()
-				tallies[n].add(now.Sub(start), 1, 0)
+				stats[n].recordRequest(now.Sub(start), 1, 0)
 				start = now
 			}
 			return nil
 		})
 	}
 	err := group.Wait()
-	return sum(tallies, time.Since(begin)), errors.Join(err, ctx.Err())
+	return summarizeStats(stats, time.Since(begin)), errors.Join(err, ctx.Err())
 }
 
-// call sends a request with a JSON body, and fails unless the answer has a status.
-func (w *wire) call(method, path string, body []byte, want int) ([]byte, error) {
-	head := fmt.Appendf(nil, "%s %s%s HTTP/1.1\r\n%sContent-Length: %d\r\n\r\n", method, w.path, path, w.fields, len(body))
-	status, answer, err := w.send(head, body)
+// sendJSON sends a request with a JSON body, and fails unless the answer has a status.
+func (conn *rawHTTPConn) sendJSON(method, path string, body []byte, want int) ([]byte, error) {
+	head := fmt.Appendf(nil, "%s %s%s HTTP/1.1\r\n%sContent-Length: %d\r\n\r\n", method, conn.pathPrefix, path, conn.commonHeaders, len(body))
+	status, response, err := conn.roundTrip(head, body)
 	if err == nil && status != want {
-		err = fmt.Errorf("%s %s was refused: status %d: %.500s", method, path, status, answer)
+		err = fmt.Errorf("%s %s was refused: status %d: %.500s", method, path, status, response)
 	}
-	return answer, err
+	return response, err
 }
 
 // ClaimAndCommit measures workers of a new consumer, one on each connection. In each cycle a worker claims one record
@@ -62,20 +62,20 @@ func (w *wire) call(method, path string, body []byte, want int) ([]byte, error) 
 func (t *Target) ClaimAndCommit(ctx context.Context, consumer string, load *Load) (*Result, error) {
 	path := "/topics/" + t.Topic + "/consumers/" + consumer
 	committed := make([]atomic.Int64, t.Partitions)
-	return t.repeat(ctx, load.Connections, load.Duration, func(w *wire, n int) error {
-		answer, err := w.call(http.MethodPost, path+"/claim", fmt.Appendf(nil, `{"member":"w%d","limit":1}`, n), http.StatusOK)
+	return t.measureRepeatedly(ctx, load.Connections, load.Duration, func(conn *rawHTTPConn, n int) error {
+		response, err := conn.sendJSON(http.MethodPost, path+"/claim", fmt.Appendf(nil, `{"member":"w%d","limit":1}`, n), http.StatusOK)
 		if err != nil {
 			return err
 		}
-		partition, next := member(answer, `"partition":`), member(answer, `],"nextOffset":`)
+		partition, next := jsonIntField(response, `"partition":`), jsonIntField(response, `],"nextOffset":`)
 		if partition < 0 {
-			return errDone
+			return errNoMoreWork
 		}
 		if partition >= int64(len(committed)) || committed[partition].Swap(next) != next-1 {
-			return fmt.Errorf("%w to a claim, which is not the next record of its partition: %.500s", errAnswer, answer)
+			return fmt.Errorf("%w to a claim, which is not the next record of its partition: %.500s", errWrongResponse, response)
 		}
-		commit := fmt.Appendf(nil, `{"nextOffset":%d,"generation":%d}`, next, member(answer, `"generation":`))
-		_, err = w.call(http.MethodPut, fmt.Sprint(path, "/partitions/", partition), commit, http.StatusOK)
+		commit := fmt.Appendf(nil, `{"nextOffset":%d,"generation":%d}`, next, jsonIntField(response, `"generation":`))
+		_, err = conn.sendJSON(http.MethodPut, fmt.Sprint(path, "/partitions/", partition), commit, http.StatusOK)
 		return err
 	})
 }
@@ -86,17 +86,17 @@ type Topics struct {
 	created atomic.Int64 // how many may exist
 }
 
-func (s *Topics) name(n int64) string { return fmt.Sprintf("%s%06d", s.Prefix, n) }
+func (s *Topics) topicName(n int64) string { return fmt.Sprintf("%s%06d", s.Prefix, n) }
 
 // CreateTopics measures the creation of topics with one partition, until the time is over or there are most.
-func (t *Target) CreateTopics(ctx context.Context, s *Topics, most int64, load *Load) (*Result, error) {
-	defer func() { s.created.Store(min(s.created.Load(), most)) }()
-	return t.repeat(ctx, load.Connections, load.Duration, func(w *wire, _ int) error {
+func (t *Target) CreateTopics(ctx context.Context, s *Topics, maxTopics int64, load *Load) (*Result, error) {
+	defer func() { s.created.Store(min(s.created.Load(), maxTopics)) }()
+	return t.measureRepeatedly(ctx, load.Connections, load.Duration, func(conn *rawHTTPConn, _ int) error {
 		n := s.created.Add(1)
-		if n > most {
-			return errDone
+		if n > maxTopics {
+			return errNoMoreWork
 		}
-		_, err := w.call(http.MethodPost, "/topics", fmt.Appendf(nil, `{"name":%q}`, s.name(n)), http.StatusCreated)
+		_, err := conn.sendJSON(http.MethodPost, "/topics", fmt.Appendf(nil, `{"name":%q}`, s.topicName(n)), http.StatusCreated)
 		return err
 	})
 }
@@ -104,13 +104,13 @@ func (t *Target) CreateTopics(ctx context.Context, s *Topics, most int64, load *
 // DeleteTopics deletes the topics that CreateTopics has created.
 func (t *Target) DeleteTopics(ctx context.Context, s *Topics) error {
 	const connections, long = 4, 24 * time.Hour
-	_, err := t.repeat(ctx, connections, long, func(w *wire, _ int) error {
+	_, err := t.measureRepeatedly(ctx, connections, long, func(conn *rawHTTPConn, _ int) error {
 		n := s.created.Add(-1) + 1
 		if n <= 0 {
-			return errDone
+			return errNoMoreWork
 		}
-		answer, err := w.call(http.MethodDelete, "/topics/"+s.name(n), nil, http.StatusNoContent)
-		if member(answer, `"status":`) == http.StatusNotFound { // its creation has failed
+		response, err := conn.sendJSON(http.MethodDelete, "/topics/"+s.topicName(n), nil, http.StatusNoContent)
+		if jsonIntField(response, `"status":`) == http.StatusNotFound { // its creation has failed
 			return nil
 		}
 		return err

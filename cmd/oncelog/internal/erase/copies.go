@@ -12,22 +12,22 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// copyConsumer matches the consumer in which oncelog copy keeps its position: its name has the id of the other
+// copyConsumerPattern matches the consumer in which oncelog copy keeps its position: its name has the id of the other
 // server's topic. A user's own consumer, such as copy-editor, does not match.
-var copyConsumer = regexp.MustCompile(`^copy-[0-9a-f]{16}`)
+var copyConsumerPattern = regexp.MustCompile(`^copy-[0-9a-f]{16}`)
 
 // Copied returns the topics with matches that oncelog copy has read. An erasure does not reach the other server.
 func (r *Run) Copied(ctx context.Context) (topics []string, err error) {
-	topics, err = fanout.Map(ctx, slices.Sorted(maps.Keys(r.affected)), func(topic string) (string, error) {
+	topics, err = fanout.Map(ctx, slices.Sorted(maps.Keys(r.affectedTopics)), func(topic string) (string, error) {
 		var consumers []openapi.ConsumerSummary
 		err := r.Retry(ctx, func() (err error) {
 			consumers, err = inventory.Consumers(ctx, r.Client, topic)
 			return err
 		})
-		if err != nil && !topicIsGone(err) {
+		if err != nil && !isUnknownTopic(err) {
 			return "", fmt.Errorf("cannot tell whether oncelog copy has read %s: %w", topic, err)
 		}
-		if slices.ContainsFunc(consumers, func(c openapi.ConsumerSummary) bool { return copyConsumer.MatchString(c.Name) }) {
+		if slices.ContainsFunc(consumers, func(c openapi.ConsumerSummary) bool { return copyConsumerPattern.MatchString(c.Name) }) {
 			return topic, nil
 		}
 		return "", nil

@@ -24,28 +24,28 @@ type Eraser struct {
 	Erased int
 
 	mu              sync.Mutex // guards what the partitions of one call share, here and in a [Run]
-	show            func(done, total int64)
+	showProgress    func(done, total int64)
 	searched, total int64 // offsets, for the bar
 }
 
-// begin starts the bar of a search through total offsets.
-func (e *Eraser) begin(title string, total int64) (end func()) {
+// startProgress starts the bar of a search through total offsets.
+func (e *Eraser) startProgress(title string, total int64) (end func()) {
 	e.searched, e.total = 0, total
-	e.show, end = e.Progress(title)
+	e.showProgress, end = e.Progress(title)
 	return end
 }
 
-// advance moves the bar by some offsets.
-func (e *Eraser) advance(offsets int64) {
+// advanceProgress moves the bar by some offsets.
+func (e *Eraser) advanceProgress(offsets int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.searched += offsets
-	e.show(e.searched, e.total)
+	e.showProgress(e.searched, e.total)
 }
 
 // Offsets erases the records at some offsets of a partition.
 func (e *Eraser) Offsets(ctx context.Context, topic string, partition int, offsets []int64) error {
-	_, err := e.erase(ctx, topic, partition, openapi.EraseRequest{Offsets: offsets})
+	_, err := e.sendEraseRequest(ctx, topic, partition, openapi.EraseRequest{Offsets: offsets})
 	return err
 }
 
@@ -53,16 +53,16 @@ func (e *Eraser) Offsets(ctx context.Context, topic string, partition int, offse
 func (e *Eraser) Key(ctx context.Context, partitions []openapi.Partition, key string) error {
 	var total int64
 	for i := range partitions {
-		total += bookmark{}.left(&partitions[i])
+		total += searchPosition{}.remainingOffsets(&partitions[i])
 	}
-	end := e.begin("searching", total)
+	end := e.startProgress("searching", total)
 	defer end()
 	find := func(ctx context.Context, p *openapi.Partition, read producer.Read) (openapi.RecordList, error) {
 		return e.Client.RecordsWithKey(ctx, p.Topic, p.Partition, key, read)
 	}
 	return fanout.Each(ctx, partitions, func(p openapi.Partition) error {
 		existed := func(r *openapi.StoredRecord) (bool, error) { return r.Offset < p.NextOffset, nil }
-		if _, err := e.sweep(ctx, find, &p, &bookmark{}, existed); err != nil {
+		if _, err := e.searchAndErase(ctx, find, &p, &searchPosition{}, existed); err != nil {
 			return fmt.Errorf("%s/%d: %w", p.Topic, p.Partition, err)
 		}
 		return nil

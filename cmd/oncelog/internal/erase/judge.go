@@ -22,60 +22,60 @@ const (
 	Matching                // the record is erased; with any other ruling, it stays
 )
 
-// judge decides which of the records that the server has found are about the person, and shows why. It is not safe
+// matchClassifier decides which of the records that the server has found are about the person, and shows why. It is not safe
 // for concurrent use, so each partition gets its own.
-type judge struct {
-	texts   []*search.Text // that of --contains, or else those of --where
-	exact   bool           // there is only --where, on which the server has the last word
-	partial bool
+type matchClassifier struct {
+	searchTerms []*search.Text // that of --contains, or else those of --where
+	whereOnly   bool           // there is only --where, on which the server has the last word
+	partial     bool
 }
 
-func newJudge(s Search) *judge {
+func newMatchClassifier(s Search) *matchClassifier {
 	if s.Contains != "" {
-		return &judge{texts: []*search.Text{search.New(s.Contains)}, partial: s.Partial}
+		return &matchClassifier{searchTerms: []*search.Text{search.New(s.Contains)}, partial: s.Partial}
 	}
-	j := &judge{exact: true}
+	c := &matchClassifier{whereOnly: true}
 	for _, condition := range s.Where {
 		_, text, _ := strings.Cut(condition, "=")
-		j.texts = append(j.texts, search.New(strings.TrimSuffix(text, "*")))
+		c.searchTerms = append(c.searchTerms, search.New(strings.TrimSuffix(text, "*")))
 	}
-	return j
+	return c
 }
 
-// dooms reports whether a record that the server has found is to be erased.
-func (j *judge) dooms(stored *openapi.StoredRecord) (bool, error) {
-	v, err := j.rule(stored, nil)
+// shouldErase reports whether a record that the server has found is to be erased.
+func (c *matchClassifier) shouldErase(stored *openapi.StoredRecord) (bool, error) {
+	v, err := c.classifyRecord(stored, nil)
 	return v == Matching, err
 }
 
-// rule returns the ruling on a record. If that is Matching, it passes a sample to show, which may be nil.
-func (j *judge) rule(stored *openapi.StoredRecord, show func(sample string)) (Ruling, error) {
-	if j.exact && show == nil {
+// classifyRecord returns the ruling on a record. If that is Matching, it passes a sample to show, which may be nil.
+func (c *matchClassifier) classifyRecord(stored *openapi.StoredRecord, show func(sample string)) (Ruling, error) {
+	if c.whereOnly && show == nil {
 		return Matching, nil
 	}
 	r, err := producer.ParseRecord("", 0, stored)
-	m, v := j.bestMatch(&r)
-	if j.exact && v != Matching { // the beginning of the value must do
+	m, v := c.bestMatch(&r)
+	if c.whereOnly && v != Matching { // the beginning of the value must do
 		m.After, v = r.Value, Matching
 	}
 	if v == Matching && show != nil {
-		show(sample(m))
+		show(matchExcerpt(m))
 	}
 	return v, err
 }
 
 // bestMatch returns the ruling on a record. If that is Matching, it also returns the first match that counts, which
 // is valid until the next call.
-func (j *judge) bestMatch(r *producer.Stored) (search.Match, Ruling) {
+func (c *matchClassifier) bestMatch(r *producer.Stored) (search.Match, Ruling) {
 	fields := [][]byte{r.Value, r.Key}
 	for _, h := range r.Headers {
 		fields = append(fields, []byte(h.Value))
 	}
 	best := Unseen
 	for _, field := range fields {
-		for _, text := range j.texts {
+		for _, text := range c.searchTerms {
 			for m := range text.Matches(field) {
-				if best = j.rulingWith(best, &m); best == Matching {
+				if best = c.classifyNextMatch(best, &m); best == Matching {
 					return m, best
 				}
 			}
@@ -84,33 +84,33 @@ func (j *judge) bestMatch(r *producer.Stored) (search.Match, Ruling) {
 	return search.Match{}, best
 }
 
-// rulingWith returns the ruling on a record after one more match. A record can have a match at each byte, so it asks
+// classifyNextMatch returns the ruling on a record after one more match. A record can have a match at each byte, so it asks
 // only what can change the ruling.
-func (j *judge) rulingWith(earlier Ruling, m *search.Match) Ruling {
+func (c *matchClassifier) classifyNextMatch(earlier Ruling, m *search.Match) Ruling {
 	switch {
-	case j.exact, j.partial && !m.Accented(), !j.partial && !m.Partial():
+	case c.whereOnly, c.partial && !m.Accented(), !c.partial && !m.Partial():
 		return Matching
-	case j.partial, earlier < Adjoining && m.Accented():
+	case c.partial, earlier < Adjoining && m.Accented():
 		return Accented
 	}
 	return Adjoining
 }
 
-// sample returns the text around a match.
-func sample(m search.Match) string {
+// matchExcerpt returns the text around a match.
+func matchExcerpt(m search.Match) string {
 	const around = 30 // bytes on each side
 	before, after := string(m.Before), string(m.After)
 	if cut := len(before) - around; cut > 0 {
-		before = "…" + before[letterStart(before, cut):]
+		before = "…" + before[runeStart(before, cut):]
 	}
 	if len(after) > around {
-		after = after[:letterStart(after, around)] + "…"
+		after = after[:runeStart(after, around)] + "…"
 	}
 	return strings.TrimSpace(before + string(m.Found) + after)
 }
 
-// letterStart returns where the character begins that has the byte at i.
-func letterStart(text string, i int) int {
+// runeStart returns where the character begins that has the byte at i.
+func runeStart(text string, i int) int {
 	for start := i; start > max(i-utf8.UTFMax, -1); start-- {
 		if utf8.RuneStart(text[start]) {
 			return start
@@ -132,8 +132,8 @@ func (t *Tally) AnyFound() bool { return t.Rulings != [Matching + 1]int64{} }
 
 const maxSamples = 3
 
-// join adds the tally of the topic's next partition.
-func (t *Tally) join(next *Tally) {
+// merge adds the tally of the topic's next partition.
+func (t *Tally) merge(next *Tally) {
 	t.Searched += next.Searched
 	for v, n := range next.Rulings {
 		t.Rulings[v] += n
@@ -141,8 +141,8 @@ func (t *Tally) join(next *Tally) {
 	t.Samples = append(t.Samples, next.Samples[:min(len(next.Samples), maxSamples-len(t.Samples))]...)
 }
 
-// add counts the records of a page, and returns those that are to be erased.
-func (t *Tally) add(j *judge, partition int, page *openapi.RecordList) (doomed []openapi.StoredRecord, err error) {
+// addPage counts the records of a page, and returns those that are to be erased.
+func (t *Tally) addPage(classifier *matchClassifier, partition int, page *openapi.RecordList) (toErase []openapi.StoredRecord, err error) {
 	t.Searched += page.Searched
 	for i := range page.Records {
 		r := &page.Records[i]
@@ -152,13 +152,13 @@ func (t *Tally) add(j *judge, partition int, page *openapi.RecordList) (doomed [
 				t.Samples = append(t.Samples, fmt.Sprintf("%d:%d  %s", partition, r.Offset, sample))
 			}
 		}
-		v, err := j.rule(r, show)
+		v, err := classifier.classifyRecord(r, show)
 		if err != nil {
 			return nil, err
 		}
 		if t.Rulings[v]++; v == Matching {
-			doomed = append(doomed, *r)
+			toErase = append(toErase, *r)
 		}
 	}
-	return doomed, nil
+	return toErase, nil
 }

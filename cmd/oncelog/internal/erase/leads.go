@@ -27,7 +27,7 @@ func (s Search) Leads() (all []*Lead) {
 		all = append(all, &Lead{Search: further, Spelling: spelling})
 	}
 	if s.Contains != "" {
-		for _, spelling := range languageSpellings(s.Contains) {
+		for _, spelling := range localeCaseVariants(s.Contains) {
 			add(Search{Where: s.Where, Contains: spelling, Partial: s.Partial}, true)
 		}
 	} else if len(s.Where) == 1 {
@@ -39,16 +39,16 @@ func (s Search) Leads() (all []*Lead) {
 	return all
 }
 
-// languageSpellings returns the texts that equal text only under the case rules of some language, such as GROSS for
+// localeCaseVariants returns the texts that equal text only under the case rules of some language, such as GROSS for
 // Groß and İPEK for ipek. It leaves out each that a search for text, or for an earlier result, finds anyway.
-func languageSpellings(text string) (spellings []string) {
+func localeCaseVariants(text string) (spellings []string) {
 	searches := []*search.Text{search.New(text)}
 	// The lower case is a second start because case does not matter to a search: Ipek must lead to İpek as ipek does.
 	for _, from := range []string{text, strings.ToLower(text)} {
 		for _, tag := range []language.Tag{language.Und, language.Turkish, language.Greek, language.Lithuanian} {
 			for _, caser := range []cases.Caser{cases.Upper(tag), cases.Lower(tag), cases.Title(tag)} {
 				spelling := norm.NFC.String(caser.String(norm.NFC.String(from)))
-				if !slices.ContainsFunc(searches, func(t *search.Text) bool { return findsWhole(t, spelling) }) {
+				if !slices.ContainsFunc(searches, func(t *search.Text) bool { return matchesWholeString(t, spelling) }) {
 					spellings, searches = append(spellings, spelling), append(searches, search.New(spelling))
 				}
 			}
@@ -57,8 +57,8 @@ func languageSpellings(text string) (spellings []string) {
 	return spellings
 }
 
-// findsWhole reports whether a search matches all of a spelling.
-func findsWhole(t *search.Text, spelling string) bool {
+// matchesWholeString reports whether a search matches all of a spelling.
+func matchesWholeString(t *search.Text, spelling string) bool {
 	for m := range t.Matches([]byte(spelling)) {
 		if len(m.Before)+len(m.After) == 0 {
 			return true
@@ -67,25 +67,25 @@ func findsWhole(t *search.Text, spelling string) bool {
 	return false
 }
 
-// count returns how many of the records before an offset the lead's command would erase.
-func (l *Lead) count(records []openapi.StoredRecord, before int64) (n int64, err error) {
-	judge := newJudge(l.Search)
+// countMatches returns how many of the records before an offset the lead's command would erase.
+func (l *Lead) countMatches(records []openapi.StoredRecord, before int64) (n int64, err error) {
+	classifier := newMatchClassifier(l.Search)
 	for i := range records {
-		doomed, err := judge.dooms(&records[i])
+		matches, err := classifier.shouldErase(&records[i])
 		if err != nil {
 			return 0, err
 		}
-		if doomed && records[i].Offset < before {
+		if matches && records[i].Offset < before {
 			n++
 		}
 	}
 	return n, nil
 }
 
-// follow counts the lead's records in a partition, up to its described end.
-func (r *Run) follow(ctx context.Context, l *Lead, p *openapi.Partition) (found int64, err error) {
-	err = r.search(ctx, r.finderOf(l.Search), p, &bookmark{}, func(page *openapi.RecordList) error {
-		n, err := l.count(page.Records, p.NextOffset)
+// countRelatedMatches counts the lead's records in a partition, up to its described end.
+func (r *Run) countRelatedMatches(ctx context.Context, l *Lead, p *openapi.Partition) (found int64, err error) {
+	err = r.searchPartition(ctx, r.newPageFetcher(l.Search), p, &searchPosition{}, func(page *openapi.RecordList) error {
+		n, err := l.countMatches(page.Records, p.NextOffset)
 		found += n
 		return err
 	})

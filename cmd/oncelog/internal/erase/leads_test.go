@@ -20,7 +20,7 @@ func TestLanguageSpellings(t *testing.T) {
 		"Müller":     nil,
 		"cus_17":     nil,
 	} {
-		if got := languageSpellings(text); !slices.Equal(got, want) {
+		if got := localeCaseVariants(text); !slices.Equal(got, want) {
 			t.Errorf("%s: %q, want %q", text, got, want)
 		}
 	}

@@ -9,24 +9,24 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// finder reads one page of the records that are searched for.
-type finder func(ctx context.Context, p *openapi.Partition, read producer.Read) (openapi.RecordList, error)
+// pageFetcher reads one page of the records that are searched for.
+type pageFetcher func(ctx context.Context, p *openapi.Partition, read producer.Read) (openapi.RecordList, error)
 
-// bookmark is where the search of a partition goes on. The zero value is its beginning.
-type bookmark struct {
+// searchPosition is where the search of a partition goes on. The zero value is its beginning.
+type searchPosition struct {
 	offset int64
 	cursor string
 }
 
-// left returns how many offsets of a partition come after the bookmark.
-func (b bookmark) left(p *openapi.Partition) int64 {
-	return max(p.NextOffset-max(b.offset, p.EarliestOffset), 0)
+// remainingOffsets returns how many offsets of a partition come after the bookmark.
+func (pos searchPosition) remainingOffsets(p *openapi.Partition) int64 {
+	return max(p.NextOffset-max(pos.offset, p.EarliestOffset), 0)
 }
 
-// search calls visit for each page from a bookmark to the described end of a partition. It moves the bookmark past a
+// searchPartition calls visit for each page from a bookmark to the described end of a partition. It moves the bookmark past a
 // page after visit has returned. The last page may go beyond the described end.
-func (e *Eraser) search(ctx context.Context, find finder, p *openapi.Partition, at *bookmark, visit func(*openapi.RecordList) error) error {
-	for at.left(p) > 0 {
+func (e *Eraser) searchPartition(ctx context.Context, find pageFetcher, p *openapi.Partition, at *searchPosition, visit func(*openapi.RecordList) error) error {
+	for at.remainingOffsets(p) > 0 {
 		var page openapi.RecordList
 		err := e.Retry(ctx, func() (err error) {
 			page, err = find(ctx, p, producer.Read{Cursor: at.cursor, Limit: store.MaxErasedAtOnce})
@@ -45,17 +45,17 @@ func (e *Eraser) search(ctx context.Context, find finder, p *openapi.Partition, 
 		if err != nil {
 			return err
 		}
-		next := bookmark{offset: page.NextOffset, cursor: page.Cursor}
-		e.advance(at.left(p) - next.left(p))
+		next := searchPosition{offset: page.NextOffset, cursor: page.Cursor}
+		e.advanceProgress(at.remainingOffsets(p) - next.remainingOffsets(p))
 		*at = next
 	}
 	return nil
 }
 
-// sweep searches a partition, erases the found records that doomed accepts, and returns how many. It collects their
+// searchAndErase searches a partition, erases the found records that doomed accepts, and returns how many. It collects their
 // offsets over many pages, because each erasure costs the server a write to disk.
-func (e *Eraser) sweep(
-	ctx context.Context, find finder, p *openapi.Partition, at *bookmark, doomed func(*openapi.StoredRecord) (bool, error),
+func (e *Eraser) searchAndErase(
+	ctx context.Context, find pageFetcher, p *openapi.Partition, at *searchPosition, shouldErase func(*openapi.StoredRecord) (bool, error),
 ) (erased int, err error) {
 	var found openapi.EraseRequest
 	flush := func() error {
@@ -63,11 +63,11 @@ func (e *Eraser) sweep(
 		if found.Offsets = nil; len(request.Offsets) == 0 {
 			return nil
 		}
-		n, err := e.erase(ctx, p.Topic, p.Partition, request)
+		n, err := e.sendEraseRequest(ctx, p.Topic, p.Partition, request)
 		erased += n
 		return err
 	}
-	err = e.search(ctx, find, p, at, func(page *openapi.RecordList) error {
+	err = e.searchPartition(ctx, find, p, at, func(page *openapi.RecordList) error {
 		// After a trim, a page is read without a cursor, and may be of another topic with the same name. Offsets from
 		// before that must keep their own cursor, or they could erase other people's records.
 		if at.cursor == "" || len(found.Offsets)+len(page.Records) > store.MaxErasedAtOnce {
@@ -77,7 +77,7 @@ func (e *Eraser) sweep(
 		}
 		found.Cursor = page.Cursor
 		for i := range page.Records {
-			if ok, err := doomed(&page.Records[i]); err != nil {
+			if ok, err := shouldErase(&page.Records[i]); err != nil {
 				return err
 			} else if ok {
 				found.Offsets = append(found.Offsets, page.Records[i].Offset)
@@ -91,11 +91,11 @@ func (e *Eraser) sweep(
 	return erased, err
 }
 
-// erase makes one erasure, and returns the number of its records.
-func (e *Eraser) erase(ctx context.Context, topic string, partition int, r openapi.EraseRequest) (erased int, err error) {
+// sendEraseRequest makes one erasure, and returns the number of its records.
+func (e *Eraser) sendEraseRequest(ctx context.Context, topic string, partition int, r openapi.EraseRequest) (erased int, err error) {
 	err = e.Retry(ctx, func() error {
-		answer, err := e.Client.Erase(ctx, topic, partition, r)
-		erased += answer.Erased
+		response, err := e.Client.Erase(ctx, topic, partition, r)
+		erased += response.Erased
 		return err
 	})
 	e.mu.Lock()

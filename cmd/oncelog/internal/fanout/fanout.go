@@ -25,21 +25,21 @@ const Width = 32
 // If the token's quota refuses a request, work is called again for that item, so it must be safe to repeat.
 func Map[T, R any](ctx context.Context, items []T, work func(T) (R, error)) ([]R, error) {
 	results, errs := make([]R, len(items)), make([]error, len(items))
-	l := loop{turn: make(chan struct{}, 1)}
+	pool := workerPool{retrySemaphore: make(chan struct{}, 1)}
 	var workers sync.WaitGroup
 	for range min(Width, len(items)) {
 		workers.Go(func() {
-			for !l.failed.Load() {
-				i := int(l.next.Add(1)) - 1
+			for !pool.failed.Load() {
+				i := int(pool.next.Add(1)) - 1
 				if i >= len(items) {
 					return
 				}
-				errs[i] = l.try(ctx, func() (err error) {
+				errs[i] = pool.runWithRateLimitRetry(ctx, func() (err error) {
 					results[i], err = work(items[i])
 					return err
 				})
 				if errs[i] != nil {
-					l.failed.Store(true)
+					pool.failed.Store(true)
 				}
 			}
 		})
@@ -48,32 +48,32 @@ func Map[T, R any](ctx context.Context, items []T, work func(T) (R, error)) ([]R
 	return results, cmp.Or(errs...)
 }
 
-// loop is what the workers of one call of Map share.
-type loop struct {
-	next   atomic.Int64 // the index of the next item
-	failed atomic.Bool
-	turn   chan struct{} // full while an item is tried again
+// workerPool is what the workers of one call of Map share.
+type workerPool struct {
+	next           atomic.Int64 // the index of the next item
+	failed         atomic.Bool
+	retrySemaphore chan struct{} // full while an item is tried again
 }
 
-// try does the work of one item. Items that the quota has refused are tried again one at a time. Otherwise a quota that
+// runWithRateLimitRetry does the work of one item. Items that the quota has refused are tried again one at a time. Otherwise a quota that
 // is enough for a plain loop would fail the command.
-func (l *loop) try(ctx context.Context, work func() error) error {
-	const mostRetries = 10
+func (pool *workerPool) runWithRateLimitRetry(ctx context.Context, work func() error) error {
+	const maxRetries = 10
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	err := work()
-	if quotaWait(err) == 0 {
+	if rateLimitDelay(err) == 0 {
 		return err
 	}
-	l.turn <- struct{}{}
-	defer func() { <-l.turn }()
-	for retries := 1; !l.failed.Load(); retries++ {
-		if err = work(); quotaWait(err) == 0 || retries == mostRetries {
+	pool.retrySemaphore <- struct{}{}
+	defer func() { <-pool.retrySemaphore }()
+	for retries := 1; !pool.failed.Load(); retries++ {
+		if err = work(); rateLimitDelay(err) == 0 || retries == maxRetries {
 			break
 		}
 		select {
-		case <-time.After(quotaWait(err)):
+		case <-time.After(rateLimitDelay(err)):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -81,8 +81,8 @@ func (l *loop) try(ctx context.Context, work func() error) error {
 	return err
 }
 
-// quotaWait returns how long to wait if err is the refusal of a quota, and otherwise 0.
-func quotaWait(err error) time.Duration {
+// rateLimitDelay returns how long to wait if err is the refusal of a quota, and otherwise 0.
+func rateLimitDelay(err error) time.Duration {
 	refusal, ok := err.(*producer.Error) //nolint:errorlint // work that has retries of its own wraps what it has given up on
 	if !ok || refusal.Code != producer.CodeRateLimited {
 		return 0

@@ -12,14 +12,14 @@ import (
 // WarnOfUnreliableLocks logs a warning if a data directory is on a network or user-space file system. Those can grant
 // an exclusive lock twice, and two servers would then overwrite each other's records. The directory need not exist yet.
 func WarnOfUnreliableLocks(ctx context.Context, log *slog.Logger, dir string) {
-	if name := sharedFileSystem(nearestExisting(dir)); name != "" {
+	if name := nonLocalFileSystemName(nearestExistingPath(dir)); name != "" {
 		log.WarnContext(ctx, "file locks may not work on the data directory's file system, so a second server could start on it and destroy records; use a local disk, or a named volume in Docker",
 			slog.String("data", dir), slog.String("filesystem", name))
 	}
 }
 
-// nearestExisting returns path if it exists, and otherwise its closest ancestor that does.
-func nearestExisting(path string) string {
+// nearestExistingPath returns path if it exists, and otherwise its closest ancestor that does.
+func nearestExistingPath(path string) string {
 	for {
 		parent := filepath.Dir(path)
 		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) || parent == path {

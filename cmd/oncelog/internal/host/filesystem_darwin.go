@@ -6,9 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sharedFileSystem returns the name of the network or user-space file system that holds path. It returns "" for a
+// nonLocalFileSystemName returns the name of the network or user-space file system that holds path. It returns "" for a
 // local or unknown one.
-func sharedFileSystem(path string) string {
+func nonLocalFileSystemName(path string) string {
 	var st unix.Statfs_t
 	if unix.Statfs(path, &st) != nil {
 		return ""

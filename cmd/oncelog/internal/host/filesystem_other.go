@@ -2,5 +2,5 @@
 
 package host
 
-// sharedFileSystem returns "", because the type of a file system is not detected on these systems.
-func sharedFileSystem(string) string { return "" }
+// nonLocalFileSystemName returns "", because the type of a file system is not detected on these systems.
+func nonLocalFileSystemName(string) string { return "" }

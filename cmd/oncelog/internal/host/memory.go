@@ -15,11 +15,11 @@ import (
 //
 // It does not change, although the server lowers the limit of its heap.
 var MemoryLimit = sync.OnceValue(func() int64 {
-	return min(debug.SetMemoryLimit(-1), cgroupMemory("/proc/self/cgroup", "/sys/fs/cgroup"), machineMemory())
+	return min(debug.SetMemoryLimit(-1), cgroupMemoryLimit("/proc/self/cgroup", "/sys/fs/cgroup"), machineMemory())
 })
 
-// cgroupMemory is the lowest limit of the process's cgroup and its parents.
-func cgroupMemory(self, root string) int64 {
+// cgroupMemoryLimit is the lowest limit of the process's cgroup and its parents.
+func cgroupMemoryLimit(self, root string) int64 {
 	limit := int64(math.MaxInt64)
 	text, err := os.ReadFile(self)
 	if err != nil {

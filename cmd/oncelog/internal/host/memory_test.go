@@ -24,7 +24,7 @@ func TestCgroupMemory(t *testing.T) {
 	limit := func(cgroup string) int64 {
 		t.Helper()
 		write("self", cgroup)
-		return cgroupMemory(self, filepath.Join(root, "fs"))
+		return cgroupMemoryLimit(self, filepath.Join(root, "fs"))
 	}
 	write("fs/memory.max", "max\n")
 	write("fs/system.slice/memory.max", "1000\n")
@@ -41,7 +41,7 @@ func TestCgroupMemory(t *testing.T) {
 			t.Errorf("%q: %d, want %d", cgroup, got, want)
 		}
 	}
-	if got := cgroupMemory(filepath.Join(root, "none"), root); got != math.MaxInt64 {
+	if got := cgroupMemoryLimit(filepath.Join(root, "none"), root); got != math.MaxInt64 {
 		t.Errorf("without a file: %d", got)
 	}
 }

@@ -17,7 +17,7 @@ func TestRootTrustsNoFileInTmp(t *testing.T) {
 	if err := errors.Join(os.Chmod(tmp, os.ModeSticky|0o777), os.WriteFile(file, nil, 0o600), os.Chown(file, 54321, 54321)); err != nil {
 		t.Fatal(err)
 	}
-	if dir, _, err := firstForeign(file); dir != tmp || err != nil {
+	if dir, _, err := splitAtUntrustedDir(file); dir != tmp || err != nil {
 		t.Errorf("links are refused only below %q: %v", dir, err)
 	}
 }

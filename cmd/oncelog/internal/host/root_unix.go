@@ -29,7 +29,7 @@ func AsOwner(dir string) (string, error) {
 	dir = filepath.Clean(dir) // as it will be in the paths of its files
 	d, err := OpenInside(dir)
 	if errors.Is(err, fs.ErrNotExist) && dir != "." {
-		return asParentsOwner(dir)
+		return switchToParentDirOwner(dir)
 	}
 	if err != nil {
 		return "", err
@@ -39,11 +39,11 @@ func AsOwner(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	owner := ownership(info)
-	if owner.Uid == 0 && !rootOnly(info) {
+	owner := unixStat(info)
+	if owner.Uid == 0 && !isControlledOnlyByRoot(info) {
 		return "", fmt.Errorf("other users can write to %s, and could mislead root with links; run this as the server's user, make that user the owner, or run chmod go-w on it", dir)
 	}
-	if foreign, _, err := firstForeign(dir); owner.Uid == 0 && foreign == "" {
+	if untrusted, _, err := splitAtUntrustedDir(dir); owner.Uid == 0 && untrusted == "" {
 		return dir, err
 	}
 	if err := d.Chdir(); err != nil || owner.Uid == 0 {
@@ -56,8 +56,8 @@ func AsOwner(dir string) (string, error) {
 	return ".", nil
 }
 
-// asParentsOwner is AsOwner for a directory that was not found.
-func asParentsOwner(given string) (string, error) {
+// switchToParentDirOwner is AsOwner for a directory that was not found.
+func switchToParentDirOwner(given string) (string, error) {
 	parent, err := AsOwner(filepath.Dir(given))
 	dir := filepath.Join(parent, filepath.Base(given))
 	if err != nil || os.Geteuid() != 0 {
@@ -67,21 +67,21 @@ func asParentsOwner(given string) (string, error) {
 		return "", fmt.Errorf("%s is a link to a missing directory, or has just been moved; create the directory and try again", given)
 	}
 	info, err := os.Stat(parent)
-	if err == nil && info.Mode()&likeTmp == likeTmp {
+	if err == nil && info.Mode()&stickyWorldWritable == stickyWorldWritable {
 		return dir, os.Mkdir(dir, 0o700) // before somebody else does
 	}
 	return dir, nil
 }
 
-// likeTmp is the mode of directories such as /tmp. There, nobody can replace the files of others.
-const likeTmp = fs.ModeSticky | 0o002
+// stickyWorldWritable is the mode of directories such as /tmp. There, nobody can replace the files of others.
+const stickyWorldWritable = fs.ModeSticky | 0o002
 
-// rootOnly reports whether nobody but root controls a directory. Access control lists show in the bits of the group.
-func rootOnly(info fs.FileInfo) bool {
-	return ownership(info).Uid == 0 && (info.Mode()&0o022 == 0 || info.Mode()&likeTmp == likeTmp)
+// isControlledOnlyByRoot reports whether nobody but root controls a directory. Access control lists show in the bits of the group.
+func isControlledOnlyByRoot(info fs.FileInfo) bool {
+	return unixStat(info).Uid == 0 && (info.Mode()&0o022 == 0 || info.Mode()&stickyWorldWritable == stickyWorldWritable)
 }
 
-func ownership(info fs.FileInfo) *syscall.Stat_t {
+func unixStat(info fs.FileInfo) *syscall.Stat_t {
 	return info.Sys().(*syscall.Stat_t) //nolint:errcheck,forcetypeassert // these systems have no other
 }
 
@@ -92,7 +92,7 @@ func OpenInside(path string) (*os.File, error) {
 	if os.Geteuid() != 0 {
 		return os.Open(path)
 	}
-	dir, rest, err := firstForeign(path)
+	dir, rest, err := splitAtUntrustedDir(path)
 	if err != nil {
 		return nil, err
 	}
@@ -117,15 +117,15 @@ func OpenInside(path string) (*os.File, error) {
 
 // BehindOwnLinks returns where the links of root lead, if that is into the directory of somebody else; otherwise path.
 func BehindOwnLinks(path string) string {
-	if dir, rest, _ := firstForeign(path); os.Geteuid() == 0 && dir != "" {
+	if dir, rest, _ := splitAtUntrustedDir(path); os.Geteuid() == 0 && dir != "" {
 		return filepath.Join(dir, rest)
 	}
 	return path
 }
 
-// firstForeign splits a path after the first directory that others than root control. It follows the links before that.
+// splitAtUntrustedDir splits a path after the first directory that others than root control. It follows the links before that.
 // dir is "" if there is none.
-func firstForeign(path string) (dir, rest string, err error) {
+func splitAtUntrustedDir(path string) (dir, rest string, err error) {
 	const maxLinks = 255 // more than any system follows
 	if rest, err = Absolute(path); err != nil {
 		return "", "", err
@@ -136,20 +136,20 @@ func firstForeign(path string) (dir, rest string, err error) {
 		if err != nil {
 			return "", "", err
 		}
-		if !rootOnly(info) {
+		if !isControlledOnlyByRoot(info) {
 			return dir, "./" + rest, nil
 		}
 		var name string
 		name, rest, _ = strings.Cut(rest, "/")
 		next := filepath.Join(dir, name)
 		link, err := os.Lstat(next)
-		if err != nil && info.Mode()&likeTmp == likeTmp { // anybody could create it before it is opened
+		if err != nil && info.Mode()&stickyWorldWritable == stickyWorldWritable { // anybody could create it before it is opened
 			return "", "", err
 		}
 		if err != nil { // also for a pipe behind /dev/stdin
 			break
 		}
-		if info.Mode()&likeTmp == likeTmp && ownership(link).Uid != 0 { // its owner can replace it at any time
+		if info.Mode()&stickyWorldWritable == stickyWorldWritable && unixStat(link).Uid != 0 { // its owner can replace it at any time
 			return dir, name + "/" + rest, nil
 		}
 		if link.Mode()&fs.ModeSymlink == 0 {

@@ -17,25 +17,25 @@ import (
 
 // This file recognises input in which a line is not a record.
 
-// holdsValues reports whether input for idempotency keys at a pointer must be read as JSON values. That is so only if
+// shouldReadAsJSONValues reports whether input for idempotency keys at a pointer must be read as JSON values. That is so only if
 // its first line would be refused as a line, so input that works as lines stays lines. It consumes nothing, and needs
 // a buffer that is larger than the longest line.
-func holdsValues(in *bufio.Reader, key string, most int) bool {
+func shouldReadAsJSONValues(in *bufio.Reader, keyPointer string, maxBytes int) bool {
 	first := peekLine(in)
 	if len(first) == 0 || first[0] != '{' && first[0] != '[' {
 		return false
 	}
-	if len(first) > most || beginsJSON(first) {
+	if len(first) > maxBytes || startsMultilineJSON(first) {
 		return true
 	}
 	if fault := SyntaxFault(first); fault != nil {
 		if errors.Is(fault, errSeveralValues) {
-			return !looksLikeLog(first)
+			return !looksLikeLogLine(first)
 		}
 		// One NaN must not turn a whole array into a line of text, which --missing-key store would make one record.
 		return arrayOfObjects.Match(first)
 	}
-	id, _ := batch.ValueAt(first, key) // the line is JSON
+	id, _ := batch.ValueAt(first, keyPointer) // the line is JSON
 	kind := jsontext.Value(id).Kind()
 	return first[0] == '[' && kind != '"' && kind != '0'
 }
@@ -43,8 +43,8 @@ func holdsValues(in *bufio.Reader, key string, most int) bool {
 // arrayOfObjects matches the beginning of a JSON array whose first element is an object with a member.
 var arrayOfObjects = regexp.MustCompile(`^\[\s*\{\s*"`)
 
-// looksLikeLog reports whether text follows the first JSON value of a line, as in "[17] started".
-func looksLikeLog(text []byte) bool {
+// looksLikeLogLine reports whether text follows the first JSON value of a line, as in "[17] started".
+func looksLikeLogLine(text []byte) bool {
 	d := jsontext.NewDecoder(bytes.NewBuffer(text), batch.LenientJSON())
 	return d.SkipValue() != nil || d.PeekKind() != '{' && d.PeekKind() != '['
 }
@@ -63,55 +63,55 @@ func peekLine(in *bufio.Reader) []byte {
 	}
 }
 
-// lineWatcher warns if the lines of the input do not seem to be the records that the user means. Each warning is
+// formatWarner warns if the lines of the input do not seem to be the records that the user means. Each warning is
 // given once.
-type lineWatcher struct {
+type formatWarner struct {
 	warn        func(text string) // nil: nobody listens
 	wantsDigest bool              // each line gets its digest as idempotency key
 
-	lines     int  // that are not blank
-	array     bool // the first of them is a JSON array
-	sawText   bool // one of them is not JSON
-	sawBytes  bool // one of them is not UTF-8
-	warned    bool // about the shape of the input
-	quotedCSV int  // the line in which a field in quotes has begun and not ended; 0: none
+	nonBlankLines    int  // that are not blank
+	firstLineIsArray bool // the first of them is a JSON array
+	sawNonJSON       bool // one of them is not JSON
+	sawInvalidUTF8   bool // one of them is not UTF-8
+	warned           bool // about the shape of the input
+	openQuoteLine    int  // the line in which a field in quotes has begun and not ended; 0: none
 }
 
-const useValues = "--input values stores each JSON value, or each element of an outer array, as one record"
+const useValuesHint = "--input values stores each JSON value, or each element of an outer array, as one record"
 
 // checkEncoding warns about the first text that is not UTF-8.
-func (w *lineWatcher) checkEncoding(at Position, text []byte) {
-	if w.warn != nil && !w.sawBytes && !utf8.Valid(text) {
-		w.sawBytes = true
+func (w *formatWarner) checkEncoding(at Position, text []byte) {
+	if w.warn != nil && !w.sawInvalidUTF8 && !utf8.Valid(text) {
+		w.sawInvalidUTF8 = true
 		w.warn(fmt.Sprintf("%v is not UTF-8; such lines are stored as bytes. To store them as text, convert the input first, for example with iconv -f WINDOWS-1252 -t UTF-8", at))
 	}
 }
 
-// see looks at the next line.
-func (w *lineWatcher) see(number int, text []byte, isJSON bool) {
+// checkLine looks at the next line.
+func (w *formatWarner) checkLine(number int, text []byte, isJSON bool) {
 	trimmed := bytes.TrimSpace(text)
 	if w.warn == nil || w.warned || len(trimmed) == 0 {
 		return
 	}
-	if w.lines++; w.lines == 1 {
-		w.array = isJSON && trimmed[0] == '['
+	if w.nonBlankLines++; w.nonBlankLines == 1 {
+		w.firstLineIsArray = isJSON && trimmed[0] == '['
 	}
 	switch {
-	case isJSON && w.quotedCSV == 0:
+	case isJSON && w.openQuoteLine == 0:
 		return
-	case !w.sawText && beginsJSON(trimmed):
+	case !w.sawNonJSON && startsMultilineJSON(trimmed):
 		w.warned = true
-		w.warn(fmt.Sprintf("line %d begins JSON that is spread over several lines, but each line becomes a record of its own; %s", number, useValues))
-	case w.endsQuotedField(number, text):
+		w.warn(fmt.Sprintf("line %d begins JSON that is spread over several lines, but each line becomes a record of its own; %s", number, useValuesHint))
+	case w.endsMultilineCSVField(number, text):
 		w.warned = true
 		w.warn(fmt.Sprintf("the input looks like CSV with a line break in quotes, in lines %d to %d, but each line becomes a record of its own; "+
-			"to keep each row whole, convert the CSV to JSON lines first, for example with mlr --icsv --ojsonl cat", w.quotedCSV, number))
+			"to keep each row whole, convert the CSV to JSON lines first, for example with mlr --icsv --ojsonl cat", w.openQuoteLine, number))
 	}
-	w.sawText = true
+	w.sawNonJSON = true
 }
 
-// endsQuotedField reports whether a line ends a CSV field in quotes that has begun in an earlier line.
-func (w *lineWatcher) endsQuotedField(number int, text []byte) bool {
+// endsMultilineCSVField reports whether a line ends a CSV field in quotes that has begun in an earlier line.
+func (w *formatWarner) endsMultilineCSVField(number int, text []byte) bool {
 	delimits := func(i int) bool { return i < 0 || i == len(text) || strings.IndexByte(",;\t|\r", text[i]) >= 0 }
 	for i := 0; ; i++ {
 		n := bytes.IndexByte(text[i:], '"')
@@ -119,24 +119,24 @@ func (w *lineWatcher) endsQuotedField(number int, text []byte) bool {
 			return false
 		}
 		switch i += n; {
-		case w.quotedCSV == 0:
+		case w.openQuoteLine == 0:
 			if delimits(i - 1) {
-				w.quotedCSV = number
+				w.openQuoteLine = number
 			}
 		case bytes.HasPrefix(text[i:], []byte(`""`)): // a quote inside the field
 			i++
-		case w.quotedCSV < number && delimits(i+1):
+		case w.openQuoteLine < number && delimits(i+1):
 			return true
 		default:
-			w.quotedCSV = 0
+			w.openQuoteLine = 0
 		}
 	}
 }
 
-// end is called after the last line.
-func (w *lineWatcher) end() {
-	if w.wantsDigest && w.lines == 1 && w.array && !w.warned {
+// checkAtEOF is called after the last line.
+func (w *formatWarner) checkAtEOF() {
+	if w.wantsDigest && w.nonBlankLines == 1 && w.firstLineIsArray && !w.warned {
 		w.warned = true
-		w.warn("the input is a single JSON array, which becomes one record; " + useValues)
+		w.warn("the input is a single JSON array, which becomes one record; " + useValuesHint)
 	}
 }

@@ -14,7 +14,7 @@ import (
 // pointer would otherwise lose their order unnoticed.
 type KeyTally struct {
 	records, keyless int64
-	first            Record // without a key
+	firstKeyless     Record // without a key
 }
 
 // Add counts a record.
@@ -22,27 +22,27 @@ func (t *KeyTally) Add(r *Record) {
 	if t.records++; !r.Keyless {
 		return
 	}
-	if t.keyless++; t.keyless == 1 || isBlank(t.first.Value) { // a blank line explains nothing
-		t.first = *r
+	if t.keyless++; t.keyless == 1 || isBlank(t.firstKeyless.Value) { // a blank line explains nothing
+		t.firstKeyless = *r
 	}
 }
 
 // Warning says how many records got no key at a JSON pointer, and why. It is empty if all got one.
 func (t *KeyTally) Warning(pointer string) string {
-	why := fmt.Sprintf("%v %s", t.first.At, lack(t.first.Value, pointer))
+	why := fmt.Sprintf("%v %s", t.firstKeyless.At, explainMissingKey(t.firstKeyless.Value, pointer))
 	switch {
 	case t.keyless == 0:
 		return ""
-	case t.records == 1 && t.first.At.Element == 0 && jsontext.Value(t.first.Value).Kind() == '[':
-		return "the input is a single JSON array, which became one record without a record key; " + useValues
+	case t.records == 1 && t.firstKeyless.At.Element == 0 && jsontext.Value(t.firstKeyless.Value).Kind() == '[':
+		return "the input is a single JSON array, which became one record without a record key; " + useValuesHint
 	case t.keyless == t.records:
 		return fmt.Sprintf("no record got a record key (%d were read), so they may be in any partition and order: %s", t.records, why)
 	}
 	return fmt.Sprintf("%d of %d records got no record key; for example, %s", t.keyless, t.records, why)
 }
 
-// lack says why a value has no record key at a pointer. It completes a sentence about the value.
-func lack(value []byte, pointer string) string {
+// explainMissingKey says why a value has no record key at a pointer. It completes a sentence about the value.
+func explainMissingKey(value []byte, pointer string) string {
 	switch found, _ := batch.ValueAt(value, pointer); {
 	case isBlank(value):
 		return "is blank"
@@ -55,7 +55,7 @@ func lack(value []byte, pointer string) string {
 	}
 	for at := jsontext.Pointer(pointer).Parent(); ; at = at.Parent() {
 		nearest, _ := batch.ValueAt(value, string(at))
-		if names := memberNames(nearest, at); len(names) > 0 {
+		if names := objectFieldPointers(nearest, at); len(names) > 0 {
 			return fmt.Sprintf("has nothing at %s, but has %s", pointer, strings.Join(names, ", "))
 		}
 		if nearest != nil || at == "" {
@@ -64,17 +64,17 @@ func lack(value []byte, pointer string) string {
 	}
 }
 
-// memberNames returns the pointers to the first members of a value, which is at a pointer itself. It returns none
+// objectFieldPointers returns the pointers to the first members of a value, which is at a pointer itself. It returns none
 // unless the value is an object.
-func memberNames(value []byte, at jsontext.Pointer) (pointers []string) {
-	const most = 10
+func objectFieldPointers(value []byte, at jsontext.Pointer) (pointers []string) {
+	const maxFields = 10
 	d := jsontext.NewDecoder(bytes.NewBuffer(value), batch.LenientJSON())
 	if start, err := d.ReadToken(); err != nil || start.Kind() != '{' {
 		return nil
 	}
 	for d.PeekKind() == '"' {
 		name, err := d.ReadToken()
-		if err != nil || len(pointers) == most {
+		if err != nil || len(pointers) == maxFields {
 			return append(pointers, "…")
 		}
 		if pointers = append(pointers, fmt.Sprintf("%.100s", at.AppendToken(name.String()))); d.SkipValue() != nil {

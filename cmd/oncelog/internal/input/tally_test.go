@@ -15,7 +15,7 @@ func TestRecordsWithoutAKeyAreCountedAndExplained(t *testing.T) {
 		{"/c", "{\"C\":1,\"a/b\":2}\n{}\n", "no record got a record key (2 were read), so they may be in any partition and order: line 1 has nothing at /c, but has /C, /a~1b"},
 		{"/a/b/c", `{"a":{"x":1}}`, "line 1 has nothing at /a/b/c, but has /a/x"},
 		{"/a/b", `{"a":1}`, "line 1 has nothing at /a/b"},
-		{"/c", "[{\"c\":1},{\"c\":2}]\n", "a single JSON array, which became one record without a record key; " + useValues},
+		{"/c", "[{\"c\":1},{\"c\":2}]\n", "a single JSON array, which became one record without a record key; " + useValuesHint},
 	} {
 		for _, idempotencyKeyAt := range []*string{nil, new(Digest)} {
 			var tally KeyTally

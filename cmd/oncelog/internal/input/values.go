@@ -11,15 +11,15 @@ import (
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
-// valueReader reads JSON values however they are spread over lines. Of an outer array it reads the elements. It holds
+// jsonValueReader reads JSON values however they are spread over lines. Of an outer array it reads the elements. It holds
 // one value in memory at a time.
 //
 // It only finds where a value ends, and leaves the syntax to a JSON parser. A streaming parser alone could not limit
 // the size of a value, count lines, or skip the byte order marks of files that were joined.
-type valueReader struct {
-	in    *bufio.Reader
-	most  int  // bytes of a value, with its indentation
-	grows bool // more of the last value may come later
+type jsonValueReader struct {
+	in       *bufio.Reader
+	maxBytes int  // bytes of a value, with its indentation
+	grows    bool // more of the last value may come later
 
 	at        Position // of the last value
 	lineFeeds int      // that have been read
@@ -28,17 +28,17 @@ type valueReader struct {
 
 // next returns the next value, or io.EOF. A value of several lines loses the white space between its tokens, so that
 // its bytes do not depend on how the file is indented.
-func (v *valueReader) next() ([]byte, error) {
-	if err := v.seekValue(); err != nil {
+func (v *jsonValueReader) next() ([]byte, error) {
+	if err := v.skipToNextValue(); err != nil {
 		return nil, err
 	}
-	text, err := v.cutValue()
-	if err != nil && !errors.Is(err, errLongValue) {
+	text, err := v.readRawValue()
+	if err != nil && !errors.Is(err, errValueTooLong) {
 		return nil, err
 	}
 	switch fault := SyntaxFault(text); {
 	case err != nil && (fault == nil || errors.Is(fault, io.ErrUnexpectedEOF)):
-		return nil, fmt.Errorf("%v has more than %d bytes%s", v.at, v.most, raiseLimit)
+		return nil, fmt.Errorf("%v has more than %d bytes%s", v.at, v.maxBytes, raiseLimitHint)
 	case fault != nil:
 		return nil, fmt.Errorf("%v is not valid JSON: %w", v.at, fault)
 	case bytes.ContainsAny(text, "\r\n"):
@@ -49,8 +49,8 @@ func (v *valueReader) next() ([]byte, error) {
 	return text, err
 }
 
-// seekValue reads up to the first byte of the next value, past the brackets and commas of outer arrays.
-func (v *valueReader) seekValue() error {
+// skipToNextValue reads up to the first byte of the next value, past the brackets and commas of outer arrays.
+func (v *jsonValueReader) skipToNextValue() error {
 	const (
 		mayFollow  = iota // a value, or the end of the array or the input
 		mustFollow        // a comma was read
@@ -90,7 +90,7 @@ func (v *valueReader) seekValue() error {
 }
 
 // skipSpace reads the next byte that is neither white space nor part of a byte order mark.
-func (v *valueReader) skipSpace() (byte, error) {
+func (v *jsonValueReader) skipSpace() (byte, error) {
 	for {
 		if head, _ := v.in.Peek(1); string(head) == textfile.BOM[:1] { // readByte reports an error
 			if head, _ = v.in.Peek(len(textfile.BOM)); string(head) == textfile.BOM {
@@ -104,13 +104,13 @@ func (v *valueReader) skipSpace() (byte, error) {
 	}
 }
 
-var errLongValue = errors.New("the value is too long")
+var errValueTooLong = errors.New("the value is too long")
 
-// cutValue reads the bytes of a value. It does not wait for input after a closing bracket or quote. With errLongValue,
+// readRawValue reads the bytes of a value. It does not wait for input after a closing bracket or quote. With errLongValue,
 // it returns the bytes that it has read.
-func (v *valueReader) cutValue() (text []byte, err error) {
+func (v *jsonValueReader) readRawValue() (text []byte, err error) {
 	depth, quoted, escaped := 0, false, false
-	for len(text) <= v.most {
+	for len(text) <= v.maxBytes {
 		c, err := v.readByte()
 		switch {
 		case errors.Is(err, io.EOF) && v.grows:
@@ -145,11 +145,11 @@ func (v *valueReader) cutValue() (text []byte, err error) {
 			}
 		}
 	}
-	return text, errLongValue
+	return text, errValueTooLong
 }
 
 // readByte reads a byte, and counts lines.
-func (v *valueReader) readByte() (byte, error) {
+func (v *jsonValueReader) readByte() (byte, error) {
 	c, err := v.in.ReadByte()
 	switch {
 	case err != nil && !errors.Is(err, io.EOF):

@@ -156,7 +156,7 @@ func FuzzValues(f *testing.F) {
 		_, _, _ = readInput(t, Options{IdempotencyKeyAt: new("/a/0")}, strings.NewReader(input), 100)
 
 		var got, want []string
-		v := &valueReader{in: bufio.NewReader(strings.NewReader(input)), most: len(input)}
+		v := &jsonValueReader{in: bufio.NewReader(strings.NewReader(input)), maxBytes: len(input)}
 		text, err := v.next()
 		for ; err == nil; text, err = v.next() {
 			got = append(got, compacted(text))

@@ -28,9 +28,9 @@ func Compact(value []byte) []byte {
 	return out.Bytes()
 }
 
-// recordMembers are the members of a record. One that is null or left out is nil, except value, whose
+// jsonRecordFields are the members of a record. One that is null or left out is nil, except value, whose
 // null is a tombstone.
-type recordMembers struct {
+type jsonRecordFields struct {
 	key, keyBase64, valueText, valueBase64, contentType *string
 
 	value     []byte
@@ -40,41 +40,41 @@ type recordMembers struct {
 
 // parseRecord reads a record in JSON. It ignores its old partition and offset.
 func parseRecord(text []byte) (r producer.Record, err error) {
-	var m recordMembers
-	if err := m.read(text); err != nil {
+	var fields jsonRecordFields
+	if err := fields.parseObject(text); err != nil {
 		if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 			err = fmt.Errorf("invalid JSON at byte %d: %w", syntax.ByteOffset+1, syntax.Err)
 		}
 		return r, err
 	}
-	r.Timestamp = m.timestamp
-	for _, h := range m.headers {
+	r.Timestamp = fields.timestamp
+	for _, h := range fields.headers {
 		if h.Name == "" {
 			return r, errors.New("the name of a header is missing")
 		}
 		r.Headers = append(r.Headers, producer.Header(h))
 	}
-	if r.Key, r.KeyFormat, err = textOrBase64("key", m.key, m.keyBase64); err != nil {
+	if r.Key, r.KeyFormat, err = decodeTextOrBase64("key", fields.key, fields.keyBase64); err != nil {
 		return r, err
 	}
-	if r.Value, r.ValueFormat, err = textOrBase64("value", m.valueText, m.valueBase64); err != nil {
+	if r.Value, r.ValueFormat, err = decodeTextOrBase64("value", fields.valueText, fields.valueBase64); err != nil {
 		return r, err
 	}
 	switch {
-	case m.value == nil && r.Value == nil:
+	case fields.value == nil && r.Value == nil:
 		return r, errors.New("value, valueText or valueBase64 is missing; to store each line as a value, leave out --input json")
-	case m.value == nil || string(m.value) == "null":
-	case m.valueText != nil:
+	case fields.value == nil || string(fields.value) == "null":
+	case fields.valueText != nil:
 		return r, errors.New("it has both value and valueText")
 	default:
 		// valueBase64 has the exact bytes, unless a program such as jq has changed value since.
-		if r.Value == nil || !bytes.Equal(Compact(r.Value), Compact(m.value)) {
-			r.Value = m.value
+		if r.Value == nil || !bytes.Equal(Compact(r.Value), Compact(fields.value)) {
+			r.Value = fields.value
 		}
 		r.ContentType = mediaJSON
 	}
-	if m.contentType != nil {
-		r.ContentType = *m.contentType
+	if fields.contentType != nil {
+		r.ContentType = *fields.contentType
 	}
 	if r.ContentType == mediaJSON && isJSON(r.Value) { // otherwise it keeps the media type, as in the server
 		r.ContentType, r.ValueFormat = "", producer.FormatJSON
@@ -84,8 +84,8 @@ func parseRecord(text []byte) (r producer.Record, err error) {
 
 const mediaJSON = "application/json"
 
-// textOrBase64 decodes a key or value from the member that is given. Without either it returns nil.
-func textOrBase64(name string, text, encoded *string) ([]byte, producer.Format, error) {
+// decodeTextOrBase64 decodes a key or value from the member that is given. Without either it returns nil.
+func decodeTextOrBase64(name string, text, encoded *string) ([]byte, producer.Format, error) {
 	switch {
 	case text != nil && encoded != nil:
 		return nil, 0, fmt.Errorf("it has the %s both as text and in %[1]sBase64", name)
@@ -101,8 +101,8 @@ func textOrBase64(name string, text, encoded *string) ([]byte, producer.Format, 
 	return data, producer.FormatBytes, err
 }
 
-// read parses an object. It is strict about the record's own members, but takes any JSON as value.
-func (m *recordMembers) read(text []byte) error {
+// parseObject parses an object. It is strict about the record's own members, but takes any JSON as value.
+func (f *jsonRecordFields) parseObject(text []byte) error {
 	if !utf8.Valid(text) {
 		return errors.New("it is not UTF-8")
 	}
@@ -127,7 +127,7 @@ func (m *recordMembers) read(text []byte) error {
 		if err != nil {
 			return err
 		}
-		if err := m.set(name, value); err != nil {
+		if err := f.setField(name, value); err != nil {
 			return err
 		}
 	}
@@ -137,32 +137,32 @@ func (m *recordMembers) read(text []byte) error {
 	return nil
 }
 
-func (m *recordMembers) set(name string, value jsontext.Value) (err error) {
+func (f *jsonRecordFields) setField(name string, value jsontext.Value) (err error) {
 	var text **string
 	switch name {
 	case "partition", "offset":
 		return nil
 	case "value":
-		m.value = bytes.Clone(value)
+		f.value = bytes.Clone(value)
 		return nil
 	case "timestamp":
-		m.timestamp, err = parseTimestamp(value)
+		f.timestamp, err = parseTimestamp(value)
 		return err
 	case "headers":
-		if json.Unmarshal(value, &m.headers, json.RejectUnknownMembers(true)) != nil {
+		if json.Unmarshal(value, &f.headers, json.RejectUnknownMembers(true)) != nil {
 			return errors.New(`headers must be a list such as [{"name":"trace","value":"4bf9"}]`)
 		}
 		return nil
 	case "key":
-		text = &m.key
+		text = &f.key
 	case "keyBase64":
-		text = &m.keyBase64
+		text = &f.keyBase64
 	case "valueText":
-		text = &m.valueText
+		text = &f.valueText
 	case "valueBase64":
-		text = &m.valueBase64
+		text = &f.valueBase64
 	case "contentType":
-		text = &m.contentType
+		text = &f.contentType
 	default:
 		return fmt.Errorf("%q is an unknown member; to store each line as a value, leave out --input json", name)
 	}

@@ -19,11 +19,11 @@ import (
 
 // Brief quotes a text for the message of a test, and shortens a long one.
 func Brief(s string) string {
-	const most = 60
-	if len(s) <= most {
+	const maxBytes = 60
+	if len(s) <= maxBytes {
 		return fmt.Sprintf("%q", s)
 	}
-	return fmt.Sprintf("%q… (%d bytes)", s[:most], len(s))
+	return fmt.Sprintf("%q… (%d bytes)", s[:maxBytes], len(s))
 }
 
 // SavedForms returns a text as different programs save it.
@@ -54,16 +54,16 @@ func Pages(tb testing.TB) map[string]string {
 		}
 		return string(text)
 	}
-	docs := os.DirFS(filepath.Join(root(tb), "docs"))
+	docs := os.DirFS(filepath.Join(projectRoot(tb), "docs"))
 	guides, _ := fs.Glob(docs, "*.md") // only a bad pattern fails
 	internals, _ := fs.Glob(docs, "internals/*.md")
-	all := map[string]string{"README": read(filepath.Join(root(tb), "README.md"))}
+	all := map[string]string{"README": read(filepath.Join(projectRoot(tb), "README.md"))}
 	for _, file := range append(guides, internals...) {
 		name := strings.TrimSuffix(file, ".md")
 		if name == "README" { // the list of the pages
 			name = "./README"
 		}
-		all[name] = read(filepath.Join(root(tb), "docs", file))
+		all[name] = read(filepath.Join(projectRoot(tb), "docs", file))
 	}
 	return all
 }
@@ -73,15 +73,15 @@ func NamesFiles(tb testing.TB, command string) {
 	tb.Helper()
 	for word := range strings.FieldsSeq(command) {
 		if strings.Contains(word, "/") && !strings.Contains(word, ":") {
-			if _, err := os.Stat(filepath.Join(root(tb), word)); err != nil {
+			if _, err := os.Stat(filepath.Join(projectRoot(tb), word)); err != nil {
 				tb.Errorf("%s: %v", command, err)
 			}
 		}
 	}
 }
 
-// root returns the path from the working directory to the top of the project.
-func root(tb testing.TB) string {
+// projectRoot returns the path from the working directory to the top of the project.
+func projectRoot(tb testing.TB) string {
 	tb.Helper()
 	for dir := ".."; len(dir) < len("../../../../.."); dir = filepath.Join(dir, "..") {
 		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {

@@ -37,15 +37,15 @@ func (c *Copier) Survey(ctx context.Context) Survey {
 	var hidden []string
 	var looking sync.WaitGroup
 	if c.allTopics {
-		looking.Go(func() { hidden = c.hiddenTopics(ctx) })
+		looking.Go(func() { hidden = c.hiddenTopicsWarning(ctx) })
 	}
-	topics, err := fanout.Map(ctx, c.topics, func(t topicPair) (surveyor, error) {
-		s := surveyor{source: c.Source, target: c.Target, capabilities: limits.Capabilities}
-		s.settings(&t)
-		isAdmin := s.webhookSource(ctx, t.from.Name)
-		s.consumers(ctx, &t, isAdmin)
+	topics, err := fanout.Map(ctx, c.topics, func(t topicPair) (topicComparer, error) {
+		s := topicComparer{source: c.Source, target: c.Target, capabilities: limits.Capabilities}
+		s.compareSettings(&t)
+		isAdmin := s.reportWebhookSource(ctx, t.from.Name)
+		s.compareConsumers(ctx, &t, isAdmin)
 		s.forbidden = !isAdmin
-		return s, s.limited
+		return s, s.rateLimitErr
 	})
 	var forbidden []string
 	for i, t := range topics {
@@ -66,8 +66,8 @@ func (c *Copier) Survey(ctx context.Context) Survey {
 	return s
 }
 
-// hiddenTopics returns a line for [Survey.Unseen] unless the token sees all topics of the source.
-func (c *Copier) hiddenTopics(ctx context.Context) []string {
+// hiddenTopicsWarning returns a line for [Survey.Unseen] unless the token sees all topics of the source.
+func (c *Copier) hiddenTopicsWarning(ctx context.Context) []string {
 	var all bool
 	ask := func() (err error) { all, err = inventory.SeesAllTopics(ctx, c.Source); return err }
 	switch err := fanout.All(ctx, ask); { // which waits if the survey has used up a quota
@@ -79,28 +79,28 @@ func (c *Copier) hiddenTopics(ctx context.Context) []string {
 	return nil
 }
 
-// surveyor makes the survey of one topic.
-type surveyor struct {
+// topicComparer makes the survey of one topic.
+type topicComparer struct {
 	Survey
 	source, target *producer.Client
 	capabilities   []string // of the source
 	forbidden      bool     // the token lacks the scope admin
-	limited        error    // the refusal of a quota, after which the topic is surveyed again
+	rateLimitErr   error    // the refusal of a quota, after which the topic is surveyed again
 }
 
-func (s *surveyor) left(topic, format string, args ...any) {
-	s.Left = append(s.Left, topic+": "+fmt.Sprintf(format, args...))
+func (tc *topicComparer) reportNotCopied(topic, format string, args ...any) {
+	tc.Left = append(tc.Left, topic+": "+fmt.Sprintf(format, args...))
 }
 
-func (s *surveyor) failed(topic, what string, err error) {
-	s.Unseen = append(s.Unseen, fmt.Sprintf("%s: %s: %v", topic, what, err))
+func (tc *topicComparer) reportCheckFailed(topic, what string, err error) {
+	tc.Unseen = append(tc.Unseen, fmt.Sprintf("%s: %s: %v", topic, what, err))
 	if errors.Is(err, producer.CodeRateLimited) {
-		s.limited = err
+		tc.rateLimitErr = err
 	}
 }
 
-// settings names the settings that differ between a topic and its copy.
-func (s *surveyor) settings(t *topicPair) {
+// compareSettings names the settings that differ between a topic and its copy.
+func (tc *topicComparer) compareSettings(t *topicPair) {
 	from, to := t.from.TopicSettings, t.to.TopicSettings
 	if from.MaxProducers == store.DefaultConfig().MaxProducers && to.MaxProducers > from.MaxProducers {
 		to.MaxProducers = from.MaxProducers // Kafka has no limit, which is no loss if nobody has set one
@@ -108,84 +108,84 @@ func (s *surveyor) settings(t *topicPair) {
 	for f, v := range reflect.ValueOf(from).Fields() {
 		if there := reflect.ValueOf(to).FieldByIndex(f.Index); !v.Equal(there) {
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-			s.left(t.from.Name, "the setting %s=%#v; the copy has %#v", name, v.Interface(), there.Interface())
+			tc.reportNotCopied(t.from.Name, "the setting %s=%#v; the copy has %#v", name, v.Interface(), there.Interface())
 		}
 	}
 	if t.from.Partitions != t.to.Partitions {
-		s.left(t.from.Name, "the setting partitions=%d; the copy has %d, so record keys go to other partitions", t.from.Partitions, t.to.Partitions)
+		tc.reportNotCopied(t.from.Name, "the setting partitions=%d; the copy has %d, so record keys go to other partitions", t.from.Partitions, t.to.Partitions)
 	}
 	if t.from.ClosedAt != "" && t.to.ClosedAt == "" {
-		s.left(t.from.Name, "the topic is closed, and the copy is open")
+		tc.reportNotCopied(t.from.Name, "the topic is closed, and the copy is open")
 	}
 }
 
-// webhookSource names the source of a topic. It reports whether the token has the scope admin, as far as that shows.
-func (s *surveyor) webhookSource(ctx context.Context, topic string) (isAdmin bool) {
-	if !slices.Contains(s.capabilities, "hooks") {
+// reportWebhookSource names the source of a topic. It reports whether the token has the scope admin, as far as that shows.
+func (tc *topicComparer) reportWebhookSource(ctx context.Context, topic string) (isAdmin bool) {
+	if !slices.Contains(tc.capabilities, "hooks") {
 		return true
 	}
-	sources, err := inventory.Sources(ctx, s.source, topic)
+	sources, err := inventory.Sources(ctx, tc.source, topic)
 	if errors.Is(err, producer.CodeForbidden) {
 		return false
 	} else if err != nil {
-		s.failed(topic, "the source", err)
+		tc.reportCheckFailed(topic, "the source", err)
 	}
 	for i := range sources {
-		s.left(topic, "the source (preset %s)", sources[i].Preset)
+		tc.reportNotCopied(topic, "the source (preset %s)", sources[i].Preset)
 	}
 	return true
 }
 
-// consumers names the pushes of a topic, and its consumers that the target lacks or that have work left. One that has
+// compareConsumers names the pushes of a topic, and its consumers that the target lacks or that have work left. One that has
 // finished must be named too: on the target, its workers would get all records again.
-func (s *surveyor) consumers(ctx context.Context, t *topicPair, isAdmin bool) {
+func (tc *topicComparer) compareConsumers(ctx context.Context, t *topicPair, isAdmin bool) {
 	topic := t.from.Name
-	var there []openapi.ConsumerSummary
-	var errThere error
+	var onTarget []openapi.ConsumerSummary
+	var targetErr error
 	var asking sync.WaitGroup
-	asking.Go(func() { there, errThere = inventory.Consumers(ctx, s.target, t.to.Name) })
-	all, err := inventory.Consumers(ctx, s.source, topic)
+	asking.Go(func() { onTarget, targetErr = inventory.Consumers(ctx, tc.target, t.to.Name) })
+	all, err := inventory.Consumers(ctx, tc.source, topic)
 	if asking.Wait(); err != nil {
-		s.failed(topic, "the consumers", err)
+		tc.reportCheckFailed(topic, "the consumers", err)
 	}
-	if errThere != nil {
-		s.failed(topic, "the consumers of the copy", errThere)
+	if targetErr != nil {
+		tc.reportCheckFailed(topic, "the consumers of the copy", targetErr)
 	}
 	for i := range all {
 		c := &all[i]
-		if c.Name == consumerName(t.from, t.to) {
+		if c.Name == copyConsumerName(t.from, t.to) {
 			if c.Lag > 0 {
-				s.left(topic, "records that arrived during this run; run the command again")
+				tc.reportNotCopied(topic, "records that arrived during this run; run the command again")
 			}
 			continue
 		}
-		if s.Consumers = true; c.Push {
-			s.left(topic, "the push %s", c.Name)
-		} else if !slices.ContainsFunc(there, func(other openapi.ConsumerSummary) bool { return other.Name == c.Name }) {
-			s.left(topic, "the consumer %s, which would get all records again from the copy", c.Name)
+		if tc.Consumers = true; c.Push {
+			tc.reportNotCopied(topic, "the push %s", c.Name)
+		} else if !slices.ContainsFunc(onTarget, func(other openapi.ConsumerSummary) bool { return other.Name == c.Name }) {
+			tc.reportNotCopied(topic, "the consumer %s, which would get all records again from the copy", c.Name)
 		}
 		if c.Lag > 0 {
-			s.left(topic, "the consumer %s has a lag of %d", c.Name, c.Lag)
+			tc.reportNotCopied(topic, "the consumer %s has a lag of %d", c.Name, c.Lag)
 		}
-		if isAdmin && slices.Contains(s.capabilities, "dead-letters") {
-			s.letters(ctx, topic, c.Name)
+		if isAdmin && slices.Contains(tc.capabilities, "dead-letters") {
+			tc.reportOpenDeadLetters(ctx, topic, c.Name)
 		}
 	}
 }
 
-// letters names a consumer if it has open dead letters.
-func (s *surveyor) letters(ctx context.Context, topic, consumer string) {
-	list, err := s.source.DeadLetters(ctx, topic, consumer, producer.Page{Limit: 1})
+// reportOpenDeadLetters names a consumer if it has open dead letters.
+func (tc *topicComparer) reportOpenDeadLetters(ctx context.Context, topic, consumer string) {
+	list, err := tc.source.DeadLetters(ctx, topic, consumer, producer.Page{Limit: 1})
 	if err == nil && !list.Complete {
 		err = errors.New("the server has not read all of them")
 	}
 	if err != nil {
-		s.failed(topic, "the dead letters of the consumer "+consumer, err)
+		tc.reportCheckFailed(topic, "the dead letters of the consumer "+consumer, err)
 	}
 	switch {
 	case list.Open == 1:
-		s.left(topic, "the consumer %s has 1 open dead letter", consumer)
+		tc.reportNotCopied(topic, "the consumer %s has 1 open dead letter", consumer)
 	case list.Open > 1:
-		s.left(topic, "the consumer %s has %d open dead letters", consumer, list.Open)
+		tc.reportNotCopied(topic, "the consumer %s has %d open dead letters", consumer, list.Open)
 	}
 }

@@ -12,24 +12,24 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// overlap returns where to go on if a killed run has copied a batch, and the source has trimmed its first records since.
+// resumeOffsetAfterTrim returns where to go on if a killed run has copied a batch, and the source has trimmed its first records since.
 // Counting says how many are left of it, but only if each trimmed offset had a record. Nobody can tell any more whether
 // some were erased, so the records themselves have to confirm the count.
-func (c *Copier) overlap(ctx context.Context, p *Partition, last *openapi.BatchHeader) (next int64, err error) {
+func (c *Copier) resumeOffsetAfterTrim(ctx context.Context, p *Partition, last *openapi.BatchHeader) (next int64, err error) {
 	from, err := c.Source.Version(ctx)
 	if err != nil {
 		return 0, err
 	}
 	if from.Cluster != "" {
-		return 0, c.unknownStart(p, "the cluster has deleted some records of the last batch that was copied to "+c.To)
+		return 0, c.newUnknownResumeOffsetError(p, "the cluster has deleted some records of the last batch that was copied to "+c.To)
 	}
-	copied, _, err := digests(ctx, c.Target, p, last.BaseOffset, int(last.Count))
+	copied, _, err := readRecordDigests(ctx, c.Target, p, last.BaseOffset, int(last.Count))
 	if err != nil {
 		return 0, err
 	}
 	rest := copied[min(p.Offset-p.committed, int64(len(copied))):]
-	first, offsets, err := digests(ctx, c.Source, p, p.Offset, max(len(rest), 1))
-	p.records = int64(len(rest))
+	first, offsets, err := readRecordDigests(ctx, c.Source, p, p.Offset, max(len(rest), 1))
+	p.batchRecords = int64(len(rest))
 	switch {
 	case err != nil:
 		return 0, err
@@ -38,11 +38,11 @@ func (c *Copier) overlap(ctx context.Context, p *Partition, last *openapi.BatchH
 	case slices.Equal(first, rest):
 		return offsets[len(rest)-1] + 1, nil
 	}
-	return 0, c.unknownStart(p, "records have been erased and trimmed around the last batch that was copied to "+c.To)
+	return 0, c.newUnknownResumeOffsetError(p, "records have been erased and trimmed around the last batch that was copied to "+c.To)
 }
 
-// digests identifies up to n records of a partition from an offset on. A record and its copy have the same digest.
-func digests(ctx context.Context, server *producer.Client, p *Partition, offset int64, n int) (out []sequence.Digest, offsets []int64, err error) {
+// readRecordDigests identifies up to n records of a partition from an offset on. A record and its copy have the same digest.
+func readRecordDigests(ctx context.Context, server *producer.Client, p *Partition, offset int64, n int) (out []sequence.Digest, offsets []int64, err error) {
 	var single batch.Builder
 	for len(out) < n {
 		stored, next, err := server.StoredBatches(ctx, p.Topic, p.Number, producer.Read{
@@ -51,7 +51,7 @@ func digests(ctx context.Context, server *producer.Client, p *Partition, offset 
 		if err != nil || next <= offset {
 			return out, offsets, err
 		}
-		err = eachRecord(stored, offset, func(at int64, r *batch.Record) bool {
+		err = forEachRecord(stored, offset, func(at int64, r *batch.Record) bool {
 			single.Reset()
 			single.Add(r)
 			out, offsets = append(out, single.Build().Digest), append(offsets, at)
@@ -65,9 +65,9 @@ func digests(ctx context.Context, server *producer.Client, p *Partition, offset 
 	return out, offsets, nil
 }
 
-// eachRecord visits the records from an offset on, until visit returns false. A record without a timestamp gets the time
+// forEachRecord visits the records from an offset on, until visit returns false. A record without a timestamp gets the time
 // at which it first arrived.
-func eachRecord(stored []producer.StoredBatch, from int64, visit func(offset int64, r *batch.Record) bool) error {
+func forEachRecord(stored []producer.StoredBatch, from int64, visit func(offset int64, r *batch.Record) bool) error {
 	for _, b := range stored {
 		records, err := batch.NewReader(b.Bytes)
 		if err != nil {

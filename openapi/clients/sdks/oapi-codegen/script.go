@@ -28,11 +28,11 @@ func main() {
 }
 
 func run(ctx context.Context, url, topic, token string) error {
-	stranger, err := oncelog.NewClientWithResponses(url)
+	anonymous, err := oncelog.NewClientWithResponses(url)
 	if err != nil {
 		return err
 	}
-	refused, err := stranger.CreateTopicWithResponse(ctx, oncelog.CreateTopicRequest{Name: topic})
+	refused, err := anonymous.CreateTopicWithResponse(ctx, oncelog.CreateTopicRequest{Name: topic})
 	if err != nil {
 		return err
 	}
@@ -47,19 +47,19 @@ func run(ctx context.Context, url, topic, token string) error {
 	if err != nil {
 		return err
 	}
-	return (&script{client: client, topic: topic}).run(ctx)
+	return (&smokeTest{client: client, topic: topic}).run(ctx)
 }
 
-type script struct {
+type smokeTest struct {
 	client *oncelog.ClientWithResponses
 	topic  string
 	pid    int64
 	failed error // the first step that failed
 }
 
-func (s *script) run(ctx context.Context) error {
+func (s *smokeTest) run(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
-		s.create, s.append, s.read, s.listProducers, s.snapshot, s.remove,
+		s.createTopicAndProducer, s.appendBatches, s.readRecords, s.listProducers, s.takeAndVerifySnapshot, s.deleteTopic,
 	} {
 		if err := step(ctx); err != nil {
 			return err
@@ -71,14 +71,14 @@ func (s *script) run(ctx context.Context) error {
 	return nil
 }
 
-// equal keeps the first difference.
-func (s *script) equal(what string, got, want any) {
+// expectEqual keeps the first difference.
+func (s *smokeTest) expectEqual(what string, got, want any) {
 	if s.failed == nil && !reflect.DeepEqual(got, want) {
 		s.failed = fmt.Errorf("%s is %v, not %v", what, got, want)
 	}
 }
 
-func (s *script) create(ctx context.Context) error {
+func (s *smokeTest) createTopicAndProducer(ctx context.Context) error {
 	topic, err := s.client.CreateTopicWithResponse(ctx, oncelog.CreateTopicRequest{Name: s.topic, Partitions: new(int32(1))})
 	if err != nil {
 		return err
@@ -86,7 +86,7 @@ func (s *script) create(ctx context.Context) error {
 	if topic.JSON201 == nil {
 		return fmt.Errorf("create a topic: %s", topic.Body)
 	}
-	s.equal("name", topic.JSON201.Name, s.topic)
+	s.expectEqual("name", topic.JSON201.Name, s.topic)
 	producer, err := s.client.AllocateProducerWithResponse(ctx)
 	if err != nil {
 		return err
@@ -98,7 +98,7 @@ func (s *script) create(ctx context.Context) error {
 	return nil
 }
 
-func (s *script) append(ctx context.Context) error {
+func (s *smokeTest) appendBatches(ctx context.Context) error {
 	batch := oncelog.AppendRequest{
 		Pid: &s.pid, Epoch: new(int64(0)), BaseSeq: new(int64(0)),
 		Records: []oncelog.AppendRecord{
@@ -114,10 +114,10 @@ func (s *script) append(ctx context.Context) error {
 	if first.JSON200 == nil {
 		return fmt.Errorf("append: %s", first.Body)
 	}
-	s.equal("duplicate", first.JSON200.Duplicate, false)
-	s.equal("baseOffset", first.JSON200.BaseOffset, new(int64(0)))
-	s.equal("lastOffset", first.JSON200.LastOffset, new(int64(1)))
-	s.equal("nextSeq", first.JSON200.NextSeq, new(int64(2)))
+	s.expectEqual("duplicate", first.JSON200.Duplicate, false)
+	s.expectEqual("baseOffset", first.JSON200.BaseOffset, new(int64(0)))
+	s.expectEqual("lastOffset", first.JSON200.LastOffset, new(int64(1)))
+	s.expectEqual("nextSeq", first.JSON200.NextSeq, new(int64(2)))
 
 	again, err := s.client.AppendBatchWithResponse(ctx, s.topic, 0, params, batch)
 	if err != nil {
@@ -128,7 +128,7 @@ func (s *script) append(ctx context.Context) error {
 	}
 	want := *first.JSON200
 	want.Duplicate = true
-	s.equal("the answer to the duplicate", *again.JSON200, want)
+	s.expectEqual("the answer to the duplicate", *again.JSON200, want)
 
 	batch.BaseSeq = new(int64(5))
 	gap, err := s.client.AppendBatchWithResponse(ctx, s.topic, 0, params, batch)
@@ -138,14 +138,14 @@ func (s *script) append(ctx context.Context) error {
 	if gap.ApplicationproblemJSON409 == nil {
 		return fmt.Errorf("append after a gap: %s", gap.Body)
 	}
-	s.equal("code", gap.ApplicationproblemJSON409.Code, oncelog.ProblemCodeOutOfOrderSequence)
-	s.equal("retryable", gap.ApplicationproblemJSON409.Retryable, true)
-	s.equal("outcome", gap.ApplicationproblemJSON409.Outcome, oncelog.NotApplied)
-	s.equal("expectedSeq", gap.ApplicationproblemJSON409.ExpectedSeq, new(int64(2)))
+	s.expectEqual("code", gap.ApplicationproblemJSON409.Code, oncelog.ProblemCodeOutOfOrderSequence)
+	s.expectEqual("retryable", gap.ApplicationproblemJSON409.Retryable, true)
+	s.expectEqual("outcome", gap.ApplicationproblemJSON409.Outcome, oncelog.NotApplied)
+	s.expectEqual("expectedSeq", gap.ApplicationproblemJSON409.ExpectedSeq, new(int64(2)))
 	return nil
 }
 
-func (s *script) read(ctx context.Context) error {
+func (s *smokeTest) readRecords(ctx context.Context) error {
 	read, err := s.client.ReadRecordsWithResponse(ctx, s.topic, 0, &oncelog.ReadRecordsParams{Offset: new(int64(0)), Limit: new(int32(10))})
 	if err != nil {
 		return err
@@ -153,14 +153,14 @@ func (s *script) read(ctx context.Context) error {
 	if read.JSON200 == nil || len(read.JSON200.Records) != 2 {
 		return fmt.Errorf("read: %s", read.Body)
 	}
-	s.equal("highWatermark", read.JSON200.HighWatermark, int64(2))
-	s.equal("value", read.JSON200.Records[0].Value, map[string]any{"n": 1.0})
-	s.equal("headers", read.JSON200.Records[0].Headers, []oncelog.Header{{Name: "trace", Value: "1"}})
-	s.equal("valueText", read.JSON200.Records[1].ValueText, new("two"))
+	s.expectEqual("highWatermark", read.JSON200.HighWatermark, int64(2))
+	s.expectEqual("value", read.JSON200.Records[0].Value, map[string]any{"n": 1.0})
+	s.expectEqual("headers", read.JSON200.Records[0].Headers, []oncelog.Header{{Name: "trace", Value: "1"}})
+	s.expectEqual("valueText", read.JSON200.Records[1].ValueText, new("two"))
 	return nil
 }
 
-func (s *script) listProducers(ctx context.Context) error {
+func (s *smokeTest) listProducers(ctx context.Context) error {
 	list, err := s.client.ListPartitionProducersWithResponse(ctx, s.topic, 0, nil)
 	if err != nil {
 		return err
@@ -169,9 +169,9 @@ func (s *script) listProducers(ctx context.Context) error {
 		return fmt.Errorf("list producers: %s", list.Body)
 	}
 	p := list.JSON200.Items[0]
-	s.equal("pid", p.Pid, s.pid)
-	s.equal("lastSeq", p.LastSeq, int64(1))
-	s.equal("counters", []int64{p.Counters.Accepted, p.Counters.Duplicate, p.Counters.OutOfOrder}, []int64{1, 1, 1})
+	s.expectEqual("pid", p.Pid, s.pid)
+	s.expectEqual("lastSeq", p.LastSeq, int64(1))
+	s.expectEqual("counters", []int64{p.Counters.Accepted, p.Counters.Duplicate, p.Counters.OutOfOrder}, []int64{1, 1, 1})
 	all, err := s.client.ListProducersWithResponse(ctx, nil)
 	if err != nil {
 		return err
@@ -182,7 +182,7 @@ func (s *script) listProducers(ctx context.Context) error {
 	return nil
 }
 
-func (s *script) snapshot(ctx context.Context) error {
+func (s *smokeTest) takeAndVerifySnapshot(ctx context.Context) error {
 	taken, err := s.client.TakeSnapshotsWithResponse(ctx, oncelog.SnapshotRequest{Topic: &s.topic, Partition: new(int32(0))})
 	if err != nil {
 		return err
@@ -190,7 +190,7 @@ func (s *script) snapshot(ctx context.Context) error {
 	if taken.JSON201 == nil || len(taken.JSON201.Items) != 1 {
 		return fmt.Errorf("take a snapshot: %s", taken.Body)
 	}
-	s.equal("reason", taken.JSON201.Items[0].Reason, oncelog.Request)
+	s.expectEqual("reason", taken.JSON201.Items[0].Reason, oncelog.Request)
 	verified, err := s.client.VerifySnapshotWithResponse(ctx, s.topic, 0, taken.JSON201.Items[0].Offset)
 	if err != nil {
 		return err
@@ -198,17 +198,17 @@ func (s *script) snapshot(ctx context.Context) error {
 	if verified.JSON200 == nil {
 		return fmt.Errorf("verify a snapshot: %s", verified.Body)
 	}
-	s.equal("match", verified.JSON200.Match, true)
-	s.equal("differences", len(verified.JSON200.Differences), 0)
+	s.expectEqual("match", verified.JSON200.Match, true)
+	s.expectEqual("differences", len(verified.JSON200.Differences), 0)
 	return nil
 }
 
-func (s *script) remove(ctx context.Context) error {
+func (s *smokeTest) deleteTopic(ctx context.Context) error {
 	deleted, err := s.client.DeleteTopicWithResponse(ctx, s.topic, nil)
 	if err != nil {
 		return err
 	}
-	s.equal("status", deleted.StatusCode(), http.StatusNoContent)
+	s.expectEqual("status", deleted.StatusCode(), http.StatusNoContent)
 	gone, err := s.client.DescribeTopicWithResponse(ctx, s.topic, nil)
 	if err != nil {
 		return err
@@ -216,6 +216,6 @@ func (s *script) remove(ctx context.Context) error {
 	if gone.ApplicationproblemJSON404 == nil {
 		return fmt.Errorf("describe a deleted topic: %s", gone.Body)
 	}
-	s.equal("code", gone.ApplicationproblemJSON404.Code, oncelog.ProblemCodeUnknownTopic)
+	s.expectEqual("code", gone.ApplicationproblemJSON404.Code, oncelog.ProblemCodeUnknownTopic)
 	return nil
 }

@@ -24,8 +24,8 @@ var (
 	waiting sync.Map // the number of each call under way, and the channel for its outcome
 )
 
-// handle ignores its context, like a handler that hangs, because the other two languages cannot cancel a call.
-func handle(_ context.Context, records []producer.Stored) error {
+// handleRecords ignores its context, like a handler that hangs, because the other two languages cannot cancel a call.
+func handleRecords(_ context.Context, records []producer.Stored) error {
 	for _, r := range records {
 		number, outcome := calls.Add(1), make(chan bool)
 		waiting.Store(number, outcome)
@@ -37,7 +37,7 @@ func handle(_ context.Context, records []producer.Stored) error {
 	return nil
 }
 
-func readOutcomes() {
+func readOutcomesFromStdin() {
 	for {
 		var number int64
 		var word string
@@ -61,9 +61,9 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	go readOutcomes()
+	go readOutcomesFromStdin()
 	fmt.Println("ready")
-	if err := c.Run(ctx, client, handle); err != nil && !errors.Is(err, context.Canceled) {
+	if err := c.Run(ctx, client, handleRecords); err != nil && !errors.Is(err, context.Canceled) {
 		log.Fatal(err)
 	}
 }
