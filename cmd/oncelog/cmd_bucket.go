@@ -176,60 +176,6 @@ func (c *bucketLeaveCmd) Run(std *stdio) error {
 	return err
 }
 
-// moment is a time in the format of RFC 3339.
-type moment time.Time
-
-// UnmarshalText implements [encoding.TextUnmarshaler].
-func (m *moment) UnmarshalText(text []byte) error {
-	t, err := time.Parse(time.RFC3339, strings.ToUpper(strings.Replace(string(text), " ", "T", 1))) // as date --rfc-3339 prints it
-	if err != nil {
-		return fmt.Errorf("%q is no time with a zone; write one such as 2026-01-02T03:04:05Z or 2026-01-02T04:04:05+01:00", text)
-	}
-	if t.IsZero() {
-		t = t.Add(1) // to package replica, zero means no limit
-	}
-	*m = moment(t)
-	return nil
-}
-
-// inBucket also counts a mistyped URL, and one with a SAS of Azure, which the error about a missing file would show.
-func (c *restoreCmd) inBucket() bool {
-	scheme, _, found := strings.Cut(strings.ToLower(c.File), ":/")
-	return found && (scheme == "s3" || scheme == "gs" || scheme == "az" || strings.Contains(c.File, "sig="))
-}
-
-func (c *restoreCmd) Validate() error {
-	switch {
-	case c.inBucket() && c.Damaged:
-		return errors.New("--damaged is for a backup file; from a bucket, --at restores what came before the damage")
-	case !c.inBucket() && !time.Time(c.At).IsZero():
-		return errors.New("--at needs a store in a bucket: s3://bucket/prefix, gs://bucket/prefix or az://container/prefix")
-	}
-	return nil
-}
-
-func (c *restoreCmd) fromBucket(ctx context.Context, std *stdio) error {
-	b, err := c.openBucket(c.File)
-	if err != nil {
-		return err
-	}
-	dir, err := host.AsOwner(c.Dir)
-	if err != nil {
-		return err
-	}
-	steps := &transferSteps{std: std}
-	last, err := replica.Restore(ctx, b, dir, time.Time(c.At), replica.Options{TokenFile: filepath.Join(dir, access.FileName), Progress: steps.set})
-	steps.end()
-	if err != nil {
-		return bucketFailure(err)
-	}
-	_, err = fmt.Fprintf(std.err, "oncelog: restored to %s, up to slot %d, which was written at %s\n", c.Dir, last.Slot, last.At.UTC().Format(time.RFC3339Nano))
-	if err != nil {
-		return err
-	}
-	return remindAfterRestore(std, !time.Time(c.At).IsZero())
-}
-
 // reportEvery is how often a long transfer writes a line if standard error is no terminal.
 const reportEvery = 5 * time.Second
 
