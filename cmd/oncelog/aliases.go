@@ -11,16 +11,16 @@ import (
 
 // This file keeps the command lines of earlier releases working. Help does not show them.
 
-// word is an argument, a command, or a flag with its value.
-type word struct {
+// commandLineArg is an argument, a command, or a flag with its value.
+type commandLineArg struct {
 	flag  string // such as --from; empty for an argument or a command
 	value string
-	args  []string // as typed
+	raw   []string // as typed
 }
 
-// replaceAliases rewrites old spellings in a command line to today's.
-func replaceAliases(app *kong.Node, args []string) []string {
-	command, words := splitWords(app, args)
+// rewriteLegacyArgs rewrites old spellings in a command line to today's.
+func rewriteLegacyArgs(app *kong.Node, args []string) []string {
+	command, words := splitCommandLine(app, args)
 	name := command.Path()
 	var arguments []int // of the command, as indexes of words
 	for i, w := range words {
@@ -31,21 +31,21 @@ func replaceAliases(app *kong.Node, args []string) []string {
 	arguments = arguments[len(strings.Fields(command.Path())):]
 	if name == "backup" && len(arguments) == 2 { // backup URL FILE
 		url := &words[arguments[0]]
-		url.args = []string{"--url=" + url.value}
+		url.raw = []string{"--url=" + url.value}
 	}
 	var out []string
 	for _, w := range words {
-		out = append(out, today(command, name, w, len(arguments))...)
+		out = append(out, rewriteLegacyFlag(command, name, w, len(arguments))...)
 	}
-	if implied := impliedFlags(name, words); implied != nil {
+	if implied := legacyDefaultFlags(name, words); implied != nil {
 		at := slices.Index(out, command.Name) + 1
 		out = slices.Insert(out, at, implied...)
 	}
 	return out
 }
 
-// splitWords finds the command, and pairs flags with their values.
-func splitWords(app *kong.Node, args []string) (command *kong.Node, words []word) {
+// splitCommandLine finds the command, and pairs flags with their values.
+func splitCommandLine(app *kong.Node, args []string) (command *kong.Node, words []commandLineArg) {
 	command = app
 	for i := 0; i < len(args); i++ {
 		start := i
@@ -60,29 +60,29 @@ func splitWords(app *kong.Node, args []string) (command *kong.Node, words []word
 					command = child
 				}
 			}
-		case !joined && i+1 < len(args) && takesValue(command, flag):
+		case !joined && i+1 < len(args) && flagTakesValue(command, flag):
 			i++
 			value = args[i]
 		}
-		words = append(words, word{flag, value, args[start : i+1]})
+		words = append(words, commandLineArg{flag, value, args[start : i+1]})
 	}
 	return command, words
 }
 
-func takesValue(command *kong.Node, flag string) bool {
+func flagTakesValue(command *kong.Node, flag string) bool {
 	old := []string{"--topic", "--data", "--retry-timeout", "--delivery-timeout", "--retention-ms", "--segment-ms", "--producer-expiry-ms"}
-	return valueOf(command, flag) != nil || slices.Contains(old, flag)
+	return lookupFlagValue(command, flag) != nil || slices.Contains(old, flag)
 }
 
-// today returns how a word is spelled now. arguments is how many the command has got.
-func today(command *kong.Node, name string, w word, arguments int) []string {
+// rewriteLegacyFlag returns how a word is spelled now. arguments is how many the command has got.
+func rewriteLegacyFlag(command *kong.Node, name string, w commandLineArg, positionalCount int) []string {
 	limit := func(flag, unit string) []string {
 		if w.value == "-1" {
 			return []string{flag + "=" + unlimited}
 		}
 		return []string{flag + "=" + w.value + unit}
 	}
-	if w.flag == "--topic" && valueOf(command, w.flag) == nil { // also how Kafka's commands name a topic
+	if w.flag == "--topic" && lookupFlagValue(command, w.flag) == nil { // also how Kafka's commands name a topic
 		return []string{w.value}
 	}
 	switch name + " " + w.flag {
@@ -99,18 +99,18 @@ func today(command *kong.Node, name string, w word, arguments int) []string {
 	case "topic create --retention-bytes":
 		return limit(w.flag, "")
 	case "check --data", "compact --data":
-		if arguments > 0 {
+		if positionalCount > 0 {
 			return nil
 		}
 		return []string{w.value}
 	}
-	return w.args
+	return w.raw
 }
 
-// impliedFlags gives consume --topic and produce --topic the defaults of the first release: consume
+// legacyDefaultFlags gives consume --topic and produce --topic the defaults of the first release: consume
 // followed and printed values unchanged, and produce stored JSON as text. A command line with a newer
 // flag was written for a later release, and keeps today's defaults.
-func impliedFlags(name string, words []word) []string {
+func legacyDefaultFlags(name string, words []commandLineArg) []string {
 	old := strings.Fields(`--topic --partition --from --exit --output --retry-timeout --batch-bytes --delivery-timeout
 		--config --url --token-file --ca-file --client-cert --client-key`)
 	if name == "produce" {
@@ -136,18 +136,18 @@ func impliedFlags(name string, words []word) []string {
 	return nil
 }
 
-// oldProduceFlags are set by impliedFlags.
-type oldProduceFlags struct {
+// legacyProduceFlags are set by impliedFlags.
+type legacyProduceFlags struct {
 	AsText bool `hidden:"" help:"Store lines that are JSON as text."`
 }
 
 // versionCmd prints what --version does, for those who know it as a command.
 type versionCmd struct {
-	output
+	outputFlags
 }
 
 func (c *versionCmd) Run(std *stdio) error {
-	b := readBuild()
+	b := readBuildInfo()
 	if c.Output == outputJSON {
 		return writeJSON(std.out, map[string]string{"version": b.version, "revision": b.revision, "go": runtime.Version()})
 	}

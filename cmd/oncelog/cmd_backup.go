@@ -16,12 +16,12 @@ import (
 	"github.com/oncelog/oncelog/store/journal"
 )
 
-// digestSuffix is the suffix of the file with a backup's SHA-256, in the format of sha256sum.
-const digestSuffix = ".sha256"
+// checksumFileSuffix is the suffix of the file with a backup's SHA-256, in the format of sha256sum.
+const checksumFileSuffix = ".sha256"
 
 type backupCmd struct {
 	File string `arg:"" help:"The file to write, which must not exist. - is standard output."`
-	remote
+	connectionFlags
 }
 
 func (backupCmd) Help() string {
@@ -33,7 +33,7 @@ The checksum of the copy is written to FILE.sha256, which sha256sum -c can read.
 // Run copies it. An interrupted backup cannot be mistaken for a complete one.
 func (c *backupCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	if c.File == "-" {
-		b, err := copyBackup(ctx, std, client, verbatim(std.out))
+		b, err := downloadBackup(ctx, std, client, unsanitizedWriter(std.out))
 		if err == nil {
 			_, err = fmt.Fprintf(std.err, "%d bytes, SHA-256 %x\n", b.Size, b.SHA256)
 		}
@@ -44,17 +44,17 @@ func (c *backupCmd) Run(ctx context.Context, std *stdio, client *producer.Client
 	}
 	dir, name := filepath.Split(c.File) // unlike Dir, it keeps .. after a link
 	dir = cmp.Or(dir, ".")
-	root, err := openDirectory(dir)
+	root, err := openDirectoryRoot(dir)
 	if err != nil {
 		return err
 	}
 	defer root.Close() //nolint:errcheck // its files are closed by themselves
 	var b producer.Backup
-	err = writeWhole(root, name, func(w io.Writer) (err error) {
-		if b, err = copyBackup(ctx, std, client, w); err != nil {
+	err = writeFileAtomically(root, name, func(w io.Writer) (err error) {
+		if b, err = downloadBackup(ctx, std, client, w); err != nil {
 			return err
 		}
-		return writeWhole(root, name+digestSuffix, func(w io.Writer) error {
+		return writeFileAtomically(root, name+checksumFileSuffix, func(w io.Writer) error {
 			_, err := fmt.Fprintf(w, "%x  %s\n", b.SHA256, name)
 			return err
 		})
@@ -68,8 +68,8 @@ func (c *backupCmd) Run(ctx context.Context, std *stdio, client *producer.Client
 	return err
 }
 
-// openDirectory is [host.OpenInside] for a directory to create files in.
-func openDirectory(dir string) (*os.Root, error) {
+// openDirectoryRoot is [host.OpenInside] for a directory to create files in.
+func openDirectoryRoot(dir string) (*os.Root, error) {
 	d, err := host.OpenInside(dir)
 	if err != nil {
 		return nil, err
@@ -86,26 +86,26 @@ func openDirectory(dir string) (*os.Root, error) {
 	return root, nil
 }
 
-// writeWhole writes a file, and names it only when it is complete and on disk. A link with that name is replaced,
+// writeFileAtomically writes a file, and names it only when it is complete and on disk. A link with that name is replaced,
 // not followed.
-func writeWhole(dir *os.Root, name string, write func(io.Writer) error) error {
-	part := name + "." + rand.Text() + ".part"
-	f, err := dir.OpenFile(part, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+func writeFileAtomically(dir *os.Root, name string, write func(io.Writer) error) error {
+	tempName := name + "." + rand.Text() + ".part"
+	f, err := dir.OpenFile(tempName, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("%s: %w", dir.Name(), err)
 	}
-	defer dir.Remove(part) //nolint:errcheck // it is gone when it has got its name
+	defer dir.Remove(tempName) //nolint:errcheck // it is gone when it has got its name
 	if err = write(f); err == nil {
 		err = f.Sync()
 	}
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	return dir.Rename(part, name)
+	return dir.Rename(tempName, name)
 }
 
-func copyBackup(ctx context.Context, std *stdio, client *producer.Client, w io.Writer) (producer.Backup, error) {
-	bar := newProgress(std, "backing up", 0)
-	defer bar.end()
+func downloadBackup(ctx context.Context, std *stdio, client *producer.Client, w io.Writer) (producer.Backup, error) {
+	bar := newByteProgressBar(std, "backing up", 0)
+	defer bar.finish()
 	return client.Backup(ctx, w, bar.set)
 }

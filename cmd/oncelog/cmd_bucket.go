@@ -40,8 +40,8 @@ func (f *objectStoreFlags) openBucket(url string) (bucket.Bucket, error) {
 	return b, nil
 }
 
-// bucketFailure adds the exit codes for damage and for a prefix without a store.
-func bucketFailure(err error) error {
+// withBucketExitCode adds the exit codes for damage and for a prefix without a store.
+func withBucketExitCode(err error) error {
 	switch {
 	case errors.Is(err, replica.ErrDamaged):
 		return &exitError{exitDamaged, err}
@@ -90,8 +90,8 @@ func (c *bucketInitCmd) Run(ctx context.Context, std *stdio) error {
 	if err != nil {
 		return err
 	}
-	steps := &transferSteps{std: std}
-	o, dir := replica.Options{Name: "oncelog bucket init", Progress: steps.set}, ""
+	steps := &transferProgress{std: std}
+	o, dir := replica.Options{Name: "oncelog bucket init", Progress: steps.update}, ""
 	log, flush := newLogger(std, slog.LevelWarn, "text")
 	defer flush()
 	o.Engine.Logger = log
@@ -99,42 +99,42 @@ func (c *bucketInitCmd) Run(ctx context.Context, std *stdio) error {
 		if dir, err = host.AsOwner(c.From); err != nil {
 			return err
 		}
-		if err := upgradeStore(ctx, std, dir); err != nil {
-			return bucketFailure(err)
+		if err := upgradeLegacyStore(ctx, std, dir); err != nil {
+			return withBucketExitCode(err)
 		}
 		o.TokenFile = filepath.Join(dir, access.FileName)
 	}
 	err = replica.Init(ctx, b, dir, o)
-	steps.end()
+	steps.finish()
 	if c.IfNotExists && errors.Is(err, replica.ErrUsed) {
-		return c.acceptStore(ctx, std, b, err)
+		return c.checkExistingStore(ctx, std, b, err)
 	}
 	if err != nil {
-		return bucketFailure(err)
+		return withBucketExitCode(err)
 	}
 	what, data := "an empty store", ""
 	if c.From != "" {
-		what, data = "the store of "+c.From, " --data "+shellWord(c.From)
+		what, data = "the store of "+c.From, " --data "+shellQuote(c.From)
 	}
-	_, err = fmt.Fprintf(std.err, "oncelog: %s has %s; serve it with oncelog serve%s --bucket %s\n", c.URL, what, data, shellWord(c.URL))
+	_, err = fmt.Fprintf(std.err, "oncelog: %s has %s; serve it with oncelog serve%s --bucket %s\n", c.URL, what, data, shellQuote(c.URL))
 	return err
 }
 
-// acceptStore succeeds if the prefix that init found in use has a store. Other objects, or those of an init that failed
+// checkExistingStore succeeds if the prefix that init found in use has a store. Other objects, or those of an init that failed
 // halfway, would let the step succeed and every server fail after it.
-func (c *bucketInitCmd) acceptStore(ctx context.Context, std *stdio, b bucket.Bucket, inUse error) error {
+func (c *bucketInitCmd) checkExistingStore(ctx context.Context, std *stdio, b bucket.Bucket, inUse error) error {
 	switch err := replica.Find(ctx, b); {
 	case errors.Is(err, replica.ErrNoStore):
 		return fmt.Errorf("%w, but %w", inUse, err)
 	case err != nil:
-		return bucketFailure(fmt.Errorf("%s: %w", c.URL, err))
+		return withBucketExitCode(fmt.Errorf("%s: %w", c.URL, err))
 	}
 	_, err := fmt.Fprintf(std.err, "oncelog: %s already has a store; nothing was changed\n", c.URL)
 	return err
 }
 
-// upgradeStore converts a data directory of the first engine, as serve would. It leaves any other as it is.
-func upgradeStore(ctx context.Context, std *stdio, dir string) error {
+// upgradeLegacyStore converts a data directory of the first engine, as serve would. It leaves any other as it is.
+func upgradeLegacyStore(ctx context.Context, std *stdio, dir string) error {
 	if _, err := bolt.Attached(dir); !errors.Is(importer.Explain(dir, err), importer.ErrFirstEngine) {
 		return nil
 	}
@@ -170,42 +170,42 @@ func (c *bucketLeaveCmd) Run(std *stdio) error {
 	case errors.Is(err, os.ErrNotExist):
 		return fmt.Errorf("there is no store in %s", c.Dir)
 	case err != nil:
-		return bucketFailure(fmt.Errorf("leave the bucket with %s: %w", c.Dir, err))
+		return withBucketExitCode(fmt.Errorf("leave the bucket with %s: %w", c.Dir, err))
 	}
 	_, err = fmt.Fprintf(std.err, "oncelog: %s has left its bucket; serve it without --bucket, and resume its pushes\n", c.Dir)
 	return err
 }
 
-// reportEvery is how often a long transfer writes a line if standard error is no terminal.
-const reportEvery = 5 * time.Second
+// progressLogInterval is how often a long transfer writes a line if standard error is no terminal.
+const progressLogInterval = 5 * time.Second
 
-// transferSteps shows the progress of an upload or a restore: a bar for each step on a terminal, and otherwise a line
+// transferProgress shows the progress of an upload or a restore: a bar for each step on a terminal, and otherwise a line
 // now and then.
-type transferSteps struct {
-	std      *stdio
-	step     string
-	bar      *progress
-	reported time.Time // or when the first step began
+type transferProgress struct {
+	std        *stdio
+	step       string
+	bar        *progressBar
+	lastReport time.Time // or when the first step began
 }
 
-// set is a [replica.Progress].
-func (t *transferSteps) set(step string, done, total int64) {
+// update is a [replica.Progress].
+func (t *transferProgress) update(step string, done, total int64) {
 	slots := strings.HasSuffix(step, "the log") // the other steps count bytes
 	if t.step == "" {
-		t.reported = time.Now()
+		t.lastReport = time.Now()
 	}
 	if step != t.step {
-		t.end()
+		t.finish()
 		if t.step = step; slots {
-			t.bar = newCounter(t.std, step)
+			t.bar = newCountProgressBar(t.std, step)
 		} else {
-			t.bar = newProgress(t.std, step, total)
+			t.bar = newByteProgressBar(t.std, step, total)
 		}
 	}
-	if t.bar.set(done, total); t.bar != nil || time.Since(t.reported) < reportEvery {
+	if t.bar.set(done, total); t.bar != nil || time.Since(t.lastReport) < progressLogInterval {
 		return
 	}
-	t.reported = time.Now()
+	t.lastReport = time.Now()
 	if slots {
 		fmt.Fprintf(t.std.err, "oncelog: %s: %d of %d slots\n", step, done, total)
 	} else {
@@ -213,7 +213,7 @@ func (t *transferSteps) set(step string, done, total int64) {
 	}
 }
 
-func (t *transferSteps) end() {
-	t.bar.end()
+func (t *transferProgress) finish() {
+	t.bar.finish()
 	t.bar = nil
 }

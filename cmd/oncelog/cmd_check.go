@@ -12,14 +12,14 @@ import (
 	"github.com/oncelog/oncelog/store/bolt/importer"
 )
 
-// dataDir is the data directory of a stopped server.
-type dataDir struct {
+// dataDirArg is the data directory of a stopped server.
+type dataDirArg struct {
 	Data string `arg:"" optional:"" name:"dir" env:"ONCELOG_DATA" default:"./oncelog-data" help:"The data directory. Default ${default}."`
 }
 
 type checkCmd struct {
-	dataDir
-	output
+	dataDirArg
+	outputFlags
 }
 
 func (checkCmd) Help() string {
@@ -29,28 +29,28 @@ Exit codes: 0 no problems; 1 failed; 2 bad flags; 3 damaged, with one line for e
 }
 
 func (c *checkCmd) Run(std *stdio) error {
-	bar := newProgress(std, "checking", 0)
+	bar := newByteProgressBar(std, "checking", 0)
 	report, err := bolt.Check(c.Data, bar.set)
-	bar.end()
+	bar.finish()
 	if err != nil {
-		return checkFailure(fmt.Errorf("check %s: %w", c.Data, importer.Explain(c.Data, err)))
+		return withDataDirExitCode(fmt.Errorf("check %s: %w", c.Data, importer.Explain(c.Data, err)))
 	}
-	if err := writeReport(std, c.Output, report); err != nil {
+	if err := writeCheckReport(std, c.Output, report); err != nil {
 		return err
 	}
-	return foundProblems(c.Data+": ", len(report.Problems))
+	return errorIfProblemsFound(c.Data+": ", len(report.Problems))
 }
 
-// foundProblems is the error of a command that has found problems, or nil.
-func foundProblems(where string, n int) error {
+// errorIfProblemsFound is the error of a command that has found problems, or nil.
+func errorIfProblemsFound(prefix string, n int) error {
 	if n == 0 {
 		return nil
 	}
-	return &exitError{exitDamaged, fmt.Errorf("%s%s found", where, counted(n, "problem", "problems"))}
+	return &exitError{exitDamaged, fmt.Errorf("%s%s found", prefix, pluralize(n, "problem", "problems"))}
 }
 
-// checkFailure adds the exit codes for a store that is in use or missing.
-func checkFailure(err error) error {
+// withDataDirExitCode adds the exit codes for a store that is in use or missing.
+func withDataDirExitCode(err error) error {
 	switch {
 	case errors.Is(err, bolt.ErrInUse):
 		return &exitError{exitInUse, err}
@@ -72,7 +72,7 @@ type checkReport struct {
 	Notes      []string `json:"notes,omitempty"`
 }
 
-func writeReport(std *stdio, format string, r *bolt.Report) error {
+func writeCheckReport(std *stdio, format string, r *bolt.Report) error {
 	if format == outputJSON {
 		out := checkReport{r.Problems, r.Topics, r.Partitions, r.Segments, r.Batches, r.Records, r.Snapshots, r.Notes}
 		if out.Problems == nil {
@@ -86,22 +86,22 @@ func writeReport(std *stdio, format string, r *bolt.Report) error {
 		}
 	}
 	_, err := fmt.Fprintf(std.out, "%s, %s, %s, %s, %s, %s: %s\n",
-		counted(r.Topics, "topic", "topics"), counted(r.Partitions, "partition", "partitions"),
-		counted(r.Segments, "segment", "segments"), counted(r.Batches, "batch", "batches"),
-		counted(r.Records, "record", "records"), counted(r.Snapshots, "snapshot", "snapshots"),
-		verdict(len(r.Problems)))
+		pluralize(r.Topics, "topic", "topics"), pluralize(r.Partitions, "partition", "partitions"),
+		pluralize(r.Segments, "segment", "segments"), pluralize(r.Batches, "batch", "batches"),
+		pluralize(r.Records, "record", "records"), pluralize(r.Snapshots, "snapshot", "snapshots"),
+		formatProblemCount(len(r.Problems)))
 	return err
 }
 
-func verdict(problems int) string {
+func formatProblemCount(problems int) string {
 	if problems == 0 {
 		return "no problems"
 	}
-	return counted(problems, "problem", "problems")
+	return pluralize(problems, "problem", "problems")
 }
 
 type compactCmd struct {
-	dataDir
+	dataDirArg
 }
 
 func (compactCmd) Help() string {
@@ -115,11 +115,11 @@ func (c *compactCmd) Run(ctx context.Context, std *stdio) error {
 	if err != nil {
 		return err
 	}
-	bar := newProgress(std, "compacting", 0)
+	bar := newByteProgressBar(std, "compacting", 0)
 	before, after, err := bolt.Compact(ctx, path, bar.set)
-	bar.end()
+	bar.finish()
 	if err != nil {
-		return checkFailure(fmt.Errorf("compact %s: %w", c.Data, importer.Explain(path, err)))
+		return withDataDirExitCode(fmt.Errorf("compact %s: %w", c.Data, importer.Explain(path, err)))
 	}
 	_, err = fmt.Fprintf(std.out, "%s: %d bytes before, %d after\n", c.Data, before, after)
 	return err

@@ -12,7 +12,7 @@ func TestDemoAvoidsATakenPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	got, err := freeAddress(t.Context(), taken.Addr().String())
+	got, err := findFreeAddress(t.Context(), taken.Addr().String())
 	if err != nil || got == taken.Addr().String() || !strings.HasPrefix(got, "127.0.0.1:") {
 		t.Errorf("got %q, %v; want another port than in %s", got, err, taken.Addr())
 	}

@@ -34,9 +34,9 @@ const (
 	firstInvoice, demoCustomers = 1000, 7
 )
 
-// webhookTraffic adds two clients to a group: one that sends signed webhooks to the topic invoices, and one that the
+// startDemoWebhookTraffic adds two clients to a group: one that sends signed webhooks to the topic invoices, and one that the
 // server pushes them to.
-func webhookTraffic(ctx context.Context, group *errgroup.Group, client *producer.Client, url string) error {
+func startDemoWebhookTraffic(ctx context.Context, group *errgroup.Group, client *producer.Client, url string) error {
 	secrets := []string{"whsec_" + base64.StdEncoding.EncodeToString([]byte(rand.Text()))}
 	stripe, err := signature.NewSigner("stripe", secrets)
 	if err != nil {
@@ -54,10 +54,10 @@ func webhookTraffic(ctx context.Context, group *errgroup.Group, client *producer
 	if err != nil {
 		return err
 	}
-	target := &http.Server{Handler: &accounting{scheme: standard, began: time.Now(), refusals: map[int]int{}}, ReadHeaderTimeout: time.Minute}
+	target := &http.Server{Handler: &demoWebhookReceiver{scheme: standard, startedAt: time.Now(), attempts: map[int]int{}}, ReadHeaderTimeout: time.Minute}
 	context.AfterFunc(ctx, func() { _ = target.Close() })
 	group.Go(func() error { return target.Serve(socket) })
-	group.Go(every(ctx, time.Second, func(n int) error { return invoicePaid(ctx, stripe, url+"/hooks/invoices", n) }))
+	group.Go(newPeriodicTask(ctx, time.Second, func(n int) error { return sendInvoicePaidWebhook(ctx, stripe, url+"/hooks/invoices", n) }))
 	_, err = client.PutPush(ctx, "invoices", "accounting", openapi.PushRequest{
 		URL: "http://" + socket.Addr().String() + "/events", Secrets: secrets, MaxDelayMs: new(int64(8000)),
 		DeadLetterTopic: "invoices-failed", MaxAttempts: new(demoAttempts), Concurrency: new(demoCustomers),
@@ -65,8 +65,8 @@ func webhookTraffic(ctx context.Context, group *errgroup.Group, client *producer
 	return err
 }
 
-// invoicePaid sends a webhook as Stripe would. It sends every fourth one twice, as if the answer had been lost.
-func invoicePaid(ctx context.Context, stripe *signature.Scheme, hook string, n int) error {
+// sendInvoicePaidWebhook sends a webhook as Stripe would. It sends every fourth one twice, as if the answer had been lost.
+func sendInvoicePaidWebhook(ctx context.Context, stripe *signature.Scheme, hook string, n int) error {
 	body := fmt.Appendf(nil, `{"id":"evt_%d","type":"invoice.paid","data":{"invoice":%d,"customer":"cus_%d"}}`, n, firstInvoice+n, 1+n%demoCustomers)
 	send := func() error {
 		r, err := http.NewRequestWithContext(ctx, http.MethodPost, hook, bytes.NewReader(body))
@@ -76,11 +76,11 @@ func invoicePaid(ctx context.Context, stripe *signature.Scheme, hook string, n i
 		r.Close = true
 		r.Header.Set("Content-Type", "application/json")
 		stripe.Sign(r.Header, "", body, time.Now())
-		answer, err := new(http.Client).Do(r)
+		response, err := new(http.Client).Do(r)
 		if err != nil {
 			return err
 		}
-		return answer.Body.Close() // the status page shows a refusal
+		return response.Body.Close() // the status page shows a refusal
 	}
 	if err := send(); err != nil || n%4 != 1 {
 		return err
@@ -88,25 +88,25 @@ func invoicePaid(ctx context.Context, stripe *signature.Scheme, hook string, n i
 	return send()
 }
 
-// accounting is a receiver that checks signatures, and fails now and then: for one customer, or for all.
-type accounting struct {
-	scheme *signature.Scheme
-	began  time.Time
+// demoWebhookReceiver is a receiver that checks signatures, and fails now and then: for one customer, or for all.
+type demoWebhookReceiver struct {
+	scheme    *signature.Scheme
+	startedAt time.Time
 
 	mu       sync.Mutex
-	refusals map[int]int // by invoice
+	attempts map[int]int // by invoice
 }
 
-func (a *accounting) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (d *demoWebhookReceiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var event struct{ Data struct{ Invoice int } }
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 1<<20))
-	switch at := time.Since(a.began) % downEvery; {
-	case err != nil || a.scheme.Verify(&signature.Request{Header: r.Header, Body: body}, time.Now()) != nil:
+	switch at := time.Since(d.startedAt) % downEvery; {
+	case err != nil || d.scheme.Verify(&signature.Request{Header: r.Header, Body: body}, time.Now()) != nil:
 		w.WriteHeader(http.StatusUnauthorized)
 	case json.Unmarshal(body, &event) != nil:
 		w.WriteHeader(http.StatusBadRequest)
 	case (event.Data.Invoice-firstInvoice)%refuseEvery == 0:
-		if a.refuses(event.Data.Invoice) {
+		if d.shouldRejectInvoice(event.Data.Invoice) {
 			http.Error(w, fmt.Sprintf("invoice %d is not in the books yet", event.Data.Invoice), http.StatusUnprocessableEntity)
 		}
 	case at >= downFrom && at < downUntil:
@@ -114,10 +114,10 @@ func (a *accounting) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// refuses is true until the push has given the invoice up, so that its dead letter can be resent.
-func (a *accounting) refuses(invoice int) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.refusals[invoice]++
-	return a.refusals[invoice] <= demoAttempts
+// shouldRejectInvoice is true until the push has given the invoice up, so that its dead letter can be resent.
+func (d *demoWebhookReceiver) shouldRejectInvoice(invoice int) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.attempts[invoice]++
+	return d.attempts[invoice] <= demoAttempts
 }

@@ -22,17 +22,17 @@ import (
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
-// forwardMember begins the names under which the command holds partitions.
-const forwardMember = "forward"
+// forwardMemberPrefix begins the names under which the command holds partitions.
+const forwardMemberPrefix = "forward"
 
 type forwardCmd struct {
 	Topic    string `arg:"" help:"The topic."`
 	Target   string `arg:"" help:"The URL to post each record to, such as localhost:3000/events. Without a scheme it is http."`
 	Consumer string `placeholder:"NAME" help:"The consumer that remembers the position. Default forward-USER-HOST."`
 	From     string `default:"latest" placeholder:"POSITION" help:"Where a new consumer starts: earliest, latest, -N for the last N records, or a time of arrival. Default ${default}."`
-	sending
+	webhookDeliveryFlags
 	SkipAfter *int `placeholder:"N" help:"Skip a record after N failures that the record itself may have caused: the status 400, 413, 415, 422, 431 or 500, or no answer. Default: never."`
-	remote
+	connectionFlags
 }
 
 func (forwardCmd) Help() string {
@@ -51,8 +51,8 @@ func (c *forwardCmd) Validate() error {
 	return nil
 }
 
-// withScheme completes the URL of a target: localhost:3000/in, :3000/in and 3000/in all mean the same.
-func withScheme(url string) string {
+// normalizeTargetURL completes the URL of a target: localhost:3000/in, :3000/in and 3000/in all mean the same.
+func normalizeTargetURL(url string) string {
 	switch {
 	case regexp.MustCompile(`^(?i)(https?:/|[a-z][a-z0-9+.-]*://)`).MatchString(url):
 		return url
@@ -62,8 +62,8 @@ func withScheme(url string) string {
 	return "http://" + url
 }
 
-// targetClient returns a client that trusts the authorities of this machine, and those of --ca-file.
-func (c *forwardCmd) targetClient() (*push.Client, error) {
+// newTargetClient returns a client that trusts the authorities of this machine, and those of --ca-file.
+func (c *forwardCmd) newTargetClient() (*push.Client, error) {
 	client := push.NewClient(nil)
 	if c.CAFile == "" {
 		return client, nil
@@ -81,9 +81,9 @@ func (c *forwardCmd) targetClient() (*push.Client, error) {
 	return client, nil
 }
 
-func (c *forwardCmd) target(std *stdio) (*push.Target, error) {
-	r, err := c.request(std, withScheme(c.Target))
-	if errors.As(err, new(*placeError)) {
+func (c *forwardCmd) newPushTarget(std *stdio) (*push.Target, error) {
+	r, err := c.buildPushRequest(std, normalizeTargetURL(c.Target))
+	if errors.As(err, new(*invalidSelectorError)) {
 		return nil, &usageError{err}
 	}
 	if err != nil {
@@ -100,21 +100,21 @@ func (c *forwardCmd) target(std *stdio) (*push.Target, error) {
 }
 
 func (c *forwardCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
-	target, err := c.target(std)
+	target, err := c.newPushTarget(std)
 	if err != nil {
 		return err
 	}
-	sender, err := c.targetClient()
+	sender, err := c.newTargetClient()
 	if err != nil {
 		return err
 	}
 	defer sender.Close()
-	out := &forwardOutput{std: std}
+	out := &forwardStatusPrinter{std: std}
 	log := &remotelog.Log{
-		Client: client, From: c.From, Name: push.Name{Topic: c.Topic, Consumer: cmp.Or(c.Consumer, ownConsumerName())}, OnFenced: out.fenced,
+		Client: client, From: c.From, Name: push.Name{Topic: c.Topic, Consumer: cmp.Or(c.Consumer, defaultForwardConsumerName())}, OnFenced: out.reportFenced,
 	}
 	for {
-		err := forward(ctx, log, sender, target, out)
+		err := runForwardWorker(ctx, log, sender, target, out)
 		switch {
 		case ctx.Err() != nil:
 			return nil // stopped by the user
@@ -125,37 +125,37 @@ func (c *forwardCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 	}
 }
 
-// forward runs one worker until ctx ends, something fails for good, or the topic is replaced. The next worker then
+// runForwardWorker runs one worker until ctx ends, something fails for good, or the topic is replaced. The next worker then
 // knows nothing of the old topic's id, failures and deleted records.
-func forward(ctx context.Context, log *remotelog.Log, sender *push.Client, target *push.Target, out *forwardOutput) error {
+func runForwardWorker(ctx context.Context, log *remotelog.Log, sender *push.Client, target *push.Target, out *forwardStatusPrinter) error {
 	running, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	onError := func(err error) {
-		if fatal := out.serverError(err); fatal != nil {
+		if fatal := out.handleServerError(err); fatal != nil {
 			fail(fatal)
 		}
 	}
 	// A claim ends the leases of its member, so two commands with one name would take them from each other all the time.
-	member := forwardMember + "." + rand.Text()[:8]
+	member := forwardMemberPrefix + "." + rand.Text()[:8]
 	isOwn := func(holder string) bool { return strings.HasPrefix(holder, member) }
 	for running.Err() == nil {
-		err := createScheduled(running, log.Client, log.Topic, log.Consumer, log.From) // nobody forwards all day
+		err := createScheduledConsumer(running, log.Client, log.Topic, log.Consumer, log.From) // nobody forwards all day
 		if err == nil {
 			err = log.Join(running, member)
 		}
 		if err == nil {
-			err = takeOver(running, log)
+			err = releasePreviousLeases(running, log)
 		}
 		if onError(err); err == nil {
 			break
 		}
-		pause(running, time.Second)
+		sleepContext(running, time.Second)
 	}
 	if running.Err() == nil {
-		out.started(log.Name, target)
+		out.reportStarted(log.Name, target)
 		w := push.Start(push.Options{
 			Name: log.Name, Log: log, Client: sender, Gate: fair.NewGate(fair.Limits{}), Member: member, Serial: true, Evict: isOwn,
-			OnAttempt: out.attempt, OnError: onError, OnTrimmed: out.trimmed,
+			OnAttempt: out.reportAttempt, OnError: onError, OnTrimmed: out.reportTrimmed,
 		}, target)
 		<-running.Done()
 		<-w.Close(time.Second)
@@ -163,23 +163,23 @@ func forward(ctx context.Context, log *remotelog.Log, sender *push.Client, targe
 	return context.Cause(running)
 }
 
-// takeOver ends the leases of earlier commands, so that a restart after a kill goes on at once. A command that is still
+// releasePreviousLeases ends the leases of earlier commands, so that a restart after a kill goes on at once. A command that is still
 // running claims again, and from then on the two share the partitions.
-func takeOver(ctx context.Context, log *remotelog.Log) error {
+func releasePreviousLeases(ctx context.Context, log *remotelog.Log) error {
 	positions, err := log.Positions(ctx)
 	if err != nil {
 		return err
 	}
 	return fanout.Each(ctx, positions, func(p push.Position) error {
-		if strings.HasPrefix(p.Holder, forwardMember+".") || strings.HasPrefix(p.Holder, forwardMember+"-") { // the second before release 0.9
+		if strings.HasPrefix(p.Holder, forwardMemberPrefix+".") || strings.HasPrefix(p.Holder, forwardMemberPrefix+"-") { // the second before release 0.9
 			return log.Release(ctx, p.Holder)
 		}
 		return nil
 	})
 }
 
-// ownConsumerName returns a name that differs between people and between computers.
-func ownConsumerName() string {
+// defaultForwardConsumerName returns a name that differs between people and between computers.
+func defaultForwardConsumerName() string {
 	login := os.Getenv("USER")
 	if u, err := user.Current(); err == nil {
 		login = u.Username

@@ -16,7 +16,7 @@ func TestForwardCompletesItsTarget(t *testing.T) {
 		"HTTPS://shop.test":              "HTTPS://shop.test",
 		"http:/a typo, which is refused": "http:/a typo, which is refused",
 	} {
-		if got := withScheme(given); got != want {
+		if got := normalizeTargetURL(given); got != want {
 			t.Errorf("%s: %s, want %s", given, got, want)
 		}
 	}

@@ -28,8 +28,8 @@ type produceCmd struct {
 	MissingKey         string        `default:"refuse" enum:"refuse,store" placeholder:"WHAT" help:"What --idempotency-key-from does with a line that has no usable idempotency key or is not JSON. refuse: stop with an error. store: store it too; a later run may store it again. Default ${default}."`
 	BatchBytes         *byteSize     `placeholder:"BYTES" help:"Largest batch to send. Default 256KiB, or 768KiB with --idempotency-key-from."`
 	GiveUpAfter        time.Duration `default:"2m" placeholder:"TIME" help:"How long to retry if the server does not answer. Default ${default}."`
-	remote
-	oldProduceFlags
+	connectionFlags
+	legacyProduceFlags
 }
 
 func (produceCmd) Help() string {
@@ -40,8 +40,8 @@ With --idempotency-key-from each:/POINTER, input that begins with indented JSON 
 An empty line of plain text is a record. Blank lines are skipped with --input json, with --key-separator, and in JSON Lines, where all other lines are objects or arrays.`
 }
 
-// largestBatch is the most that the Go client collects in one batch. A larger record travels alone.
-const largestBatch = 8 << 20
+// maxClientBatchBytes is the most that the Go client collects in one batch. A larger record travels alone.
+const maxClientBatchBytes = 8 << 20
 
 // batchBytes is the largest batch to send. With idempotency keys, only one batch for each partition is on its way, and each
 // waits for a sync to disk, so they are larger. They stay below the 1 MiB that proxies often allow.
@@ -57,8 +57,8 @@ func (c *produceCmd) batchBytes() int {
 
 func (c *produceCmd) Validate() error {
 	switch {
-	case c.batchBytes() < 1 || c.batchBytes() > largestBatch:
-		return fmt.Errorf("--batch-bytes must be from 1 to %v", byteSize(largestBatch))
+	case c.batchBytes() < 1 || c.batchBytes() > maxClientBatchBytes:
+		return fmt.Errorf("--batch-bytes must be from 1 to %v", byteSize(maxClientBatchBytes))
 	case c.GiveUpAfter <= 0:
 		return errors.New("--give-up-after must be above 0s")
 	case c.Input == outputJSON && c.KeySeparator != "":
@@ -70,12 +70,12 @@ func (c *produceCmd) Validate() error {
 	case c.Name != "" && c.KeyFrom == "" && c.Partition == nil && (c.KeySeparator != "" || c.Input == outputJSON):
 		return errors.New("--name with keys needs --partition: otherwise keys could move to another partition between runs")
 	}
-	return cmp.Or(c.validateKeyFrom(), c.validateEach())
+	return cmp.Or(c.validateKeyFromFlag(), c.validateIdempotencyKeyFlags())
 }
 
-// validateKeyFrom checks the flags beside --key-from.
-func (c *produceCmd) validateKeyFrom() error {
-	switch mistake := checkPlace("--key-from", c.KeyFrom, bodyPlace); {
+// validateKeyFromFlag checks the flags beside --key-from.
+func (c *produceCmd) validateKeyFromFlag() error {
+	switch mistake := checkSelector("--key-from", c.KeyFrom, bodySelector); {
 	case c.KeyFrom == "":
 	case mistake != nil:
 		return mistake
@@ -94,11 +94,11 @@ func (c *produceCmd) validateKeyFrom() error {
 // stops reading and delivers what it has read.
 func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	if c.IdempotencyKeyFrom != "" {
-		if err := c.checkEachPlace(); err != nil {
+		if err := c.checkIdempotencyKeySelector(); err != nil {
 			return err
 		}
 	}
-	topic, err := c.describe(ctx, std, client)
+	topic, err := c.describeTopic(ctx, std, client)
 	client.CloseIdleConnections()
 	if err != nil {
 		return err
@@ -107,83 +107,83 @@ func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 		c.Partition = new(int) // also saves the producer a look at the topic for each line
 	}
 	if c.IdempotencyKeyFrom != "" {
-		return c.importKeyed(ctx, std, client, &topic)
+		return c.produceWithIdempotencyKeys(ctx, std, client, &topic)
 	}
-	return c.importNumbered(ctx, std, int(topic.MaxBatchBytes))
+	return c.produceWithSequenceNumbers(ctx, std, int(topic.MaxBatchBytes))
 }
 
-// importNumbered stores all lines through a producer. most is the topic's largest batch.
-func (c *produceCmd) importNumbered(ctx context.Context, std *stdio, most int) error {
-	d, err := c.newDelivery(most) //nolint:contextcheck // it bounds itself
+// produceWithSequenceNumbers stores all lines through a producer. most is the topic's largest batch.
+func (c *produceCmd) produceWithSequenceNumbers(ctx context.Context, std *stdio, maxBatchBytes int) error {
+	sender, err := c.newRecordSender(maxBatchBytes) //nolint:contextcheck // it bounds itself
 	if err != nil {
 		return err
 	}
 	start, skip := time.Now(), int64(0)
 	if c.Name != "" {
-		skip = d.producer.Next(c.Topic, *c.Partition)
+		skip = sender.producer.Next(c.Topic, *c.Partition)
 	}
 	var keys input.KeyTally
 	var tombstones int64
-	err = c.read(std.in, most, skip).feed(ctx, std, sink{failed: d.ctx.Done(), idle: d.hurry, take: func(l *input.Record) error {
+	err = c.startInputReader(std.in, maxBatchBytes, skip).feedSink(ctx, std, recordSink{failed: sender.ctx.Done(), onIdle: sender.flushOnIdleInput, onRecord: func(l *input.Record) error {
 		if keys.Add(l); l.Value == nil {
 			tombstones++
 		}
 		l.Topic, l.Partition = c.Topic, c.Partition
-		d.send(l.Record)
+		sender.send(l.Record)
 		return nil
 	}})
-	if ended := d.finish(); ended != nil {
+	if ended := sender.finish(); ended != nil {
 		err = ended // rather than that reading has ended early
 	}
-	other := errors.Is(err, producer.CodeSequenceReused) || errors.Is(err, producer.CodeSequenceOverlap)
-	if c.Name != "" && ctx.Err() == nil && (other || err == nil && skip > 0 && d.read == 0) {
+	inputDiffers := errors.Is(err, producer.CodeSequenceReused) || errors.Is(err, producer.CodeSequenceOverlap)
+	if c.Name != "" && ctx.Err() == nil && (inputDiffers || err == nil && skip > 0 && sender.sent == 0) {
 		return fmt.Errorf("nothing was stored: under the name %[1]q, topic %[2]s already has different lines or more lines than this input; use another --name for a different input, or --raw if an earlier run stored the lines with their CR", c.Name, c.Topic)
 	}
 	if skip > 0 {
-		fmt.Fprintln(std.err, counted(skip, "line", "lines"), "skipped: stored by an earlier run")
+		fmt.Fprintln(std.err, pluralize(skip, "line", "lines"), "skipped: stored by an earlier run")
 	}
-	d.summarize(std.err, time.Since(start))
-	c.warnOfKeyless(std.err, &keys)
+	sender.printSummary(std.err, time.Since(start))
+	c.warnAboutMissingRecordKeys(std.err, &keys)
 	if err != nil {
 		return fmt.Errorf("not all lines are stored: %w", err)
 	}
 	if tombstones > 0 {
-		fmt.Fprintln(std.err, counted(tombstones, "record is a tombstone", "records are tombstones")+", without a value")
+		fmt.Fprintln(std.err, pluralize(tombstones, "record is a tombstone", "records are tombstones")+", without a value")
 	}
 	return nil
 }
 
-// read starts to read the input. most is the largest size of a record, and skip is how many records to leave out.
-func (c *produceCmd) read(in io.Reader, most int, skip int64) *pump {
-	p := newPump(in)
-	records := input.NewReader(p, input.Options{
+// startInputReader starts to read the input. most is the largest size of a record, and skip is how many records to leave out.
+func (c *produceCmd) startInputReader(in io.Reader, maxRecordBytes int, skip int64) *asyncInputReader {
+	reader := newAsyncInputReader(in)
+	records := input.NewReader(reader, input.Options{
 		Format: input.Format(c.Input), KeySeparator: c.KeySeparator,
-		RecordKeyAt: after(c.KeyFrom, "body:"), IdempotencyKeyAt: after(c.IdempotencyKeyFrom, "each:"), AnyLine: c.MissingKey == storeMissing,
-		Raw: c.Raw, AsText: c.AsText, Grows: c.Name != "", MaxBytes: most, Warn: p.warn,
+		RecordKeyAt: cutPrefixOrNil(c.KeyFrom, "body:"), IdempotencyKeyAt: cutPrefixOrNil(c.IdempotencyKeyFrom, "each:"), AnyLine: c.MissingKey == missingKeyStore,
+		Raw: c.Raw, AsText: c.AsText, Grows: c.Name != "", MaxBytes: maxRecordBytes, Warn: reader.addWarning,
 	})
-	go p.run(records, skip)
-	return p
+	go reader.run(records, skip)
+	return reader
 }
 
-// after returns what follows the kind of a place; nil if the place has another kind or is empty.
-func after(place, kind string) *string {
-	if rest, ok := strings.CutPrefix(place, kind); ok {
+// cutPrefixOrNil returns what follows the kind of a place; nil if the place has another kind or is empty.
+func cutPrefixOrNil(selector, prefix string) *string {
+	if rest, ok := strings.CutPrefix(selector, prefix); ok {
 		return &rest
 	}
 	return nil
 }
 
-// warnOfKeyless says how many records got no record key from --key-from, if any.
-func (c *produceCmd) warnOfKeyless(w io.Writer, keys *input.KeyTally) {
+// warnAboutMissingRecordKeys says how many records got no record key from --key-from, if any.
+func (c *produceCmd) warnAboutMissingRecordKeys(w io.Writer, keys *input.KeyTally) {
 	if warning := keys.Warning(strings.TrimPrefix(c.KeyFrom, "body:")); warning != "" {
 		fmt.Fprintln(w, "oncelog: warning:", warning)
 	}
 }
 
-// describe looks the topic up, or tells what the first append will create. It retries, because the server may
+// describeTopic looks the topic up, or tells what the first append will create. It retries, because the server may
 // just be starting.
-func (c *produceCmd) describe(ctx context.Context, std *stdio, client *producer.Client) (topic openapi.Topic, err error) {
-	r := retrying{c.GiveUpAfter, &outage{out: std.err}}
+func (c *produceCmd) describeTopic(ctx context.Context, std *stdio, client *producer.Client) (topic openapi.Topic, err error) {
+	r := retryFlags{c.GiveUpAfter, &outageReporter{out: std.err}}
 	err = r.retry(ctx, func() (err error) {
 		if topic, err = client.Topic(ctx, c.Topic); err == nil && c.Partition != nil {
 			_, err = client.Partition(ctx, c.Topic, *c.Partition)

@@ -32,9 +32,9 @@ func TestTypedLineDoesNotLinger(t *testing.T) {
 		}()
 		var sent []time.Duration
 		start := time.Now()
-		err := new(produceCmd).read(in, 1<<20, 0).feed(t.Context(), &stdio{in: in, err: io.Discard}, sink{
-			take: func(*input.Record) error { return nil },
-			idle: func() error {
+		err := new(produceCmd).startInputReader(in, 1<<20, 0).feedSink(t.Context(), &stdio{in: in, err: io.Discard}, recordSink{
+			onRecord: func(*input.Record) error { return nil },
+			onIdle: func() error {
 				sent = append(sent, time.Since(start))
 				time.Sleep(request)
 				return nil

@@ -9,18 +9,18 @@ import (
 )
 
 const (
-	// mostParts is how many requests an import with idempotency keys has under way at most.
-	mostParts = 16
-	// spreadBytes limits the values in all of them together.
-	spreadBytes = 4 << 20
+	// maxParts is how many requests an import with idempotency keys has under way at most.
+	maxParts = 16
+	// maxSplitBytes limits the values in all of them together.
+	maxSplitBytes = 4 << 20
 )
 
-// spread divides the next lines of an import into parts that can be sent at once. The server limits the size of a request,
+// parallelBatchSplitter divides the next lines of an import into parts that can be sent at once. The server limits the size of a request,
 // so one request at a time stores little in each round trip.
 //
 // The lines of one record key are all in one part, which keeps their order. It takes only lines for which the order of
 // the parts cannot matter: the import must stop at a bad line, and of two lines with one idempotency key, the first counts.
-type spread struct {
+type parallelBatchSplitter struct {
 	pointer    string // to the idempotency key, or [input.Digest]
 	partitions int
 
@@ -30,22 +30,22 @@ type spread struct {
 	lines  int
 }
 
-func newSpread(pointer string, partitions int) *spread {
-	parts := min(partitions, mostParts)
-	return &spread{pointer: pointer, partitions: partitions, parts: make([][]input.Record, parts), sizes: make([]int, parts), partOf: map[string]int{}}
+func newParallelBatchSplitter(pointer string, partitions int) *parallelBatchSplitter {
+	parts := min(partitions, maxParts)
+	return &parallelBatchSplitter{pointer: pointer, partitions: partitions, parts: make([][]input.Record, parts), sizes: make([]int, parts), partOf: map[string]int{}}
 }
 
-// add adds a line, unless the order would matter or its part would have more than mostBytes.
-func (s *spread) add(l *input.Record, mostBytes int) bool {
+// tryAdd adds a line, unless the order would matter or its part would have more than mostBytes.
+func (s *parallelBatchSplitter) tryAdd(l *input.Record, maxBytes int) bool {
 	if l.Keyless || input.SyntaxFault(l.Value) != nil {
 		return false
 	}
 	part := batch.KeyPartition(l.Key, s.partitions) % len(s.parts)
-	if s.sizes[part]+len(l.Value) > mostBytes {
+	if s.sizes[part]+len(l.Value) > maxBytes {
 		return false
 	}
 	if s.pointer != input.Digest { // equal digests mean equal record keys
-		id := plainID(l.Value, s.pointer)
+		id := literalIdempotencyKey(l.Value, s.pointer)
 		if other, seen := s.partOf[id]; id == "" || seen && other != part {
 			return false
 		}
@@ -56,8 +56,8 @@ func (s *spread) add(l *input.Record, mostBytes int) bool {
 	return true
 }
 
-// take returns the parts, and begins new ones.
-func (s *spread) take() [][]input.Record {
+// takeBatches returns the parts, and begins new ones.
+func (s *parallelBatchSplitter) takeBatches() [][]input.Record {
 	parts := s.parts
 	s.parts, s.lines = make([][]input.Record, len(parts)), 0
 	clear(s.sizes)
@@ -65,8 +65,8 @@ func (s *spread) take() [][]input.Record {
 	return parts
 }
 
-// plainID returns the idempotency key at a pointer if the server is sure to take it as it is written, and otherwise "".
-func plainID(value []byte, pointer string) string {
+// literalIdempotencyKey returns the idempotency key at a pointer if the server is sure to take it as it is written, and otherwise "".
+func literalIdempotencyKey(value []byte, pointer string) string {
 	id, _ := batch.ValueAt(value, pointer)
 	if text, quoted := bytes.CutPrefix(id, []byte(`"`)); quoted && utf8.Valid(text) && !bytes.Contains(text, []byte(`\`)) {
 		return string(text[:len(text)-1])

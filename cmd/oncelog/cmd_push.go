@@ -25,8 +25,8 @@ type pushCmd struct {
 	Delete pushDeleteCmd `cmd:"" help:"End a push. The consumer keeps its positions."`
 }
 
-// sending has the flags that push set and forward share.
-type sending struct {
+// webhookDeliveryFlags has the flags that push set and forward share.
+type webhookDeliveryFlags struct {
 	SecretFile     string         `placeholder:"FILE" help:"File with the secret to sign with, or with two lines while you change it. - is standard input. Default: requests are not signed."`
 	Preset         string         `default:"standard" enum:"standard,stripe,github,shopify,slack" placeholder:"SENDER" help:"How to sign the requests: one of ${enum}. Default ${default}."`
 	HeaderFile     string         `placeholder:"FILE" help:"File with headers for each request, one on each line, such as Authorization: Bearer abc."`
@@ -35,21 +35,21 @@ type sending struct {
 	Timeout        *time.Duration `placeholder:"TIME" help:"How long to wait for an answer. Default 15s."`
 }
 
-// request returns the settings of a push to a URL.
-func (s *sending) request(std *stdio, url string) (r openapi.PushRequest, err error) {
-	r = openapi.PushRequest{URL: url, Preset: s.Preset, ForwardHeaders: s.ForwardHeaders, TimeoutMs: milliseconds(s.Timeout)}
-	if r.Secrets, err = readSecrets(std, s.SecretFile, s.Preset); err != nil {
+// buildPushRequest returns the settings of a push to a URL.
+func (f *webhookDeliveryFlags) buildPushRequest(std *stdio, url string) (r openapi.PushRequest, err error) {
+	r = openapi.PushRequest{URL: url, Preset: f.Preset, ForwardHeaders: f.ForwardHeaders, TimeoutMs: optionalMilliseconds(f.Timeout)}
+	if r.Secrets, err = readSecrets(std, f.SecretFile, f.Preset); err != nil {
 		return r, err
 	}
-	if r.Headers, err = readHeaders(std, s.HeaderFile); err != nil {
+	if r.Headers, err = readHeaders(std, f.HeaderFile); err != nil {
 		return r, err
 	}
 	r.Filter = map[string][]string{}
-	for _, f := range s.Filter {
-		if err := checkFilter(std, condition(f)); err != nil {
+	for _, filter := range f.Filter {
+		if err := checkFilter(std, filterCondition(filter)); err != nil {
 			return r, err
 		}
-		place, text, _ := strings.Cut(f, "=")
+		place, text, _ := strings.Cut(filter, "=")
 		r.Filter[place] = append(r.Filter[place], text)
 	}
 	return r, nil
@@ -57,26 +57,26 @@ func (s *sending) request(std *stdio, url string) (r openapi.PushRequest, err er
 
 // checkFilter refuses a filter that is wrong, or clearly not meant. One that matches nothing would make a push skip
 // every record, and show a lag of 0.
-func checkFilter(std *stdio, c condition) error {
+func checkFilter(std *stdio, c filterCondition) error {
 	const flag = "--filter"
 	err := c.check(flag)
-	switch operator, isClear := c.operator(); {
+	switch operator, isDefinite := c.findUnsupportedOperator(); {
 	case !strings.Contains(string(c), "="):
 		return &usageError{err}
 	case err != nil:
-		return &placeError{err}
-	case isClear:
-		return &usageError{errors.New(c.misreading(flag, operator))}
+		return &invalidSelectorError{err}
+	case isDefinite:
+		return &usageError{errors.New(c.explainUnsupportedOperator(flag, operator))}
 	case operator != "":
-		fmt.Fprintln(std.err, "oncelog: "+c.misreading(flag, operator))
+		fmt.Fprintln(std.err, "oncelog: "+c.explainUnsupportedOperator(flag, operator))
 	}
 	return nil
 }
 
-// placeError is a wrong place in a filter. It ends push set with the exit code 1, and forward with 2.
-type placeError struct{ error }
+// invalidSelectorError is a wrong place in a filter. It ends push set with the exit code 1, and forward with 2.
+type invalidSelectorError struct{ error }
 
-func milliseconds(d *time.Duration) *int64 {
+func optionalMilliseconds(d *time.Duration) *int64 {
 	if d == nil {
 		return nil
 	}
@@ -84,17 +84,17 @@ func milliseconds(d *time.Duration) *int64 {
 }
 
 type pushSetCmd struct {
-	consumerName
+	topicConsumerArgs
 	Target string `arg:"" help:"The URL to post each record to."`
-	sending
-	From            string         `placeholder:"POSITION" help:"Where a new consumer starts: earliest, latest, -N for the last N records, or a time of arrival. Default earliest."`
-	MaxDelay        *time.Duration `placeholder:"TIME" help:"The longest wait before a retry. Default 5m."`
-	DeadLetterTopic string         `placeholder:"TOPIC" help:"The topic that takes a copy of each record that keeps failing, so that the push can go on. Default: such a record is retried for ever."`
-	MaxAttempts     *int           `placeholder:"N" help:"How many failures make a record a dead letter. 400, 413, 415, 422, 431, 500 and a missing answer count. With --concurrency, so does any other answer but 408, 429 and 503, once the target has accepted another record. Default 10."`
-	Concurrency     *int           `placeholder:"N" help:"How many requests may be under way at once, from 1 to 64. Above 1, only records with the same record key keep their order, and a failing record holds up only its key. Default 1: one after the other in each partition."`
-	Rate            *rate          `placeholder:"N[/UNIT]" help:"The most requests that start in a second, such as 20, or in another time, such as 100/m or 5000/h. They are evenly spaced, and include retries and resends. Default: no limit."`
-	output
-	remote
+	webhookDeliveryFlags
+	From            string             `placeholder:"POSITION" help:"Where a new consumer starts: earliest, latest, -N for the last N records, or a time of arrival. Default earliest."`
+	MaxDelay        *time.Duration     `placeholder:"TIME" help:"The longest wait before a retry. Default 5m."`
+	DeadLetterTopic string             `placeholder:"TOPIC" help:"The topic that takes a copy of each record that keeps failing, so that the push can go on. Default: such a record is retried for ever."`
+	MaxAttempts     *int               `placeholder:"N" help:"How many failures make a record a dead letter. 400, 413, 415, 422, 431, 500 and a missing answer count. With --concurrency, so does any other answer but 408, 429 and 503, once the target has accepted another record. Default 10."`
+	Concurrency     *int               `placeholder:"N" help:"How many requests may be under way at once, from 1 to 64. Above 1, only records with the same record key keep their order, and a failing record holds up only its key. Default 1: one after the other in each partition."`
+	Rate            *requestsPerSecond `placeholder:"N[/UNIT]" help:"The most requests that start in a second, such as 20, or in another time, such as 100/m or 5000/h. They are evenly spaced, and include retries and resends. Default: no limit."`
+	outputFlags
+	connectionFlags
 }
 
 func (pushSetCmd) Help() string {
@@ -102,30 +102,30 @@ func (pushSetCmd) Help() string {
 }
 
 func (c *pushSetCmd) Run(ctx context.Context, std *stdio, command *kong.Context, client *producer.Client) error {
-	r, err := c.request(std, c.Target)
+	r, err := c.buildPushRequest(std, c.Target)
 	if err != nil {
 		return err
 	}
-	r.From, r.MaxDelayMs, r.DeadLetterTopic, r.MaxAttempts = c.From, milliseconds(c.MaxDelay), c.DeadLetterTopic, c.MaxAttempts
+	r.From, r.MaxDelayMs, r.DeadLetterTopic, r.MaxAttempts = c.From, optionalMilliseconds(c.MaxDelay), c.DeadLetterTopic, c.MaxAttempts
 	r.Concurrency = c.Concurrency
 	if c.Rate != nil {
 		r.Rate = float64(*c.Rate)
 	}
-	before, unknown := client.Push(ctx, c.Topic, c.Consumer) // only for warnings; a new push has none
+	before, errBefore := client.Push(ctx, c.Topic, c.Consumer) // only for warnings; a new push has none
 	p, err := client.PutPush(ctx, c.Topic, c.Consumer, r)
 	if err != nil {
 		return err
 	}
-	if unknown == nil {
-		warnOfDropped(std, "push", append(dropped(command, pushValues(&before), pushValues(&p)), droppedHeaders(before.HeaderNames, p.HeaderNames)...))
+	if errBefore == nil {
+		warnAboutDroppedSettings(std, "push", append(findDroppedSettings(command, pushSettingsByFlag(&before), pushSettingsByFlag(&p)), findDroppedHeaders(before.HeaderNames, p.HeaderNames)...))
 	}
-	warnOfNoOrder(ctx, std, client, &p)
-	remindOfPause(std, &p)
+	warnIfDeliveryUnordered(ctx, std, client, &p)
+	warnIfPaused(std, &p)
 	return c.writePush(std, &p, nil)
 }
 
-// warnOfNoOrder points out a concurrency that leaves no order at all.
-func warnOfNoOrder(ctx context.Context, std *stdio, client *producer.Client, p *openapi.Push) {
+// warnIfDeliveryUnordered points out a concurrency that leaves no order at all.
+func warnIfDeliveryUnordered(ctx context.Context, std *stdio, client *producer.Client, p *openapi.Push) {
 	if p.Concurrency <= 1 {
 		return
 	}
@@ -135,21 +135,21 @@ func warnOfNoOrder(ctx context.Context, std *stdio, client *producer.Client, p *
 	}
 }
 
-func remindOfPause(std *stdio, p *openapi.Push) {
+func warnIfPaused(std *stdio, p *openapi.Push) {
 	if p.Paused {
 		fmt.Fprintf(std.err, "oncelog: the push is paused; to start it, run %s\n", advice.Command("push resume", "", p.Topic, p.Consumer))
 	}
 }
 
 // writePush prints the summary of a push, unless err says that there is none.
-func (o output) writePush(std *stdio, p *openapi.Push, err error) error {
+func (o outputFlags) writePush(std *stdio, p *openapi.Push, err error) error {
 	if err != nil {
 		return err
 	}
 	if o.Output == outputJSON {
 		return writeJSON(std.out, p)
 	}
-	return writeItems(std, o, []pushRow{newPushRow(p)}, pushColumns(p))
+	return writeItems(std, o, []pushTableRow{newPushTableRow(p)}, pushColumns(p))
 }
 
 // pushColumns returns the columns of a push's summary. It leaves out settings that the push does not use.
@@ -170,21 +170,21 @@ func pushColumns(p *openapi.Push) string {
 	return columns
 }
 
-// pushName names the push that a command prints.
-type pushName struct {
-	consumerName
-	output
-	remote
+// pushCommandArgs names the push that a command prints.
+type pushCommandArgs struct {
+	topicConsumerArgs
+	outputFlags
+	connectionFlags
 }
 
-type pushPauseCmd struct{ pushName }
+type pushPauseCmd struct{ pushCommandArgs }
 
 func (c *pushPauseCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	p, err := client.PausePush(ctx, c.Topic, c.Consumer)
 	return c.writePush(std, &p, err)
 }
 
-type pushResumeCmd struct{ pushName }
+type pushResumeCmd struct{ pushCommandArgs }
 
 func (c *pushResumeCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	p, err := client.ResumePush(ctx, c.Topic, c.Consumer)
@@ -192,8 +192,8 @@ func (c *pushResumeCmd) Run(ctx context.Context, std *stdio, client *producer.Cl
 }
 
 type pushDeleteCmd struct {
-	consumerName
-	remote
+	topicConsumerArgs
+	connectionFlags
 }
 
 func (c *pushDeleteCmd) Run(ctx context.Context, client *producer.Client) error {

@@ -17,10 +17,10 @@ import (
 )
 
 type pushResendCmd struct {
-	consumerName
-	letterChoice
-	output
-	remote
+	topicConsumerArgs
+	deadLetterSelectionFlags
+	outputFlags
+	connectionFlags
 }
 
 func (pushResendCmd) Help() string {
@@ -31,16 +31,16 @@ It resends as many records at once as the push's concurrency and rate allow, and
 The command exits with 1 unless all records were accepted. You can safely run it again.`
 }
 
-func (c *pushResendCmd) Validate() error { return c.check() }
+func (c *pushResendCmd) Validate() error { return c.validateSelection() }
 
 func (c *pushResendCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
-	pages, err := c.chosenPages(ctx, client)
+	pages, err := c.fetchSelectedDeadLetters(ctx, client)
 	if err != nil {
 		return err
 	}
 	chosen, accepted, complete := 0, 0, true
 	for _, page := range pages {
-		r := resending{cmd: c, std: std, client: client, letters: page.Items, results: make([]*resendResult, len(page.Items))}
+		r := deadLetterResender{cmd: c, std: std, client: client, deadLetters: page.Items, results: make([]*resendResult, len(page.Items))}
 		if err := r.run(ctx); err != nil {
 			return err
 		}
@@ -48,18 +48,18 @@ func (c *pushResendCmd) Run(ctx context.Context, std *stdio, client *producer.Cl
 	}
 	switch {
 	case accepted < chosen:
-		return fmt.Errorf("the target has accepted %d of %s", accepted, counted(chosen, "record", "records"))
+		return fmt.Errorf("the target has accepted %d of %s", accepted, pluralize(chosen, "record", "records"))
 	case !complete:
-		return errors.New(moreLetters)
+		return errors.New(incompleteDeadLettersWarning)
 	case accepted == 0:
-		fmt.Fprintln(std.err, "oncelog: "+c.noneOpen())
+		fmt.Fprintln(std.err, "oncelog: "+c.noDeadLettersMessage())
 	}
 	return nil
 }
 
-// chosenPages returns the letters that the flags choose. It keeps the server's pages apart, because each has its own queues.
-func (c *pushResendCmd) chosenPages(ctx context.Context, client *producer.Client) ([]openapi.DeadLetterList, error) {
-	if !c.several() {
+// fetchSelectedDeadLetters returns the letters that the flags choose. It keeps the server's pages apart, because each has its own queues.
+func (c *pushResendCmd) fetchSelectedDeadLetters(ctx context.Context, client *producer.Client) ([]openapi.DeadLetterList, error) {
+	if !c.selectsMultiple() {
 		return []openapi.DeadLetterList{{Complete: true, Items: []openapi.DeadLetter{{Partition: *c.Partition, Offset: *c.Offset}}}}, nil
 	}
 	pages, err := paging.All(func(p producer.Page) (_ []openapi.DeadLetterList, _ *string, err error) {
@@ -71,15 +71,15 @@ func (c *pushResendCmd) chosenPages(ctx context.Context, client *producer.Client
 		}
 		return []openapi.DeadLetterList{page}, page.NextPageToken, err
 	})
-	return pages, c.explainRefusal(err)
+	return pages, c.explainUnsupportedKeyFlag(err)
 }
 
-// resending resends one page of letters, and prints the results in the order of the page.
-type resending struct {
-	cmd     *pushResendCmd
-	std     *stdio
-	client  *producer.Client
-	letters []openapi.DeadLetter
+// deadLetterResender resends one page of letters, and prints the results in the order of the page.
+type deadLetterResender struct {
+	cmd         *pushResendCmd
+	std         *stdio
+	client      *producer.Client
+	deadLetters []openapi.DeadLetter
 
 	mu       sync.Mutex      // guards what follows
 	results  []*resendResult // for each letter; nil: it has none yet
@@ -95,14 +95,14 @@ type resendResult struct {
 }
 
 // run resends the server's queues at once. An older server names none, so all its letters are in one.
-func (r *resending) run(ctx context.Context) error {
+func (r *deadLetterResender) run(ctx context.Context) error {
 	var queues [][]int // the indexes of the letters that each has left
-	places := map[int]int{}
-	for i, l := range r.letters {
-		if _, known := places[l.ResendQueue]; !known {
-			places[l.ResendQueue], queues = len(queues), append(queues, nil)
+	queueIndex := map[int]int{}
+	for i, l := range r.deadLetters {
+		if _, known := queueIndex[l.ResendQueue]; !known {
+			queueIndex[l.ResendQueue], queues = len(queues), append(queues, nil)
 		}
-		queues[places[l.ResendQueue]] = append(queues[places[l.ResendQueue]], i)
+		queues[queueIndex[l.ResendQueue]] = append(queues[queueIndex[l.ResendQueue]], i)
 	}
 	err := fanout.Each(ctx, fanout.Numbers(len(queues)), func(q int) error {
 		for ; len(queues[q]) > 0 && !r.hasFailed(); queues[q] = queues[q][1:] {
@@ -113,26 +113,26 @@ func (r *resending) run(ctx context.Context) error {
 		return nil
 	})
 	for ; r.printed < len(r.results); r.printed++ { // after an error, letters without a result leave gaps
-		r.print(r.printed)
+		r.printResult(r.printed)
 	}
 	return cmp.Or(r.failure, err)
 }
 
-func (r *resending) hasFailed() bool {
+func (r *deadLetterResender) hasFailed() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.failure != nil
 }
 
 // resend resends the letter with an index, and prints the results that no longer wait for an earlier one.
-func (r *resending) resend(ctx context.Context, i int) error {
-	out, err := r.client.Resend(ctx, r.cmd.Topic, r.cmd.Consumer, r.letters[i].Partition, r.letters[i].Offset)
+func (r *deadLetterResender) resend(ctx context.Context, i int) error {
+	out, err := r.client.Resend(ctx, r.cmd.Topic, r.cmd.Consumer, r.deadLetters[i].Partition, r.deadLetters[i].Offset)
 	if errors.Is(err, producer.CodeRateLimited) {
 		return err // fanout tries the rest of the queue again
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err != nil && !(r.cmd.several() && concernsOneRecord(err)) {
+	if err != nil && !(r.cmd.selectsMultiple() && isPerRecordError(err)) {
 		r.failure = cmp.Or(r.failure, err)
 		return err
 	}
@@ -141,38 +141,38 @@ func (r *resending) resend(ctx context.Context, i int) error {
 		r.accepted++
 	}
 	for ; r.printed < len(r.results) && r.results[r.printed] != nil; r.printed++ {
-		r.print(r.printed)
+		r.printResult(r.printed)
 	}
 	return nil
 }
 
-// print prints the result of the letter with an index, if it has one.
-func (r *resending) print(i int) {
+// printResult prints the result of the letter with an index, if it has one.
+func (r *deadLetterResender) printResult(i int) {
 	var err error
-	switch l, result := &r.letters[i], r.results[i]; {
+	switch l, result := &r.deadLetters[i], r.results[i]; {
 	case result == nil:
 	case result.err != nil:
-		_, err = fmt.Fprintf(r.std.err, "oncelog: partition %d offset %d: %s\n", l.Partition, l.Offset, explain(result.err))
+		_, err = fmt.Fprintf(r.std.err, "oncelog: partition %d offset %d: %s\n", l.Partition, l.Offset, formatError(result.err))
 	default:
-		err = r.cmd.writeResult(r.std, resendLine{l.Partition, l.Offset, result.ResendResponse})
+		err = r.cmd.writeResult(r.std, resendOutputLine{l.Partition, l.Offset, result.ResendResponse})
 	}
 	r.failure = cmp.Or(r.failure, err)
 }
 
-// concernsOneRecord reports whether other records may be resent in spite of an error.
-func concernsOneRecord(err error) bool {
+// isPerRecordError reports whether other records may be resent in spite of an error.
+func isPerRecordError(err error) bool {
 	codes := []producer.Code{producer.CodeOffsetOutOfRange, producer.CodeUnknownPartition, producer.CodeRecordsDamaged, producer.CodeOverloaded}
 	return slices.ContainsFunc(codes, func(code producer.Code) bool { return errors.Is(err, code) })
 }
 
-// resendLine is the result for one record.
-type resendLine struct {
+// resendOutputLine is the result for one record.
+type resendOutputLine struct {
 	Partition int   `json:"partition"`
 	Offset    int64 `json:"offset"`
 	openapi.ResendResponse
 }
 
-func (c *pushResendCmd) writeResult(std *stdio, line resendLine) error {
+func (c *pushResendCmd) writeResult(std *stdio, line resendOutputLine) error {
 	if c.Output == outputJSON {
 		return writeJSON(std.out, line)
 	}
@@ -182,22 +182,22 @@ func (c *pushResendCmd) writeResult(std *stdio, line resendLine) error {
 		openapi.ResendWaiting:  "the push has yet to send it",
 	}[line.Result]
 	if a := line.Attempt; a != nil {
-		detail = a.ID + "  " + attemptResult(a)
+		detail = a.ID + "  " + formatAttemptResult(a)
 	}
 	_, err := fmt.Fprintf(std.out, "partition %d offset %d  %s  %s\n", line.Partition, line.Offset, line.Result, detail)
 	return err
 }
 
-// attemptResult says what came of an attempt, with the target's answer.
-func attemptResult(a *openapi.PushAttempt) string {
+// formatAttemptResult says what came of an attempt, with the target's answer.
+func formatAttemptResult(a *openapi.PushAttempt) string {
 	if a.Status == nil {
-		return textOf(a.Error)
+		return stringOrEmpty(a.Error)
 	}
-	return withAnswer(strings.TrimSpace(fmt.Sprint(*a.Status, " ", http.StatusText(*a.Status))), a.Answer)
+	return appendResponseBody(strings.TrimSpace(fmt.Sprint(*a.Status, " ", http.StatusText(*a.Status))), a.Answer)
 }
 
-func withAnswer(result string, answer *string) string {
-	if text := strings.TrimSpace(textOf(answer)); text != "" {
+func appendResponseBody(result string, body *string) string {
+	if text := strings.TrimSpace(stringOrEmpty(body)); text != "" {
 		return result + ": " + text
 	}
 	return result

@@ -11,37 +11,37 @@ import (
 	"github.com/oncelog/oncelog/store/offsets"
 )
 
-type pushShowCmd struct{ pushName }
+type pushShowCmd struct{ pushCommandArgs }
 
 func (pushShowCmd) Help() string {
 	return `LIMIT is how much of its CONCURRENCY the push uses now; it is lower after timeouts. OLDEST_WAITING is how long ago the oldest record arrived that the push has yet to deliver. In each partition, DONE_AHEAD counts the records after NEXT_OFFSET that are done already, and FAILING those that are being retried. FAILURES, RETRY_AT and the last failure are those of the failing record with the lowest offset.`
 }
 
-// shownPush is a push with the age of its consumer's oldest waiting record.
-type shownPush struct {
+// pushShowJSON is a push with the age of its consumer's oldest waiting record.
+type pushShowJSON struct {
 	*openapi.Push
 	OldestWaitingAt *string `json:"oldestWaitingAt,omitzero"`
 }
 
-// pushRow is a push as a table shows it.
-type pushRow struct {
+// pushTableRow is a push as a table shows it.
+type pushTableRow struct {
 	*openapi.Push
 	Rate          string `json:"rate"`
 	Limit         int    `json:"limit"`
 	OldestWaiting string `json:"oldestWaiting"`
 }
 
-func newPushRow(p *openapi.Push) pushRow {
+func newPushTableRow(p *openapi.Push) pushTableRow {
 	// An older server tells no limit, because it always uses the whole concurrency.
-	row := pushRow{Push: p, Limit: cmp.Or(p.Limit, p.Concurrency, 1)}
+	row := pushTableRow{Push: p, Limit: cmp.Or(p.Limit, p.Concurrency, 1)}
 	if p.Rate > 0 {
-		row.Rate = rate(p.Rate).String()
+		row.Rate = requestsPerSecond(p.Rate).String()
 	}
 	return row
 }
 
-// shownPushPartition is a row of the table of partitions.
-type shownPushPartition struct {
+// pushPartitionTableRow is a row of the table of partitions.
+type pushPartitionTableRow struct {
 	openapi.PushPartition
 	DoneAhead int64 `json:"doneAhead"`
 }
@@ -56,13 +56,13 @@ func (c *pushShowCmd) Run(ctx context.Context, std *stdio, client *producer.Clie
 		return err
 	}
 	if c.Output == outputJSON {
-		return writeJSON(std.out, shownPush{&p, consumer.OldestWaitingAt})
+		return writeJSON(std.out, pushShowJSON{&p, consumer.OldestWaitingAt})
 	}
 	columns := strings.Replace(pushColumns(&p), "concurrency", "concurrency limit", 1) + " oldestWaiting"
-	summary := newPushRow(&p)
-	summary.OldestWaiting = oldestWaiting(&consumer.ConsumerSummary)
+	summary := newPushTableRow(&p)
+	summary.OldestWaiting = formatOldestPendingAge(&consumer.ConsumerSummary)
 	var (
-		partitions []shownPushPartition
+		partitions []pushPartitionTableRow
 		failures   []*openapi.PushAttempt
 	)
 	for _, partition := range p.Partitions {
@@ -70,15 +70,15 @@ func (c *pushShowCmd) Run(ctx context.Context, std *stdio, client *producer.Clie
 		if err != nil {
 			return err
 		}
-		partitions = append(partitions, shownPushPartition{partition, done.Count()})
+		partitions = append(partitions, pushPartitionTableRow{partition, done.Count()})
 		if partition.LastFailure != nil {
 			failures = append(failures, partition.LastFailure)
 		}
 	}
 	return errors.Join(
-		writeItems(std, c.output, []pushRow{summary}, columns),
-		writePart(std, c.output, "Partitions", partitions, "partition nextOffset lag doneAhead underWay failing failures retryAt"),
-		writePart(std, c.output, "Last failure", failures, "at partition offset key status error"),
-		writePart(std, c.output, "Last attempts", p.Attempts, "at partition offset status durationMs error answer"),
+		writeItems(std, c.outputFlags, []pushTableRow{summary}, columns),
+		writeSubtable(std, c.outputFlags, "Partitions", partitions, "partition nextOffset lag doneAhead underWay failing failures retryAt"),
+		writeSubtable(std, c.outputFlags, "Last failure", failures, "at partition offset key status error"),
+		writeSubtable(std, c.outputFlags, "Last attempts", p.Attempts, "at partition offset status durationMs error answer"),
 	)
 }

@@ -29,7 +29,7 @@ type restoreCmd struct {
 
 	Damaged bool `help:"Restore the backup although some of it is damaged. Reads of damaged records fail; the rest works."`
 
-	At               moment `group:"From a bucket:" placeholder:"TIME" help:"Restore the store as it was at this time, such as 2026-01-02T03:04:05Z. Default: with all that the bucket has."`
+	At               timestampFlag `group:"From a bucket:" placeholder:"TIME" help:"Restore the store as it was at this time, such as 2026-01-02T03:04:05Z. Default: with all that the bucket has."`
 	objectStoreFlags `group:"From a bucket:"`
 }
 
@@ -47,11 +47,11 @@ Run this as the user of the server, or as root if DIR exists and belongs to that
 Exit codes: 0 restored; 1 failed; 2 bad flags; 3 the backup is damaged, with one line for each problem, or the bucket has a gap or damage; 4 a server is using the directory to restore from; 5 there is no store at the prefix.`
 }
 
-// moment is a time in the format of RFC 3339.
-type moment time.Time
+// timestampFlag is a time in the format of RFC 3339.
+type timestampFlag time.Time
 
 // UnmarshalText implements [encoding.TextUnmarshaler].
-func (m *moment) UnmarshalText(text []byte) error {
+func (f *timestampFlag) UnmarshalText(text []byte) error {
 	t, err := time.Parse(time.RFC3339, strings.ToUpper(strings.Replace(string(text), " ", "T", 1))) // as date --rfc-3339 prints it
 	if err != nil {
 		return fmt.Errorf("%q is no time with a zone; write one such as 2026-01-02T03:04:05Z or 2026-01-02T04:04:05+01:00", text)
@@ -59,29 +59,29 @@ func (m *moment) UnmarshalText(text []byte) error {
 	if t.IsZero() {
 		t = t.Add(1) // to package replica, zero means no limit
 	}
-	*m = moment(t)
+	*f = timestampFlag(t)
 	return nil
 }
 
-// inBucket also counts a mistyped URL, and one with a SAS of Azure, which the error about a missing file would show.
-func (c *restoreCmd) inBucket() bool {
+// sourceIsBucket also counts a mistyped URL, and one with a SAS of Azure, which the error about a missing file would show.
+func (c *restoreCmd) sourceIsBucket() bool {
 	scheme, _, found := strings.Cut(strings.ToLower(c.File), ":/")
 	return found && (scheme == "s3" || scheme == "gs" || scheme == "az" || strings.Contains(c.File, "sig="))
 }
 
 func (c *restoreCmd) Validate() error {
 	switch {
-	case c.inBucket() && c.Damaged:
+	case c.sourceIsBucket() && c.Damaged:
 		return errors.New("--damaged is for a backup file; from a bucket, --at restores what came before the damage")
-	case !c.inBucket() && !time.Time(c.At).IsZero():
+	case !c.sourceIsBucket() && !time.Time(c.At).IsZero():
 		return errors.New("--at needs a store in a bucket: s3://bucket/prefix, gs://bucket/prefix or az://container/prefix")
 	}
 	return nil
 }
 
 func (c *restoreCmd) Run(ctx context.Context, std *stdio) error {
-	if c.inBucket() {
-		return c.fromBucket(ctx, std)
+	if c.sourceIsBucket() {
+		return c.restoreFromBucket(ctx, std)
 	}
 	var from restoreSource
 	defer from.close()
@@ -92,9 +92,9 @@ func (c *restoreCmd) Run(ctx context.Context, std *stdio) error {
 	if err != nil {
 		return err
 	}
-	bar := newProgress(std, "restoring", 0)
+	bar := newByteProgressBar(std, "restoring", 0)
 	report, err := importer.Restore(ctx, dir, from.store, bolt.RestoreOptions{SHA256: from.sha256, Journal: from.journal, Damaged: c.Damaged, Progress: bar.set})
-	bar.end()
+	bar.finish()
 	if err != nil {
 		err = fmt.Errorf("restore %s: %w", c.File, err)
 		if errors.Is(err, bolt.ErrDamaged) {
@@ -102,19 +102,19 @@ func (c *restoreCmd) Run(ctx context.Context, std *stdio) error {
 		}
 		return err
 	}
-	if err := writeReport(std, "text", report); err != nil {
+	if err := writeCheckReport(std, "text", report); err != nil {
 		return err
 	}
 	if n := len(report.Problems); n > 0 && !c.Damaged {
-		return &exitError{exitDamaged, fmt.Errorf("%s: %s found, nothing was restored; --damaged restores the rest", c.File, counted(n, "problem", "problems"))}
+		return &exitError{exitDamaged, fmt.Errorf("%s: %s found, nothing was restored; --damaged restores the rest", c.File, pluralize(n, "problem", "problems"))}
 	}
 	if err := from.copySecrets(std, dir); err != nil {
 		return err
 	}
-	return c.done(std, dir)
+	return c.reportSuccess(std, dir)
 }
 
-func (c *restoreCmd) fromBucket(ctx context.Context, std *stdio) error {
+func (c *restoreCmd) restoreFromBucket(ctx context.Context, std *stdio) error {
 	b, err := c.openBucket(c.File)
 	if err != nil {
 		return err
@@ -123,21 +123,21 @@ func (c *restoreCmd) fromBucket(ctx context.Context, std *stdio) error {
 	if err != nil {
 		return err
 	}
-	steps := &transferSteps{std: std}
-	last, err := replica.Restore(ctx, b, dir, time.Time(c.At), replica.Options{TokenFile: filepath.Join(dir, access.FileName), Progress: steps.set})
-	steps.end()
+	steps := &transferProgress{std: std}
+	last, err := replica.Restore(ctx, b, dir, time.Time(c.At), replica.Options{TokenFile: filepath.Join(dir, access.FileName), Progress: steps.update})
+	steps.finish()
 	if err != nil {
-		return bucketFailure(err)
+		return withBucketExitCode(err)
 	}
 	_, err = fmt.Fprintf(std.err, "oncelog: restored to %s, up to slot %d, which was written at %s\n", c.Dir, last.Slot, last.At.UTC().Format(time.RFC3339Nano))
 	if err != nil {
 		return err
 	}
-	return remindAfterRestore(std, !time.Time(c.At).IsZero())
+	return printPostRestoreReminders(std, !time.Time(c.At).IsZero())
 }
 
-// done reports the result, and what is left to do.
-func (c *restoreCmd) done(std *stdio, dir string) error {
+// reportSuccess reports the result, and what is left to do.
+func (c *restoreCmd) reportSuccess(std *stdio, dir string) error {
 	_, err := fmt.Fprintf(std.err, "oncelog: restored to %s\n", c.Dir)
 	if err != nil {
 		return err
@@ -145,12 +145,12 @@ func (c *restoreCmd) done(std *stdio, dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, access.FileName)); err != nil {
 		fmt.Fprintf(std.err, "oncelog: a backup has no access tokens: if the old server had tokens, copy its %s to %s before you start the new server, and give the file the same owner as the directory\n", access.FileName, c.Dir)
 	}
-	return remindAfterRestore(std, true)
+	return printPostRestoreReminders(std, true)
 }
 
-// remindAfterRestore names what is left to do. wentBack says that the restored store may lack later changes.
-func remindAfterRestore(std *stdio, wentBack bool) error {
-	if wentBack {
+// printPostRestoreReminders names what is left to do. wentBack says that the restored store may lack later changes.
+func printPostRestoreReminders(std *stdio, mayBeStale bool) error {
+	if mayBeStale {
 		fmt.Fprintln(std.err, "oncelog: records that were erased after this copy was made have come back; erase them again with oncelog erase")
 	} else { // the servers may still be running, and erase records that this copy keeps
 		fmt.Fprintln(std.err, "oncelog: later erasures do not reach this copy; if you go on with it, repeat them with oncelog erase")
@@ -186,7 +186,7 @@ func (s *restoreSource) open(std *stdio, path string) error {
 		return s.openDirectory(path)
 	}
 	s.store = f
-	return s.readDigest(path + digestSuffix)
+	return s.readChecksumFile(path + checksumFileSuffix)
 }
 
 func (s *restoreSource) openFile(path string) (*os.File, error) {
@@ -203,8 +203,8 @@ func (s *restoreSource) close() {
 	}
 }
 
-// readDigest reads the checksum of a backup, if it has one.
-func (s *restoreSource) readDigest(path string) error {
+// readChecksumFile reads the checksum of a backup, if it has one.
+func (s *restoreSource) readChecksumFile(path string) error {
 	f, err := s.openFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -228,15 +228,15 @@ func (s *restoreSource) openDirectory(dir string) error {
 		return &exitError{exitInUse, fmt.Errorf("data directory %s: %w, %s", dir, bolt.ErrInUse, why)}
 	}
 	s.store = f
-	if s.journal, err = s.openExisting(dir, journal.Files[:]...); err != nil {
+	if s.journal, err = s.openExistingFiles(dir, journal.Files[:]...); err != nil {
 		return err
 	}
-	s.secrets, err = s.openExisting(dir, access.FileName, webhook.KeyFile)
+	s.secrets, err = s.openExistingFiles(dir, access.FileName, webhook.KeyFile)
 	return err
 }
 
-// openExisting opens those of some files that a directory has.
-func (s *restoreSource) openExisting(dir string, names ...string) (map[string]io.Reader, error) {
+// openExistingFiles opens those of some files that a directory has.
+func (s *restoreSource) openExistingFiles(dir string, names ...string) (map[string]io.Reader, error) {
 	files := map[string]io.Reader{}
 	for _, name := range names {
 		if f, err := s.openFile(filepath.Join(dir, name)); err == nil {
@@ -261,7 +261,7 @@ func (s *restoreSource) copySecrets(std *stdio, dir string) error {
 			fmt.Fprintf(std.err, "oncelog: %s was not copied, because the new directory already has one\n", name)
 			continue
 		}
-		err := writeWhole(root, name, func(w io.Writer) error {
+		err := writeFileAtomically(root, name, func(w io.Writer) error {
 			_, err := io.Copy(w, from)
 			return err
 		})

@@ -9,13 +9,13 @@ import (
 	"github.com/oncelog/oncelog/server/access"
 )
 
-// oldServeFlags are flags of earlier versions. They are hidden, and stay so that existing units and config files work.
-type oldServeFlags struct {
+// legacyServeFlags are flags of earlier versions. They are hidden, and stay so that existing units and config files work.
+type legacyServeFlags struct {
 	QueueBytes     byteSize `hidden:""`
 	TLSClientScope []string `hidden:"" name:"tls-client-scope"` // what client certificates without a grant may do
 }
 
-func (c *oldServeFlags) validate(clientCA string) error {
+func (c *legacyServeFlags) validate(clientCA string) error {
 	if _, err := access.ParseScopes(c.TLSClientScope); err != nil {
 		return fmt.Errorf("--tls-client-scope: %w", err)
 	}
@@ -25,13 +25,13 @@ func (c *oldServeFlags) validate(clientCA string) error {
 	return nil
 }
 
-func (c *oldServeFlags) certificateScopes() access.Scope {
+func (c *legacyServeFlags) certificateScopes() access.Scope {
 	scopes, _ := access.ParseScopes(c.TLSClientScope) // validate has checked them
 	return scopes
 }
 
-// warn logs the flags that are given and have no effect.
-func (c *oldServeFlags) warn(ctx context.Context, log *slog.Logger) {
+// warnAboutIgnoredFlags logs the flags that are given and have no effect.
+func (c *legacyServeFlags) warnAboutIgnoredFlags(ctx context.Context, log *slog.Logger) {
 	if c.QueueBytes != 0 {
 		log.WarnContext(ctx, "--queue-bytes has no effect any more; --request-memory limits the appends that wait")
 	}

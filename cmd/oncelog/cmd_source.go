@@ -29,13 +29,13 @@ type sourceSetCmd struct {
 	Topic      string `arg:"" help:"The topic."`
 	Preset     string `required:"" enum:"standard,stripe,github,shopify,slack,twilio,hmac,token" placeholder:"SENDER" help:"One of ${enum}."`
 	SecretFile string `required:"" placeholder:"FILE" help:"File with the sender's secret; - reads standard input."`
-	sourceFlags
-	output
-	remote
+	webhookSourceFlags
+	outputFlags
+	connectionFlags
 }
 
-// sourceFlags are the optional settings of a source.
-type sourceFlags struct {
+// webhookSourceFlags are the optional settings of a source.
+type webhookSourceFlags struct {
 	IdempotencyKeyFrom string   `placeholder:"PLACE" help:"Where the event id is, such as header:X-Event-Id or body:/id. Use each:/id if a request has several events. Default: where the preset has it."`
 	KeyFrom            string   `placeholder:"PLACE" help:"Where the record key is, such as body:/customer. Events with the same record key go to the same partition, and stay in order. Default: the event id is the record key."`
 	MissingKey         string   `placeholder:"refuse|store" help:"What to do with an event that has no usable id: refuse its whole request, or store the event. Default refuse."`
@@ -56,24 +56,24 @@ func (sourceSetCmd) Help() string {
 This command replaces all settings of the source, and warns of each that it drops. To change only some, such as the secret, use oncelog source update.`
 }
 
-// checkPlaces is not a part of Validate, because scripts expect the exit code of a refusal by the server.
-func (c *sourceFlags) checkPlaces() error {
-	inRequest := []string{headerPlace, bodyPlace, formPlace, digestPlace, eachPlace, eachDigestPlace}
+// checkSelectors is not a part of Validate, because scripts expect the exit code of a refusal by the server.
+func (c *webhookSourceFlags) checkSelectors() error {
+	inRequest := []string{headerSelector, bodySelector, formSelector, digestSelector, eachSelector, eachDigestSelector}
 	check := func(flag, place string, forms ...string) error {
 		if place == "" {
 			return nil
 		}
-		return checkPlace(flag, place, forms...)
+		return checkSelector(flag, place, forms...)
 	}
 	return cmp.Or(
 		check("--idempotency-key-from", c.IdempotencyKeyFrom, inRequest...),
 		check("--key-from", c.KeyFrom, inRequest...),
-		check("--timestamp-from", c.TimestampFrom, headerPlace, partPlace),
+		check("--timestamp-from", c.TimestampFrom, headerSelector, partSelector),
 	)
 }
 
-// withPlaceFlags names the flags in a refusal of a source, where the server has named the members of the API.
-func withPlaceFlags(err error) error {
+// replaceFieldNamesWithFlags names the flags in a refusal of a source, where the server has named the members of the API.
+func replaceFieldNamesWithFlags(err error) error {
 	flags := strings.NewReplacer("idempotencyKeyFrom ", "--idempotency-key-from ", "keyFrom ", "--key-from ", "timestampFrom ", "--timestamp-from ")
 	if e, ok := errors.AsType[*producer.Error](err); ok {
 		e.Detail = flags.Replace(e.Detail)
@@ -84,7 +84,7 @@ func withPlaceFlags(err error) error {
 }
 
 func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, command *kong.Context, client *producer.Client) (err error) {
-	if err := c.checkPlaces(); err != nil {
+	if err := c.checkSelectors(); err != nil {
 		return err
 	}
 	request := openapi.SourceRequest{SourceSettings: openapi.SourceSettings{
@@ -99,7 +99,7 @@ func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, command *kong.Contex
 	source, err := client.PutSource(ctx, c.Topic, request)
 	if errors.Is(err, producer.CodeUnknownTopic) {
 		if e, wrong := errors.AsType[*store.Error](webhook.CheckSource(&request)); wrong { // before a topic is left behind
-			return withPlaceFlags(e)
+			return replaceFieldNamesWithFlags(e)
 		}
 		if _, _, err = client.PutTopic(ctx, c.Topic, openapi.PutTopicRequest{}); err != nil {
 			return err
@@ -108,9 +108,9 @@ func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, command *kong.Contex
 		source, err = client.PutSource(ctx, c.Topic, request)
 	}
 	if err != nil {
-		return withPlaceFlags(err)
+		return replaceFieldNamesWithFlags(err)
 	}
-	warnOfDropped(std, "source", dropped(command, sourceValues(&before), sourceValues(&source)))
+	warnAboutDroppedSettings(std, "source", findDroppedSettings(command, sourceSettingsByFlag(&before), sourceSettingsByFlag(&source)))
 	fmt.Fprintf(std.err, "oncelog: give the sender this server's public address with the path /hooks/%s\n", c.Topic)
 	const githubBytes = 25 << 20
 	if c.Preset == "github" && source.MaxBytes < githubBytes {
@@ -118,15 +118,15 @@ func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, command *kong.Contex
 			"start the server with --max-body-bytes 32MiB, and run %s\n",
 			byteSize(source.MaxBytes), advice.Command("topic update", "--max-batch-bytes 32MiB", c.Topic))
 	}
-	return writeItems(std, c.output, []openapi.Source{source}, sourceColumns)
+	return writeItems(std, c.outputFlags, []openapi.Source{source}, sourceColumns)
 }
 
 const sourceColumns = "topic preset secretCount maxBytes"
 
 type sourceShowCmd struct {
 	Topic string `arg:"" help:"The topic."`
-	output
-	remote
+	outputFlags
+	connectionFlags
 }
 
 func (c *sourceShowCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
@@ -143,11 +143,11 @@ func (c *sourceShowCmd) Run(ctx context.Context, std *stdio, client *producer.Cl
 			fmt.Fprintf(std.out, "from %s to %s\n", o.From, o.To)
 		}
 	}
-	return writePart(std, c.output, "Last refusals", source.Refusals, "at code detail")
+	return writeSubtable(std, c.outputFlags, "Last refusals", source.Refusals, "at code detail")
 }
 
 // writeSource prints a source with the settings that it uses.
-func (o output) writeSource(std *stdio, source *openapi.Source) error {
+func (o outputFlags) writeSource(std *stdio, source *openapi.Source) error {
 	columns := []string{sourceColumns, "eventIdsKeptMs"}
 	for _, optional := range [][2]string{
 		{"idempotencyKeyFrom", source.IdempotencyKeyFrom},
@@ -170,20 +170,20 @@ func (o output) writeSource(std *stdio, source *openapi.Source) error {
 	return writeItems(std, o, []*openapi.Source{source}, strings.Join(columns, " "))
 }
 
-// writePart prints a list inside an item as a table of its own. In JSON, the item has it already.
-func writePart[T any](std *stdio, o output, title string, items []T, members string) error {
+// writeSubtable prints a list inside an item as a table of its own. In JSON, the item has it already.
+func writeSubtable[T any](std *stdio, o outputFlags, title string, items []T, columns string) error {
 	if o.Output == outputJSON || len(items) == 0 {
 		return nil
 	}
 	fmt.Fprintf(std.out, "\n%s:\n", title)
-	return writeItems(std, o, items, members)
+	return writeItems(std, o, items, columns)
 }
 
 type sourceFindCmd struct {
 	Topic string `arg:"" help:"The topic."`
 	ID    string `arg:"" help:"The sender's id of the event."`
-	output
-	remote
+	outputFlags
+	connectionFlags
 }
 
 func (sourceFindCmd) Help() string {
@@ -195,12 +195,12 @@ func (c *sourceFindCmd) Run(ctx context.Context, std *stdio, client *producer.Cl
 	if err != nil {
 		return err
 	}
-	return writeItems(std, c.output, []openapi.KeyResponse{found}, "topic partition offset appendedAt")
+	return writeItems(std, c.outputFlags, []openapi.KeyResponse{found}, "topic partition offset appendedAt")
 }
 
 type sourceDeleteCmd struct {
 	Topic string `arg:"" help:"The topic."`
-	remote
+	connectionFlags
 }
 
 func (c *sourceDeleteCmd) Run(ctx context.Context, client *producer.Client) error {

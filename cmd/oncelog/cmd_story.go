@@ -10,24 +10,24 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-type storyCmd struct {
+type deliveryStoryCmd struct {
 	Topic          string `arg:"" help:"The topic."`
 	ID             string `arg:"" optional:"" help:"The event id that a webhook's sender gave it."`
 	IdempotencyKey string `placeholder:"KEY" help:"An idempotency key that you have used. The key of a batch finds the batch's first record."`
 	Owner          string `placeholder:"NAME" help:"The caller who used the idempotency key, if that was not you. Needs the scope admin."`
-	recordPosition
-	output
-	remote
+	partitionOffsetFlags
+	outputFlags
+	connectionFlags
 }
 
-func (storyCmd) Help() string {
+func (deliveryStoryCmd) Help() string {
 	return `Shows when a record arrived, and what each consumer has done with it. Name the record in exactly one way: by the sender's event id, by --idempotency-key, or by --partition and --offset. The command exits with 1 if there is no such record.
 
 A record that a consumer has passed is delivered (by a push), handled (by a worker), skipped, filtered, or unknown if the server cannot tell. With -o json, that word is the member outcome, beside the state passed.`
 }
 
-func (c *storyCmd) Validate() error {
-	byPosition, err := c.given()
+func (c *deliveryStoryCmd) Validate() error {
+	byPosition, err := c.hasPartitionAndOffset()
 	if err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (c *storyCmd) Validate() error {
 	return nil
 }
 
-func (c *storyCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+func (c *deliveryStoryCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	record := producer.StoryOf{EventID: c.ID, IdempotencyKey: c.IdempotencyKey, Owner: c.Owner}
 	if c.Partition != nil {
 		record.Partition, record.Offset = *c.Partition, *c.Offset
@@ -61,7 +61,7 @@ func (c *storyCmd) Run(ctx context.Context, std *stdio, client *producer.Client)
 	if c.Output == outputJSON {
 		return writeJSON(std.out, story)
 	}
-	if err := writeItems(std, c.output, []openapi.Story{story}, "topic partition offset appendedAt stored"); err != nil {
+	if err := writeItems(std, c.outputFlags, []openapi.Story{story}, "topic partition offset appendedAt stored"); err != nil {
 		return err
 	}
 	type row struct {
@@ -72,21 +72,21 @@ func (c *storyCmd) Run(ctx context.Context, std *stdio, client *producer.Client)
 	var rows []row
 	for i := range story.Consumers {
 		consumer := &story.Consumers[i]
-		rows = append(rows, row{consumer.Name, storyState(consumer), storyDetails(consumer, story.Erased)})
+		rows = append(rows, row{consumer.Name, formatDeliveryState(consumer), formatDeliveryDetails(consumer, story.Erased)})
 	}
-	return writePart(std, c.output, "Consumers", rows, "consumer state details")
+	return writeSubtable(std, c.outputFlags, "Consumers", rows, "consumer state details")
 }
 
-// storyState returns a record's state for a consumer, or its outcome where that says more. Older servers send none.
-func storyState(c *openapi.StoryConsumer) string {
+// formatDeliveryState returns a record's state for a consumer, or its outcome where that says more. Older servers send none.
+func formatDeliveryState(c *openapi.StoryConsumer) string {
 	if c.State == openapi.StoryPassed && c.Outcome != "" {
 		return c.Outcome
 	}
 	return c.State
 }
 
-// storyDetails says what is known of a record besides its state for a consumer.
-func storyDetails(c *openapi.StoryConsumer, erased bool) string {
+// formatDeliveryDetails says what is known of a record besides its state for a consumer.
+func formatDeliveryDetails(c *openapi.StoryConsumer, erased bool) string {
 	var details []string
 	if erased {
 		details = append(details, "the record was erased")
@@ -103,14 +103,14 @@ func storyDetails(c *openapi.StoryConsumer, erased bool) string {
 		details = append(details, "the filter excludes it")
 	}
 	if l := c.Letter; l != nil {
-		details = append(details, fmt.Sprintf("given up at %s: %s", l.At, withAnswer(l.Error, l.Answer)))
+		details = append(details, fmt.Sprintf("given up at %s: %s", l.At, appendResponseBody(l.Error, l.Answer)))
 	}
 	switch a := c.Attempt; {
 	case a == nil:
 	case a.Status != nil && *a.Status/100 == 2:
-		details = append(details, fmt.Sprintf("delivered at %s: %s", a.At, attemptResult(a)))
+		details = append(details, fmt.Sprintf("delivered at %s: %s", a.At, formatAttemptResult(a)))
 	case c.Letter == nil || a.At > c.Letter.At: // otherwise the letter has told of it
-		details = append(details, fmt.Sprintf("failed at %s: %s", a.At, attemptResult(a)))
+		details = append(details, fmt.Sprintf("failed at %s: %s", a.At, formatAttemptResult(a)))
 	}
 	return strings.Join(details, "; ")
 }

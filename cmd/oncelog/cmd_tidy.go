@@ -14,7 +14,7 @@ import (
 )
 
 type tidyCmd struct {
-	remote
+	connectionFlags
 }
 
 func (tidyCmd) Help() string {
@@ -26,27 +26,27 @@ The file of the store keeps its length, although it takes up less of the disk. T
 }
 
 func (c *tidyCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
-	return tidyShowingProgress(ctx, std, client)
+	return compactOnlineWithProgress(ctx, std, client)
 }
 
-// tidyShowingProgress waits for a round of tidying. On a terminal, it shows the size of the server's file meanwhile.
-func tidyShowingProgress(ctx context.Context, std *stdio, client *producer.Client) error {
+// compactOnlineWithProgress waits for a round of tidying. On a terminal, it shows the size of the server's file meanwhile.
+func compactOnlineWithProgress(ctx context.Context, std *stdio, client *producer.Client) error {
 	if !isTerminal(std.err) {
 		return client.Tidy(ctx)
 	}
-	bar := &progress{bars: mpb.New(mpb.WithOutput(verbatim(std.err)), mpb.WithWidth(1))} // a spinner, because a round does not know its length
+	bar := &progressBar{bars: mpb.New(mpb.WithOutput(unsanitizedWriter(std.err)), mpb.WithWidth(1))} // a spinner, because a round does not know its length
 	bar.bar = bar.bars.AddSpinner(0, mpb.PrependDecorators(decor.Name("tidying")),
 		mpb.AppendDecorators(decor.CurrentKibiByte("% .1f on disk"), decor.Elapsed(decor.ET_STYLE_GO, decor.WCSyncSpace)))
 	ended := make(chan error, 1)
-	before := allocatedBytes(ctx, client)
+	before := fetchStoreDiskUsage(ctx, client)
 	go func() { ended <- client.Tidy(ctx) }()
-	for size := before; ; size = allocatedBytes(ctx, client) {
+	for size := before; ; size = fetchStoreDiskUsage(ctx, client) {
 		bar.set(size, 0)
 		select {
 		case <-time.After(time.Second):
 		case err := <-ended:
-			if bar.end(); err == nil && before > 0 {
-				fmt.Fprintf(std.err, "oncelog.db took % .1f on disk, and now takes % .1f\n", decor.SizeB1024(before), decor.SizeB1024(allocatedBytes(ctx, client)))
+			if bar.finish(); err == nil && before > 0 {
+				fmt.Fprintf(std.err, "oncelog.db took % .1f on disk, and now takes % .1f\n", decor.SizeB1024(before), decor.SizeB1024(fetchStoreDiskUsage(ctx, client)))
 			}
 			return err
 		}
@@ -55,8 +55,8 @@ func tidyShowingProgress(ctx context.Context, std *stdio, client *producer.Clien
 
 var allocatedMetric = regexp.MustCompile(`(?m)^oncelog_store_allocated_bytes (\S+)$`)
 
-// allocatedBytes returns what the server's file takes on disk, or 0 if the caller may not know.
-func allocatedBytes(ctx context.Context, client *producer.Client) int64 {
+// fetchStoreDiskUsage returns what the server's file takes on disk, or 0 if the caller may not know.
+func fetchStoreDiskUsage(ctx context.Context, client *producer.Client) int64 {
 	text, _ := client.Metrics(ctx)
 	var bytes float64
 	if found := allocatedMetric.FindSubmatch(text); found != nil {

@@ -11,19 +11,19 @@ import (
 )
 
 var (
-	// settingVariable matches the names of the variables that oncelog and its libraries read.
-	settingVariable = regexp.MustCompile(`^(ONCELOG_|AWS_|OTEL_|SSL_CERT_|(?i:https?_proxy|no_proxy)$)`)
-	// strayText matches a value with a quote that has no partner, or with a comment after it.
-	strayText = regexp.MustCompile(`^["'“‘]|["'”’]$|\s#`)
+	// settingEnvVarPattern matches the names of the variables that oncelog and its libraries read.
+	settingEnvVarPattern = regexp.MustCompile(`^(ONCELOG_|AWS_|OTEL_|SSL_CERT_|(?i:https?_proxy|no_proxy)$)`)
+	// strayQuoteOrCommentPattern matches a value with a quote that has no partner, or with a comment after it.
+	strayQuoteOrCommentPattern = regexp.MustCompile(`^["'“‘]|["'”’]$|\s#`)
 )
 
-// cleanEnvironment makes variables mean what a shell would have made of them. Compose sets a variable to "" if it
+// normalizeEnvironment makes variables mean what a shell would have made of them. Compose sets a variable to "" if it
 // has no value for it, and docker run --env-file and Kubernetes pass on quotes and white space. This changes
 // the environment of the process, because the parser of flags and other libraries read it themselves.
-func cleanEnvironment(warnings io.Writer) {
+func normalizeEnvironment(warnings io.Writer) {
 	for _, variable := range os.Environ() {
 		name, given, _ := strings.Cut(variable, "=")
-		if !settingVariable.MatchString(name) {
+		if !settingEnvVarPattern.MatchString(name) {
 			continue
 		}
 		value := textfile.Unquote(given)
@@ -35,7 +35,7 @@ func cleanEnvironment(warnings io.Writer) {
 			_ = os.Unsetenv(name) // these fail only for a name that is not valid
 		case value != given:
 			_ = os.Setenv(name, value)
-		case strayText.MatchString(value) && !strings.HasPrefix(name, "OTEL_"): // those are lists, with quotes of their own
+		case strayQuoteOrCommentPattern.MatchString(value) && !strings.HasPrefix(name, "OTEL_"): // those are lists, with quotes of their own
 			fmt.Fprintf(warnings, "oncelog: %s has a quote or a # comment, which counts as part of its value\n", name)
 		}
 	}

@@ -50,7 +50,7 @@ func readSecrets(std *stdio, file, preset string) ([]string, error) {
 	for i, secret := range secrets {
 		if value, _ := textfile.Unwrap(secret); prefixed && strings.HasPrefix(value, prefix) {
 			secrets[i] = value
-		} else if cause := likelyMistake(secret); cause != "" {
+		} else if cause := describeLikelySecretMistake(secret); cause != "" {
 			fmt.Fprintf(std.err, "oncelog: warning: secret %d in --secret-file has %s; the whole line counts as the secret, "+
 				"so if that is not meant, correct the file and run this again\n", i+1, cause)
 		}
@@ -58,13 +58,13 @@ func readSecrets(std *stdio, file, preset string) ([]string, error) {
 	return secrets, nil
 }
 
-// likelyMistake says what a secret has that probably does not belong to it, or returns "".
-func likelyMistake(secret string) string {
+// describeLikelySecretMistake says what a secret has that probably does not belong to it, or returns "".
+func describeLikelySecretMistake(secret string) string {
 	_, around := textfile.Unwrap(secret)
 	switch {
 	case textfile.IsComment(secret):
 		return "a # before it, like a comment"
-	case around == "" && strayText.MatchString(secret):
+	case around == "" && strayQuoteOrCommentPattern.MatchString(secret):
 		return "a quote at one end"
 	}
 	return around
@@ -88,7 +88,7 @@ func readHeaders(std *stdio, file string) (map[string]string, error) {
 		default:
 			headers[name], seen[canonical] = value, true
 		}
-		if strayText.MatchString(value) {
+		if strayQuoteOrCommentPattern.MatchString(value) {
 			fmt.Fprintf(std.err, "oncelog: warning: %s in --header-file has quotes or a # comment, which are sent as part of its value\n", name)
 		}
 	}

@@ -15,30 +15,30 @@ import (
 
 // push set and source set replace all settings, so a flag that is left out drops its setting. This file names each.
 
-// flagValues are settings by the names of their flags. A setting that is not in use has no value.
-type flagValues map[string]string
+// settingsByFlag are settings by the names of their flags. A setting that is not in use has no value.
+type settingsByFlag map[string]string
 
-// hiddenValue stands for a value that must not be printed.
-const hiddenValue = "…"
+// redactedValue stands for a value that must not be printed.
+const redactedValue = "…"
 
-func pushValues(p *openapi.Push) flagValues {
-	v := flagValues{
-		"preset": p.Preset, "forward-headers": strings.Join(p.ForwardHeaders, ","), "dead-letter-topic": textOf(p.DeadLetterTopic),
+func pushSettingsByFlag(p *openapi.Push) settingsByFlag {
+	v := settingsByFlag{
+		"preset": p.Preset, "forward-headers": strings.Join(p.ForwardHeaders, ","), "dead-letter-topic": stringOrEmpty(p.DeadLetterTopic),
 		"timeout":      formatDuration(time.Duration(p.TimeoutMs) * time.Millisecond),
 		"max-delay":    formatDuration(time.Duration(p.MaxDelayMs) * time.Millisecond),
 		"max-attempts": strconv.Itoa(p.MaxAttempts), "concurrency": strconv.Itoa(p.Concurrency),
 	}
 	if p.SecretCount > 0 {
-		v["secret-file"] = hiddenValue
+		v["secret-file"] = redactedValue
 	}
 	if p.Rate > 0 {
-		v["rate"] = rate(p.Rate).String()
+		v["rate"] = requestsPerSecond(p.Rate).String()
 	}
 	if p.Filter != nil {
 		var conditions []string
 		for _, place := range slices.Sorted(maps.Keys(*p.Filter)) {
 			for _, text := range (*p.Filter)[place] {
-				conditions = append(conditions, shellWord(place+"="+text))
+				conditions = append(conditions, shellQuote(place+"="+text))
 			}
 		}
 		v["filter"] = strings.Join(conditions, " --filter ")
@@ -46,27 +46,27 @@ func pushValues(p *openapi.Push) flagValues {
 	return v
 }
 
-func sourceValues(s *openapi.Source) flagValues {
-	v := flagValues{
+func sourceSettingsByFlag(s *openapi.Source) settingsByFlag {
+	v := settingsByFlag{
 		"idempotency-key-from": s.IdempotencyKeyFrom, "key-from": s.KeyFrom, "missing-key": s.MissingKey,
 		"keep-headers": strings.Join(s.KeepHeaders, ","), "public-url": s.PublicURL, "header": s.Header, "prefix": s.Prefix,
 		"encoding": s.Encoding, "hash": s.Hash, "signed": s.Signed, "timestamp-from": s.TimestampFrom,
 	}
 	for flag, value := range v {
 		if value != "" {
-			v[flag] = shellWord(value)
+			v[flag] = shellQuote(value)
 		}
 	}
 	if s.VerifyToken != "" {
-		v["verify-token"] = hiddenValue
+		v["verify-token"] = redactedValue
 	}
 	return v
 }
 
-// dropped returns the settings that have changed although the command line does not have their flags.
-func dropped(command *kong.Context, before, now flagValues) (settings []string) {
+// findDroppedSettings returns the settings that have changed although the command line does not have their flags.
+func findDroppedSettings(command *kong.Context, before, now settingsByFlag) (settings []string) {
 	for _, flag := range slices.Sorted(maps.Keys(before)) {
-		if before[flag] == "" || before[flag] == now[flag] || isGiven(command, flag) {
+		if before[flag] == "" || before[flag] == now[flag] || isFlagSet(command, flag) {
 			continue
 		}
 		if flag == "secret-file" {
@@ -78,8 +78,8 @@ func dropped(command *kong.Context, before, now flagValues) (settings []string) 
 	return settings
 }
 
-// droppedHeaders returns the headers that a push has lost, which it may also do with --header-file.
-func droppedHeaders(before, now []string) (settings []string) {
+// findDroppedHeaders returns the headers that a push has lost, which it may also do with --header-file.
+func findDroppedHeaders(before, now []string) (settings []string) {
 	for _, name := range before {
 		if !slices.ContainsFunc(now, func(kept string) bool { return strings.EqualFold(kept, name) }) {
 			settings = append(settings, "the header "+name+" (--header-file)")
@@ -88,15 +88,15 @@ func droppedHeaders(before, now []string) (settings []string) {
 	return settings
 }
 
-// isGiven reports whether the command line has a flag.
-func isGiven(command *kong.Context, flag string) bool {
+// isFlagSet reports whether the command line has a flag.
+func isFlagSet(command *kong.Context, flag string) bool {
 	return slices.ContainsFunc(command.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == flag })
 }
 
-// warnOfDropped names each setting that a push or a source has lost.
-func warnOfDropped(std *stdio, kind string, settings []string) {
+// warnAboutDroppedSettings names each setting that a push or a source has lost.
+func warnAboutDroppedSettings(std *stdio, kind string, settings []string) {
 	for _, setting := range settings {
-		fmt.Fprintf(std.err, "oncelog: warning: the %s had %s, which is now dropped\n", kind, cleanLine(setting))
+		fmt.Fprintf(std.err, "oncelog: warning: the %s had %s, which is now dropped\n", kind, sanitizeLine(setting))
 	}
 	if len(settings) > 0 {
 		fmt.Fprintf(std.err, "oncelog: %s set replaces all settings; to add or change one and keep the others, use oncelog %[1]s update\n", kind)

@@ -14,30 +14,30 @@ import (
 
 // The forms of places, as errors name them.
 const (
-	keyPlace        = "key"
-	headerPlace     = "header:NAME"
-	bodyPlace       = "body:/POINTER"
-	formPlace       = "form:FIELD"
-	digestPlace     = "digest"
-	eachPlace       = "each:/POINTER"
-	eachDigestPlace = "each:digest"
-	partPlace       = "part:NAME"
+	keySelector        = "key"
+	headerSelector     = "header:NAME"
+	bodySelector       = "body:/POINTER"
+	formSelector       = "form:FIELD"
+	digestSelector     = "digest"
+	eachSelector       = "each:/POINTER"
+	eachDigestSelector = "each:digest"
+	partSelector       = "part:NAME"
 )
 
-// checkPlace fails unless a place has one of the forms. The error names the flag and the mistake.
-func checkPlace(flag, place string, forms ...string) error {
-	if mistake := mistakeInPlace(place, forms); mistake != "" {
-		return fmt.Errorf("%s %q: %s", flag, place, mistake)
+// checkSelector fails unless a place has one of the forms. The error names the flag and the mistake.
+func checkSelector(flag, selector string, forms ...string) error {
+	if mistake := describeSelectorError(selector, forms); mistake != "" {
+		return fmt.Errorf("%s %q: %s", flag, selector, mistake)
 	}
 	return nil
 }
 
-// mistakeInPlace says why a place has none of the forms. It returns "" if it has one.
-func mistakeInPlace(place string, forms []string) string {
-	kind, name, named := strings.Cut(place, ":")
+// describeSelectorError says why a place has none of the forms. It returns "" if it has one.
+func describeSelectorError(selector string, forms []string) string {
+	kind, name, named := strings.Cut(selector, ":")
 	known := slices.ContainsFunc(forms, func(form string) bool { return strings.HasPrefix(form, kind+":") })
 	switch isPointer := kind == "body" || kind == "each"; {
-	case slices.Contains(forms, place):
+	case slices.Contains(forms, selector):
 	case !known || !named && kind != "body": // the server takes body for body:, which is the whole value
 		if last := len(forms) - 1; last > 0 {
 			return "the place must be " + strings.Join(forms[:last], ", ") + " or " + forms[last]
@@ -57,19 +57,19 @@ func mistakeInPlace(place string, forms []string) string {
 	return ""
 }
 
-// condition is a value of --where or --filter: PLACE=TEXT.
-type condition string
+// filterCondition is a value of --where or --filter: PLACE=TEXT.
+type filterCondition string
 
-const onlyEquals = "only = exists, as in body:/type=invoice.*"
+const onlyEqualsHint = "only = exists, as in body:/type=invoice.*"
 
 // check fails unless the condition is valid. The error names the flag and the mistake.
-func (c condition) check(flag string) error {
-	place, _, hasText := strings.Cut(string(c), "=")
-	mistake := mistakeInPlace(place, []string{keyPlace, headerPlace, bodyPlace})
+func (c filterCondition) check(flag string) error {
+	selector, _, hasText := strings.Cut(string(c), "=")
+	mistake := describeSelectorError(selector, []string{keySelector, headerSelector, bodySelector})
 	if !hasText {
-		mistake = "a condition must be PLACE=TEXT; " + onlyEquals
-	} else if operator, _ := c.operator(); mistake != "" && operator != "" {
-		mistake += "; " + onlyEquals
+		mistake = "a condition must be PLACE=TEXT; " + onlyEqualsHint
+	} else if operator, _ := c.findUnsupportedOperator(); mistake != "" && operator != "" {
+		mistake += "; " + onlyEqualsHint
 	}
 	if mistake != "" {
 		return fmt.Errorf("%s %q: %s", flag, c, mistake)
@@ -79,25 +79,25 @@ func (c condition) check(flag string) error {
 
 var (
 	// An operator is found around the first equals sign.
-	clearOperator = regexp.MustCompile(`^[^=]*?([!<>]==?|===?)`)
+	definiteOperatorPattern = regexp.MustCompile(`^[^=]*?([!<>]==?|===?)`)
 	// These may also be meant as they are: a member can be named $, and a text can begin with ~.
-	possibleOperator = regexp.MustCompile(`^[^=]*?(?:[^/=]([~^$*]=)|(=~)|(=[<>]) *-?\d|( = ?))`)
+	possibleOperatorPattern = regexp.MustCompile(`^[^=]*?(?:[^/=]([~^$*]=)|(=~)|(=[<>]) *-?\d|( = ?))`)
 )
 
-// operator returns the operator of another language that the condition seems to have, or "". Such a condition is
+// findUnsupportedOperator returns the operator of another language that the condition seems to have, or "". Such a condition is
 // valid, but matches nothing: body:/type!=ping looks for a member named "type!".
-func (c condition) operator() (operator string, isClear bool) {
-	if m := clearOperator.FindStringSubmatch(string(c)); m != nil {
+func (c filterCondition) findUnsupportedOperator() (operator string, isDefinite bool) {
+	if m := definiteOperatorPattern.FindStringSubmatch(string(c)); m != nil {
 		return m[1], true
 	}
-	if m := possibleOperator.FindStringSubmatch(string(c)); m != nil {
+	if m := possibleOperatorPattern.FindStringSubmatch(string(c)); m != nil {
 		return strings.Join(m[1:], ""), false
 	}
 	return "", false
 }
 
-// misreading says how a condition with such an operator is understood.
-func (c condition) misreading(flag, operator string) string {
-	place, text, _ := strings.Cut(string(c), "=")
-	return fmt.Sprintf("%s %q looks for the text %q at the place %q, because %q is not an operator; %s", flag, c, text, place, operator, onlyEquals)
+// explainUnsupportedOperator says how a condition with such an operator is understood.
+func (c filterCondition) explainUnsupportedOperator(flag, operator string) string {
+	selector, text, _ := strings.Cut(string(c), "=")
+	return fmt.Sprintf("%s %q looks for the text %q at the place %q, because %q is not an operator; %s", flag, c, text, selector, operator, onlyEqualsHint)
 }

@@ -11,7 +11,7 @@ import (
 
 func TestOperatorsInConditions(t *testing.T) {
 	for _, c := range []struct {
-		condition condition
+		condition filterCondition
 		operator  string
 		isClear   bool
 	}{
@@ -32,7 +32,7 @@ func TestOperatorsInConditions(t *testing.T) {
 		{"body:/html=<p>*", "", false},
 		{"body:/text=!deploy*", "", false},
 	} {
-		if operator, isClear := c.condition.operator(); operator != c.operator || isClear != c.isClear {
+		if operator, isClear := c.condition.findUnsupportedOperator(); operator != c.operator || isClear != c.isClear {
 			t.Errorf("%s has %q (clear: %t), want %q (%t)", c.condition, operator, isClear, c.operator, c.isClear)
 		}
 	}
@@ -47,11 +47,11 @@ func FuzzPlaces(f *testing.F) {
 	f.Fuzz(func(t *testing.T, place string) {
 		settings := openapi.SourceSettings{Preset: "github", IdempotencyKeyFrom: place}
 		server := webhook.CheckSource(&openapi.SourceRequest{SourceSettings: settings, Secrets: []string{"secret"}})
-		if err := (&sourceFlags{IdempotencyKeyFrom: place}).checkPlaces(); err != nil && server == nil {
+		if err := (&webhookSourceFlags{IdempotencyKeyFrom: place}).checkSelectors(); err != nil && server == nil {
 			t.Errorf("a source may have it: %v", err)
 		}
 		_, server = push.NewTarget(openapi.PushRequest{URL: "https://example.org", Filter: map[string][]string{place: {"a"}}})
-		if err := condition(place + "=a").check("--filter"); err != nil && server == nil && !strings.Contains(place, "=") {
+		if err := filterCondition(place + "=a").check("--filter"); err != nil && server == nil && !strings.Contains(place, "=") {
 			t.Errorf("a push may have it: %v", err)
 		}
 	})

@@ -9,22 +9,22 @@ import (
 	"time"
 )
 
-// rate is a number of requests a second. 0 means that there is no limit.
-type rate float64
+// requestsPerSecond is a number of requests a second. 0 means that there is no limit.
+type requestsPerSecond float64
 
 // The rates that a server accepts, besides 0.
 const (
-	minRate rate = 0.001
-	maxRate rate = 10_000
+	minRate requestsPerSecond = 0.001
+	maxRate requestsPerSecond = 10_000
 )
 
-// rateForm matches a count, and optionally the time that it is for: "20", "100/m", "10 req/s", "300 per 5 minutes".
+// ratePattern matches a count, and optionally the time that it is for: "20", "100/m", "10 req/s", "300 per 5 minutes".
 // A comma or a space passes only between groups of thousands, because "1,5" is one and a half to many people.
-var rateForm = regexp.MustCompile(`^([1-9]\d{0,2}(?:[,_ ]\d{3})+|\d*\.?\d+(?:e[-+]?\d+)?) ?(?:r|reqs?|requests?)? ?` +
+var ratePattern = regexp.MustCompile(`^([1-9]\d{0,2}(?:[,_ ]\d{3})+|\d*\.?\d+(?:e[-+]?\d+)?) ?(?:r|reqs?|requests?)? ?` +
 	`(?:(?:/|p|per |an? |every ) ?(\d*\.?\d+)? ?([a-z]+))?$`)
 
-// ambiguousPoint matches a number such as 5.000, which is five to some people and five thousand to others.
-var ambiguousPoint = regexp.MustCompile(`(?:^|\D)([1-9]\d{0,2})\.(\d{3})(?:\D|$)`)
+// ambiguousDecimalPattern matches a number such as 5.000, which is five to some people and five thousand to others.
+var ambiguousDecimalPattern = regexp.MustCompile(`(?:^|\D)([1-9]\d{0,2})\.(\d{3})(?:\D|$)`)
 
 // rateUnits are the times that a rate may be given for.
 var rateUnits = map[string]time.Duration{
@@ -35,20 +35,20 @@ var rateUnits = map[string]time.Duration{
 }
 
 // UnmarshalText reads a rate as the documentation of an API would state it.
-func (r *rate) UnmarshalText(text []byte) error {
+func (r *requestsPerSecond) UnmarshalText(text []byte) error {
 	given := strings.ToLower(strings.Join(strings.Fields(string(text)), " "))
 	if given == "none" || given == unlimited {
 		*r = 0
 		return nil
 	}
-	count, seconds, ok := splitRate(given)
+	count, seconds, ok := parseRateParts(given)
 	if !ok {
 		return fmt.Errorf("%q is not a rate; write requests a second, such as 20 or 0.5, or name the time, such as 100/m, 5000/h or 30/10s", text)
 	}
-	if parts := ambiguousPoint.FindStringSubmatch(given); parts != nil {
+	if parts := ambiguousDecimalPattern.FindStringSubmatch(given); parts != nil {
 		return fmt.Errorf("%q is ambiguous; write %s%s if the point separates thousands, or %[2]s.%[3]s0 if it is a decimal point", text, parts[1], parts[2])
 	}
-	perSecond := rate(count / seconds)
+	perSecond := requestsPerSecond(count / seconds)
 	if count != 0 && (perSecond < minRate || perSecond > maxRate) {
 		return fmt.Errorf("%q is not between 0.001 and 10,000 requests a second; 0 means no limit", text)
 	}
@@ -56,9 +56,9 @@ func (r *rate) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// splitRate returns the count of a rate, and the time that it is for.
-func splitRate(text string) (count, seconds float64, ok bool) {
-	parts := rateForm.FindStringSubmatch(text)
+// parseRateParts returns the count of a rate, and the time that it is for.
+func parseRateParts(text string) (count, seconds float64, ok bool) {
+	parts := ratePattern.FindStringSubmatch(text)
 	if parts == nil {
 		return 0, 0, false
 	}
@@ -75,7 +75,7 @@ func splitRate(text string) (count, seconds float64, ok bool) {
 }
 
 // String writes the rate for the shortest time that makes its count whole, so that 100/m reads as it was typed.
-func (r rate) String() string {
+func (r requestsPerSecond) String() string {
 	for _, unit := range []string{"s", "m", "h", "d"} {
 		count := float64(r) * rateUnits[unit].Seconds()
 		if whole := math.Round(count); math.Abs(count-whole) < 1e-9 {
@@ -83,7 +83,7 @@ func (r rate) String() string {
 		}
 	}
 	count := strconv.FormatFloat(float64(r), 'f', -1, 64)
-	if ambiguousPoint.MatchString(count) {
+	if ambiguousDecimalPattern.MatchString(count) {
 		count += "0" // so that it can be typed again
 	}
 	return count + "/s"

@@ -15,7 +15,7 @@ func TestRateIsReadAsPeopleTypeIt(t *testing.T) {
 		"0.500": "30/m", "2.50": "150/m", "1.0010": "1.0010/s", "1000.000": "1000/s",
 		"0.001": "0.001/s", "10,000": "10000/s", "0": "0/s", "none": "0/s", "unlimited": "0/s",
 	} {
-		var r rate
+		var r requestsPerSecond
 		if err := r.UnmarshalText([]byte(text)); err != nil || r.String() != want {
 			t.Errorf("%q: got %v, %v, want %s", text, r, err, want)
 		}
@@ -29,7 +29,7 @@ func TestUnclearRateIsRefused(t *testing.T) {
 		"is not between": {"10001", "0.0009", "1/h", "1000000/m"},
 	} {
 		for _, text := range texts {
-			if err := new(rate).UnmarshalText([]byte(text)); err == nil || !strings.Contains(err.Error(), why) {
+			if err := new(requestsPerSecond).UnmarshalText([]byte(text)); err == nil || !strings.Contains(err.Error(), why) {
 				t.Errorf("%q: got %v, want %q", text, err, why)
 			}
 		}
@@ -42,7 +42,7 @@ func FuzzRate(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		var r, again rate
+		var r, again requestsPerSecond
 		if r.UnmarshalText([]byte(text)) != nil {
 			return
 		}

@@ -19,42 +19,42 @@ var (
 	harmlessFlags = []string{"output", "give-up-after", "dry-run", "yes"}
 )
 
-// notingMapper decodes a flag, and notes each value that it gets: first those of the command line, and then the default.
-type notingMapper struct {
+// recordingFlagMapper decodes a flag, and notes each value that it gets: first those of the command line, and then the default.
+type recordingFlagMapper struct {
 	kong.Mapper
 	isBool bool
 	values []string
 }
 
 // IsBool implements [kong.BoolMapper].
-func (m *notingMapper) IsBool() bool { return m.isBool }
+func (m *recordingFlagMapper) IsBool() bool { return m.isBool }
 
 // Decode implements [kong.Mapper].
-func (m *notingMapper) Decode(c *kong.DecodeContext, target reflect.Value) error {
+func (m *recordingFlagMapper) Decode(c *kong.DecodeContext, target reflect.Value) error {
 	err := m.Mapper.Decode(c, target)
 	m.values = append(m.values, fmt.Sprint(reflect.Indirect(target))) // decoded, so that 1KiB equals 1024
 	return err
 }
 
-// noteRepeats prepares the flags for checkRepeats. Lists are meant to be repeated, and settings such as --url to be
+// trackRepeatedFlags prepares the flags for checkRepeats. Lists are meant to be repeated, and settings such as --url to be
 // overridden, so it leaves them out. It must follow nameSettings.
-func noteRepeats(k *kong.Kong) error {
+func trackRepeatedFlags(k *kong.Kong) error {
 	return kong.Visit(k.Model, func(v kong.Visitable, next kong.Next) error {
 		if f, ok := v.(*kong.Flag); ok && !f.IsCumulative() && len(f.Envs) == 0 {
-			f.Mapper = &notingMapper{Mapper: f.Mapper, isBool: f.IsBool()}
+			f.Mapper = &recordingFlagMapper{Mapper: f.Mapper, isBool: f.IsBool()}
 		}
 		return next(nil)
 	})
 }
 
-// checkRepeats refuses a flag that the command line has with different values, or warns about it.
-func checkRepeats(command *kong.Context, warnings io.Writer) error {
+// checkRepeatedFlags refuses a flag that the command line has with different values, or warns about it.
+func checkRepeatedFlags(command *kong.Context, warnings io.Writer) error {
 	times := map[*kong.Flag]int{}
 	for _, p := range command.Path {
 		times[p.Flag]++
 	}
 	for _, f := range command.Flags() {
-		noted, ok := f.Mapper.(*notingMapper)
+		noted, ok := f.Mapper.(*recordingFlagMapper)
 		if !ok || len(slices.Compact(noted.values[:times[f]])) < 2 {
 			continue
 		}

@@ -33,16 +33,16 @@ func (n *addressRange) UnmarshalText(text []byte) (err error) {
 	return nil
 }
 
-func (f *webhookFlags) allowed() (all []netip.Prefix) {
+func (f *webhookFlags) allowedPushNetworks() (all []netip.Prefix) {
 	for _, n := range f.PushAllow {
 		all = append(all, n.Prefix)
 	}
 	return all
 }
 
-// secretKey returns the key in --secret-key-file, or else the one in a directory. A server that shares its store
+// loadSecretKey returns the key in --secret-key-file, or else the one in a directory. A server that shares its store
 // passes no directory: a key of its own would seal what the others cannot open.
-func (f *webhookFlags) secretKey(dir string) (key *webhook.Key, err error) {
+func (f *webhookFlags) loadSecretKey(dir string) (key *webhook.Key, err error) {
 	switch {
 	case f.SecretKeyFile != "":
 		if key, err = webhook.ReadKey(f.SecretKeyFile); err != nil {
@@ -56,8 +56,8 @@ func (f *webhookFlags) secretKey(dir string) (key *webhook.Key, err error) {
 	return key, err
 }
 
-// listenForHooks opens the socket of --hooks-listen. Without the flag, it returns nil.
-func (f *webhookFlags) listenForHooks(ctx context.Context, scheme string) (*listener, error) {
+// listenForWebhooks opens the socket of --hooks-listen. Without the flag, it returns nil.
+func (f *webhookFlags) listenForWebhooks(ctx context.Context, scheme string) (*listener, error) {
 	if f.HooksListen == "" {
 		return nil, nil //nolint:nilnil // most servers have none
 	}

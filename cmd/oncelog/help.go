@@ -11,8 +11,8 @@ import (
 // manualURL is where the pages of the manual are. The binary does not have them.
 const manualURL = "https://github.com/oncelog/oncelog/blob/main/docs/"
 
-// guides has the page of the manual that explains a command and its subcommands. The others link to the reference.
-var guides = map[string]string{
+// manualPages has the page of the manual that explains a command and its subcommands. The others link to the reference.
+var manualPages = map[string]string{
 	"demo":         "tutorial.md",
 	"serve":        "operation.md",
 	"topic erase":  "erase.md",
@@ -65,16 +65,16 @@ var examples = map[string][]string{
 	"restore":        {"oncelog restore monday.db ./restored-data"},
 }
 
-// guideOf returns the page of the manual that explains a command, or "".
-func guideOf(command *kong.Node) string {
-	if page := guides[command.Path()]; page != "" || command.Parent == nil {
+// manualPageForCommand returns the page of the manual that explains a command, or "".
+func manualPageForCommand(command *kong.Node) string {
+	if page := manualPages[command.Path()]; page != "" || command.Parent == nil {
 		return page
 	}
-	return guideOf(command.Parent)
+	return manualPageForCommand(command.Parent)
 }
 
-// completeHelp adds the examples and a link to the manual to the help of all commands below a node.
-func completeHelp(parent *kong.Node) {
+// addHelpExamplesAndLinks adds the examples and a link to the manual to the help of all commands below a node.
+func addHelpExamplesAndLinks(parent *kong.Node) {
 	for _, command := range parent.Children {
 		if parent.Parent != nil { // or they would be listed under the title of their parent's group
 			command.Group = &kong.Group{Key: "commands", Title: "Commands:"}
@@ -82,17 +82,17 @@ func completeHelp(parent *kong.Node) {
 		if lines := examples[command.Path()]; lines != nil {
 			command.Detail += "\n\nFor example:\n\n\t" + strings.Join(lines, "\n\t")
 		}
-		page := guideOf(command)
+		page := manualPageForCommand(command)
 		if page == "" {
 			page = "reference.md#" + strings.ReplaceAll(command.Path(), " ", "-")
 		}
 		command.Detail = strings.TrimSpace(command.Detail + "\n\nManual: " + manualURL + page)
-		completeHelp(command)
+		addHelpExamplesAndLinks(command)
 	}
 }
 
-// replaceHelpCommand rewrites help COMMAND… to COMMAND… --help.
-func replaceHelpCommand(args []string) []string {
+// rewriteHelpCommandAsFlag rewrites help COMMAND… to COMMAND… --help.
+func rewriteHelpCommandAsFlag(args []string) []string {
 	if len(args) == 0 || args[0] != "help" {
 		return args
 	}

@@ -34,7 +34,7 @@ func TestExamplesInHelpAreValid(t *testing.T) {
 
 func TestHelpLinksToPagesThatExist(t *testing.T) {
 	commands := visibleCommands(commandModel(t))
-	for path, page := range guides {
+	for path, page := range manualPages {
 		if !slices.ContainsFunc(commands, func(c *kong.Node) bool { return c.Path() == path }) {
 			t.Errorf("there is no command %s", path)
 		}

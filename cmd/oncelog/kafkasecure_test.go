@@ -34,7 +34,7 @@ func TestKafkaTokenFiles(t *testing.T) {
 		if err := os.WriteFile(flags.KafkaTokenFile, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := flags.kafkaToken(); got != want && (err == nil || !strings.HasSuffix(err.Error(), want)) {
+		if got, err := flags.readKafkaToken(); got != want && (err == nil || !strings.HasSuffix(err.Error(), want)) {
 			t.Errorf("%q: got %q, %v; want %s", text, got, err, want)
 		}
 	}

@@ -11,9 +11,9 @@ import (
 // listener is a listening socket.
 type listener struct {
 	net.Listener
-	scheme string
-	file   string // contains the URL while the server runs; "": no file
-	wrote  bool   // the file has been written
+	scheme         string
+	urlFile        string // contains the URL while the server runs; "": no file
+	urlFileWritten bool   // the file has been written
 }
 
 // listen opens the socket.
@@ -23,7 +23,7 @@ func listen(ctx context.Context, address, file string, secure bool) (*listener, 
 	if err != nil {
 		return nil, fmt.Errorf("%w (--listen or ONCELOG_LISTEN)", err)
 	}
-	l := &listener{Listener: socket, scheme: "http", file: file}
+	l := &listener{Listener: socket, scheme: "http", urlFile: file}
 	if secure {
 		l.scheme = "https"
 	}
@@ -32,30 +32,30 @@ func listen(ctx context.Context, address, file string, secure bool) (*listener, 
 
 func (l *listener) url() string { return l.scheme + "://" + l.Addr().String() }
 
-// loopback reports whether only this machine can reach the socket.
-func (l *listener) loopback() bool {
+// isLoopback reports whether only this machine can reach the socket.
+func (l *listener) isLoopback() bool {
 	tcp, ok := l.Addr().(*net.TCPAddr)
 	return ok && tcp.IP.IsLoopback()
 }
 
-// writeFile writes the URL atomically: readers never see half of it.
-func (l *listener) writeFile() error {
-	if l.file == "" {
+// writeURLFile writes the URL atomically: readers never see half of it.
+func (l *listener) writeURLFile() error {
+	if l.urlFile == "" {
 		return nil
 	}
-	part := l.file + "." + rand.Text() // so that nobody can have put a link there
-	err := os.WriteFile(part, []byte(l.url()+"\n"), 0o600)
+	tempPath := l.urlFile + "." + rand.Text() // so that nobody can have put a link there
+	err := os.WriteFile(tempPath, []byte(l.url()+"\n"), 0o600)
 	if err == nil {
-		err = os.Rename(part, l.file)
+		err = os.Rename(tempPath, l.urlFile)
 	}
-	l.wrote = err == nil
+	l.urlFileWritten = err == nil
 	return err
 }
 
 // close stops listening and removes the file. It may be called twice.
 func (l *listener) close() {
 	l.Close() //nolint:errcheck // fails when the server has closed it before
-	if l.wrote {
-		os.Remove(l.file) //nolint:errcheck // a file that stays says what is no longer true, no more
+	if l.urlFileWritten {
+		os.Remove(l.urlFile) //nolint:errcheck // a file that stays says what is no longer true, no more
 	}
 }

@@ -11,10 +11,10 @@ import (
 // machine decides.
 func TestMemoryDefaults(t *testing.T) {
 	t.Parallel()
-	if got := requestMemory(5); got != 5 {
+	if got := requestMemoryLimit(5); got != 5 {
 		t.Errorf("request memory %d", got)
 	}
-	if got := requestMemory(0); got < 64<<20 || got > 512<<20 {
+	if got := requestMemoryLimit(0); got < 64<<20 || got > 512<<20 {
 		t.Errorf("request memory %d", got)
 	}
 	if got := [3]int64{maxBodyBytes(5, 1), maxBodyBytes(0, 256<<20), maxBodyBytes(0, 1<<40)}; got != [3]int64{5, 4 << 20, 16 << 20} {

@@ -17,15 +17,15 @@ import (
 
 const outputJSON = "json"
 
-// output is the output format of a command: a table for people, or JSON, with one line per item and
+// outputFlags is the output format of a command: a table for people, or JSON, with one line per item and
 // the members of the HTTP API.
-type output struct {
+type outputFlags struct {
 	Output string `short:"o" default:"text" enum:"text,json" placeholder:"FORMAT" help:"text or json. Default ${default}."`
 }
 
 // writeItems prints items. members are the columns of the table: names in JSON, with a dot before
 // those of nested members.
-func writeItems[T any](std *stdio, o output, items []T, members string) error {
+func writeItems[T any](std *stdio, o outputFlags, items []T, columns string) error {
 	if o.Output == outputJSON {
 		for _, item := range items {
 			if err := writeJSON(std.out, item); err != nil {
@@ -35,7 +35,7 @@ func writeItems[T any](std *stdio, o output, items []T, members string) error {
 		return nil
 	}
 	table := tabwriter.NewWriter(std.out, 0, 0, 2, ' ', 0)
-	head := regexp.MustCompile(`\w+\.`).ReplaceAllString(members, "")
+	head := regexp.MustCompile(`\w+\.`).ReplaceAllString(columns, "")
 	head = regexp.MustCompile(`[A-Z]`).ReplaceAllString(head, "_$0")
 	fmt.Fprintln(table, strings.ReplaceAll(strings.ToUpper(head), " ", "\t"))
 	for _, item := range items {
@@ -43,21 +43,21 @@ func writeItems[T any](std *stdio, o output, items []T, members string) error {
 		if err != nil {
 			return err
 		}
-		row := strings.Fields(members)
+		row := strings.Fields(columns)
 		for i := range row {
-			row[i] = cleanLine(cell(text, row[i])) // now, or a tab or a line feed would end the cell
+			row[i] = sanitizeLine(formatTableCell(text, row[i])) // now, or a tab or a line feed would end the cell
 		}
 		fmt.Fprintln(table, strings.Join(row, "\t"))
 	}
 	return table.Flush()
 }
 
-// cell formats a member of an item. For a list of objects it is their number.
-func cell(item json.RawMessage, path string) string {
+// formatTableCell formats a member of an item. For a list of objects it is their number.
+func formatTableCell(item json.RawMessage, path string) string {
 	for name := range strings.SplitSeq(path, ".") {
-		var members map[string]json.RawMessage
-		_ = json.Unmarshal(item, &members) // we have just marshalled it
-		item = members[name]
+		var fields map[string]json.RawMessage
+		_ = json.Unmarshal(item, &fields) // we have just marshalled it
+		item = fields[name]
 	}
 	var value any
 	_ = json.Unmarshal(item, &value)
@@ -79,12 +79,12 @@ func cell(item json.RawMessage, path string) string {
 	return string(item)
 }
 
-// counted is a number with the singular or plural of what it counts.
-func counted[N int | int64](n N, one, more string) string {
+// pluralize is a number with the singular or plural of what it counts.
+func pluralize[N int | int64](n N, singular, plural string) string {
 	if n == 1 {
-		return "1 " + one
+		return "1 " + singular
 	}
-	return fmt.Sprintf("%d %s", n, more)
+	return fmt.Sprintf("%d %s", n, plural)
 }
 
 // writeJSON writes v as one line.
@@ -94,39 +94,39 @@ func writeJSON(w io.Writer, v any) error {
 	return e.Encode(v)
 }
 
-// progress is a progress bar. A nil one shows nothing.
-type progress struct {
+// progressBar is a progress bar. A nil one shows nothing.
+type progressBar struct {
 	bars *mpb.Progress
 	bar  *mpb.Bar
 }
 
-// newProgress shows a bar on standard error. total 0 means unknown. If standard error is no
+// newByteProgressBar shows a bar on standard error. total 0 means unknown. If standard error is no
 // terminal, it returns nil.
-func newProgress(std *stdio, title string, total int64) *progress {
+func newByteProgressBar(std *stdio, title string, total int64) *progressBar {
 	if total > 0 {
-		return newBar(std, title, total, decor.CountersKibiByte("% .1f of % .1f", decor.WCSyncSpace), decor.AverageETA(decor.ET_STYLE_GO, decor.WCSyncSpace))
+		return newProgressBar(std, title, total, decor.CountersKibiByte("% .1f of % .1f", decor.WCSyncSpace), decor.AverageETA(decor.ET_STYLE_GO, decor.WCSyncSpace))
 	}
-	return newBar(std, title, 0, decor.CurrentKibiByte("% .1f", decor.WCSyncSpace), decor.Elapsed(decor.ET_STYLE_GO, decor.WCSyncSpace))
+	return newProgressBar(std, title, 0, decor.CurrentKibiByte("% .1f", decor.WCSyncSpace), decor.Elapsed(decor.ET_STYLE_GO, decor.WCSyncSpace))
 }
 
-// newCounter is newProgress for things other than bytes.
-func newCounter(std *stdio, title string) *progress {
-	return newBar(std, title, 0, decor.CountersNoUnit("%d of %d", decor.WCSyncSpace), decor.AverageETA(decor.ET_STYLE_GO, decor.WCSyncSpace))
+// newCountProgressBar is newProgress for things other than bytes.
+func newCountProgressBar(std *stdio, title string) *progressBar {
+	return newProgressBar(std, title, 0, decor.CountersNoUnit("%d of %d", decor.WCSyncSpace), decor.AverageETA(decor.ET_STYLE_GO, decor.WCSyncSpace))
 }
 
-// newBar shows a bar with the given decorators after it.
-func newBar(std *stdio, title string, total int64, show ...decor.Decorator) *progress {
+// newProgressBar shows a bar with the given decorators after it.
+func newProgressBar(std *stdio, title string, total int64, show ...decor.Decorator) *progressBar {
 	if !isTerminal(std.err) {
 		return nil
 	}
 	const width = 40
-	p := &progress{bars: mpb.New(mpb.WithOutput(verbatim(std.err)), mpb.WithWidth(width))}
-	p.bar = p.bars.AddBar(total, mpb.PrependDecorators(decor.Name(cleanLine(title))), mpb.AppendDecorators(show...), mpb.BarRemoveOnComplete())
+	p := &progressBar{bars: mpb.New(mpb.WithOutput(unsanitizedWriter(std.err)), mpb.WithWidth(width))}
+	p.bar = p.bars.AddBar(total, mpb.PrependDecorators(decor.Name(sanitizeLine(title))), mpb.AppendDecorators(show...), mpb.BarRemoveOnComplete())
 	return p
 }
 
 // set moves the bar.
-func (p *progress) set(done, total int64) {
+func (p *progressBar) set(done, total int64) {
 	if p == nil {
 		return
 	}
@@ -136,8 +136,8 @@ func (p *progress) set(done, total int64) {
 	p.bar.SetCurrent(done)
 }
 
-// end removes the bar.
-func (p *progress) end() {
+// finish removes the bar.
+func (p *progressBar) finish() {
 	if p == nil {
 		return
 	}

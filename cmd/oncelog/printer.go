@@ -14,8 +14,8 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// printer writes records, whole pages at a time.
-type printer struct {
+// recordPrinter writes records, whole pages at a time.
+type recordPrinter struct {
 	*consumeCmd
 	mu      sync.Mutex // partitions share the output
 	out     io.Writer
@@ -23,27 +23,27 @@ type printer struct {
 	printed int
 }
 
-// errEnough stops reading when --limit is reached.
-var errEnough = errors.New("the limit is reached")
+// errLimitReached stops reading when --limit is reached.
+var errLimitReached = errors.New("the limit is reached")
 
 // print writes records.
-func (p *printer) print(records []producer.Stored) error {
-	return p.write(len(records), func(i int) error { return p.record(&records[i]) })
+func (p *recordPrinter) print(records []producer.Stored) error {
+	return p.writePage(len(records), func(i int) error { return p.bufferRecord(&records[i]) })
 }
 
 // printLines writes records that the server has written as JSON already. They lack only their partition.
-func (p *printer) printLines(partition int, lines []producer.Line) error {
+func (p *recordPrinter) printLines(partition int, lines []producer.Line) error {
 	opening := `{"partition":` + strconv.Itoa(partition) + ","
-	return p.write(len(lines), func(i int) error {
+	return p.writePage(len(lines), func(i int) error {
 		p.page.WriteString(opening)
 		_, err := p.page.Write(lines[i].JSON[len("{"):])
 		return err
 	})
 }
 
-// write lets add put each of some records on the page. It writes them at once, or none of them: other commands may
+// writePage lets add put each of some records on the page. It writes them at once, or none of them: other commands may
 // append to the same file, and if the disk is full, the next run of a consumer prints them again.
-func (p *printer) write(records int, add func(i int) error) error {
+func (p *recordPrinter) writePage(records int, add func(i int) error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.page.Reset()
@@ -58,16 +58,16 @@ func (p *printer) write(records int, add func(i int) error) error {
 	}
 	n, err := p.out.Write(p.page.Bytes())
 	if err != nil {
-		takeBack(p.out, int64(n))
+		undoPartialWrite(p.out, int64(n))
 	}
 	if err == nil && p.Limit > 0 && p.printed == p.Limit {
-		return errEnough
+		return errLimitReached
 	}
 	return err
 }
 
-// takeBack removes the last n bytes written to a file, unless others have written after them.
-func takeBack(out io.Writer, n int64) {
+// undoPartialWrite removes the last n bytes written to a file, unless others have written after them.
+func undoPartialWrite(out io.Writer, n int64) {
 	f, ok := out.(*os.File)
 	if !ok {
 		return
@@ -79,10 +79,10 @@ func takeBack(out io.Writer, n int64) {
 	}
 }
 
-// record adds one record to the page. The value of a tombstone is an empty line.
-func (p *printer) record(r *producer.Stored) error {
+// bufferRecord adds one record to the page. The value of a tombstone is an empty line.
+func (p *recordPrinter) bufferRecord(r *producer.Stored) error {
 	if p.Output == outputJSON {
-		return writeJSON(&p.page, printable(r))
+		return writeJSON(&p.page, toJSONOutputRecord(r))
 	}
 	if p.Offsets {
 		fmt.Fprintf(&p.page, "%d\t%d\t", *r.Partition, r.Offset)

@@ -92,7 +92,7 @@ func (r *reference) topicSettings(t *testing.T, flags []*kong.Flag) {
 		field, _ := reflect.TypeFor[topicFlags]().FieldByName(member.Name)
 		f := flags[slices.IndexFunc(flags, func(f *kong.Flag) bool { return f.Name == field.Tag.Get("name") })]
 		name, _, _ := strings.Cut(member.Tag.Get("json"), ",")
-		byDefault := settingText(field.Tag, value)
+		byDefault := formatSettingValue(field.Tag, value)
 		if value.CanInt() && !strings.Contains(f.Help, "Default "+byDefault) {
 			t.Errorf("the help of --%s lacks the default %s", f.Name, byDefault)
 		}
@@ -116,7 +116,7 @@ func (r *reference) command(command *kong.Node) {
 		fmt.Fprintf(r, "`oncelog %s`\n\n", usage)
 	}
 	summary := command.Help
-	if page := guides[command.Path()]; page != "" {
+	if page := manualPages[command.Path()]; page != "" {
 		summary += fmt.Sprintf(" See [%s](%s).", page, page)
 	}
 	detail, _, _ := strings.Cut(command.Detail, "Manual: ")

@@ -20,14 +20,14 @@ import (
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
-// remote is the server that a command talks to. The command's Run gets a client for it.
-type remote struct {
+// connectionFlags is the server that a command talks to. The command's Run gets a client for it.
+type connectionFlags struct {
 	URL string `group:"Connection:" env:"ONCELOG_URL" default:"http://127.0.0.1:8080" placeholder:"URL" help:"The server. Default ${default}."`
-	credentials
+	credentialFlags
 }
 
-// credentials identify the client, and say which servers it trusts.
-type credentials struct {
+// credentialFlags identify the client, and say which servers it trusts.
+type credentialFlags struct {
 	TokenFile  string `group:"Connection:" env:"ONCELOG_TOKEN_FILE" placeholder:"FILE" help:"File with the access token. Default: the token in the environment variable ONCELOG_TOKEN."`
 	CAFile     string `group:"Connection:" name:"ca-file" env:"ONCELOG_CA_FILE" placeholder:"FILE" help:"PEM file with the certificate authorities to trust. Default: those of this machine."`
 	ClientCert string `group:"Connection:" env:"ONCELOG_CLIENT_CERT" placeholder:"FILE" help:"PEM file with a client certificate."`
@@ -35,34 +35,34 @@ type credentials struct {
 }
 
 // AfterApply makes the client. kong calls it after parsing.
-func (r *remote) AfterApply(c *kong.Context) error {
-	client, err := r.client()
+func (f *connectionFlags) AfterApply(c *kong.Context) error {
+	client, err := f.newClient()
 	c.Bind(client)
 	return err
 }
 
-// tokenVariable is not a flag, because other users of a machine can see command lines.
-const tokenVariable = "ONCELOG_TOKEN"
+// tokenEnvVar is not a flag, because other users of a machine can see command lines.
+const tokenEnvVar = "ONCELOG_TOKEN"
 
-// options are the credentials and the TLS configuration.
-func (c *credentials) options() ([]producer.ClientOption, error) {
+// clientOptions are the credentials and the TLS configuration.
+func (c *credentialFlags) clientOptions() ([]producer.ClientOption, error) {
 	var options []producer.ClientOption
 	if c.TokenFile != "" {
 		options = append(options, producer.WithTokenFile(c.TokenFile))
 	} else if token := environmentToken(); token != "" {
 		options = append(options, producer.WithToken(token))
 	}
-	config, err := c.tls()
+	config, err := c.tlsConfig()
 	return append(options, producer.WithTLSConfig(config)), err
 }
 
 // environmentToken returns the token in the environment, or "".
-func environmentToken() string { return textfile.Getenv(tokenVariable) }
+func environmentToken() string { return textfile.Getenv(tokenEnvVar) }
 
-func (c *credentials) tls() (*tls.Config, error) {
+func (c *credentialFlags) tlsConfig() (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if c.ClientCert != "" || c.ClientKey != "" {
-		pair, err := keyPair(c.ClientCert, c.ClientKey)
+		pair, err := loadKeyPair(c.ClientCert, c.ClientKey)
 		if err != nil {
 			return nil, fmt.Errorf("--client-cert and --client-key: %w", err)
 		}
@@ -70,15 +70,15 @@ func (c *credentials) tls() (*tls.Config, error) {
 	}
 	if c.CAFile != "" {
 		var err error
-		if config.RootCAs, err = authorities(c.CAFile); err != nil {
+		if config.RootCAs, err = loadCACertPool(c.CAFile); err != nil {
 			return nil, fmt.Errorf("--ca-file: %w", err)
 		}
 	}
 	return config, nil
 }
 
-// keyPair reads a certificate and its key.
-func keyPair(certFile, keyFile string) (tls.Certificate, error) {
+// loadKeyPair reads a certificate and its key.
+func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	cert, errCert := textfile.Read(certFile)
 	key, errKey := textfile.Read(keyFile)
 	if err := cmp.Or(errCert, errKey); err != nil {
@@ -87,8 +87,8 @@ func keyPair(certFile, keyFile string) (tls.Certificate, error) {
 	return tls.X509KeyPair(cert, key)
 }
 
-// authorities reads the certificates of authorities to trust.
-func authorities(file string) (*x509.CertPool, error) {
+// loadCACertPool reads the certificates of authorities to trust.
+func loadCACertPool(file string) (*x509.CertPool, error) {
 	text, err := textfile.Read(file)
 	pool := x509.NewCertPool()
 	if err == nil && !pool.AppendCertsFromPEM(text) {
@@ -97,30 +97,30 @@ func authorities(file string) (*x509.CertPool, error) {
 	return pool, err
 }
 
-// client makes a client with further options.
-func (r *remote) client(more ...producer.ClientOption) (*producer.Client, error) {
-	options, err := r.options()
+// newClient makes a client with further options.
+func (f *connectionFlags) newClient(more ...producer.ClientOption) (*producer.Client, error) {
+	options, err := f.clientOptions()
 	if err != nil {
 		return nil, err
 	}
-	if !strings.Contains(r.URL, "://") {
-		r.URL = "http://" + r.URL
+	if !strings.Contains(f.URL, "://") {
+		f.URL = "http://" + f.URL
 	}
-	c, err := producer.NewClient(r.URL, append(options, more...)...)
+	c, err := producer.NewClient(f.URL, append(options, more...)...)
 	if err != nil {
 		return nil, fmt.Errorf("%s (--url or ONCELOG_URL)", strings.TrimPrefix(err.Error(), "producer: "))
 	}
 	return c, nil
 }
 
-// explain is the message of an error as one line, with a hint if a flag can help.
-func explain(err error) string {
+// formatError is the message of an error as one line, with a hint if a flag can help.
+func formatError(err error) string {
 	// errors.Join puts each error on a line. An indented line continues the one before it.
-	return strings.NewReplacer("\n  ", " ", "\n", "; ").Replace(withHint(err))
+	return strings.NewReplacer("\n  ", " ", "\n", "; ").Replace(errorMessageWithHint(err))
 }
 
-// withHint rewords an error of the client for the command line.
-func withHint(err error) string {
+// errorMessageWithHint rewords an error of the client for the command line.
+func errorMessageWithHint(err error) string {
 	e, ok := errors.AsType[*producer.Error](err)
 	switch {
 	case errors.Is(err, context.Canceled) || ok && e.Code == producer.CodeCanceled:
@@ -133,12 +133,12 @@ func withHint(err error) string {
 	case e.FromServer:
 		text = fmt.Sprintf("%s [%s, request %s]", e.Detail, string(e.Code), e.RequestID)
 		if e.Code == producer.CodeUnauthenticated {
-			help = "; give a token with --token-file or " + tokenVariable
+			help = "; give a token with --token-file or " + tokenEnvVar
 		}
 	case e.Code == producer.CodeUnsupported:
 		text = e.Detail
 	case e.Code == producer.CodeDeliveryTimeout && e.Err != nil:
-		text = "given up: " + explain(e.Err)
+		text = "given up: " + formatError(e.Err)
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		help = "; give the authority to trust with --ca-file"
 	case e.Code == producer.CodeForeignAnswer || errors.Is(err, http.ErrSchemeMismatch):
@@ -146,19 +146,19 @@ func withHint(err error) string {
 	case e.Code == producer.CodeUnreachable && e.Outcome == openapi.NotApplied && e.Detail == "":
 		text, help = "the server cannot be reached: "+e.Err.Error(), "; start one with oncelog serve, or choose another with --url or ONCELOG_URL"
 	}
-	return strings.Replace(err.Error(), e.Error(), cleanLine(text), 1) + help
+	return strings.Replace(err.Error(), e.Error(), sanitizeLine(text), 1) + help
 }
 
-// retrying is for commands that wait for a server that does not answer.
-type retrying struct {
+// retryFlags is for commands that wait for a server that does not answer.
+type retryFlags struct {
 	GiveUpAfter time.Duration `default:"1m" placeholder:"TIME" help:"How long to retry if the server does not answer. Default ${default}."`
 
-	outage *outage
+	outage *outageReporter
 }
 
 // retry calls try until it succeeds, fails for good, or --give-up-after is over. That counts from the first
 // failure, because a long poll may have waited for a while before.
-func (r *retrying) retry(ctx context.Context, try func() error) error {
+func (r *retryFlags) retry(ctx context.Context, try func() error) error {
 	limited, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var last error // from before the time was over
@@ -166,7 +166,7 @@ func (r *retrying) retry(ctx context.Context, try func() error) error {
 		err := try()
 		if e, ok := errors.AsType[*producer.Error](err); ok && e.Retryable && limited.Err() == nil {
 			if last == nil {
-				r.outage.begin(err, r.GiveUpAfter)
+				r.outage.retryStarted(err, r.GiveUpAfter)
 				time.AfterFunc(r.GiveUpAfter, cancel)
 			}
 			last = err
@@ -174,7 +174,7 @@ func (r *retrying) retry(ctx context.Context, try func() error) error {
 		return err
 	})
 	if last != nil {
-		r.outage.end(err == nil)
+		r.outage.retryFinished(err == nil)
 	}
 	switch {
 	case err == nil:
@@ -187,24 +187,24 @@ func (r *retrying) retry(ctx context.Context, try func() error) error {
 	return err
 }
 
-// outage tells the user why nothing happens: once when the server stops answering, however many
+// outageReporter tells the user why nothing happens: once when the server stops answering, however many
 // calls are being retried, and once when it answers again.
-type outage struct {
+type outageReporter struct {
 	out     io.Writer
 	mu      sync.Mutex
 	failing int // calls that are being retried
 }
 
-func (o *outage) begin(err error, limit time.Duration) {
+func (o *outageReporter) retryStarted(err error, limit time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.failing++
 	if o.failing == 1 {
-		fmt.Fprintf(o.out, "oncelog: %s; retrying for up to %s\n", explain(err), formatDuration(limit))
+		fmt.Fprintf(o.out, "oncelog: %s; retrying for up to %s\n", formatError(err), formatDuration(limit))
 	}
 }
 
-func (o *outage) end(ok bool) {
+func (o *outageReporter) retryFinished(ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.failing--
@@ -213,8 +213,8 @@ func (o *outage) end(ok bool) {
 	}
 }
 
-// pause waits for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
+// sleepContext waits for d, or until ctx ends.
+func sleepContext(ctx context.Context, d time.Duration) {
 	select {
 	case <-time.After(d):
 	case <-ctx.Done():

@@ -26,42 +26,42 @@ type stdio struct {
 }
 
 func newStdio(in io.Reader, out, err io.Writer) *stdio {
-	return &stdio{in: in, out: cleaner{out}, err: cleaner{err}}
+	return &stdio{in: in, out: sanitizingWriter{out}, err: sanitizingWriter{err}}
 }
 
-// cleaner passes on each Write as one line that cannot control a terminal. Without it, whoever can set a label or
+// sanitizingWriter passes on each Write as one line that cannot control a terminal. Without it, whoever can set a label or
 // answer a push could clear the operator's screen, or add a line that looks like one of ours. Line feeds at the start
 // and the end of a Write are kept, so print one line with each call.
-type cleaner struct{ to io.Writer }
+type sanitizingWriter struct{ to io.Writer }
 
-func (c cleaner) Write(p []byte) (int, error) {
+func (w sanitizingWriter) Write(p []byte) (int, error) {
 	text := string(p)
 	start := len(text) - len(strings.TrimLeft(text, "\n"))
 	end := max(start, len(strings.TrimRight(text, "\n")))
-	if _, err := io.WriteString(c.to, text[:start]+cleanLine(text[start:end])+text[end:]); err != nil {
+	if _, err := io.WriteString(w.to, text[:start]+sanitizeLine(text[start:end])+text[end:]); err != nil {
 		return 0, err
 	}
 	return len(p), nil
 }
 
-// verbatim returns the writer behind a cleaner. It is for output that must keep its bytes, such as record values and
+// unsanitizedWriter returns the writer behind a cleaner. It is for output that must keep its bytes, such as record values and
 // backups, and for our own help texts and progress bars.
-func verbatim(w io.Writer) io.Writer {
-	if c, ok := w.(cleaner); ok {
+func unsanitizedWriter(w io.Writer) io.Writer {
+	if c, ok := w.(sanitizingWriter); ok {
 		return c.to
 	}
 	return w
 }
 
-// cleanLine replaces line feeds, carriage returns and tabs with spaces, and writes other control characters as
+// sanitizeLine replaces line feeds, carriage returns and tabs with spaces, and writes other control characters as
 // escapes. The escapes are those of JSON, so a line of JSON keeps its content.
-func cleanLine(text string) string {
+func sanitizeLine(text string) string {
 	var clean strings.Builder
 	for _, c := range text { // a byte that is not UTF-8 becomes U+FFFD
 		switch {
 		case c == '\n' || c == '\r' || c == '\t':
 			clean.WriteByte(' ')
-		case controlsTerminal(c):
+		case isTerminalControlRune(c):
 			fmt.Fprintf(&clean, `\u%04x`, c)
 		default:
 			clean.WriteRune(c)
@@ -70,20 +70,20 @@ func cleanLine(text string) string {
 	return clean.String()
 }
 
-// controlsTerminal reports whether c can start an escape code, end a line, or reverse the text that follows it.
-func controlsTerminal(c rune) bool {
+// isTerminalControlRune reports whether c can start an escape code, end a line, or reverse the text that follows it.
+func isTerminalControlRune(c rune) bool {
 	return unicode.In(c, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
 }
 
-// plainWord matches text that means the same to a shell with and without quotes.
-var plainWord = regexp.MustCompile(`^[\w@%+:,./-][\w@%+:,./=-]*$`)
+// shellSafePattern matches text that means the same to a shell with and without quotes.
+var shellSafePattern = regexp.MustCompile(`^[\w@%+:,./-][\w@%+:,./=-]*$`)
 
-// shellWord quotes text, if necessary, for a command line that the user may paste into a shell.
-func shellWord(text string) string {
-	if plainWord.MatchString(text) {
+// shellQuote quotes text, if necessary, for a command line that the user may paste into a shell.
+func shellQuote(text string) string {
+	if shellSafePattern.MatchString(text) {
 		return text
 	}
-	if utf8.ValidString(text) && !strings.ContainsFunc(text, controlsTerminal) {
+	if utf8.ValidString(text) && !strings.ContainsFunc(text, isTerminalControlRune) {
 		return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 	}
 	// Only $'…' can spell control characters. It has no quote inside, so a shell that does not know the form still
@@ -104,16 +104,16 @@ func shellWord(text string) string {
 
 // isTerminal reports whether somebody is looking at w.
 func isTerminal(w any) bool {
-	if c, ok := w.(cleaner); ok {
+	if c, ok := w.(sanitizingWriter); ok {
 		w = c.to
 	}
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// printable is a record as consume prints it. A JSON value loses its whitespace there, so one that has any also gets
+// toJSONOutputRecord is a record as consume prints it. A JSON value loses its whitespace there, so one that has any also gets
 // valueBase64, with its exact bytes. The server has added that already, unless it is older than 0.5.
-func printable(r *producer.Stored) openapi.TopicRecord {
+func toJSONOutputRecord(r *producer.Stored) openapi.TopicRecord {
 	out := openapi.TopicRecord{Partition: *r.Partition, StoredRecord: *r.JSON}
 	if out.ValueBase64 == nil && r.ValueFormat == producer.FormatJSON && bytes.ContainsAny(r.Value, " \t\r\n") && len(input.Compact(r.Value)) != len(r.Value) {
 		out.ValueBase64 = new(base64.StdEncoding.EncodeToString(r.Value))

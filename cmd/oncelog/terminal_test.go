@@ -41,8 +41,8 @@ func TestTablesAreCleanAndJSONKeepsItsContent(t *testing.T) {
 	}
 	items := []item{{hostileText, "end"}}
 	var table, line bytes.Buffer
-	errTable := writeItems(newStdio(nil, &table, nil), output{}, items, "text last")
-	errJSON := writeItems(newStdio(nil, &line, nil), output{outputJSON}, items, "")
+	errTable := writeItems(newStdio(nil, &table, nil), outputFlags{}, items, "text last")
+	errJSON := writeItems(newStdio(nil, &line, nil), outputFlags{outputJSON}, items, "")
 	var read item
 	if err := errors.Join(errTable, errJSON, json.Unmarshal(line.Bytes(), &read)); err != nil || read != items[0] {
 		t.Errorf("%s is read as %q: %v", &line, read, err)
@@ -51,7 +51,7 @@ func TestTablesAreCleanAndJSONKeepsItsContent(t *testing.T) {
 	if len(rows) != 3 || strings.Index(rows[0], "LAST") != strings.Index(rows[1], "end") {
 		t.Errorf("the table is not one row in two columns:\n%s", &table)
 	}
-	if all := strings.ReplaceAll(table.String()+line.String(), "\n", ""); strings.ContainsFunc(all, controlsTerminal) {
+	if all := strings.ReplaceAll(table.String()+line.String(), "\n", ""); strings.ContainsFunc(all, isTerminalControlRune) {
 		t.Errorf("control characters are printed: %q", all)
 	}
 }
@@ -59,7 +59,7 @@ func TestTablesAreCleanAndJSONKeepsItsContent(t *testing.T) {
 func TestExplainPutsJoinedErrorsOnOneLine(t *testing.T) {
 	t.Parallel()
 	refusal := &producer.Error{FromServer: true, Code: producer.CodeUnsupported, Detail: "one\ntwo", RequestID: "r"}
-	if got, want := explain(errors.Join(refusal, errors.New("three"))), "one two [unsupported, request r]; three"; got != want {
+	if got, want := formatError(errors.Join(refusal, errors.New("three"))), "one two [unsupported, request r]; three"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -69,9 +69,9 @@ func TestShellWordsSurviveAShell(t *testing.T) {
 	words := []string{"", "plain-1.0", "two words", "it's", `"$(echo no)" \n *`, "~", "=ls", "a;b", "größe", "\xff7'\\", hostileText}
 	script := `printf '%s\0'`
 	for _, word := range words {
-		script += " " + shellWord(word)
+		script += " " + shellQuote(word)
 	}
-	if cleanLine(script) != script {
+	if sanitizeLine(script) != script {
 		t.Errorf("printing changes %q", script)
 	}
 	if _, err := exec.LookPath("bash"); err != nil {

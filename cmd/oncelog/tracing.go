@@ -18,17 +18,17 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// flushTimeout is how long the process waits at its end to send the last spans. The store is
+// traceFlushTimeout is how long the process waits at its end to send the last spans. The store is
 // closed by then.
-const flushTimeout = 5 * time.Second
+const traceFlushTimeout = 5 * time.Second
 
-// openTraces sends spans to a collector over OTLP/HTTP, as configured by the standard environment
+// setUpTracing sends spans to a collector over OTLP/HTTP, as configured by the standard environment
 // variables of OpenTelemetry. provider is nil if they name no endpoint; requests then have no
 // overhead. flush sends the last spans.
 //
 // The SDK reads OTEL_TRACES_SAMPLER, OTEL_BSP_*, OTEL_SERVICE_NAME and
 // OTEL_RESOURCE_ATTRIBUTES, the exporter OTEL_EXPORTER_OTLP_*.
-func openTraces(ctx context.Context, log *slog.Logger) (provider trace.TracerProvider, flush func(context.Context)) {
+func setUpTracing(ctx context.Context, log *slog.Logger) (provider trace.TracerProvider, flush func(context.Context)) {
 	off := func(context.Context) {}
 	endpoint := cmp.Or(os.Getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"), os.Getenv("OTEL_EXPORTER_OTLP_ENDPOINT"))
 	if endpoint == "" || os.Getenv("OTEL_TRACES_EXPORTER") == "none" || strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true") {
@@ -39,16 +39,16 @@ func openTraces(ctx context.Context, log *slog.Logger) (provider trace.TracerPro
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
 		log.WarnContext(ctx, "spans were lost", slog.Any("error", err))
 	}))
-	warnOfIgnoredVariables(ctx, log)
+	warnAboutUnsupportedOTelVars(ctx, log)
 	exporter, err := otlptracehttp.New(ctx)
 	if err != nil {
 		log.WarnContext(ctx, "no traces", slog.Any("error", err))
 		return nil, off
 	}
-	p := sdktrace.NewTracerProvider(sdktrace.WithBatcher(exporter), sdktrace.WithResource(describe(ctx, log)))
+	p := sdktrace.NewTracerProvider(sdktrace.WithBatcher(exporter), sdktrace.WithResource(newTracingResource(ctx, log)))
 	log.InfoContext(ctx, "traces are on")
 	return p, func(ctx context.Context) {
-		limited, cancel := context.WithTimeout(ctx, flushTimeout)
+		limited, cancel := context.WithTimeout(ctx, traceFlushTimeout)
 		defer cancel()
 		if err := p.Shutdown(limited); err != nil {
 			log.WarnContext(ctx, "spans were lost", slog.Any("error", err))
@@ -56,8 +56,8 @@ func openTraces(ctx context.Context, log *slog.Logger) (provider trace.TracerPro
 	}
 }
 
-// warnOfIgnoredVariables warns of standard variables that ask for what the server cannot do.
-func warnOfIgnoredVariables(ctx context.Context, log *slog.Logger) {
+// warnAboutUnsupportedOTelVars warns of standard variables that ask for what the server cannot do.
+func warnAboutUnsupportedOTelVars(ctx context.Context, log *slog.Logger) {
 	const protocols = "http/protobuf, http/json"
 	for _, v := range []struct{ name, supported string }{
 		{"OTEL_EXPORTER_OTLP_PROTOCOL", protocols},
@@ -73,10 +73,10 @@ func warnOfIgnoredVariables(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// describe gives the attributes of this server. The environment can override them.
-func describe(ctx context.Context, log *slog.Logger) *resource.Resource {
+// newTracingResource gives the attributes of this server. The environment can override them.
+func newTracingResource(ctx context.Context, log *slog.Logger) *resource.Resource {
 	r, err := resource.New(ctx,
-		resource.WithAttributes(attribute.String("service.name", "oncelog"), attribute.String("service.version", readBuild().version)),
+		resource.WithAttributes(attribute.String("service.name", "oncelog"), attribute.String("service.version", readBuildInfo().version)),
 		resource.WithTelemetrySDK(), resource.WithHost(), resource.WithFromEnv(),
 	)
 	if err != nil { // and r has what could be found out

@@ -20,7 +20,7 @@ func TestUnsupportedVariablesAreNamed(t *testing.T) {
 		t.Run(c.value, func(t *testing.T) {
 			t.Setenv(c.name, c.value)
 			var lines bytes.Buffer
-			warnOfIgnoredVariables(t.Context(), slog.New(slog.NewTextHandler(&lines, nil)))
+			warnAboutUnsupportedOTelVars(t.Context(), slog.New(slog.NewTextHandler(&lines, nil)))
 			if strings.Contains(lines.String(), c.name) != c.warns {
 				t.Errorf("the log says %q", &lines)
 			}

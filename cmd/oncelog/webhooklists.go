@@ -9,22 +9,22 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// listing is what source list and push list have in common.
-type listing struct {
+// webhookListArgs is what source list and push list have in common.
+type webhookListArgs struct {
 	Topic string `arg:"" optional:"" help:"Only this topic."`
-	output
-	remote
+	outputFlags
+	connectionFlags
 }
 
-func (listing) Help() string {
+func (webhookListArgs) Help() string {
 	return `You need the scope admin. If your token has topic prefixes, the list covers only those topics, and the command says so.`
 }
 
-// listIn returns what find finds in the chosen topics. It warns if the token hides some topics.
-func listIn[T any](ctx context.Context, std *stdio, client *producer.Client, topic string,
+// listAcrossTopics returns what find finds in the chosen topics. It warns if the token hides some topics.
+func listAcrossTopics[T any](ctx context.Context, std *stdio, client *producer.Client, topic string,
 	find func(context.Context, *producer.Client, ...string) ([]T, error),
 ) ([]T, error) {
-	topics, err := topicsOf(ctx, client, topic)
+	topics, err := describeTopics(ctx, client, topic)
 	if err != nil {
 		return nil, err
 	}
@@ -43,10 +43,10 @@ func listIn[T any](ctx context.Context, std *stdio, client *producer.Client, top
 	return found, err
 }
 
-type sourceListCmd struct{ listing }
+type sourceListCmd struct{ webhookListArgs }
 
-// listedSource is a part of [openapi.Source]. It leaves out settings that may hold a password, such as verifyToken.
-type listedSource struct {
+// sourceListRow is a part of [openapi.Source]. It leaves out settings that may hold a password, such as verifyToken.
+type sourceListRow struct {
 	Topic              string `json:"topic"`
 	Preset             string `json:"preset"`
 	SecretCount        int    `json:"secretCount"`
@@ -56,21 +56,21 @@ type listedSource struct {
 }
 
 func (c *sourceListCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
-	sources, err := listIn(ctx, std, client, c.Topic, inventory.Sources)
+	sources, err := listAcrossTopics(ctx, std, client, c.Topic, inventory.Sources)
 	if err != nil {
 		return err
 	}
-	rows := make([]listedSource, len(sources))
+	rows := make([]sourceListRow, len(sources))
 	for i, s := range sources {
-		rows[i] = listedSource{s.Topic, s.Preset, s.SecretCount, s.MaxBytes, s.IdempotencyKeyFrom, s.KeyFrom}
+		rows[i] = sourceListRow{s.Topic, s.Preset, s.SecretCount, s.MaxBytes, s.IdempotencyKeyFrom, s.KeyFrom}
 	}
-	return writeItems(std, c.output, rows, sourceColumns+" idempotencyKeyFrom keyFrom")
+	return writeItems(std, c.outputFlags, rows, sourceColumns+" idempotencyKeyFrom keyFrom")
 }
 
-type pushListCmd struct{ listing }
+type pushListCmd struct{ webhookListArgs }
 
-// listedPush is a part of [openapi.Push], with the lag of all its partitions.
-type listedPush struct {
+// pushListRow is a part of [openapi.Push], with the lag of all its partitions.
+type pushListRow struct {
 	Topic           string  `json:"topic"`
 	Consumer        string  `json:"consumer"`
 	Target          string  `json:"target"`
@@ -81,15 +81,15 @@ type listedPush struct {
 }
 
 func (c *pushListCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
-	pushes, err := listIn(ctx, std, client, c.Topic, inventory.Pushes)
+	pushes, err := listAcrossTopics(ctx, std, client, c.Topic, inventory.Pushes)
 	if err != nil {
 		return err
 	}
-	rows := make([]listedPush, len(pushes))
+	rows := make([]pushListRow, len(pushes))
 	for i, p := range pushes {
-		rows[i] = listedPush{p.Topic, p.Consumer, p.Target, p.Paused, totalLag(p.Partitions), p.DeadLetterTopic, max(p.Concurrency, 1)} // an older server does not tell it
+		rows[i] = pushListRow{p.Topic, p.Consumer, p.Target, p.Paused, totalLag(p.Partitions), p.DeadLetterTopic, max(p.Concurrency, 1)} // an older server does not tell it
 	}
-	return writeItems(std, c.output, rows, "topic consumer target paused lag deadLetterTopic concurrency")
+	return writeItems(std, c.outputFlags, rows, "topic consumer target paused lag deadLetterTopic concurrency")
 }
 
 func totalLag(partitions []openapi.PushPartition) (lag int64) {
