@@ -16,7 +16,7 @@ import (
 	"github.com/oncelog/oncelog/store/journal"
 )
 
-// checksumFileSuffix is the suffix of the file with a backup's SHA-256, in the format of sha256sum.
+// checksumFileSuffix is the suffix of the file that holds a backup's SHA-256, in the format of sha256sum.
 const checksumFileSuffix = ".sha256"
 
 type backupCmd struct {
@@ -30,7 +30,8 @@ func (backupCmd) Help() string {
 The checksum of the copy is written to FILE.sha256, which sha256sum -c can read. If the disk has damaged records, the copy has the damage, too: oncelog verify finds it. You need the scope admin for all topics. The backup has neither the access tokens nor the secret key. Keep copies of access.json and secret.key from the data directory as well.`
 }
 
-// Run copies it. An interrupted backup cannot be mistaken for a complete one.
+// Run downloads a backup from the server. The file gets its final name only when it is complete, so an
+// interrupted backup cannot be mistaken for a complete one.
 func (c *backupCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	if c.File == "-" {
 		b, err := downloadBackup(ctx, std, client, unsanitizedWriter(std.out))
@@ -42,13 +43,13 @@ func (c *backupCmd) Run(ctx context.Context, std *stdio, client *producer.Client
 	if _, err := os.Lstat(c.File); !errors.Is(err, fs.ErrNotExist) {
 		return errors.Join(fmt.Errorf("%s exists already", c.File), err)
 	}
-	dir, name := filepath.Split(c.File) // unlike Dir, it keeps .. after a link
+	dir, name := filepath.Split(c.File) // unlike filepath.Dir, Split keeps a ".." that follows a symlink
 	dir = cmp.Or(dir, ".")
 	root, err := openDirectoryRoot(dir)
 	if err != nil {
 		return err
 	}
-	defer root.Close() //nolint:errcheck // its files are closed by themselves
+	defer root.Close() //nolint:errcheck // each file in the directory is closed and checked separately
 	var b producer.Backup
 	err = writeFileAtomically(root, name, func(w io.Writer) (err error) {
 		if b, err = downloadBackup(ctx, std, client, w); err != nil {
@@ -68,13 +69,14 @@ func (c *backupCmd) Run(ctx context.Context, std *stdio, client *producer.Client
 	return err
 }
 
-// openDirectoryRoot is [host.OpenInside] for a directory to create files in.
+// openDirectoryRoot opens a directory for creating files in it. It applies the check of [host.OpenInside],
+// which keeps the root user from following a symlink that another user could have planted.
 func openDirectoryRoot(dir string) (*os.Root, error) {
 	d, err := host.OpenInside(dir)
 	if err != nil {
 		return nil, err
 	}
-	defer d.Close() //nolint:errcheck // it was only looked at
+	defer d.Close() //nolint:errcheck // nothing was written to this handle
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return nil, err
@@ -86,15 +88,15 @@ func openDirectoryRoot(dir string) (*os.Root, error) {
 	return root, nil
 }
 
-// writeFileAtomically writes a file, and names it only when it is complete and on disk. A link with that name is replaced,
-// not followed.
+// writeFileAtomically writes a temporary file, syncs it, and then renames it to name. An existing symlink with
+// that name is replaced, not followed.
 func writeFileAtomically(dir *os.Root, name string, write func(io.Writer) error) error {
 	tempName := name + "." + rand.Text() + ".part"
 	f, err := dir.OpenFile(tempName, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("%s: %w", dir.Name(), err)
 	}
-	defer dir.Remove(tempName) //nolint:errcheck // it is gone when it has got its name
+	defer dir.Remove(tempName) //nolint:errcheck // the temporary file no longer exists after a successful rename
 	if err = write(f); err == nil {
 		err = f.Sync()
 	}

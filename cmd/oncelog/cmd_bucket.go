@@ -18,7 +18,8 @@ import (
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
-// objectStoreFlags say how to reach a bucket.
+// objectStoreFlags configure the endpoint, region and credentials for an S3, Google Cloud Storage or Azure
+// bucket.
 type objectStoreFlags struct {
 	BucketEndpoint        string `env:"ONCELOG_BUCKET_ENDPOINT" placeholder:"URL" help:"Address of the object store, such as http://127.0.0.1:9000 for MinIO. The bucket's name goes into the path. Default for s3://: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or else Amazon S3. For gs://: https://storage.googleapis.com. For az://: https://ACCOUNT.blob.core.windows.net, with the account in AZURE_STORAGE_ACCOUNT."`
 	BucketInHost          bool   `env:"ONCELOG_BUCKET_IN_HOST" help:"Only for s3://. Put the bucket's name into the host name instead, as is always done for Amazon S3."`
@@ -27,8 +28,8 @@ type objectStoreFlags struct {
 	BucketRole            bool   `env:"ONCELOG_BUCKET_ROLE" help:"Use the role, service account or managed identity of this machine or pod. Without this flag, no metadata service is asked."`
 }
 
-// openBucket finds the credentials, and sends nothing. Call it before giving up root, who may be the only one that can
-// read them.
+// openBucket loads the credentials and returns a client for the bucket, without sending a request. Call it
+// before dropping root privileges, because the credentials may be readable only by root.
 func (f *objectStoreFlags) openBucket(url string) (bucket.Bucket, error) {
 	b, err := bucket.Open(url, bucket.Options{
 		Endpoint: f.BucketEndpoint, InHost: f.BucketInHost, Region: f.BucketRegion,
@@ -40,7 +41,8 @@ func (f *objectStoreFlags) openBucket(url string) (bucket.Bucket, error) {
 	return b, nil
 }
 
-// withBucketExitCode adds the exit codes for damage and for a prefix without a store.
+// withBucketExitCode attaches a specific exit code to errors that report corrupt data, a missing bucket, or a
+// bucket prefix without a store. It returns other errors unchanged.
 func withBucketExitCode(err error) error {
 	switch {
 	case errors.Is(err, replica.ErrDamaged):
@@ -73,8 +75,8 @@ func (bucketInitCmd) Help() string {
 Exit codes: 0 done; 1 failed, the prefix is in use, or the bucket is unsafe, locked or unreachable; 2 bad flags, or no credentials; 3 the store in DIR is damaged; 5 there is no such bucket.`
 }
 
-// Validate refuses options in the URL, as other programs take them. Only init does, because a store may exist under such
-// a prefix. It also refuses flags that do not go together.
+// Validate rejects incompatible flags, and a bucket URL with query options such as ?region=, which other tools
+// accept. Only "bucket init" rejects such URLs, because an existing store may have a "?" in its prefix.
 func (c *bucketInitCmd) Validate() error {
 	if strings.Contains(c.URL, "?") {
 		return errors.New("the URL of a bucket takes no options after a ?; give them as flags, such as --bucket-region and --bucket-endpoint, and a SAS in AZURE_STORAGE_SAS_TOKEN")
@@ -120,8 +122,9 @@ func (c *bucketInitCmd) Run(ctx context.Context, std *stdio) error {
 	return err
 }
 
-// checkExistingStore succeeds if the prefix that init found in use has a store. Other objects, or those of an init that failed
-// halfway, would let the step succeed and every server fail after it.
+// checkExistingStore implements --if-not-exists for a bucket prefix that is not empty: it succeeds only if the
+// prefix holds a store. If unrelated objects or the remains of a failed init were accepted, the command would
+// succeed and every server would then fail to start.
 func (c *bucketInitCmd) checkExistingStore(ctx context.Context, std *stdio, b bucket.Bucket, inUse error) error {
 	switch err := replica.Find(ctx, b); {
 	case errors.Is(err, replica.ErrNoStore):
@@ -133,7 +136,8 @@ func (c *bucketInitCmd) checkExistingStore(ctx context.Context, std *stdio, b bu
 	return err
 }
 
-// upgradeLegacyStore converts a data directory of the first engine, as serve would. It leaves any other as it is.
+// upgradeLegacyStore converts a data directory from the storage format of the first release, as "oncelog serve"
+// would. It leaves other directories unchanged.
 func upgradeLegacyStore(ctx context.Context, std *stdio, dir string) error {
 	if _, err := bolt.Attached(dir); !errors.Is(importer.Explain(dir, err), importer.ErrFirstEngine) {
 		return nil
@@ -176,21 +180,23 @@ func (c *bucketLeaveCmd) Run(std *stdio) error {
 	return err
 }
 
-// progressLogInterval is how often a long transfer writes a line if standard error is no terminal.
+// progressLogInterval is how often a long transfer prints a progress line when standard error is not a
+// terminal.
 const progressLogInterval = 5 * time.Second
 
-// transferProgress shows the progress of an upload or a restore: a bar for each step on a terminal, and otherwise a line
-// now and then.
+// transferProgress shows the progress of an upload to a bucket or a restore from one. It draws a bar for each
+// step on a terminal, and otherwise prints a line periodically.
 type transferProgress struct {
 	std        *stdio
 	step       string
 	bar        *progressBar
-	lastReport time.Time // or when the first step began
+	lastReport time.Time // time of the last progress line; initially, the start of the first step
 }
 
-// update is a [replica.Progress].
+// update reports the progress of the named step. It is passed as the [replica.Progress] callback.
 func (t *transferProgress) update(step string, done, total int64) {
-	slots := strings.HasSuffix(step, "the log") // the other steps count bytes
+	// Steps that work on the replication log count log objects (slots). All other steps count bytes.
+	slots := strings.HasSuffix(step, "the log")
 	if t.step == "" {
 		t.lastReport = time.Now()
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/oncelog/oncelog/store/bolt/importer"
 )
 
-// dataDirArg is the data directory of a stopped server.
+// dataDirArg is the positional argument that names the data directory of a stopped server.
 type dataDirArg struct {
 	Data string `arg:"" optional:"" name:"dir" env:"ONCELOG_DATA" default:"./oncelog-data" help:"The data directory. Default ${default}."`
 }
@@ -41,7 +41,8 @@ func (c *checkCmd) Run(std *stdio) error {
 	return errorIfProblemsFound(c.Data+": ", len(report.Problems))
 }
 
-// errorIfProblemsFound is the error of a command that has found problems, or nil.
+// errorIfProblemsFound returns an error with the exit code for corrupt data if a check found n > 0 problems,
+// and nil otherwise. The message begins with prefix.
 func errorIfProblemsFound(prefix string, n int) error {
 	if n == 0 {
 		return nil
@@ -49,7 +50,8 @@ func errorIfProblemsFound(prefix string, n int) error {
 	return &exitError{exitDamaged, fmt.Errorf("%s%s found", prefix, pluralize(n, "problem", "problems"))}
 }
 
-// withDataDirExitCode adds the exit codes for a store that is in use or missing.
+// withDataDirExitCode attaches a specific exit code to errors that report a data directory that is in use or
+// missing.
 func withDataDirExitCode(err error) error {
 	switch {
 	case errors.Is(err, bolt.ErrInUse):
@@ -60,7 +62,7 @@ func withDataDirExitCode(err error) error {
 	return err
 }
 
-// checkReport is a report in JSON.
+// checkReport is the JSON output of "oncelog check".
 type checkReport struct {
 	Problems   []string `json:"problems"`
 	Topics     int64    `json:"topics"`

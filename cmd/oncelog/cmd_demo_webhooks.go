@@ -21,21 +21,23 @@ import (
 )
 
 const (
-	// demoTarget is the address of the program that the demo pushes to.
+	// demoTarget is the IP address on which the demo's webhook receiver listens.
 	demoTarget = "127.0.0.1"
-	// That program is down from downFrom to downUntil of every downEvery.
+	// The demo's webhook receiver simulates an outage from downFrom to downUntil in each period of length
+	// downEvery.
 	downFrom, downUntil, downEvery = 90 * time.Second, 115 * time.Second, 4 * time.Minute
-	// It refuses one of every refuseEvery invoices demoAttempts times, which takes about 40 seconds. Meanwhile that
-	// customer's later invoices wait, and those of the others are delivered.
+	// The demo's webhook receiver rejects one in every refuseEvery invoices demoAttempts times, which takes
+	// about 40 seconds. Meanwhile, that customer's later invoices wait, and other customers' invoices are
+	// delivered.
 	refuseEvery, demoAttempts = 240, 8
-	// refusedEvent is the event of the first such invoice.
+	// refusedEvent is the event ID of the first invoice that the demo's webhook receiver rejects.
 	refusedEvent = "evt_0"
-	// The invoices go to the customers in turn.
+	// Invoices are numbered from firstInvoice, and assigned round-robin to demoCustomers customers.
 	firstInvoice, demoCustomers = 1000, 7
 )
 
-// startDemoWebhookTraffic adds two clients to a group: one that sends signed webhooks to the topic invoices, and one that the
-// server pushes them to.
+// startDemoWebhookTraffic starts two goroutines in group: a sender that posts signed webhooks to the topic
+// "invoices", and an HTTP receiver to which the server delivers them.
 func startDemoWebhookTraffic(ctx context.Context, group *errgroup.Group, client *producer.Client, url string) error {
 	secrets := []string{"whsec_" + base64.StdEncoding.EncodeToString([]byte(rand.Text()))}
 	stripe, err := signature.NewSigner("stripe", secrets)
@@ -65,7 +67,8 @@ func startDemoWebhookTraffic(ctx context.Context, group *errgroup.Group, client 
 	return err
 }
 
-// sendInvoicePaidWebhook sends a webhook as Stripe would. It sends every fourth one twice, as if the answer had been lost.
+// sendInvoicePaidWebhook posts a webhook as Stripe would. It sends every fourth one twice, to simulate a retry
+// after a lost response.
 func sendInvoicePaidWebhook(ctx context.Context, stripe *signature.Scheme, hook string, n int) error {
 	body := fmt.Appendf(nil, `{"id":"evt_%d","type":"invoice.paid","data":{"invoice":%d,"customer":"cus_%d"}}`, n, firstInvoice+n, 1+n%demoCustomers)
 	send := func() error {
@@ -80,7 +83,8 @@ func sendInvoicePaidWebhook(ctx context.Context, stripe *signature.Scheme, hook 
 		if err != nil {
 			return err
 		}
-		return response.Body.Close() // the status page shows a refusal
+		// The status code is not checked, because rejected webhooks show up on the status page.
+		return response.Body.Close()
 	}
 	if err := send(); err != nil || n%4 != 1 {
 		return err
@@ -88,13 +92,14 @@ func sendInvoicePaidWebhook(ctx context.Context, stripe *signature.Scheme, hook 
 	return send()
 }
 
-// demoWebhookReceiver is a receiver that checks signatures, and fails now and then: for one customer, or for all.
+// demoWebhookReceiver is an HTTP handler that verifies webhook signatures and simulates failures: it rejects
+// certain invoices, and periodically has an outage.
 type demoWebhookReceiver struct {
 	scheme    *signature.Scheme
 	startedAt time.Time
 
 	mu       sync.Mutex
-	attempts map[int]int // by invoice
+	attempts map[int]int // number of delivery attempts, by invoice number
 }
 
 func (d *demoWebhookReceiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -114,7 +119,8 @@ func (d *demoWebhookReceiver) ServeHTTP(w http.ResponseWriter, r *http.Request) 
 	}
 }
 
-// shouldRejectInvoice is true until the push has given the invoice up, so that its dead letter can be resent.
+// shouldRejectInvoice counts a delivery attempt, and returns true for an invoice's first demoAttempts attempts.
+// The invoice has then become a dead letter, and a manual resend succeeds.
 func (d *demoWebhookReceiver) shouldRejectInvoice(invoice int) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

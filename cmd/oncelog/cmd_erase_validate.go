@@ -12,16 +12,18 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// minSearchTermLength is the least number of characters that erase takes for --contains.
+// minSearchTermLength is the minimum number of characters for "erase --contains".
 const minSearchTermLength = 3
 
-// isSearchTermLongEnough counts composed characters, because a search finds both forms: a decomposed 김 is one syllable, not three.
+// isSearchTermLongEnough reports whether text has at least minSearchTermLength characters after NFC
+// normalization. A search matches both Unicode forms, so a decomposed 김 must count as one character, not three.
 func isSearchTermLongEnough(text string) bool {
 	return utf8.RuneCountInString(norm.NFC.String(strings.TrimSpace(text))) >= minSearchTermLength
 }
 
-// Validate refuses conditions that would match almost every record, as an empty variable in a script makes them. It
-// also refuses a text with an invisible character at either end, which would find nothing, and report success.
+// Validate rejects search conditions that would match almost every record, as happens with an empty variable in
+// a script. It also rejects a search term that begins or ends with an invisible character, because the command
+// would find nothing and report success.
 func (c *eraseCmd) Validate() error {
 	if err := c.validateSearchFlags(); err != nil {
 		return err
@@ -40,7 +42,8 @@ func (c *eraseCmd) Validate() error {
 		}
 	}
 	for _, text := range c.searchTerms() {
-		if strings.ContainsRune(text, utf8.RuneError) && !c.Partial { // as from a list that was saved in Latin-1
+		// Invalid UTF-8 in a search term typically comes from a list of names that was saved in Latin-1.
+		if strings.ContainsRune(text, utf8.RuneError) && !c.Partial {
 			return fmt.Errorf("%q is not UTF-8 or has lost a letter, so the search would probably miss the records; convert it to UTF-8, or add --partial if you mean it", text)
 		}
 		if r, found := findInvisibleRuneAtEnds(text); found && !c.Partial {
@@ -50,12 +53,14 @@ func (c *eraseCmd) Validate() error {
 	return nil
 }
 
-// searchTerms returns the texts of all conditions.
+// searchTerms returns the strings that --contains and --where search for.
 func (c *eraseCmd) searchTerms() []string {
 	texts := slices.Clone(c.Contains)
 	for _, condition := range c.Where {
 		_, text, _ := strings.Cut(condition, "=")
-		if !strings.HasSuffix(text, " *") { // a prefix may well end in a space
+		// Strip the wildcard, unless a space precedes it. A prefix such as "Anna *" may end in a space on
+		// purpose, and must not be rejected for trailing white space.
+		if !strings.HasSuffix(text, " *") {
 			text = strings.TrimSuffix(text, "*")
 		}
 		texts = append(texts, text)
@@ -63,9 +68,12 @@ func (c *eraseCmd) searchTerms() []string {
 	return texts
 }
 
-// warnAboutInvisibleRunes points out the invisible characters that Validate lets pass, unless they are ordinary in a name.
+// warnAboutInvisibleRunes warns if a search term that passed validation contains an invisible character, except
+// for characters that are normal in names.
 func (c *eraseCmd) warnAboutInvisibleRunes(out io.Writer) {
-	const nonJoiner, joiner = '\u200c', '\u200d' // inside a word, they are part of Persian and Indian names
+	// The zero-width non-joiner and joiner occur inside Persian and Indian names, so they cause no warning
+	// there.
+	const nonJoiner, joiner = '\u200c', '\u200d'
 	for _, text := range c.searchTerms() {
 		r, found := findInvisibleRuneAtEnds(strings.Trim(text, " "))
 		for _, inside := range text {
@@ -79,14 +87,16 @@ func (c *eraseCmd) warnAboutInvisibleRunes(out io.Writer) {
 	}
 }
 
-// findInvisibleRuneAtEnds returns an invisible character at either end of a text. A list that was saved on Windows has a byte order
-// mark and carriage returns, and a text that was copied from a page may have a zero-width space or marks of direction.
+// findInvisibleRuneAtEnds returns the first or last rune of text if that rune is invisible. A file saved on
+// Windows may add a byte order mark or carriage returns, and text copied from a web page may include zero-width
+// spaces or direction marks.
 func findInvisibleRuneAtEnds(text string) (r rune, found bool) {
 	if first, _ := utf8.DecodeRuneInString(text); isInvisible(first) {
 		return first, true
 	}
 	last, n := utf8.DecodeLastRuneInString(text)
-	if unicode.Is(unicode.Variation_Selector, last) { // it belongs to the emoji or the ideograph before it
+	// A variation selector after an emoji or an ideograph is part of that character, so it is allowed.
+	if unicode.Is(unicode.Variation_Selector, last) {
 		if before, _ := utf8.DecodeLastRuneInString(text[:len(text)-n]); unicode.In(before, unicode.So, unicode.Han) {
 			return 0, false
 		}

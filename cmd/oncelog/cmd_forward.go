@@ -22,7 +22,7 @@ import (
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
-// forwardMemberPrefix begins the names under which the command holds partitions.
+// forwardMemberPrefix is the prefix of the consumer member IDs under which "oncelog forward" leases partitions.
 const forwardMemberPrefix = "forward"
 
 type forwardCmd struct {
@@ -51,7 +51,8 @@ func (c *forwardCmd) Validate() error {
 	return nil
 }
 
-// normalizeTargetURL completes the URL of a target: localhost:3000/in, :3000/in and 3000/in all mean the same.
+// normalizeTargetURL adds a missing scheme and host. For example, localhost:3000/in, :3000/in and 3000/in all
+// become http://localhost:3000/in.
 func normalizeTargetURL(url string) string {
 	switch {
 	case regexp.MustCompile(`^(?i)(https?:/|[a-z][a-z0-9+.-]*://)`).MatchString(url):
@@ -62,7 +63,8 @@ func normalizeTargetURL(url string) string {
 	return "http://" + url
 }
 
-// newTargetClient returns a client that trusts the authorities of this machine, and those of --ca-file.
+// newTargetClient returns the HTTP client that posts to the target URL. It trusts the system's certificate
+// authorities and those in --ca-file.
 func (c *forwardCmd) newTargetClient() (*push.Client, error) {
 	client := push.NewClient(nil)
 	if c.CAFile == "" {
@@ -76,7 +78,7 @@ func (c *forwardCmd) newTargetClient() (*push.Client, error) {
 	if err != nil {
 		pool = x509.NewCertPool()
 	}
-	pool.AppendCertsFromPEM(text) // the client for the server has checked them
+	pool.AppendCertsFromPEM(text) // --ca-file was already validated when the API client was created
 	client.Trust(pool)
 	return client, nil
 }
@@ -90,7 +92,9 @@ func (c *forwardCmd) newPushTarget(std *stdio) (*push.Target, error) {
 		return nil, err
 	}
 	r.MaxAttempts = c.SkipAfter
-	r.MaxDelayMs = new(int64(10_000)) // somebody is waiting, who has just restarted the target
+	// Cap the retry backoff at 10 seconds, because a developer who has just restarted the target is waiting for
+	// the retry.
+	r.MaxDelayMs = new(int64(10_000))
 	t, err := push.NewTarget(r)
 	if err != nil {
 		return nil, &usageError{err}
@@ -125,8 +129,9 @@ func (c *forwardCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 	}
 }
 
-// runForwardWorker runs one worker until ctx ends, something fails for good, or the topic is replaced. The next worker then
-// knows nothing of the old topic's id, failures and deleted records.
+// runForwardWorker runs one delivery worker until ctx is done, a permanent error occurs, or the topic is
+// replaced. After a replacement, the caller starts a fresh worker, so that the old topic's ID, failures and
+// deleted records do not carry over.
 func runForwardWorker(ctx context.Context, log *remotelog.Log, sender *push.Client, target *push.Target, out *forwardStatusPrinter) error {
 	running, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
@@ -135,11 +140,14 @@ func runForwardWorker(ctx context.Context, log *remotelog.Log, sender *push.Clie
 			fail(fatal)
 		}
 	}
-	// A claim ends the leases of its member, so two commands with one name would take them from each other all the time.
+	// The member ID must be unique. A claim ends all earlier leases of the same member, so two processes with
+	// one ID would keep revoking each other's partitions.
 	member := forwardMemberPrefix + "." + rand.Text()[:8]
 	isOwn := func(holder string) bool { return strings.HasPrefix(holder, member) }
 	for running.Err() == nil {
-		err := createScheduledConsumer(running, log.Client, log.Topic, log.Consumer, log.From) // nobody forwards all day
+		// Forwarding runs only occasionally, so a new consumer is marked as scheduled, which suppresses lag
+		// alerts.
+		err := createScheduledConsumer(running, log.Client, log.Topic, log.Consumer, log.From)
 		if err == nil {
 			err = log.Join(running, member)
 		}
@@ -163,22 +171,25 @@ func runForwardWorker(ctx context.Context, log *remotelog.Log, sender *push.Clie
 	return context.Cause(running)
 }
 
-// releasePreviousLeases ends the leases of earlier commands, so that a restart after a kill goes on at once. A command that is still
-// running claims again, and from then on the two share the partitions.
+// releasePreviousLeases releases the partition leases of earlier "oncelog forward" processes, so that a restart
+// after a kill need not wait for them to expire. A process that is still running claims again, and the two then
+// share the partitions.
 func releasePreviousLeases(ctx context.Context, log *remotelog.Log) error {
 	positions, err := log.Positions(ctx)
 	if err != nil {
 		return err
 	}
 	return fanout.Each(ctx, positions, func(p push.Position) error {
-		if strings.HasPrefix(p.Holder, forwardMemberPrefix+".") || strings.HasPrefix(p.Holder, forwardMemberPrefix+"-") { // the second before release 0.9
+		// Releases before 0.9 used member IDs that begin with "forward-" instead of "forward.".
+		if strings.HasPrefix(p.Holder, forwardMemberPrefix+".") || strings.HasPrefix(p.Holder, forwardMemberPrefix+"-") {
 			return log.Release(ctx, p.Holder)
 		}
 		return nil
 	})
 }
 
-// defaultForwardConsumerName returns a name that differs between people and between computers.
+// defaultForwardConsumerName returns forward-USER-HOST, so that each user and machine has its own committed
+// offsets.
 func defaultForwardConsumerName() string {
 	login := os.Getenv("USER")
 	if u, err := user.Current(); err == nil {

@@ -11,17 +11,18 @@ import (
 	"github.com/oncelog/oncelog/server/webhook/push"
 )
 
-// deletedTopicGracePeriod is how long forward waits for a deleted topic to be created again.
+// deletedTopicGracePeriod is how long "oncelog forward" waits for a deleted topic to be created again before it
+// exits.
 const deletedTopicGracePeriod = 5 * time.Second
 
-// forwardStatusPrinter tells the user what the worker does.
+// forwardStatusPrinter prints the delivery attempts, warnings and server outages of "oncelog forward".
 type forwardStatusPrinter struct {
 	std *stdio
 
 	mu             sync.Mutex
-	joined         bool      // the topic has been there
-	outageReported bool      // the user has been told that the server does not answer
-	missingSince   time.Time // zero: the topic is there
+	joined         bool      // forwarding has started, so the topic is known to have existed
+	outageReported bool      // the user has been told that the server is not responding
+	missingSince   time.Time // when the topic was first found missing; zero while it exists
 }
 
 func (p *forwardStatusPrinter) reportStarted(name push.Name, target *push.Target) {
@@ -59,7 +60,8 @@ func (p *forwardStatusPrinter) reportFenced(partition int, err error) {
 	fmt.Fprintf(p.std.err, "oncelog: partition %d: the server has refused a commit because the lease had ended, so the last records may be sent again: %s\n", partition, formatError(err))
 }
 
-// handleServerError returns an error if waiting cannot help. Otherwise it reports the beginning and the end of an outage.
+// handleServerError classifies the result of a request to the server, and returns the error if retrying cannot
+// help. Otherwise it returns nil, and prints a message when an outage begins or ends.
 func (p *forwardStatusPrinter) handleServerError(err error) (fatal error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -74,7 +76,8 @@ func (p *forwardStatusPrinter) handleServerError(err error) (fatal error) {
 		return err
 	case e.Code == producer.CodeCanceled:
 	case e.Code == producer.CodeRecordsTrimmed, e.Code == producer.CodeOffsetOutOfRange, e.Code == producer.CodeUnknownPartition:
-		// The partition has changed under the lease, and the next claim tells how.
+		// The partition was trimmed or replaced while the worker held its lease. That is not fatal, because the
+		// worker's next claim returns the current state.
 	case p.joined && (e.Code == producer.CodeUnknownTopic || e.Code == producer.CodeTopicDeleting):
 		if p.missingSince.IsZero() {
 			p.missingSince = time.Now()

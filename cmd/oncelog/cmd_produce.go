@@ -40,11 +40,13 @@ With --idempotency-key-from each:/POINTER, input that begins with indented JSON 
 An empty line of plain text is a record. Blank lines are skipped with --input json, with --key-separator, and in JSON Lines, where all other lines are objects or arrays.`
 }
 
-// maxClientBatchBytes is the most that the Go client collects in one batch. A larger record travels alone.
+// maxClientBatchBytes is the largest batch that the Go client builds. A larger record is sent in a batch of its
+// own.
 const maxClientBatchBytes = 8 << 20
 
-// batchBytes is the largest batch to send. With idempotency keys, only one batch for each partition is on its way, and each
-// waits for a sync to disk, so they are larger. They stay below the 1 MiB that proxies often allow.
+// batchBytes returns the maximum batch size. The default is larger with idempotency keys, because only one
+// batch per partition is then in flight, and each waits for an fsync. It stays below 1 MiB, a common body limit
+// of proxies.
 func (c *produceCmd) batchBytes() int {
 	switch {
 	case c.BatchBytes != nil:
@@ -73,7 +75,7 @@ func (c *produceCmd) Validate() error {
 	return cmp.Or(c.validateKeyFromFlag(), c.validateIdempotencyKeyFlags())
 }
 
-// validateKeyFromFlag checks the flags beside --key-from.
+// validateKeyFromFlag checks the syntax of --key-from, and rejects flags that conflict with it.
 func (c *produceCmd) validateKeyFromFlag() error {
 	switch mistake := checkSelector("--key-from", c.KeyFrom, bodySelector); {
 	case c.KeyFrom == "":
@@ -90,8 +92,8 @@ func (c *produceCmd) validateKeyFromFlag() error {
 	return nil
 }
 
-// Run reads lines until the input ends, and returns when each has an outcome. When ctx ends, it
-// stops reading and delivers what it has read.
+// Run produces the lines of standard input, and returns once each has been acknowledged or has failed. When ctx
+// is canceled, it stops reading but still delivers the lines that it has read.
 func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	if c.IdempotencyKeyFrom != "" {
 		if err := c.checkIdempotencyKeySelector(); err != nil {
@@ -104,7 +106,9 @@ func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 		return err
 	}
 	if c.Partition == nil && c.KeyFrom == "" && (c.Name != "" || topic.Partitions == 1) {
-		c.Partition = new(int) // also saves the producer a look at the topic for each line
+		// Use partition 0. An explicit partition also saves the producer a lookup of the topic's metadata for
+		// each line.
+		c.Partition = new(int)
 	}
 	if c.IdempotencyKeyFrom != "" {
 		return c.produceWithIdempotencyKeys(ctx, std, client, &topic)
@@ -112,9 +116,10 @@ func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 	return c.produceWithSequenceNumbers(ctx, std, int(topic.MaxBatchBytes))
 }
 
-// produceWithSequenceNumbers stores all lines through a producer. most is the topic's largest batch.
+// produceWithSequenceNumbers sends the input through an idempotent producer. With --name, it skips the lines
+// that earlier runs have stored. maxBatchBytes is the topic's batch size limit.
 func (c *produceCmd) produceWithSequenceNumbers(ctx context.Context, std *stdio, maxBatchBytes int) error {
-	sender, err := c.newRecordSender(maxBatchBytes) //nolint:contextcheck // it bounds itself
+	sender, err := c.newRecordSender(maxBatchBytes) //nolint:contextcheck // the sender must outlive an interrupt, and has its own delivery timeout
 	if err != nil {
 		return err
 	}
@@ -133,7 +138,7 @@ func (c *produceCmd) produceWithSequenceNumbers(ctx context.Context, std *stdio,
 		return nil
 	}})
 	if ended := sender.finish(); ended != nil {
-		err = ended // rather than that reading has ended early
+		err = ended // a delivery error takes precedence over an error from reading the input
 	}
 	inputDiffers := errors.Is(err, producer.CodeSequenceReused) || errors.Is(err, producer.CodeSequenceOverlap)
 	if c.Name != "" && ctx.Err() == nil && (inputDiffers || err == nil && skip > 0 && sender.sent == 0) {
@@ -153,7 +158,7 @@ func (c *produceCmd) produceWithSequenceNumbers(ctx context.Context, std *stdio,
 	return nil
 }
 
-// startInputReader starts to read the input. most is the largest size of a record, and skip is how many records to leave out.
+// startInputReader starts a goroutine that parses the input into records, and discards the first skip of them.
 func (c *produceCmd) startInputReader(in io.Reader, maxRecordBytes int, skip int64) *asyncInputReader {
 	reader := newAsyncInputReader(in)
 	records := input.NewReader(reader, input.Options{
@@ -165,7 +170,8 @@ func (c *produceCmd) startInputReader(in io.Reader, maxRecordBytes int, skip int
 	return reader
 }
 
-// cutPrefixOrNil returns what follows the kind of a place; nil if the place has another kind or is empty.
+// cutPrefixOrNil returns the part of a selector after prefix, such as "/id" for "body:/id", or nil if the
+// selector does not begin with prefix.
 func cutPrefixOrNil(selector, prefix string) *string {
 	if rest, ok := strings.CutPrefix(selector, prefix); ok {
 		return &rest
@@ -173,15 +179,16 @@ func cutPrefixOrNil(selector, prefix string) *string {
 	return nil
 }
 
-// warnAboutMissingRecordKeys says how many records got no record key from --key-from, if any.
+// warnAboutMissingRecordKeys prints the number of records in which --key-from found no key, if there were any.
 func (c *produceCmd) warnAboutMissingRecordKeys(w io.Writer, keys *input.KeyTally) {
 	if warning := keys.Warning(strings.TrimPrefix(c.KeyFrom, "body:")); warning != "" {
 		fmt.Fprintln(w, "oncelog: warning:", warning)
 	}
 }
 
-// describeTopic looks the topic up, or tells what the first append will create. It retries, because the server may
-// just be starting.
+// describeTopic fetches the topic's metadata. If the topic is missing but the first append will create it,
+// describeTopic returns the partition count and batch limit that it will get. It retries, because the server
+// may still be starting.
 func (c *produceCmd) describeTopic(ctx context.Context, std *stdio, client *producer.Client) (topic openapi.Topic, err error) {
 	r := retryFlags{c.GiveUpAfter, &outageReporter{out: std.err}}
 	err = r.retry(ctx, func() (err error) {

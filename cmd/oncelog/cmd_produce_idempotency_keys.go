@@ -25,7 +25,7 @@ const (
 	missingKeyHint  = "; to store such lines too, add --missing-key store"
 )
 
-// validateIdempotencyKeyFlags checks the flags beside --idempotency-key-from.
+// validateIdempotencyKeyFlags checks the form of --idempotency-key-from, and its combination with other flags.
 func (c *produceCmd) validateIdempotencyKeyFlags() error {
 	const flag = "--idempotency-key-from"
 	switch pointer, ok := strings.CutPrefix(c.IdempotencyKeyFrom, "each:"); {
@@ -33,7 +33,9 @@ func (c *produceCmd) validateIdempotencyKeyFlags() error {
 		return errors.New("--missing-key store needs " + flag + "; without that flag, every line is stored anyway")
 	case c.IdempotencyKeyFrom == "":
 	case !ok || pointer != "" && pointer != input.Digest && pointer[0] != '/':
-		return c.checkIdempotencyKeySelector() // Run reports mistakes inside the pointer, because scripts know their exit code as 1
+		// A value of the wrong form is a usage error (exit code 2). Errors inside the JSON pointer are left to
+		// Run, because scripts expect exit code 1 for those.
+		return c.checkIdempotencyKeySelector()
 	case c.Name != "":
 		return errors.New(flag + " does not go with --name: either the keys or the positions of the lines tell which are stored")
 	case c.Input == outputJSON || c.KeySeparator != "" || c.AsText:
@@ -46,50 +48,59 @@ func (c *produceCmd) checkIdempotencyKeySelector() error {
 	return checkSelector("--idempotency-key-from", c.IdempotencyKeyFrom, eachSelector, eachDigestSelector)
 }
 
-// idempotencyKeyImporter sends lines that each have an idempotency key. It has only one batch for each partition under way, so
-// their order is kept.
+// An idempotencyKeyImporter produces input lines that each carry an idempotency key, by which the server drops
+// duplicates. It keeps at most one batch per partition in flight, which preserves the order of the lines.
 type idempotencyKeyImporter struct {
 	client  *producer.Client
 	topic   string
 	retrier retryFlags
-	request producer.EachRequest // without values
+	request producer.EachRequest // template for every request; send fills in the values
 
-	lines    []input.Record         // to send next
-	size     int                    // of their values
-	splitter *parallelBatchSplitter // of those lines, as far as it has taken them; nil: they always go as one batch
+	lines []input.Record // input lines that are buffered for the next flush
+	size  int            // total bytes of the buffered lines' values
+	// splitter divides the buffered lines into batches that can be sent in parallel. It may hold only the first
+	// few of them. If it is nil, each flush sends a single batch.
+	splitter *parallelBatchSplitter
 
-	mu            sync.Mutex // guards what follows while several batches are under way
-	maxBatchBytes int        // of a batch
+	mu            sync.Mutex // guards the fields below while several batches are in flight
+	maxBatchBytes int        // batch size limit, which is lowered after a 413 response
 
 	keys input.KeyTally
 
 	stored, duplicates, withoutKey, batches, bytes int64
-	nulls                                          int64 // lines that are null, in batches that have stored something
+	// nulls counts the lines that are JSON null, and so become tombstones, in batches that stored at least one
+	// record.
+	nulls int64
 }
 
-// produceWithIdempotencyKeys stores the lines whose idempotency keys the topic does not know.
+// produceWithIdempotencyKeys implements --idempotency-key-from. It sends all input lines, and the server stores
+// those whose idempotency keys are new to the topic.
 func (c *produceCmd) produceWithIdempotencyKeys(ctx context.Context, std *stdio, client *producer.Client, topic *openapi.Topic) error {
 	maxBatchBytes := int(topic.MaxBatchBytes)
 	m := &idempotencyKeyImporter{
 		client: client, topic: c.Topic, retrier: retryFlags{c.GiveUpAfter, &outageReporter{out: std.err}}, maxBatchBytes: min(c.batchBytes(), maxBatchBytes),
 		request: producer.EachRequest{IdempotencyKeyFrom: c.IdempotencyKeyFrom, RecordKeyFrom: c.KeyFrom, Partition: c.Partition},
 	}
-	if c.KeyFrom != "" { // record keys count towards the topic's limit, and one may be almost as long as its value
+	// Use at most half of the topic's batch limit. The record keys that the server extracts count towards that
+	// limit, and a key may be almost as long as its value.
+	if c.KeyFrom != "" {
 		m.maxBatchBytes = min(m.maxBatchBytes, maxBatchBytes/2)
 	}
 	if c.MissingKey == missingKeyStore {
-		m.request.MissingKey = missingKeyStore // only an equal batch is a retry then, so lines must stay in the same batches
+		// For lines without an idempotency key, the server recognizes a retry only if the whole batch is
+		// identical. Lines are therefore not regrouped into parallel batches in this mode.
+		m.request.MissingKey = missingKeyStore
 	} else if c.KeyFrom != "" && topic.Partitions > 1 {
 		m.splitter = newParallelBatchSplitter(*cutPrefixOrNil(c.IdempotencyKeyFrom, "each:"), topic.Partitions)
 	}
 	start := time.Now()
-	delivering := context.WithoutCancel(ctx) // what has been read is delivered
+	delivering := context.WithoutCancel(ctx) // lines that were already read are still sent after an interrupt
 	err := c.startInputReader(std.in, maxBatchBytes, 0).feedSink(ctx, std, recordSink{
 		onRecord: func(l *input.Record) error { return m.add(delivering, l) },
 		onIdle:   func() error { return m.flush(delivering) },
 	})
 	if rest := m.flush(delivering); rest != nil {
-		err = rest // it is about an earlier line
+		err = rest // the flush error takes precedence, because it concerns an earlier input line
 	}
 	m.printSummary(std.err, time.Since(start))
 	c.warnAboutMissingRecordKeys(std.err, &m.keys)
@@ -102,7 +113,7 @@ func (c *produceCmd) produceWithIdempotencyKeys(ctx context.Context, std *stdio,
 	return fmt.Errorf("not all lines are stored, and it is safe to run this again: %w", err)
 }
 
-// add adds a line to those to send next. It first sends them if the line does not fit.
+// add buffers an input line, unless it is blank. If the line does not fit, add first flushes the buffer.
 func (m *idempotencyKeyImporter) add(ctx context.Context, l *input.Record) error {
 	if len(bytes.TrimSpace(l.Value)) == 0 {
 		return nil
@@ -119,13 +130,14 @@ func (m *idempotencyKeyImporter) add(ctx context.Context, l *input.Record) error
 	return nil
 }
 
-// tryAddToSplitter adds a line to the spread, if that has all earlier lines and can take this one.
+// tryAddToSplitter assigns a line to one of the parallel batches, and reports whether it succeeded. It fails if
+// there is no splitter, or if the splitter rejects this line or has missed an earlier buffered line.
 func (m *idempotencyKeyImporter) tryAddToSplitter(l *input.Record) bool {
 	return m.splitter != nil && m.splitter.lines == len(m.lines) && m.splitter.tryAdd(l, m.maxBatchBytes)
 }
 
-// flush sends the lines: as one batch if they fit, and otherwise as the parts of the spread. Afterwards none are left,
-// also if that has failed.
+// flush sends the buffered lines, as one batch if they fit and otherwise as several parallel batches. The
+// buffer is empty afterwards, even on error.
 func (m *idempotencyKeyImporter) flush(ctx context.Context) error {
 	lines, fit := m.lines, m.size <= m.maxBatchBytes || len(m.lines) == 1
 	m.lines, m.size = m.lines[:0], 0
@@ -137,7 +149,8 @@ func (m *idempotencyKeyImporter) flush(ctx context.Context) error {
 	return m.send(ctx, lines)
 }
 
-// send sends lines as one batch, or in halves if the server or a proxy takes only smaller requests.
+// send appends lines as one batch. If the server or a proxy responds with 413, it splits the batch in half and
+// sends each half.
 func (m *idempotencyKeyImporter) send(ctx context.Context, lines []input.Record) error {
 	if len(lines) == 0 {
 		return nil
@@ -176,7 +189,6 @@ func (m *idempotencyKeyImporter) send(ctx context.Context, lines []input.Record)
 	return nil
 }
 
-// addToTotals adds the outcome of a batch to the totals.
 func (m *idempotencyKeyImporter) addToTotals(lines []input.Record, response *openapi.AppendRecordResponse) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -195,15 +207,16 @@ func (m *idempotencyKeyImporter) addToTotals(lines []input.Record, response *ope
 	m.batches += min(response.Count, 1)
 }
 
-// encodePositionAsWhitespace returns a blank line that spells a position in spaces and tabs. The server takes a request that equals an
-// earlier one for a retry. Without the mark, a line without an idempotency key that is logged twice, each time alone in
-// its batch, would be stored only once.
+// encodePositionAsWhitespace returns a blank line that encodes an input position in binary, as spaces and tabs.
+// Appending it makes each batch unique, which matters because the server treats an identical request as a
+// retry. Without it, two equal lines that have no idempotency key, each alone in its batch, would be stored
+// only once.
 func encodePositionAsWhitespace(at input.Position) []byte {
 	return []byte(strings.NewReplacer("0", " ", "1", "\t").Replace(fmt.Sprintf("%b%032b", at.Line, at.Element)))
 }
 
-// sendUntilInvalidJSON is called when the client has refused a batch. It sends the lines before the first one that is not JSON,
-// and says what is wrong with that one.
+// sendUntilInvalidJSON handles a batch that failed the client library's validation. It sends the lines before
+// the first one that is not valid JSON, and returns an error that describes that line.
 func (m *idempotencyKeyImporter) sendUntilInvalidJSON(ctx context.Context, lines []input.Record, refusal error) error {
 	i := slices.IndexFunc(lines, func(l input.Record) bool { return input.SyntaxFault(l.Value) != nil })
 	if i < 0 || m.request.MissingKey == missingKeyStore {
@@ -215,7 +228,8 @@ func (m *idempotencyKeyImporter) sendUntilInvalidJSON(ctx context.Context, lines
 	return fmt.Errorf("%v %w%s", lines[i].At, input.NotJSON("--idempotency-key-from", lines[i].Value), missingKeyHint)
 }
 
-// withInputLineNumber makes the refusal of a line name its number in the input. The server counts from the start of the batch.
+// withInputLineNumber rewrites the server's rejection of a record so that it gives the line number in the
+// input. The server only knows the record's index within the batch.
 func withInputLineNumber(refusal *producer.Error, lines []input.Record) error {
 	if refusal.Problem == nil || len(refusal.Problem.Errors) == 0 {
 		return refusal
@@ -230,7 +244,7 @@ func withInputLineNumber(refusal *producer.Error, lines []input.Record) error {
 	return refusal
 }
 
-// printSummary prints the outcomes.
+// printSummary prints the throughput, and how many records were stored or skipped as duplicates.
 func (m *idempotencyKeyImporter) printSummary(w io.Writer, took time.Duration) {
 	fmt.Fprintf(w, "%s stored in %s, %s left out; %s at %s/s\n",
 		pluralize(m.stored, "record", "records"), pluralize(m.batches, "batch", "batches"), pluralize(m.duplicates, "duplicate", "duplicates"),

@@ -9,24 +9,25 @@ import (
 )
 
 const (
-	// maxParts is how many requests an import with idempotency keys has under way at most.
+	// maxParts is the maximum number of requests that "produce --idempotency-key-from" has in flight.
 	maxParts = 16
-	// maxSplitBytes limits the values in all of them together.
+	// maxSplitBytes limits the total size of the record values in all batches that are sent in parallel.
 	maxSplitBytes = 4 << 20
 )
 
-// parallelBatchSplitter divides the next lines of an import into parts that can be sent at once. The server limits the size of a request,
-// so one request at a time stores little in each round trip.
+// A parallelBatchSplitter divides input lines by partition into batches (parts) that can be sent concurrently.
+// The server limits the size of a request, so one request at a time would store little in each round trip.
 //
-// The lines of one record key are all in one part, which keeps their order. It takes only lines for which the order of
-// the parts cannot matter: the import must stop at a bad line, and of two lines with one idempotency key, the first counts.
+// All lines with one record key go into the same batch, which preserves their order. The splitter rejects any
+// line for which the arrival order of the batches could matter: the import must stop at an invalid line, and of
+// two lines with the same idempotency key, the first must win.
 type parallelBatchSplitter struct {
-	pointer    string // to the idempotency key, or [input.Digest]
+	pointer    string // JSON pointer to each line's idempotency key, or [input.Digest] to use a hash of the line
 	partitions int
 
 	parts  [][]input.Record
-	sizes  []int          // of the values in each part
-	partOf map[string]int // by idempotency key
+	sizes  []int          // total bytes of the record values in each batch
+	partOf map[string]int // maps an idempotency key to the index of the batch that contains it
 	lines  int
 }
 
@@ -35,7 +36,9 @@ func newParallelBatchSplitter(pointer string, partitions int) *parallelBatchSpli
 	return &parallelBatchSplitter{pointer: pointer, partitions: partitions, parts: make([][]input.Record, parts), sizes: make([]int, parts), partOf: map[string]int{}}
 }
 
-// tryAdd adds a line, unless the order would matter or its part would have more than mostBytes.
+// tryAdd adds a line to the batch for its partition. It returns false if that batch would exceed maxBytes, or
+// if the line is unsafe to send in parallel: it has no record key, is invalid JSON, or may share its
+// idempotency key with a line in another batch.
 func (s *parallelBatchSplitter) tryAdd(l *input.Record, maxBytes int) bool {
 	if l.Keyless || input.SyntaxFault(l.Value) != nil {
 		return false
@@ -44,7 +47,9 @@ func (s *parallelBatchSplitter) tryAdd(l *input.Record, maxBytes int) bool {
 	if s.sizes[part]+len(l.Value) > maxBytes {
 		return false
 	}
-	if s.pointer != input.Digest { // equal digests mean equal record keys
+	// An idempotency key must not appear in two parallel batches. Keys that are content hashes need no check,
+	// because identical lines have the same record key and so share a batch.
+	if s.pointer != input.Digest {
 		id := literalIdempotencyKey(l.Value, s.pointer)
 		if other, seen := s.partOf[id]; id == "" || seen && other != part {
 			return false
@@ -56,7 +61,7 @@ func (s *parallelBatchSplitter) tryAdd(l *input.Record, maxBytes int) bool {
 	return true
 }
 
-// takeBatches returns the parts, and begins new ones.
+// takeBatches returns the accumulated batches and resets the splitter.
 func (s *parallelBatchSplitter) takeBatches() [][]input.Record {
 	parts := s.parts
 	s.parts, s.lines = make([][]input.Record, len(parts)), 0
@@ -65,7 +70,8 @@ func (s *parallelBatchSplitter) takeBatches() [][]input.Record {
 	return parts
 }
 
-// literalIdempotencyKey returns the idempotency key at a pointer if the server is sure to take it as it is written, and otherwise "".
+// literalIdempotencyKey returns the idempotency key at a JSON pointer if it is a string without escapes or an
+// unsigned integer, which the server uses exactly as written. For any other value it returns "".
 func literalIdempotencyKey(value []byte, pointer string) string {
 	id, _ := batch.ValueAt(value, pointer)
 	if text, quoted := bytes.CutPrefix(id, []byte(`"`)); quoted && utf8.Valid(text) && !bytes.Contains(text, []byte(`\`)) {

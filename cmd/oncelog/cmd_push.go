@@ -25,7 +25,7 @@ type pushCmd struct {
 	Delete pushDeleteCmd `cmd:"" help:"End a push. The consumer keeps its positions."`
 }
 
-// webhookDeliveryFlags has the flags that push set and forward share.
+// webhookDeliveryFlags are the flags for outgoing webhook requests that "push set" and "forward" share.
 type webhookDeliveryFlags struct {
 	SecretFile     string         `placeholder:"FILE" help:"File with the secret to sign with, or with two lines while you change it. - is standard input. Default: requests are not signed."`
 	Preset         string         `default:"standard" enum:"standard,stripe,github,shopify,slack" placeholder:"SENDER" help:"How to sign the requests: one of ${enum}. Default ${default}."`
@@ -35,7 +35,8 @@ type webhookDeliveryFlags struct {
 	Timeout        *time.Duration `placeholder:"TIME" help:"How long to wait for an answer. Default 15s."`
 }
 
-// buildPushRequest returns the settings of a push to a URL.
+// buildPushRequest converts the flags into the settings of a push (webhook delivery) to url. It reads the
+// secret and header files, and validates the filters.
 func (f *webhookDeliveryFlags) buildPushRequest(std *stdio, url string) (r openapi.PushRequest, err error) {
 	r = openapi.PushRequest{URL: url, Preset: f.Preset, ForwardHeaders: f.ForwardHeaders, TimeoutMs: optionalMilliseconds(f.Timeout)}
 	if r.Secrets, err = readSecrets(std, f.SecretFile, f.Preset); err != nil {
@@ -55,8 +56,8 @@ func (f *webhookDeliveryFlags) buildPushRequest(std *stdio, url string) (r opena
 	return r, nil
 }
 
-// checkFilter refuses a filter that is wrong, or clearly not meant. One that matches nothing would make a push skip
-// every record, and show a lag of 0.
+// checkFilter rejects a --filter that is invalid or clearly uses an unsupported operator, such as !=. A filter
+// that matches nothing would make webhook delivery skip every record, while showing a lag of 0.
 func checkFilter(std *stdio, c filterCondition) error {
 	const flag = "--filter"
 	err := c.check(flag)
@@ -73,7 +74,8 @@ func checkFilter(std *stdio, c filterCondition) error {
 	return nil
 }
 
-// invalidSelectorError is a wrong place in a filter. It ends push set with the exit code 1, and forward with 2.
+// An invalidSelectorError reports that the part of a --filter before the "=" is invalid. "push set" exits with
+// code 1 for this error, and "forward" with code 2.
 type invalidSelectorError struct{ error }
 
 func optionalMilliseconds(d *time.Duration) *int64 {
@@ -111,7 +113,9 @@ func (c *pushSetCmd) Run(ctx context.Context, std *stdio, command *kong.Context,
 	if c.Rate != nil {
 		r.Rate = float64(*c.Rate)
 	}
-	before, errBefore := client.Push(ctx, c.Topic, c.Consumer) // only for warnings; a new push has none
+	// The previous settings are needed only to warn about dropped ones. The lookup fails harmlessly if the push
+	// is new.
+	before, errBefore := client.Push(ctx, c.Topic, c.Consumer)
 	p, err := client.PutPush(ctx, c.Topic, c.Consumer, r)
 	if err != nil {
 		return err
@@ -124,7 +128,9 @@ func (c *pushSetCmd) Run(ctx context.Context, std *stdio, command *kong.Context,
 	return c.writePush(std, &p, nil)
 }
 
-// warnIfDeliveryUnordered points out a concurrency that leaves no order at all.
+// warnIfDeliveryUnordered warns if concurrent webhook delivery would preserve no order at all. Concurrency
+// keeps order only per record key, and inbound webhooks each get a unique key unless their source has
+// --key-from.
 func warnIfDeliveryUnordered(ctx context.Context, std *stdio, client *producer.Client, p *openapi.Push) {
 	if p.Concurrency <= 1 {
 		return
@@ -141,7 +147,7 @@ func warnIfPaused(std *stdio, p *openapi.Push) {
 	}
 }
 
-// writePush prints the summary of a push, unless err says that there is none.
+// writePush prints a summary of a push's settings. If err is not nil, it prints nothing and returns err.
 func (o outputFlags) writePush(std *stdio, p *openapi.Push, err error) error {
 	if err != nil {
 		return err
@@ -152,7 +158,8 @@ func (o outputFlags) writePush(std *stdio, p *openapi.Push, err error) error {
 	return writeItems(std, o, []pushTableRow{newPushTableRow(p)}, pushColumns(p))
 }
 
-// pushColumns returns the columns of a push's summary. It leaves out settings that the push does not use.
+// pushColumns returns the table columns for a push (webhook delivery), omitting the settings that it does not
+// use.
 func pushColumns(p *openapi.Push) string {
 	columns := "topic consumer target preset secretCount paused"
 	if p.Paused {
@@ -170,7 +177,7 @@ func pushColumns(p *openapi.Push) string {
 	return columns
 }
 
-// pushCommandArgs names the push that a command prints.
+// pushCommandArgs are the arguments and flags that "push show", "push pause" and "push resume" share.
 type pushCommandArgs struct {
 	topicConsumerArgs
 	outputFlags

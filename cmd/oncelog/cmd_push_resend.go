@@ -57,7 +57,8 @@ func (c *pushResendCmd) Run(ctx context.Context, std *stdio, client *producer.Cl
 	return nil
 }
 
-// fetchSelectedDeadLetters returns the letters that the flags choose. It keeps the server's pages apart, because each has its own queues.
+// fetchSelectedDeadLetters returns the dead letters that the flags select. It does not merge the pages, because
+// the server groups dead letters into ordered resend queues whose numbers are valid only within one page.
 func (c *pushResendCmd) fetchSelectedDeadLetters(ctx context.Context, client *producer.Client) ([]openapi.DeadLetterList, error) {
 	if !c.selectsMultiple() {
 		return []openapi.DeadLetterList{{Complete: true, Items: []openapi.DeadLetter{{Partition: *c.Partition, Offset: *c.Offset}}}}, nil
@@ -74,29 +75,32 @@ func (c *pushResendCmd) fetchSelectedDeadLetters(ctx context.Context, client *pr
 	return pages, c.explainUnsupportedKeyFlag(err)
 }
 
-// deadLetterResender resends one page of letters, and prints the results in the order of the page.
+// A deadLetterResender resends one page of dead letters concurrently, and prints the results in page order.
 type deadLetterResender struct {
 	cmd         *pushResendCmd
 	std         *stdio
 	client      *producer.Client
 	deadLetters []openapi.DeadLetter
 
-	mu       sync.Mutex      // guards what follows
-	results  []*resendResult // for each letter; nil: it has none yet
+	mu       sync.Mutex      // guards the fields below
+	results  []*resendResult // one entry per dead letter; nil until its resend has finished
 	printed  int             // the index of the next result to print
 	accepted int
-	failure  error // after which no letter begins
+	failure  error // the first fatal error; no new resend starts once it is set
 }
 
-// resendResult is the server's answer for one letter, or an error that concerns only that letter.
+// A resendResult is the server's response to resending one dead letter, or an error that affects only that dead
+// letter.
 type resendResult struct {
 	openapi.ResendResponse
 	err error
 }
 
-// run resends the server's queues at once. An older server names none, so all its letters are in one.
+// run resends the dead letters. The server assigns each one to a queue that preserves the order of its record
+// key; queues run concurrently, and each queue is sent sequentially. An older server assigns no queues, so
+// everything is sent sequentially.
 func (r *deadLetterResender) run(ctx context.Context) error {
-	var queues [][]int // the indexes of the letters that each has left
+	var queues [][]int // for each resend queue, the indexes of the dead letters that are still to be sent
 	queueIndex := map[int]int{}
 	for i, l := range r.deadLetters {
 		if _, known := queueIndex[l.ResendQueue]; !known {
@@ -112,7 +116,9 @@ func (r *deadLetterResender) run(ctx context.Context) error {
 		}
 		return nil
 	})
-	for ; r.printed < len(r.results); r.printed++ { // after an error, letters without a result leave gaps
+	// After an error, some dead letters have no result. Print the later results that were held back waiting for
+	// them.
+	for ; r.printed < len(r.results); r.printed++ {
 		r.printResult(r.printed)
 	}
 	return cmp.Or(r.failure, err)
@@ -124,11 +130,11 @@ func (r *deadLetterResender) hasFailed() bool {
 	return r.failure != nil
 }
 
-// resend resends the letter with an index, and prints the results that no longer wait for an earlier one.
+// resend resends dead letter i, and then prints every result whose predecessors have all finished.
 func (r *deadLetterResender) resend(ctx context.Context, i int) error {
 	out, err := r.client.Resend(ctx, r.cmd.Topic, r.cmd.Consumer, r.deadLetters[i].Partition, r.deadLetters[i].Offset)
 	if errors.Is(err, producer.CodeRateLimited) {
-		return err // fanout tries the rest of the queue again
+		return err // after a rate limit, fanout.Each retries the rest of this queue
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -146,7 +152,7 @@ func (r *deadLetterResender) resend(ctx context.Context, i int) error {
 	return nil
 }
 
-// printResult prints the result of the letter with an index, if it has one.
+// printResult prints the result of resending dead letter i, if there is one.
 func (r *deadLetterResender) printResult(i int) {
 	var err error
 	switch l, result := &r.deadLetters[i], r.results[i]; {
@@ -159,13 +165,14 @@ func (r *deadLetterResender) printResult(i int) {
 	r.failure = cmp.Or(r.failure, err)
 }
 
-// isPerRecordError reports whether other records may be resent in spite of an error.
+// isPerRecordError reports whether a resend error affects only one record, so that the remaining records can
+// still be resent.
 func isPerRecordError(err error) bool {
 	codes := []producer.Code{producer.CodeOffsetOutOfRange, producer.CodeUnknownPartition, producer.CodeRecordsDamaged, producer.CodeOverloaded}
 	return slices.ContainsFunc(codes, func(code producer.Code) bool { return errors.Is(err, code) })
 }
 
-// resendOutputLine is the result for one record.
+// A resendOutputLine is what "push resend" prints for one record.
 type resendOutputLine struct {
 	Partition int   `json:"partition"`
 	Offset    int64 `json:"offset"`
@@ -188,7 +195,8 @@ func (c *pushResendCmd) writeResult(std *stdio, line resendOutputLine) error {
 	return err
 }
 
-// formatAttemptResult says what came of an attempt, with the target's answer.
+// formatAttemptResult describes a webhook delivery attempt by its HTTP status and response body, or by its
+// error if there was no response.
 func formatAttemptResult(a *openapi.PushAttempt) string {
 	if a.Status == nil {
 		return stringOrEmpty(a.Error)

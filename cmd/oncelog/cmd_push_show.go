@@ -17,13 +17,14 @@ func (pushShowCmd) Help() string {
 	return `LIMIT is how much of its CONCURRENCY the push uses now; it is lower after timeouts. OLDEST_WAITING is how long ago the oldest record arrived that the push has yet to deliver. In each partition, DONE_AHEAD counts the records after NEXT_OFFSET that are done already, and FAILING those that are being retried. FAILURES, RETRY_AT and the last failure are those of the failing record with the lowest offset.`
 }
 
-// pushShowJSON is a push with the age of its consumer's oldest waiting record.
+// pushShowJSON is the JSON output of "push show": the push, plus the arrival time of its oldest undelivered
+// record.
 type pushShowJSON struct {
 	*openapi.Push
 	OldestWaitingAt *string `json:"oldestWaitingAt,omitzero"`
 }
 
-// pushTableRow is a push as a table shows it.
+// A pushTableRow holds the settings of a push (webhook delivery), formatted for table output.
 type pushTableRow struct {
 	*openapi.Push
 	Rate          string `json:"rate"`
@@ -32,7 +33,8 @@ type pushTableRow struct {
 }
 
 func newPushTableRow(p *openapi.Push) pushTableRow {
-	// An older server tells no limit, because it always uses the whole concurrency.
+	// An older server does not report a current in-flight limit, because it always uses the full configured
+	// concurrency.
 	row := pushTableRow{Push: p, Limit: cmp.Or(p.Limit, p.Concurrency, 1)}
 	if p.Rate > 0 {
 		row.Rate = requestsPerSecond(p.Rate).String()
@@ -40,7 +42,7 @@ func newPushTableRow(p *openapi.Push) pushTableRow {
 	return row
 }
 
-// pushPartitionTableRow is a row of the table of partitions.
+// A pushPartitionTableRow is one row of the partition table that "push show" prints.
 type pushPartitionTableRow struct {
 	openapi.PushPartition
 	DoneAhead int64 `json:"doneAhead"`
@@ -52,7 +54,8 @@ func (c *pushShowCmd) Run(ctx context.Context, std *stdio, client *producer.Clie
 		return err
 	}
 	consumer, err := client.Consumer(ctx, c.Topic, c.Consumer)
-	if err != nil && !errors.Is(err, producer.CodeUnknownConsumer) { // the push creates one that is lost
+	// A missing consumer is not an error, because the server's delivery worker creates it again.
+	if err != nil && !errors.Is(err, producer.CodeUnknownConsumer) {
 		return err
 	}
 	if c.Output == outputJSON {

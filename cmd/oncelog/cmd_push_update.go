@@ -40,7 +40,7 @@ func (pushUpdateCmd) Help() string {
 The stored headers never follow the push to a URL with another scheme, host or port. Give them again with --header-file, or add --clear headers. A token with topic prefixes must do the same for the signing secret.`
 }
 
-// pushFieldsByFlag has the member of the API for each flag that --clear can name.
+// pushFieldsByFlag maps each flag that "push update --clear" accepts to its JSON field in the API.
 var pushFieldsByFlag = map[string]string{
 	"secret-file": "secrets", "preset": "preset", "header-file": "headers", "forward-headers": "forwardHeaders", "filter": "filter",
 	"timeout": "timeoutMs", "max-delay": "maxDelayMs", "dead-letter-topic": "deadLetterTopic", "max-attempts": "maxAttempts",
@@ -55,7 +55,8 @@ func (c *pushUpdateCmd) Run(ctx context.Context, std *stdio, command *kong.Conte
 	if c.Target == nil && len(cleared) == 0 && !isAnyFlagSet(command, pushFieldsByFlag) {
 		return errNoChange
 	}
-	if c.DeadLetterTopic != nil && *c.DeadLetterTopic == "" { // as from an empty variable in a script
+	// An empty topic name usually comes from an unset variable in a script, and must not remove the setting.
+	if c.DeadLetterTopic != nil && *c.DeadLetterTopic == "" {
 		return &usageError{errors.New("--dead-letter-topic is empty; to remove it, use --clear dead-letter-topic")}
 	}
 	before, err := client.Push(ctx, c.Topic, c.Consumer)
@@ -81,7 +82,8 @@ func (c *pushUpdateCmd) Run(ctx context.Context, std *stdio, command *kong.Conte
 	return c.writePush(std, &p, nil)
 }
 
-// buildUpdateRequest returns what the flags set.
+// buildUpdateRequest returns a request that changes only the settings whose flags are set. before holds the
+// current settings.
 func (c *pushUpdateCmd) buildUpdateRequest(std *stdio, before *openapi.Push) (openapi.UpdatePushRequest, error) {
 	files := webhookDeliveryFlags{SecretFile: c.SecretFile, Preset: before.Preset, HeaderFile: c.HeaderFile, Filter: c.Filter}
 	if c.Preset != nil {
@@ -109,7 +111,7 @@ func (c *pushUpdateCmd) buildUpdateRequest(std *stdio, before *openapi.Push) (op
 	return change, nil
 }
 
-// toMergePatch returns a change that sets the members.
+// toMergePatch converts a map into a JSON merge patch that sets each of its entries.
 func toMergePatch[V any](fields map[string]V) map[string]*V {
 	patch := map[string]*V{}
 	for name, value := range fields {
@@ -118,7 +120,8 @@ func toMergePatch[V any](fields map[string]V) map[string]*V {
 	return patch
 }
 
-// markOmittedKeysForDeletion makes a change remove those stored members that it does not set.
+// markOmittedKeysForDeletion adds a null entry to a merge patch for each stored key that the patch does not
+// set. The patch then replaces the stored map instead of extending it.
 func markOmittedKeysForDeletion[V any](patch map[string]*V, stored []string) {
 	for _, name := range stored {
 		if patch[name] == nil {
@@ -129,12 +132,13 @@ func markOmittedKeysForDeletion[V any](patch map[string]*V, stored []string) {
 
 var errNoChange = &usageError{errors.New("nothing to change; give the flag of a setting, or --clear with its name")}
 
-// isAnyFlagSet reports whether the command line has the flag of one of the settings.
+// isAnyFlagSet reports whether the command line contains any flag whose name is a key of fields.
 func isAnyFlagSet(command *kong.Context, fields map[string]string) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Keys(fields)), func(flag string) bool { return isFlagSet(command, flag) })
 }
 
-// resolveFieldsToClear returns the members of the API that --clear names. members has them by the names of their flags.
+// resolveFieldsToClear translates the names given to --clear into JSON field names, using fields, which is
+// keyed by flag name. It rejects unknown names, and settings other than headers that are both set and cleared.
 func resolveFieldsToClear(command *kong.Context, names []string, fields map[string]string) (cleared []string, err error) {
 	shortNames := map[string]string{"secret": "secret-file", "secrets": "secret-file", "headers": "header-file"}
 	for _, name := range names {

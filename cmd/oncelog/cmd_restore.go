@@ -47,23 +47,25 @@ Run this as the user of the server, or as root if DIR exists and belongs to that
 Exit codes: 0 restored; 1 failed; 2 bad flags; 3 the backup is damaged, with one line for each problem, or the bucket has a gap or damage; 4 a server is using the directory to restore from; 5 there is no store at the prefix.`
 }
 
-// timestampFlag is a time in the format of RFC 3339.
+// timestampFlag is a flag value that holds a time in RFC 3339 format.
 type timestampFlag time.Time
 
 // UnmarshalText implements [encoding.TextUnmarshaler].
 func (f *timestampFlag) UnmarshalText(text []byte) error {
-	t, err := time.Parse(time.RFC3339, strings.ToUpper(strings.Replace(string(text), " ", "T", 1))) // as date --rfc-3339 prints it
+	// Accept a space in place of the "T", because "date --rfc-3339" prints times that way.
+	t, err := time.Parse(time.RFC3339, strings.ToUpper(strings.Replace(string(text), " ", "T", 1)))
 	if err != nil {
 		return fmt.Errorf("%q is no time with a zone; write one such as 2026-01-02T03:04:05Z or 2026-01-02T04:04:05+01:00", text)
 	}
 	if t.IsZero() {
-		t = t.Add(1) // to package replica, zero means no limit
+		t = t.Add(1) // avoid the zero time, which replica.Restore takes to mean "restore everything"
 	}
 	*f = timestampFlag(t)
 	return nil
 }
 
-// sourceIsBucket also counts a mistyped URL, and one with a SAS of Azure, which the error about a missing file would show.
+// sourceIsBucket reports whether the restore source is a bucket URL. It also matches mistyped URLs and URLs
+// with an Azure SAS token. If they were treated as paths, the "file not found" error would print the token.
 func (c *restoreCmd) sourceIsBucket() bool {
 	scheme, _, found := strings.Cut(strings.ToLower(c.File), ":/")
 	return found && (scheme == "s3" || scheme == "gs" || scheme == "az" || strings.Contains(c.File, "sig="))
@@ -136,7 +138,7 @@ func (c *restoreCmd) restoreFromBucket(ctx context.Context, std *stdio) error {
 	return printPostRestoreReminders(std, !time.Time(c.At).IsZero())
 }
 
-// reportSuccess reports the result, and what is left to do.
+// reportSuccess tells the user that the restore has finished, and which manual steps remain.
 func (c *restoreCmd) reportSuccess(std *stdio, dir string) error {
 	_, err := fmt.Fprintf(std.err, "oncelog: restored to %s\n", c.Dir)
 	if err != nil {
@@ -148,31 +150,37 @@ func (c *restoreCmd) reportSuccess(std *stdio, dir string) error {
 	return printPostRestoreReminders(std, true)
 }
 
-// printPostRestoreReminders names what is left to do. wentBack says that the restored store may lack later changes.
+// printPostRestoreReminders reminds the user to repeat erasures and to resume webhook delivery. mayBeStale is
+// true if the store was restored to an earlier state, so that erased records may have reappeared.
 func printPostRestoreReminders(std *stdio, mayBeStale bool) error {
 	if mayBeStale {
 		fmt.Fprintln(std.err, "oncelog: records that were erased after this copy was made have come back; erase them again with oncelog erase")
-	} else { // the servers may still be running, and erase records that this copy keeps
+	} else {
+		// The copy is current, but the original servers may still be running, and may erase records that the
+		// copy keeps.
 		fmt.Fprintln(std.err, "oncelog: later erasures do not reach this copy; if you go on with it, repeat them with oncelog erase")
 	}
 	_, err := fmt.Fprintln(std.err, "oncelog: all pushes are paused until you run oncelog push resume; the steps after a restore are at "+manualURL+"recovery.md")
 	return err
 }
 
-// restoreSource is what restore reads: a backup, or a data directory. All of its files are opened first, because root
-// then becomes the owner of the new directory, who may not be able to open them.
+// A restoreSource holds the open files of the backup or data directory to restore from. All files are opened up
+// front, because a process running as root then switches to the owner of the new directory, who may not be
+// allowed to open them.
 type restoreSource struct {
 	store  io.Reader
-	sha256 *[sha256.Size]byte // nil: there is none
+	sha256 *[sha256.Size]byte // the backup's expected checksum; nil if there is no checksum file
 
-	// Only a directory has these files, which are listed by name.
+	// journal holds the write-ahead log files by name. It and secrets are set only when restoring from a data
+	// directory.
 	journal map[string]io.Reader
-	secrets map[string]io.Reader // the tokens and the secret key
+	secrets map[string]io.Reader // the access token file and the secret key file, by name
 
 	opened []*os.File
 }
 
-// open opens what a path names. Call close even if it fails.
+// open opens a backup file, a data directory, or standard input if path is "-". The caller must call close even
+// if open fails.
 func (s *restoreSource) open(std *stdio, path string) error {
 	if path == "-" {
 		s.store = bufio.NewReader(std.in)
@@ -199,11 +207,11 @@ func (s *restoreSource) openFile(path string) (*os.File, error) {
 
 func (s *restoreSource) close() {
 	for _, f := range s.opened {
-		_ = f.Close() // it was only read
+		_ = f.Close() // the file was only read, so a failed Close loses nothing
 	}
 }
 
-// readChecksumFile reads the checksum of a backup, if it has one.
+// readChecksumFile reads the backup's expected SHA-256 from path. A missing file is not an error.
 func (s *restoreSource) readChecksumFile(path string) error {
 	f, err := s.openFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -235,7 +243,7 @@ func (s *restoreSource) openDirectory(dir string) error {
 	return err
 }
 
-// openExistingFiles opens those of some files that a directory has.
+// openExistingFiles opens the named files in dir, and skips those that do not exist.
 func (s *restoreSource) openExistingFiles(dir string, names ...string) (map[string]io.Reader, error) {
 	files := map[string]io.Reader{}
 	for _, name := range names {
@@ -248,14 +256,14 @@ func (s *restoreSource) openExistingFiles(dir string, names ...string) (map[stri
 	return files, nil
 }
 
-// copySecrets gives the new directory the tokens and the secret key of the old one. Without the tokens, its server would
-// let everybody in. A file that is already there may be newer, so it stays.
+// copySecrets copies the access tokens and the secret key into the restored directory. Without the tokens, the
+// new server would run without access control. A file that already exists is kept, because it may be newer.
 func (s *restoreSource) copySecrets(std *stdio, dir string) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
 	}
-	defer root.Close() //nolint:errcheck // its files are closed by themselves
+	defer root.Close() //nolint:errcheck // each file in the directory is closed and checked separately
 	for name, from := range s.secrets {
 		if _, err := root.Lstat(name); err == nil {
 			fmt.Fprintf(std.err, "oncelog: %s was not copied, because the new directory already has one\n", name)

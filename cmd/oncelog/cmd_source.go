@@ -34,7 +34,8 @@ type sourceSetCmd struct {
 	connectionFlags
 }
 
-// webhookSourceFlags are the optional settings of a source.
+// webhookSourceFlags are the optional settings of a source (inbound webhook), shared by "source set" and
+// "source update".
 type webhookSourceFlags struct {
 	IdempotencyKeyFrom string   `placeholder:"PLACE" help:"Where the event id is, such as header:X-Event-Id or body:/id. Use each:/id if a request has several events. Default: where the preset has it."`
 	KeyFrom            string   `placeholder:"PLACE" help:"Where the record key is, such as body:/customer. Events with the same record key go to the same partition, and stay in order. Default: the event id is the record key."`
@@ -56,7 +57,9 @@ func (sourceSetCmd) Help() string {
 This command replaces all settings of the source, and warns of each that it drops. To change only some, such as the secret, use oncelog source update.`
 }
 
-// checkSelectors is not a part of Validate, because scripts expect the exit code of a refusal by the server.
+// checkSelectors validates the flags that select a value from a request, such as --key-from body:/id. It is
+// called from Run and not from Validate, because scripts expect exit code 1, as when the server rejects the
+// value.
 func (c *webhookSourceFlags) checkSelectors() error {
 	inRequest := []string{headerSelector, bodySelector, formSelector, digestSelector, eachSelector, eachDigestSelector}
 	check := func(flag, place string, forms ...string) error {
@@ -72,7 +75,8 @@ func (c *webhookSourceFlags) checkSelectors() error {
 	)
 }
 
-// replaceFieldNamesWithFlags names the flags in a refusal of a source, where the server has named the members of the API.
+// replaceFieldNamesWithFlags rewrites a validation error so that it names flags, such as --key-from, instead of
+// API fields, such as keyFrom.
 func replaceFieldNamesWithFlags(err error) error {
 	flags := strings.NewReplacer("idempotencyKeyFrom ", "--idempotency-key-from ", "keyFrom ", "--key-from ", "timestampFrom ", "--timestamp-from ")
 	if e, ok := errors.AsType[*producer.Error](err); ok {
@@ -95,10 +99,14 @@ func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, command *kong.Contex
 	if request.Secrets, err = readSecrets(std, c.SecretFile, c.Preset); err != nil {
 		return err
 	}
-	before, _ := client.Source(ctx, c.Topic) // only for warnings; a new source has none
+	// The previous settings are needed only to warn about dropped ones. The lookup fails harmlessly if the
+	// source is new.
+	before, _ := client.Source(ctx, c.Topic)
 	source, err := client.PutSource(ctx, c.Topic, request)
 	if errors.Is(err, producer.CodeUnknownTopic) {
-		if e, wrong := errors.AsType[*store.Error](webhook.CheckSource(&request)); wrong { // before a topic is left behind
+		// Validate the settings before creating the topic, so that a failed command does not leave an empty
+		// topic behind.
+		if e, wrong := errors.AsType[*store.Error](webhook.CheckSource(&request)); wrong {
 			return replaceFieldNamesWithFlags(e)
 		}
 		if _, _, err = client.PutTopic(ctx, c.Topic, openapi.PutTopicRequest{}); err != nil {
@@ -139,14 +147,17 @@ func (c *sourceShowCmd) Run(ctx context.Context, std *stdio, client *producer.Cl
 	}
 	if c.Output != outputJSON && source.Outages != nil && len(*source.Outages) > 0 {
 		fmt.Fprint(std.out, "\nNo server was ready in these periods, so have the sender redeliver them:\n")
-		for _, o := range *source.Outages { // not as a table, which may round them: they are for the sender's form or API
+		// Print the outage times verbatim, not in a table that might round them, because users paste them into
+		// the webhook sender's redelivery form or API.
+		for _, o := range *source.Outages {
 			fmt.Fprintf(std.out, "from %s to %s\n", o.From, o.To)
 		}
 	}
 	return writeSubtable(std, c.outputFlags, "Last refusals", source.Refusals, "at code detail")
 }
 
-// writeSource prints a source with the settings that it uses.
+// writeSource prints the settings of a source (inbound webhook). The table omits optional settings that are
+// empty.
 func (o outputFlags) writeSource(std *stdio, source *openapi.Source) error {
 	columns := []string{sourceColumns, "eventIdsKeptMs"}
 	for _, optional := range [][2]string{
@@ -170,7 +181,8 @@ func (o outputFlags) writeSource(std *stdio, source *openapi.Source) error {
 	return writeItems(std, o, []*openapi.Source{source}, strings.Join(columns, " "))
 }
 
-// writeSubtable prints a list inside an item as a table of its own. In JSON, the item has it already.
+// writeSubtable prints a nested list as a separate table with a title. With JSON output it prints nothing,
+// because the parent object already contains the list.
 func writeSubtable[T any](std *stdio, o outputFlags, title string, items []T, columns string) error {
 	if o.Output == outputJSON || len(items) == 0 {
 		return nil

@@ -24,7 +24,7 @@ func (sourceUpdateCmd) Help() string {
 	return `Changes only what you give, and keeps all other settings. A default applies only after --clear.`
 }
 
-// sourceFieldsByFlag has the member of the API for each flag that --clear can name.
+// sourceFieldsByFlag maps each flag that "source update --clear" accepts to its JSON field in the API.
 var sourceFieldsByFlag = map[string]string{
 	"idempotency-key-from": "idempotencyKeyFrom", "key-from": "keyFrom", "missing-key": "missingKey", "keep-headers": "keepHeaders",
 	"public-url": "publicUrl", "header": "header", "prefix": "prefix", "encoding": "encoding", "hash": "hash", "signed": "signed",
@@ -46,7 +46,8 @@ func (c *sourceUpdateCmd) Run(ctx context.Context, std *stdio, command *kong.Con
 		VerifyToken: nilIfEmpty(c.VerifyToken),
 	}
 	if c.SecretFile != "" {
-		before, err := client.Source(ctx, c.Topic) // the preset says what a secret looks like
+		// Fetch the stored preset, such as "stripe", because it determines how the secret file is parsed.
+		before, err := client.Source(ctx, c.Topic)
 		if err != nil {
 			return err
 		}
@@ -61,7 +62,6 @@ func (c *sourceUpdateCmd) Run(ctx context.Context, std *stdio, command *kong.Con
 	return c.writeSource(std, &source)
 }
 
-// nilIfEmpty returns nil for the value of a flag that is absent.
 func nilIfEmpty(value string) *string {
 	if value == "" {
 		return nil

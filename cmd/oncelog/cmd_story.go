@@ -10,6 +10,8 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
+// deliveryStoryCmd implements "oncelog story", which prints a record's delivery trace: when the record arrived,
+// and what each consumer has done with it.
 type deliveryStoryCmd struct {
 	Topic          string `arg:"" help:"The topic."`
 	ID             string `arg:"" optional:"" help:"The event id that a webhook's sender gave it."`
@@ -77,7 +79,9 @@ func (c *deliveryStoryCmd) Run(ctx context.Context, std *stdio, client *producer
 	return writeSubtable(std, c.outputFlags, "Consumers", rows, "consumer state details")
 }
 
-// formatDeliveryState returns a record's state for a consumer, or its outcome where that says more. Older servers send none.
+// formatDeliveryState returns a record's delivery state for one consumer. If the consumer has moved past the
+// record, it returns the more specific outcome, such as "delivered" or "skipped". Older servers report no
+// outcome.
 func formatDeliveryState(c *openapi.StoryConsumer) string {
 	if c.State == openapi.StoryPassed && c.Outcome != "" {
 		return c.Outcome
@@ -85,7 +89,8 @@ func formatDeliveryState(c *openapi.StoryConsumer) string {
 	return c.State
 }
 
-// formatDeliveryDetails says what is known of a record besides its state for a consumer.
+// formatDeliveryDetails returns the DETAILS column for one consumer of a record, such as why the record was
+// skipped or how its last delivery attempt ended.
 func formatDeliveryDetails(c *openapi.StoryConsumer, erased bool) string {
 	var details []string
 	if erased {
@@ -109,7 +114,8 @@ func formatDeliveryDetails(c *openapi.StoryConsumer, erased bool) string {
 	case a == nil:
 	case a.Status != nil && *a.Status/100 == 2:
 		details = append(details, fmt.Sprintf("delivered at %s: %s", a.At, formatAttemptResult(a)))
-	case c.Letter == nil || a.At > c.Letter.At: // otherwise the letter has told of it
+	case c.Letter == nil || a.At > c.Letter.At:
+		// Show a failed attempt only if the dead letter's details do not already describe it.
 		details = append(details, fmt.Sprintf("failed at %s: %s", a.At, formatAttemptResult(a)))
 	}
 	return strings.Join(details, "; ")

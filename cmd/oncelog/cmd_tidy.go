@@ -13,6 +13,8 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
+// tidyCmd implements "oncelog tidy", which makes a running server compact its files and waits until it has
+// finished.
 type tidyCmd struct {
 	connectionFlags
 }
@@ -29,12 +31,14 @@ func (c *tidyCmd) Run(ctx context.Context, std *stdio, client *producer.Client) 
 	return compactOnlineWithProgress(ctx, std, client)
 }
 
-// compactOnlineWithProgress waits for a round of tidying. On a terminal, it shows the size of the server's file meanwhile.
+// compactOnlineWithProgress asks the server for a pass of online compaction (tidy) and waits for it. On a
+// terminal, it shows the disk usage of the server's bbolt file meanwhile.
 func compactOnlineWithProgress(ctx context.Context, std *stdio, client *producer.Client) error {
 	if !isTerminal(std.err) {
 		return client.Tidy(ctx)
 	}
-	bar := &progressBar{bars: mpb.New(mpb.WithOutput(unsanitizedWriter(std.err)), mpb.WithWidth(1))} // a spinner, because a round does not know its length
+	// Show a spinner instead of a bar, because the total amount of compaction work is unknown.
+	bar := &progressBar{bars: mpb.New(mpb.WithOutput(unsanitizedWriter(std.err)), mpb.WithWidth(1))}
 	bar.bar = bar.bars.AddSpinner(0, mpb.PrependDecorators(decor.Name("tidying")),
 		mpb.AppendDecorators(decor.CurrentKibiByte("% .1f on disk"), decor.Elapsed(decor.ET_STYLE_GO, decor.WCSyncSpace)))
 	ended := make(chan error, 1)
@@ -55,7 +59,8 @@ func compactOnlineWithProgress(ctx context.Context, std *stdio, client *producer
 
 var allocatedMetric = regexp.MustCompile(`(?m)^oncelog_store_allocated_bytes (\S+)$`)
 
-// fetchStoreDiskUsage returns what the server's file takes on disk, or 0 if the caller may not know.
+// fetchStoreDiskUsage returns the bytes that the server's bbolt file occupies on disk, or 0 if the server's
+// metrics cannot be read.
 func fetchStoreDiskUsage(ctx context.Context, client *producer.Client) int64 {
 	text, _ := client.Metrics(ctx)
 	var bytes float64

@@ -9,7 +9,7 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// webhookListArgs is what source list and push list have in common.
+// webhookListArgs are the arguments and flags that "source list" and "push list" share.
 type webhookListArgs struct {
 	Topic string `arg:"" optional:"" help:"Only this topic."`
 	outputFlags
@@ -20,7 +20,8 @@ func (webhookListArgs) Help() string {
 	return `You need the scope admin. If your token has topic prefixes, the list covers only those topics, and the command says so.`
 }
 
-// listAcrossTopics returns what find finds in the chosen topics. It warns if the token hides some topics.
+// listAcrossTopics calls find with the given topic, or with all topics if topic is empty, and returns the
+// result. It warns if the access token is not allowed to see all topics.
 func listAcrossTopics[T any](ctx context.Context, std *stdio, client *producer.Client, topic string,
 	find func(context.Context, *producer.Client, ...string) ([]T, error),
 ) ([]T, error) {
@@ -45,7 +46,8 @@ func listAcrossTopics[T any](ctx context.Context, std *stdio, client *producer.C
 
 type sourceListCmd struct{ webhookListArgs }
 
-// sourceListRow is a part of [openapi.Source]. It leaves out settings that may hold a password, such as verifyToken.
+// A sourceListRow is the subset of [openapi.Source] that "source list" prints. It omits settings that may hold
+// a password, such as verifyToken.
 type sourceListRow struct {
 	Topic              string `json:"topic"`
 	Preset             string `json:"preset"`
@@ -69,7 +71,7 @@ func (c *sourceListCmd) Run(ctx context.Context, std *stdio, client *producer.Cl
 
 type pushListCmd struct{ webhookListArgs }
 
-// pushListRow is a part of [openapi.Push], with the lag of all its partitions.
+// A pushListRow is the subset of [openapi.Push] that "push list" prints, plus the total lag of all partitions.
 type pushListRow struct {
 	Topic           string  `json:"topic"`
 	Consumer        string  `json:"consumer"`
@@ -87,7 +89,8 @@ func (c *pushListCmd) Run(ctx context.Context, std *stdio, client *producer.Clie
 	}
 	rows := make([]pushListRow, len(pushes))
 	for i, p := range pushes {
-		rows[i] = pushListRow{p.Topic, p.Consumer, p.Target, p.Paused, totalLag(p.Partitions), p.DeadLetterTopic, max(p.Concurrency, 1)} // an older server does not tell it
+		// An older server does not report a concurrency, which is then shown as 1.
+		rows[i] = pushListRow{p.Topic, p.Consumer, p.Target, p.Paused, totalLag(p.Partitions), p.DeadLetterTopic, max(p.Concurrency, 1)}
 	}
 	return writeItems(std, c.outputFlags, rows, "topic consumer target paused lag deadLetterTopic concurrency")
 }

@@ -11,15 +11,17 @@ import (
 )
 
 var (
-	// settingEnvVarPattern matches the names of the variables that oncelog and its libraries read.
+	// settingEnvVarPattern matches the names of the environment variables that oncelog and its libraries read.
 	settingEnvVarPattern = regexp.MustCompile(`^(ONCELOG_|AWS_|OTEL_|SSL_CERT_|(?i:https?_proxy|no_proxy)$)`)
-	// strayQuoteOrCommentPattern matches a value with a quote that has no partner, or with a comment after it.
+	// strayQuoteOrCommentPattern matches a value that begins or ends with a quote, or is followed by a #
+	// comment.
 	strayQuoteOrCommentPattern = regexp.MustCompile(`^["'“‘]|["'”’]$|\s#`)
 )
 
-// normalizeEnvironment makes variables mean what a shell would have made of them. Compose sets a variable to "" if it
-// has no value for it, and docker run --env-file and Kubernetes pass on quotes and white space. This changes
-// the environment of the process, because the parser of flags and other libraries read it themselves.
+// normalizeEnvironment strips surrounding quotes and white space from configuration variables, as a shell
+// would, and unsets empty ones. Docker Compose sets a variable to "" if it has no value, and "docker run
+// --env-file" and Kubernetes pass quotes and white space through. The process environment itself is changed,
+// because the flag parser and other libraries read it directly.
 func normalizeEnvironment(warnings io.Writer) {
 	for _, variable := range os.Environ() {
 		name, given, _ := strings.Cut(variable, "=")
@@ -29,13 +31,15 @@ func normalizeEnvironment(warnings io.Writer) {
 		value := textfile.Unquote(given)
 		switch {
 		case value != given && pathExists(given):
-			// An earlier release may have created a store under that name. Without it, the server would start empty.
+			// An earlier release may have created a data directory whose name includes the quotes. Stripping
+			// them would make the server start with an empty store.
 			fmt.Fprintf(warnings, "oncelog: %s is used with its quotes or white space, because the path %q exists; rename that path to %q\n", name, given, value)
 		case value == "":
-			_ = os.Unsetenv(name) // these fail only for a name that is not valid
+			_ = os.Unsetenv(name) // Unsetenv and Setenv fail only for an invalid variable name
 		case value != given:
 			_ = os.Setenv(name, value)
-		case strayQuoteOrCommentPattern.MatchString(value) && !strings.HasPrefix(name, "OTEL_"): // those are lists, with quotes of their own
+		case strayQuoteOrCommentPattern.MatchString(value) && !strings.HasPrefix(name, "OTEL_"):
+			// OTEL_ variables get no warning, because they are lists whose items may be quoted.
 			fmt.Fprintf(warnings, "oncelog: %s has a quote or a # comment, which counts as part of its value\n", name)
 		}
 	}

@@ -10,7 +10,8 @@ import (
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
-// readLines returns the lines in the file of a flag, without blank ones. "-" is standard input.
+// readLines returns the non-blank lines of a file, or of standard input if file is "-". It returns nil if file
+// is "". flag is the flag name to use in errors.
 func readLines(std *stdio, flag, file string) (lines []string, err error) {
 	var text []byte
 	switch file {
@@ -32,14 +33,15 @@ func readLines(std *stdio, flag, file string) (lines []string, err error) {
 	return lines, nil
 }
 
-// readSecrets returns the secrets in --secret-file. People copy them out of .env files and annotate them, but a
-// secret may also contain any character. So it drops only what cannot be meant, and warns of the rest.
+// readSecrets returns the webhook secrets in --secret-file, one per line. Users often paste them from .env
+// files with quotes or comments, but a secret may itself contain any character. readSecrets therefore strips
+// only what cannot be part of a secret, and warns about doubtful cases.
 func readSecrets(std *stdio, file, preset string) ([]string, error) {
 	lines, err := readLines(std, "--secret-file", file)
 	if err != nil {
 		return nil, err
 	}
-	const prefix = "whsec_" // all secrets of these presets begin with it
+	const prefix = "whsec_" // every Stripe and Standard Webhooks secret begins with this prefix
 	prefixed := (preset == "standard" || preset == "stripe") && strings.Contains(strings.Join(lines, ""), prefix)
 	secrets := slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
 		return textfile.IsComment(line) && (prefixed || strings.ContainsAny(line, " \t") || strings.Trim(line, "#") == "")
@@ -58,7 +60,8 @@ func readSecrets(std *stdio, file, preset string) ([]string, error) {
 	return secrets, nil
 }
 
-// describeLikelySecretMistake says what a secret has that probably does not belong to it, or returns "".
+// describeLikelySecretMistake describes text that was probably pasted with a secret by accident, such as quotes
+// or a comment. It returns "" if the secret looks fine.
 func describeLikelySecretMistake(secret string) string {
 	_, around := textfile.Unwrap(secret)
 	switch {
@@ -70,7 +73,7 @@ func describeLikelySecretMistake(secret string) string {
 	return around
 }
 
-// readHeaders returns the headers in --header-file.
+// readHeaders parses --header-file, which contains one "Name: value" HTTP header per line.
 func readHeaders(std *stdio, file string) (map[string]string, error) {
 	lines, err := readLines(std, "--header-file", file)
 	if err != nil {
@@ -78,7 +81,7 @@ func readHeaders(std *stdio, file string) (map[string]string, error) {
 	}
 	headers, seen := map[string]string{}, map[string]bool{}
 	for i, line := range slices.DeleteFunc(lines, textfile.IsComment) {
-		name, value, found := strings.Cut(textfile.Unquote(line), ":") // curl -H has the whole line in quotes
+		name, value, found := strings.Cut(textfile.Unquote(line), ":") // a header copied from curl -H has quotes around the whole line
 		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
 		switch canonical := http.CanonicalHeaderKey(name); {
 		case !found || strings.ContainsAny(name, `="' `):

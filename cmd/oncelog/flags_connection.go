@@ -20,13 +20,15 @@ import (
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
-// connectionFlags is the server that a command talks to. The command's Run gets a client for it.
+// connectionFlags specify the server's URL and the credentials to use. A command that embeds them can take a
+// *producer.Client as a parameter of its Run method.
 type connectionFlags struct {
 	URL string `group:"Connection:" env:"ONCELOG_URL" default:"http://127.0.0.1:8080" placeholder:"URL" help:"The server. Default ${default}."`
 	credentialFlags
 }
 
-// credentialFlags identify the client, and say which servers it trusts.
+// credentialFlags specify the client's access token, its TLS certificate, and the certificate authorities that
+// it trusts.
 type credentialFlags struct {
 	TokenFile  string `group:"Connection:" env:"ONCELOG_TOKEN_FILE" placeholder:"FILE" help:"File with the access token. Default: the token in the environment variable ONCELOG_TOKEN."`
 	CAFile     string `group:"Connection:" name:"ca-file" env:"ONCELOG_CA_FILE" placeholder:"FILE" help:"PEM file with the certificate authorities to trust. Default: those of this machine."`
@@ -34,17 +36,19 @@ type credentialFlags struct {
 	ClientKey  string `group:"Connection:" env:"ONCELOG_CLIENT_KEY" placeholder:"FILE" help:"PEM file with the certificate's key."`
 }
 
-// AfterApply makes the client. kong calls it after parsing.
+// AfterApply creates the API client and makes it available to the command's Run method. kong calls it after
+// parsing.
 func (f *connectionFlags) AfterApply(c *kong.Context) error {
 	client, err := f.newClient()
 	c.Bind(client)
 	return err
 }
 
-// tokenEnvVar is not a flag, because other users of a machine can see command lines.
+// tokenEnvVar is the environment variable that holds the access token. There is no flag for the token itself,
+// because other users of the machine can see command lines.
 const tokenEnvVar = "ONCELOG_TOKEN"
 
-// clientOptions are the credentials and the TLS configuration.
+// clientOptions returns the client options for the access token and the TLS configuration.
 func (c *credentialFlags) clientOptions() ([]producer.ClientOption, error) {
 	var options []producer.ClientOption
 	if c.TokenFile != "" {
@@ -56,7 +60,7 @@ func (c *credentialFlags) clientOptions() ([]producer.ClientOption, error) {
 	return append(options, producer.WithTLSConfig(config)), err
 }
 
-// environmentToken returns the token in the environment, or "".
+// environmentToken returns the access token in ONCELOG_TOKEN, or "" if the variable is not set.
 func environmentToken() string { return textfile.Getenv(tokenEnvVar) }
 
 func (c *credentialFlags) tlsConfig() (*tls.Config, error) {
@@ -87,7 +91,7 @@ func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	return tls.X509KeyPair(cert, key)
 }
 
-// loadCACertPool reads the certificates of authorities to trust.
+// loadCACertPool reads trusted CA certificates from a PEM file.
 func loadCACertPool(file string) (*x509.CertPool, error) {
 	text, err := textfile.Read(file)
 	pool := x509.NewCertPool()
@@ -97,7 +101,8 @@ func loadCACertPool(file string) (*x509.CertPool, error) {
 	return pool, err
 }
 
-// newClient makes a client with further options.
+// newClient creates an API client from the connection flags and any additional options. A URL without a scheme
+// gets "http://".
 func (f *connectionFlags) newClient(more ...producer.ClientOption) (*producer.Client, error) {
 	options, err := f.clientOptions()
 	if err != nil {
@@ -113,13 +118,15 @@ func (f *connectionFlags) newClient(more ...producer.ClientOption) (*producer.Cl
 	return c, nil
 }
 
-// formatError is the message of an error as one line, with a hint if a flag can help.
+// formatError formats an error as one line for the user, with a hint if a flag could solve the problem.
 func formatError(err error) string {
-	// errors.Join puts each error on a line. An indented line continues the one before it.
+	// errors.Join separates errors with newlines, which become semicolons here. An indented line continues the
+	// previous line, so it is joined with a space.
 	return strings.NewReplacer("\n  ", " ", "\n", "; ").Replace(errorMessageWithHint(err))
 }
 
-// errorMessageWithHint rewords an error of the client for the command line.
+// errorMessageWithHint rewords an error from the client library for command-line users, and suggests the flag
+// that may fix it.
 func errorMessageWithHint(err error) string {
 	e, ok := errors.AsType[*producer.Error](err)
 	switch {
@@ -149,19 +156,20 @@ func errorMessageWithHint(err error) string {
 	return strings.Replace(err.Error(), e.Error(), sanitizeLine(text), 1) + help
 }
 
-// retryFlags is for commands that wait for a server that does not answer.
+// retryFlags provide --give-up-after and a retry loop, for commands that keep trying while the server is
+// unavailable.
 type retryFlags struct {
 	GiveUpAfter time.Duration `default:"1m" placeholder:"TIME" help:"How long to retry if the server does not answer. Default ${default}."`
 
 	outage *outageReporter
 }
 
-// retry calls try until it succeeds, fails for good, or --give-up-after is over. That counts from the first
-// failure, because a long poll may have waited for a while before.
+// retry calls try until it succeeds, fails permanently, or --give-up-after has elapsed. That time counts from
+// the first failure, because a long poll may have been waiting normally before it failed.
 func (r *retryFlags) retry(ctx context.Context, try func() error) error {
 	limited, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var last error // from before the time was over
+	var last error // the last retryable error before --give-up-after elapsed
 	err := producer.Retry(limited, func() error {
 		err := try()
 		if e, ok := errors.AsType[*producer.Error](err); ok && e.Retryable && limited.Err() == nil {
@@ -187,12 +195,12 @@ func (r *retryFlags) retry(ctx context.Context, try func() error) error {
 	return err
 }
 
-// outageReporter tells the user why nothing happens: once when the server stops answering, however many
-// calls are being retried, and once when it answers again.
+// An outageReporter tells the user why a command has stalled. It prints one message when the server stops
+// responding and one when it responds again, however many calls are being retried.
 type outageReporter struct {
 	out     io.Writer
 	mu      sync.Mutex
-	failing int // calls that are being retried
+	failing int // number of calls that are currently being retried
 }
 
 func (o *outageReporter) retryStarted(err error, limit time.Duration) {

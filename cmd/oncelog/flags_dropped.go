@@ -13,12 +13,13 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// push set and source set replace all settings, so a flag that is left out drops its setting. This file names each.
+// "push set" and "source set" replace all settings, so omitting a flag drops its stored setting. This file
+// finds the dropped settings and warns about each.
 
-// settingsByFlag are settings by the names of their flags. A setting that is not in use has no value.
+// settingsByFlag maps a flag name to the printable value of its setting. An unused setting is absent or empty.
 type settingsByFlag map[string]string
 
-// redactedValue stands for a value that must not be printed.
+// redactedValue is the placeholder for a secret value, which must not be printed.
 const redactedValue = "…"
 
 func pushSettingsByFlag(p *openapi.Push) settingsByFlag {
@@ -63,7 +64,8 @@ func sourceSettingsByFlag(s *openapi.Source) settingsByFlag {
 	return v
 }
 
-// findDroppedSettings returns the settings that have changed although the command line does not have their flags.
+// findDroppedSettings returns the previous settings that were removed or reset because the command line omitted
+// their flags.
 func findDroppedSettings(command *kong.Context, before, now settingsByFlag) (settings []string) {
 	for _, flag := range slices.Sorted(maps.Keys(before)) {
 		if before[flag] == "" || before[flag] == now[flag] || isFlagSet(command, flag) {
@@ -78,7 +80,8 @@ func findDroppedSettings(command *kong.Context, before, now settingsByFlag) (set
 	return settings
 }
 
-// findDroppedHeaders returns the headers that a push has lost, which it may also do with --header-file.
+// findDroppedHeaders describes the custom webhook headers that were configured before but are now gone. That
+// can happen even when --header-file is given, since the file replaces all headers.
 func findDroppedHeaders(before, now []string) (settings []string) {
 	for _, name := range before {
 		if !slices.ContainsFunc(now, func(kept string) bool { return strings.EqualFold(kept, name) }) {
@@ -88,12 +91,13 @@ func findDroppedHeaders(before, now []string) (settings []string) {
 	return settings
 }
 
-// isFlagSet reports whether the command line has a flag.
+// isFlagSet reports whether the named flag appears on the command line.
 func isFlagSet(command *kong.Context, flag string) bool {
 	return slices.ContainsFunc(command.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == flag })
 }
 
-// warnAboutDroppedSettings names each setting that a push or a source has lost.
+// warnAboutDroppedSettings prints a warning for each setting that "push set" or "source set" has dropped. kind
+// is "push" or "source".
 func warnAboutDroppedSettings(std *stdio, kind string, settings []string) {
 	for _, setting := range settings {
 		fmt.Fprintf(std.err, "oncelog: warning: the %s had %s, which is now dropped\n", kind, sanitizeLine(setting))

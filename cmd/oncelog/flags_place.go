@@ -9,10 +9,12 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// This file checks the flags that say where in a record or a request a text is. The server checks them too, but it
-// knows nothing of flags, and does not quote a place, because that may be a search text by mistake.
+// This file validates selectors ("places" in the manual): flag values such as header:X-Id or body:/id that say
+// where to find a string in a record or a request. The server validates them too, but its errors cannot name
+// the flag, and do not quote the selector, which could be a private search term passed by mistake.
 
-// The forms of places, as errors name them.
+// These are the forms of a selector, which picks a value from a record or a request, as error messages show
+// them.
 const (
 	keySelector        = "key"
 	headerSelector     = "header:NAME"
@@ -24,7 +26,8 @@ const (
 	partSelector       = "part:NAME"
 )
 
-// checkSelector fails unless a place has one of the forms. The error names the flag and the mistake.
+// checkSelector returns an error unless a selector, such as body:/id, matches one of the allowed forms. The
+// error names the flag and the mistake.
 func checkSelector(flag, selector string, forms ...string) error {
 	if mistake := describeSelectorError(selector, forms); mistake != "" {
 		return fmt.Errorf("%s %q: %s", flag, selector, mistake)
@@ -32,13 +35,16 @@ func checkSelector(flag, selector string, forms ...string) error {
 	return nil
 }
 
-// describeSelectorError says why a place has none of the forms. It returns "" if it has one.
+// describeSelectorError explains why a selector, such as body:/id, matches none of the allowed forms. It
+// returns "" if the selector is valid.
 func describeSelectorError(selector string, forms []string) string {
 	kind, name, named := strings.Cut(selector, ":")
 	known := slices.ContainsFunc(forms, func(form string) bool { return strings.HasPrefix(form, kind+":") })
 	switch isPointer := kind == "body" || kind == "each"; {
 	case slices.Contains(forms, selector):
-	case !known || !named && kind != "body": // the server takes body for body:, which is the whole value
+	case !known || !named && kind != "body":
+		// "body" is allowed without a colon, because the server reads it as "body:", which selects the whole
+		// value.
 		if last := len(forms) - 1; last > 0 {
 			return "the place must be " + strings.Join(forms[:last], ", ") + " or " + forms[last]
 		}
@@ -57,12 +63,13 @@ func describeSelectorError(selector string, forms []string) string {
 	return ""
 }
 
-// filterCondition is a value of --where or --filter: PLACE=TEXT.
+// A filterCondition is a value of --where or --filter: a selector, "=" and the string to match, as in
+// body:/status=paid.
 type filterCondition string
 
 const onlyEqualsHint = "only = exists, as in body:/type=invoice.*"
 
-// check fails unless the condition is valid. The error names the flag and the mistake.
+// check validates a filter condition such as body:/status=paid. The error names the flag and the mistake.
 func (c filterCondition) check(flag string) error {
 	selector, _, hasText := strings.Cut(string(c), "=")
 	mistake := describeSelectorError(selector, []string{keySelector, headerSelector, bodySelector})
@@ -78,14 +85,17 @@ func (c filterCondition) check(flag string) error {
 }
 
 var (
-	// An operator is found around the first equals sign.
+	// definiteOperatorPattern matches a comparison operator, such as !=, >= or ==, at the first equals sign of
+	// a filter condition.
 	definiteOperatorPattern = regexp.MustCompile(`^[^=]*?([!<>]==?|===?)`)
-	// These may also be meant as they are: a member can be named $, and a text can begin with ~.
+	// possibleOperatorPattern matches text in a filter condition that looks like an operator, such as $= or =~,
+	// but may be meant literally: a field name can end in "$", and a value can begin with "~".
 	possibleOperatorPattern = regexp.MustCompile(`^[^=]*?(?:[^/=]([~^$*]=)|(=~)|(=[<>]) *-?\d|( = ?))`)
 )
 
-// findUnsupportedOperator returns the operator of another language that the condition seems to have, or "". Such a condition is
-// valid, but matches nothing: body:/type!=ping looks for a member named "type!".
+// findUnsupportedOperator returns the operator other than "=" that the condition appears to use, or "". Such a
+// condition is valid, but matches nothing: body:/type!=ping looks for a field named "type!". isDefinite is
+// false if the characters may be meant literally.
 func (c filterCondition) findUnsupportedOperator() (operator string, isDefinite bool) {
 	if m := definiteOperatorPattern.FindStringSubmatch(string(c)); m != nil {
 		return m[1], true
@@ -96,7 +106,8 @@ func (c filterCondition) findUnsupportedOperator() (operator string, isDefinite 
 	return "", false
 }
 
-// explainUnsupportedOperator says how a condition with such an operator is understood.
+// explainUnsupportedOperator returns a message that says how a condition with an unsupported operator, such as
+// !=, is actually interpreted.
 func (c filterCondition) explainUnsupportedOperator(flag, operator string) string {
 	selector, text, _ := strings.Cut(string(c), "=")
 	return fmt.Sprintf("%s %q looks for the text %q at the place %q, because %q is not an operator; %s", flag, c, text, selector, operator, onlyEqualsHint)

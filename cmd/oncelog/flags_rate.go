@@ -9,24 +9,25 @@ import (
 	"time"
 )
 
-// requestsPerSecond is a number of requests a second. 0 means that there is no limit.
+// requestsPerSecond is the value of the --rate flag. Zero means no limit.
 type requestsPerSecond float64
 
-// The rates that a server accepts, besides 0.
+// minRate and maxRate bound the rate limits that the server accepts, apart from 0 for no limit.
 const (
 	minRate requestsPerSecond = 0.001
 	maxRate requestsPerSecond = 10_000
 )
 
-// ratePattern matches a count, and optionally the time that it is for: "20", "100/m", "10 req/s", "300 per 5 minutes".
-// A comma or a space passes only between groups of thousands, because "1,5" is one and a half to many people.
+// ratePattern matches a request count with an optional period: "20", "100/m", "10 req/s", "300 per 5 minutes".
+// A comma or a space in the count is accepted only as a thousands separator, because "1,5" means one and a half
+// in many locales.
 var ratePattern = regexp.MustCompile(`^([1-9]\d{0,2}(?:[,_ ]\d{3})+|\d*\.?\d+(?:e[-+]?\d+)?) ?(?:r|reqs?|requests?)? ?` +
 	`(?:(?:/|p|per |an? |every ) ?(\d*\.?\d+)? ?([a-z]+))?$`)
 
 // ambiguousDecimalPattern matches a number such as 5.000, which is five to some people and five thousand to others.
 var ambiguousDecimalPattern = regexp.MustCompile(`(?:^|\D)([1-9]\d{0,2})\.(\d{3})(?:\D|$)`)
 
-// rateUnits are the times that a rate may be given for.
+// rateUnits maps each time unit that --rate accepts to its duration.
 var rateUnits = map[string]time.Duration{
 	"s": time.Second, "sec": time.Second, "secs": time.Second, "second": time.Second, "seconds": time.Second,
 	"m": time.Minute, "min": time.Minute, "mins": time.Minute, "minute": time.Minute, "minutes": time.Minute,
@@ -34,7 +35,8 @@ var rateUnits = map[string]time.Duration{
 	"d": day, "day": day, "days": day,
 }
 
-// UnmarshalText reads a rate as the documentation of an API would state it.
+// UnmarshalText parses a rate limit in the forms that API documentation commonly uses, such as "20", "100/m" or
+// "300 per 5 minutes".
 func (r *requestsPerSecond) UnmarshalText(text []byte) error {
 	given := strings.ToLower(strings.Join(strings.Fields(string(text)), " "))
 	if given == "none" || given == unlimited {
@@ -56,7 +58,7 @@ func (r *requestsPerSecond) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// parseRateParts returns the count of a rate, and the time that it is for.
+// parseRateParts splits a rate such as "100/m" into its request count and its period in seconds.
 func parseRateParts(text string) (count, seconds float64, ok bool) {
 	parts := ratePattern.FindStringSubmatch(text)
 	if parts == nil {
@@ -74,7 +76,8 @@ func parseRateParts(text string) (count, seconds float64, ok bool) {
 	return count, seconds, err == nil && seconds > 0
 }
 
-// String writes the rate for the shortest time that makes its count whole, so that 100/m reads as it was typed.
+// String formats the rate with the smallest time unit that gives a whole number, so that "100/m" is printed as
+// it was typed.
 func (r requestsPerSecond) String() string {
 	for _, unit := range []string{"s", "m", "h", "d"} {
 		count := float64(r) * rateUnits[unit].Seconds()
@@ -84,7 +87,8 @@ func (r requestsPerSecond) String() string {
 	}
 	count := strconv.FormatFloat(float64(r), 'f', -1, 64)
 	if ambiguousDecimalPattern.MatchString(count) {
-		count += "0" // so that it can be typed again
+		// Print 1.234 as 1.2340, because the parser rejects a point that could be a thousands separator.
+		count += "0"
 	}
 	return count + "/s"
 }

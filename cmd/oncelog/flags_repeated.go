@@ -9,17 +9,21 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// kong keeps the last value of a repeated flag. With --partition 0 --offset 0 --partition 1 --offset 2, topic erase
-// would then erase a record that nobody has named. This file decides what a repeated flag means, for all commands.
+// This file decides, for all commands, what happens when a flag is repeated. The kong parser silently keeps the
+// last value, so "topic erase --partition 0 --offset 0 --partition 1 --offset 2" would erase offset 0 of
+// partition 1, which the user never asked for.
 
 var (
-	// strictCommands refuse a repeated flag. The others only warn, because scripts and shell aliases override flags.
+	// strictCommands reject a flag that is repeated with different values. Other commands only warn, because
+	// scripts and shell aliases repeat flags to override them.
 	strictCommands = []string{"erase", "topic erase", "topic trim", "consumers seek", "dead-letters dismiss", "push resend"}
-	// harmlessFlags choose no records, partitions or position, so strict commands only warn about them too.
+	// harmlessFlags do not select records, partitions or offsets, so repeating them causes only a warning, even
+	// in destructive commands.
 	harmlessFlags = []string{"output", "give-up-after", "dry-run", "yes"}
 )
 
-// recordingFlagMapper decodes a flag, and notes each value that it gets: first those of the command line, and then the default.
+// A recordingFlagMapper wraps a flag's decoder and records every value that it decodes: first those from the
+// command line, and then the default.
 type recordingFlagMapper struct {
 	kong.Mapper
 	isBool bool
@@ -32,12 +36,13 @@ func (m *recordingFlagMapper) IsBool() bool { return m.isBool }
 // Decode implements [kong.Mapper].
 func (m *recordingFlagMapper) Decode(c *kong.DecodeContext, target reflect.Value) error {
 	err := m.Mapper.Decode(c, target)
-	m.values = append(m.values, fmt.Sprint(reflect.Indirect(target))) // decoded, so that 1KiB equals 1024
+	m.values = append(m.values, fmt.Sprint(reflect.Indirect(target))) // the decoded value, so that 1KiB and 1024 compare as equal
 	return err
 }
 
-// trackRepeatedFlags prepares the flags for checkRepeats. Lists are meant to be repeated, and settings such as --url to be
-// overridden, so it leaves them out. It must follow nameSettings.
+// trackRepeatedFlags makes each flag record its values for checkRepeatedFlags. It skips list flags, which are
+// meant to be repeated, and flags with an environment variable, such as --url, which are meant to be
+// overridden. It must therefore run after assignServeEnvVars.
 func trackRepeatedFlags(k *kong.Kong) error {
 	return kong.Visit(k.Model, func(v kong.Visitable, next kong.Next) error {
 		if f, ok := v.(*kong.Flag); ok && !f.IsCumulative() && len(f.Envs) == 0 {
@@ -47,7 +52,8 @@ func trackRepeatedFlags(k *kong.Kong) error {
 	})
 }
 
-// checkRepeatedFlags refuses a flag that the command line has with different values, or warns about it.
+// checkRepeatedFlags looks for flags that are given several times with different values. It returns an error
+// for one of the strictCommands, unless the flag is in harmlessFlags, and otherwise prints a warning.
 func checkRepeatedFlags(command *kong.Context, warnings io.Writer) error {
 	times := map[*kong.Flag]int{}
 	for _, p := range command.Path {

@@ -10,14 +10,14 @@ import (
 	"github.com/oncelog/oncelog/server/webhook"
 )
 
-// webhookFlags are the flags of serve for sources and pushes.
+// webhookFlags are the flags of "oncelog serve" for inbound webhooks (sources) and webhook delivery (pushes).
 type webhookFlags struct {
 	SecretKeyFile string         `placeholder:"FILE" help:"File with a key of at least 32 random bytes. The server encrypts the secrets of sources and pushes with this key, and signs tickets. Keep a copy of the file, because backups do not contain it. Servers that share a store need the same key. Default for a single server: secret.key in the data directory, created when it is first needed."`
 	HooksListen   string         `placeholder:"ADDR" help:"A second address that serves only /hooks/ and /readyz, for a tunnel or a proxy."`
 	PushAllow     []addressRange `placeholder:"CIDR" help:"Allow pushes to these networks, such as 10.0.3.0/24, also over plain http. Default: pushes go only to public addresses, and only over https."`
 }
 
-// addressRange is a range of addresses, or a single one.
+// An addressRange is a flag value that holds a CIDR range or a single IP address.
 type addressRange struct{ netip.Prefix }
 
 // UnmarshalText implements [encoding.TextUnmarshaler].
@@ -40,8 +40,9 @@ func (f *webhookFlags) allowedPushNetworks() (all []netip.Prefix) {
 	return all
 }
 
-// loadSecretKey returns the key in --secret-key-file, or else the one in a directory. A server that shares its store
-// passes no directory: a key of its own would seal what the others cannot open.
+// loadSecretKey returns the key that encrypts webhook secrets, from --secret-key-file or else from dir. It
+// returns nil if both are empty. A server that shares its store passes no dir, because the other servers could
+// not decrypt what it encrypted with a local key.
 func (f *webhookFlags) loadSecretKey(dir string) (key *webhook.Key, err error) {
 	switch {
 	case f.SecretKeyFile != "":
@@ -59,7 +60,7 @@ func (f *webhookFlags) loadSecretKey(dir string) (key *webhook.Key, err error) {
 // listenForWebhooks opens the socket of --hooks-listen. Without the flag, it returns nil.
 func (f *webhookFlags) listenForWebhooks(ctx context.Context, scheme string) (*listener, error) {
 	if f.HooksListen == "" {
-		return nil, nil //nolint:nilnil // most servers have none
+		return nil, nil //nolint:nilnil // nil means that the optional flag is not set
 	}
 	socket, err := new(net.ListenConfig).Listen(ctx, "tcp", f.HooksListen)
 	if err != nil {

@@ -8,10 +8,11 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// manualURL is where the pages of the manual are. The binary does not have them.
+// manualURL is the base URL of the online manual, which is not embedded in the binary.
 const manualURL = "https://github.com/oncelog/oncelog/blob/main/docs/"
 
-// manualPages has the page of the manual that explains a command and its subcommands. The others link to the reference.
+// manualPages maps a command to the manual page that explains it and its subcommands. The help of unlisted
+// commands links to reference.md.
 var manualPages = map[string]string{
 	"demo":         "tutorial.md",
 	"serve":        "operation.md",
@@ -36,7 +37,7 @@ var manualPages = map[string]string{
 	"bench":        "benchmarks.md",
 }
 
-// examples has command lines for the help of the main commands.
+// examples maps a command to the example command lines that its help shows.
 var examples = map[string][]string{
 	"serve":        {"oncelog serve --data /var/lib/oncelog --auto-create-topics 1"},
 	"topic create": {"oncelog topic create orders --partitions 4 --retention 30d"},
@@ -73,10 +74,12 @@ func manualPageForCommand(command *kong.Node) string {
 	return manualPageForCommand(command.Parent)
 }
 
-// addHelpExamplesAndLinks adds the examples and a link to the manual to the help of all commands below a node.
+// addHelpExamplesAndLinks appends examples and a link to the manual to the help of every command below parent.
 func addHelpExamplesAndLinks(parent *kong.Node) {
 	for _, command := range parent.Children {
-		if parent.Parent != nil { // or they would be listed under the title of their parent's group
+		// Give subcommands a plain "Commands:" heading. They would otherwise inherit the heading of their
+		// parent's group.
+		if parent.Parent != nil {
 			command.Group = &kong.Group{Key: "commands", Title: "Commands:"}
 		}
 		if lines := examples[command.Path()]; lines != nil {
@@ -91,7 +94,7 @@ func addHelpExamplesAndLinks(parent *kong.Node) {
 	}
 }
 
-// rewriteHelpCommandAsFlag rewrites help COMMAND… to COMMAND… --help.
+// rewriteHelpCommandAsFlag turns "oncelog help COMMAND" into "oncelog --help COMMAND".
 func rewriteHelpCommandAsFlag(args []string) []string {
 	if len(args) == 0 || args[0] != "help" {
 		return args
@@ -99,11 +102,12 @@ func rewriteHelpCommandAsFlag(args []string) []string {
 	for len(args) > 0 && args[0] == "help" {
 		args = args[1:]
 	}
-	return slices.Concat([]string{"--help"}, args) // first, where neither -- nor a flag can take it for a value
+	// --help goes first, so that it cannot be mistaken for a flag's value or for an argument after "--".
+	return slices.Concat([]string{"--help"}, args)
 }
 
-// printHelp is kong's help, with the groups of oncelog's own commands indented below one heading. Scripts find the
-// commands in the indented lines after "Commands:".
+// printHelp prints kong's default help, except that the top-level command groups are indented under a single
+// "Commands:" heading. Scripts rely on finding the commands in the indented lines after that heading.
 func printHelp(options kong.HelpOptions, command *kong.Context) error {
 	if command.Selected() != nil {
 		return kong.DefaultHelpPrinter(options, command)

@@ -8,15 +8,16 @@ import (
 	"os"
 )
 
-// listener is a listening socket.
+// A listener is a server socket, with an optional file (--listen-file) in which its URL is published.
 type listener struct {
 	net.Listener
 	scheme         string
-	urlFile        string // contains the URL while the server runs; "": no file
-	urlFileWritten bool   // the file has been written
+	urlFile        string // path of the file that holds the server's URL while it runs; empty for none
+	urlFileWritten bool   // this process wrote urlFile, and must remove it on close
 }
 
-// listen opens the socket.
+// listen opens the server's main TCP socket. file is the path of --listen-file, and secure selects the URL
+// scheme https.
 func listen(ctx context.Context, address, file string, secure bool) (*listener, error) {
 	var config net.ListenConfig
 	socket, err := config.Listen(ctx, "tcp", address)
@@ -38,12 +39,13 @@ func (l *listener) isLoopback() bool {
 	return ok && tcp.IP.IsLoopback()
 }
 
-// writeURLFile writes the URL atomically: readers never see half of it.
+// writeURLFile writes the server's URL to --listen-file, if set. The write is atomic, so readers never see a
+// partial URL.
 func (l *listener) writeURLFile() error {
 	if l.urlFile == "" {
 		return nil
 	}
-	tempPath := l.urlFile + "." + rand.Text() // so that nobody can have put a link there
+	tempPath := l.urlFile + "." + rand.Text() // a random name, so that an attacker cannot plant a symlink there
 	err := os.WriteFile(tempPath, []byte(l.url()+"\n"), 0o600)
 	if err == nil {
 		err = os.Rename(tempPath, l.urlFile)
@@ -52,10 +54,10 @@ func (l *listener) writeURLFile() error {
 	return err
 }
 
-// close stops listening and removes the file. It may be called twice.
+// close stops listening and removes the --listen-file if this process wrote it. It is safe to call twice.
 func (l *listener) close() {
-	l.Close() //nolint:errcheck // fails when the server has closed it before
+	l.Close() //nolint:errcheck // the HTTP server may already have closed the socket
 	if l.urlFileWritten {
-		os.Remove(l.urlFile) //nolint:errcheck // a file that stays says what is no longer true, no more
+		os.Remove(l.urlFile) //nolint:errcheck // at worst, a file with a stale URL remains
 	}
 }

@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// newLogger logs to standard error, as text on a terminal and otherwise as JSON. Logging never
-// blocks, and goes on if the program that reads the log ends; flush waits for up to a second.
+// newLogger returns a logger that writes to standard error. The format "auto" selects text on a terminal and
+// JSON otherwise. Logging never blocks, and the process survives if the program that reads the log exits. flush
+// waits up to a second for queued lines.
 func newLogger(std *stdio, level slog.Level, format string) (log *slog.Logger, flush func()) {
 	signal.Ignore(syscall.SIGPIPE)
 	o := &slog.HandlerOptions{Level: level, ReplaceAttr: formatDurationAttr}
@@ -26,10 +27,10 @@ func newLogger(std *stdio, level slog.Level, format string) (log *slog.Logger, f
 	return to(w), w.flush
 }
 
-// asyncLogWriter writes lines in a goroutine. If nobody reads the log, it drops and counts lines, so
-// that no request has to wait.
+// An asyncLogWriter writes log lines from a background goroutine. When its queue is full, it drops and counts
+// lines, so that a stalled log reader never blocks a request.
 type asyncLogWriter struct {
-	lines   chan []byte // nil ends the log
+	lines   chan []byte // queued log lines; a nil entry stops the writing goroutine
 	dropped atomic.Int64
 	flushed chan struct{}
 }
@@ -49,14 +50,14 @@ func (w *asyncLogWriter) run(out io.Writer, log *slog.Logger) {
 		if line == nil {
 			return
 		}
-		out.Write(line) //nolint:errcheck // there is no better place to say so
+		out.Write(line) //nolint:errcheck // a failure to write the log cannot be logged
 		if n := w.dropped.Swap(0); n > 0 {
 			log.Warn("log lines were lost because nobody read them", slog.Int64("lines", n))
 		}
 	}
 }
 
-// flush waits until all lines have been written, but at most a second.
+// flush waits up to a second for the queued lines to be written, and stops the writing goroutine.
 func (w *asyncLogWriter) flush() {
 	late := time.After(time.Second)
 	select {
@@ -70,7 +71,7 @@ func (w *asyncLogWriter) flush() {
 	}
 }
 
-// formatDurationAttr writes durations like 1.5s, not as a number of nanoseconds.
+// formatDurationAttr makes the log show durations as "1.5s" instead of as a number of nanoseconds.
 func formatDurationAttr(_ []string, a slog.Attr) slog.Attr {
 	if a.Value.Kind() == slog.KindDuration {
 		return slog.String(a.Key, a.Value.Duration().String())

@@ -17,14 +17,14 @@ import (
 
 const outputJSON = "json"
 
-// outputFlags is the output format of a command: a table for people, or JSON, with one line per item and
-// the members of the HTTP API.
+// outputFlags select a command's output format: a table for people, or JSON with one line per item and the
+// field names of the HTTP API.
 type outputFlags struct {
 	Output string `short:"o" default:"text" enum:"text,json" placeholder:"FORMAT" help:"text or json. Default ${default}."`
 }
 
-// writeItems prints items. members are the columns of the table: names in JSON, with a dot before
-// those of nested members.
+// writeItems prints items as a table or as JSON lines. columns lists the table's columns as space-separated
+// JSON field names, with dots for nested fields, as in "name totals.bytes".
 func writeItems[T any](std *stdio, o outputFlags, items []T, columns string) error {
 	if o.Output == outputJSON {
 		for _, item := range items {
@@ -45,18 +45,21 @@ func writeItems[T any](std *stdio, o outputFlags, items []T, columns string) err
 		}
 		row := strings.Fields(columns)
 		for i := range row {
-			row[i] = sanitizeLine(formatTableCell(text, row[i])) // now, or a tab or a line feed would end the cell
+			// Sanitize each cell before the table is laid out, because a tab or a newline in a value would end
+			// the cell.
+			row[i] = sanitizeLine(formatTableCell(text, row[i]))
 		}
 		fmt.Fprintln(table, strings.Join(row, "\t"))
 	}
 	return table.Flush()
 }
 
-// formatTableCell formats a member of an item. For a list of objects it is their number.
+// formatTableCell formats the field at a dotted path in a JSON object. A list of objects is shown as its
+// length, and a missing value as "-".
 func formatTableCell(item json.RawMessage, path string) string {
 	for name := range strings.SplitSeq(path, ".") {
 		var fields map[string]json.RawMessage
-		_ = json.Unmarshal(item, &fields) // we have just marshalled it
+		_ = json.Unmarshal(item, &fields) // the caller has just encoded item, so it is valid JSON
 		item = fields[name]
 	}
 	var value any
@@ -79,7 +82,7 @@ func formatTableCell(item json.RawMessage, path string) string {
 	return string(item)
 }
 
-// pluralize is a number with the singular or plural of what it counts.
+// pluralize formats a count with the matching noun, such as "1 record" or "2 records".
 func pluralize[N int | int64](n N, singular, plural string) string {
 	if n == 1 {
 		return "1 " + singular
@@ -87,21 +90,21 @@ func pluralize[N int | int64](n N, singular, plural string) string {
 	return fmt.Sprintf("%d %s", n, plural)
 }
 
-// writeJSON writes v as one line.
+// writeJSON writes v as one line of JSON.
 func writeJSON(w io.Writer, v any) error {
 	e := json.NewEncoder(w)
 	e.SetEscapeHTML(false)
 	return e.Encode(v)
 }
 
-// progressBar is a progress bar. A nil one shows nothing.
+// A progressBar shows progress on a terminal. A nil *progressBar is valid and shows nothing.
 type progressBar struct {
 	bars *mpb.Progress
 	bar  *mpb.Bar
 }
 
-// newByteProgressBar shows a bar on standard error. total 0 means unknown. If standard error is no
-// terminal, it returns nil.
+// newByteProgressBar shows a progress bar that counts bytes. A total of 0 means unknown. It returns nil if
+// standard error is not a terminal.
 func newByteProgressBar(std *stdio, title string, total int64) *progressBar {
 	if total > 0 {
 		return newProgressBar(std, title, total, decor.CountersKibiByte("% .1f of % .1f", decor.WCSyncSpace), decor.AverageETA(decor.ET_STYLE_GO, decor.WCSyncSpace))
@@ -109,12 +112,14 @@ func newByteProgressBar(std *stdio, title string, total int64) *progressBar {
 	return newProgressBar(std, title, 0, decor.CurrentKibiByte("% .1f", decor.WCSyncSpace), decor.Elapsed(decor.ET_STYLE_GO, decor.WCSyncSpace))
 }
 
-// newCountProgressBar is newProgress for things other than bytes.
+// newCountProgressBar shows a progress bar that counts items. It returns nil if standard error is not a
+// terminal.
 func newCountProgressBar(std *stdio, title string) *progressBar {
 	return newProgressBar(std, title, 0, decor.CountersNoUnit("%d of %d", decor.WCSyncSpace), decor.AverageETA(decor.ET_STYLE_GO, decor.WCSyncSpace))
 }
 
-// newProgressBar shows a bar with the given decorators after it.
+// newProgressBar shows a progress bar followed by the given decorators, such as counters or an ETA. It returns
+// nil if standard error is not a terminal.
 func newProgressBar(std *stdio, title string, total int64, show ...decor.Decorator) *progressBar {
 	if !isTerminal(std.err) {
 		return nil
@@ -125,7 +130,7 @@ func newProgressBar(std *stdio, title string, total int64, show ...decor.Decorat
 	return p
 }
 
-// set moves the bar.
+// set updates the progress bar. A total of 0 leaves the previous total unchanged.
 func (p *progressBar) set(done, total int64) {
 	if p == nil {
 		return
@@ -136,7 +141,7 @@ func (p *progressBar) set(done, total int64) {
 	p.bar.SetCurrent(done)
 }
 
-// finish removes the bar.
+// finish removes the progress bar from the terminal.
 func (p *progressBar) finish() {
 	if p == nil {
 		return

@@ -18,8 +18,9 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// stdio is where a command reads and writes. Its writers are cleaners, so a command can print labels, refusals and
-// other people's text as it gets them.
+// stdio holds a command's standard input, output and error. Both writers escape terminal control characters
+// (see [sanitizingWriter]), so a command can safely print untrusted text such as topic labels and error
+// responses.
 type stdio struct {
 	in       io.Reader
 	out, err io.Writer
@@ -29,9 +30,9 @@ func newStdio(in io.Reader, out, err io.Writer) *stdio {
 	return &stdio{in: in, out: sanitizingWriter{out}, err: sanitizingWriter{err}}
 }
 
-// sanitizingWriter passes on each Write as one line that cannot control a terminal. Without it, whoever can set a label or
-// answer a push could clear the operator's screen, or add a line that looks like one of ours. Line feeds at the start
-// and the end of a Write are kept, so print one line with each call.
+// A sanitizingWriter turns each Write into a single line without terminal control characters. Otherwise anyone
+// who can set a topic label or respond to a webhook could clear the operator's screen, or forge a line of
+// output. Only leading and trailing newlines are kept, so callers must print one line per call.
 type sanitizingWriter struct{ to io.Writer }
 
 func (w sanitizingWriter) Write(p []byte) (int, error) {
@@ -44,8 +45,8 @@ func (w sanitizingWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// unsanitizedWriter returns the writer behind a cleaner. It is for output that must keep its bytes, such as record values and
-// backups, and for our own help texts and progress bars.
+// unsanitizedWriter returns the writer that a sanitizingWriter wraps. Use it for output whose bytes must not
+// change, such as record values and backups, and for oncelog's own help texts and progress bars.
 func unsanitizedWriter(w io.Writer) io.Writer {
 	if c, ok := w.(sanitizingWriter); ok {
 		return c.to
@@ -53,11 +54,11 @@ func unsanitizedWriter(w io.Writer) io.Writer {
 	return w
 }
 
-// sanitizeLine replaces line feeds, carriage returns and tabs with spaces, and writes other control characters as
-// escapes. The escapes are those of JSON, so a line of JSON keeps its content.
+// sanitizeLine replaces newlines, carriage returns and tabs with spaces, and other control characters with
+// \uXXXX escapes. Those escapes are valid in JSON, so a line of JSON keeps its meaning.
 func sanitizeLine(text string) string {
 	var clean strings.Builder
-	for _, c := range text { // a byte that is not UTF-8 becomes U+FFFD
+	for _, c := range text { // ranging over the string turns invalid UTF-8 into U+FFFD
 		switch {
 		case c == '\n' || c == '\r' || c == '\t':
 			clean.WriteByte(' ')
@@ -86,8 +87,8 @@ func shellQuote(text string) string {
 	if utf8.ValidString(text) && !strings.ContainsFunc(text, isTerminalControlRune) {
 		return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 	}
-	// Only $'…' can spell control characters. It has no quote inside, so a shell that does not know the form still
-	// runs nothing.
+	// Control characters can only be written with $'…' quoting. Single quotes are escaped in octal, so a shell
+	// that lacks this syntax still sees one quoted string and executes nothing in it.
 	var word strings.Builder
 	for _, b := range []byte(text) {
 		switch {
@@ -102,7 +103,7 @@ func shellQuote(text string) string {
 	return "$'" + word.String() + "'"
 }
 
-// isTerminal reports whether somebody is looking at w.
+// isTerminal reports whether the reader or writer w is connected to a terminal.
 func isTerminal(w any) bool {
 	if c, ok := w.(sanitizingWriter); ok {
 		w = c.to
@@ -111,8 +112,9 @@ func isTerminal(w any) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// toJSONOutputRecord is a record as consume prints it. A JSON value loses its whitespace there, so one that has any also gets
-// valueBase64, with its exact bytes. The server has added that already, unless it is older than 0.5.
+// toJSONOutputRecord returns a record in the form that "consume --output json" prints. That output strips the
+// white space from a JSON value, so a value that contains some also gets a valueBase64 field with its exact
+// bytes. Servers from release 0.5 on add that field themselves.
 func toJSONOutputRecord(r *producer.Stored) openapi.TopicRecord {
 	out := openapi.TopicRecord{Partition: *r.Partition, StoredRecord: *r.JSON}
 	if out.ValueBase64 == nil && r.ValueFormat == producer.FormatJSON && bytes.ContainsAny(r.Value, " \t\r\n") && len(input.Compact(r.Value)) != len(r.Value) {

@@ -18,23 +18,23 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// traceFlushTimeout is how long the process waits at its end to send the last spans. The store is
+// traceFlushTimeout is how long the process waits on exit to export the remaining spans. The store is already
 // closed by then.
 const traceFlushTimeout = 5 * time.Second
 
-// setUpTracing sends spans to a collector over OTLP/HTTP, as configured by the standard environment
-// variables of OpenTelemetry. provider is nil if they name no endpoint; requests then have no
-// overhead. flush sends the last spans.
+// setUpTracing exports spans to a collector over OTLP/HTTP, as configured by the standard OpenTelemetry
+// environment variables. If they name no endpoint or disable tracing, provider is nil and requests have no
+// tracing overhead. flush exports the remaining spans.
 //
-// The SDK reads OTEL_TRACES_SAMPLER, OTEL_BSP_*, OTEL_SERVICE_NAME and
-// OTEL_RESOURCE_ATTRIBUTES, the exporter OTEL_EXPORTER_OTLP_*.
+// The SDK reads OTEL_TRACES_SAMPLER, OTEL_BSP_*, OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES. The exporter
+// reads OTEL_EXPORTER_OTLP_*.
 func setUpTracing(ctx context.Context, log *slog.Logger) (provider trace.TracerProvider, flush func(context.Context)) {
 	off := func(context.Context) {}
 	endpoint := cmp.Or(os.Getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"), os.Getenv("OTEL_EXPORTER_OTLP_ENDPOINT"))
 	if endpoint == "" || os.Getenv("OTEL_TRACES_EXPORTER") == "none" || strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true") {
 		return nil, off
 	}
-	// The SDK has no other place for what goes wrong later.
+	// The OpenTelemetry SDK reports background errors only through its global logger and error handler.
 	otel.SetLogger(logr.FromSlogHandler(log.Handler()))
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
 		log.WarnContext(ctx, "spans were lost", slog.Any("error", err))
@@ -56,14 +56,17 @@ func setUpTracing(ctx context.Context, log *slog.Logger) (provider trace.TracerP
 	}
 }
 
-// warnAboutUnsupportedOTelVars warns of standard variables that ask for what the server cannot do.
+// warnAboutUnsupportedOTelVars logs a warning for each OpenTelemetry variable that selects an unsupported
+// protocol, exporter or propagator.
 func warnAboutUnsupportedOTelVars(ctx context.Context, log *slog.Logger) {
 	const protocols = "http/protobuf, http/json"
 	for _, v := range []struct{ name, supported string }{
 		{"OTEL_EXPORTER_OTLP_PROTOCOL", protocols},
 		{"OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", protocols},
 		{"OTEL_TRACES_EXPORTER", "otlp"},
-		{"OTEL_PROPAGATORS", "tracecontext, baggage"}, // baggage only matters to programs that pass it on
+		// "baggage" causes no warning, because that propagator matters only to programs that forward baggage to
+		// other services.
+		{"OTEL_PROPAGATORS", "tracecontext, baggage"},
 	} {
 		asked := strings.Fields(strings.ReplaceAll(strings.ToLower(os.Getenv(v.name)), ",", " "))
 		if slices.ContainsFunc(asked, func(a string) bool { return !slices.Contains(strings.Split(v.supported, ", "), a) }) {
@@ -73,13 +76,14 @@ func warnAboutUnsupportedOTelVars(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// newTracingResource gives the attributes of this server. The environment can override them.
+// newTracingResource returns the OpenTelemetry resource attributes of this server. Environment variables can
+// override them.
 func newTracingResource(ctx context.Context, log *slog.Logger) *resource.Resource {
 	r, err := resource.New(ctx,
 		resource.WithAttributes(attribute.String("service.name", "oncelog"), attribute.String("service.version", readBuildInfo().version)),
 		resource.WithTelemetrySDK(), resource.WithHost(), resource.WithFromEnv(),
 	)
-	if err != nil { // and r has what could be found out
+	if err != nil { // on error, r still holds the attributes that could be detected
 		log.WarnContext(ctx, "traces lack some of the attributes that describe the server", slog.Any("error", err))
 	}
 	return r
