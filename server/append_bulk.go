@@ -16,13 +16,13 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// parallelUnits is how many units of one request wait in the engine at a time. They share a write to disk, or a round trip
+// maxParallelCommits is how many units of one request wait in the engine at a time. They share a write to disk, or a round trip
 // to the bucket; one after the other, a request for a thousand partitions would take a thousand of those.
-const parallelUnits = 64
+const maxParallelCommits = 64
 
-// commitRest commits all but the first of a request's units, which are appends to the partitions of one topic. It returns
+// commitRemainingPartitions commits all but the first of a request's units, which are appends to the partitions of one topic. It returns
 // an answer for each unit. The caller has committed the first alone, so that a refusal of the whole topic changes nothing.
-func (s *Server) commitRest(ctx context.Context, st store.Engine, units []store.Unit, first store.Ack) ([]store.Ack, error) {
+func (s *Server) commitRemainingPartitions(ctx context.Context, st store.Engine, units []store.Unit, first store.Ack) ([]store.Ack, error) {
 	acks := make([]store.Ack, len(units))
 	if acks[0] = first; len(units) == 1 {
 		return acks, nil
@@ -31,12 +31,12 @@ func (s *Server) commitRest(ctx context.Context, st store.Engine, units []store.
 	defer cancel()
 	caller, failures := store.Behalf(ctx).Caller, make([]error, len(units))
 	var group errgroup.Group
-	group.SetLimit(parallelUnits)
+	group.SetLimit(maxParallelCommits)
 	for i := 1; i < len(units); i++ {
 		group.Go(func() error {
 			units[i].Caller = caller
 			one, err := st.Commit(limited, units[i])
-			if failures[i] = s.unconfirmed(ctx, err); err == nil {
+			if failures[i] = s.mapCommitTimeout(ctx, err); err == nil {
 				acks[i] = one[0]
 			}
 			return failures[i]
@@ -48,14 +48,14 @@ func (s *Server) commitRest(ctx context.Context, st store.Engine, units []store.
 	}
 	for i, failure := range failures {
 		if failure == nil && !acks[i].Duplicate || failure != nil && problem.Answer(failure, http.Header{}).Outcome == openapi.Unknown {
-			return nil, partlyStored(ctx, err)
+			return nil, newPartialWriteError(ctx, err)
 		}
 	}
 	return nil, err
 }
 
-// partlyStored returns the problem for a request that has failed although some of its records may be stored.
-func partlyStored(ctx context.Context, err error) error {
+// newPartialWriteError returns the problem for a request that has failed although some of its records may be stored.
+func newPartialWriteError(ctx context.Context, err error) error {
 	const advice = "; the records for other partitions may be stored, so send the same request again to store the rest"
 	if errors.Is(access.Err(ctx), access.ErrEnded) {
 		return problem.New(store.CodeCommitTimeout, "the caller's rights changed during the request"+advice)
@@ -68,10 +68,10 @@ func partlyStored(ctx context.Context, err error) error {
 	return out
 }
 
-// bulkAnswer returns the answer to a request whose units have all been committed.
-func bulkAnswer(ctx context.Context, st store.Engine, b *codec.Bulk, acks []store.Ack) openapi.AppendRecordResponse {
-	first := firstStored(ctx, st, b, acks)
-	out := recordAnswer(&b.Units[first], &acks[first])
+// newBulkAppendResponse returns the answer to a request whose units have all been committed.
+func newBulkAppendResponse(ctx context.Context, st store.Engine, b *codec.Bulk, acks []store.Ack) openapi.AppendRecordResponse {
+	first := findUnitWithFirstNewRecord(ctx, st, b, acks)
+	out := toAppendRecordResponse(&b.Units[first], &acks[first])
 	out.WithoutKey = b.WithoutKey
 	if b.Keys != nil {
 		out.Count = 0
@@ -83,8 +83,8 @@ func bulkAnswer(ctx context.Context, st store.Engine, b *codec.Bulk, acks []stor
 	return out
 }
 
-// firstStored returns the index of the unit that has the first of the records that were stored now; 0 if none was.
-func firstStored(ctx context.Context, st store.Engine, b *codec.Bulk, acks []store.Ack) int {
+// findUnitWithFirstNewRecord returns the index of the unit that has the first of the records that were stored now; 0 if none was.
+func findUnitWithFirstNewRecord(ctx context.Context, st store.Engine, b *codec.Bulk, acks []store.Ack) int {
 	unitOf := map[int]int{} // for each partition that has got records, the index of its unit
 	for i := range acks {
 		if !acks[i].Duplicate {
@@ -110,26 +110,26 @@ func firstStored(ctx context.Context, st store.Engine, b *codec.Bulk, acks []sto
 	return earliest
 }
 
-// recordAnswer returns the answer to a unit with one append that a sender has written.
-func recordAnswer(u *store.Unit, ack *store.Ack) openapi.AppendRecordResponse {
+// toAppendRecordResponse returns the answer to a unit with one append that a sender has written.
+func toAppendRecordResponse(u *store.Unit, ack *store.Ack) openapi.AppendRecordResponse {
 	a := &u.Appends[0]
-	where := appendBody(a.Partition, ack)
+	where := toAppendResponse(a.Partition, ack)
 	return openapi.AppendRecordResponse{
-		Topic: where.Topic, Partition: where.Partition, Offset: where.BaseOffset, Count: recordCount(a, ack),
+		Topic: where.Topic, Partition: where.Partition, Offset: where.BaseOffset, Count: ackedRecordCount(a, ack),
 		Duplicate: where.Duplicate, AppendedAt: where.AppendedAt, KeyExpiresAt: where.KeyExpiresAt,
 	}
 }
 
-// recordCount returns how many records an append stands for. For a retry, the first attempt may have had other lines.
-func recordCount(a *store.Append, ack *store.Ack) int64 {
+// ackedRecordCount returns how many records an append stands for. For a retry, the first attempt may have had other lines.
+func ackedRecordCount(a *store.Append, ack *store.Ack) int64 {
 	if ack.BaseOffset < 0 {
 		return int64(a.Batch.Count)
 	}
 	return ack.LastOffset - ack.BaseOffset + 1
 }
 
-// noRecords returns the answer to a body without records. The number of the partition may be −1.
-func noRecords(p store.Partition, b *codec.Bulk) openapi.AppendRecordResponse {
+// newEmptyAppendResponse returns the answer to a body without records. The number of the partition may be −1.
+func newEmptyAppendResponse(p store.Partition, b *codec.Bulk) openapi.AppendRecordResponse {
 	out := openapi.AppendRecordResponse{Topic: p.Topic, Partition: max(p.Number, 0), WithoutKey: b.WithoutKey}
 	if b.Keys != nil {
 		out.Duplicates = new(int64)
@@ -137,9 +137,9 @@ func noRecords(p store.Partition, b *codec.Bulk) openapi.AppendRecordResponse {
 	return out
 }
 
-func writeRecordAnswer(x *request.Exchange, answer openapi.AppendRecordResponse) error {
-	if answer.Duplicate {
+func writeAppendRecordResponse(x *request.Exchange, response openapi.AppendRecordResponse) error {
+	if response.Duplicate {
 		x.Header()["Idempotent-Replayed"] = valueTrue
 	}
-	return x.JSON(http.StatusOK, answer)
+	return x.JSON(http.StatusOK, response)
 }

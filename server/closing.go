@@ -24,14 +24,14 @@ func (s *Server) closeTopic(x *request.Exchange, r *http.Request, st store.Engin
 			return err
 		}
 		defer unlock()
-		if err := checkTopicConditions(ctx, r, st, name); err != nil {
+		if err := checkTopicPreconditions(ctx, r, st, name); err != nil {
 			return err
 		}
 		closed, err = streams.CloseTopic(ctx, name)
 		return err
 	}
 	var err error
-	if _, isStream := s.streamPrefix(name); isStream && r.Header["If-Match"] == nil && r.Header["If-None-Match"] == nil {
+	if _, isStream := s.matchStreamPrefix(name); isStream && r.Header["If-Match"] == nil && r.Header["If-None-Match"] == nil {
 		// A stream may be stopped, or turn out to be empty, before its first record. Without a topic to close, its
 		// writer would never learn of the stop, and its readers would wait for ever.
 		err = s.withAutoCreate(ctx, x, st, &store.Append{Partition: store.Partition{Topic: name}}, try)
@@ -41,49 +41,49 @@ func (s *Server) closeTopic(x *request.Exchange, r *http.Request, st store.Engin
 	if err != nil {
 		return err
 	}
-	return writeTopic(x, http.StatusOK, &closed)
+	return writeTopicResponse(x, http.StatusOK, &closed)
 }
 
-// mayClose fails if an append asks to close its topic, and the caller may not, or the engine cannot.
-func (s *Server) mayClose(x *request.Exchange, st store.Engine, a *store.Append) error {
+// authorizeTopicClose fails if an append asks to close its topic, and the caller may not, or the engine cannot.
+func (s *Server) authorizeTopicClose(x *request.Exchange, st store.Engine, a *store.Append) error {
 	if !a.Close {
 		return nil
 	}
-	if err := x.Caller.MayTopic(s.scopeToManage(a.Partition.Topic), a.Partition.Topic); err != nil {
+	if err := x.Caller.MayTopic(s.scopeToManageTopic(a.Partition.Topic), a.Partition.Topic); err != nil {
 		return err
 	}
-	_, err := capability[store.Streams](st)
+	_, err := requireCapability[store.Streams](st)
 	return err
 }
 
-// closeAfterDuplicate closes the topic of a closing append that the engine has taken for a retry. The first attempt may
+// closeTopicAfterDuplicateAppend closes the topic of a closing append that the engine has taken for a retry. The first attempt may
 // not have asked for that, and after any success the topic must be closed.
-func closeAfterDuplicate(ctx context.Context, st store.Engine, u *store.Unit, acks []store.Ack) error {
+func closeTopicAfterDuplicateAppend(ctx context.Context, st store.Engine, u *store.Unit, acks []store.Ack) error {
 	if len(acks) != 1 || !acks[0].Duplicate || !u.Appends[0].Close {
 		return nil
 	}
-	return closeNamed(ctx, st, u.Appends[0].Partition.Topic)
+	return closeTopicByName(ctx, st, u.Appends[0].Partition.Topic)
 }
 
-// closeWithoutRecords does what a closing append without records would do, if the engine took one.
-func (s *Server) closeWithoutRecords(ctx context.Context, x *request.Exchange, st store.Engine, p store.Partition) error {
+// closeTopicOnEmptyAppend does what a closing append without records would do, if the engine took one.
+func (s *Server) closeTopicOnEmptyAppend(ctx context.Context, x *request.Exchange, st store.Engine, p store.Partition) error {
 	a := store.Append{Partition: p, Close: true}
-	if err := s.mayClose(x, st, &a); err != nil {
+	if err := s.authorizeTopicClose(x, st, &a); err != nil {
 		return err
 	}
-	return s.withAutoCreate(ctx, x, st, &a, func() error { return closeNamed(ctx, st, p.Topic) })
+	return s.withAutoCreate(ctx, x, st, &a, func() error { return closeTopicByName(ctx, st, p.Topic) })
 }
 
-func closeNamed(ctx context.Context, st store.Engine, topic string) error {
-	streams, err := capability[store.Streams](st)
+func closeTopicByName(ctx context.Context, st store.Engine, topic string) error {
+	streams, err := requireCapability[store.Streams](st)
 	if err == nil {
 		_, err = streams.CloseTopic(ctx, topic)
 	}
 	return err
 }
 
-// isClosed reports whether a topic is known to be closed.
-func isClosed(ctx context.Context, st store.Engine, topic string) bool {
+// isTopicClosed reports whether a topic is known to be closed.
+func isTopicClosed(ctx context.Context, st store.Engine, topic string) bool {
 	if _, ok := store.As[store.Streams](st); !ok {
 		return false
 	}
@@ -91,8 +91,8 @@ func isClosed(ctx context.Context, st store.Engine, topic string) bool {
 	return err == nil && !t.ClosedAt.IsZero()
 }
 
-// tellClosed marks the answer to a read that has reached the end of a closed topic.
-func tellClosed(h http.Header, closed bool) {
+// setTopicClosedHeader marks the answer to a read that has reached the end of a closed topic.
+func setTopicClosedHeader(h http.Header, closed bool) {
 	if closed {
 		h[headerTopicClosed] = valueTrue
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// letterTokens marks the page tokens of dead letters. Their key is PARTITION/OFFSET.
-const letterTokens = "d"
+// deadLetterTokenPrefix marks the page tokens of dead letters. Their key is PARTITION/OFFSET.
+const deadLetterTokenPrefix = "d"
 
 // @Summary		List dead letters
 // @Tags			webhooks
@@ -30,27 +30,27 @@ const letterTokens = "d"
 // @Router			/topics/{topic}/consumers/{consumer}/dead-letters [get]
 func (s *Server) listDeadLetters(x *request.Exchange, r *http.Request, st store.Engine, _ store.Consumers) error {
 	q := parseQuery(r.URL.RawQuery)
-	limit, partition, offset := q.letterPage()
-	key, hasKey := q.text("key")
+	limit, partition, offset := q.parseDeadLetterPagination()
+	key, hasKey := q.stringParam("key")
 	if hasKey && key == "" { // a script with an empty variable must not get the letters of all keys
-		q.fault("key", "is empty")
+		q.addError("key", "is empty")
 	}
-	if err := q.done(); err != nil {
+	if err := q.validate(); err != nil {
 		return err
 	}
 	list, err := s.webhooks().DeadLettersOfKey(r.Context(), x.Partition.Topic, request.PathParam(r, "consumer"), key, partition, offset, limit+1)
 	if err != nil {
 		return err
 	}
-	list.Items, list.NextPageToken = cutPage(list.Items, limit, letterTokens, func(l *openapi.DeadLetter) string {
+	list.Items, list.NextPageToken = paginate(list.Items, limit, deadLetterTokenPrefix, func(l *openapi.DeadLetter) string {
 		return fmt.Sprintf("%d/%d", l.Partition, l.Offset)
 	})
-	return sendPeeked(r.Context(), x, st, list)
+	return sendJSONOnceReplicated(r.Context(), x, st, list)
 }
 
-// letterPage is like page for dead letters. It returns the first position that the page may have.
-func (q *query) letterPage() (limit, partition int, offset int64) {
-	limit, key := q.page(letterTokens)
+// parseDeadLetterPagination is like page for dead letters. It returns the first position that the page may have.
+func (q *queryParser) parseDeadLetterPagination() (limit, partition int, offset int64) {
+	limit, key := q.parsePagination(deadLetterTokenPrefix)
 	if key == "" {
 		return limit, 0, 0
 	}
@@ -58,7 +58,7 @@ func (q *query) letterPage() (limit, partition int, offset int64) {
 	number, isPartition := codec.ParseInteger(partitionText)
 	last, isOffset := codec.ParseInteger(offsetText)
 	if !isPartition || !isOffset || number >= store.MaxPartitions {
-		q.fault("pageToken", "is not a token of this list")
+		q.addError("pageToken", "is not a token of this list")
 	}
 	return limit, int(number), last + 1
 }
@@ -77,23 +77,23 @@ func (s *Server) dismissDeadLetters(x *request.Exchange, r *http.Request, st sto
 		Key       *string `json:"key"`
 		All       *bool   `json:"all"`
 	}
-	nulls, err := s.decode(x, r, &body, bodyRules{})
+	nulls, err := s.decodeJSONBody(x, r, &body, jsonBodyRules{})
 	if err != nil {
 		return err
 	}
 	noPosition := body.Partition == nil && body.Offset == nil
-	all := or(body.All, false) && noPosition && body.Key == nil
-	ofKey := or(body.Key, "") != "" && noPosition && body.All == nil
-	one := body.All == nil && body.Key == nil && or(body.Partition, -1) >= 0 && or(body.Offset, -1) >= 0
+	all := valueOr(body.All, false) && noPosition && body.Key == nil
+	ofKey := valueOr(body.Key, "") != "" && noPosition && body.All == nil
+	one := body.All == nil && body.Key == nil && valueOr(body.Partition, -1) >= 0 && valueOr(body.Offset, -1) >= 0
 	if len(nulls) > 0 || !all && !ofKey && !one {
 		return problem.Malformed("", `must be {"partition": P, "offset": N} with numbers from 0, {"key": K} with a text that is not empty, or {"all": true}`)
 	}
-	which := openapi.DismissRequest{Partition: body.Partition, Offset: body.Offset, Key: or(body.Key, ""), All: all}
+	which := openapi.DismissRequest{Partition: body.Partition, Offset: body.Offset, Key: valueOr(body.Key, ""), All: all}
 	n, err := s.webhooks().Dismiss(r.Context(), x.Partition.Topic, request.PathParam(r, "consumer"), which)
 	if err != nil {
 		return err
 	}
-	return afterChange(sendPeeked(r.Context(), x, st, openapi.DismissResponse{Dismissed: n}))
+	return mapNotReadyToCommitTimeout(sendJSONOnceReplicated(r.Context(), x, st, openapi.DismissResponse{Dismissed: n}))
 }
 
 // @Summary		Resend a record
@@ -105,7 +105,7 @@ func (s *Server) dismissDeadLetters(x *request.Exchange, r *http.Request, st sto
 // @Router			/topics/{topic}/consumers/{consumer}/push/resend [post]
 func (s *Server) resendRecord(x *request.Exchange, r *http.Request, st store.Engine, _ store.Consumers) error {
 	var body openapi.ResendRequest
-	if _, err := s.decode(x, r, &body, bodyRules{required: []string{"partition", "offset"}}); err != nil {
+	if _, err := s.decodeJSONBody(x, r, &body, jsonBodyRules{required: []string{"partition", "offset"}}); err != nil {
 		return err
 	}
 	if body.Partition < 0 || body.Offset < 0 {
@@ -116,10 +116,10 @@ func (s *Server) resendRecord(x *request.Exchange, r *http.Request, st store.Eng
 	// one letter could be closed with each write to the bucket.
 	out, err := s.webhooks().Resend(store.ConfirmLater(r.Context()), x.Partition.Topic, request.PathParam(r, "consumer"), body)
 	if err == nil {
-		err = sendPeeked(r.Context(), x, st, out)
+		err = sendJSONOnceReplicated(r.Context(), x, st, out)
 	}
 	if out.Attempt != nil {
-		return afterChange(s.unconfirmed(r.Context(), err))
+		return mapNotReadyToCommitTimeout(s.mapCommitTimeout(r.Context(), err))
 	}
 	return err
 }
@@ -127,7 +127,7 @@ func (s *Server) resendRecord(x *request.Exchange, r *http.Request, st store.Eng
 // deadLetterStatus returns the findings and the gauge of open dead letters.
 func (s *Server) deadLetterStatus() status.Part {
 	open := func() []webhook.OpenLetters {
-		if s.served() == nil {
+		if s.loadBackend() == nil {
 			return nil
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second) // a cluster may be away

@@ -18,9 +18,9 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// newValidate returns the validator for the types of package openapi. Its errors use the names
+// newValidator returns the validator for the types of package openapi. Its errors use the names
 // of JSON members.
-func newValidate() *validator.Validate {
+func newValidator() *validator.Validate {
 	v := validator.New(validator.WithRequiredStructEnabled())
 	v.RegisterTagNameFunc(func(f reflect.StructField) string {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
@@ -35,46 +35,48 @@ func newValidate() *validator.Validate {
 	return v
 }
 
-// bodyRules say what a JSON body may contain.
-type bodyRules struct {
+// jsonBodyRules say what a JSON body may contain.
+type jsonBodyRules struct {
 	required []string // members that must be there
 	settings bool     // it has at most maxSettingsBytes
 	patch    bool     // a merge patch is accepted as well
 }
 
-// decode reads the JSON body of r into dst, a pointer to a struct, and validates it. It returns the names of the
+// decodeJSONBody reads the JSON body of r into dst, a pointer to a struct, and validates it. It returns the names of the
 // members that are null.
-func (s *Server) decode(x *request.Exchange, r *http.Request, dst any, rules bodyRules) (nulls []string, err error) {
+func (s *Server) decodeJSONBody(x *request.Exchange, r *http.Request, dst any, rules jsonBodyRules) (nulls []string, err error) {
 	if rules.settings {
 		x.AllowAtMost(maxSettingsBytes)
 	}
 	err = x.Decode(func(body []byte) (err error) {
 		if body, err = codec.JSONText(body); err == nil {
-			nulls, err = s.unmarshal(r.Context(), r, body, dst, rules)
+			nulls, err = s.unmarshalAndValidate(r.Context(), r, body, dst, rules)
 		}
 		return err
 	})
 	return nulls, err
 }
 
-// decodeOptional is decode for a body that may be left out. It reports whether there was one.
-func (s *Server) decodeOptional(x *request.Exchange, r *http.Request, dst any) (given bool, err error) {
+// decodeOptionalJSONBody is decode for a body that may be left out. It reports whether there was one.
+func (s *Server) decodeOptionalJSONBody(x *request.Exchange, r *http.Request, dst any) (given bool, err error) {
 	err = x.Decode(func(body []byte) (err error) {
-		if body, err = codec.JSONText(body); err != nil || isNoBody(body) {
+		if body, err = codec.JSONText(body); err != nil || isEmptyOrNullBody(body) {
 			return err
 		}
 		given = true
-		_, err = s.unmarshal(r.Context(), r, body, dst, bodyRules{})
+		_, err = s.unmarshalAndValidate(r.Context(), r, body, dst, jsonBodyRules{})
 		return err
 	})
 	return given, err
 }
 
-// isNoBody reports whether a body is empty or null. Generated Go and Rust clients send null if their user gives no body.
-func isNoBody(body []byte) bool { return len(body) == 0 || string(bytes.TrimSpace(body)) == "null" }
+// isEmptyOrNullBody reports whether a body is empty or null. Generated Go and Rust clients send null if their user gives no body.
+func isEmptyOrNullBody(body []byte) bool {
+	return len(body) == 0 || string(bytes.TrimSpace(body)) == "null"
+}
 
-func (s *Server) unmarshal(ctx context.Context, r *http.Request, body []byte, dst any, rules bodyRules) (nulls []string, err error) {
-	if err := checkMediaType(r, rules.patch); err != nil {
+func (s *Server) unmarshalAndValidate(ctx context.Context, r *http.Request, body []byte, dst any, rules jsonBodyRules) (nulls []string, err error) {
+	if err := requireJSONContentType(r, rules.patch); err != nil {
 		return nil, err
 	}
 	if len(body) == 0 && len(rules.required) > 0 {
@@ -83,25 +85,25 @@ func (s *Server) unmarshal(ctx context.Context, r *http.Request, body []byte, ds
 	if nulls, err = codec.Unmarshal(body, dst, rules.required); err != nil {
 		return nil, err
 	}
-	return nulls, validationProblem(s.validate.StructCtx(ctx, dst))
+	return nulls, toValidationProblem(s.validate.StructCtx(ctx, dst))
 }
 
-// withoutBody refuses a body with members before it calls a handler that would ignore the body. Otherwise a request
+// rejectUnexpectedBody refuses a body with members before it calls a handler that would ignore the body. Otherwise a request
 // such as DELETE with {"dryRun":true} would delete for good. An empty body, {} and null pass under any media type,
 // because many HTTP libraries send one of them when they have nothing to send.
-func withoutBody(h request.Handler) request.Handler {
+func rejectUnexpectedBody(h request.Handler) request.Handler {
 	return func(x *request.Exchange, r *http.Request) error {
 		if r.ContentLength == 0 {
 			return h(x, r)
 		}
 		err := x.Decode(func(body []byte) (err error) {
-			if body, err = codec.JSONText(body); err != nil || isNoBody(body) {
+			if body, err = codec.JSONText(body); err != nil || isEmptyOrNullBody(body) {
 				return err
 			}
 			if _, err = codec.Unmarshal(body, &struct{}{}, nil); err == nil {
 				return nil
 			}
-			if checkMediaType(r, false) != nil {
+			if requireJSONContentType(r, false) != nil {
 				return problem.New(problem.CodeUnsupportedMediaType, "this operation takes no body, or only {}")
 			}
 			return err
@@ -113,8 +115,8 @@ func withoutBody(h request.Handler) request.Handler {
 	}
 }
 
-// checkMediaType fails unless the body is JSON, or a merge patch where that is accepted.
-func checkMediaType(r *http.Request, patch bool) error {
+// requireJSONContentType fails unless the body is JSON, or a merge patch where that is accepted.
+func requireJSONContentType(r *http.Request, patch bool) error {
 	t, err := place.ParseType(r.Header.Get("Content-Type"))
 	switch {
 	case err == nil && (t.Media == codec.MediaJSON || patch && t.Media == mediaMergePatch):
@@ -128,20 +130,20 @@ func checkMediaType(r *http.Request, patch bool) error {
 	return problem.New(problem.CodeUnsupportedMediaType, "the body must be application/json, and Content-Type must say so")
 }
 
-// validationProblem turns the validator's errors into a problem. It expects flat structs.
-func validationProblem(err error) error {
+// toValidationProblem turns the validator's errors into a problem. It expects flat structs.
+func toValidationProblem(err error) error {
 	var fields validator.ValidationErrors
 	if !errors.As(err, &fields) {
 		return err
 	}
 	errs := make([]openapi.MemberError, 0, len(fields))
 	for _, f := range fields {
-		errs = append(errs, openapi.MemberError{Pointer: "/" + f.Field(), Detail: ruleText(f)})
+		errs = append(errs, openapi.MemberError{Pointer: "/" + f.Field(), Detail: validationMessage(f)})
 	}
 	return problem.Members(store.CodeInvalidArgument, errs)
 }
 
-func ruleText(f validator.FieldError) string {
+func validationMessage(f validator.FieldError) string {
 	switch f.Tag() {
 	case "min":
 		return "must be at least " + f.Param()

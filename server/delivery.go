@@ -12,18 +12,18 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// monitor watches the server and its consumers.
-type monitor struct {
+// statusMonitor watches the server and its consumers.
+type statusMonitor struct {
 	*status.Monitor
 	*delivery.Watcher
 }
 
-func (s *Server) newMonitor() monitor {
+func (s *Server) newStatusMonitor() statusMonitor {
 	o := &s.options
-	watcher := delivery.New(delivery.Config{Now: o.Now, State: s.state, Draining: s.draining, Push: s.pushOf, StuckAfter: o.StuckAfter})
-	return monitor{status.New(status.Config{
-		Version: o.Version, Revision: o.Revision, Now: o.Now, State: s.state, Gateway: s.gateway, Draining: s.draining,
-		StreamTopic: s.durableTopics(), Replica: o.Replica, Delivery: watcher.Report,
+	watcher := delivery.New(delivery.Config{Now: o.Now, State: s.checkReadiness, Draining: s.draining, Push: s.lookupConsumerPush, StuckAfter: o.StuckAfter})
+	return statusMonitor{status.New(status.Config{
+		Version: o.Version, Revision: o.Revision, Now: o.Now, State: s.checkReadiness, Gateway: s.gatewayInfo, Draining: s.draining,
+		StreamTopic: s.durableStreamsTopicResolver(), Replica: o.Replica, Delivery: watcher.Report,
 		Parts: []status.Part{{Metrics: s.exportMetrics}, s.webhookStatus(), s.deadLetterStatus(), {Metrics: watcher.Export}},
 	}), watcher}
 }
@@ -36,25 +36,25 @@ func (s *Server) newMonitor() monitor {
 // @Router			/topics/{topic}/consumers/{consumer} [patch]
 func (s *Server) updateConsumer(x *request.Exchange, r *http.Request, st store.Engine, consumers store.Consumers) error {
 	var body openapi.UpdateConsumerRequest
-	nulls, err := s.decode(x, r, &body, bodyRules{required: []string{"scheduled"}, patch: true})
+	nulls, err := s.decodeJSONBody(x, r, &body, jsonBodyRules{required: []string{"scheduled"}, patch: true})
 	if err != nil {
 		return err
 	}
 	if len(nulls) > 0 {
 		return problem.Malformed("/scheduled", "must be true or false")
 	}
-	c, err := ownConsumer(x, r, consumers)
+	c, err := loadAuthorizedConsumer(x, r, consumers)
 	if err == nil {
 		err = s.monitor.SetScheduled(r.Context(), st, c.Topic, c.Name, body.Scheduled)
 	}
 	if err != nil {
 		return err
 	}
-	return afterChange(s.describeConsumer(x, r, st, consumers))
+	return mapNotReadyToCommitTimeout(s.describeConsumer(x, r, st, consumers))
 }
 
-// pushOf tells the monitor about a consumer's push; nil if it has none.
-func (s *Server) pushOf(ctx context.Context, topic, consumer string) (*delivery.Push, error) {
+// lookupConsumerPush tells the monitor about a consumer's push; nil if it has none.
+func (s *Server) lookupConsumerPush(ctx context.Context, topic, consumer string) (*delivery.Push, error) {
 	push, err := s.webhooks().DescribePush(ctx, topic, consumer)
 	if code := store.CodeOf(err); code == store.CodeUnknownPush || code == store.CodeUnsupported {
 		return nil, nil //nolint:nilnil // most consumers have none

@@ -6,21 +6,21 @@ import (
 	"github.com/oncelog/oncelog/server/internal/request"
 )
 
-// durableTable lists the routes of the Durable Streams protocol, if it is offered. They are not operations of the API.
-func (s *Server) durableTable() []route {
+// durableStreamsRoutes lists the routes of the Durable Streams protocol, if it is offered. They are not operations of the API.
+func (s *Server) durableStreamsRoutes() []route {
 	if !s.options.DurableStreams {
 		return nil
 	}
-	front := durable.New(durable.Config{
-		Commit: s.commit, Create: s.createLimited, Remove: s.removeTopic, Prefix: s.streamPrefix, Wait: s.wait, MatchesTag: matchesTag,
+	protocol := durable.New(durable.Config{
+		Commit: s.commitWithTimeout, Create: s.createSinglePartitionTopic, Remove: s.lockAndDeleteTopic, Prefix: s.matchStreamPrefix, Wait: s.waitForRecords, MatchesTag: matchesETag,
 		Draining: s.draining, Now: s.options.Now, Heartbeat: s.options.Heartbeat, Followers: &s.monitor.Streams,
 		MaxBodyBytes: s.options.MaxBodyBytes,
 	})
 	const path = " " + durable.Root + "*"
 	// The front checks the scope of each method against the name of the stream's topic.
-	write := rule{Scopes: access.Produce, About: request.Anything, Query: true, Body: true}
-	read := rule{Scopes: access.Produce | access.Consume, About: request.Anything, Query: true, Stream: true}
-	serve := with(s, front.Serve)
+	write := routeRule{Scopes: access.Produce, About: request.Anything, Query: true, Body: true}
+	read := routeRule{Scopes: access.Produce | access.Consume, About: request.Anything, Query: true, Stream: true}
+	serve := withCapability(s, protocol.Serve)
 	return []route{
 		{"PUT" + path, write.WithNewWork(), serve},
 		{"POST" + path, write.WithNewWork(), serve},
@@ -29,16 +29,16 @@ func (s *Server) durableTable() []route {
 	}
 }
 
-// durableHeaders returns the header fields that CORS has to cover for the protocol, if it is offered.
-func (s *Server) durableHeaders() []string {
+// durableStreamsCORSHeaders returns the header fields that CORS has to cover for the protocol, if it is offered.
+func (s *Server) durableStreamsCORSHeaders() []string {
 	if !s.options.DurableStreams {
 		return nil
 	}
 	return durable.Headers()
 }
 
-// durableTopics returns the function that finds the topic of a stream's path, or nil if the protocol is not offered.
-func (s *Server) durableTopics() func(path string) (topic string, isStream bool) {
+// durableStreamsTopicResolver returns the function that finds the topic of a stream's path, or nil if the protocol is not offered.
+func (s *Server) durableStreamsTopicResolver() func(path string) (topic string, isStream bool) {
 	if !s.options.DurableStreams {
 		return nil
 	}

@@ -19,14 +19,14 @@ import (
 // @Router			/events [get]
 func (s *Server) events(x *request.Exchange, r *http.Request) error {
 	q := parseQuery(r.URL.RawQuery)
-	history := q.integer("history", status.Kept, 0, status.Kept)
-	if err := q.done(); err != nil {
+	history := q.intParam("history", status.Kept, 0, status.Kept)
+	if err := q.validate(); err != nil {
 		return err
 	}
 	s.monitor.Start()
 	unwatch := s.monitor.Watch()
 	defer unwatch()
-	w, end := s.beginStream(x, readRequest{})
+	w, end := s.beginSSE(x, readRequest{})
 	defer end()
 	if r.Method == http.MethodHead {
 		return nil
@@ -34,17 +34,17 @@ func (s *Server) events(x *request.Exchange, r *http.Request) error {
 	if err := w.Piece([]byte("retry: 1000\n\n")); err != nil { // ms until a browser reconnects
 		return err
 	}
-	return s.sendEvents(x, r, w, s.monitor.From(r.Header["Last-Event-Id"], history))
+	return s.streamStatusEvents(x, r, w, s.monitor.From(r.Header["Last-Event-Id"], history))
 }
 
-// sendEvents writes the events after event n, until the client disconnects or the server drains.
-func (s *Server) sendEvents(x *request.Exchange, r *http.Request, w *codec.Writer, n int64) error {
-	var sent []byte // the last status
+// streamStatusEvents writes the events after event n, until the client disconnects or the server drains.
+func (s *Server) streamStatusEvents(x *request.Exchange, r *http.Request, w *codec.Writer, n int64) error {
+	var lastStatus []byte // the last status
 	for {
 		news := s.monitor.After(n)
-		if !bytes.Equal(sent, news.Status) {
-			sent = news.Status
-			news.Events = append(news.Events, sent)
+		if !bytes.Equal(lastStatus, news.Status) {
+			lastStatus = news.Status
+			news.Events = append(news.Events, lastStatus)
 		}
 		for _, e := range news.Events {
 			if err := w.Piece(e); err != nil { // a slow reader must not make the buffer grow

@@ -48,7 +48,7 @@ func CheckRules(more func(routes chi.Router, guarded func(method, pattern string
 		return err
 	}
 	r := chi.NewRouter()
-	more(r, func(method, pattern string) { err = s.register(r, route{pattern: method + " " + pattern}) })
+	more(r, func(method, pattern string) { err = s.registerRoute(r, route{pattern: method + " " + pattern}) })
 	return err
 }
 
@@ -88,7 +88,7 @@ func (s *Server) Waiting() int { return s.requests.Waiting() }
 
 // Awaiting returns the number of reads that wait for a topic to be created.
 func (s *Server) Awaiting(topic string) int {
-	s.awaited.mu.Lock()
-	defer s.awaited.mu.Unlock()
-	return len(s.awaited.waiting[topic])
+	s.topicWaiters.mu.Lock()
+	defer s.topicWaiters.mu.Unlock()
+	return len(s.topicWaiters.waiting[topic])
 }

@@ -20,14 +20,14 @@ import (
 // @Router			/findings [get]
 func (s *Server) listFindings(x *request.Exchange, r *http.Request) error {
 	q := parseQuery(r.URL.RawQuery)
-	check := q.boolean("check")
+	check := q.boolParam("check")
 	for i := range q.params {
 		// Unless the check is on, an unknown parameter may be a misspelling of it, and the monitor would never alert.
 		if p := &q.params[i]; check || isCacheBuster(p) {
-			p.taken = true
+			p.consumed = true
 		}
 	}
-	if err := q.done(); err != nil {
+	if err := q.validate(); err != nil {
 		return err
 	}
 	s.monitor.Start()
@@ -51,7 +51,7 @@ var (
 
 // isCacheBuster reports whether a parameter looks like one that monitors add to make each URL unique. A parameter that
 // has swallowed the check, as in "?_=17?check=true", does not count.
-func isCacheBuster(p *param) bool {
+func isCacheBuster(p *queryParam) bool {
 	return (cacheBusterName.MatchString(p.name) || cacheBusterValue.MatchString(p.value)) &&
 		!strings.Contains(strings.ToLower(p.name+p.value), "check")
 }

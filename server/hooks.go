@@ -12,19 +12,21 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// isHook reports whether a request is for the routes whose credential is the sender's signature.
-func isHook(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/hooks/") }
+// isWebhookRequest reports whether a request is for the routes whose credential is the sender's signature.
+func isWebhookRequest(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/hooks/") }
 
-type hooksOnlyKey struct{}
+type webhookPortContextKey struct{}
 
-// onHooksPort reports whether a request has come through a socket that is only for webhooks; see [ListenOptions].
-func onHooksPort(r *http.Request) bool { return r.Context().Value(hooksOnlyKey{}) != nil }
+// arrivedOnWebhookPort reports whether a request has come through a socket that is only for webhooks; see [ListenOptions].
+func arrivedOnWebhookPort(r *http.Request) bool {
+	return r.Context().Value(webhookPortContextKey{}) != nil
+}
 
-// onlyHooks refuses all other paths on such a socket, except for /readyz: a proxy whose health check fails passes on
+// restrictWebhookPort refuses all other paths on such a socket, except for /readyz: a proxy whose health check fails passes on
 // no webhook.
-func onlyHooks(next http.Handler) http.Handler {
+func restrictWebhookPort(next http.Handler) http.Handler {
 	return request.Handler(func(x *request.Exchange, r *http.Request) error {
-		if !isHook(r) && r.URL.Path != "/readyz" && onHooksPort(r) {
+		if !isWebhookRequest(r) && r.URL.Path != "/readyz" && arrivedOnWebhookPort(r) {
 			return problem.New(problem.CodeNotFound, "this port serves only /hooks/{topic} and /readyz")
 		}
 		next.ServeHTTP(x, r)
@@ -32,15 +34,15 @@ func onlyHooks(next http.Handler) http.Handler {
 	})
 }
 
-// orBareReadyz answers /readyz on the socket for webhooks with nothing but a status. That socket is public, and the
+// hideReadyzBodyOnWebhookPort answers /readyz on the socket for webhooks with nothing but a status. That socket is public, and the
 // usual answer names the gateway and its cluster, or says what is wrong.
-func (s *Server) orBareReadyz(readyz request.Handler) request.Handler {
+func (s *Server) hideReadyzBodyOnWebhookPort(readyz request.Handler) request.Handler {
 	return func(x *request.Exchange, r *http.Request) error {
-		if !onHooksPort(r) {
+		if !arrivedOnWebhookPort(r) {
 			return readyz(x, r)
 		}
 		status := http.StatusOK
-		if _, err := s.state(); err != nil {
+		if _, err := s.checkReadiness(); err != nil {
 			status = http.StatusServiceUnavailable
 		}
 		x.Header()["Cache-Control"] = request.NoStore
@@ -49,10 +51,10 @@ func (s *Server) orBareReadyz(readyz request.Handler) request.Handler {
 	}
 }
 
-// hook adapts a handler of /hooks/. It finds the topic's source, and records each refusal: the sender may never
+// withWebhookSource adapts a handler of /hooks/. It finds the topic's source, and records each refusal: the sender may never
 // try again, and tells nobody.
-func (s *Server) hook(h func(x *request.Exchange, r *http.Request, st store.Engine, hook *webhook.Hook) error) request.Handler {
-	return s.api(func(x *request.Exchange, r *http.Request, st store.Engine) error {
+func (s *Server) withWebhookSource(h func(x *request.Exchange, r *http.Request, st store.Engine, hook *webhook.Hook) error) request.Handler {
+	return s.withEngine(func(x *request.Exchange, r *http.Request, st store.Engine) error {
 		hook, err := s.webhooks().Hook(r.Context(), x.Partition.Topic)
 		if err == nil {
 			err = h(x, r, st, &hook)
@@ -92,7 +94,7 @@ func (s *Server) receiveWebhook(x *request.Exchange, r *http.Request, st store.E
 	var d webhook.Delivery
 	err := x.DecodeUnverified(x.Partition.Topic, hook.MaxBytes, func(body []byte) (err error) { //nolint:contextcheck // it uses the request's context
 		d, err = hook.Accept(signature.Request{Header: r.Header, Query: r.URL.RawQuery, Body: body}, func(bytes int) error {
-			return s.reserveForRecords(r.Context(), x, len(body), bytes-len(body))
+			return s.reserveRecordMemory(r.Context(), x, len(body), bytes-len(body))
 		})
 		return err
 	})
@@ -101,33 +103,33 @@ func (s *Server) receiveWebhook(x *request.Exchange, r *http.Request, st store.E
 	}
 	units := d.Events.Units
 	if len(units) == 0 && d.Reply == nil { // an empty list of events
-		return x.JSON(http.StatusOK, noRecords(store.Partition{Topic: x.Partition.Topic}, &d.Events))
+		return x.JSON(http.StatusOK, newEmptyAppendResponse(store.Partition{Topic: x.Partition.Topic}, &d.Events))
 	}
 	if len(units) == 0 {
-		return s.handshakeWith(x, d.Reply)
+		return s.writeHandshakeReply(x, d.Reply)
 	}
 	defer x.Verified(units[0].Principal)() //nolint:revive // only the function that it returns is deferred
 	ctx := store.OnBehalf(r.Context(), units[0].Principal, nil)
-	first, err := s.commit(ctx, x, st, units[0])
+	first, err := s.commitWithTimeout(ctx, x, st, units[0])
 	if err != nil {
 		return err
 	}
-	acks, err := s.commitRest(ctx, st, units, first[0])
+	acks, err := s.commitRemainingPartitions(ctx, st, units, first[0])
 	if err != nil {
 		return err
 	}
 	hook.BodyDigest = x.BodyDigest()
 	hook.Committed()
-	answer, outcome := bulkAnswer(ctx, st, &d.Events, acks), webhook.Stored
-	if answer.Duplicate {
+	response, outcome := newBulkAppendResponse(ctx, st, &d.Events, acks), webhook.Stored
+	if response.Duplicate {
 		outcome, x.Header()["Idempotent-Replayed"] = webhook.Duplicate, valueTrue
 		hook.Repeated(&d)
 	}
 	s.hookMetrics.Requested(outcome)
 	if d.Reply != nil {
-		return writeReply(x, d.Reply)
+		return writeWebhookReply(x, d.Reply)
 	}
-	return x.JSON(http.StatusOK, answer)
+	return x.JSON(http.StatusOK, response)
 }
 
 // @Summary		Test a webhook's URL
@@ -143,15 +145,15 @@ func (s *Server) testWebhook(x *request.Exchange, r *http.Request, _ store.Engin
 		return err
 	}
 	x.Header()["Cache-Control"] = request.NoStore
-	return s.handshakeWith(x, reply)
+	return s.writeHandshakeReply(x, reply)
 }
 
-func (s *Server) handshakeWith(x *request.Exchange, reply *signature.Reply) error {
+func (s *Server) writeHandshakeReply(x *request.Exchange, reply *signature.Reply) error {
 	s.hookMetrics.Requested(webhook.Handshake)
-	return writeReply(x, reply)
+	return writeWebhookReply(x, reply)
 }
 
-func writeReply(x *request.Exchange, reply *signature.Reply) error {
+func writeWebhookReply(x *request.Exchange, reply *signature.Reply) error {
 	maps.Copy(x.Header(), reply.Header)
 	if reply.Status != http.StatusOK {
 		x.WriteHeader(reply.Status)

@@ -23,15 +23,15 @@ import (
 // @Failure	default	{object}	openapi.Problem	"unknown-key, invalid-argument, records-damaged"
 // @Router			/topics/{topic}/keys/{key} [get]
 func (s *Server) describeKey(x *request.Exchange, r *http.Request, _ store.Engine, keys store.Keys) error {
-	err := writeKey(x, r, keys, x.Caller.Name)
+	err := serveIdempotencyKeyLookup(x, r, keys, x.Caller.Name)
 	if e, ok := errors.AsType[*store.Error](err); ok && e.Code == store.CodeUnknownKey && s.webhooks().HasSource(r.Context(), x.Partition.Topic) {
 		return problem.New(e.Code, e.Detail+"; the ids of webhooks are at /topics/"+x.Partition.Topic+"/source/keys/"+problem.Shorten(url.PathEscape(request.PathParam(r, "key"))))
 	}
 	return err
 }
 
-// writeKey answers the look-up of a principal's idempotency key.
-func writeKey(x *request.Exchange, r *http.Request, keys store.Keys, principal string) error {
+// serveIdempotencyKeyLookup answers the look-up of a principal's idempotency key.
+func serveIdempotencyKeyLookup(x *request.Exchange, r *http.Request, keys store.Keys, principal string) error {
 	key, err := intake.ParseKey("key", place.Shorten(place.Unquote(request.PathParam(r, "key"))))
 	if err != nil {
 		return err
@@ -40,7 +40,7 @@ func writeKey(x *request.Exchange, r *http.Request, keys store.Keys, principal s
 	if err != nil {
 		return err
 	}
-	out := openapi.KeyResponse{AppendResponse: appendBody(p, &ack)}
+	out := openapi.KeyResponse{AppendResponse: toAppendResponse(p, &ack)}
 	if ack.BaseOffset == ack.LastOffset {
 		out.Offset = out.BaseOffset
 	}
@@ -48,25 +48,27 @@ func writeKey(x *request.Exchange, r *http.Request, keys store.Keys, principal s
 	return x.JSON(http.StatusOK, out)
 }
 
-const keySourceName = "idempotencyKeyFrom"
+const paramIdempotencyKeyFrom = "idempotencyKeyFrom"
 
-// hasKeySource reports whether a request has the parameter idempotencyKeyFrom. That marks a sender, such as a
+// hasIdempotencyKeyFromParam reports whether a request has the parameter idempotencyKeyFrom. That marks a sender, such as a
 // webhook, whose requests the user cannot change.
-func hasKeySource(r *http.Request) bool { return onlyParams(r.URL.RawQuery, keySourceName) != "" }
+func hasIdempotencyKeyFromParam(r *http.Request) bool {
+	return filterQueryParams(r.URL.RawQuery, paramIdempotencyKeyFrom) != ""
+}
 
-// keySource takes the parameter idempotencyKeyFrom, once for each part of the idempotency key.
-func (q *query) keySource() (places []place.Place) {
-	for _, text := range q.texts(keySourceName) {
+// parseIdempotencyKeySelectors takes the parameter idempotencyKeyFrom, once for each part of the idempotency key.
+func (q *queryParser) parseIdempotencyKeySelectors() (places []place.Place) {
+	for _, text := range q.repeatedParam(paramIdempotencyKeyFrom) {
 		p, err := place.Parse(text)
 		if err != nil {
-			q.fault(keySourceName, err.Error())
+			q.addError(paramIdempotencyKeyFrom, err.Error())
 		}
 		places = append(places, p)
 	}
 	ofEach := func(p place.Place) bool { return p.Kind == place.Each }
 	ofBody := func(p place.Place) bool { return p.Kind != place.Each && p.Kind != place.Header }
 	if slices.ContainsFunc(places, ofEach) && slices.ContainsFunc(places, ofBody) {
-		q.fault(keySourceName, "cannot be in each record and in the whole body at once; combine each: only with each: and header:")
+		q.addError(paramIdempotencyKeyFrom, "cannot be in each record and in the whole body at once; combine each: only with each: and header:")
 	}
 	return places
 }

@@ -16,21 +16,21 @@ import (
 // anyOrigin as a CORS origin allows all origins. Within an origin, it stands for any text.
 const anyOrigin = "*"
 
-// origins decides which web pages may change something.
-type origins struct {
+// crossOriginPolicy decides which web pages may change something.
+type crossOriginPolicy struct {
 	allowed []string
-	// foreign recognises requests from pages of other origins. It trusts none itself.
-	foreign *http.CrossOriginProtection
+	// protection recognises requests from pages of other origins. It trusts none itself.
+	protection *http.CrossOriginProtection
 }
 
-func newOrigins(allowed []string) (origins, error) {
+func newCrossOriginPolicy(allowed []string) (crossOriginPolicy, error) {
 	for _, origin := range allowed {
 		example := strings.Replace(origin, anyOrigin, "0", 1) // fits into a host name and into a port
 		if origin != anyOrigin && (strings.Contains(example, anyOrigin) || http.NewCrossOriginProtection().AddTrustedOrigin(example) != nil) {
-			return origins{}, fmt.Errorf("cors origin %q: must be a scheme and a host, without a path and with at most one *, such as https://*.shop.example", origin)
+			return crossOriginPolicy{}, fmt.Errorf("cors origin %q: must be a scheme and a host, without a path and with at most one *, such as https://*.shop.example", origin)
 		}
 	}
-	return origins{allowed: allowed, foreign: http.NewCrossOriginProtection()}, nil
+	return crossOriginPolicy{allowed: allowed, protection: http.NewCrossOriginProtection()}, nil
 }
 
 // allowsOrigin reports whether one of the patterns matches an origin. Reads and writes both go by it.
@@ -43,24 +43,24 @@ func allowsOrigin(patterns []string, origin string) bool {
 	})
 }
 
-// check refuses requests that change something and come from a page of another origin,
+// checkRequest refuses requests that change something and come from a page of another origin,
 // unless that is allowed. Clients other than browsers send neither
 // Sec-Fetch-Site nor Origin, so their requests pass. GET /backup counts as a change: it writes
 // a copy of the store to the disk, and any page could trigger it with an image.
-func (o origins) check(r *http.Request) error {
+func (o crossOriginPolicy) checkRequest(r *http.Request) error {
 	if r.URL.Path == "/backup" {
 		r = r.Clone(r.Context())
 		r.Method = http.MethodPost
 	}
-	if o.foreign.Check(r) != nil && !allowsOrigin(o.allowed, r.Header.Get("Origin")) {
+	if o.protection.Check(r) != nil && !allowsOrigin(o.allowed, r.Header.Get("Origin")) {
 		return problem.New(problem.CodeCrossOrigin, "pages of other origins may not change anything on this server; start it with --cors-origin to allow one")
 	}
 	return nil
 }
 
-// cors answers preflight requests and adds CORS headers for the configured origins. It does
+// corsMiddleware answers preflight requests and adds CORS headers for the configured origins. It does
 // nothing if there are none.
-func (s *Server) cors() func(http.Handler) http.Handler {
+func (s *Server) corsMiddleware() func(http.Handler) http.Handler {
 	if len(s.options.CORSOrigins) == 0 {
 		return func(next http.Handler) http.Handler { return next }
 	}
@@ -72,11 +72,11 @@ func (s *Server) cors() func(http.Handler) http.Handler {
 			"Accept", "Authorization", "Content-Type", "Content-Encoding", "If-Match", "If-None-Match", "Last-Event-ID",
 			"Prefer", request.HeaderRequestID, headerProducerID, headerProducerEpoch, headerProducerSeq, codec.HeaderRecordKey, codec.HeaderIdempotencyKey,
 			"Traceparent", "Tracestate", "Baggage", // OpenTelemetry adds these to a page's requests
-		}, s.durableHeaders()...),
+		}, s.durableStreamsCORSHeaders()...),
 		ExposedHeaders: append([]string{
 			"Allow", "ETag", "Idempotent-Replayed", "Location", "Preference-Applied", "Retry-After", request.HeaderRequestID,
 			"Next-Offset", "Next-Cursor", "Searched-Records", headerReturnedRecords, "High-Watermark", "Earliest-Offset", headerTopicClosed, "WWW-Authenticate",
-		}, s.durableHeaders()...),
+		}, s.durableStreamsCORSHeaders()...),
 		MaxAge: 600, // seconds for which a browser may cache a preflight
 	})
 }

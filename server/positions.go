@@ -13,102 +13,102 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// position is where a read begins: an offset, or something that must be resolved to one.
-type position struct {
+// readPosition is where a read begins: an offset, or something that must be resolved to one.
+type readPosition struct {
 	offset   int64 // if nothing else is set
 	earliest bool
 	fromEnd  bool          // offset below the end
 	since    time.Time     // the first record that arrived then or later
-	of       *codec.Cursor // the source of the offset, which is checked; nil: it is trusted
+	cursor   *codec.Cursor // the source of the offset, which is checked; nil: it is trusted
 }
 
-// position takes the parameter offset.
-func (q *query) position() position {
-	v, ok := q.text("offset")
-	p, found := relative(v, ok)
+// parseOffsetParam takes the parameter offset.
+func (q *queryParser) parseOffsetParam() readPosition {
+	v, ok := q.stringParam("offset")
+	p, found := parseRelativePosition(v, ok)
 	if found {
 		return p
 	}
 	n, ok := codec.ParseInteger(v)
 	if !ok {
-		q.fault("offset", "must be an offset, earliest, latest, or -N for N below the end")
+		q.addError("offset", "must be an offset, earliest, latest, or -N for N below the end")
 	}
-	return position{offset: n}
+	return readPosition{offset: n}
 }
 
-// start takes the parameter from.
-func (q *query) start() position {
-	v, given := q.text("from")
-	p, ok := parseStart(withPlus(v), given)
+// parseFromParam takes the parameter from.
+func (q *queryParser) parseFromParam() readPosition {
+	v, given := q.stringParam("from")
+	p, ok := parseStartPosition(restoreTimeZonePlus(v), given)
 	if !ok {
-		q.fault("from", startRule)
+		q.addError("from", fromParamRule)
 	}
 	return p
 }
 
-const startRule = "must be earliest, latest, -N for N before the end, or a time with its zone, such as 2026-01-02T03:04:05Z; an offset only makes sense in one partition"
+const fromParamRule = "must be earliest, latest, -N for N before the end, or a time with its zone, such as 2026-01-02T03:04:05Z; an offset only makes sense in one partition"
 
-// withPlus restores the plus sign in the zone of a time, which a query turns into a space unless it is escaped.
-func withPlus(v string) string {
+// restoreTimeZonePlus restores the plus sign in the zone of a time, which a query turns into a space unless it is escaped.
+func restoreTimeZonePlus(v string) string {
 	at := strings.LastIndexByte(v, ' ')
 	if at < 0 {
 		return v
 	}
-	if _, isTime := parseArrival(v); isTime {
+	if _, isTime := parseTimePosition(v); isTime {
 		return v
 	}
 	return v[:at] + "+" + v[at+1:]
 }
 
-// parseStart parses the value of from.
-func parseStart(v string, given bool) (position, bool) {
-	if p, ok := relative(v, given); ok {
+// parseStartPosition parses the value of from.
+func parseStartPosition(v string, given bool) (readPosition, bool) {
+	if p, ok := parseRelativePosition(v, given); ok {
 		return p, true
 	}
-	return parseArrival(v)
+	return parseTimePosition(v)
 }
 
-// parseArrival parses a time, as the position of the first record that arrived then or later.
-func parseArrival(v string) (position, bool) {
+// parseTimePosition parses a time, as the position of the first record that arrived then or later.
+func parseTimePosition(v string) (readPosition, bool) {
 	t, err := batch.ParseTime([]byte(v))
-	return position{since: t, earliest: t.IsZero()}, err == nil // the zero time would count as none
+	return readPosition{since: t, earliest: t.IsZero()}, err == nil // the zero time would count as none
 }
 
-// relative parses earliest, latest and -N. No value means earliest.
-func relative(v string, given bool) (position, bool) {
+// parseRelativePosition parses earliest, latest and -N. No value means earliest.
+func parseRelativePosition(v string, given bool) (readPosition, bool) {
 	switch {
 	case !given, v == "earliest":
-		return position{earliest: true}, true
+		return readPosition{earliest: true}, true
 	case v == "latest":
-		return position{fromEnd: true}, true
+		return readPosition{fromEnd: true}, true
 	}
 	digits, back := strings.CutPrefix(v, "-")
 	n, ok := codec.ParseInteger(digits)
-	return position{offset: n, fromEnd: true}, back && ok && n > 0
+	return readPosition{offset: n, fromEnd: true}, back && ok && n > 0
 }
 
-// readAttempts is how often a read is tried if its first records are trimmed in the meantime.
-const readAttempts = 5
+// maxReadAttempts is how often a read is tried if its first records are trimmed in the meantime.
+const maxReadAttempts = 5
 
-// resolve calls read with the offset of p. If that was trimmed in the meantime, it tries again, unless
+// resolveOffsetAndRead calls read with the offset of p. If that was trimmed in the meantime, it tries again, unless
 // the client gave the offset.
-func (s *Server) resolve(ctx context.Context, x *request.Exchange, st store.Engine, part store.Partition, p position, read func(offset int64) error) (int64, error) {
+func (s *Server) resolveOffsetAndRead(ctx context.Context, x *request.Exchange, st store.Engine, part store.Partition, p readPosition, read func(offset int64) error) (int64, error) {
 	for i := 1; ; i++ {
-		offset, err := s.locate(ctx, x, st, part, p)
+		offset, err := s.resolveOffset(ctx, x, st, part, p)
 		if err == nil {
 			err = read(offset)
 		}
-		if store.CodeOf(err) == store.CodeRecordsTrimmed && (p.earliest || p.fromEnd || !p.since.IsZero()) && i < readAttempts {
+		if store.CodeOf(err) == store.CodeRecordsTrimmed && (p.earliest || p.fromEnd || !p.since.IsZero()) && i < maxReadAttempts {
 			continue
 		}
 		return offset, err
 	}
 }
 
-// locate returns the current offset of a position.
-func (s *Server) locate(ctx context.Context, x *request.Exchange, st store.Engine, part store.Partition, p position) (int64, error) {
+// resolveOffset returns the current offset of a position.
+func (s *Server) resolveOffset(ctx context.Context, x *request.Exchange, st store.Engine, part store.Partition, p readPosition) (int64, error) {
 	if !p.since.IsZero() {
-		return s.offsetAt(ctx, x, st, part, p.since)
+		return s.offsetForTime(ctx, x, st, part, p.since)
 	}
 	if !p.earliest && !p.fromEnd {
 		return p.offset, nil
@@ -119,14 +119,14 @@ func (s *Server) locate(ctx context.Context, x *request.Exchange, st store.Engin
 	}
 	_, gaps := store.As[store.Clustered](st)
 	if err == nil && (gaps || b.Holes) && 0 < p.offset && p.offset <= store.MaxReadRecords {
-		return s.lastRecords(ctx, x, st, part, &b, int(p.offset))
+		return s.offsetOfNthLastRecord(ctx, x, st, part, &b, int(p.offset))
 	}
 	return max(b.Earliest, b.HighWatermark-p.offset), err
 }
 
-// lastRecords returns the offset of the n-th record before the end of a partition in which not every
+// offsetOfNthLastRecord returns the offset of the n-th record before the end of a partition in which not every
 // offset has a record: in a cluster, transactions take offsets, too, and elsewhere erased records leave holes.
-func (s *Server) lastRecords(ctx context.Context, x *request.Exchange, st store.Engine, p store.Partition, b *store.Bounds, n int) (int64, error) {
+func (s *Server) offsetOfNthLastRecord(ctx context.Context, x *request.Exchange, st store.Engine, p store.Partition, b *store.Bounds, n int) (int64, error) {
 	var found []int64 // from end on
 	for back, end := int64(n), b.HighWatermark; ; back *= 2 {
 		start := max(b.Earliest, b.HighWatermark-back)
@@ -154,9 +154,9 @@ func (s *Server) lastRecords(ctx context.Context, x *request.Exchange, st store.
 	}
 }
 
-// offsetAt returns the offset of the first record that arrived at time t or later. Unless the engine is
+// offsetForTime returns the offset of the first record that arrived at time t or later. Unless the engine is
 // a cluster, the records of a partition are sorted by arrival.
-func (s *Server) offsetAt(ctx context.Context, x *request.Exchange, st store.Engine, p store.Partition, t time.Time) (int64, error) {
+func (s *Server) offsetForTime(ctx context.Context, x *request.Exchange, st store.Engine, p store.Partition, t time.Time) (int64, error) {
 	if c, ok := store.As[store.Clustered](st); ok {
 		return c.OffsetAt(ctx, p, t)
 	}
@@ -182,22 +182,22 @@ func (s *Server) offsetAt(ctx context.Context, x *request.Exchange, st store.Eng
 	return low, err
 }
 
-// continueAt makes a read of one partition start at a cursor. at is as for [codec.ParseCursor].
-func (q *readRequest) continueAt(at, text string) error {
-	c, err := codec.ParseCursor(at, text)
+// startAtCursor makes a read of one partition start at a cursor. at is as for [codec.ParseCursor].
+func (q *readRequest) startAtCursor(paramName, text string) error {
+	c, err := codec.ParseCursor(paramName, text)
 	if err != nil {
 		return err
 	}
 	if len(c.Offsets) != 1 || c.Partition != q.partition.Number {
-		return problem.Malformed(at, "is a position in another partition")
+		return problem.Malformed(paramName, "is a position in another partition")
 	}
-	q.from = position{offset: c.Offsets[0], of: c}
+	q.from = readPosition{offset: c.Offsets[0], cursor: c}
 	return nil
 }
 
-// check fails if the position is lost. err is the result of reading there.
-func (p *position) check(b *store.Bounds, err error) error {
-	if p.of == nil {
+// checkCursorStillValid fails if the position is lost. err is the result of reading there.
+func (p *readPosition) checkCursorStillValid(b *store.Bounds, err error) error {
+	if p.cursor == nil {
 		return err
 	}
 	if e, ok := errors.AsType[*store.Error](err); ok && e.Bounds != nil {
@@ -205,7 +205,7 @@ func (p *position) check(b *store.Bounds, err error) error {
 	} else if err != nil {
 		return err
 	}
-	if lost := p.of.Lost(b, p.offset); lost != nil {
+	if lost := p.cursor.Lost(b, p.offset); lost != nil {
 		return lost
 	}
 	return err

@@ -21,12 +21,12 @@ import (
 // @Router			/topics/{topic}/consumers/{consumer}/push [put]
 func (s *Server) putPush(x *request.Exchange, r *http.Request, st store.Engine, _ store.Settings) error {
 	var body openapi.PushRequest
-	if _, err := s.decode(x, r, &body, bodyRules{required: []string{"url"}, settings: true}); err != nil {
+	if _, err := s.decodeJSONBody(x, r, &body, jsonBodyRules{required: []string{"url"}, settings: true}); err != nil {
 		return err
 	}
-	from, ok := parseStart(body.From, body.From != "")
+	from, ok := parseStartPosition(body.From, body.From != "")
 	if !ok {
-		return problem.Malformed("/from", startRule)
+		return problem.Malformed("/from", fromParamRule)
 	}
 	if body.DeadLetterTopic != "" {
 		if err := x.Caller.MayTopic(access.Admin, body.DeadLetterTopic); err != nil {
@@ -36,13 +36,13 @@ func (s *Server) putPush(x *request.Exchange, r *http.Request, st store.Engine, 
 	created, err := s.webhooks().PutPush(r.Context(), x.Partition.Topic, request.PathParam(r, "consumer"), &body, webhook.NewConsumer{
 		Owner: x.Caller.Name,
 		Start: func() ([]int64, error) {
-			return s.startOffsets(r.Context(), x, st, &readRequest{partition: x.Partition, from: from})
+			return s.resolveStartOffsets(r.Context(), x, st, &readRequest{partition: x.Partition, from: from})
 		},
 	})
 	if err != nil {
 		return err
 	}
-	return s.writePush(x, r, putStatus(created))
+	return s.writePushResponse(x, r, putStatusCode(created))
 }
 
 // @Summary		Describe a push
@@ -52,10 +52,10 @@ func (s *Server) putPush(x *request.Exchange, r *http.Request, st store.Engine, 
 // @Failure	default	{object}	openapi.Problem	"unknown-push"
 // @Router			/topics/{topic}/consumers/{consumer}/push [get]
 func (s *Server) describePush(x *request.Exchange, r *http.Request, _ store.Engine, _ store.Settings) error {
-	return s.writePush(x, r, http.StatusOK)
+	return s.writePushResponse(x, r, http.StatusOK)
 }
 
-func (s *Server) writePush(x *request.Exchange, r *http.Request, status int) error {
+func (s *Server) writePushResponse(x *request.Exchange, r *http.Request, status int) error {
 	push, err := s.webhooks().DescribePush(r.Context(), x.Partition.Topic, request.PathParam(r, "consumer"))
 	if err != nil {
 		return err
@@ -76,16 +76,16 @@ func (s *Server) pausePush(x *request.Exchange, r *http.Request, _ store.Engine,
 	// The operation has its id from this function, and generated clients depend on that id.
 	var body struct {
 		openapi.UpdatePushRequest
-		clearList
+		patchClearList
 	}
-	cleared, err := s.decodeWebhookChange(x, r, &body, "url", "paused")
+	cleared, err := s.decodeWebhookPatch(x, r, &body, "url", "paused")
 	if err != nil {
 		return err
 	}
 	if err := s.webhooks().UpdatePush(r.Context(), x.Partition.Topic, request.PathParam(r, "consumer"), &body.UpdatePushRequest, cleared, x.Caller); err != nil {
 		return err
 	}
-	return s.writePush(x, r, http.StatusOK)
+	return s.writePushResponse(x, r, http.StatusOK)
 }
 
 // @Summary		Delete a push
@@ -95,5 +95,5 @@ func (s *Server) pausePush(x *request.Exchange, r *http.Request, _ store.Engine,
 // @Failure	default	{object}	openapi.Problem	"unknown-push, overloaded, commit-timeout"
 // @Router			/topics/{topic}/consumers/{consumer}/push [delete]
 func (s *Server) deletePush(x *request.Exchange, r *http.Request, _ store.Engine, _ store.Settings) error {
-	return noContent(x, s.webhooks().DeletePush(r.Context(), x.Partition.Topic, request.PathParam(r, "consumer")))
+	return writeNoContent(x, s.webhooks().DeletePush(r.Context(), x.Partition.Topic, request.PathParam(r, "consumer")))
 }

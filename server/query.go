@@ -13,33 +13,33 @@ import (
 	"github.com/oncelog/oncelog/server/internal/problem"
 )
 
-// query parses the parameters of a request one by one. done reports all errors at once, including
+// queryParser parses the parameters of a request one by one. done reports all errors at once, including
 // parameters that were not asked for.
-type query struct {
-	params []param
-	errs   []openapi.MemberError
-	known  [maxParams]string // known[:asked] are the parameters of this operation
-	asked  int
+type queryParser struct {
+	params   []queryParam
+	errs     []openapi.MemberError
+	known    [maxQueryParams]string // known[:asked] are the parameters of this operation
+	numKnown int
 }
 
-type param struct {
+type queryParam struct {
 	name, value string
-	taken       bool
+	consumed    bool
 }
 
-// maxParams is more than any operation has.
-const maxParams = 20
+// maxQueryParams is more than any operation has.
+const maxQueryParams = 20
 
 // parseQuery parses a raw query. Each name may be given only once, except those that are repeatable.
-func parseQuery(raw string, repeatable ...string) query {
-	var q query
+func parseQuery(raw string, repeatable ...string) queryParser {
+	var q queryParser
 	if raw != "" {
 		n := 1 + strings.Count(raw, "&")
-		if n > maxParams { // each costs time, and maybe an error in the answer
-			q.fault("", "the query has more than "+strconv.Itoa(maxParams)+" parameters")
+		if n > maxQueryParams { // each costs time, and maybe an error in the answer
+			q.addError("", "the query has more than "+strconv.Itoa(maxQueryParams)+" parameters")
 			return q
 		}
-		q.params = make([]param, 0, n)
+		q.params = make([]queryParam, 0, n)
 	}
 	for raw != "" {
 		var part string
@@ -51,23 +51,23 @@ func parseQuery(raw string, repeatable ...string) query {
 		n, errName := url.QueryUnescape(name)
 		v, errValue := url.QueryUnescape(value)
 		if errName != nil || errValue != nil || !utf8.ValidString(n) || !utf8.ValidString(v) || strings.Contains(part, ";") {
-			q.fault(strconv.QuoteToASCII(part), "is not a query parameter")
+			q.addError(strconv.QuoteToASCII(part), "is not a query parameter")
 			continue
 		}
-		if _, doubled := q.find(n); doubled && !slices.Contains(repeatable, n) {
-			q.fault(n, "is given more than once")
+		if _, doubled := q.findParam(n); doubled && !slices.Contains(repeatable, n) {
+			q.addError(n, "is given more than once")
 			continue
 		}
-		q.params = append(q.params, param{name: n, value: v})
+		q.params = append(q.params, queryParam{name: n, value: v})
 	}
 	return q
 }
 
-func (q *query) fault(name, detail string) {
+func (q *queryParser) addError(name, detail string) {
 	q.errs = append(q.errs, openapi.MemberError{Pointer: name, Detail: detail})
 }
 
-func (q *query) find(name string) (*param, bool) {
+func (q *queryParser) findParam(name string) (*queryParam, bool) {
 	for i := range q.params {
 		if q.params[i].name == name {
 			return &q.params[i], true
@@ -76,33 +76,33 @@ func (q *query) find(name string) (*param, bool) {
 	return nil, false
 }
 
-// text takes a parameter as text.
-func (q *query) text(name string) (string, bool) {
-	if q.asked < len(q.known) {
-		q.known[q.asked] = name
-		q.asked++
+// stringParam takes a parameter as text.
+func (q *queryParser) stringParam(name string) (string, bool) {
+	if q.numKnown < len(q.known) {
+		q.known[q.numKnown] = name
+		q.numKnown++
 	}
-	p, ok := q.find(name)
+	p, ok := q.findParam(name)
 	if !ok {
 		return "", false
 	}
-	p.taken = true
+	p.consumed = true
 	return p.value, true
 }
 
-// texts takes all values of a repeatable parameter.
-func (q *query) texts(name string) (values []string) {
-	q.text(name)
+// repeatedParam takes all values of a repeatable parameter.
+func (q *queryParser) repeatedParam(name string) (values []string) {
+	q.stringParam(name)
 	for i := range q.params {
 		if p := &q.params[i]; p.name == name {
-			p.taken, values = true, append(values, p.value)
+			p.consumed, values = true, append(values, p.value)
 		}
 	}
 	return values
 }
 
-// onlyParams returns a raw query without the parameters whose names are not listed.
-func onlyParams(raw string, names ...string) string {
+// filterQueryParams returns a raw query without the parameters whose names are not listed.
+func filterQueryParams(raw string, names ...string) string {
 	var kept []string
 	for part := range strings.SplitSeq(raw, "&") {
 		if name, _, _ := strings.Cut(part, "="); slices.Contains(names, name) {
@@ -112,37 +112,37 @@ func onlyParams(raw string, names ...string) string {
 	return strings.Join(kept, "&")
 }
 
-// integer takes a number from low to high, or returns def if it is absent.
-func (q *query) integer(name string, def, low, high int64) int64 {
-	v, ok := q.text(name)
+// intParam takes a number from low to high, or returns def if it is absent.
+func (q *queryParser) intParam(name string, def, low, high int64) int64 {
+	v, ok := q.stringParam(name)
 	if !ok {
 		return def
 	}
 	n, ok := codec.ParseInteger(v)
 	if !ok || n < low || n > high {
-		q.fault(name, "must be an integer from "+strconv.FormatInt(low, 10)+" to "+strconv.FormatInt(high, 10)+codec.IntegerHint(v))
+		q.addError(name, "must be an integer from "+strconv.FormatInt(low, 10)+" to "+strconv.FormatInt(high, 10)+codec.IntegerHint(v))
 		return def
 	}
 	return n
 }
 
-// boolean takes true or false, or 1 or 0 as generated PHP clients send them; if it is absent, false.
-func (q *query) boolean(name string) bool {
-	v, ok := q.text(name)
+// boolParam takes true or false, or 1 or 0 as generated PHP clients send them; if it is absent, false.
+func (q *queryParser) boolParam(name string) bool {
+	v, ok := q.stringParam(name)
 	if v == "true" || v == "1" {
 		return true
 	}
 	if ok && v != "false" && v != "0" {
-		q.fault(name, "must be true or false")
+		q.addError(name, "must be true or false")
 	}
 	return false
 }
 
-// done returns a malformed-request problem with all errors, or nil.
-func (q *query) done() error {
+// validate returns a malformed-request problem with all errors, or nil.
+func (q *queryParser) validate() error {
 	for i := range q.params {
-		if !q.params[i].taken {
-			q.fault(q.params[i].name, problem.Unknown("parameter", q.params[i].name, q.known[:q.asked]))
+		if !q.params[i].consumed {
+			q.addError(q.params[i].name, problem.Unknown("parameter", q.params[i].name, q.known[:q.numKnown]))
 		}
 	}
 	if len(q.errs) == 0 {
@@ -152,59 +152,59 @@ func (q *query) done() error {
 }
 
 const (
-	defaultPage = 100
-	maxPage     = 1000
+	defaultPageSize = 100
+	maxPageSize     = 1000
 )
 
 // The tokens of each list start with a mark of its own, so that no list accepts the token of
 // another.
 const (
-	topicTokens    = "t"
-	producerTokens = "p"
-	snapshotTokens = "s"
-	consumerTokens = "c"
-	numberTokens   = "n" // of partitions
+	topicTokenPrefix     = "t"
+	producerTokenPrefix  = "p"
+	snapshotTokenPrefix  = "s"
+	consumerTokenPrefix  = "c"
+	partitionTokenPrefix = "n" // of partitions
 )
 
-// page takes limit and pageToken. after is the key of the last item on the previous page; "": this
+// parsePagination takes limit and pageToken. after is the key of the last item on the previous page; "": this
 // is the first page.
-func (q *query) page(mark string) (limit int, after string) {
-	limit = int(q.integer("limit", defaultPage, 1, maxPage))
-	token, ok := q.text("pageToken")
+func (q *queryParser) parsePagination(tokenPrefix string) (limit int, after string) {
+	limit = int(q.intParam("limit", defaultPageSize, 1, maxPageSize))
+	token, ok := q.stringParam("pageToken")
 	if !ok {
 		return limit, ""
 	}
 	text, err := base64.RawURLEncoding.Strict().DecodeString(token)
 	kind, key, cut := strings.Cut(string(text), ":")
-	if err != nil || !cut || kind != mark || key == "" {
-		q.fault("pageToken", "is not a token of this list")
+	if err != nil || !cut || kind != tokenPrefix || key == "" {
+		q.addError("pageToken", "is not a token of this list")
 		return limit, ""
 	}
 	return limit, key
 }
 
-// numberedPage is like page for a list that is sorted by a number; after is −1 for the first page.
-func (q *query) numberedPage(mark string) (limit int, after int64) {
-	limit, key := q.page(mark)
+// parseNumericPagination is like page for a list that is sorted by a number; after is −1 for the first page.
+func (q *queryParser) parseNumericPagination(tokenPrefix string) (limit int, after int64) {
+	limit, key := q.parsePagination(tokenPrefix)
 	if key == "" {
 		return limit, -1
 	}
 	after, ok := codec.ParseInteger(key)
 	if !ok {
-		q.fault("pageToken", "is not a token of this list")
+		q.addError("pageToken", "is not a token of this list")
 	}
 	return limit, after
 }
 
-// cutPage returns the first limit items and the token of the next page, or nil if there is none.
+// paginate returns the first limit items and the token of the next page, or nil if there is none.
 // The caller reads one item more than limit to find out.
-func cutPage[T any](items []T, limit int, mark string, key func(*T) string) ([]T, *string) {
+func paginate[T any](items []T, limit int, tokenPrefix string, key func(*T) string) ([]T, *string) {
 	if len(items) <= limit {
 		return items, nil
 	}
 	items = items[:limit]
-	token := base64.RawURLEncoding.EncodeToString([]byte(mark + ":" + key(&items[limit-1])))
+	token := base64.RawURLEncoding.EncodeToString([]byte(tokenPrefix + ":" + key(&items[limit-1])))
 	return items, &token
 }
 
-func decimal(n int64) string { return strconv.FormatInt(n, 10) }
+func formatInt(n int64) string { return strconv.FormatInt(n, 10) }

@@ -8,16 +8,16 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// recordsTag returns the entity tag of the records from … end−1, which never change. The tag
+// recordsETag returns the entity tag of the records from … end−1, which never change. The tag
 // ignores highWatermark and earliestOffset, so these may be outdated in a cached JSON list.
-func recordsTag(recs *store.Records, q readRequest, from, end int64) string {
-	return fmt.Sprintf(`"%s-%d-%d-%d-%08x-%s-%s"`, recs.Bounds.TopicID, q.partition.Number, from, end, checksum(recs, end), q.media, q.values)
+func recordsETag(recs *store.Records, q readRequest, from, end int64) string {
+	return fmt.Sprintf(`"%s-%d-%d-%d-%08x-%s-%s"`, recs.Bounds.TopicID, q.partition.Number, from, end, checksumBatches(recs, end), q.media, q.values)
 }
 
-// checksum returns a checksum of the batches below an offset. After a restore from a backup,
+// checksumBatches returns a checksum of the batches below an offset. After a restore from a backup,
 // new records get the offsets of records that the backup did not contain. The checksum keeps
 // clients from using their cached copies of the old ones.
-func checksum(recs *store.Records, end int64) uint32 {
+func checksumBatches(recs *store.Records, end int64) uint32 {
 	var sum uint32
 	var b [12]byte
 	for i := range recs.Batches {

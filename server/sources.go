@@ -13,7 +13,7 @@ import (
 )
 
 // webhooks returns the sources and pushes of the engine. Only handlers that have the engine may call it.
-func (s *Server) webhooks() *webhook.Service { return s.served().webhooks }
+func (s *Server) webhooks() *webhook.Service { return s.loadBackend().webhooks }
 
 // webhookStatus returns the findings, totals and metrics of sources and pushes.
 func (s *Server) webhookStatus() status.Part {
@@ -29,7 +29,7 @@ func (s *Server) webhookStatus() status.Part {
 		Findings: func(time.Time) []openapi.Finding {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second) // a cluster may be away
 			defer cancel()
-			if s.served() != nil {
+			if s.loadBackend() != nil {
 				return s.webhooks().AllFindings(ctx)
 			}
 			if r := s.options.Replica; r != nil {
@@ -40,8 +40,8 @@ func (s *Server) webhookStatus() status.Part {
 	}
 }
 
-// putStatus returns the status of a PUT that has succeeded.
-func putStatus(created bool) int {
+// putStatusCode returns the status of a PUT that has succeeded.
+func putStatusCode(created bool) int {
 	if created {
 		return http.StatusCreated
 	}
@@ -58,14 +58,14 @@ func putStatus(created bool) int {
 // @Router			/topics/{topic}/source [put]
 func (s *Server) putSource(x *request.Exchange, r *http.Request, _ store.Engine, _ store.Settings) error {
 	var body openapi.SourceRequest
-	if _, err := s.decode(x, r, &body, bodyRules{required: []string{"preset", "secrets"}, settings: true}); err != nil {
+	if _, err := s.decodeJSONBody(x, r, &body, jsonBodyRules{required: []string{"preset", "secrets"}, settings: true}); err != nil {
 		return err
 	}
 	created, err := s.webhooks().PutSource(r.Context(), x.Partition.Topic, &body)
 	if err != nil {
 		return err
 	}
-	return s.writeSource(x, r, putStatus(created))
+	return s.writeSourceResponse(x, r, putStatusCode(created))
 }
 
 // @Summary		Change a topic's source
@@ -79,16 +79,16 @@ func (s *Server) putSource(x *request.Exchange, r *http.Request, _ store.Engine,
 func (s *Server) updateSource(x *request.Exchange, r *http.Request, _ store.Engine, _ store.Settings) error {
 	var body struct {
 		openapi.UpdateSourceRequest
-		clearList
+		patchClearList
 	}
-	cleared, err := s.decodeWebhookChange(x, r, &body, "preset", "secrets")
+	cleared, err := s.decodeWebhookPatch(x, r, &body, "preset", "secrets")
 	if err != nil {
 		return err
 	}
 	if err := s.webhooks().UpdateSource(r.Context(), x.Partition.Topic, &body.UpdateSourceRequest, cleared); err != nil {
 		return err
 	}
-	return s.writeSource(x, r, http.StatusOK)
+	return s.writeSourceResponse(x, r, http.StatusOK)
 }
 
 // @Summary		Describe a topic's source
@@ -98,10 +98,10 @@ func (s *Server) updateSource(x *request.Exchange, r *http.Request, _ store.Engi
 // @Failure	default	{object}	openapi.Problem	"unknown-source"
 // @Router			/topics/{topic}/source [get]
 func (s *Server) describeSource(x *request.Exchange, r *http.Request, _ store.Engine, _ store.Settings) error {
-	return s.writeSource(x, r, http.StatusOK)
+	return s.writeSourceResponse(x, r, http.StatusOK)
 }
 
-func (s *Server) writeSource(x *request.Exchange, r *http.Request, code int) error {
+func (s *Server) writeSourceResponse(x *request.Exchange, r *http.Request, code int) error {
 	source, err := s.webhooks().DescribeSource(r.Context(), x.Partition.Topic)
 	if err != nil {
 		return err
@@ -116,7 +116,7 @@ func (s *Server) writeSource(x *request.Exchange, r *http.Request, code int) err
 // @Failure	default	{object}	openapi.Problem	"unknown-source, overloaded, commit-timeout"
 // @Router			/topics/{topic}/source [delete]
 func (s *Server) deleteSource(x *request.Exchange, r *http.Request, _ store.Engine, _ store.Settings) error {
-	return noContent(x, s.webhooks().DeleteSource(r.Context(), x.Partition.Topic))
+	return writeNoContent(x, s.webhooks().DeleteSource(r.Context(), x.Partition.Topic))
 }
 
 // @Summary		Look up an event
@@ -128,5 +128,5 @@ func (s *Server) deleteSource(x *request.Exchange, r *http.Request, _ store.Engi
 // @Failure	default	{object}	openapi.Problem	"unknown-key, records-damaged"
 // @Router			/topics/{topic}/source/keys/{key} [get]
 func (s *Server) describeEvent(x *request.Exchange, r *http.Request, _ store.Engine, keys store.Keys) error {
-	return writeKey(x, r, keys, webhook.Principal(x.Partition.Topic))
+	return serveIdempotencyKeyLookup(x, r, keys, webhook.Principal(x.Partition.Topic))
 }

@@ -23,15 +23,15 @@ import (
 // @Router			/tickets [post]
 func (s *Server) createTicket(x *request.Exchange, r *http.Request) error {
 	var body openapi.TicketRequest
-	if _, err := s.decode(x, r, &body, bodyRules{required: []string{"path"}}); err != nil {
+	if _, err := s.decodeJSONBody(x, r, &body, jsonBodyRules{required: []string{"path"}}); err != nil {
 		return err
 	}
-	if !s.streams(body.Path) {
+	if !s.isStreamingPath(body.Path) {
 		return problem.Invalid("/path", "must be the path of an event stream, an export or a Durable Stream, without a query: /events, "+
 			"/topics/{topic}/records, /topics/{topic}/partitions/{partition}/records, /topics/{topic}/export.csv, "+
 			"/topics/{topic}/export.ndjson, either of those two with .gz, or /v1/stream/{path}")
 	}
-	life := time.Duration(or(body.TTLMs, access.TicketLife.Milliseconds())) * time.Millisecond
+	life := time.Duration(valueOr(body.TTLMs, access.TicketLife.Milliseconds())) * time.Millisecond
 	text, until, err := s.access.TicketFor(r, x.Caller, body.Path, life)
 	if err != nil {
 		return err
@@ -40,8 +40,8 @@ func (s *Server) createTicket(x *request.Exchange, r *http.Request) error {
 	return x.JSON(http.StatusCreated, openapi.Ticket{Ticket: text, ExpiresAt: codec.FormatTime(until)})
 }
 
-// streams reports whether path is the path of an event stream.
-func (s *Server) streams(path string) bool {
+// isStreamingPath reports whether path is the path of an event stream.
+func (s *Server) isStreamingPath(path string) bool {
 	u, err := url.Parse(path)
 	if err != nil || u.EscapedPath() != path || !strings.HasPrefix(path, "/") {
 		return false

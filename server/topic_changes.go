@@ -22,28 +22,28 @@ func (s *Server) lockTopic(ctx context.Context, name string) (unlock func(), err
 	return pass.Leave, nil
 }
 
-// addTopic creates a topic that a request has asked for.
-func (s *Server) addTopic(ctx context.Context, topics store.Topics, name string, partitions int, config store.Config) (store.Topic, error) {
+// lockAndCreateTopic creates a topic that a request has asked for.
+func (s *Server) lockAndCreateTopic(ctx context.Context, topics store.Topics, name string, partitions int, config store.Config) (store.Topic, error) {
 	unlock, err := s.lockTopic(ctx, name)
 	if err != nil {
 		return store.Topic{}, err
 	}
 	defer unlock()
-	return s.addLockedTopic(ctx, topics, name, partitions, config)
+	return s.createTopicLocked(ctx, topics, name, partitions, config)
 }
 
-// addLockedTopic is addTopic for a caller who has locked the name.
-func (s *Server) addLockedTopic(ctx context.Context, topics store.Topics, name string, partitions int, config store.Config) (store.Topic, error) {
+// createTopicLocked is addTopic for a caller who has locked the name.
+func (s *Server) createTopicLocked(ctx context.Context, topics store.Topics, name string, partitions int, config store.Config) (store.Topic, error) {
 	t, err := topics.CreateTopic(ctx, name, partitions, config)
 	if err == nil {
-		s.deleted.forget(name) // if this topic expires, appends may create the next one
+		s.deleted.remove(name) // if this topic expires, appends may create the next one
 	}
-	s.awaited.wake(name)
+	s.topicWaiters.notify(name)
 	return t, err
 }
 
-// removeTopic deletes a topic, unless check fails. No other request changes the topic in between.
-func (s *Server) removeTopic(ctx context.Context, topics store.Topics, name string, check func(context.Context) error) error {
+// lockAndDeleteTopic deletes a topic, unless check fails. No other request changes the topic in between.
+func (s *Server) lockAndDeleteTopic(ctx context.Context, topics store.Topics, name string, check func(context.Context) error) error {
 	unlock, err := s.lockTopic(ctx, name)
 	if err != nil {
 		return err
@@ -55,7 +55,7 @@ func (s *Server) removeTopic(ctx context.Context, topics store.Topics, name stri
 	if err := topics.DeleteTopic(fair.ForAll(ctx), name); err != nil { // others may be waiting for the lock
 		return err
 	}
-	if s.autoPartitions(name) > 0 {
+	if s.autoCreatePartitionCount(name) > 0 {
 		s.deleted.add(name, s.options.Now())
 	}
 	s.roundRobin.Delete(name)
@@ -63,48 +63,48 @@ func (s *Server) removeTopic(ctx context.Context, topics store.Topics, name stri
 	return nil
 }
 
-// deletedFor is the time after the deletion of a topic during which appends do not create it again: they may be
+// autoCreateCooldown is the time after the deletion of a topic during which appends do not create it again: they may be
 // late retries.
-const deletedFor = 10 * time.Minute
+const autoCreateCooldown = 10 * time.Minute
 
-// deletedTopics remembers the topics that requests have deleted, for deletedFor.
-type deletedTopics struct {
+// recentlyDeletedTopics remembers the topics that requests have deleted, for deletedFor.
+type recentlyDeletedTopics struct {
 	mu     sync.Mutex
 	latest map[string]time.Time
-	queue  []deletion // oldest first, so that no call walks through all of them
+	queue  []topicDeletion // oldest first, so that no call walks through all of them
 }
 
-type deletion struct {
+type topicDeletion struct {
 	topic string
 	at    time.Time
 }
 
-func (d *deletedTopics) add(topic string, now time.Time) {
+func (d *recentlyDeletedTopics) add(topic string, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.dropOld(now); d.latest == nil {
+	if d.dropExpired(now); d.latest == nil {
 		d.latest = map[string]time.Time{}
 	}
-	d.latest[topic], d.queue = now, append(d.queue, deletion{topic, now})
+	d.latest[topic], d.queue = now, append(d.queue, topicDeletion{topic, now})
 }
 
-func (d *deletedTopics) has(topic string, now time.Time) bool {
+func (d *recentlyDeletedTopics) contains(topic string, now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.dropOld(now)
+	d.dropExpired(now)
 	_, ok := d.latest[topic]
 	return ok
 }
 
-func (d *deletedTopics) forget(topic string) {
+func (d *recentlyDeletedTopics) remove(topic string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.latest, topic)
 }
 
-// dropOld forgets the deletions that are older than deletedFor. The caller holds mu.
-func (d *deletedTopics) dropOld(now time.Time) {
-	for ; len(d.queue) > 0 && now.Sub(d.queue[0].at) >= deletedFor; d.queue = d.queue[1:] {
+// dropExpired forgets the deletions that are older than deletedFor. The caller holds mu.
+func (d *recentlyDeletedTopics) dropExpired(now time.Time) {
+	for ; len(d.queue) > 0 && now.Sub(d.queue[0].at) >= autoCreateCooldown; d.queue = d.queue[1:] {
 		if oldest := d.queue[0]; d.latest[oldest.topic].Equal(oldest.at) {
 			delete(d.latest, oldest.topic)
 		}

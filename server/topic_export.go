@@ -27,7 +27,7 @@ import (
 // @Failure	default	{object}	openapi.Problem	"records-trimmed, position-lost, records-damaged, overloaded"
 // @Router			/topics/{topic}/export.csv [get]
 func (s *Server) exportCSV(x *request.Exchange, r *http.Request, st store.Engine) error {
-	return s.export(x, r, st, codec.MediaCSV, false)
+	return s.serveExport(x, r, st, codec.MediaCSV, false)
 }
 
 // @Summary		Export a topic as compressed CSV
@@ -46,7 +46,7 @@ func (s *Server) exportCSV(x *request.Exchange, r *http.Request, st store.Engine
 // @Failure	default	{object}	openapi.Problem	"records-trimmed, position-lost, records-damaged, overloaded"
 // @Router			/topics/{topic}/export.csv.gz [get]
 func (s *Server) exportCSVGzip(x *request.Exchange, r *http.Request, st store.Engine) error {
-	return s.export(x, r, st, codec.MediaCSV, true)
+	return s.serveExport(x, r, st, codec.MediaCSV, true)
 }
 
 // @Summary		Export a topic as NDJSON
@@ -64,7 +64,7 @@ func (s *Server) exportCSVGzip(x *request.Exchange, r *http.Request, st store.En
 // @Failure	default	{object}	openapi.Problem	"records-trimmed, position-lost, records-damaged, overloaded"
 // @Router			/topics/{topic}/export.ndjson [get]
 func (s *Server) exportNDJSON(x *request.Exchange, r *http.Request, st store.Engine) error {
-	return s.export(x, r, st, codec.MediaNDJSON, false)
+	return s.serveExport(x, r, st, codec.MediaNDJSON, false)
 }
 
 // @Summary		Export a topic as compressed NDJSON
@@ -82,49 +82,49 @@ func (s *Server) exportNDJSON(x *request.Exchange, r *http.Request, st store.Eng
 // @Failure	default	{object}	openapi.Problem	"records-trimmed, position-lost, records-damaged, overloaded"
 // @Router			/topics/{topic}/export.ndjson.gz [get]
 func (s *Server) exportNDJSONGzip(x *request.Exchange, r *http.Request, st store.Engine) error {
-	return s.export(x, r, st, codec.MediaNDJSON, true)
+	return s.serveExport(x, r, st, codec.MediaNDJSON, true)
 }
 
 // exportRequest holds the parameters of an export.
 type exportRequest struct {
 	readRequest
 	cursor, until *codec.Cursor // nil: not given
-	untilTime     *position     // instead of until, if that is a time
+	untilTime     *readPosition // instead of until, if that is a time
 	escape        codec.Escape
 }
 
-func parseExport(x *request.Exchange, r *http.Request, media string) (req exportRequest, err error) {
+func parseExportRequest(x *request.Exchange, r *http.Request, media string) (req exportRequest, err error) {
 	q := parseReadQuery(r.URL.RawQuery)
 	req.readRequest = readRequest{
 		partition: x.Partition, limit: store.MaxReadRecords, maxBytes: x.Meter.Answer(defaultReadBytes),
-		media: media, values: codec.ValuesExact, uncut: true, from: q.start(), filter: q.filter(),
+		media: media, values: codec.ValuesExact, untruncated: true, from: q.parseFromParam(), filter: q.parseRecordFilter(),
 	}
-	cursor, hasCursor := q.text("cursor")
-	until, hasUntil := q.text("until")
-	if _, both := q.find("from"); both && hasCursor {
-		q.fault("cursor", "and from cannot be given together")
+	cursor, hasCursor := q.stringParam("cursor")
+	until, hasUntil := q.stringParam("until")
+	if _, both := q.findParam("from"); both && hasCursor {
+		q.addError("cursor", "and from cannot be given together")
 	}
 	if media == codec.MediaCSV {
-		v, given := q.text("escape")
+		v, given := q.stringParam("escape")
 		if req.escape = codec.Escape(v); given && req.escape != codec.EscapeNone && req.escape != codec.EscapeSpreadsheet {
-			q.fault("escape", "must be spreadsheet or none, or be left out")
+			q.addError("escape", "must be spreadsheet or none, or be left out")
 		}
 	}
-	if err = q.done(); err == nil && hasCursor {
+	if err = q.validate(); err == nil && hasCursor {
 		req.cursor, err = parseTopicCursor("cursor", cursor)
 	}
 	if err == nil && hasUntil {
-		err = req.endAt(until)
+		err = req.parseUntilParam(until)
 	}
 	if r.Method == http.MethodHead {
-		req.from = position{earliest: true} // the end does not depend on it, and finding a time would read records
+		req.from = readPosition{earliest: true} // the end does not depend on it, and finding a time would read records
 	}
 	return req, err
 }
 
-// endAt takes the value of until.
-func (q *exportRequest) endAt(until string) (err error) {
-	if end, isTime := parseArrival(withPlus(until)); isTime {
+// parseUntilParam takes the value of until.
+func (q *exportRequest) parseUntilParam(until string) (err error) {
+	if end, isTime := parseTimePosition(restoreTimeZonePlus(until)); isTime {
 		if q.untilTime = &end; end.since.Before(q.from.since) {
 			return problem.Malformed("until", "lies before from")
 		}

@@ -14,36 +14,36 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// export answers with all selected records of a topic.
-func (s *Server) export(x *request.Exchange, r *http.Request, st store.Engine, media string, compressed bool) error {
-	q, err := parseExport(x, r, media)
+// serveExport answers with all selected records of a topic.
+func (s *Server) serveExport(x *request.Exchange, r *http.Request, st store.Engine, media string, compressed bool) error {
+	q, err := parseExportRequest(x, r, media)
 	if err != nil {
 		return err
 	}
 	for _, c := range []*codec.Cursor{q.cursor, q.until} {
-		if err := s.checkRollback(r.Context(), st, q.partition.Topic, c); err != nil {
-			return withoutBounds(err)
+		if err := s.checkCursorForRollback(r.Context(), st, q.partition.Topic, c); err != nil {
+			return stripBoundsFromError(err)
 		}
 	}
-	ctx, done := s.untilDrain(r.Context())
+	ctx, done := s.withCancelOnDrain(r.Context())
 	defer done()
 	x.NeverIdle()
 	x.EndsAtDrain()
-	e := exporter{s: s, x: x, st: st, q: &q, stop: ctx.Err, fileName: x.Partition.Topic + strings.TrimPrefix(path.Base(r.URL.Path), "export")}
+	e := topicExporter{s: s, x: x, st: st, q: &q, stop: ctx.Err, fileName: x.Partition.Topic + strings.TrimPrefix(path.Base(r.URL.Path), "export")}
 	var to codec.Sink = x
 	if compressed {
 		x.NeedsBesideRecords(codec.GzipMemory)
 		e.gzip = codec.NewGzip(x)
 		to = e.gzip
 	}
-	e.w = q.writer(to)
+	e.w = q.newResponseWriter(to)
 	defer e.w.Close()
 	complete, end := false, x.ResetUnlessComplete()
 	defer func() { end(complete) }()
 	ended := x.HasLastLine() //nolint:contextcheck // it watches the server's draining, not the request
 	defer ended()
-	for range readAttempts {
-		if err = e.findRange(ctx); err == nil && r.Method != http.MethodHead {
+	for range maxReadAttempts {
+		if err = e.resolveOffsetRange(ctx); err == nil && r.Method != http.MethodHead {
 			err = e.sendRecords(ctx)
 		}
 		// If retention has just removed the first records, an export without a cursor begins after them.
@@ -54,13 +54,13 @@ func (s *Server) export(x *request.Exchange, r *http.Request, st store.Engine, m
 	if problem.IsContext(err) && r.Context().Err() == nil && s.draining.Err() != nil {
 		err = problem.Draining()
 	}
-	err = e.finish(r, withoutBounds(err))
+	err = e.finishResponse(r, stripBoundsFromError(err))
 	complete = err == nil
 	return err
 }
 
-// exporter sends one export. It holds one page of records at a time.
-type exporter struct {
+// topicExporter sends one export. It holds one page of records at a time.
+type topicExporter struct {
 	s        *Server
 	x        *request.Exchange
 	st       store.Engine
@@ -73,11 +73,11 @@ type exporter struct {
 	start, end codec.Cursor // each has an offset for every partition
 }
 
-// findRange fixes where the export begins and ends.
-func (e *exporter) findRange(ctx context.Context) (err error) {
+// resolveOffsetRange fixes where the export begins and ends.
+func (e *topicExporter) resolveOffsetRange(ctx context.Context) (err error) {
 	at := e.q.cursor
 	if at == nil {
-		if at, err = e.s.startOfTopic(ctx, e.x, e.st, &e.q.readRequest); err != nil {
+		if at, err = e.s.resolveStartCursor(ctx, e.x, e.st, &e.q.readRequest); err != nil {
 			return err
 		}
 	}
@@ -85,31 +85,31 @@ func (e *exporter) findRange(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if _, e.start, err = pendingPartitions(ctx, e.st, &t, at); err != nil {
+	if _, e.start, err = partitionsWithUnreadRecords(ctx, e.st, &t, at); err != nil {
 		return err
 	}
 	e.end = e.start
 	e.end.Partition, e.end.Offsets = 0, make([]int64, t.Partitions)
 	for number := range e.end.Offsets {
-		if e.end.Offsets[number], err = e.endOf(ctx, number); err != nil {
+		if e.end.Offsets[number], err = e.resolveEndOffset(ctx, number); err != nil {
 			return err
 		}
 	}
 	if e.q.until != nil {
-		return e.checkUntil(t.Partitions)
+		return e.validateEndCursor(t.Partitions)
 	}
 	b, err := e.st.Bounds(ctx, store.Partition{Topic: t.Name}) // only now, when all offsets are known
 	e.end.LastArrivalMs = b.LastArrivalMs
 	return err
 }
 
-// endOf returns the offset before which the export of a partition ends.
-func (e *exporter) endOf(ctx context.Context, number int) (int64, error) {
-	p := store.Partition{Topic: e.q.partition.Topic, Number: number}
+// resolveEndOffset returns the offset before which the export of a partition ends.
+func (e *topicExporter) resolveEndOffset(ctx context.Context, partition int) (int64, error) {
+	p := store.Partition{Topic: e.q.partition.Topic, Number: partition}
 	if e.q.untilTime != nil {
-		offset, err := e.s.locate(ctx, e.x, e.st, p, *e.q.untilTime)
+		offset, err := e.s.resolveOffset(ctx, e.x, e.st, p, *e.q.untilTime)
 		if e.q.cursor != nil { // if Next-Cursor led back, the next export would repeat records
-			offset = max(offset, e.start.Offsets[number])
+			offset = max(offset, e.start.Offsets[partition])
 		}
 		return offset, err
 	}
@@ -119,44 +119,44 @@ func (e *exporter) endOf(ctx context.Context, number int) (int64, error) {
 	}
 	if e.q.until == nil {
 		// On a gateway, the cursor may come from another one that knows of later records.
-		return max(b.HighWatermark, e.start.Offsets[number]), nil
+		return max(b.HighWatermark, e.start.Offsets[partition]), nil
 	}
-	offset := e.q.until.Offset(number)
+	offset := e.q.until.Offset(partition)
 	if lost := e.q.until.Lost(&b, offset); lost != nil {
 		return 0, lost
 	}
 	if _, clustered := store.As[store.Clustered](e.st); offset > b.HighWatermark && !clustered {
-		return 0, beyondTheEnd()
+		return 0, newCursorPastEndError()
 	}
 	return offset, nil
 }
 
-// checkUntil fails if until lies before the cursor, or has records in partitions that this server does not have.
-func (e *exporter) checkUntil(partitions int) error {
+// validateEndCursor fails if until lies before the cursor, or has records in partitions that this server does not have.
+func (e *topicExporter) validateEndCursor(partitions int) error {
 	until := e.q.until
 	if beyond := until.Offsets[min(len(until.Offsets), partitions):]; len(beyond) > 0 && slices.Max(beyond) > 0 {
 		if _, clustered := store.As[store.Clustered](e.st); clustered {
-			return notSeenYet()
+			return newGatewayLaggingError()
 		}
-		return beyondTheEnd()
+		return newCursorPastEndError()
 	}
 	if e.q.cursor == nil {
 		return nil
 	}
 	for number, offset := range e.q.cursor.Offsets {
 		if until.Offset(number) < offset {
-			return problem.Malformed("until", "lies before cursor in partition "+decimal(int64(number)))
+			return problem.Malformed("until", "lies before cursor in partition "+formatInt(int64(number)))
 		}
 	}
 	return nil
 }
 
-func notSeenYet() error {
+func newGatewayLaggingError() error {
 	return problem.New(store.CodeNotReady, "this gateway cannot see all records before the end of the export yet; ask again")
 }
 
 // sendRecords sends the records between the start and the end.
-func (e *exporter) sendRecords(ctx context.Context) error {
+func (e *topicExporter) sendRecords(ctx context.Context) error {
 	for number, offset := range e.start.Offsets {
 		e.q.partition.Number = number
 		for end := e.end.Offsets[number]; offset < end; {
@@ -164,7 +164,7 @@ func (e *exporter) sendRecords(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			e.begin() // only now, so that a failure of the first read is answered with a problem
+			e.beginResponse() // only now, so that a failure of the first read is answered with a problem
 			p.End = min(p.End, end)
 			if err := e.w.Part(&p); err != nil {
 				return err
@@ -178,27 +178,27 @@ func (e *exporter) sendRecords(ctx context.Context) error {
 	return nil
 }
 
-// gatewayLag is how long an export waits for records that another gateway has seen, but this one has not.
-const gatewayLag = 5 * time.Second
+// gatewayLagTimeout is how long an export waits for records that another gateway has seen, but this one has not.
+const gatewayLagTimeout = 5 * time.Second
 
 // readPage reads from an offset on. The page ends after that offset.
-func (e *exporter) readPage(ctx context.Context, offset int64) (codec.Part, error) {
+func (e *topicExporter) readPage(ctx context.Context, offset int64) (codec.Part, error) {
 	e.x.NextPage(ctx)
 	q := e.q.readRequest
-	q.from = position{offset: offset, of: &e.start}
-	p, err := e.s.fetch(ctx, e.x, e.st, q)
+	q.from = readPosition{offset: offset, cursor: &e.start}
+	p, err := e.s.longPollPartition(ctx, e.x, e.st, q)
 	if err == nil && p.End == offset {
-		q.wait, q.untilClosed = gatewayLag, true
-		p, err = e.s.fetch(ctx, e.x, e.st, q)
+		q.wait, q.untilClosed = gatewayLagTimeout, true
+		p, err = e.s.longPollPartition(ctx, e.x, e.st, q)
 	}
 	if err == nil && p.End == offset {
-		err = notSeenYet()
+		err = newGatewayLaggingError()
 	}
 	return p, err
 }
 
-// begin sends the header of the answer, unless that has been done.
-func (e *exporter) begin() {
+// beginResponse sends the header of the answer, unless that has been done.
+func (e *topicExporter) beginResponse() {
 	if e.x.Begun() {
 		return
 	}
@@ -219,12 +219,12 @@ func (e *exporter) begin() {
 	e.w.BeginExport(e.q.escape, e.stop)
 }
 
-// finish ends the answer. If the export has failed after its first byte, the error that finish returns breaks
+// finishResponse ends the answer. If the export has failed after its first byte, the error that finish returns breaks
 // the connection.
-func (e *exporter) finish(r *http.Request, failure error) error {
+func (e *topicExporter) finishResponse(r *http.Request, failure error) error {
 	switch {
 	case failure == nil:
-		if e.begin(); r.Method == http.MethodHead {
+		if e.beginResponse(); r.Method == http.MethodHead {
 			return nil
 		}
 		if err := e.w.Push(); err != nil || e.gzip == nil {
@@ -232,14 +232,14 @@ func (e *exporter) finish(r *http.Request, failure error) error {
 		}
 		return e.gzip.End()
 	case e.x.Begun():
-		e.w.BreakOff(causeOfBreak(failure))
+		e.w.BreakOff(exportAbortCode(failure))
 		_ = e.w.Push() // if the client has gone, there is nobody to tell
 	}
 	return failure
 }
 
-// causeOfBreak returns the code of the problem that ends an export.
-func causeOfBreak(err error) store.Code {
+// exportAbortCode returns the code of the problem that ends an export.
+func exportAbortCode(err error) store.Code {
 	if problem.IsContext(err) { // if the client can still read this, its token was revoked or changed
 		return "access-ended"
 	}
