@@ -16,12 +16,14 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// maxParallelCommits is how many units of one request wait in the engine at a time. They share a write to disk, or a round trip
-// to the bucket; one after the other, a request for a thousand partitions would take a thousand of those.
+// maxParallelCommits limits how many per-partition commits of one request are in flight at once. Concurrent
+// commits share a disk write or a round trip to the replication bucket. Committed sequentially, a request for a
+// thousand partitions would need a thousand such writes.
 const maxParallelCommits = 64
 
-// commitRemainingPartitions commits all but the first of a request's units, which are appends to the partitions of one topic. It returns
-// an answer for each unit. The caller has committed the first alone, so that a refusal of the whole topic changes nothing.
+// commitRemainingPartitions concurrently commits units[1:], each of which appends to one partition of the same
+// topic, and returns an acknowledgement for every unit. The caller must have committed units[0] on its own, so
+// that nothing is stored if the topic rejects all appends; first is the result of that commit.
 func (s *Server) commitRemainingPartitions(ctx context.Context, st store.Engine, units []store.Unit, first store.Ack) ([]store.Ack, error) {
 	acks := make([]store.Ack, len(units))
 	if acks[0] = first; len(units) == 1 {
@@ -54,7 +56,8 @@ func (s *Server) commitRemainingPartitions(ctx context.Context, st store.Engine,
 	return nil, err
 }
 
-// newPartialWriteError returns the problem for a request that has failed although some of its records may be stored.
+// newPartialWriteError returns the error for a multi-partition append that failed after some of its records may
+// have been stored. The error tells the client to resend the same request.
 func newPartialWriteError(ctx context.Context, err error) error {
 	const advice = "; the records for other partitions may be stored, so send the same request again to store the rest"
 	if errors.Is(access.Err(ctx), access.ErrEnded) {
@@ -68,7 +71,9 @@ func newPartialWriteError(ctx context.Context, err error) error {
 	return out
 }
 
-// newBulkAppendResponse returns the answer to a request whose units have all been committed.
+// newBulkAppendResponse builds the response to an append after the records for all of its partitions have been
+// committed. If each record has its own idempotency key, the response counts new records and duplicates
+// separately.
 func newBulkAppendResponse(ctx context.Context, st store.Engine, b *codec.Bulk, acks []store.Ack) openapi.AppendRecordResponse {
 	first := findUnitWithFirstNewRecord(ctx, st, b, acks)
 	out := toAppendRecordResponse(&b.Units[first], &acks[first])
@@ -83,9 +88,11 @@ func newBulkAppendResponse(ctx context.Context, st store.Engine, b *codec.Bulk, 
 	return out
 }
 
-// findUnitWithFirstNewRecord returns the index of the unit that has the first of the records that were stored now; 0 if none was.
+// findUnitWithFirstNewRecord returns the index in b.Units of the per-partition write that holds the request's
+// first non-duplicate record. It returns 0 if all records were duplicates.
 func findUnitWithFirstNewRecord(ctx context.Context, st store.Engine, b *codec.Bulk, acks []store.Ack) int {
-	unitOf := map[int]int{} // for each partition that has got records, the index of its unit
+	// unitOf maps each partition that received new records to its index in b.Units.
+	unitOf := map[int]int{}
 	for i := range acks {
 		if !acks[i].Duplicate {
 			unitOf[b.Units[i].Appends[0].Partition.Number] = i
@@ -93,10 +100,13 @@ func findUnitWithFirstNewRecord(ctx context.Context, st store.Engine, b *codec.B
 	}
 	earliest := max(slices.IndexFunc(acks, func(a store.Ack) bool { return !a.Duplicate }), 0)
 	keys, ok := store.As[store.Keys](st)
-	if !ok || len(unitOf) < 2 || acks[earliest].DuplicateRecords == 0 { // units are in the order of their first records
+	// The per-partition writes are ordered by their first record in the request. No key lookup is needed if the
+	// earliest write with new records had no duplicates, or if no other write stored anything.
+	if !ok || len(unitOf) < 2 || acks[earliest].DuplicateRecords == 0 {
 		return earliest
 	}
-	// The engine tells how many records it has left out, but not which. Their keys tell where each one is.
+	// The engine reports how many duplicates it skipped, but not which. Look up the idempotency keys in request
+	// order until one points to the start of a batch that was just stored.
 	u := &b.Units[0]
 	for _, key := range b.Keys {
 		p, at, err := keys.Key(store.Peek(ctx), u.Principal, u.Appends[0].Partition.Topic, key)
@@ -110,7 +120,8 @@ func findUnitWithFirstNewRecord(ctx context.Context, st store.Engine, b *codec.B
 	return earliest
 }
 
-// toAppendRecordResponse returns the answer to a unit with one append that a sender has written.
+// toAppendRecordResponse builds the response of POST /topics/{topic}/records, or of a webhook, from a committed
+// write that holds a single append.
 func toAppendRecordResponse(u *store.Unit, ack *store.Ack) openapi.AppendRecordResponse {
 	a := &u.Appends[0]
 	where := toAppendResponse(a.Partition, ack)
@@ -120,7 +131,9 @@ func toAppendRecordResponse(u *store.Unit, ack *store.Ack) openapi.AppendRecordR
 	}
 }
 
-// ackedRecordCount returns how many records an append stands for. For a retry, the first attempt may have had other lines.
+// ackedRecordCount returns the number of records that an acknowledgement covers. It uses the acknowledged
+// offsets if they are known, because a retry may contain a different number of records than the attempt that
+// was stored.
 func ackedRecordCount(a *store.Append, ack *store.Ack) int64 {
 	if ack.BaseOffset < 0 {
 		return int64(a.Batch.Count)
@@ -128,7 +141,8 @@ func ackedRecordCount(a *store.Append, ack *store.Ack) int64 {
 	return ack.LastOffset - ack.BaseOffset + 1
 }
 
-// newEmptyAppendResponse returns the answer to a body without records. The number of the partition may be −1.
+// newEmptyAppendResponse builds the response to an append whose body contained no records. A p.Number of -1,
+// which means that no partition was requested, is reported as 0.
 func newEmptyAppendResponse(p store.Partition, b *codec.Bulk) openapi.AppendRecordResponse {
 	out := openapi.AppendRecordResponse{Topic: p.Topic, Partition: max(p.Number, 0), WithoutKey: b.WithoutKey}
 	if b.Keys != nil {

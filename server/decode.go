@@ -18,8 +18,8 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// newValidator returns the validator for the types of package openapi. Its errors use the names
-// of JSON members.
+// newValidator returns the validator for the request types of package openapi. Its errors use JSON field names
+// instead of Go field names.
 func newValidator() *validator.Validate {
 	v := validator.New(validator.WithRequiredStructEnabled())
 	v.RegisterTagNameFunc(func(f reflect.StructField) string {
@@ -30,20 +30,20 @@ func newValidator() *validator.Validate {
 		return store.ValidTopicName(f.Field().String())
 	})
 	if err != nil {
-		panic(err) // only for an empty tag name
+		panic(err) // RegisterValidation fails only for an empty tag name
 	}
 	return v
 }
 
-// jsonBodyRules say what a JSON body may contain.
+// jsonBodyRules configures how decodeJSONBody checks a request body.
 type jsonBodyRules struct {
-	required []string // members that must be there
-	settings bool     // it has at most maxSettingsBytes
-	patch    bool     // a merge patch is accepted as well
+	required []string // JSON fields that must be present
+	settings bool     // limits the body to maxSettingsBytes
+	patch    bool     // also accepts the media type application/merge-patch+json
 }
 
-// decodeJSONBody reads the JSON body of r into dst, a pointer to a struct, and validates it. It returns the names of the
-// members that are null.
+// decodeJSONBody decodes the JSON request body into dst, a pointer to a struct, and validates it. It returns
+// the names of the fields that were explicitly null.
 func (s *Server) decodeJSONBody(x *request.Exchange, r *http.Request, dst any, rules jsonBodyRules) (nulls []string, err error) {
 	if rules.settings {
 		x.AllowAtMost(maxSettingsBytes)
@@ -57,7 +57,8 @@ func (s *Server) decodeJSONBody(x *request.Exchange, r *http.Request, dst any, r
 	return nulls, err
 }
 
-// decodeOptionalJSONBody is decode for a body that may be left out. It reports whether there was one.
+// decodeOptionalJSONBody decodes and validates a JSON request body that may be omitted. If the body is empty or
+// null, it leaves dst unchanged and returns false.
 func (s *Server) decodeOptionalJSONBody(x *request.Exchange, r *http.Request, dst any) (given bool, err error) {
 	err = x.Decode(func(body []byte) (err error) {
 		if body, err = codec.JSONText(body); err != nil || isEmptyOrNullBody(body) {
@@ -70,7 +71,8 @@ func (s *Server) decodeOptionalJSONBody(x *request.Exchange, r *http.Request, ds
 	return given, err
 }
 
-// isEmptyOrNullBody reports whether a body is empty or null. Generated Go and Rust clients send null if their user gives no body.
+// isEmptyOrNullBody reports whether a request body is empty or the JSON value null. Generated Go and Rust
+// clients send null when they are given no body.
 func isEmptyOrNullBody(body []byte) bool {
 	return len(body) == 0 || string(bytes.TrimSpace(body)) == "null"
 }
@@ -88,9 +90,9 @@ func (s *Server) unmarshalAndValidate(ctx context.Context, r *http.Request, body
 	return nulls, toValidationProblem(s.validate.StructCtx(ctx, dst))
 }
 
-// rejectUnexpectedBody refuses a body with members before it calls a handler that would ignore the body. Otherwise a request
-// such as DELETE with {"dryRun":true} would delete for good. An empty body, {} and null pass under any media type,
-// because many HTTP libraries send one of them when they have nothing to send.
+// rejectUnexpectedBody wraps a handler that does not read the request body, and rejects requests that have one.
+// Otherwise a DELETE with {"dryRun":true} would really delete. An empty body, {} and null are accepted with any
+// media type, because many HTTP libraries send one of them by default.
 func rejectUnexpectedBody(h request.Handler) request.Handler {
 	return func(x *request.Exchange, r *http.Request) error {
 		if r.ContentLength == 0 {
@@ -115,7 +117,8 @@ func rejectUnexpectedBody(h request.Handler) request.Handler {
 	}
 }
 
-// requireJSONContentType fails unless the body is JSON, or a merge patch where that is accepted.
+// requireJSONContentType returns an error unless the request's Content-Type is application/json or, if patch is
+// true, application/merge-patch+json.
 func requireJSONContentType(r *http.Request, patch bool) error {
 	t, err := place.ParseType(r.Header.Get("Content-Type"))
 	switch {
@@ -130,7 +133,8 @@ func requireJSONContentType(r *http.Request, patch bool) error {
 	return problem.New(problem.CodeUnsupportedMediaType, "the body must be application/json, and Content-Type must say so")
 }
 
-// toValidationProblem turns the validator's errors into a problem. It expects flat structs.
+// toValidationProblem converts the validator's errors into an invalid-argument error that lists each invalid
+// field. It assumes that the validated struct has no nested objects.
 func toValidationProblem(err error) error {
 	var fields validator.ValidationErrors
 	if !errors.As(err, &fields) {
@@ -157,5 +161,5 @@ func validationMessage(f validator.FieldError) string {
 	return "does not meet the rule " + f.Tag()
 }
 
-// topicNameRule is the rule for the names of topics, producers and consumers.
+// topicNameRule is the error message for an invalid topic, producer or consumer name.
 const topicNameRule = "must be 1 to 249 of A-Z a-z 0-9 . _ - and neither . nor .."

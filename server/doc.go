@@ -1,31 +1,37 @@
-// Package server is oncelog's HTTP server. It implements the API of package openapi with any
+// Package server is oncelog's HTTP server. It implements the API of package openapi on top of any
 // [store.Engine].
 //
-// [Server.Listen] serves it on a socket. A Server is also a plain [net/http.Handler].
+// Create a server with [New], give it an engine with [Server.Serve], and serve it on a socket with
+// [Server.Listen]. A Server is also a plain [net/http.Handler].
 //
-// This package has the routes, in routes.go, and their handlers. A handler decodes the whole request,
-// calls the engine, and answers or returns an error. A refused request has changed nothing. A successful
-// append is answered only after the engine has confirmed that the batch is durable. Reads are complete
-// before the first byte of the answer is sent, so a slow client never blocks the engine.
+// Start reading at routes.go, which maps each route to its access rule and its handler, and continue with
+// append.go and read.go. A handler decodes the whole request, calls the engine, and either writes a response or
+// returns an error. A rejected request changes nothing. An append is acknowledged only after the engine has
+// confirmed that the batch is durable. Each read from the engine completes before its records are sent, so a
+// slow client never blocks the engine. The swag annotations on the handlers are the source of the OpenAPI
+// document.
 //
-// All else is in the packages below it:
+// The subpackages do the remaining work:
 //
-//   - access authenticates callers. A request's context ends when its caller's rights do.
-//   - webhook verifies signed webhooks, pushes records to URLs, and keeps track of dead letters.
-//   - search finds a text in a record. The command line uses it, too.
-//   - internal/conns serves the socket, and decides who gets a connection.
-//   - internal/request checks the rule of the route, reads bodies, limits memory and time, and logs.
-//   - internal/intake turns a sender's body into records, by the rules of a query or a source.
-//   - internal/codec turns bodies into batches, and records into answers.
-//   - internal/match decides which records a read, an export or a push selects.
-//   - internal/durable offers topics through the Durable Streams protocol.
-//   - internal/place finds idempotency keys and headers in the requests of senders such as webhooks.
-//   - internal/problem turns errors into problems (RFC 9457).
-//   - internal/status makes the findings and events of the status page, and the metrics.
+//   - access authenticates callers, and cancels a request's context when its token is revoked, expires or
+//     changes.
+//   - webhook verifies inbound webhooks, pushes records to URLs, and tracks dead letters.
+//   - search finds a string in a record. The command line uses it too.
+//   - internal/conns accepts connections, and shares the connection limit fairly among callers.
+//   - internal/request enforces each route's access rule, reads bodies, limits memory and time, and logs
+//     requests.
+//   - internal/intake splits the body from a webhook sender or log shipper into records.
+//   - internal/codec decodes request bodies into batches, and encodes records into responses.
+//   - internal/match filters the records of a read, an export or a push.
+//   - internal/durable serves topics through the Durable Streams protocol.
+//   - internal/place extracts idempotency keys and headers from requests, with selectors such as body:/id.
+//   - internal/problem converts errors into problem responses (RFC 9457).
+//   - internal/status produces the alerts (findings) and events of the status page, and the metrics.
+//   - internal/delivery monitors the progress of consumers.
 //
-// net/http cannot distinguish a client that has only closed its sending side from one that has
-// disconnected. Such a client gets no answer, and its append may or may not be stored. A retry
-// shows which.
+// net/http cannot distinguish a client that has only closed its sending side from one that has disconnected.
+// Such a client gets no response, and its append may or may not be stored. An idempotent retry resolves the
+// outcome.
 package server
 
 //	@title			oncelog

@@ -22,7 +22,8 @@ func (s *Server) listFindings(x *request.Exchange, r *http.Request) error {
 	q := parseQuery(r.URL.RawQuery)
 	check := q.boolParam("check")
 	for i := range q.params {
-		// Unless the check is on, an unknown parameter may be a misspelling of it, and the monitor would never alert.
+		// With check=true, ignore all unknown parameters. Otherwise ignore only cache busters: if a misspelling
+		// of "check" were accepted, the uptime monitor would always get a 200 and never alert.
 		if p := &q.params[i]; check || isCacheBuster(p) {
 			p.consumed = true
 		}
@@ -49,8 +50,9 @@ var (
 	cacheBusterValue = regexp.MustCompile(`^[0-9.]{6,}$`)
 )
 
-// isCacheBuster reports whether a parameter looks like one that monitors add to make each URL unique. A parameter that
-// has swallowed the check, as in "?_=17?check=true", does not count.
+// isCacheBuster reports whether a query parameter looks like one that uptime monitors add to make each URL
+// unique. It returns false if the parameter contains "check", so that a malformed query such as
+// "?_=17?check=true" is rejected.
 func isCacheBuster(p *queryParam) bool {
 	return (cacheBusterName.MatchString(p.name) || cacheBusterValue.MatchString(p.value)) &&
 		!strings.Contains(strings.ToLower(p.name+p.value), "check")

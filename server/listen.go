@@ -13,31 +13,36 @@ import (
 	"github.com/oncelog/oncelog/server/webhook"
 )
 
-// ConnectionMemory is how many bytes to allow for each connection. An idle one takes 28 KiB, and one with an unfinished
-// header of many small fields 320 KiB. Twice that leaves room for garbage, and the rest is the system's.
+// ConnectionMemory is the number of bytes to budget for each connection. An idle connection uses 28 KiB, and
+// one that is receiving a header with many small fields uses 320 KiB. The budget doubles the latter to allow
+// for uncollected garbage, and adds the kernel's socket buffers.
 const ConnectionMemory = 640<<10 + 4*conns.SocketBuffer
 
-// ListenOptions configure [Server.Listen]. The zero value works.
+// ListenOptions configure [Server.Listen]. The zero value is valid.
 type ListenOptions struct {
-	// TLS is the server's certificate; nil: no TLS. For client certificates, [Options.Access] needs the same one.
+	// TLS holds the server's certificate. If it is nil, the server uses plain HTTP. To authenticate client
+	// certificates, create [Options.Access] with the same value.
 	TLS *access.TLS
-	// HTTP2 also accepts HTTP/2, with or without TLS. It is for trusted networks: net/http puts no limit on what a
-	// client without credentials can make it keep for a connection.
+	// HTTP2 enables HTTP/2, with or without TLS. Use it only on trusted networks, because net/http does not
+	// limit the memory that an unauthenticated client can tie up in an HTTP/2 connection.
 	HTTP2 bool
-	// MaxConnections limits the connections; see [ConnectionMemory]. Keep it below the limit on open files. 0: 1024.
+	// MaxConnections limits the number of open connections, each of which needs up to [ConnectionMemory] bytes.
+	// Keep it below the limit on open files. Zero means 1024.
 	MaxConnections int
-	// DrainTimeout is how long requests in progress, also those of pushes, may take after the context has ended. 0: 30 s.
+	// DrainTimeout is how long requests in flight, including outgoing webhook deliveries, may take to finish
+	// after Listen's context is done. Zero means 30 seconds.
 	DrainTimeout time.Duration
-	// HooksOnly serves nothing but /hooks/ and the status of /readyz, so that a tunnel or a proxy does not
-	// expose the rest of the API.
+	// HooksOnly restricts the listener to inbound webhooks (/hooks/) and the status code of /readyz, so that a
+	// tunnel or a proxy does not expose the rest of the API.
 	HooksOnly bool
 }
 
-// Listen answers the requests of a TCP socket until ctx ends or the socket fails. Then it calls [Server.Drain], closes
-// the socket, and returns when the last request has been answered. The store can then be closed.
+// Listen serves HTTP on a TCP socket until ctx is done or the socket fails. It then drains the server (see
+// [Server.Drain]), closes the socket, and returns when the last request has completed. The store can be closed
+// after that.
 //
-// Unlike a plain [http.Server], it protects the connections: when all are in use, new ones replace those of
-// clients that have no credentials or are slow, and no caller can take all of them.
+// Unlike a plain [http.Server], Listen protects against connection exhaustion. At the connection limit, new
+// connections replace those of unauthenticated or slow clients, and no single caller can take all connections.
 func (s *Server) Listen(ctx context.Context, socket net.Listener, o ListenOptions) error {
 	c := conns.Config{
 		Handler: s, Logger: s.options.Logger, HTTP2: o.HTTP2, MaxHeaderBytes: s.options.MaxHeaderBytes,
@@ -59,28 +64,33 @@ func (s *Server) Listen(ctx context.Context, socket net.Listener, o ListenOption
 	return conns.Serve(ctx, socket, c)
 }
 
-// The rest of this file is for programs that run an [http.Server] of their own. Listen does it all.
+// The rest of this file is for programs that run their own [http.Server]. Programs that call Listen do not need
+// it.
 
-// ConnContext must be set as [http.Server.ConnContext]. See [Connection].
+// ConnContext makes a connection available to the requests that arrive on it. A program that runs its own
+// [http.Server] must set this method as [http.Server.ConnContext]. See also [Connection].
 func (*Server) ConnContext(ctx context.Context, conn net.Conn) context.Context {
 	return request.ConnContext(ctx, conn)
 }
 
-// Connection is told when a request whose caller has shown valid credentials begins and ends.
+// Connection is an optional interface of the [net.Conn] passed to [Server.ConnContext], for limiting the
+// connections of each caller. The server calls Begin and End around each authenticated request.
 type Connection interface {
-	// Begin reports whether the caller may have another connection, for a request that may wait for records or for another
-	// one; "" always may. If not, the request is refused, and End is not called.
+	// Begin reports whether the caller may use this connection for a request. waits is true if the request may
+	// wait for records, as a long poll does. The empty caller name is always allowed. If Begin returns false,
+	// the request is rejected and End is not called.
 	Begin(caller string, waits bool) bool
 	End()
 }
 
-// MakeRoom must be called when all connections are in use; connections is their number. It disconnects
-// the clients that are slow to send a body or to read an answer or, if there are none, one that waits
-// for records. It reports whether it disconnected any.
+// MakeRoom frees connections, and must be called when the connection limit is reached; connections is the
+// number in use. It disconnects the clients that are slow to send a body or read a response or, if there are
+// none, one client that is waiting for records. It reports whether it disconnected any.
 func (s *Server) MakeRoom(connections int) bool { return s.requests.MakeRoom(connections) }
 
-// Refuse writes the answer to a request that net/http refuses before any handler sees it, and
-// would answer in plain text with this status and reason. The connection must then be closed.
+// Refuse writes a problem response for a request that net/http rejected before any handler ran. It replaces the
+// plain-text response that net/http would send with this status and reason. The caller must then close the
+// connection.
 func (s *Server) Refuse(w io.Writer, status int, reason, remote string) error {
 	return s.requests.Refuse(w, status, reason, remote)
 }

@@ -22,17 +22,20 @@ import (
 // producerActiveWindow is how long a producer counts as active after its last batch.
 const producerActiveWindow = time.Minute
 
-// sortedProducerTokenPrefix marks the page tokens of lists of producers in all partitions.
+// sortedProducerTokenPrefix identifies the page tokens of GET /producers, which also encode the sort field and
+// order.
 const sortedProducerTokenPrefix = "f"
 
-// producerListRow is a producer in a list.
+// producerListRow is one producer in the result of GET /producers, with the values needed to filter and sort
+// it.
 type producerListRow struct {
 	store.ProducerSummary
 	counters store.Counters
-	sortKey  [2]int64 // in the list: the key that it is sorted by, and the id; both negated if the largest comes first
+	sortKey  [2]int64 // value of the sort field, then the producer ID; both negated for descending order
 }
 
-// producerSortKeys are the values of sort.
+// producerSortKeys maps each value of the sort parameter to the function that extracts that field from a
+// producer.
 var producerSortKeys = map[string]func(*producerListRow) int64{
 	"pid":           func(p *producerListRow) int64 { return p.ID },
 	"epoch":         func(p *producerListRow) int64 { return p.Epoch },
@@ -41,7 +44,7 @@ var producerSortKeys = map[string]func(*producerListRow) int64{
 	"lastOffset":    func(p *producerListRow) int64 { return p.Newest.Offset },
 	"lastTimestamp": func(p *producerListRow) int64 { return p.LastTimestamp.UnixMilli() },
 	"expiresAt": func(p *producerListRow) int64 {
-		if p.ExpiresAt.IsZero() { // never
+		if p.ExpiresAt.IsZero() { // a producer that never expires gets the largest sort key
 			return math.MaxInt64
 		}
 		return p.ExpiresAt.UnixMilli()
@@ -54,7 +57,8 @@ var producerSortKeys = map[string]func(*producerListRow) int64{
 	"held":       func(p *producerListRow) int64 { return p.counters.Held },
 }
 
-// producerStateFilters are the values of state.
+// producerStateFilters maps each value of the state parameter to the predicate that selects the matching
+// producers.
 var producerStateFilters = map[string]func(p *producerListRow, now time.Time) bool{
 	"active": func(p *producerListRow, now time.Time) bool { return now.Sub(p.LastTimestamp) < producerActiveWindow },
 	"idle":   func(p *producerListRow, now time.Time) bool { return now.Sub(p.LastTimestamp) >= producerActiveWindow },
@@ -63,19 +67,19 @@ var producerStateFilters = map[string]func(p *producerListRow, now time.Time) bo
 	},
 }
 
-// producerListQuery is a request for a list of producers.
+// producerListQuery holds the filters, sort order and pagination of GET /producers.
 type producerListQuery struct {
-	sort        string // the name of the key
+	sort        string // name of the field to sort by
 	key         func(*producerListRow) int64
-	sign        int64                                        // −1: the largest first
-	topic       string                                       // "": all
-	pid         int64                                        // −1: all
-	stateFilter func(p *producerListRow, now time.Time) bool // nil: all
+	sign        int64                                        // 1 for ascending order, -1 for descending
+	topic       string                                       // topic to filter by; "" matches all
+	pid         int64                                        // producer ID to filter by; -1 matches all
+	stateFilter func(p *producerListRow, now time.Time) bool // nil matches producers in any state
 	limit       int
-	after       []int64 // the place of the last producer on the previous page; nil: this is the first
+	after       []int64 // sortKey of the last producer on the previous page; nil for the first page
 }
 
-// parseProducerListQuery parses the parameters of a list of producers.
+// parseProducerListQuery parses the query parameters of GET /producers.
 func (q *queryParser) parseProducerListQuery() *producerListQuery {
 	p := producerListQuery{sort: "pid", sign: 1, pid: q.intParam("pid", -1, 0, sequence.Max)}
 	if v, ok := q.stringParam("sort"); ok {
@@ -109,13 +113,14 @@ func (q *queryParser) parseProducerListQuery() *producerListQuery {
 	return &p
 }
 
-// pageTokenFormat is the format of page tokens.
+// pageTokenFormat returns the format string for printing and scanning page tokens. It embeds the sort field and
+// order, so that a token from a differently sorted list is rejected.
 func (p *producerListQuery) pageTokenFormat() string {
 	return fmt.Sprintf("%s,%d,%%d,%%d", p.sort, p.sign)
 }
 
-// findPage returns the producers of the page, and one more if there is a next page. It keeps no others, so
-// its memory does not depend on the number of producers.
+// findPage returns the producers on the requested page, plus one more if there is a next page. It keeps only
+// the top limit+1 rows while it scans, so its memory does not grow with the number of producers.
 func (p *producerListQuery) findPage(ctx context.Context, producers store.Producers, o store.Outcomes, now time.Time) ([]producerListRow, error) {
 	best := btree.NewBTreeGOptions(func(a, b producerListRow) bool { return slices.Compare(a.sortKey[:], b.sortKey[:]) < 0 }, btree.Options{NoLocks: true})
 	byID := p.sort == "pid" && p.sign > 0
@@ -148,7 +153,7 @@ func (p *producerListQuery) findPage(ctx context.Context, producers store.Produc
 	}
 }
 
-// servePage runs the query and writes the page.
+// servePage runs the query and responds with one page of producers.
 func (p *producerListQuery) servePage(x *request.Exchange, r *http.Request, st store.Engine, producers store.Producers, now time.Time) error {
 	if p.topic != "" {
 		if _, err := st.Topic(r.Context(), p.topic); err != nil {

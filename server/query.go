@@ -13,12 +13,12 @@ import (
 	"github.com/oncelog/oncelog/server/internal/problem"
 )
 
-// queryParser parses the parameters of a request one by one. done reports all errors at once, including
-// parameters that were not asked for.
+// queryParser parses a request's query parameters and collects their errors. A handler reads each parameter
+// that it supports and then calls validate, which reports all errors at once, including unknown parameters.
 type queryParser struct {
 	params   []queryParam
 	errs     []openapi.MemberError
-	known    [maxQueryParams]string // known[:asked] are the parameters of this operation
+	known    [maxQueryParams]string // known[:numKnown] are the parameter names that the handler has asked for
 	numKnown int
 }
 
@@ -27,7 +27,8 @@ type queryParam struct {
 	consumed    bool
 }
 
-// maxQueryParams is more than any operation has.
+// maxQueryParams limits the number of parameters in a query. It is higher than the number that any operation
+// defines.
 const maxQueryParams = 20
 
 // parseQuery parses a raw query. Each name may be given only once, except those that are repeatable.
@@ -35,7 +36,9 @@ func parseQuery(raw string, repeatable ...string) queryParser {
 	var q queryParser
 	if raw != "" {
 		n := 1 + strings.Count(raw, "&")
-		if n > maxQueryParams { // each costs time, and maybe an error in the answer
+		// Reject an excessive query early, because each parameter takes time to parse and may add an error to
+		// the response.
+		if n > maxQueryParams {
 			q.addError("", "the query has more than "+strconv.Itoa(maxQueryParams)+" parameters")
 			return q
 		}
@@ -76,7 +79,7 @@ func (q *queryParser) findParam(name string) (*queryParam, bool) {
 	return nil, false
 }
 
-// stringParam takes a parameter as text.
+// stringParam returns a parameter's value and whether it is present, and marks the parameter as consumed.
 func (q *queryParser) stringParam(name string) (string, bool) {
 	if q.numKnown < len(q.known) {
 		q.known[q.numKnown] = name
@@ -90,7 +93,7 @@ func (q *queryParser) stringParam(name string) (string, bool) {
 	return p.value, true
 }
 
-// repeatedParam takes all values of a repeatable parameter.
+// repeatedParam returns all values of a repeatable parameter, and marks them as consumed.
 func (q *queryParser) repeatedParam(name string) (values []string) {
 	q.stringParam(name)
 	for i := range q.params {
@@ -101,7 +104,7 @@ func (q *queryParser) repeatedParam(name string) (values []string) {
 	return values
 }
 
-// filterQueryParams returns a raw query without the parameters whose names are not listed.
+// filterQueryParams returns the raw query string with only the named parameters.
 func filterQueryParams(raw string, names ...string) string {
 	var kept []string
 	for part := range strings.SplitSeq(raw, "&") {
@@ -112,7 +115,8 @@ func filterQueryParams(raw string, names ...string) string {
 	return strings.Join(kept, "&")
 }
 
-// intParam takes a number from low to high, or returns def if it is absent.
+// intParam returns an integer parameter, or def if it is absent. If the value is not an integer from low to
+// high, it records an error and returns def.
 func (q *queryParser) intParam(name string, def, low, high int64) int64 {
 	v, ok := q.stringParam(name)
 	if !ok {
@@ -126,7 +130,8 @@ func (q *queryParser) intParam(name string, def, low, high int64) int64 {
 	return n
 }
 
-// boolParam takes true or false, or 1 or 0 as generated PHP clients send them; if it is absent, false.
+// boolParam returns a boolean parameter, or false if it is absent. It also accepts 1 and 0, which generated PHP
+// clients send.
 func (q *queryParser) boolParam(name string) bool {
 	v, ok := q.stringParam(name)
 	if v == "true" || v == "1" {
@@ -138,7 +143,8 @@ func (q *queryParser) boolParam(name string) bool {
 	return false
 }
 
-// validate returns a malformed-request problem with all errors, or nil.
+// validate returns a malformed-request error that lists every invalid parameter and every parameter that the
+// handler did not read. It returns nil if there are none.
 func (q *queryParser) validate() error {
 	for i := range q.params {
 		if !q.params[i].consumed {
@@ -156,18 +162,17 @@ const (
 	maxPageSize     = 1000
 )
 
-// The tokens of each list start with a mark of its own, so that no list accepts the token of
-// another.
+// Each kind of list has its own prefix for page tokens, so that a token from another kind of list is rejected.
 const (
 	topicTokenPrefix     = "t"
 	producerTokenPrefix  = "p"
 	snapshotTokenPrefix  = "s"
 	consumerTokenPrefix  = "c"
-	partitionTokenPrefix = "n" // of partitions
+	partitionTokenPrefix = "n"
 )
 
-// parsePagination takes limit and pageToken. after is the key of the last item on the previous page; "": this
-// is the first page.
+// parsePagination parses the limit and pageToken parameters. after is the key of the last item on the previous
+// page, or "" for the first page.
 func (q *queryParser) parsePagination(tokenPrefix string) (limit int, after string) {
 	limit = int(q.intParam("limit", defaultPageSize, 1, maxPageSize))
 	token, ok := q.stringParam("pageToken")
@@ -183,7 +188,8 @@ func (q *queryParser) parsePagination(tokenPrefix string) (limit int, after stri
 	return limit, key
 }
 
-// parseNumericPagination is like page for a list that is sorted by a number; after is −1 for the first page.
+// parseNumericPagination parses the limit and pageToken parameters of a list with integer keys. after is the
+// key of the last item on the previous page, or -1 for the first page.
 func (q *queryParser) parseNumericPagination(tokenPrefix string) (limit int, after int64) {
 	limit, key := q.parsePagination(tokenPrefix)
 	if key == "" {
@@ -196,8 +202,8 @@ func (q *queryParser) parseNumericPagination(tokenPrefix string) (limit int, aft
 	return limit, after
 }
 
-// paginate returns the first limit items and the token of the next page, or nil if there is none.
-// The caller reads one item more than limit to find out.
+// paginate returns the first limit items and the token of the next page, which is nil on the last page. The
+// caller must fetch up to limit+1 items, because the extra item shows that there is a next page.
 func paginate[T any](items []T, limit int, tokenPrefix string, key func(*T) string) ([]T, *string) {
 	if len(items) <= limit {
 		return items, nil

@@ -8,15 +8,15 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// recordsETag returns the entity tag of the records from … end−1, which never change. The tag
-// ignores highWatermark and earliestOffset, so these may be outdated in a cached JSON list.
+// recordsETag returns the ETag of a response with the records in the offset range [from, end). The tag ignores
+// highWatermark and earliestOffset, so those fields may be stale in a cached JSON response.
 func recordsETag(recs *store.Records, q readRequest, from, end int64) string {
 	return fmt.Sprintf(`"%s-%d-%d-%d-%08x-%s-%s"`, recs.Bounds.TopicID, q.partition.Number, from, end, checksumBatches(recs, end), q.media, q.values)
 }
 
-// checksumBatches returns a checksum of the batches below an offset. After a restore from a backup,
-// new records get the offsets of records that the backup did not contain. The checksum keeps
-// clients from using their cached copies of the old ones.
+// checksumBatches returns a checksum of the CRCs and arrival times of the batches that start before end. After
+// a restore from a backup, new records reuse the offsets of lost ones. Having the checksum in the ETag stops
+// clients from using their cached copies of the lost records.
 func checksumBatches(recs *store.Records, end int64) uint32 {
 	var sum uint32
 	var b [12]byte

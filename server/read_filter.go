@@ -7,13 +7,15 @@ import (
 	"github.com/oncelog/oncelog/server/search"
 )
 
-// maxSearchTextBytes is the size in bytes of the longest text of where and contains.
+// maxSearchTextBytes limits the length of the search string in the "where" and "contains" query parameters.
 const maxSearchTextBytes = 1 << 10
 
-// parseReadQuery parses the query of a read or an export.
+// parseReadQuery parses the query string of a read or an export, in which the "where" parameter may be
+// repeated.
 func parseReadQuery(raw string) queryParser { return parseQuery(raw, "where") }
 
-// parseRecordFilter takes the parameters key, where and contains. It returns nil if there is none of them.
+// parseRecordFilter builds a record filter from the "key", "where" and "contains" parameters. It returns nil if
+// none of them is present.
 func (q *queryParser) parseRecordFilter() *match.Filter {
 	const tooLong = "has a text of more than 1024 bytes"
 	key, byKey := q.stringParam("key")
@@ -31,7 +33,9 @@ func (q *queryParser) parseRecordFilter() *match.Filter {
 			q.addError("where", "must be PLACE=TEXT, such as body:/type=invoice.paid")
 		} else if len(text) > maxSearchTextBytes {
 			q.addError("where", tooLong)
-		} else if name == "body" { // a push's filter takes it for body:, the whole JSON value, which would silently find nothing
+		} else if name == "body" {
+			// Reject the bare selector "body". Filter.Where would compare the string with the whole JSON value,
+			// so a user who expects a substring search would silently get no matches.
 			q.addError("where", "has a wrong place; "+match.ErrPlace.Error()+"; to search the whole value, use contains")
 		} else if err := f.Where(name, text); err != nil {
 			q.addError("where", "has a wrong place; "+err.Error())
@@ -49,7 +53,7 @@ func (q *queryParser) parseRecordFilter() *match.Filter {
 	return f
 }
 
-// filterParamName returns the name of a parameter of the query that selects records.
+// filterParamName returns the name of one of the filter parameters in the query, for use in an error message.
 func (q *queryParser) filterParamName() string {
 	for _, name := range []string{"contains", "where"} {
 		if _, given := q.findParam(name); given {

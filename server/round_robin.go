@@ -5,17 +5,18 @@ import (
 	"sync"
 )
 
-// roundRobinGenerationSize is for how many topics [roundRobin] remembers the turn, and at most for twice as many.
+// roundRobinGenerationSize is the number of topics in each of the two maps of [roundRobinPartitioner]. When the
+// young map is full, it replaces the old one.
 const roundRobinGenerationSize = 4096
 
-// roundRobinPartitioner distributes records without a key over the partitions of their topics. It forgets the topics that were idle
-// longest, because nobody tells it when one expires.
+// roundRobinPartitioner spreads records without a key over their topic's partitions. It is not notified when a
+// topic expires, so it bounds its memory by evicting the least recently used topics.
 type roundRobinPartitioner struct {
 	mu         sync.Mutex
-	young, old map[string]int // the next partition of each topic
+	young, old map[string]int // next partition of each topic, in two generations that approximate an LRU cache
 }
 
-// nextPartition returns whose turn it is among the partitions of a topic.
+// nextPartition returns the partition for the topic's next record, and advances the topic's counter.
 func (r *roundRobinPartitioner) nextPartition(topic string, partitions int) int {
 	if partitions == 1 {
 		return 0
@@ -25,7 +26,9 @@ func (r *roundRobinPartitioner) nextPartition(topic string, partitions int) int 
 	partition, known := r.young[topic]
 	if !known && r.old != nil {
 		if partition, known = r.old[topic]; !known {
-			partition = rand.IntN(partitions) // or topics that are forgotten again and again would use only their first partition
+			// Start at a random partition. Otherwise a topic whose counter is evicted repeatedly would only
+			// ever use partition 0.
+			partition = rand.IntN(partitions)
 		}
 	}
 	if r.young == nil || len(r.young) >= roundRobinGenerationSize {
@@ -36,7 +39,7 @@ func (r *roundRobinPartitioner) nextPartition(topic string, partitions int) int 
 	return partition
 }
 
-// Delete forgets a topic.
+// Delete removes a topic's round-robin counter.
 func (r *roundRobinPartitioner) Delete(topic string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -31,15 +31,17 @@ func (s *Server) events(x *request.Exchange, r *http.Request) error {
 	if r.Method == http.MethodHead {
 		return nil
 	}
-	if err := w.Piece([]byte("retry: 1000\n\n")); err != nil { // ms until a browser reconnects
+	// Tell the browser to reconnect after 1000 ms if the stream breaks.
+	if err := w.Piece([]byte("retry: 1000\n\n")); err != nil {
 		return err
 	}
 	return s.streamStatusEvents(x, r, w, s.monitor.From(r.Header["Last-Event-Id"], history))
 }
 
-// streamStatusEvents writes the events after event n, until the client disconnects or the server drains.
+// streamStatusEvents sends the status page's server-sent events that follow event number n, until the client
+// disconnects or the server drains.
 func (s *Server) streamStatusEvents(x *request.Exchange, r *http.Request, w *codec.Writer, n int64) error {
-	var lastStatus []byte // the last status
+	var lastStatus []byte // the last status event sent to this client
 	for {
 		news := s.monitor.After(n)
 		if !bytes.Equal(lastStatus, news.Status) {
@@ -47,7 +49,8 @@ func (s *Server) streamStatusEvents(x *request.Exchange, r *http.Request, w *cod
 			news.Events = append(news.Events, lastStatus)
 		}
 		for _, e := range news.Events {
-			if err := w.Piece(e); err != nil { // a slow reader must not make the buffer grow
+			// Piece writes large data through to the client, so a slow client cannot make the buffer grow.
+			if err := w.Piece(e); err != nil {
 				return err
 			}
 		}
@@ -55,7 +58,8 @@ func (s *Server) streamStatusEvents(x *request.Exchange, r *http.Request, w *cod
 		if err := w.Push(); err != nil || news.Ended {
 			return err
 		}
-		x.Idle() // the stream waits for the server now, and not for its client
+		// Mark the request as idle: it now waits for the next event, and must not count as a slow client.
+		x.Idle()
 		select {
 		case <-news.Changed:
 		case <-r.Context().Done():

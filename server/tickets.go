@@ -40,7 +40,8 @@ func (s *Server) createTicket(x *request.Exchange, r *http.Request) error {
 	return x.JSON(http.StatusCreated, openapi.Ticket{Ticket: text, ExpiresAt: codec.FormatTime(until)})
 }
 
-// isStreamingPath reports whether path is the path of an event stream.
+// isStreamingPath reports whether path matches a streaming GET route: an event stream, an export or a Durable
+// Stream. Only those routes accept a ticket in place of a token.
 func (s *Server) isStreamingPath(path string) bool {
 	u, err := url.Parse(path)
 	if err != nil || u.EscapedPath() != path || !strings.HasPrefix(path, "/") {

@@ -11,8 +11,9 @@ import (
 	"github.com/oncelog/oncelog/store/fair"
 )
 
-// lockTopic waits until no other request changes a topic. CreateTopic and DeleteTopic take no condition, but If-Match and
-// the creation by an append need one. Each name has a lock of its own, so the engine can make many changes durable together.
+// lockTopic acquires the lock that serialises creating, updating, closing and deleting a topic. The engine's
+// CreateTopic and DeleteTopic are unconditional, so If-Match and auto-creation need this lock to check and act
+// atomically. Each name has its own lock, so changes to different topics can share a group commit.
 func (s *Server) lockTopic(ctx context.Context, name string) (unlock func(), err error) {
 	pass, err := s.topicLocks.Enter(ctx, name, 1)
 	if err = cmp.Or(access.Err(ctx), err); err != nil {
@@ -22,7 +23,7 @@ func (s *Server) lockTopic(ctx context.Context, name string) (unlock func(), err
 	return pass.Leave, nil
 }
 
-// lockAndCreateTopic creates a topic that a request has asked for.
+// lockAndCreateTopic creates a topic under the lock for its name, without applying [Options.MaxAutoPartitions].
 func (s *Server) lockAndCreateTopic(ctx context.Context, topics store.Topics, name string, partitions int, config store.Config) (store.Topic, error) {
 	unlock, err := s.lockTopic(ctx, name)
 	if err != nil {
@@ -32,17 +33,21 @@ func (s *Server) lockAndCreateTopic(ctx context.Context, topics store.Topics, na
 	return s.createTopicLocked(ctx, topics, name, partitions, config)
 }
 
-// createTopicLocked is addTopic for a caller who has locked the name.
+// createTopicLocked creates a topic and wakes the reads that are waiting for it. The caller must hold the
+// topic's lock (see lockTopic).
 func (s *Server) createTopicLocked(ctx context.Context, topics store.Topics, name string, partitions int, config store.Config) (store.Topic, error) {
 	t, err := topics.CreateTopic(ctx, name, partitions, config)
 	if err == nil {
-		s.deleted.remove(name) // if this topic expires, appends may create the next one
+		// Forget any earlier deletion of this name, so that appends can auto-create the topic again if the new
+		// one expires.
+		s.deleted.remove(name)
 	}
 	s.topicWaiters.notify(name)
 	return t, err
 }
 
-// lockAndDeleteTopic deletes a topic, unless check fails. No other request changes the topic in between.
+// lockAndDeleteTopic calls check and, if that succeeds, deletes the topic. It holds the topic's lock
+// throughout, so no other request can change the topic in between.
 func (s *Server) lockAndDeleteTopic(ctx context.Context, topics store.Topics, name string, check func(context.Context) error) error {
 	unlock, err := s.lockTopic(ctx, name)
 	if err != nil {
@@ -52,7 +57,9 @@ func (s *Server) lockAndDeleteTopic(ctx context.Context, topics store.Topics, na
 	if err := check(ctx); err != nil {
 		return err
 	}
-	if err := topics.DeleteTopic(fair.ForAll(ctx), name); err != nil { // others may be waiting for the lock
+	// Other clients may be waiting for the topic's lock, so the deletion must not queue behind the requesting
+	// client's other work.
+	if err := topics.DeleteTopic(fair.ForAll(ctx), name); err != nil {
 		return err
 	}
 	if s.autoCreatePartitionCount(name) > 0 {
@@ -63,15 +70,16 @@ func (s *Server) lockAndDeleteTopic(ctx context.Context, topics store.Topics, na
 	return nil
 }
 
-// autoCreateCooldown is the time after the deletion of a topic during which appends do not create it again: they may be
-// late retries.
+// autoCreateCooldown is how long after a topic's deletion appends do not auto-create it, so that a late retry
+// cannot bring the topic back.
 const autoCreateCooldown = 10 * time.Minute
 
-// recentlyDeletedTopics remembers the topics that requests have deleted, for deletedFor.
+// recentlyDeletedTopics remembers each explicitly deleted topic for autoCreateCooldown, so that appends do not
+// recreate it.
 type recentlyDeletedTopics struct {
 	mu     sync.Mutex
 	latest map[string]time.Time
-	queue  []topicDeletion // oldest first, so that no call walks through all of them
+	queue  []topicDeletion // oldest first, so that expired entries can be dropped without a full scan
 }
 
 type topicDeletion struct {
@@ -102,7 +110,7 @@ func (d *recentlyDeletedTopics) remove(topic string) {
 	delete(d.latest, topic)
 }
 
-// dropExpired forgets the deletions that are older than deletedFor. The caller holds mu.
+// dropExpired removes the deletions that are older than autoCreateCooldown. The caller must hold d.mu.
 func (d *recentlyDeletedTopics) dropExpired(now time.Time) {
 	for ; len(d.queue) > 0 && now.Sub(d.queue[0].at) >= autoCreateCooldown; d.queue = d.queue[1:] {
 		if oldest := d.queue[0]; d.latest[oldest.topic].Equal(oldest.at) {
@@ -110,6 +118,6 @@ func (d *recentlyDeletedTopics) dropExpired(now time.Time) {
 		}
 	}
 	if len(d.queue) == 0 {
-		d.latest, d.queue = nil, nil // a map never gives back its memory
+		d.latest, d.queue = nil, nil // drop the empty map, because Go maps never shrink
 	}
 }

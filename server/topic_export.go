@@ -88,8 +88,8 @@ func (s *Server) exportNDJSONGzip(x *request.Exchange, r *http.Request, st store
 // exportRequest holds the parameters of an export.
 type exportRequest struct {
 	readRequest
-	cursor, until *codec.Cursor // nil: not given
-	untilTime     *readPosition // instead of until, if that is a time
+	cursor, until *codec.Cursor // start and end of the export; nil if not given
+	untilTime     *readPosition // set instead of until if the "until" parameter is a time
 	escape        codec.Escape
 }
 
@@ -117,12 +117,14 @@ func parseExportRequest(x *request.Exchange, r *http.Request, media string) (req
 		err = req.parseUntilParam(until)
 	}
 	if r.Method == http.MethodHead {
-		req.from = readPosition{earliest: true} // the end does not depend on it, and finding a time would read records
+		// A HEAD request returns only the end cursor, which does not depend on the start. Ignore the start
+		// position, because resolving a time would read records.
+		req.from = readPosition{earliest: true}
 	}
 	return req, err
 }
 
-// parseUntilParam takes the value of until.
+// parseUntilParam sets the end of the export from the "until" parameter, which is either a time or a cursor.
 func (q *exportRequest) parseUntilParam(until string) (err error) {
 	if end, isTime := parseTimePosition(restoreTimeZonePlus(until)); isTime {
 		if q.untilTime = &end; end.since.Before(q.from.since) {

@@ -14,7 +14,8 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// serveExport answers with all selected records of a topic.
+// serveExport streams all matching records of a topic in one response, as CSV or NDJSON, and optionally as a
+// gzip file.
 func (s *Server) serveExport(x *request.Exchange, r *http.Request, st store.Engine, media string, compressed bool) error {
 	q, err := parseExportRequest(x, r, media)
 	if err != nil {
@@ -40,13 +41,14 @@ func (s *Server) serveExport(x *request.Exchange, r *http.Request, st store.Engi
 	defer e.w.Close()
 	complete, end := false, x.ResetUnlessComplete()
 	defer func() { end(complete) }()
-	ended := x.HasLastLine() //nolint:contextcheck // it watches the server's draining, not the request
+	ended := x.HasLastLine() //nolint:contextcheck // HasLastLine watches the server's drain context, not the request's
 	defer ended()
 	for range maxReadAttempts {
 		if err = e.resolveOffsetRange(ctx); err == nil && r.Method != http.MethodHead {
 			err = e.sendRecords(ctx)
 		}
-		// If retention has just removed the first records, an export without a cursor begins after them.
+		// If retention has just trimmed the first records, retry from the new start, unless the response has
+		// begun or the client asked for a specific cursor.
 		if store.CodeOf(err) != store.CodeRecordsTrimmed || x.Begun() || q.cursor != nil {
 			break
 		}
@@ -59,21 +61,23 @@ func (s *Server) serveExport(x *request.Exchange, r *http.Request, st store.Engi
 	return err
 }
 
-// topicExporter sends one export. It holds one page of records at a time.
+// topicExporter streams the response to one export request. It holds only one page of records in memory at a
+// time.
 type topicExporter struct {
 	s        *Server
 	x        *request.Exchange
 	st       store.Engine
 	q        *exportRequest
-	stop     func() error // why the export must not go on
+	stop     func() error // returns an error once the request is cancelled or the server drains
 	fileName string
 	w        *codec.Writer
-	gzip     *codec.Gzip // between w and x; nil: the export is not compressed
+	gzip     *codec.Gzip // compresses the output of w; nil for an uncompressed export
 
-	start, end codec.Cursor // each has an offset for every partition
+	start, end codec.Cursor // range to export; both cursors have an offset for every partition
 }
 
-// resolveOffsetRange fixes where the export begins and ends.
+// resolveOffsetRange determines the export's start and end offsets in every partition, before any record is
+// sent.
 func (e *topicExporter) resolveOffsetRange(ctx context.Context) (err error) {
 	at := e.q.cursor
 	if at == nil {
@@ -98,17 +102,21 @@ func (e *topicExporter) resolveOffsetRange(ctx context.Context) (err error) {
 	if e.q.until != nil {
 		return e.validateEndCursor(t.Partitions)
 	}
-	b, err := e.st.Bounds(ctx, store.Partition{Topic: t.Name}) // only now, when all offsets are known
+	// Read the topic's last arrival time only after all end offsets are known. An older time would make the end
+	// cursor wrongly appear to be invalidated by a rollback.
+	b, err := e.st.Bounds(ctx, store.Partition{Topic: t.Name})
 	e.end.LastArrivalMs = b.LastArrivalMs
 	return err
 }
 
-// resolveEndOffset returns the offset before which the export of a partition ends.
+// resolveEndOffset returns the exclusive end offset of the export in one partition.
 func (e *topicExporter) resolveEndOffset(ctx context.Context, partition int) (int64, error) {
 	p := store.Partition{Topic: e.q.partition.Topic, Number: partition}
 	if e.q.untilTime != nil {
 		offset, err := e.s.resolveOffset(ctx, e.x, e.st, p, *e.q.untilTime)
-		if e.q.cursor != nil { // if Next-Cursor led back, the next export would repeat records
+		// The end must not lie before the start cursor. Otherwise Next-Cursor would move backwards, and the
+		// next export would repeat records.
+		if e.q.cursor != nil {
 			offset = max(offset, e.start.Offsets[partition])
 		}
 		return offset, err
@@ -118,7 +126,8 @@ func (e *topicExporter) resolveEndOffset(ctx context.Context, partition int) (in
 		return 0, err
 	}
 	if e.q.until == nil {
-		// On a gateway, the cursor may come from another one that knows of later records.
+		// The start offset can exceed the high watermark if the cursor comes from another Kafka gateway that
+		// has seen newer records.
 		return max(b.HighWatermark, e.start.Offsets[partition]), nil
 	}
 	offset := e.q.until.Offset(partition)
@@ -131,7 +140,8 @@ func (e *topicExporter) resolveEndOffset(ctx context.Context, partition int) (in
 	return offset, nil
 }
 
-// validateEndCursor fails if until lies before the cursor, or has records in partitions that this server does not have.
+// validateEndCursor returns an error if the export's "until" cursor lies before its start cursor, or covers
+// records in partitions that this server does not know.
 func (e *topicExporter) validateEndCursor(partitions int) error {
 	until := e.q.until
 	if beyond := until.Offsets[min(len(until.Offsets), partitions):]; len(beyond) > 0 && slices.Max(beyond) > 0 {
@@ -155,7 +165,7 @@ func newGatewayLaggingError() error {
 	return problem.New(store.CodeNotReady, "this gateway cannot see all records before the end of the export yet; ask again")
 }
 
-// sendRecords sends the records between the start and the end.
+// sendRecords streams the records from e.start to e.end, one partition after another.
 func (e *topicExporter) sendRecords(ctx context.Context) error {
 	for number, offset := range e.start.Offsets {
 		e.q.partition.Number = number
@@ -164,7 +174,9 @@ func (e *topicExporter) sendRecords(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			e.beginResponse() // only now, so that a failure of the first read is answered with a problem
+			// Send the response headers only after the first read has succeeded, so that an early failure still
+			// gets a proper error response.
+			e.beginResponse()
 			p.End = min(p.End, end)
 			if err := e.w.Part(&p); err != nil {
 				return err
@@ -178,10 +190,12 @@ func (e *topicExporter) sendRecords(ctx context.Context) error {
 	return nil
 }
 
-// gatewayLagTimeout is how long an export waits for records that another gateway has seen, but this one has not.
+// gatewayLagTimeout is how long an export waits for records that another Kafka gateway has already seen, but
+// this one cannot see yet.
 const gatewayLagTimeout = 5 * time.Second
 
-// readPage reads from an offset on. The page ends after that offset.
+// readPage reads the next page of the current partition, starting at offset. It either advances past offset or
+// returns an error.
 func (e *topicExporter) readPage(ctx context.Context, offset int64) (codec.Part, error) {
 	e.x.NextPage(ctx)
 	q := e.q.readRequest
@@ -197,7 +211,7 @@ func (e *topicExporter) readPage(ctx context.Context, offset int64) (codec.Part,
 	return p, err
 }
 
-// beginResponse sends the header of the answer, unless that has been done.
+// beginResponse sends the export's response headers, unless they have already been sent.
 func (e *topicExporter) beginResponse() {
 	if e.x.Begun() {
 		return
@@ -208,19 +222,22 @@ func (e *topicExporter) beginResponse() {
 	}
 	h := e.x.Header()
 	h["Content-Type"], h["Cache-Control"] = []string{e.q.media}, request.NoStore
-	if e.gzip != nil { // no Content-Encoding: clients would unpack the file on the way, and many ignore a missing end
+	// Declare gzip as the Content-Type, not as a Content-Encoding. Clients decode the latter transparently, and
+	// many of them would not report a truncated gzip stream.
+	if e.gzip != nil {
 		h["Content-Type"] = []string{codec.MediaGzip}
 	}
-	h["Content-Disposition"] = []string{`attachment; filename="` + e.fileName + `"`} // topic names need no escapes
+	h["Content-Disposition"] = []string{`attachment; filename="` + e.fileName + `"`} // topic names need no escaping
 	h["Accept-Ranges"] = []string{"none"}
-	h["X-Accel-Buffering"] = []string{"no"} // nginx would copy the export to its disk
+	h["X-Accel-Buffering"] = []string{"no"} // stop nginx from buffering the export on its disk
 	h["Next-Cursor"] = []string{end.String()}
 	e.x.WriteHeader(http.StatusOK)
 	e.w.BeginExport(e.q.escape, e.stop)
 }
 
-// finishResponse ends the answer. If the export has failed after its first byte, the error that finish returns breaks
-// the connection.
+// finishResponse completes the export's response, or returns failure if that is not nil. If a failed export has
+// already sent data, it first writes a deliberately invalid last line, and the returned error aborts the
+// connection.
 func (e *topicExporter) finishResponse(r *http.Request, failure error) error {
 	switch {
 	case failure == nil:
@@ -233,14 +250,16 @@ func (e *topicExporter) finishResponse(r *http.Request, failure error) error {
 		return e.gzip.End()
 	case e.x.Begun():
 		e.w.BreakOff(exportAbortCode(failure))
-		_ = e.w.Push() // if the client has gone, there is nobody to tell
+		_ = e.w.Push() // a failed flush cannot be reported to the client
 	}
 	return failure
 }
 
-// exportAbortCode returns the code of the problem that ends an export.
+// exportAbortCode returns the error code to write in the last line of an aborted export.
 func exportAbortCode(err error) store.Code {
-	if problem.IsContext(err) { // if the client can still read this, its token was revoked or changed
+	// A cancelled context means that the client disconnected, or that its token was revoked or changed. Only in
+	// the second case can the client still read the error code.
+	if problem.IsContext(err) {
 		return "access-ended"
 	}
 	return problem.CodeOf(err)
