@@ -38,21 +38,21 @@ package server
 //	@version		1
 //	@description	Kafka's idempotent producer, over plain HTTP: an append-only, partitioned log where a retry never adds a record twice.
 //	@description
-//	@description	**Start with an `Idempotency-Key`.** Create a topic with `PUT /topics/orders`. Send any body to `POST /topics/orders/records`, with a header such as `Idempotency-Key: order-17`. If you get no answer, send the same request again: it is stored only once, and the repeat is answered with `"duplicate": true`. Read with `GET /topics/orders/records`. For a log shipper, `idempotencyKeyFrom` says where the idempotency key is.
+//	@description	**Start with an `Idempotency-Key`.** Create a topic with `PUT /topics/orders`. Send any body to `POST /topics/orders/records`, with a header such as `Idempotency-Key: order-17`. If you get no response, send the same request again: the record is stored only once, and the response to a duplicate has `"duplicate": true`. Read with `GET /topics/orders/records`. For a log shipper, the query parameter `idempotencyKeyFrom` tells the server where in the request to find the idempotency key.
 //	@description
-//	@description	**Webhooks go to `/hooks/{topic}`.** Set the sender's preset and secret with `PUT /topics/{topic}/source`. Each event is then verified, and stored once under the sender's event id. A push delivers the records to your application, in order and with retries.
+//	@description	**Webhooks go to `/hooks/{topic}`.** Configure the sender's preset and secret with `PUT /topics/{topic}/source`. The server then verifies each event's signature, and stores it once per event ID. A *push* delivers the records to your application's URL, in order and with retries.
 //	@description
-//	@description	**For a stream of records, number them instead.** Get a producer id with `POST /producers`, and number your records in each partition from 0. Send the number of a batch's first record as `baseSeq`; the answer has the `baseSeq` of the next batch as `nextSeq`. Send a batch, wait for its answer, and only then number the next one.
+//	@description	**For a stream of records, use sequence numbers instead.** Get a producer ID with `POST /producers`, and number your records in each partition from 0. Send the number of a batch's first record as `baseSeq`. The response's `nextSeq` is the `baseSeq` of your next batch. Wait for each batch's response before you number the next one.
 //	@description
-//	@description	**If a batch gets no answer**, or one with `"retryable": true`, send exactly the same batch again, with the same `pid`, `epoch` and `baseSeq`, until you get an answer. If the batch was already stored, you get a 200 with `"duplicate": true` and its original offsets. An answer with `"retryable": false` is final: the same request will fail again.
+//	@description	**If a batch gets no response**, or an error with `"retryable": true`, resend exactly the same batch, with the same `pid`, `epoch` and `baseSeq`, until you get a final response. If the batch was already stored, you get a 200 with `"duplicate": true` and its original offsets. An error with `"retryable": false` is final: the same request will fail again.
 //	@description
 //	@description	**If an earlier batch is missing**, you get a 409 `out-of-order-sequence`. Send the missing records, starting at `expectedSeq`, and then the batch again.
 //	@description
-//	@description	**To continue after a crash, claim a name** with `PUT /producers/{producer}`. The answer has an id, a new epoch, and the `nextSeq` of each partition that the name has written to. A name keeps counting across epochs, so `nextSeq` says how many of your records are stored. In all partitions, batches of older epochs are then refused with `producer-fenced`.
+//	@description	**To continue after a crash, claim a producer name** with `PUT /producers/{producer}`. The response contains a producer ID, a new epoch, and the `nextSeq` of each partition that the producer has written to. A named producer's sequence numbers continue across epochs, so `nextSeq` tells you how many of your records are stored. After the claim, all partitions reject batches from older epochs with `producer-fenced`.
 //	@description
-//	@description	**A plain producer**, which has no name, needs a higher epoch only after `producer-expired`, or to use its id again after a restart. It starts at sequence 0 in each epoch. A partition refuses the old epoch only once it has stored a batch of the new one.
+//	@description	**A producer without a name** needs a higher epoch only after `producer-expired`, or to reuse its ID after a restart. Its sequence starts at 0 in each epoch. A partition rejects the old epoch only after it has stored a batch from the new one.
 //	@description
-//	@description	Every error is a problem (RFC 9457) with a `code`; `/problems` has a page for each code. A successful append means that the records are on disk. Integers are at most 2^53 − 1.
+//	@description	Every error is a problem document (RFC 9457) with a `code`, and `/problems` has a page for each code. A successful append means that the records are on disk. Integers are at most 2^53 − 1. `GET /limits` lists the server's *capabilities*, which are its optional features, and its *stream prefixes*, which are the name prefixes of short-lived topics that producers may create, close and delete.
 //	@accept			json
 //	@BasePath		/
 //	@tag.name		records
@@ -60,11 +60,11 @@ package server
 //	@tag.name		topics
 //	@tag.description	Topics and their configuration
 //	@tag.name		webhooks
-//	@tag.description	Signed webhooks into a topic, and pushes of its records to a URL
+//	@tag.description	Receiving signed webhooks into a topic (sources), and delivering its records to a URL (pushes)
 //	@tag.name		consumers
-//	@tag.description	Consumers: workers that share a topic, and their positions
+//	@tag.description	Consumers, whose workers share a topic's partitions, and their committed positions
 //	@tag.name		producers
-//	@tag.description	Producer ids and the state of producers
+//	@tag.description	Producer IDs and the state of producers
 //	@tag.name		partitions
 //	@tag.description	Partitions, their segments and batches
 //	@tag.name		snapshots

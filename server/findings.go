@@ -12,9 +12,9 @@ import (
 
 // @Summary		List findings
 // @Tags			service
-// @Description	Lists the findings of the status page, the worst first. The answer can take up to three seconds, while the server looks at its consumers. With check=true, it suits an uptime monitor. Do not use that as a load balancer's health check: one dead letter would take the server out of service.
-// @Description	A monitor can send its token as the password of HTTP Basic. With check=true, unknown parameters are ignored. Without it, only cache busters are, so that a misspelt check is refused.
-// @Param			check	query		bool				false	"Answer 503 not-ready while a finding needs attention, or the server could not look at everything"	default(false)
+// @Description	Lists the findings (alerts) of the status page, most severe first. The response can take up to three seconds, while the server checks its consumers. Use `check=true` for an uptime monitor. Do not use it as a load balancer's health check, because a single dead letter would take the server out of service.
+// @Description	A monitor can send its token as the password in HTTP Basic authentication. With `check=true`, unknown query parameters are ignored. Otherwise only cache-busting parameters are ignored, so that a misspelling of `check` is rejected.
+// @Param			check	query		bool				false	"If true, respond with 503 `not-ready` while a finding needs attention, or if the server could not complete its checks"	default(false)
 // @Success		200		{object}	openapi.FindingList	"The findings"
 // @Failure	default	{object}	openapi.Problem	"malformed-request, not-ready, overloaded"
 // @Router			/findings [get]

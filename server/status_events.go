@@ -10,10 +10,10 @@ import (
 )
 
 // @Summary		Follow the server's state
-// @Description	The event stream of the status page. Each second it sends a ServerEvent with counts, commit times and sizes, starting with the last minutes. An event named status (ServerStatus) describes the state of the server, first and whenever it changes. With Last-Event-ID the stream continues where it ended; after a restart of the server it starts anew, with another instance in each event. Slow readers are disconnected.
+// @Description	Streams the server-sent events that the status page uses. The stream starts with the history of the last minutes, and then sends one ServerEvent per second with counts, commit times and sizes. An event named `status` (ServerStatus) describes the server's state, and is sent at the start and whenever that state changes. Send Last-Event-ID to resume a stream. After a server restart, the stream starts over, and its events have a different `instance`. Slow readers are disconnected.
 // @Produce		text/event-stream
-// @Param			history			query		int		false	"The number of past seconds to start with"	minimum(0)	maximum(300)	default(300)
-// @Param			Last-Event-ID	header		string	false	"The id of the last event that you received"
+// @Param			history			query		int		false	"How many seconds of history to send first"	minimum(0)	maximum(300)	default(300)
+// @Param			Last-Event-ID	header		string	false	"The ID of the last event that you received"
 // @Success		200				{object}	openapi.ServerEvent	"The events"
 // @Failure	default	{object}	openapi.Problem	"malformed-request, draining"
 // @Router			/events [get]

@@ -10,18 +10,18 @@ import (
 )
 
 // @Summary		Export a topic as CSV
-// @Description	Returns all selected records in one answer, partition after partition and each in order. The end is fixed before the first byte, and the header Next-Cursor names it; HEAD gets that header without exporting anything. The same cursor and until give the same rows, except those erased since.
-// @Description	The columns are partition, offset, timestamp, key, keyBase64, form, value, contentType and headers. form is json, text, base64, or none for a tombstone. A key or value that is not UTF-8 or has a NUL is in base64. What a record does not have is an empty cell without quotes.
-// @Description	If the export fails after its first byte, it ends with an unfinished line that has an open quote and the byte 0xFF, and the connection is broken off. Programs that parse the export then fail, instead of taking a part for the whole.
+// @Description	Returns all matching records in one response, ordered by partition and then by offset. The end of the export is fixed before the response starts, and is returned in the Next-Cursor header. A HEAD request returns that header without exporting anything. Repeating an export with the same `cursor` and `until` returns the same rows, except for records erased in the meantime.
+// @Description	The columns are `partition`, `offset`, `timestamp`, `key`, `keyBase64`, `form`, `value`, `contentType` and `headers`. `form` is `json`, `text`, `base64`, or `none` for a tombstone. A key or value that is not UTF-8, or that contains a NUL, is encoded in base64. A missing field is an empty cell without quotes.
+// @Description	If the export fails after the response has started, the server writes an incomplete line with an unclosed quote and the byte 0xFF, and aborts the connection. This makes parsers fail, instead of mistaking a partial export for a complete one.
 // @Tags			records
 // @Produce		text/csv
-// @Param			from		query		string		false	"Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says. Default: earliest"
-// @Param			cursor		query		string		false	"Instead of from: the Next-Cursor of an earlier export, or the cursor of a read of the topic"
-// @Param			until		query		string		false	"Where to end: a cursor, or a time, which means before the first record that arrived at that time or later. Like from, it goes by arrival. Default: the present end of the topic"
+// @Param			from		query		string		false	"Where to start: `earliest`, `latest`, -N for N records before the end of each partition, or a time. A time selects the first record that arrived at or after it, regardless of the record's own timestamp. Default: `earliest`"
+// @Param			cursor		query		string		false	"Where to start, as an alternative to `from`: the Next-Cursor header of an earlier export, or the cursor from a read of the topic"
+// @Param			until		query		string		false	"Where to end: a cursor or a time. With a time, the export stops before the first record that arrived at or after it, regardless of the record's own timestamp. Default: the current end of the topic"
 // @Param			key			query		string		false	"Only records with this key"
-// @Param			where		query		[]string	false	"PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match"	collectionFormat(multi)
-// @Param			contains	query		string		false	"Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms"	minlength(1)	maxlength(1024)
-// @Param			escape		query		string		false	"By default, a text that a spreadsheet could take for a formula gets an apostrophe in front, and so does a text that begins with one. none turns that off, for databases. spreadsheet is for Excel and the like: it adds a byte order mark, puts JSON on one line with its semicolons escaped, and also guards a formula after a semicolon, a tab or a line break in a text"	Enums(none,spreadsheet)
+// @Param			where		query		[]string	false	"A filter of the form PLACE=TEXT, which selects records whose value at PLACE equals TEXT. PLACE is `key`, `header:NAME` or `body:/JSON/POINTER`. A trailing * matches any suffix. Filters on the same place are combined with OR, and filters on different places with AND"	collectionFormat(multi)
+// @Param			contains	query		string		false	"Only records that contain this string in their key, their value or a header value. The search ignores case, and also finds JSON-escaped and form-encoded occurrences"	minlength(1)	maxlength(1024)
+// @Param			escape		query		string		false	"How to guard against spreadsheet formulas. By default, an apostrophe is prepended to any string that could be read as a formula, or that already starts with an apostrophe. `none` disables this, for imports into databases. `spreadsheet` is for Excel and similar programs: it adds a byte order mark, writes JSON on one line with its semicolons escaped, and also guards against a formula that follows a semicolon, a tab or a line break within a string"	Enums(none,spreadsheet)
 // @Success		200			{string}	string		"The records"
 // @Header			200			{string}	Next-Cursor	"The cursor at which the export ends, and the next one can begin"
 // @Failure	default	{object}	openapi.Problem	"records-trimmed, position-lost, records-damaged, overloaded"
@@ -31,16 +31,16 @@ func (s *Server) exportCSV(x *request.Exchange, r *http.Request, st store.Engine
 }
 
 // @Summary		Export a topic as compressed CSV
-// @Description	The export as CSV in a gzip file, without Content-Encoding. The file gets its end only if the export is complete, so gunzip notices a cut behind any proxy.
+// @Description	Returns the CSV export as a gzip file, without a Content-Encoding header. The gzip trailer is written only if the export is complete, so gunzip detects a truncated download even if a proxy hides the failure.
 // @Tags			records
 // @Produce		application/gzip
-// @Param			from		query		string		false	"Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says. Default: earliest"
-// @Param			cursor		query		string		false	"Instead of from: the Next-Cursor of an earlier export, or the cursor of a read of the topic"
-// @Param			until		query		string		false	"Where to end: a cursor, or a time, which means before the first record that arrived at that time or later. Like from, it goes by arrival. Default: the present end of the topic"
+// @Param			from		query		string		false	"Where to start: `earliest`, `latest`, -N for N records before the end of each partition, or a time. A time selects the first record that arrived at or after it, regardless of the record's own timestamp. Default: `earliest`"
+// @Param			cursor		query		string		false	"Where to start, as an alternative to `from`: the Next-Cursor header of an earlier export, or the cursor from a read of the topic"
+// @Param			until		query		string		false	"Where to end: a cursor or a time. With a time, the export stops before the first record that arrived at or after it, regardless of the record's own timestamp. Default: the current end of the topic"
 // @Param			key			query		string		false	"Only records with this key"
-// @Param			where		query		[]string	false	"PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match"	collectionFormat(multi)
-// @Param			contains	query		string		false	"Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms"	minlength(1)	maxlength(1024)
-// @Param			escape		query		string		false	"By default, a text that a spreadsheet could take for a formula gets an apostrophe in front, and so does a text that begins with one. none turns that off, for databases. spreadsheet is for Excel and the like: it adds a byte order mark, puts JSON on one line with its semicolons escaped, and also guards a formula after a semicolon, a tab or a line break in a text"	Enums(none,spreadsheet)
+// @Param			where		query		[]string	false	"A filter of the form PLACE=TEXT, which selects records whose value at PLACE equals TEXT. PLACE is `key`, `header:NAME` or `body:/JSON/POINTER`. A trailing * matches any suffix. Filters on the same place are combined with OR, and filters on different places with AND"	collectionFormat(multi)
+// @Param			contains	query		string		false	"Only records that contain this string in their key, their value or a header value. The search ignores case, and also finds JSON-escaped and form-encoded occurrences"	minlength(1)	maxlength(1024)
+// @Param			escape		query		string		false	"How to guard against spreadsheet formulas. By default, an apostrophe is prepended to any string that could be read as a formula, or that already starts with an apostrophe. `none` disables this, for imports into databases. `spreadsheet` is for Excel and similar programs: it adds a byte order mark, writes JSON on one line with its semicolons escaped, and also guards against a formula that follows a semicolon, a tab or a line break within a string"	Enums(none,spreadsheet)
 // @Success		200			{string}	string		"The records"
 // @Header			200			{string}	Next-Cursor	"The cursor at which the export ends, and the next one can begin"
 // @Failure	default	{object}	openapi.Problem	"records-trimmed, position-lost, records-damaged, overloaded"
@@ -50,15 +50,15 @@ func (s *Server) exportCSVGzip(x *request.Exchange, r *http.Request, st store.En
 }
 
 // @Summary		Export a topic as NDJSON
-// @Description	Like the export as CSV, but with one record in JSON on each line, as in a read of the topic with values=exact. `oncelog produce --input json` restores the exact bytes from these lines.
+// @Description	Returns all matching records in one response, as the CSV export does, but with one JSON record per line. Records have the same form as in a read of the topic with `values=exact`. `oncelog produce --input json` restores the exact bytes from these lines.
 // @Tags			records
 // @Produce		application/x-ndjson
-// @Param			from		query		string		false	"Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says. Default: earliest"
-// @Param			cursor		query		string		false	"Instead of from: the Next-Cursor of an earlier export, or the cursor of a read of the topic"
-// @Param			until		query		string		false	"Where to end: a cursor, or a time, which means before the first record that arrived at that time or later. Like from, it goes by arrival. Default: the present end of the topic"
+// @Param			from		query		string		false	"Where to start: `earliest`, `latest`, -N for N records before the end of each partition, or a time. A time selects the first record that arrived at or after it, regardless of the record's own timestamp. Default: `earliest`"
+// @Param			cursor		query		string		false	"Where to start, as an alternative to `from`: the Next-Cursor header of an earlier export, or the cursor from a read of the topic"
+// @Param			until		query		string		false	"Where to end: a cursor or a time. With a time, the export stops before the first record that arrived at or after it, regardless of the record's own timestamp. Default: the current end of the topic"
 // @Param			key			query		string		false	"Only records with this key"
-// @Param			where		query		[]string	false	"PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match"	collectionFormat(multi)
-// @Param			contains	query		string		false	"Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms"	minlength(1)	maxlength(1024)
+// @Param			where		query		[]string	false	"A filter of the form PLACE=TEXT, which selects records whose value at PLACE equals TEXT. PLACE is `key`, `header:NAME` or `body:/JSON/POINTER`. A trailing * matches any suffix. Filters on the same place are combined with OR, and filters on different places with AND"	collectionFormat(multi)
+// @Param			contains	query		string		false	"Only records that contain this string in their key, their value or a header value. The search ignores case, and also finds JSON-escaped and form-encoded occurrences"	minlength(1)	maxlength(1024)
 // @Success		200			{object}	openapi.TopicRecordList	"The records"
 // @Header			200			{string}	Next-Cursor	"The cursor at which the export ends, and the next one can begin"
 // @Failure	default	{object}	openapi.Problem	"records-trimmed, position-lost, records-damaged, overloaded"
@@ -68,15 +68,15 @@ func (s *Server) exportNDJSON(x *request.Exchange, r *http.Request, st store.Eng
 }
 
 // @Summary		Export a topic as compressed NDJSON
-// @Description	The export as NDJSON in a gzip file, without Content-Encoding. The file gets its end only if the export is complete, so gunzip notices a cut behind any proxy.
+// @Description	Returns the NDJSON export as a gzip file, without a Content-Encoding header. The gzip trailer is written only if the export is complete, so gunzip detects a truncated download even if a proxy hides the failure.
 // @Tags			records
 // @Produce		application/gzip
-// @Param			from		query		string		false	"Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says. Default: earliest"
-// @Param			cursor		query		string		false	"Instead of from: the Next-Cursor of an earlier export, or the cursor of a read of the topic"
-// @Param			until		query		string		false	"Where to end: a cursor, or a time, which means before the first record that arrived at that time or later. Like from, it goes by arrival. Default: the present end of the topic"
+// @Param			from		query		string		false	"Where to start: `earliest`, `latest`, -N for N records before the end of each partition, or a time. A time selects the first record that arrived at or after it, regardless of the record's own timestamp. Default: `earliest`"
+// @Param			cursor		query		string		false	"Where to start, as an alternative to `from`: the Next-Cursor header of an earlier export, or the cursor from a read of the topic"
+// @Param			until		query		string		false	"Where to end: a cursor or a time. With a time, the export stops before the first record that arrived at or after it, regardless of the record's own timestamp. Default: the current end of the topic"
 // @Param			key			query		string		false	"Only records with this key"
-// @Param			where		query		[]string	false	"PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match"	collectionFormat(multi)
-// @Param			contains	query		string		false	"Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms"	minlength(1)	maxlength(1024)
+// @Param			where		query		[]string	false	"A filter of the form PLACE=TEXT, which selects records whose value at PLACE equals TEXT. PLACE is `key`, `header:NAME` or `body:/JSON/POINTER`. A trailing * matches any suffix. Filters on the same place are combined with OR, and filters on different places with AND"	collectionFormat(multi)
+// @Param			contains	query		string		false	"Only records that contain this string in their key, their value or a header value. The search ignores case, and also finds JSON-escaped and form-encoded occurrences"	minlength(1)	maxlength(1024)
 // @Success		200			{string}	string		"The records"
 // @Header			200			{string}	Next-Cursor	"The cursor at which the export ends, and the next one can begin"
 // @Failure	default	{object}	openapi.Problem	"records-trimmed, position-lost, records-damaged, overloaded"
