@@ -64,10 +64,10 @@ type ProblemGroup struct {
 func ProblemGroups() []ProblemGroup {
 	return []ProblemGroup{
 		{"Producers and sequences", slices.Concat(sequenceProblems(), producerProblems())},
-		{"Keys, conditions and consumers", slices.Concat(unitProblems(), consumerProblems())},
+		{"Keys, conditions and consumers", slices.Concat(keyAndConditionProblems(), consumerProblems())},
 		{"Topics, partitions and offsets", slices.Concat(topicProblems(), offsetProblems())},
 		{"Webhooks", webhookProblems()},
-		{"The request", slices.Concat(requestProblems(), headProblems())},
+		{"The request", slices.Concat(requestProblems(), routingAndHeaderProblems())},
 		{"Access", accessProblems()},
 		{"The server", serviceProblems()},
 	}
@@ -95,10 +95,12 @@ func LookupProblemType(code string) (ProblemType, bool) {
 
 // Paths of requests in examples.
 const (
-	atAppend = "/topics/orders/partitions/0/batches"
-	atRead   = "/topics/orders/partitions/0/records"
-	atTopic  = "/topics/orders"
+	exampleAppendPath = "/topics/orders/partitions/0/batches"
+	exampleReadPath   = "/topics/orders/partitions/0/records"
+	exampleTopicPath  = "/topics/orders"
 )
 
-// about returns an example of a problem without additional members.
-func about(instance, detail string) Problem { return Problem{Instance: instance, Detail: detail} }
+// exampleProblem returns an example of a problem without additional members.
+func exampleProblem(instance, detail string) Problem {
+	return Problem{Instance: instance, Detail: detail}
+}

@@ -11,29 +11,29 @@ import (
 type Durations [82]int64
 
 const (
-	firstBound       = 50 * time.Microsecond
-	bucketsPerOctave = 4
+	firstBucketUpperBound = 50 * time.Microsecond
+	bucketsPerOctave      = 4
 )
 
 // DurationBucket returns the index of a duration's bucket in [Durations].
 func DurationBucket(d time.Duration) int {
-	if d <= firstBound {
+	if d <= firstBucketUpperBound {
 		return 0
 	}
-	i := int(math.Ceil(bucketsPerOctave * math.Log2(float64(d)/float64(firstBound))))
+	i := int(math.Ceil(bucketsPerOctave * math.Log2(float64(d)/float64(firstBucketUpperBound))))
 	return min(i, len(Durations{})-1)
 }
 
-// bound returns the limit of a bucket in nanoseconds.
-func bound(i int) float64 {
-	return float64(firstBound) * math.Exp2(float64(i)/bucketsPerOctave)
+// bucketUpperBoundNanos returns the limit of a bucket in nanoseconds.
+func bucketUpperBoundNanos(i int) float64 {
+	return float64(firstBucketUpperBound) * math.Exp2(float64(i)/bucketsPerOctave)
 }
 
 // DurationBound returns the limit of bucket i of [Durations]. octave reports whether the limit
 // is 50 µs times a power of two. The last bucket has no limit.
 func DurationBound(i int) (limit time.Duration, octave bool) {
 	last := len(Durations{}) - 1
-	return time.Duration(bound(i)), i < last && i%bucketsPerOctave == 0
+	return time.Duration(bucketUpperBoundNanos(i)), i < last && i%bucketsPerOctave == 0
 }
 
 // Since returns the difference between d and the earlier counts before.
@@ -63,9 +63,9 @@ func (d *Durations) Quantile(q float64) time.Duration {
 		}
 		low := 0.0
 		if i > 0 {
-			low = bound(i - 1)
+			low = bucketUpperBoundNanos(i - 1)
 		}
-		return time.Duration(low + (bound(i)-low)*(rank-below)/float64(n))
+		return time.Duration(low + (bucketUpperBoundNanos(i)-low)*(rank-below)/float64(n))
 	}
-	return time.Duration(bound(len(d) - 1))
+	return time.Duration(bucketUpperBoundNanos(len(d) - 1))
 }

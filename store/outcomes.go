@@ -112,11 +112,11 @@ type Holds interface {
 	HeldNow(p *Partition) int64
 }
 
-type noHold struct{}
+type noHoldKey struct{}
 
 // NoHold derives a context whose appends are answered at once when they are ahead of their
 // predecessors.
-func NoHold(ctx context.Context) context.Context { return context.WithValue(ctx, noHold{}, true) }
+func NoHold(ctx context.Context) context.Context { return context.WithValue(ctx, noHoldKey{}, true) }
 
 // MayHold reports whether an append may wait for its predecessors.
-func MayHold(ctx context.Context) bool { return ctx.Value(noHold{}) == nil }
+func MayHold(ctx context.Context) bool { return ctx.Value(noHoldKey{}) == nil }

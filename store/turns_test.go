@@ -18,7 +18,7 @@ func TestTurnsForgetUnusedKeys(t *testing.T) {
 		}
 		runtime.GC()
 		left = 0
-		for range turns.of.Range {
+		for range turns.semaphores.Range {
 			left++
 		}
 	}

@@ -77,7 +77,7 @@ func Refusal(s *sequence.State, v sequence.Verdict, a sequence.Attempt) *Error {
 		}
 	case sequence.OutOfOrder:
 		e.Code = CodeOutOfOrderSequence
-		d.Passing = passing(s, v, a)
+		d.Passing = isGapWithinReorderWindow(s, v, a)
 		e.Detail = fmt.Sprintf("base sequence %d is %d ahead of the expected %d; send what is missing first",
 			a.BaseSeq, a.BaseSeq-v.Expected, v.Expected)
 		if known && !a.Named && a.Epoch > s.Epoch() {
@@ -136,16 +136,16 @@ func UnknownConsumer(topic, name string) *Error {
 	return Errorf(CodeUnknownConsumer, "topic %.249q has no consumer %.249q", topic, name)
 }
 
-// unknownBatch is the assumed maximum number of records in a batch if no batch of the
+// assumedBatchRecords is the assumed maximum number of records in a batch if no batch of the
 // producer's epoch is remembered.
-const unknownBatch = 1000
+const assumedBatchRecords = 1000
 
-// passing reports whether requests that overtook each other can explain a gap: it must have no
+// isGapWithinReorderWindow reports whether requests that overtook each other can explain a gap: it must have no
 // more records than a window of batches that are as large as the largest known one.
-func passing(s *sequence.State, v sequence.Verdict, a sequence.Attempt) bool {
+func isGapWithinReorderWindow(s *sequence.State, v sequence.Verdict, a sequence.Attempt) bool {
 	largest := max(a.Count, s.LargestBatch())
 	if s.LargestBatch() == 0 || s.Epoch() != a.Epoch {
-		largest = max(largest, unknownBatch)
+		largest = max(largest, assumedBatchRecords)
 	}
 	return a.BaseSeq-v.Expected <= int64(largest)*sequence.Window
 }

@@ -89,8 +89,8 @@ func WriteOf(headers []batch.Header) (w Write) {
 		case h.Name == headerProducer:
 			epochText, rest, _ := strings.Cut(h.Value, " ")
 			seqText, id, _ := strings.Cut(rest, " ")
-			epoch, isEpoch := plainNumber(epochText)
-			if seq, isSeq := plainNumber(seqText); isEpoch && isSeq && id != "" {
+			epoch, isEpoch := parseCanonicalInt(epochText)
+			if seq, isSeq := parseCanonicalInt(seqText); isEpoch && isSeq && id != "" {
 				w.Producer, w.Epoch, w.Seq = id, epoch, seq
 			}
 		}
@@ -98,8 +98,8 @@ func WriteOf(headers []batch.Header) (w Write) {
 	return w
 }
 
-// plainNumber parses an epoch or a sequence in its shortest decimal form.
-func plainNumber(text string) (int64, bool) {
+// parseCanonicalInt parses an epoch or a sequence in its shortest decimal form.
+func parseCanonicalInt(text string) (int64, bool) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	return n, err == nil && n >= 0 && n <= sequence.Max && text == strconv.FormatInt(n, 10)
 }
@@ -130,8 +130,8 @@ func (w *Write) Check(now WriterRevision, producers int64, known bool) error {
 	return nil
 }
 
-// checkWrite fails with CodeInvalidArgument if a unit has a [Write] that is out of range, or does not stand alone.
-func checkWrite(u *Unit) *Error {
+// checkDurableStreamWrite fails with CodeInvalidArgument if a unit has a [Write] that is out of range, or does not stand alone.
+func checkDurableStreamWrite(u *Unit) *Error {
 	for i := range u.Appends {
 		switch a := &u.Appends[i]; {
 		case a.Write == nil:

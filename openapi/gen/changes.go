@@ -7,10 +7,10 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
-// fixChanges completes the bodies of the PATCH requests. Lists and booleans allow null even if they cannot be cleared.
+// completePatchRequestSchemas completes the bodies of the PATCH requests. Lists and booleans allow null even if they cannot be cleared.
 // Otherwise generated clients send a value that their user has not set: Java an empty list of secrets, and
 // C# "paused":false, which resumes a push.
-func fixChanges(all openapi3.Schemas) {
+func completePatchRequestSchemas(all openapi3.Schemas) {
 	topic, source, push := all["UpdateTopicRequest"].Value, all["UpdateSourceRequest"].Value, all["UpdatePushRequest"].Value
 	for _, change := range []*openapi3.Schema{topic, source, push} {
 		list := openapi3.NewArraySchema().WithItems(openapi3.NewStringSchema())
@@ -18,29 +18,29 @@ func fixChanges(all openapi3.Schemas) {
 			"If this member is present, even as null, a setting that is null counts as absent."
 		change.WithProperty("clear", list)
 	}
-	allowNullMembers(topic)
-	allowNullMembers(source, "preset")
-	allowNullMembers(push, "url")
-	allowNullMembers(push.Properties["headers"].Value)
-	allowNullMembers(push.Properties["filter"].Value)
+	allowNullProperties(topic)
+	allowNullProperties(source, "preset")
+	allowNullProperties(push, "url")
+	allowNullProperties(push.Properties["headers"].Value)
+	allowNullProperties(push.Properties["filter"].Value)
 	source.MinProps, push.MinProps = 1, 1
 }
 
-// allowNullMembers lets the members of an object or the values of a map be null.
-func allowNullMembers(object *openapi3.Schema, except ...string) {
-	members := maps.Clone(object.Properties)
+// allowNullProperties lets the members of an object or the values of a map be null.
+func allowNullProperties(object *openapi3.Schema, except ...string) {
+	properties := maps.Clone(object.Properties)
 	if other := object.AdditionalProperties.Schema; other != nil {
-		members = openapi3.Schemas{"": other}
+		properties = openapi3.Schemas{"": other}
 	}
-	for name, p := range members {
+	for name, p := range properties {
 		if !slices.Contains(except, name) {
 			p.Value.Type = &openapi3.Types{p.Value.Type.Slice()[0], "null"}
 		}
 	}
 }
 
-// keepPauseRequest gives the change of a push a second name, because programs use the generated type of that name.
-func keepPauseRequest(doc *openapi3.T) {
+// addPausePushRequestAlias gives the change of a push a second name, because programs use the generated type of that name.
+func addPausePushRequestAlias(doc *openapi3.T) {
 	pause := *doc.Components.Schemas["UpdatePushRequest"].Value
 	pause.Description = "PausePushRequest is the older name of UpdatePushRequest."
 	doc.Components.Schemas["PausePushRequest"] = &openapi3.SchemaRef{Value: &pause}

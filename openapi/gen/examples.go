@@ -35,24 +35,24 @@ func bodyExample(s *openapi3.SchemaRef) any {
 			}},
 		}}
 	}
-	return exampleOf(s)
+	return exampleFromSchema(s)
 }
 
-// exampleOf builds a value from the examples in a schema. It omits members that are optional and
+// exampleFromSchema builds a value from the examples in a schema. It omits members that are optional and
 // have no example.
-func exampleOf(r *openapi3.SchemaRef) any {
+func exampleFromSchema(r *openapi3.SchemaRef) any {
 	s := r.Value
 	switch {
 	case len(s.Examples) > 0:
 		return s.Examples[0]
 	case len(s.AllOf) == 1:
-		return exampleOf(s.AllOf[0])
+		return exampleFromSchema(s.AllOf[0])
 	case len(s.Enum) > 0:
 		return s.Enum[0]
 	case s.Type.Includes("null"):
 		return nil
 	case s.Type.Is("array"):
-		if item := exampleOf(s.Items); item != nil {
+		if item := exampleFromSchema(s.Items); item != nil {
 			return []any{item}
 		}
 		return []any{}
@@ -60,7 +60,7 @@ func exampleOf(r *openapi3.SchemaRef) any {
 		value := map[string]any{}
 		for name, p := range s.Properties {
 			if slices.Contains(s.Required, name) || hasExample(p) {
-				value[name] = exampleOf(p)
+				value[name] = exampleFromSchema(p)
 			}
 		}
 		return value

@@ -7,9 +7,9 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
-// links connect each operation with those that can use its answer. They are documentation, and
+// operationLinks connect each operation with those that can use its answer. They are documentation, and
 // tests follow them.
-func links() []link {
+func operationLinks() []operationLink {
 	const (
 		name      = "topic=$response.body#/name"
 		topic     = "topic=$response.body#/topic"
@@ -19,7 +19,7 @@ func links() []link {
 		producer  = first + "pid=$response.body#/items/0/pid"
 		snapshot  = first + "offset=$response.body#/items/0/offset"
 	)
-	return []link{
+	return []operationLink{
 		{"createTopic", "201", "describeTopic", name},
 		{"createTopic", "201", "updateTopic", name},
 		{"createTopic", "201", "appendBatch", name + " partition=0"},
@@ -39,9 +39,9 @@ func links() []link {
 	}
 }
 
-// link leads from a response of one operation to another operation, and sets some of its
+// operationLink leads from a response of one operation to another operation, and sets some of its
 // parameters.
-type link struct{ from, status, to, parameters string }
+type operationLink struct{ from, status, to, parameters string }
 
 func addLinks(doc *openapi3.T) error {
 	operations := map[string]*openapi3.Operation{}
@@ -50,7 +50,7 @@ func addLinks(doc *openapi3.T) error {
 			operations[op.OperationID] = op
 		}
 	}
-	for _, l := range links() {
+	for _, l := range operationLinks() {
 		from, to := operations[l.from], operations[l.to]
 		if from == nil || to == nil || from.Responses.Value(l.status) == nil {
 			return fmt.Errorf("no %s with %s, or no %s, to link", l.from, l.status, l.to)

@@ -37,7 +37,7 @@ func run(ctx context.Context, root, out string) error {
 	if err != nil {
 		return err
 	}
-	if err := fix(doc, root); err != nil {
+	if err := upgradeToOpenAPI31(doc, root); err != nil {
 		return err
 	}
 	current, err := writeJSON(ctx, filepath.Join(out, "openapi.json"), doc)
@@ -47,16 +47,16 @@ func run(ctx context.Context, root, out string) error {
 	if err := writeYAML(filepath.Join(out, "openapi.yaml"), current); err != nil {
 		return err
 	}
-	if doc, err = older(current); err != nil {
+	if doc, err = downgradeToOpenAPI30(current); err != nil {
 		return err
 	}
 	_, err = writeJSON(ctx, filepath.Join(out, "openapi-3.0.json"), doc)
 	return err
 }
 
-// fix turns the converted document into 3.1. The schemas must be complete before examples are
+// upgradeToOpenAPI31 turns the converted document into 3.1. The schemas must be complete before examples are
 // made from them.
-func fix(doc *openapi3.T, root string) error {
+func upgradeToOpenAPI31(doc *openapi3.T, root string) error {
 	openapi3conv.Upgrade(doc)
 	doc.OpenAPI = "3.1.0"
 	doc.Info.Contact = nil // swag adds an empty one
@@ -71,7 +71,7 @@ func fix(doc *openapi3.T, root string) error {
 	if err := addLinks(doc); err != nil {
 		return err
 	}
-	limitSchemas(doc)
+	pruneAndCloseSchemas(doc)
 	return nil
 }
 
@@ -120,7 +120,7 @@ func writeYAML(path string, document []byte) error {
 	if err := yaml.Unmarshal(document, &tree); err != nil {
 		return err
 	}
-	plain(&tree)
+	resetYAMLStyle(&tree)
 	var b bytes.Buffer
 	enc := yaml.NewEncoder(&b)
 	enc.SetIndent(2)
@@ -130,11 +130,11 @@ func writeYAML(path string, document []byte) error {
 	return os.WriteFile(path, b.Bytes(), 0o644)
 }
 
-// plain removes the JSON style from all nodes: the YAML then has no braces, and quotes only
+// resetYAMLStyle removes the JSON style from all nodes: the YAML then has no braces, and quotes only
 // where they are necessary.
-func plain(n *yaml.Node) {
+func resetYAMLStyle(n *yaml.Node) {
 	n.Style = 0
 	for _, c := range n.Content {
-		plain(c)
+		resetYAMLStyle(c)
 	}
 }

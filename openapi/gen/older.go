@@ -7,18 +7,18 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
-// older converts the 3.1 document to OpenAPI 3.0, for generators that do not support 3.1. It
+// downgradeToOpenAPI30 converts the 3.1 document to OpenAPI 3.0, for generators that do not support 3.1. It
 // omits restrictions that 3.0 cannot express; the server still enforces them.
-func older(document []byte) (*openapi3.T, error) {
+func downgradeToOpenAPI30(document []byte) (*openapi3.T, error) {
 	doc, err := openapi3.NewLoader().LoadFromData(document)
 	if err != nil {
 		return nil, err
 	}
 	doc.OpenAPI = "3.0.3"
-	return doc, doc.WalkSchemas(olderSchema)
+	return doc, doc.WalkSchemas(downgradeSchema)
 }
 
-func olderSchema(_ string, r *openapi3.SchemaRef) error {
+func downgradeSchema(_ string, r *openapi3.SchemaRef) error {
 	s := r.Value
 	if types := s.Type.Slice(); slices.Contains(types, "null") {
 		types = slices.DeleteFunc(slices.Clone(types), func(t string) bool { return t == "null" })
@@ -27,7 +27,7 @@ func olderSchema(_ string, r *openapi3.SchemaRef) error {
 	if len(s.Examples) > 0 {
 		s.Example, s.Examples = s.Examples[0], nil
 	}
-	nameWords(s)
+	setUpperCaseEnumNames(s)
 	s.Not, s.DependentRequired, s.DependentSchemas = nil, nil, nil
 	if s.Type.Is("object") && s.AdditionalProperties.Has == nil {
 		// It is a map. Programs rely on its generated type, whose values can be anything.
@@ -36,9 +36,9 @@ func olderSchema(_ string, r *openapi3.SchemaRef) error {
 	return nil
 }
 
-// nameWords sets the names of an enum's constants in generated code. Without them, a hyphen
+// setUpperCaseEnumNames sets the names of an enum's constants in generated code. Without them, a hyphen
 // becomes MINUS in Python.
-func nameWords(s *openapi3.Schema) {
+func setUpperCaseEnumNames(s *openapi3.Schema) {
 	var names []any
 	for _, w := range s.Enum {
 		if w, ok := w.(string); ok {

@@ -36,15 +36,15 @@ func fixOperations(doc *openapi3.T) error {
 }
 
 func fixOperation(doc *openapi3.T, method, path string, op *openapi3.Operation, schemes, scopes []string) error {
-	secure(op, schemes, scopes)
+	setSecurityRequirements(op, schemes, scopes)
 	dropExtensions(op.Extensions)
 	if op.RequestBody != nil {
 		dropExtensions(op.RequestBody.Value.Extensions)
-		if err := fixContent(op.OperationID, op.RequestBody.Value.Content); err != nil {
+		if err := setBodySchemasAndExamples(op.OperationID, op.RequestBody.Value.Content); err != nil {
 			return err
 		}
 	}
-	problems, err := problemsByStatus(op, commonCodes(method, path, op))
+	problems, err := problemsByStatus(op, commonProblemCodes(method, path, op))
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func fixOperation(doc *openapi3.T, method, path string, op *openapi3.Operation, 
 		}
 		// Swagger 2.0 has one list of media types for all answers of an operation.
 		delete(r.Value.Content, "application/problem+json")
-		if err := fixContent(op.OperationID, r.Value.Content); err != nil {
+		if err := setBodySchemasAndExamples(op.OperationID, r.Value.Content); err != nil {
 			return err
 		}
 		if r.Value.Headers == nil {
@@ -104,17 +104,17 @@ func fixParameter(_ string, r *openapi3.ParameterRef) error {
 	dropExtensions(p.Extensions)
 	switch {
 	case p.Name == "topic", p.In == "path" && (p.Name == "producer" || p.Name == "consumer"):
-		s.Pattern, s.MinLength, s.MaxLength = topicName, 1, new(uint64(249))
+		s.Pattern, s.MinLength, s.MaxLength = topicNamePattern, 1, new(uint64(249))
 	case p.In == "path" && p.Name == "partition":
 		s.Max = new(1023.0)
 	}
 	return nil
 }
 
-// fixContent sets the schema and the example of each media type of a body. The conversion gives
+// setBodySchemasAndExamples sets the schema and the example of each media type of a body. The conversion gives
 // all of them the schema of the JSON form. Binary batches have no example: its control characters
 // would make the generated TypeScript a binary file.
-func fixContent(operation string, content openapi3.Content) error {
+func setBodySchemasAndExamples(operation string, content openapi3.Content) error {
 	for name, m := range content {
 		switch {
 		case name == "application/json" && (operation == "appendOneRecord" || operation == "receiveWebhook") && m.Schema.Ref == "":
@@ -123,55 +123,55 @@ func fixContent(operation string, content openapi3.Content) error {
 		case name == "application/json" || strings.HasSuffix(name, "+json"):
 			m.Example = bodyExample(m.Schema)
 		case name == "application/x-ndjson" || name == "text/event-stream":
-			if err := stream(name, m); err != nil {
+			if err := describeStreamingBody(name, m); err != nil {
 				return err
 			}
 			if operation == "exportNDJSON" { // the generated Python client decodes only JSON, text/* and this format
 				m.Schema.Value.Format = "binary"
 			}
 		case name == "application/gzip":
-			m.Schema, m.Example = text("binary", "The export as a gzip file (RFC 1952)."), "…"
+			m.Schema, m.Example = stringSchema("binary", "The export as a gzip file (RFC 1952)."), "…"
 		case name == "application/vnd.oncelog.batch" && operation == "readRecords":
-			m.Schema = text("binary", "Batches in the binary format of docs/BATCH.md. Before each batch are its base offset and arrival time (section Reading).")
+			m.Schema = stringSchema("binary", "Batches in the binary format of docs/BATCH.md. Before each batch are its base offset and arrival time (section Reading).")
 		case name == "application/vnd.oncelog.batch":
-			m.Schema = text("binary", "A batch in the binary format of docs/BATCH.md.")
+			m.Schema = stringSchema("binary", "A batch in the binary format of docs/BATCH.md.")
 		case name == "application/octet-stream":
-			m.Schema, m.Example = text("binary", "A store file for `oncelog restore`."), "…"
+			m.Schema, m.Example = stringSchema("binary", "A store file for `oncelog restore`."), "…"
 		case name == "text/csv":
-			m.Schema = text("", "A header row, and then one row for each record (RFC 4180).")
+			m.Schema = stringSchema("", "A header row, and then one row for each record (RFC 4180).")
 			m.Example = "partition,offset,timestamp,key,keyBase64,form,value,contentType,headers\r\n" +
 				`0,0,2026-01-02T03:04:05.678Z,"anna",,json,"{""order"":17}",,"[]"` + "\r\n"
 		case name == "*/*":
-			m.Schema, m.Example = text("binary", "The value of one record. Its media type is stored with it."), "42.1 kWh"
+			m.Schema, m.Example = stringSchema("binary", "The value of one record. Its media type is stored with it."), "42.1 kWh"
 		default: // metrics
-			m.Schema = text("", "")
+			m.Schema = stringSchema("", "")
 			m.Example = "# HELP oncelog_commits_total Durable transactions.\n# TYPE oncelog_commits_total counter\noncelog_commits_total 17\n"
 		}
 	}
 	return nil
 }
 
-func text(format, description string) *openapi3.SchemaRef {
+func stringSchema(format, description string) *openapi3.SchemaRef {
 	return &openapi3.SchemaRef{Value: &openapi3.Schema{Type: &openapi3.Types{"string"}, Format: format, Description: description}}
 }
 
-// stream describes a stream of items. OpenAPI has itemSchema for this only since 3.2, so here it
+// describeStreamingBody describes a stream of items. OpenAPI has itemSchema for this only since 3.2, so here it
 // is a string. The items are the elements of the list in the JSON form; if there is no JSON form,
 // they have the schema in the annotation.
-func stream(mediaType string, m *openapi3.MediaType) error {
+func describeStreamingBody(mediaType string, m *openapi3.MediaType) error {
 	item := m.Schema
 	if list := item.Value.Properties["records"]; list != nil {
 		item = list.Value.Items
 		m.Extensions = map[string]any{"x-itemSchema": map[string]any{"$ref": item.Ref}}
 	}
-	line, err := json.Marshal(exampleOf(item))
+	line, err := json.Marshal(exampleFromSchema(item))
 	if err != nil {
 		return err
 	}
-	m.Schema = text("", fmt.Sprintf("One %s in JSON on each line.", refName(item)))
+	m.Schema = stringSchema("", fmt.Sprintf("One %s in JSON on each line.", refName(item)))
 	m.Example = string(line) + "\n"
 	if mediaType == "text/event-stream" {
-		m.Schema = text("", "Server-sent events with JSON data. To continue after the last event, send its id in Last-Event-ID. In a stream of records, events named position have no records: they only carry an id, and keep the connection alive. An event named end is the last one of a closed topic.")
+		m.Schema = stringSchema("", "Server-sent events with JSON data. To continue after the last event, send its id in Last-Event-ID. In a stream of records, events named position have no records: they only carry an id, and keep the connection alive. An event named end is the last one of a closed topic.")
 		m.Example = fmt.Sprintf("id: 0\ndata: %s\n\n", line)
 	}
 	return nil

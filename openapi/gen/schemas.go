@@ -17,13 +17,13 @@ import (
 const (
 	maxInteger = 1<<53 - 1
 
-	// topicName matches valid names, except for the maximum length. It excludes . and .. without
+	// topicNamePattern matches valid names, except for the maximum length. It excludes . and .. without
 	// look-ahead, which not all regular expression engines support.
-	topicName = `^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$`
-	hex32     = `^[0-9a-f]{8}$`
+	topicNamePattern = `^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$`
+	hex32Pattern     = `^[0-9a-f]{8}$`
 
-	// streamPath is a path for which the server gives tickets: an event stream, an export or a Durable Stream.
-	streamPath = `^(/events|/topics/[A-Za-z0-9._-]{1,249}((/partitions/[0-9]{1,4})?/records|/export\.(csv|ndjson)(\.gz)?)|/v1/stream/.+)$`
+	// ticketPathPattern is a path for which the server gives tickets: an event stream, an export or a Durable Stream.
+	ticketPathPattern = `^(/events|/topics/[A-Za-z0-9._-]{1,249}((/partitions/[0-9]{1,4})?/records|/export\.(csv|ndjson)(\.gz)?)|/v1/stream/.+)$`
 )
 
 // schemaRef refers to a named schema.
@@ -44,18 +44,18 @@ func fixSchemas(doc *openapi3.T, root string) error {
 	if err := describeSchemas(all, root); err != nil {
 		return err
 	}
-	fixChanges(all)
+	completePatchRequestSchemas(all)
 	if err := doc.WalkParameters(fixParameter); err != nil {
 		return err
 	}
 	if err := doc.WalkSchemas(fixSchema); err != nil {
 		return err
 	}
-	if err := patchSchemas(all); err != nil {
+	if err := addSchemaConstraints(all); err != nil {
 		return err
 	}
-	keepPauseRequest(doc)
-	return nameEnums(doc)
+	addPausePushRequestAlias(doc)
+	return extractNamedEnums(doc)
 }
 
 // fixSchema adds what swag leaves out: the range and the format of integers, and null in enums.
@@ -80,22 +80,22 @@ func fixSchema(_ string, r *openapi3.SchemaRef) error {
 		s.Enum = append(s.Enum, nil)
 	}
 	slices.Sort(s.Required)
-	wireNames(s)
+	useJSONNamesInDescriptions(s)
 	return nil
 }
 
-var word = regexp.MustCompile(`[\pL\pN]+`)
+var wordPattern = regexp.MustCompile(`[\pL\pN]+`)
 
-// wireNames replaces the names of Go fields in descriptions with the names of the JSON members.
-func wireNames(s *openapi3.Schema) {
-	members := map[string]string{}
+// useJSONNamesInDescriptions replaces the names of Go fields in descriptions with the names of the JSON members.
+func useJSONNamesInDescriptions(s *openapi3.Schema) {
+	jsonNames := map[string]string{}
 	for name := range s.Properties {
-		members[strings.ToLower(name)] = name
+		jsonNames[strings.ToLower(name)] = name
 	}
 	for _, p := range s.Properties {
 		text := strings.ReplaceAll(p.Value.Description, "\n", " ")
-		p.Value.Description = word.ReplaceAllStringFunc(text, func(w string) string {
-			if name, ok := members[strings.ToLower(w)]; ok && unicode.IsUpper([]rune(w)[0]) {
+		p.Value.Description = wordPattern.ReplaceAllStringFunc(text, func(w string) string {
+			if name, ok := jsonNames[strings.ToLower(w)]; ok && unicode.IsUpper([]rune(w)[0]) {
 				return name
 			}
 			return w
@@ -103,15 +103,15 @@ func wireNames(s *openapi3.Schema) {
 	}
 }
 
-// patchSchemas adds rules that struct tags cannot express.
-func patchSchemas(all openapi3.Schemas) error {
+// addSchemaConstraints adds rules that struct tags cannot express.
+func addSchemaConstraints(all openapi3.Schemas) error {
 	for _, p := range []struct{ schema, property, pattern string }{
-		{"CreateTopicRequest", "name", topicName},
-		{"ClaimRequest", "member", topicName},
-		{"TicketRequest", "path", streamPath},
-		{"BatchHeader", "crc", hex32},
-		{"Snapshot", "crc", hex32},
-		{"SnapshotDetail", "crc", hex32},
+		{"CreateTopicRequest", "name", topicNamePattern},
+		{"ClaimRequest", "member", topicNamePattern},
+		{"TicketRequest", "path", ticketPathPattern},
+		{"BatchHeader", "crc", hex32Pattern},
+		{"Snapshot", "crc", hex32Pattern},
+		{"SnapshotDetail", "crc", hex32Pattern},
 		{"AppendRecord", "value", ""},
 		{"StoredRecord", "value", ""},
 		{"TopicRecord", "value", ""},
@@ -137,46 +137,46 @@ func patchSchemas(all openapi3.Schemas) error {
 	// The validator's tag for a required member would refuse 0.
 	all["ResendRequest"].Value.Required = []string{"partition", "offset"}
 	all["UpdateConsumerRequest"].Value.Required = []string{"scheduled"}
-	allowNull(all["PushPartition"], "lastFailure")
-	allowNull(all["ResendResponse"], "attempt")
-	allowNull(all["StoryConsumer"], "attempt", "letter")
+	makeRefsNullable(all["PushPartition"], "lastFailure")
+	makeRefsNullable(all["ResendResponse"], "attempt")
+	makeRefsNullable(all["StoryConsumer"], "attempt", "letter")
 	// A problem's outcome can be "unknown" too. oapi-codegen would rename the constants of both enums, and so break
 	// programs that use those of the outcome.
-	nameEnumValues(all["StoryConsumer"].Value.Properties["state"].Value, "State")
-	nameEnumValues(all["StoryConsumer"].Value.Properties["outcome"].Value, "StoryOutcome")
+	setPrefixedEnumNames(all["StoryConsumer"].Value.Properties["state"].Value, "State")
+	setPrefixedEnumNames(all["StoryConsumer"].Value.Properties["outcome"].Value, "StoryOutcome")
 	// Exactly one of three members, and at most one of two. Unions would say the same, but client
 	// generators would create a type for each case.
-	record.Not = without("value", "valueText", "valueBase64")
+	record.Not = schemaForbiddingProperties("value", "valueText", "valueBase64")
 	record.DependentSchemas = openapi3.Schemas{
-		"value":     without("valueText", "valueBase64"),
-		"valueText": without("valueBase64"),
-		"key":       without("keyBase64"),
+		"value":     schemaForbiddingProperties("valueText", "valueBase64"),
+		"valueText": schemaForbiddingProperties("valueBase64"),
+		"key":       schemaForbiddingProperties("keyBase64"),
 	}
 	return nil
 }
 
-// allowNull lets members that refer to an object be null. They get a copy of its schema, because a reference can
+// makeRefsNullable lets members that refer to an object be null. They get a copy of its schema, because a reference can
 // allow null only in a union.
-func allowNull(object *openapi3.SchemaRef, members ...string) {
-	for _, name := range members {
-		member := object.Value.Properties[name].Value
-		inline := *member.AllOf[0].Value
-		inline.Type, inline.Description = &openapi3.Types{"object", "null"}, member.Description
-		*member = inline
+func makeRefsNullable(object *openapi3.SchemaRef, names ...string) {
+	for _, name := range names {
+		property := object.Value.Properties[name].Value
+		inline := *property.AllOf[0].Value
+		inline.Type, inline.Description = &openapi3.Types{"object", "null"}, property.Description
+		*property = inline
 	}
 }
 
-// without matches objects that have none of the members.
-func without(names ...any) *openapi3.SchemaRef {
+// schemaForbiddingProperties matches objects that have none of the members.
+func schemaForbiddingProperties(names ...any) *openapi3.SchemaRef {
 	listed := &openapi3.SchemaRef{Value: &openapi3.Schema{Enum: names}}
 	return &openapi3.SchemaRef{Value: &openapi3.Schema{
 		PropertyNames: &openapi3.SchemaRef{Value: &openapi3.Schema{Not: listed}},
 	}}
 }
 
-// nameEnums moves the enums that clients use most into named schemas, so that client generators
+// extractNamedEnums moves the enums that clients use most into named schemas, so that client generators
 // create one type for each.
-func nameEnums(doc *openapi3.T) error {
+func extractNamedEnums(doc *openapi3.T) error {
 	all := doc.Components.Schemas
 	codes := &openapi3.Schema{
 		Type:        &openapi3.Types{"string"},
@@ -212,26 +212,26 @@ func nameEnums(doc *openapi3.T) error {
 	return nil
 }
 
-// limitSchemas removes the schemas that no body refers to: those of events, which were only needed
+// pruneAndCloseSchemas removes the schemas that no body refers to: those of events, which were only needed
 // for the examples. It also forbids unknown members in request bodies, as the server does, and
 // allows them in responses.
-func limitSchemas(doc *openapi3.T) {
+func pruneAndCloseSchemas(doc *openapi3.T) {
 	sent := map[string]bool{"UpdatePushRequest": true} // programs use its generated type; see keepPauseRequest
 	received := map[string]bool{}
 	for _, item := range doc.Paths.Map() {
 		for _, op := range item.Operations() {
 			if op.RequestBody != nil {
-				reach(op.RequestBody.Value.Content, sent)
+				collectSchemaNames(op.RequestBody.Value.Content, sent)
 			}
 			for _, r := range op.Responses.Map() {
-				reach(r.Value.Content, received)
+				collectSchemaNames(r.Value.Content, received)
 			}
 		}
 	}
 	for name, s := range doc.Components.Schemas {
 		switch {
 		case received[name]:
-			_ = s.WalkSubtree(allowUnknownMembers)
+			_ = s.WalkSubtree(allowUnknownProperties)
 		case !sent[name]:
 			delete(doc.Components.Schemas, name)
 		case s.Value.Type.Is("object"):
@@ -240,17 +240,17 @@ func limitSchemas(doc *openapi3.T) {
 	}
 }
 
-// allowUnknownMembers states the default. Without it, generated Go and Java clients refuse an answer
+// allowUnknownProperties states the default. Without it, generated Go and Java clients refuse an answer
 // with a member that a newer server has added.
-func allowUnknownMembers(_ string, r *openapi3.SchemaRef) error {
+func allowUnknownProperties(_ string, r *openapi3.SchemaRef) error {
 	if s := r.Value; s.Type.Includes("object") && s.AdditionalProperties.Schema == nil {
 		s.AdditionalProperties.Has = new(true)
 	}
 	return nil
 }
 
-// reach adds the names of all schemas that a body uses.
-func reach(content openapi3.Content, names map[string]bool) {
+// collectSchemaNames adds the names of all schemas that a body uses.
+func collectSchemaNames(content openapi3.Content, names map[string]bool) {
 	for _, m := range content {
 		_ = m.Schema.WalkSubtree(func(_ string, s *openapi3.SchemaRef) error {
 			names[refName(s)] = true
@@ -259,9 +259,9 @@ func reach(content openapi3.Content, names map[string]bool) {
 	}
 }
 
-// nameEnumValues tells client generators what to call the constants of an enum. With the prefix State, the value
+// setPrefixedEnumNames tells client generators what to call the constants of an enum. With the prefix State, the value
 // dead-letter is called StateDeadLetter.
-func nameEnumValues(enum *openapi3.Schema, prefix string) {
+func setPrefixedEnumNames(enum *openapi3.Schema, prefix string) {
 	var names []string
 	for _, value := range enum.Enum {
 		words := strings.Split(fmt.Sprint(value), "-")

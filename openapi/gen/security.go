@@ -30,12 +30,12 @@ func securitySchemes() openapi3.SecuritySchemes {
 	}
 }
 
-// secure sets the security requirements of an operation. The first requirement is empty because
+// setSecurityRequirements sets the security requirements of an operation. The first requirement is empty because
 // access control is off by default. Operations that anybody may use have none.
 //
 // The caller needs one of the scopes. They are in an extension and in the description, because
 // OpenAPI has scopes only for OAuth.
-func secure(op *openapi3.Operation, schemes, scopes []string) {
+func setSecurityRequirements(op *openapi3.Operation, schemes, scopes []string) {
 	op.Security = &openapi3.SecurityRequirements{}
 	if len(schemes) > 0 {
 		*op.Security = openapi3.SecurityRequirements{{}}

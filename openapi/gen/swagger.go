@@ -22,9 +22,9 @@ import (
 // no such examples, but swag writes them.
 const exampleKey = "x-example"
 
-// qualified matches openapi.Topic as the name of a schema. Client generators do not support dots in
+// qualifiedNamePattern matches openapi.Topic as the name of a schema. Client generators do not support dots in
 // names.
-var qualified = regexp.MustCompile(`"(#/definitions/)?openapi\.([A-Z][A-Za-z]*)"`)
+var qualifiedNamePattern = regexp.MustCompile(`"(#/definitions/)?openapi\.([A-Z][A-Za-z]*)"`)
 
 // readAnnotations runs swag on the packages server and openapi, and converts the result to
 // OpenAPI 3.0.
@@ -47,17 +47,17 @@ func readAnnotations(ctx context.Context, root string) (*openapi3.T, error) {
 		return nil, err
 	}
 	var v2 openapi2.T
-	if err := json.Unmarshal(qualified.ReplaceAll(data, []byte(`"$1$2"`)), &v2); err != nil {
+	if err := json.Unmarshal(qualifiedNamePattern.ReplaceAll(data, []byte(`"$1$2"`)), &v2); err != nil {
 		return nil, fmt.Errorf("parse the annotations: %w", err)
 	}
-	if err := nameOperations(&v2, root); err != nil {
+	if err := setOperationIDs(&v2, root); err != nil {
 		return nil, err
 	}
 	for path, item := range v2.Paths {
 		for _, op := range item.Operations() {
 			op.Parameters = append(pathParameters(path), op.Parameters...)
 			if op.Tags == nil {
-				op.Tags = []string{tagOf(path)}
+				op.Tags = []string{defaultTagForPath(path)}
 			}
 			for _, p := range op.Parameters {
 				if example, ok := p.Extensions["example"]; ok {
@@ -73,15 +73,15 @@ func readAnnotations(ctx context.Context, root string) (*openapi3.T, error) {
 	return v3, nil
 }
 
-var handler = regexp.MustCompile(`@Router\s+(\S+) \[(\w+)\]\nfunc \(s \*Server\) (\w+)`)
+var handlerPattern = regexp.MustCompile(`@Router\s+(\S+) \[(\w+)\]\nfunc \(s \*Server\) (\w+)`)
 
-// nameOperations names the operations that have no @ID after their handlers.
-func nameOperations(v2 *openapi2.T, root string) error {
+// setOperationIDs names the operations that have no @ID after their handlers.
+func setOperationIDs(v2 *openapi2.T, root string) error {
 	files, err := filepath.Glob(filepath.Join(root, "server", "*.go"))
 	for _, f := range files {
 		text, errRead := os.ReadFile(f)
 		err = errors.Join(err, errRead)
-		for _, m := range handler.FindAllStringSubmatch(string(text), -1) {
+		for _, m := range handlerPattern.FindAllStringSubmatch(string(text), -1) {
 			op := v2.Paths[m[1]].GetOperation(strings.ToUpper(m[2]))
 			op.OperationID = cmp.Or(op.OperationID, m[3])
 		}
@@ -89,8 +89,8 @@ func nameOperations(v2 *openapi2.T, root string) error {
 	return err
 }
 
-// tagOf returns the tag of operations that have none in their annotations.
-func tagOf(path string) string {
+// defaultTagForPath returns the tag of operations that have none in their annotations.
+func defaultTagForPath(path string) string {
 	for _, tag := range []string{"snapshots", "consumers", "producers", "records", "partitions", "topics"} {
 		if strings.Contains(path, "/"+tag) {
 			return tag

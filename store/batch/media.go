@@ -67,7 +67,7 @@ func (t MediaType) IsText() bool {
 func (t MediaType) ReadForm(body []byte, validJSON func([]byte) bool) (Form, []byte) {
 	text, hasMark := bytes.CutPrefix(body, []byte("\ufeff"))
 	switch {
-	case hasMark && t.Media == mediaJSON && !isNull(text) && validJSON(text):
+	case hasMark && t.Media == mediaJSON && !isJSONNull(text) && validJSON(text):
 		return FormJSON, text
 	case t.IsText() && utf8.Valid(body):
 		return FormText, body

@@ -15,13 +15,13 @@ var (
 // ParseTime parses a time as in RFC 3339, or as databases print it: with a space instead of the T, and with a
 // zone such as +01, +0100 or UTC, which may follow a space. A time without a zone is ambiguous, and refused.
 func ParseTime(text []byte) (time.Time, error) {
-	const shape, digits = "0000-00-00T00:00:00", "0123456789"
-	if len(text) < len(shape) || !hasShape(text[:10], shape[:10]) || !hasShape(text[11:19], shape[11:]) ||
+	const pattern, digits = "0000-00-00T00:00:00", "0123456789"
+	if len(text) < len(pattern) || !matchesDigitPattern(text[:10], pattern[:10]) || !matchesDigitPattern(text[11:19], pattern[11:]) ||
 		text[10] != 'T' && text[10] != 't' && text[10] != ' ' {
 		return time.Time{}, ErrNotATime
 	}
-	zone := text[len(shape):]
-	if len(zone) > 1 && zone[0] == '.' && hasShape(zone[1:2], "0") {
+	zone := text[len(pattern):]
+	if len(zone) > 1 && zone[0] == '.' && matchesDigitPattern(zone[1:2], "0") {
 		zone = bytes.TrimLeft(zone[1:], digits)
 	}
 	if len(zone) == 0 {
@@ -29,7 +29,7 @@ func ParseTime(text []byte) (time.Time, error) {
 	}
 	normal := append(make([]byte, 0, 64), text[:len(text)-len(zone)]...)
 	normal[10] = 'T'
-	normal, ok := appendZone(normal, bytes.TrimPrefix(zone, []byte(" ")))
+	normal, ok := appendRFC3339Zone(normal, bytes.TrimPrefix(zone, []byte(" ")))
 	var t time.Time
 	if !ok || t.UnmarshalText(normal) != nil {
 		return time.Time{}, ErrNotATime
@@ -37,8 +37,8 @@ func ParseTime(text []byte) (time.Time, error) {
 	return t, nil
 }
 
-// appendZone appends a zone as RFC 3339 writes it. The time package would accept offsets of up to 24:60.
-func appendZone(b, zone []byte) (_ []byte, ok bool) {
+// appendRFC3339Zone appends a zone as RFC 3339 writes it. The time package would accept offsets of up to 24:60.
+func appendRFC3339Zone(b, zone []byte) (_ []byte, ok bool) {
 	switch string(zone) {
 	case "Z", "z", "UTC", "GMT", "+0000 UTC":
 		return append(b, 'Z'), true
@@ -50,17 +50,17 @@ func appendZone(b, zone []byte) (_ []byte, ok bool) {
 	if len(zone) > len("+00") {
 		minutes = bytes.TrimPrefix(zone[3:], []byte(":"))
 	}
-	ok = hasShape(hours, "00") && hasShape(minutes, "00") && string(hours) <= "23" && string(minutes) <= "59"
+	ok = matchesDigitPattern(hours, "00") && matchesDigitPattern(minutes, "00") && string(hours) <= "23" && string(minutes) <= "59"
 	return append(append(append(b, zone[:3]...), ':'), minutes...), ok
 }
 
-// hasShape reports whether a text equals shape, in which 0 stands for any digit.
-func hasShape(text []byte, shape string) bool {
-	if len(text) != len(shape) {
+// matchesDigitPattern reports whether a text equals shape, in which 0 stands for any digit.
+func matchesDigitPattern(text []byte, pattern string) bool {
+	if len(text) != len(pattern) {
 		return false
 	}
 	for i, c := range text {
-		if c != shape[i] && (shape[i] != '0' || c < '0' || c > '9') {
+		if c != pattern[i] && (pattern[i] != '0' || c < '0' || c > '9') {
 			return false
 		}
 	}
