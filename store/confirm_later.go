@@ -4,9 +4,10 @@ import "context"
 
 type confirmLaterKey struct{}
 
-// ConfirmLater derives a context in which a [Replicated] engine's PutSetting returns as soon as the setting is on this
-// server's disk. The caller calls [Confirm] before it reports a success. It can release a lock in between, so that
-// many changes of one setting share a write to the bucket. Other calls ignore it.
+// ConfirmLater returns a context in which a [Replicated] engine's PutSetting returns as soon as the setting is
+// on the local disk, without waiting for replication to the bucket. The caller must call [Confirm] before it
+// reports success. It can release its locks in between, so that many changes to one setting share a single
+// write to the bucket. Other engine methods are not affected.
 func ConfirmLater(ctx context.Context) context.Context {
 	return context.WithValue(ctx, confirmLaterKey{}, true)
 }

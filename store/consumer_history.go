@@ -2,21 +2,23 @@ package store
 
 import "github.com/oncelog/oncelog/store/offsets"
 
-// Past is what an engine remembers of the records that a consumer has passed in a partition. A position alone cannot tell
-// a record that was handled from one that a seek has skipped. The zero value remembers nothing.
+// Past is a consumer's history of handled offsets in a partition. The committed offset alone cannot distinguish
+// a record that was processed from one that a seek skipped. The zero value means that no history is available.
 type Past struct {
-	// Kept is false if the engine keeps no past, or has not begun to for this position, which an older release wrote.
+	// Kept reports whether the history of handled offsets is available. It is false if the engine does not
+	// track it, or has not started to because an older release wrote this position.
 	Kept bool
-	// Handled are the offsets that the consumer has processed, even if a seek has moved it back since. Those that are
-	// in [ConsumerPosition.Done] may be missing.
+	// Handled holds the offsets that the consumer has processed, even if it was rewound afterwards. Offsets
+	// that are in [ConsumerPosition.Done] may be omitted.
 	Handled offsets.Set
-	// From is where Handled begins to be complete. It rises when an engine drops the lowest ranges to keep Handled small.
+	// From is the lowest offset for which Handled is complete. It increases when the engine drops the oldest
+	// ranges to keep Handled small.
 	From int64
 }
 
-// Handled reports whether the consumer has ever committed the record at an offset as processed. It has not if the record
-// still waits, was trimmed while it waited, lay before the consumer's start, or was passed by a seek. known is false if
-// the engine cannot tell.
+// Handled reports whether the consumer has ever committed the record at offset as processed. handled is false
+// if the record is still pending, was trimmed before it was processed, precedes the consumer's starting offset,
+// or was skipped by a seek. known is false if the engine cannot tell.
 func (p *ConsumerPosition) Handled(offset int64) (handled, known bool) {
 	if p.Past.Handled.Contains(offset) || p.Done.Contains(offset) {
 		return true, true

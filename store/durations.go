@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Durations counts durations in buckets. The limit of each bucket is 2^(1/4) times that of the
-// previous one, so quantiles are accurate to about 10 %. The first bucket is for durations up to
-// 50 µs, the last one for those above 50 s.
+// Durations is a latency histogram. The upper bound of each bucket is 2^(1/4) times that of the previous one,
+// so quantiles are accurate to about 10 %. The first bucket counts durations up to 50 µs, and the last one
+// those above 50 s.
 type Durations [82]int64
 
 const (
@@ -24,19 +24,18 @@ func DurationBucket(d time.Duration) int {
 	return min(i, len(Durations{})-1)
 }
 
-// bucketUpperBoundNanos returns the limit of a bucket in nanoseconds.
 func bucketUpperBoundNanos(i int) float64 {
 	return float64(firstBucketUpperBound) * math.Exp2(float64(i)/bucketsPerOctave)
 }
 
-// DurationBound returns the limit of bucket i of [Durations]. octave reports whether the limit
-// is 50 µs times a power of two. The last bucket has no limit.
+// DurationBound returns the upper bound of bucket i of the [Durations] histogram. octave reports whether the
+// bound is 50 µs times a power of two. The last bucket is unbounded, so ignore the limit returned for it.
 func DurationBound(i int) (limit time.Duration, octave bool) {
 	last := len(Durations{}) - 1
 	return time.Duration(bucketUpperBoundNanos(i)), i < last && i%bucketsPerOctave == 0
 }
 
-// Since returns the difference between d and the earlier counts before.
+// Since returns the histogram of the durations recorded since before, an earlier copy of d.
 func (d *Durations) Since(before *Durations) Durations {
 	var out Durations
 	for i := range d {

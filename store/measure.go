@@ -2,7 +2,7 @@ package store
 
 import "time"
 
-// Measure is a metric that only one kind of engine has.
+// Measure is an engine-specific metric.
 type Measure struct {
 	// Name follows the conventions of Prometheus, without the prefix oncelog_.
 	Name  string

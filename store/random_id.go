@@ -4,9 +4,12 @@ import "context"
 
 type randomIDKey struct{}
 
-// RandomID derives a context in which InitProducer and ClaimName issue an id that another store is unlikely to issue.
-// Each new store counts from 0. So if a server starts again with an empty directory, a producer that is still running
-// would share its id with a new one, and their equal records would pass for retries. An engine may ignore it.
+// RandomID returns a context in which InitProducer and ClaimName issue a producer ID that another store is
+// unlikely to issue. Engines may ignore this hint.
+//
+// By default, every new store issues IDs from 0. If a server restarts with an empty data directory, a producer
+// that is still running could then share its ID with a new producer, and identical records from the two would
+// be mistaken for retries.
 func RandomID(ctx context.Context) context.Context {
 	return context.WithValue(ctx, randomIDKey{}, true)
 }

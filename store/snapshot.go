@@ -5,7 +5,7 @@ import "time"
 // SnapshotReason says why a snapshot was taken.
 type SnapshotReason string
 
-// The reasons.
+// The reasons for taking a producer state snapshot.
 const (
 	SnapshotRoll     SnapshotReason = "roll"
 	SnapshotShutdown SnapshotReason = "shutdown"
@@ -27,12 +27,13 @@ type Snapshot struct {
 
 // SnapshotFilter selects partitions. The zero value selects all of them.
 type SnapshotFilter struct {
-	Topic     string // "": every topic
-	Partition *int   // nil: every partition of Topic
+	Topic     string // empty selects every topic
+	Partition *int   // nil selects every partition of Topic
 }
 
 // SnapshotDiff is the result of comparing a snapshot with the log.
 type SnapshotDiff struct {
-	// Differences has a sentence for each producer that differs.
+	// Differences contains one human-readable sentence for each producer whose state in the snapshot does not
+	// match the log.
 	Differences []string
 }

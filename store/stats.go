@@ -4,42 +4,44 @@ import "time"
 
 // Stats has the statistics of an engine. Counters start at 0 when the engine is opened.
 type Stats struct {
-	Commits     int64 // durable transactions
+	Commits     int64 // number of transactions written durably
 	CommitNanos int64 // total time of the commits
 	CommitTimes Durations
 	StoreBytes  int64 // size of the store on disk
 	FreeBytes   int64 // part of StoreBytes that new data can use
-	DiskFree    int64 // free space of the store's file system in bytes; −1: unknown
+	DiskFree    int64 // free space on the store's file system in bytes, or −1 if unknown
 
-	// AllocatedBytes is what the files really take on the disk, which is less than StoreBytes once free space has been
-	// given back. RecordBytes is the size of all segments, uncompressed. Both are 0 if they are not known.
+	// AllocatedBytes is the disk space that the files actually occupy. It is less than StoreBytes once free
+	// space has been released to the file system. RecordBytes is the uncompressed size of all segments. Both
+	// are 0 if unknown.
 	AllocatedBytes int64
 	RecordBytes    int64
-	// ReturnedBytes is the part of FreeBytes that has been given back, and so is part of DiskFree, too.
+	// ReturnedBytes is the part of FreeBytes that has been released to the file system, and is therefore also
+	// counted in DiskFree.
 	ReturnedBytes int64
 
-	// OutOfService is the number of partitions that are out of service because their stored
-	// data is damaged. A topic whose partitions are unknown counts as one.
+	// OutOfService is the number of partitions that are offline because their stored data is corrupt. A topic
+	// whose partition count is unknown counts as one.
 	OutOfService int64
 
-	// Producers and Tombstones are the numbers of live and of expired producers, counted in
-	// each partition.
+	// Producers and Tombstones are the numbers of live and expired producers. A producer is counted once for
+	// each partition in which it has state.
 	Producers  int64
 	Tombstones int64
-	// MaxProducers is the engine's limit for Producers; 0: no limit.
+	// MaxProducers is the engine-wide limit on live producers, or 0 if there is no limit.
 	MaxProducers int64
 	// NearMaxProducers counts partitions that are at 90 % of their topic's MaxProducers or above.
 	NearMaxProducers int64
-	// ExpiredProducers counts producers that expired because they were idle, EvictedProducers
-	// those that expired because there were too many, and CutOffProducers the tombstones that
-	// were dropped because there were too many.
+	// ExpiredProducers counts producers that expired because they were idle. EvictedProducers counts producers
+	// that were expired early because there were too many. CutOffProducers counts tombstones of expired
+	// producers that were dropped because there were too many tombstones.
 	ExpiredProducers int64
 	EvictedProducers int64
 	CutOffProducers  int64
 
-	ProducerIDMark int64 // all producer ids that were issued or reserved are below it
+	ProducerIDMark int64 // exclusive upper bound of all issued or reserved producer IDs
 
-	// ClockAhead is how far the clock that dates the engine's records is ahead of the machine's. It is 0 unless the
-	// machine's clock has been set back, which arrival times do not follow.
+	// ClockAhead is how far the clock that timestamps new records is ahead of the system clock. Arrival times
+	// never go backwards, so it is positive after the system clock has been set back, and otherwise 0.
 	ClockAhead time.Duration
 }

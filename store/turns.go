@@ -8,19 +8,20 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// Turns limits what each of many may have at once, such as each principal. It forgets the semaphores that nobody
-// uses, so clients may choose the keys. The zero value is ready to use.
+// Turns holds one semaphore per key, for example to limit the concurrency of each principal. Unreferenced
+// semaphores are garbage collected, so client-chosen keys cannot leak memory. The zero value is ready to use.
 //
-// Deprecated: Use [github.com/oncelog/oncelog/store/fair.Gate], which also keeps a limit for all together.
+// Deprecated: Use [github.com/oncelog/oncelog/store/fair.Gate], which also enforces a limit across all keys.
 type Turns[K comparable] struct {
 	semaphores sync.Map // K → weak.Pointer[semaphore.Weighted]
 }
 
-// Of returns the semaphore of a key; keep it to release it. most is its size, always the same for one key.
+// Of returns the semaphore for key, creating it if necessary. size must be the same in every call for one key.
+// The caller must keep the returned pointer until it has released the semaphore.
 func (t *Turns[K]) Of(key K, size int64) *semaphore.Weighted {
 	for {
 		if found, ok := t.semaphores.Load(key); ok {
-			if s := found.(weak.Pointer[semaphore.Weighted]).Value(); s != nil { //nolint:errcheck,forcetypeassert // nothing else is put there
+			if s := found.(weak.Pointer[semaphore.Weighted]).Value(); s != nil { //nolint:errcheck,forcetypeassert // the map holds only this type
 				return s
 			}
 			t.semaphores.CompareAndDelete(key, found)

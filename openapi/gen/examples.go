@@ -28,7 +28,8 @@ func bodyExample(s *openapi3.SchemaRef) any {
 			object{"key": "order-18", "value": object{"sku": "B-4", "quantity": 1}},
 			object{"key": "order-18", "valueText": "cancelled"},
 		}}
-	case "TransactionRequest": // the same producer's next record
+	case "TransactionRequest":
+		// baseSeq 3 follows the three records of the AppendRequest example, which uses the same producer.
 		return object{"pid": 0, "epoch": 0, "appends": []any{
 			object{"topic": "orders", "partition": 0, "baseSeq": 3, "records": []any{
 				object{"key": "order-17", "valueText": "shipped"},
@@ -38,8 +39,8 @@ func bodyExample(s *openapi3.SchemaRef) any {
 	return exampleFromSchema(s)
 }
 
-// exampleFromSchema builds a value from the examples in a schema. It omits members that are optional and
-// have no example.
+// exampleFromSchema builds an example value from the examples in a schema and its properties. It omits optional
+// properties that have no example.
 func exampleFromSchema(r *openapi3.SchemaRef) any {
 	s := r.Value
 	switch {

@@ -7,8 +7,8 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
-// operationLinks connect each operation with those that can use its answer. They are documentation, and
-// tests follow them.
+// operationLinks returns the OpenAPI links, which show how values in one operation's response become parameters
+// of another operation. They serve as documentation, and API tests follow them.
 func operationLinks() []operationLink {
 	const (
 		name      = "topic=$response.body#/name"
@@ -39,8 +39,8 @@ func operationLinks() []operationLink {
 	}
 }
 
-// operationLink leads from a response of one operation to another operation, and sets some of its
-// parameters.
+// An operationLink is an OpenAPI link from one operation's response to another operation. from and to are
+// operation IDs, and parameters is a space-separated list of name=expression pairs.
 type operationLink struct{ from, status, to, parameters string }
 
 func addLinks(doc *openapi3.T) error {

@@ -1,10 +1,9 @@
-// Command gen writes the OpenAPI 3.1 document of the HTTP API as JSON and as YAML, and an
-// OpenAPI 3.0 version as JSON.
+// Command gen writes the OpenAPI 3.1 document of the HTTP API as JSON and as YAML, and an OpenAPI 3.0 version
+// as JSON. Start reading at run in main.go.
 //
-// It runs swag to read the annotations of the server's handlers and of the types in package
-// openapi. swag only supports Swagger 2.0, so gen converts the result and adds what 2.0 cannot
-// express: media types per status, null, unions, bearer tokens and examples. The output depends
-// only on the source code.
+// It runs swag to read the annotations of the server's handlers and of the types in package openapi. swag only
+// supports Swagger 2.0, so gen converts the result and adds what 2.0 cannot express: media types per status,
+// null, unions, bearer tokens and examples. The output depends only on the source code.
 package main
 
 import (
@@ -54,12 +53,12 @@ func run(ctx context.Context, root, out string) error {
 	return err
 }
 
-// upgradeToOpenAPI31 turns the converted document into 3.1. The schemas must be complete before examples are
-// made from them.
+// upgradeToOpenAPI31 upgrades the document from OpenAPI 3.0 to 3.1, and adds what swag cannot express. It
+// completes the schemas before the operations, whose examples are built from the schemas.
 func upgradeToOpenAPI31(doc *openapi3.T, root string) error {
 	openapi3conv.Upgrade(doc)
 	doc.OpenAPI = "3.1.0"
-	doc.Info.Contact = nil // swag adds an empty one
+	doc.Info.Contact = nil // swag adds an empty contact object
 	doc.Servers = openapi3.Servers{{URL: "/", Description: "The server that serves this document"}}
 	doc.Components.SecuritySchemes = securitySchemes()
 	if err := fixSchemas(doc, root); err != nil {
@@ -75,11 +74,11 @@ func upgradeToOpenAPI31(doc *openapi3.T, root string) error {
 	return nil
 }
 
-// writeJSON writes the document and validates it with its examples. Its top-level members are in
-// the usual order for readers, all others are sorted by name.
+// writeJSON validates the document and its examples, writes it to path, and returns the bytes written.
+// Top-level fields are in the conventional OpenAPI order; all other fields are sorted by name.
 func writeJSON(ctx context.Context, path string, doc *openapi3.T) ([]byte, error) {
-	// Client generators use only the first media type of a body, which must be JSON. So */* has
-	// another name until everything is sorted.
+	// Client generators use only the first media type of a request body, so JSON must come first. Marshalling
+	// sorts the keys, so */* is temporarily renamed to a key that sorts last.
 	const anyMedia, last = "*/*", "~*/*"
 	for _, item := range doc.Paths.Map() {
 		for _, op := range item.Operations() {
@@ -130,8 +129,8 @@ func writeYAML(path string, document []byte) error {
 	return os.WriteFile(path, b.Bytes(), 0o644)
 }
 
-// resetYAMLStyle removes the JSON style from all nodes: the YAML then has no braces, and quotes only
-// where they are necessary.
+// resetYAMLStyle recursively clears the flow style that nodes get when parsed from JSON. The output then uses
+// block style, with quotes only where necessary.
 func resetYAMLStyle(n *yaml.Node) {
 	n.Style = 0
 	for _, c := range n.Content {

@@ -30,7 +30,8 @@ func downgradeSchema(_ string, r *openapi3.SchemaRef) error {
 	setUpperCaseEnumNames(s)
 	s.Not, s.DependentRequired, s.DependentSchemas = nil, nil, nil
 	if s.Type.Is("object") && s.AdditionalProperties.Has == nil {
-		// It is a map. Programs rely on its generated type, whose values can be anything.
+		// This schema is a map. Allow values of any type, because existing programs depend on the untyped map
+		// that client generators produce for it.
 		s.AdditionalProperties.Has = new(true)
 	}
 	return nil

@@ -53,7 +53,8 @@ func fixOperation(doc *openapi3.T, method, path string, op *openapi3.Operation, 
 		if status >= "400" {
 			continue
 		}
-		// Swagger 2.0 has one list of media types for all answers of an operation.
+		// Swagger 2.0 has one list of media types for all responses of an operation, so the error media type
+		// has to be removed from successful responses.
 		delete(r.Value.Content, "application/problem+json")
 		if err := setBodySchemasAndExamples(op.OperationID, r.Value.Content); err != nil {
 			return err
@@ -92,8 +93,8 @@ func commonHeaders() openapi3.Headers {
 	return headers
 }
 
-// fixParameter adds the rules for names and partitions. The example of an optional parameter moves to
-// its schema, because the API page fills in the examples of parameters.
+// fixParameter adds validation constraints to name and partition parameters. It also moves the example of an
+// optional parameter into its schema, because Swagger UI would otherwise prefill the parameter with it.
 func fixParameter(_ string, r *openapi3.ParameterRef) error {
 	p, s := r.Value, r.Value.Schema.Value
 	if example := p.Extensions[exampleKey]; p.Required {
@@ -111,9 +112,9 @@ func fixParameter(_ string, r *openapi3.ParameterRef) error {
 	return nil
 }
 
-// setBodySchemasAndExamples sets the schema and the example of each media type of a body. The conversion gives
-// all of them the schema of the JSON form. Binary batches have no example: its control characters
-// would make the generated TypeScript a binary file.
+// setBodySchemasAndExamples sets the schema and the example for each media type of a request or response body.
+// This is needed because the conversion from Swagger 2.0 gives every media type the JSON schema. Binary batches
+// get no example, as its control characters would make tools treat the generated TypeScript as a binary file.
 func setBodySchemasAndExamples(operation string, content openapi3.Content) error {
 	for name, m := range content {
 		switch {
@@ -126,7 +127,8 @@ func setBodySchemasAndExamples(operation string, content openapi3.Content) error
 			if err := describeStreamingBody(name, m); err != nil {
 				return err
 			}
-			if operation == "exportNDJSON" { // the generated Python client decodes only JSON, text/* and this format
+			// The generated Python client decodes only JSON, text/* and bodies whose format is "binary".
+			if operation == "exportNDJSON" {
 				m.Schema.Value.Format = "binary"
 			}
 		case name == "application/gzip":
@@ -143,7 +145,7 @@ func setBodySchemasAndExamples(operation string, content openapi3.Content) error
 				`0,0,2026-01-02T03:04:05.678Z,"anna",,json,"{""order"":17}",,"[]"` + "\r\n"
 		case name == "*/*":
 			m.Schema, m.Example = stringSchema("binary", "The value of one record. Its media type is stored with it."), "42.1 kWh"
-		default: // metrics
+		default: // the Prometheus text format of the metrics endpoint
 			m.Schema = stringSchema("", "")
 			m.Example = "# HELP oncelog_commits_total Durable transactions.\n# TYPE oncelog_commits_total counter\noncelog_commits_total 17\n"
 		}
@@ -155,9 +157,9 @@ func stringSchema(format, description string) *openapi3.SchemaRef {
 	return &openapi3.SchemaRef{Value: &openapi3.Schema{Type: &openapi3.Types{"string"}, Format: format, Description: description}}
 }
 
-// describeStreamingBody describes a stream of items. OpenAPI has itemSchema for this only since 3.2, so here it
-// is a string. The items are the elements of the list in the JSON form; if there is no JSON form,
-// they have the schema in the annotation.
+// describeStreamingBody sets the schema and the example of an NDJSON or server-sent events body. The body is
+// declared as a string, because OpenAPI has itemSchema only since 3.2. Each streamed item is an element of the
+// annotated schema's "records" array or, if there is no such array, an instance of that schema itself.
 func describeStreamingBody(mediaType string, m *openapi3.MediaType) error {
 	item := m.Schema
 	if list := item.Value.Properties["records"]; list != nil {

@@ -7,9 +7,10 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
-// completePatchRequestSchemas completes the bodies of the PATCH requests. Lists and booleans allow null even if they cannot be cleared.
-// Otherwise generated clients send a value that their user has not set: Java an empty list of secrets, and
-// C# "paused":false, which resumes a push.
+// completePatchRequestSchemas adds the "clear" property to the schemas of PATCH bodies, and makes their
+// properties nullable. Lists and booleans are nullable even if they cannot be cleared. Otherwise generated
+// clients send values that the user never set: Java sends an empty list of secrets, and C# sends
+// "paused":false, which resumes a paused push.
 func completePatchRequestSchemas(all openapi3.Schemas) {
 	topic, source, push := all["UpdateTopicRequest"].Value, all["UpdateSourceRequest"].Value, all["UpdatePushRequest"].Value
 	for _, change := range []*openapi3.Schema{topic, source, push} {
@@ -26,7 +27,8 @@ func completePatchRequestSchemas(all openapi3.Schemas) {
 	source.MinProps, push.MinProps = 1, 1
 }
 
-// allowNullProperties lets the members of an object or the values of a map be null.
+// allowNullProperties makes an object's properties nullable, apart from those named in except. For a map, it
+// makes the values nullable.
 func allowNullProperties(object *openapi3.Schema, except ...string) {
 	properties := maps.Clone(object.Properties)
 	if other := object.AdditionalProperties.Schema; other != nil {
@@ -39,7 +41,8 @@ func allowNullProperties(object *openapi3.Schema, except ...string) {
 	}
 }
 
-// addPausePushRequestAlias gives the change of a push a second name, because programs use the generated type of that name.
+// addPausePushRequestAlias publishes the UpdatePushRequest schema under its older name too, because existing
+// programs use the generated type PausePushRequest.
 func addPausePushRequestAlias(doc *openapi3.T) {
 	pause := *doc.Components.Schemas["UpdatePushRequest"].Value
 	pause.Description = "PausePushRequest is the older name of UpdatePushRequest."

@@ -22,11 +22,12 @@ const (
 	topicNamePattern = `^(\.{0,2}[A-Za-z0-9_-]|\.{3})[A-Za-z0-9._-]*$`
 	hex32Pattern     = `^[0-9a-f]{8}$`
 
-	// ticketPathPattern is a path for which the server gives tickets: an event stream, an export or a Durable Stream.
+	// ticketPathPattern matches the paths for which the server issues tickets (expiring access tokens passed in
+	// the URL): event streams, exports and Durable Streams.
 	ticketPathPattern = `^(/events|/topics/[A-Za-z0-9._-]{1,249}((/partitions/[0-9]{1,4})?/records|/export\.(csv|ndjson)(\.gz)?)|/v1/stream/.+)$`
 )
 
-// schemaRef refers to a named schema.
+// schemaRef returns a $ref to the component schema with the given name.
 func schemaRef(doc *openapi3.T, name string) *openapi3.SchemaRef {
 	return &openapi3.SchemaRef{Ref: "#/components/schemas/" + name, Value: doc.Components.Schemas[name].Value}
 }
@@ -86,7 +87,9 @@ func fixSchema(_ string, r *openapi3.SchemaRef) error {
 
 var wordPattern = regexp.MustCompile(`[\pL\pN]+`)
 
-// useJSONNamesInDescriptions replaces the names of Go fields in descriptions with the names of the JSON members.
+// useJSONNamesInDescriptions rewrites Go field names in property descriptions to JSON names, such as BaseSeq to
+// baseSeq. It replaces every capitalised word that matches a property of the same schema, ignoring case, even
+// at the start of a sentence.
 func useJSONNamesInDescriptions(s *openapi3.Schema) {
 	jsonNames := map[string]string{}
 	for name := range s.Properties {
@@ -122,8 +125,8 @@ func addSchemaConstraints(all openapi3.Schemas) error {
 		s := all[p.schema].Value.Properties[p.property].Value
 		s.Pattern = p.pattern
 		if p.property == "value" {
-			// Without a type, any JSON is allowed. x-nullable tells client generators not to omit the
-			// member if it is null.
+			// A schema without a type allows any JSON value. x-nullable tells client generators not to omit the
+			// field when it is null.
 			*s = openapi3.Schema{
 				Description: s.Description,
 				Examples:    []any{map[string]any{"sku": "A-17", "quantity": 2}},
@@ -134,18 +137,19 @@ func addSchemaConstraints(all openapi3.Schemas) error {
 	request, record := all["AppendRequest"].Value, all["AppendRecord"].Value
 	request.DependentRequired = map[string][]string{"pid": {"epoch", "baseSeq"}, "epoch": {"pid", "baseSeq"}, "baseSeq": {"pid", "epoch"}}
 	all["SnapshotRequest"].Value.DependentRequired = map[string][]string{"partition": {"topic"}}
-	// The validator's tag for a required member would refuse 0.
+	// These fields cannot be tagged validate:"required", because the request validator would then reject 0 and
+	// false.
 	all["ResendRequest"].Value.Required = []string{"partition", "offset"}
 	all["UpdateConsumerRequest"].Value.Required = []string{"scheduled"}
 	makeRefsNullable(all["PushPartition"], "lastFailure")
 	makeRefsNullable(all["ResendResponse"], "attempt")
 	makeRefsNullable(all["StoryConsumer"], "attempt", "letter")
-	// A problem's outcome can be "unknown" too. oapi-codegen would rename the constants of both enums, and so break
-	// programs that use those of the outcome.
+	// These two enums share the value "unknown" with the Outcome enum. Without explicit names, oapi-codegen
+	// would resolve the clash by renaming the constants of Outcome too, which would break existing programs.
 	setPrefixedEnumNames(all["StoryConsumer"].Value.Properties["state"].Value, "State")
 	setPrefixedEnumNames(all["StoryConsumer"].Value.Properties["outcome"].Value, "StoryOutcome")
-	// Exactly one of three members, and at most one of two. Unions would say the same, but client
-	// generators would create a type for each case.
+	// A record needs exactly one of value, valueText and valueBase64, and at most one of key and keyBase64.
+	// oneOf could express this too, but client generators would then create a type for each case.
 	record.Not = schemaForbiddingProperties("value", "valueText", "valueBase64")
 	record.DependentSchemas = openapi3.Schemas{
 		"value":     schemaForbiddingProperties("valueText", "valueBase64"),
@@ -155,8 +159,8 @@ func addSchemaConstraints(all openapi3.Schemas) error {
 	return nil
 }
 
-// makeRefsNullable lets members that refer to an object be null. They get a copy of its schema, because a reference can
-// allow null only in a union.
+// makeRefsNullable makes the named properties, which are references to object schemas, nullable. It inlines a
+// copy of each referenced schema, because a $ref can allow null only through a union.
 func makeRefsNullable(object *openapi3.SchemaRef, names ...string) {
 	for _, name := range names {
 		property := object.Value.Properties[name].Value
@@ -166,7 +170,7 @@ func makeRefsNullable(object *openapi3.SchemaRef, names ...string) {
 	}
 }
 
-// schemaForbiddingProperties matches objects that have none of the members.
+// schemaForbiddingProperties returns a schema that matches only objects with none of the named properties.
 func schemaForbiddingProperties(names ...any) *openapi3.SchemaRef {
 	listed := &openapi3.SchemaRef{Value: &openapi3.Schema{Enum: names}}
 	return &openapi3.SchemaRef{Value: &openapi3.Schema{
@@ -212,11 +216,13 @@ func extractNamedEnums(doc *openapi3.T) error {
 	return nil
 }
 
-// pruneAndCloseSchemas removes the schemas that no body refers to: those of events, which were only needed
-// for the examples. It also forbids unknown members in request bodies, as the server does, and
-// allows them in responses.
+// pruneAndCloseSchemas removes the schemas that no body refers to, namely those of server-sent events, which
+// were needed only to build examples. It also forbids unknown fields in request schemas, as the server does,
+// and allows them in response schemas.
 func pruneAndCloseSchemas(doc *openapi3.T) {
-	sent := map[string]bool{"UpdatePushRequest": true} // programs use its generated type; see keepPauseRequest
+	// Always keep UpdatePushRequest, because existing programs use its generated type; see
+	// addPausePushRequestAlias.
+	sent := map[string]bool{"UpdatePushRequest": true}
 	received := map[string]bool{}
 	for _, item := range doc.Paths.Map() {
 		for _, op := range item.Operations() {
@@ -240,8 +246,8 @@ func pruneAndCloseSchemas(doc *openapi3.T) {
 	}
 }
 
-// allowUnknownProperties states the default. Without it, generated Go and Java clients refuse an answer
-// with a member that a newer server has added.
+// allowUnknownProperties explicitly sets additionalProperties to true, although that is the default. Otherwise
+// generated Go and Java clients reject a response with a field that a newer server has added.
 func allowUnknownProperties(_ string, r *openapi3.SchemaRef) error {
 	if s := r.Value; s.Type.Includes("object") && s.AdditionalProperties.Schema == nil {
 		s.AdditionalProperties.Has = new(true)
@@ -249,7 +255,8 @@ func allowUnknownProperties(_ string, r *openapi3.SchemaRef) error {
 	return nil
 }
 
-// collectSchemaNames adds the names of all schemas that a body uses.
+// collectSchemaNames adds to names every schema that a request or response body refers to, directly or
+// indirectly.
 func collectSchemaNames(content openapi3.Content, names map[string]bool) {
 	for _, m := range content {
 		_ = m.Schema.WalkSubtree(func(_ string, s *openapi3.SchemaRef) error {

@@ -10,7 +10,8 @@ import (
 // type that clashes with the schema Ticket.
 const ticketScheme = "streamTicket"
 
-// securitySchemes returns the ways to authenticate. Swagger 2.0 has no bearer tokens.
+// securitySchemes returns the API's authentication schemes. They cannot come from the swag annotations, because
+// Swagger 2.0 does not support bearer tokens.
 func securitySchemes() openapi3.SecuritySchemes {
 	return openapi3.SecuritySchemes{
 		"bearer": {Value: &openapi3.SecurityScheme{
@@ -30,11 +31,12 @@ func securitySchemes() openapi3.SecuritySchemes {
 	}
 }
 
-// setSecurityRequirements sets the security requirements of an operation. The first requirement is empty because
-// access control is off by default. Operations that anybody may use have none.
+// setSecurityRequirements documents how to authenticate for an operation. The first requirement is empty, which
+// makes authentication optional, because access control is off by default. Public operations get no
+// requirements.
 //
-// The caller needs one of the scopes. They are in an extension and in the description, because
-// OpenAPI has scopes only for OAuth.
+// A client needs any one of the scopes. They are listed in the x-scopes extension and in the description,
+// because OpenAPI supports scopes only for OAuth.
 func setSecurityRequirements(op *openapi3.Operation, schemes, scopes []string) {
 	op.Security = &openapi3.SecurityRequirements{}
 	if len(schemes) > 0 {

@@ -18,12 +18,12 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
-// exampleKey is the extension that keeps the examples of parameters during the conversion. 2.0 has
-// no such examples, but swag writes them.
+// exampleKey is the vendor extension that carries parameter examples through the conversion to OpenAPI 3. swag
+// writes such examples, but they are not part of Swagger 2.0 and would otherwise be lost.
 const exampleKey = "x-example"
 
-// qualifiedNamePattern matches openapi.Topic as the name of a schema. Client generators do not support dots in
-// names.
+// qualifiedNamePattern matches package-qualified schema names such as openapi.Topic. The prefix has to be
+// removed, because client generators do not support dots in names.
 var qualifiedNamePattern = regexp.MustCompile(`"(#/definitions/)?openapi\.([A-Z][A-Za-z]*)"`)
 
 // readAnnotations runs swag on the packages server and openapi, and converts the result to
@@ -75,7 +75,8 @@ func readAnnotations(ctx context.Context, root string) (*openapi3.T, error) {
 
 var handlerPattern = regexp.MustCompile(`@Router\s+(\S+) \[(\w+)\]\nfunc \(s \*Server\) (\w+)`)
 
-// setOperationIDs names the operations that have no @ID after their handlers.
+// setOperationIDs uses the handler's method name as the operationId of every operation that has no @ID
+// annotation.
 func setOperationIDs(v2 *openapi2.T, root string) error {
 	files, err := filepath.Glob(filepath.Join(root, "server", "*.go"))
 	for _, f := range files {
@@ -89,7 +90,7 @@ func setOperationIDs(v2 *openapi2.T, root string) error {
 	return err
 }
 
-// defaultTagForPath returns the tag of operations that have none in their annotations.
+// defaultTagForPath derives an OpenAPI tag from the path, for operations whose annotations specify no tag.
 func defaultTagForPath(path string) string {
 	for _, tag := range []string{"snapshots", "consumers", "producers", "records", "partitions", "topics"} {
 		if strings.Contains(path, "/"+tag) {
@@ -99,8 +100,8 @@ func defaultTagForPath(path string) string {
 	return serviceTag
 }
 
-// pathParameters returns the parameters that mean the same in every path. The annotations leave
-// them out.
+// pathParameters returns the definitions of the {topic}, {partition} and {consumer} parameters that occur in
+// path. They are the same for all routes, so handler annotations omit them.
 func pathParameters(path string) (all openapi2.Parameters) {
 	add := func(name, description, kind string, example any) {
 		all = append(all, &openapi2.Parameter{

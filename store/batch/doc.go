@@ -1,5 +1,6 @@
-// Package batch is the binary form of a record batch: what the Go producer sends,
-// what an engine stores and what reads decode. docs/internals/BATCH-ENCODING.md draws it.
+// Package batch implements the binary encoding of a record batch, which the Go producer sends, storage engines
+// store and reads decode. Start with [Record] in record.go, [Builder] in encode.go and [Parse] in decode.go.
+// docs/internals/BATCH-ENCODING.md specifies the format. Its layout is:
 //
 //	0   magic "OL"            2 bytes
 //	2   version               1 byte, 1
@@ -10,11 +11,10 @@
 //	16  CRC32C                uint32, over bytes 0–15 and 20–end
 //	20  forms, then records
 //
-// Integers are big endian; varints are unsigned LEB128 of the shortest form.
+// Integers are big endian. Varints are unsigned LEB128 in their shortest encoding.
 //
-// The records section holds what the client said: keys, values, headers and the
-// timestamps that it gave. The forms section holds how it said it: whether a value
-// came as JSON, text, base64 or as a raw body, and of which media type. A batch's
-// [sequence.Digest] is taken over the records section alone, so that a retry is
-// recognised whatever media type carries it.
+// The records section contains the data: keys, values, headers and client-supplied timestamps. The forms
+// section describes how the client submitted each key and value: as JSON, text, base64, or a raw body with a
+// media type. A batch's [sequence.Digest] covers only the records section, so a retry is recognised even if it
+// is sent with a different media type.
 package batch

@@ -17,9 +17,9 @@ const (
 
 // MediaType is a parsed Content-Type, such as that of a value with [FormRaw]. The zero value means that there is none.
 type MediaType struct {
-	Field    string // as it was sent
-	Media    string // in lower case, without parameters; application/x-ndjson for all the names of NDJSON
-	Charset  string // in lower case
+	Field    string // the Content-Type header value as it was sent
+	Media    string // lower-case type/subtype; all NDJSON aliases become application/x-ndjson
+	Charset  string // the charset parameter, in lower case
 	Boundary string // the delimiter of a multipart body
 }
 
@@ -47,7 +47,7 @@ func ParseMediaType(field string) (MediaType, error) {
 	return MediaType{Field: field, Media: media, Charset: strings.ToLower(params["charset"]), Boundary: params["boundary"]}, nil
 }
 
-// IsText reports whether the type says that a body is text in UTF-8.
+// IsText reports whether the media type denotes UTF-8 text.
 func (t MediaType) IsText() bool {
 	switch t.Charset {
 	case "", "utf-8", "utf8", "us-ascii":

@@ -2,8 +2,8 @@ package batch
 
 import "encoding/binary"
 
-// murmur2 is the 32-bit MurmurHash2 with the seed that Kafka's clients use, so that a
-// key goes to the partition of the same number as it would there.
+// murmur2 computes the 32-bit MurmurHash2 with the seed that Kafka's clients use, so that a key maps to the
+// same partition number as in Kafka.
 func murmur2(data []byte) uint32 {
 	const (
 		seed = 0x9747b28c

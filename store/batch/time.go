@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Errors of [ParseTime]. Each completes a sentence that begins with the place of the time.
+// Errors returned by [ParseTime]. The messages have no subject, so that callers can prefix them with the name
+// of the invalid field or parameter.
 var (
 	ErrNotATime = errors.New("is not a time such as 2026-01-02T03:04:05Z")
 	ErrNoZone   = errors.New("has no time zone; add Z for UTC, or an offset such as +01:00")
@@ -37,7 +38,8 @@ func ParseTime(text []byte) (time.Time, error) {
 	return t, nil
 }
 
-// appendRFC3339Zone appends a zone as RFC 3339 writes it. The time package would accept offsets of up to 24:60.
+// appendRFC3339Zone validates a time zone and appends it to b in RFC 3339 format. It checks the range itself,
+// because package time accepts offsets of up to 24:60.
 func appendRFC3339Zone(b, zone []byte) (_ []byte, ok bool) {
 	switch string(zone) {
 	case "Z", "z", "UTC", "GMT", "+0000 UTC":
@@ -54,7 +56,8 @@ func appendRFC3339Zone(b, zone []byte) (_ []byte, ok bool) {
 	return append(append(append(b, zone[:3]...), ':'), minutes...), ok
 }
 
-// matchesDigitPattern reports whether a text equals shape, in which 0 stands for any digit.
+// matchesDigitPattern reports whether text matches pattern, in which '0' stands for any digit and every other
+// byte for itself.
 func matchesDigitPattern(text []byte, pattern string) bool {
 	if len(text) != len(pattern) {
 		return false
