@@ -5,35 +5,36 @@ import (
 	"slices"
 )
 
-// ProblemType describes one problem code: the members that all problems with this code share,
-// and the text of the page /problems/{code}.
+// ProblemType describes one error code of the API: the fields that all error responses with this code share,
+// and the text of its help page, /problems/{code}.
 //
-// Meaning and Do are for people who use curl. Each line is a paragraph, or a list
-// item if it starts with "- ". Text between backquotes is code.
+// Meaning and Do are written for people who call the API directly, for example with curl. Each line is a
+// paragraph, or a list item if it starts with "- ". Text between backquotes is rendered as code.
 type ProblemType struct {
 	Code string
-	// Status is the HTTP status of every answer with this code.
+	// Status is the HTTP status of every response with this code.
 	Status int
 	Title  string
 	// Retryable says that the same request may succeed later.
 	Retryable bool
 	Outcome   Outcome
-	// RetryAfter is the value of the Retry-After header in seconds; 0: no header.
+	// RetryAfter is the value of the Retry-After header in seconds, or 0 if the header is not sent.
 	RetryAfter int
-	// Meaning says what happened.
+	// Meaning explains to the user what caused the error.
 	Meaning string
-	// Do says what the user should do.
+	// Do tells the user how to resolve the error.
 	Do string
-	// Example holds the members that differ between problems with this code, such as detail.
-	// [ProblemType.Sample] adds the others.
+	// Example holds sample values for the fields that vary from one error response to the next, such as detail.
+	// [ProblemType.Sample] fills in the remaining fields.
 	Example Problem
 }
 
-// Path returns the path of the page about the code. It is also the type of its problems
+// Path returns the URL path of the error code's help page. Error responses also use it as their "type" field
 // (RFC 9457 section 3.1.1).
 func (p *ProblemType) Path() string { return "/problems/" + p.Code }
 
-// RetrySafe says whether a retry can do harm.
+// RetrySafe returns a paragraph for the help page that explains whether it is safe to retry a request that
+// failed with this code.
 func (p *ProblemType) RetrySafe() string {
 	switch {
 	case !p.Retryable:
@@ -56,7 +57,7 @@ func (p *ProblemType) Sample() Problem {
 
 // ProblemGroup is a group of related problem types.
 type ProblemGroup struct {
-	Name  string // a heading
+	Name  string // the group's heading on the help pages
 	Types []ProblemType
 }
 
@@ -83,7 +84,8 @@ func ProblemTypes() []ProblemType {
 	return all
 }
 
-// LookupProblemType returns the type of a code. It is slow: it builds the whole list each time.
+// LookupProblemType returns the description of an error code. It is slow, because it builds the whole list on
+// every call.
 func LookupProblemType(code string) (ProblemType, bool) {
 	for _, p := range ProblemTypes() {
 		if p.Code == code {
@@ -93,14 +95,14 @@ func LookupProblemType(code string) (ProblemType, bool) {
 	return ProblemType{}, false
 }
 
-// Paths of requests in examples.
+// Request paths for the "instance" field of example error responses.
 const (
 	exampleAppendPath = "/topics/orders/partitions/0/batches"
 	exampleReadPath   = "/topics/orders/partitions/0/records"
 	exampleTopicPath  = "/topics/orders"
 )
 
-// exampleProblem returns an example of a problem without additional members.
+// exampleProblem returns an example error response that has only a request path and a detail message.
 func exampleProblem(instance, detail string) Problem {
 	return Problem{Instance: instance, Detail: detail}
 }

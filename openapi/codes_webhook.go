@@ -1,6 +1,6 @@
 package openapi
 
-// webhookProblems are the problems of sources and pushes.
+// webhookProblems returns the error types for inbound webhooks (sources) and outbound webhooks (pushes).
 func webhookProblems() []ProblemType {
 	const hookPath, consumerPath = "/hooks/payments", "/topics/payments/consumers/shop"
 	return []ProblemType{

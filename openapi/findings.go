@@ -1,13 +1,14 @@
 package openapi
 
-// FindingList has the findings of the status page.
+// FindingList lists the server's findings, which are the alerts shown on the status page.
 type FindingList struct {
-	// How many findings need attention, including those that are not listed.
+	// The number of findings (alerts) that need attention, including any that the list omits.
 	Open int `json:"open" validate:"required" example:"1"`
-	// false: the server could not look at everything, so more may need attention.
+	// False if the server could not complete all of its checks, so there may be more problems than are listed.
 	Complete bool `json:"complete" validate:"required" example:"true"`
-	// The result in words.
+	// A human-readable summary of the findings.
 	Summary string `json:"summary" validate:"required" example:"1 finding needs attention: out-of-order-sequence in orders"`
-	// Current and recent problems, the worst first. At most 50 are about pushes and consumers that are held up.
+	// Current and recent problems, the most severe first. The list includes at most 50 about blocked or lagging
+	// pushes and consumers.
 	Findings []Finding `json:"findings" validate:"required"`
 }

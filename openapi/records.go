@@ -2,8 +2,9 @@ package openapi
 
 import "encoding/json"
 
-// StoredRecord is one record. Its key and value are returned in the form in which they were stored;
-// ?values=base64 forces valueBase64, and ?values=both adds it.
+// StoredRecord is a record returned by a read. Its key and value have the representation in which they were
+// appended: JSON, text or base64. With ?values=base64 the value is always returned as valueBase64, and with
+// ?values=both valueBase64 is returned in addition.
 type StoredRecord struct {
 	// The offset in the partition.
 	Offset int64 `json:"offset" validate:"required" example:"0"`
@@ -25,39 +26,40 @@ type StoredRecord struct {
 	Headers []Header `json:"headers" validate:"required"`
 }
 
-// TopicRecord is one record of a topic.
+// TopicRecord is a record together with its partition, as returned when reading a whole topic.
 type TopicRecord struct {
-	// The partition.
+	// The partition that contains the record.
 	Partition int `json:"partition" validate:"required" maximum:"1023" example:"0"`
 	StoredRecord
 }
 
 // TopicRecordList is a list of records of a topic. The records of each partition are in order.
 type TopicRecordList struct {
-	// The records.
+	// The records that were read.
 	Records []TopicRecord `json:"records" validate:"required"`
-	// The cursor of the next request.
+	// The cursor to send with the next request to continue reading.
 	Cursor string `json:"cursor" validate:"required" example:"AXBu0yEvvnpWAAAAAAADw8jRKg"`
-	// Whether there were no more records.
+	// Whether the read reached the current end of the topic.
 	EndOfTopic bool `json:"endOfTopic" validate:"required" example:"true"`
-	// True if the topic is closed and this is its end; otherwise absent.
+	// True if the topic is closed to appends and the read reached its end; otherwise absent.
 	Closed bool `json:"closed,omitzero"`
 }
 
 // RecordList is a list of records of a partition, in order.
 type RecordList struct {
-	// The records.
+	// The records that were read.
 	Records []StoredRecord `json:"records" validate:"required"`
-	// The offset at which to continue.
+	// The offset at which the next read should start.
 	NextOffset int64 `json:"nextOffset" validate:"required" example:"3"`
 	// The offset of the next record that will be appended.
 	HighWatermark int64 `json:"highWatermark" validate:"required" example:"3"`
 	// The offset of the oldest record that is still stored.
 	EarliestOffset int64 `json:"earliestOffset" validate:"required" example:"0"`
-	// True if the topic is closed and this is the end of the partition; otherwise absent.
+	// True if the topic is closed to appends and the read reached the end of the partition; otherwise absent.
 	Closed bool `json:"closed,omitzero"`
-	// The cursor at which to continue. It is sent in the header Next-Cursor.
+	// The cursor for the next read. It is sent in the Next-Cursor response header.
 	Cursor string `json:"-"`
-	// How many records a read with key, where or contains has searched. It is sent in the header Searched-Records.
+	// The number of records scanned by a read that filters with the `key`, `where` or `contains` parameter. It
+	// is sent in the Searched-Records response header.
 	Searched int64 `json:"-"`
 }

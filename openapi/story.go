@@ -1,6 +1,7 @@
 package openapi
 
-// The outcomes of a record that a consumer has passed; see [StoryConsumer].
+// The values of [StoryConsumer.Outcome], which says in a record's delivery trace how a consumer finished with
+// the record.
 const (
 	StoryOutcomeDelivered = "delivered"
 	StoryOutcomeHandled   = "handled"

@@ -1,66 +1,79 @@
 package openapi
 
-// UpdatePushRequest changes some settings of a push. An absent member keeps its setting. null clears it, unless
-// the body has the member clear.
+// UpdatePushRequest partially updates a push (webhook delivery). Omitted fields keep their values. A null field
+// clears its setting, unless the body has a `clear` field, in which case nulls are ignored.
 type UpdatePushRequest struct {
-	// Where to post each record. With another scheme, host or port, each stored header must be given again or cleared.
-	// A token with topic prefixes must then also give or clear the secrets.
+	// The address to which each record is sent with POST. If the scheme, host or port changes, you must supply
+	// again or clear each stored header. A token that is limited to topic prefixes must then also supply or
+	// clear the secrets.
 	URL *string `json:"url,omitzero"`
-	// The secret to sign with, or two while you change it.
+	// The secret with which requests are signed, or two secrets during a rotation.
 	Secrets []string `json:"secrets,omitzero" binding:"max=2"`
-	// Whose way of signing to use.
+	// The signature scheme for outgoing requests.
 	Preset *string `json:"preset,omitzero" enums:"standard,stripe,github,shopify,slack"`
-	// The headers to set, and with null those to remove. Other headers stay.
+	// Changes to the HTTP headers that are added to each request. A string sets a header, and null removes it.
+	// Any header that is not listed is kept.
 	Headers map[string]*string `json:"headers,omitzero"`
-	// The headers of the record to send along. The list replaces the stored one.
+	// The names of the record headers that are forwarded as HTTP headers. The list replaces the stored one.
 	ForwardHeaders []string `json:"forwardHeaders,omitzero"`
-	// The places of the filter to set, and with null those to remove. Other places stay. Header names match in any letter case.
+	// Changes to the record filter, by selector (key, header:{name} or body:{JSON pointer}). A list sets a
+	// selector's allowed values, and null removes the selector. Other selectors are kept. Header names are
+	// case-insensitive.
 	Filter map[string]*[]string `json:"filter,omitzero"`
-	// How long to wait for an answer, in milliseconds.
+	// How long the server waits for the target's response, in milliseconds.
 	TimeoutMs *int64 `json:"timeoutMs,omitzero" validate:"omitnil,min=1000,max=300000"`
-	// The longest wait before a retry, in milliseconds.
+	// The maximum backoff between retries, in milliseconds.
 	MaxDelayMs *int64 `json:"maxDelayMs,omitzero" validate:"omitnil,min=1000,max=3600000"`
-	// Another topic, for records that the target keeps refusing.
+	// A different topic that receives the records that the target keeps rejecting.
 	DeadLetterTopic *string `json:"deadLetterTopic,omitzero"`
-	// After how many failures that may be its fault a record goes to deadLetterTopic.
+	// The number of failed attempts after which a record goes to deadLetterTopic. Only failures that the record
+	// itself may have caused are counted.
 	MaxAttempts *int `json:"maxAttempts,omitzero" validate:"omitnil,min=1,max=100"`
-	// How many requests may be under way at once; 1 means one after the other in each partition.
+	// The maximum number of requests in flight. 1 means one request at a time in each partition.
 	Concurrency *int `json:"concurrency,omitzero" validate:"omitnil,min=1,max=64" example:"16"`
-	// The most requests that start in a second, from 0.001 to 10,000; 0 for no limit.
+	// The maximum number of requests per second, from 0.001 to 10,000, or 0 for no limit.
 	Rate *float64 `json:"rate,omitzero" validate:"omitnil,min=0,max=10000"`
-	// true: start no more requests. false: go on at once, even where a retry is waiting. It cannot be cleared.
+	// True pauses delivery, so that no new requests start. False resumes it immediately, skipping any pending
+	// retry backoff. This setting cannot be cleared.
 	Paused *bool `json:"paused,omitzero"`
 }
 
-// UpdateSourceRequest changes some settings of a source. An absent member keeps its setting. null clears it, unless
-// the body has the member clear.
+// UpdateSourceRequest partially updates a source (an inbound webhook endpoint). Omitted fields keep their
+// values. A null field clears its setting, unless the body has a `clear` field, in which case nulls are
+// ignored.
 type UpdateSourceRequest struct {
-	// The sender, which decides how the signature and the event id are found.
+	// The webhook provider or signature scheme. It determines how the signature is verified and where the event
+	// ID is found.
 	Preset *string `json:"preset,omitzero" enums:"standard,stripe,github,shopify,slack,twilio,hmac,token"`
-	// The secret that the sender signs with, or two while you change it. It cannot be cleared.
+	// The secret that the sender signs webhooks with, or two secrets during a rotation. This setting cannot be
+	// cleared.
 	Secrets []string `json:"secrets,omitzero" binding:"min=1,max=2"`
-	// Where the event id is.
+	// Where to find the event ID that deduplicates webhooks, such as header:{name} or body:{JSON pointer}.
 	IdempotencyKeyFrom *string `json:"idempotencyKeyFrom,omitzero"`
-	// Where the record key is.
+	// Where to find the record key in a webhook, such as header:{name} or body:{JSON pointer}.
 	KeyFrom *string `json:"keyFrom,omitzero" example:"body:/customer"`
-	// What becomes of an event without a usable id.
+	// How to handle an event without a usable ID. `refuse` rejects the whole request, and `store` stores the
+	// event under a derived ID.
 	MissingKey *string `json:"missingKey,omitzero" enums:"refuse,store"`
-	// More request headers to store with the record. The list replaces the stored one.
+	// Additional request headers to store with the record. The list replaces the stored one.
 	KeepHeaders []string `json:"keepHeaders,omitzero"`
-	// For twilio: the URL that Twilio calls, without a query.
+	// For the twilio preset, the URL that Twilio calls, without a query string.
 	PublicURL *string `json:"publicUrl,omitzero"`
-	// For hmac: the header with the signature. For token: the header with the secret itself.
+	// The name of the request header that carries the signature (hmac preset) or the secret itself (token
+	// preset).
 	Header *string `json:"header,omitzero"`
-	// For hmac: the text before the signature.
+	// For the hmac preset, the string that precedes the signature in the header, such as sha256=.
 	Prefix *string `json:"prefix,omitzero"`
-	// For hmac: how the signature is written.
+	// For the hmac preset, the encoding of the signature.
 	Encoding *string `json:"encoding,omitzero" enums:"hex,base64"`
-	// For hmac: the hash function.
+	// For the hmac preset, the hash function.
 	Hash *string `json:"hash,omitzero" enums:"sha256,sha1,sha512"`
-	// For hmac: the text that is signed.
+	// For the hmac preset, a template of the string that the sender signs, with the placeholders {body} and
+	// optionally {timestamp}.
 	Signed *string `json:"signed,omitzero"`
-	// For hmac, if signed has {timestamp}: where the time is.
+	// For the hmac preset, where to find the value for {timestamp} in the `signed` template: header:{name}, or
+	// part:{name} for a name=value pair in the signature header.
 	TimestampFrom *string `json:"timestampFrom,omitzero"`
-	// For hmac: the hub.verify_token with which the sender tests the URL.
+	// For the hmac preset, the hub.verify_token value that the sender uses to verify the webhook URL.
 	VerifyToken *string `json:"verifyToken,omitzero"`
 }
