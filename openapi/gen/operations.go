@@ -84,7 +84,7 @@ func commonHeaders() openapi3.Headers {
 		}}}
 	}
 	headers := openapi3.Headers{
-		"RequestId": header("The id of the request in the log and in problems. If the request had a valid one, it is the same.", openapi3.NewStringSchema(), "0b5c1f2e9d7a4c33"),
+		"RequestId": header("The ID of the request in the server's log and in error responses. A valid X-Request-Id in the request is echoed.", openapi3.NewStringSchema(), "0b5c1f2e9d7a4c33"),
 		"RetryAfter": header("Seconds to wait before you send the same request again.",
 			openapi3.NewInt32Schema().WithMin(0).WithMax(86400), 1),
 		"Challenge": header("How to authenticate (RFC 9110 section 11.6.1).", openapi3.NewStringSchema(), `Bearer realm="oncelog"`),
@@ -119,7 +119,7 @@ func setBodySchemasAndExamples(operation string, content openapi3.Content) error
 	for name, m := range content {
 		switch {
 		case name == "application/json" && (operation == "appendOneRecord" || operation == "receiveWebhook") && m.Schema.Ref == "":
-			m.Schema = &openapi3.SchemaRef{Value: &openapi3.Schema{Description: "The value of the record: any JSON."}}
+			m.Schema = &openapi3.SchemaRef{Value: &openapi3.Schema{Description: "The record value, which can be any JSON."}}
 			m.Example = map[string]any{"order": 17}
 		case name == "application/json" || strings.HasSuffix(name, "+json"):
 			m.Example = bodyExample(m.Schema)
@@ -134,11 +134,11 @@ func setBodySchemasAndExamples(operation string, content openapi3.Content) error
 		case name == "application/gzip":
 			m.Schema, m.Example = stringSchema("binary", "The export as a gzip file (RFC 1952)."), "…"
 		case name == "application/vnd.oncelog.batch" && operation == "readRecords":
-			m.Schema = stringSchema("binary", "Batches in the binary format of docs/BATCH.md. Before each batch are its base offset and arrival time (section Reading).")
+			m.Schema = stringSchema("binary", "Batches in the binary format of docs/BATCH.md. Each batch is preceded by its base offset and arrival time (see the section Reading).")
 		case name == "application/vnd.oncelog.batch":
 			m.Schema = stringSchema("binary", "A batch in the binary format of docs/BATCH.md.")
 		case name == "application/octet-stream":
-			m.Schema, m.Example = stringSchema("binary", "A store file for `oncelog restore`."), "…"
+			m.Schema, m.Example = stringSchema("binary", "A backup of the store, which `oncelog restore` can restore."), "…"
 		case name == "text/csv":
 			m.Schema = stringSchema("", "A header row, and then one row for each record (RFC 4180).")
 			m.Example = "partition,offset,timestamp,key,keyBase64,form,value,contentType,headers\r\n" +
@@ -170,10 +170,10 @@ func describeStreamingBody(mediaType string, m *openapi3.MediaType) error {
 	if err != nil {
 		return err
 	}
-	m.Schema = stringSchema("", fmt.Sprintf("One %s in JSON on each line.", refName(item)))
+	m.Schema = stringSchema("", fmt.Sprintf("Newline-delimited JSON, with one %s on each line.", refName(item)))
 	m.Example = string(line) + "\n"
 	if mediaType == "text/event-stream" {
-		m.Schema = stringSchema("", "Server-sent events with JSON data. To continue after the last event, send its id in Last-Event-ID. In a stream of records, events named position have no records: they only carry an id, and keep the connection alive. An event named end is the last one of a closed topic.")
+		m.Schema = stringSchema("", "Server-sent events with JSON data. To resume, send the ID of the last event you received in the Last-Event-ID header. In a stream of records, `position` events contain no records: they only carry an ID and keep the connection alive. An `end` event marks the end of a closed topic.")
 		m.Example = fmt.Sprintf("id: 0\ndata: %s\n\n", line)
 	}
 	return nil

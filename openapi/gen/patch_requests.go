@@ -16,7 +16,7 @@ func completePatchRequestSchemas(all openapi3.Schemas) {
 	for _, change := range []*openapi3.Schema{topic, source, push} {
 		list := openapi3.NewArraySchema().WithItems(openapi3.NewStringSchema())
 		list.Description = "The names of the settings to remove, or to reset to their defaults. " +
-			"If this member is present, even as null, a setting that is null counts as absent."
+			"If this field is present, even as null, settings that are null are ignored instead of cleared."
 		change.WithProperty("clear", list)
 	}
 	allowNullProperties(topic)

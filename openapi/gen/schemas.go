@@ -184,7 +184,7 @@ func extractNamedEnums(doc *openapi3.T) error {
 	all := doc.Components.Schemas
 	codes := &openapi3.Schema{
 		Type:        &openapi3.Types{"string"},
-		Description: "ProblemCode says what went wrong. The list is complete, and later releases add nothing to it; /problems explains each code.",
+		Description: "ProblemCode is a machine-readable error code. Later releases will not add codes. The page /problems explains each one.",
 	}
 	for _, p := range openapi.ProblemTypes() {
 		codes.Enum = append(codes.Enum, p.Code)
@@ -194,7 +194,7 @@ func extractNamedEnums(doc *openapi3.T) error {
 	all["SnapshotReason"] = &openapi3.SchemaRef{Value: &openapi3.Schema{
 		Type:        reason.Type,
 		Enum:        reason.Enum,
-		Description: "SnapshotReason says why a snapshot was taken.",
+		Description: "SnapshotReason says why a producer state snapshot was taken.",
 	}}
 	for _, m := range []struct{ schema, property, enum string }{
 		{"Problem", "code", "ProblemCode"},

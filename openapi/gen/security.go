@@ -22,11 +22,11 @@ func securitySchemes() openapi3.SecuritySchemes {
 		}},
 		"basic": {Value: &openapi3.SecurityScheme{
 			Type: "http", Scheme: "basic",
-			Description: "The same token as the password, with any user name.",
+			Description: "A token from `oncelog token create`, sent as the password with any user name.",
 		}},
 		ticketScheme: {Value: &openapi3.SecurityScheme{
 			Type: "apiKey", In: "query", Name: "ticket",
-			Description: "A ticket from POST /tickets, valid for one event stream.",
+			Description: "An expiring credential from POST /tickets. It authorises GET requests to one path, such as an event stream or an export.",
 		}},
 	}
 }
