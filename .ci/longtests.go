@@ -1,12 +1,13 @@
 //go:build ignore
 
-// Prints a pattern for go test -run with the tests of some packages that ONCELOG_TEST_LONG changes, so that
-// the full-size pass does not repeat the others.
+// Command longtests prints a go test -run pattern that selects the tests whose behavior depends on
+// ONCELOG_TEST_LONG. CI uses the pattern so that its full-size test pass does not repeat all other tests.
 //
 //	go run .ci/longtests.go FOLDER...
 //
-// A test counts if it reaches one of the roots below through any declarations in its package's test files.
-// Declarations are matched by name alone, so a test may count needlessly, but none is missed.
+// A test is selected if it refers to one of longTestMarkers, directly or through other declarations in its
+// package's test files. Declarations are matched by name alone, so a test may be selected needlessly, but none
+// is missed.
 package main
 
 import (
@@ -21,8 +22,9 @@ import (
 	"strings"
 )
 
-// longTestMarkers are the calls that do more in a long run. The number of rapid's checks is set in TestMain,
-// and the conformance suite uses rapid.
+// longTestMarkers lists the functions that make a test do more work when ONCELOG_TEST_LONG is set. The
+// property-testing library rapid is included because TestMain sets its number of iterations, and storetest.Run
+// because it uses rapid.
 var longTestMarkers = []string{"testrun.Long", "testrun.Size", "rapid.Check", "rapid.MakeCheck", "storetest.Run"}
 
 func main() {
@@ -41,7 +43,8 @@ func main() {
 	fmt.Printf("^(%s)$\n", strings.Join(slices.Compact(tests), "|"))
 }
 
-// indexDeclarationsByReference maps each name in a folder's test files to the declarations that mention it.
+// indexDeclarationsByReference maps each identifier in a folder's test files to the names of the top-level
+// functions, variables and constants that refer to it.
 func indexDeclarationsByReference(folder string) (map[string][]string, error) {
 	files, err := filepath.Glob(filepath.Join(folder, "*_test.go"))
 	if err != nil {
@@ -81,6 +84,8 @@ func indexDeclarationsByReference(folder string) (map[string][]string, error) {
 	return users, nil
 }
 
+// findLongTests returns the tests, fuzz targets and examples that refer to one of longTestMarkers, directly or
+// transitively. users is the result of indexDeclarationsByReference.
 func findLongTests(users map[string][]string) (tests []string) {
 	seen := map[string]bool{"_": true, "TestMain": true}
 	for next := slices.Clone(longTestMarkers); len(next) > 0; next = next[1:] {

@@ -1,8 +1,8 @@
 //go:build ignore
 
-// Reads .goreleaser.yaml as goreleaser does, so that a member that it does not know is an
-// error, checks that the files that it packs are there, and prints what it builds: a line
-// for each target with GOOS, GOARCH, main package, flags and linker flags, between tabs.
+// Command release validates .goreleaser.yaml and prints its build targets. It uses GoReleaser's own parser, so
+// an unknown field is an error, and it checks that the files to be packaged exist. Each output line describes
+// one target, with tab-separated GOOS, GOARCH, main package, build flags and linker flags.
 //
 //	go run -modfile=.ci/release.mod .ci/release.go
 package main
@@ -36,7 +36,8 @@ func run(file string) error {
 		return fmt.Errorf("%s builds nothing", file)
 	}
 	for _, b := range project.Builds {
-		// .ci/trial-release sets both by itself when it builds without goreleaser.
+		// .ci/trial-release sets these two environment variables itself when it builds without GoReleaser, so
+		// the configuration must not differ from them.
 		if !slices.Equal(b.Env, []string{"CGO_ENABLED=0", "GOTOOLCHAIN=go1.27.3"}) {
 			return fmt.Errorf("build %s: the environment is %q", b.ID, b.Env)
 		}
@@ -51,7 +52,8 @@ func run(file string) error {
 	return nil
 }
 
-// checkPackagedFilesExist fails unless the files of archives and packages are there.
+// checkPackagedFilesExist returns an error if a file pattern in a release archive or a Linux package matches no
+// file.
 func checkPackagedFilesExist(project *config.Project) error {
 	var patterns []string
 	for _, a := range project.Archives {

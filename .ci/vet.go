@@ -1,7 +1,7 @@
 //go:build ignore
 
-// Runs the checks of go vet for any GOOS. It only reads the source of the dependencies. go vet would
-// first compile them for that system, which takes minutes.
+// Command vet runs the analyzers of go vet for any GOOS. It type-checks dependencies from source, whereas go
+// vet would first cross-compile them, which takes minutes.
 //
 //	go build -modfile=.ci/tools.mod -o vet .ci/vet.go
 //	GOOS=windows ./vet ./...

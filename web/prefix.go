@@ -7,15 +7,17 @@ import (
 	"strings"
 )
 
-// safePrefixPattern matches paths that mean the same in a URL, a header field, JSON and YAML. A segment cannot be empty or
-// begin with a dot, so a browser cannot take the path for another host, or leave it.
+// safePrefixPattern matches the path prefixes that can be inserted into a URL, an HTTP header, JSON or YAML
+// without escaping. A segment cannot be empty or begin with a dot, which rules out "//other-host" and ".."
+// traversal.
 var safePrefixPattern = regexp.MustCompile(`^(/[\w~@-]([\w~@.-]|%[[:xdigit:]]{2})*)+$`)
 
-// maxPrefixBytes is the length in bytes of the longest prefix.
+// maxPrefixBytes is the maximum accepted length of an X-Forwarded-Prefix path.
 const maxPrefixBytes = 256
 
-// Prefix returns the path below which a proxy offers the server, such as "/log", from the request's
-// X-Forwarded-Prefix. Any client can send that field, so Prefix returns "" unless it is a plain path.
+// Prefix returns the path prefix, such as "/log", under which a reverse proxy exposes the server, taken from
+// the request's X-Forwarded-Prefix header. Any client can send that header, so Prefix returns "" unless the
+// value is a short path of safe characters.
 func Prefix(r *http.Request) string {
 	prefix := strings.TrimSuffix(r.Header.Get("X-Forwarded-Prefix"), "/")
 	if len(prefix) > maxPrefixBytes || !safePrefixPattern.MatchString(prefix) {
@@ -24,10 +26,12 @@ func Prefix(r *http.Request) string {
 	return prefix
 }
 
-// maxLinkDepth limits how far a link climbs, so that a path of many slashes cannot make a page large.
+// maxLinkDepth limits the number of "../" segments in a relative link, so that a request path with many slashes
+// cannot inflate the response.
 const maxLinkDepth = 32
 
-// makeLinksRelative rewrites the links of a page that begin with a slash for the page's path.
+// makeLinksRelative rewrites the href and src attributes that begin with a slash to be relative to path, the
+// URL path of the HTML page. The page then works under any reverse proxy prefix.
 func makeLinksRelative(page []byte, path string) []byte {
 	root := "./"
 	if depth := strings.Count(path, "/") - 1; depth > 0 {
@@ -39,18 +43,21 @@ func makeLinksRelative(page []byte, path string) []byte {
 	return page
 }
 
-// serverURLPattern matches the URL in the servers of an OpenAPI document, in JSON or YAML.
+// serverURLPattern matches the URL "/" in the servers list of an OpenAPI document, in JSON or YAML.
 var serverURLPattern = regexp.MustCompile(`(?m)\burl"?: "?(/)"?$`)
 
-// openAPIDocument is an OpenAPI document. Its server is the request's [Prefix], if there is one.
+// openAPIDocument is an HTTP handler that serves an OpenAPI document.
 type openAPIDocument struct{ *staticFile }
 
-// ServeHTTP answers GET and HEAD.
+// ServeHTTP serves the OpenAPI document for GET and HEAD requests. If the request has a proxy path prefix (see
+// [Prefix]), the prefix replaces the document's server URL.
 func (d openAPIDocument) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f := d.staticFile
 	if prefix := Prefix(r); prefix != "" {
 		if at := serverURLPattern.FindSubmatchIndex(f.data); at != nil {
-			// The large rest is shared, and stays uncompressed: a stranger can ask with any number of prefixes.
+			// Copy only the start of the document, up to the server URL. The large remainder is shared and sent
+			// uncompressed, because an unauthenticated client could send any number of different prefixes to
+			// waste memory and CPU.
 			f = &staticFile{
 				mediaType: f.mediaType, head: []byte(string(f.data[:at[2]]) + prefix), data: f.data[at[3]:],
 				etag: strings.TrimSuffix(f.etag, `"`) + prefix + `"`, gzipped: func() []byte { return nil },

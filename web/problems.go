@@ -10,7 +10,8 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// renderProblemPages renders the page about all problem codes, and the page about each.
+// renderProblemPages renders one documentation page for each of the API's problem (error) codes, and an index
+// page that lists them all.
 func renderProblemPages(render func(path, name string, data any) error) error {
 	index := problemIndexPage{}
 	for i, g := range openapi.ProblemGroups() {
@@ -33,7 +34,7 @@ func renderProblemPages(render func(path, name string, data any) error) error {
 	return render("/problems", "index", index)
 }
 
-// problemIndexPage is what the page about all codes shows.
+// problemIndexPage is the template data for the page that lists all problem (error) codes.
 type problemIndexPage struct {
 	Count  int
 	Groups []problemGroup
@@ -44,7 +45,7 @@ type problemGroup struct {
 	Types    []*openapi.ProblemType
 }
 
-// problemPage is what the page about one code shows.
+// problemPage is the template data for the page that documents one problem (error) code.
 type problemPage struct {
 	Code, Title            string
 	Status                 int
@@ -74,7 +75,7 @@ func newProblemPage(p *openapi.ProblemType, group problemGroup) (*problemPage, e
 	return page, nil
 }
 
-// formatSampleResponse is an answer with the problem as curl -i would show it.
+// formatSampleResponse formats an example HTTP error response for a problem type, as curl -i would print it.
 func formatSampleResponse(p *openapi.ProblemType) (string, error) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "HTTP/1.1 %d %s\nContent-Type: %s\n", p.Status, http.StatusText(p.Status), openapi.ProblemContentType)
@@ -89,19 +90,21 @@ func formatSampleResponse(p *openapi.ProblemType) (string, error) {
 	return strings.TrimSuffix(b.String(), "\n"), err
 }
 
-// paragraph is a line of a text, or the items of a list in it.
+// paragraph is a block in the description of an error code: either one line of text (Line) or a bulleted list
+// (Items).
 type paragraph struct {
 	Line  []textSpan
 	Items [][]textSpan
 }
 
-// textSpan is a stretch of text, or of code.
+// textSpan is a part of a line that is rendered either as plain text or as inline code.
 type textSpan struct {
 	Text string
 	Code bool
 }
 
-// parseParagraphs reads the markup of the texts of [openapi.ProblemType].
+// parseParagraphs parses the minimal Markdown in the descriptions of an [openapi.ProblemType]. Each line is a
+// paragraph, lines that begin with "- " form a list, and backquotes mark inline code.
 func parseParagraphs(text string) []paragraph {
 	var all []paragraph
 	for line := range strings.SplitSeq(text, "\n") {
@@ -118,7 +121,7 @@ func parseParagraphs(text string) []paragraph {
 	return all
 }
 
-// splitCodeSpans takes a line apart at its backquotes.
+// splitCodeSpans splits a line at its backquotes into spans of plain text and inline code.
 func splitCodeSpans(line string) []textSpan {
 	var all []textSpan
 	for i, text := range strings.Split(line, "`") {

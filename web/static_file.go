@@ -14,8 +14,8 @@ import (
 
 const mediaHTML = "text/html; charset=utf-8"
 
-// mediaTypes are those of the files that are served. What a machine thinks of its file
-// extensions must not matter.
+// mediaTypes maps the extensions of the served files to their Content-Type. It replaces mime.TypeByExtension,
+// whose results depend on the machine's configuration.
 var mediaTypes = map[string]string{
 	".js":    "text/javascript; charset=utf-8",
 	".css":   "text/css; charset=utf-8",
@@ -23,14 +23,14 @@ var mediaTypes = map[string]string{
 	".woff2": "font/woff2",
 }
 
-// staticFile is a file that changes only with the program. Browsers keep it and ask each time
-// whether it is still the same, so that a page never mixes two versions.
+// staticFile is an in-memory file that is served over HTTP, and changes only with the binary. Browsers cache it
+// but revalidate its ETag on every use, so that a page never mixes files from two releases.
 type staticFile struct {
 	mediaType string
-	head      []byte // precedes data; only in files without small
+	head      []byte // optional bytes to send before data; allowed only if gzipped returns nil
 	data      []byte
-	etag      string        // entity tag of data as it is
-	gzipped   func() []byte // data under gzip, nil when that is not worth it
+	etag      string        // ETag of the uncompressed content
+	gzipped   func() []byte // returns data compressed with gzip, or nil if the file is served uncompressed
 }
 
 func newStaticFile(media string, data []byte) *staticFile {
@@ -40,7 +40,7 @@ func newStaticFile(media string, data []byte) *staticFile {
 	return f
 }
 
-// ServeHTTP answers GET and HEAD.
+// ServeHTTP serves the file for GET and HEAD requests, with support for gzip and If-None-Match.
 func (f *staticFile) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("X-Content-Type-Options", "nosniff")
@@ -50,7 +50,7 @@ func (f *staticFile) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	data, tag := f.data, f.etag
 	if acceptsGzip(r.Header.Get("Accept-Encoding")) {
 		if gzipped := f.gzipped(); gzipped != nil {
-			data, tag = gzipped, strings.TrimSuffix(tag, `"`)+`.gz"` // another representation has another tag
+			data, tag = gzipped, strings.TrimSuffix(tag, `"`)+`.gz"` // the gzipped representation needs its own ETag
 			h.Set("Content-Encoding", "gzip")
 		}
 	}
@@ -64,11 +64,11 @@ func (f *staticFile) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Type", f.mediaType)
 	h.Set("Content-Length", strconv.Itoa(len(f.head)+len(data)))
 	w.WriteHeader(http.StatusOK)
-	_, _ = w.Write(f.head) // a client that has gone needs none
+	_, _ = w.Write(f.head) // a write fails only if the client has disconnected
 	_, _ = w.Write(data)
 }
 
-// acceptsGzip reports whether an Accept-Encoding names gzip and does not refuse it.
+// acceptsGzip reports whether an Accept-Encoding header lists gzip and does not disable it with q=0.
 func acceptsGzip(accept string) bool {
 	for part := range strings.SplitSeq(accept, ",") {
 		coding, params, _ := strings.Cut(part, ";")
@@ -81,7 +81,8 @@ func acceptsGzip(accept string) bool {
 	return false
 }
 
-// gzipIfSmaller gives data under gzip unless it is compressed already.
+// gzipIfSmaller returns data compressed with gzip. It returns nil if that saves no space, and for fonts, which
+// are already compressed.
 func gzipIfSmaller(media string, data []byte) []byte {
 	if strings.HasPrefix(media, "font/") {
 		return nil

@@ -1,10 +1,12 @@
-// Package web holds the pages that people look at: the status page, the page about the
-// API, and those about problem codes. Templates are rendered when the server starts, and the
-// files that they load are served as they are written: there is no build step. A page loads
-// nothing from any other server, and its links are relative, so it works below any path prefix.
+// Package web serves the browser UI: the status page, the API documentation, and the pages that explain the
+// problem (error) codes. Templates are rendered at startup, and scripts and styles are served as written,
+// without a build step. The pages load nothing from other servers, and their links are relative, so they work
+// under any path prefix.
 //
-// The files in static/swagger-ui and static/fonts are other people's work, unmodified, with
-// their licenses beside them.
+// Start reading at [Load] and [Pages.ServeHTTP] in web.go. The scripts of the status page are in static/status.
+//
+// The files in static/swagger-ui and static/fonts are unmodified third-party work, with their licenses beside
+// them.
 package web
 
 import (
@@ -28,26 +30,28 @@ var static embed.FS
 //go:embed templates
 var templates embed.FS
 
-// contentSecurityPolicy lets a page use what lies beside it and nothing else: no script and no style
-// within the page, no request to another server, no frame around it.
+// contentSecurityPolicy restricts the HTML pages to resources from their own origin. It forbids inline scripts
+// and styles, requests to other servers, and embedding the page in a frame.
 const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; img-src 'self' data:; " +
 	"connect-src 'self'; manifest-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// FilesPath is where the files that the pages are made of are served, by their names
-// without folders.
+// FilesPath is the URL path prefix of the scripts, styles, images and fonts. Each file is served directly below
+// it by its base name, without subdirectories.
 const FilesPath = "/static/"
 
 // Pages serves the status page at /, the API documentation at /docs, the OpenAPI documents, the
 // pages about problem codes at /problems, and the files that all of them load at [FilesPath].
 // Create it with [Load].
 type Pages struct {
-	pages map[string]http.Handler // by path
-	files map[string]*staticFile  // by name
-	// statusHTML is the status page as its template has it, with links that begin with a slash.
+	pages map[string]http.Handler // handlers for the HTML pages and OpenAPI documents, keyed by URL path
+	files map[string]*staticFile  // static assets, keyed by base file name
+	// statusHTML is the rendered status page, before its links are made relative. It is used to build the 404
+	// page for any request path.
 	statusHTML []byte
 }
 
-// Load returns the pages, which are the same for all servers of a process.
+// Load returns the handler for the web pages. The pages are rendered on the first call, and shared by all
+// servers in the process.
 func Load() (*Pages, error) { return loadOnce() }
 
 var loadOnce = sync.OnceValues(buildPages)
@@ -80,8 +84,8 @@ func buildPages() (*Pages, error) {
 	return p, errors.Join(render("/", "status.html", nil), render("/docs", "docs.html", nil), renderProblemPages(render))
 }
 
-// findHandler returns the handler for a path, or nil. A router would write its own pattern into the
-// request.
+// findHandler returns the handler for a URL path, or nil. It uses map lookups, because a nested http.ServeMux
+// would overwrite the Request.Pattern that the server's router has set.
 func (p *Pages) findHandler(path string) http.Handler {
 	name, ok := strings.CutPrefix(path, FilesPath)
 	if f := p.files[name]; ok && f != nil {
@@ -93,23 +97,26 @@ func (p *Pages) findHandler(path string) http.Handler {
 // Has reports whether there is a page or file at a path.
 func (p *Pages) Has(path string) bool { return p.findHandler(path) != nil }
 
-// ServeHTTP answers GET and HEAD. For other paths the status page says that there is nothing.
+// ServeHTTP serves GET and HEAD requests for the pages and static files. For an unknown path it responds with
+// 404 and the status page, which displays a not-found message.
 func (p *Pages) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if h := p.findHandler(r.URL.Path); h != nil {
 		h.ServeHTTP(w, r)
 		return
 	}
 	r.Header.Del("If-None-Match")
-	r.Header.Del("Accept-Encoding") // the page is made for this request, and is too small to be worth compressing
+	// Disable gzip, because the 404 page is built for each request and is too small to be worth compressing.
+	r.Header.Del("Accept-Encoding")
 	withSecurityHeaders(newStaticFile(mediaHTML, makeLinksRelative(p.statusHTML, r.URL.EscapedPath()))).ServeHTTP(notFoundWriter{w}, r)
 }
 
-// notFoundWriter answers 404 instead of 200.
+// notFoundWriter is a ResponseWriter that replaces the handler's status code with 404.
 type notFoundWriter struct{ http.ResponseWriter }
 
 func (w notFoundWriter) WriteHeader(int) { w.ResponseWriter.WriteHeader(http.StatusNotFound) }
 
-// withSecurityHeaders serves a page under the policy.
+// withSecurityHeaders returns a handler that serves an HTML page with the Content-Security-Policy and
+// Referrer-Policy headers.
 func withSecurityHeaders(f *staticFile) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -119,7 +126,8 @@ func withSecurityHeaders(f *staticFile) http.Handler {
 	})
 }
 
-// readStaticFiles takes in all files that have a media type, by name.
+// readStaticFiles loads all files whose extension is listed in mediaTypes, keyed by base name. Two files with
+// the same base name are an error.
 func readStaticFiles(from fs.FS) (map[string]*staticFile, error) {
 	files := map[string]*staticFile{}
 	err := fs.WalkDir(from, ".", func(p string, d fs.DirEntry, err error) error {

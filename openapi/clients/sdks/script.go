@@ -1,6 +1,7 @@
 //go:build ignore
 
-// Command script uses the Go SDK of docs/sdks.md. Run it in the SDK's folder:
+// Command script is an example and smoke test for the generated Go SDK that docs/sdks.md describes. Run it in
+// the SDK's folder:
 //
 //	go run script.go URL TOPIC TOKEN
 package main
@@ -28,7 +29,9 @@ func main() {
 	ctx = context.WithValue(ctx, sdk.ContextAccessToken, token)
 	mustSucceed(client.TopicsAPI.PutTopic(ctx, topic).Execute())
 
-	const exact = `{"id":9007199254740993}` // as a value, it would be read back rounded
+	// This number does not fit into a float64. It is sent as text and read as base64, because the SDK would
+	// round it when decoding a JSON value.
+	const exact = `{"id":9007199254740993}`
 	producer := mustSucceed(client.ProducersAPI.AllocateProducer(ctx).Execute())
 	batch := sdk.NewAppendRequest([]sdk.AppendRecord{{ValueText: sdk.PtrString(exact), ContentType: sdk.PtrString("application/json")}})
 	batch.SetPid(producer.Pid)
@@ -59,7 +62,7 @@ func expect[T comparable](what string, got, want T) {
 	}
 }
 
-// mustSucceed returns the result of a call that must succeed.
+// mustSucceed returns the result of an SDK call, and panics if the call failed.
 func mustSucceed[T any](result T, _ *http.Response, err error) T {
 	if err != nil {
 		log.Panic(err)
@@ -67,7 +70,8 @@ func mustSucceed[T any](result T, _ *http.Response, err error) T {
 	return result
 }
 
-// mustFailWithProblem returns the problem of a call that must be refused.
+// mustFailWithProblem returns the error response (problem document) of an SDK call that the server is expected
+// to reject. It panics if there is none.
 func mustFailWithProblem(_ any, _ *http.Response, err error) sdk.Problem {
 	var refused *sdk.GenericOpenAPIError
 	if !errors.As(err, &refused) || refused.Model() == nil {

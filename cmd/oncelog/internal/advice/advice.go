@@ -1,4 +1,4 @@
-// Package advice writes the command lines that messages tell the user to run.
+// Package advice formats the oncelog command lines that error messages and hints suggest to the user.
 package advice
 
 import (
@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// Command returns a command line. flags may be empty, and must be quoted for a shell; the names of topics and consumers
-// never need that. A name that begins with a hyphen would be taken for a flag, so the names then come last, after "--".
+// Command formats an oncelog command line from a subcommand, its flags, and topic or consumer names. flags may
+// be empty and must already be shell-quoted; the names never need quoting. If a name begins with a hyphen, all
+// names are placed last, after "--", so that the name is not parsed as a flag.
 func Command(command, flags string, names ...string) string {
 	if flags != "" {
 		flags = " " + flags

@@ -1,5 +1,8 @@
-// Package bench measures an oncelog server through its HTTP API. It checks every answer, because
-// a rate with wrong answers means nothing.
+// Package bench is the load generator behind oncelog bench. It measures a server's throughput and latency
+// through the HTTP API, and validates every response, because a high rate of wrong responses means nothing.
+//
+// Start reading at [AppendAndRead] in read.go. append.go generates the append load, and workloads.go contains
+// the benchmarks for consumers and topic creation.
 package bench
 
 import (
@@ -21,50 +24,59 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// Target is the server to measure.
+// Target identifies the server and the topic to benchmark.
 type Target struct {
 	URL   string
-	Token string      // bearer token; "": none
-	TLS   *tls.Config // for https
+	Token string      // bearer token, or "" to send none
+	TLS   *tls.Config // TLS settings, used if URL begins with https
 
 	Topic      string
 	Partitions int
-	// Client is for other requests to the same server. nil: the server is ServeNothing, and only
-	// the status of its answers is checked.
+	// Client makes the requests other than the measured appends, such as allocating producer IDs and reading
+	// records back. It is nil if the target is the no-op server of [ServeNothing], whose responses are checked
+	// only for their status code.
 	Client *producer.Client
 }
 
-// Load describes the appends.
+// Load describes the workload that a benchmark generates.
 type Load struct {
-	Connections  int // each has its own producer, one partition, and one request at a time
+	// Connections is the number of concurrent connections. Each has its own producer ID, appends to one
+	// partition, and has one request in flight.
+	Connections  int
 	RecordBytes  int
 	BatchRecords int
-	Retries      float64       // share of batches that are sent again after their answer
-	Keys         bool          // each has an Idempotency-Key instead of a sequence
-	Duration     time.Duration // after a tenth of it to warm up
+	// Retries is the fraction of batches, from 0 to 1, that are resent after they were acknowledged, to
+	// exercise deduplication.
+	Retries float64
+	// Keys makes each batch carry an Idempotency-Key header instead of a producer sequence number.
+	Keys bool
+	// Duration is how long to measure. The append benchmark first warms up for an additional tenth of this
+	// time.
+	Duration time.Duration
 }
 
 var errWrongResponse = errors.New("wrong answer")
 
-// producerConn appends the batches of one producer to one partition.
+// producerConn is a benchmark connection that appends one producer's batches to one partition.
 type producerConn struct {
 	*rawHTTPConn
 	load           *Load
 	checkResponses bool
 	partition      int
-	headerPrefix   []byte // the header of a request before the sequence
-	headerSuffix   string // the header of a request after the sequence
+	headerPrefix   []byte // the part of the HTTP request head that precedes the sequence number
+	headerSuffix   string // the part of the HTTP request head that follows the sequence number
 	body           []byte
 
-	nextSeq      int64          // of the next record
-	lastOffset   int64          // highest offset so far
-	resendCredit float64        // when it reaches 1, the next batch is sent twice
-	acked        offsetChecksum // includes the warm-up
-	stats        requestStats   // does not include the warm-up
+	nextSeq      int64          // sequence number of the next record to send
+	lastOffset   int64          // highest offset that the server has acknowledged, or -1
+	resendCredit float64        // grows by Load.Retries per batch; when it reaches 1, a batch is resent
+	acked        offsetChecksum // checksum of all acknowledged offsets, including the warm-up
+	stats        requestStats   // latencies and totals; only its count of rejections includes the warm-up
 }
 
-// offsetChecksum sums up the offsets that the answers have given for a partition. If the number of
-// offsets and their sum are right, no offset is missing or was given twice.
+// offsetChecksum summarizes a set of offsets in one partition by their count and their sum. Comparing the
+// checksum of the acknowledged offsets with that of the stored range detects offsets that were skipped or
+// assigned twice.
 type offsetChecksum struct {
 	records   int64
 	offsetSum uint64 // sum of the offsets, modulo 2^64
@@ -77,13 +89,13 @@ func (s *offsetChecksum) addRange(from, to int64) {
 	}
 }
 
-// measureAppends measures appends for load.Duration or until ctx ends. It also returns the offsets in the
-// answers, for each partition.
+// measureAppends runs the append workload for load.Duration, or until ctx is canceled. Besides the
+// measurements, it returns a checksum of the acknowledged offsets for each partition.
 func (t *Target) measureAppends(ctx context.Context, load *Load) (*Result, []offsetChecksum, error) {
 	connections, err := t.connectProducers(ctx, load)
 	defer func() {
 		for _, c := range connections {
-			c.conn.Close() //nolint:errcheck // no request is in progress
+			c.conn.Close() //nolint:errcheck // the benchmark is over, so no request is in flight
 		}
 	}()
 	if err != nil {
@@ -105,7 +117,8 @@ func (t *Target) measureAppends(ctx context.Context, load *Load) (*Result, []off
 	return summarizeStats(stats, took), all, err
 }
 
-// connectProducers opens the connections and gives each a producer.
+// connectProducers opens load.Connections connections and allocates a producer ID for each. The caller must
+// close the returned connections, even after an error.
 func (t *Target) connectProducers(ctx context.Context, load *Load) (all []*producerConn, err error) {
 	content, media := load.requestBody()
 	for n := range load.Connections {
@@ -125,7 +138,7 @@ func (t *Target) connectProducers(ctx context.Context, load *Load) (all []*produ
 		c := &producerConn{
 			rawHTTPConn: conn, load: load, checkResponses: t.Client != nil, partition: p, body: content, lastOffset: -1, stats: newRequestStats(),
 			headerPrefix: fmt.Appendf(nil, "POST %s?pid=%d&epoch=%d&baseSeq=", path, id.PID, id.Epoch), headerSuffix: " HTTP/1.1\r\n" + rest + "\r\n",
-			resendCredit: float64(n) / float64(load.Connections), // not all at the same time
+			resendCredit: float64(n) / float64(load.Connections), // staggers the resends across connections
 		}
 		if load.Keys {
 			c.headerPrefix, c.headerSuffix = fmt.Appendf(nil, "POST %s HTTP/1.1\r\n%sIdempotency-Key: bench-%d-", path, rest, id.PID), "\r\n\r\n"
@@ -135,10 +148,11 @@ func (t *Target) connectProducers(ctx context.Context, load *Load) (all []*produ
 	return all, nil
 }
 
-// requestBody returns the body of all requests: the value of one record, or a binary batch.
+// requestBody returns the body that every append request sends, and its media type. The body is the raw value
+// if a batch holds one record, and a binary batch otherwise.
 func (l *Load) requestBody() (content []byte, media string) {
 	value := make([]byte, l.RecordBytes)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // never fails
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // ChaCha8.Read never returns an error
 	if l.BatchRecords == 1 {
 		return value, "application/octet-stream"
 	}
@@ -149,8 +163,8 @@ func (l *Load) requestBody() (content []byte, media string) {
 	return b.Build().Bytes, batch.ContentType
 }
 
-// appendLoop appends one batch after another until end. It counts those that were sent after begin, and
-// at least one.
+// appendLoop sends batches one after another until the time end. Batches sent before begin are the warm-up and
+// are not measured. If necessary, the loop runs past end to measure at least one batch.
 func (c *producerConn) appendLoop(ctx context.Context, begin, end time.Time) error {
 	n := int64(c.load.BatchRecords)
 	for start := time.Now(); ctx.Err() == nil && (start.Before(end) || c.stats.latencies.TotalCount() == 0); {
@@ -178,8 +192,8 @@ func (c *producerConn) appendLoop(ctx context.Context, begin, end time.Time) err
 	return nil
 }
 
-// sendWithRetry sends the next batch until the server accepts it. refused says that it needed more than
-// one attempt.
+// sendWithRetry sends the current batch and retries it after retryable error responses, for up to
+// requestTimeout since start. refused reports whether the server rejected at least one attempt.
 func (c *producerConn) sendWithRetry(start time.Time) (response []byte, refused bool, err error) {
 	const pause = 10 * time.Millisecond
 	for ; ; refused = true {
@@ -196,14 +210,15 @@ func (c *producerConn) sendWithRetry(start time.Time) (response []byte, refused 
 	}
 }
 
-// sendBatch sends the next batch once.
+// sendBatch makes one append request with the current sequence number.
 func (c *producerConn) sendBatch() (status int, response []byte, err error) {
 	head := append(strconv.AppendInt(c.headerPrefix, c.nextSeq, 10), c.headerSuffix...)
-	c.headerPrefix = head[:len(c.headerPrefix)] // reuses the memory for the next request
+	c.headerPrefix = head[:len(c.headerPrefix)] // keep the grown buffer, so that the next request does not allocate
 	return c.roundTrip(head, c.body)
 }
 
-// checkAppendResponse checks the answer to a batch. It may be a duplicate only if the batch was sent before.
+// checkAppendResponse validates the offsets and the next sequence number in an append response, and records the
+// offsets as acknowledged. The response may report a duplicate only if sentBefore is true.
 func (c *producerConn) checkAppendResponse(response []byte, sentBefore bool) error {
 	if !c.checkResponses {
 		return nil
@@ -212,7 +227,9 @@ func (c *producerConn) checkAppendResponse(response []byte, sentBefore bool) err
 	base, last, next := jsonIntField(response, `"baseOffset":`), jsonIntField(response, `"lastOffset":`), jsonIntField(response, `"nextSeq":`)
 	duplicate := bytes.Contains(response, []byte(`"duplicate":true`))
 	if c.load.Keys {
-		next += c.nextSeq + n + 1 // there is none, which is −1
+		// An append with an idempotency key returns no nextSeq, so next should be -1. Shift -1 to the
+		// value that the sequence check expects.
+		next += c.nextSeq + n + 1
 	}
 	if base <= c.lastOffset || last != base+n-1 || next != c.nextSeq+n || duplicate && !sentBefore {
 		return fmt.Errorf("%w to %d new records from sequence %d, after offset %d: %.500s", errWrongResponse, n, c.nextSeq, c.lastOffset, response)
@@ -222,10 +239,10 @@ func (c *producerConn) checkAppendResponse(response []byte, sentBefore bool) err
 	return nil
 }
 
-// resendAsDuplicate sends a batch a second time, like a client that has lost the answer. It must get the same
-// answer.
+// resendAsDuplicate resends an acknowledged batch, like a client that never received the response. The server
+// must return the original response, except with "duplicate":true.
 func (c *producerConn) resendAsDuplicate(response []byte) error {
-	want := bytes.Replace(response, []byte(`"duplicate":false`), []byte(`"duplicate":true`), 1) // a copy
+	want := bytes.Replace(response, []byte(`"duplicate":false`), []byte(`"duplicate":true`), 1)
 	got, _, err := c.sendWithRetry(time.Now())
 	if err == nil && c.checkResponses && !bytes.Equal(got, want) {
 		err = fmt.Errorf("%w to a batch that was sent again: %.500s; it should be %.500s", errWrongResponse, got, want)

@@ -13,12 +13,13 @@ import (
 	"strings"
 )
 
-// fakeAppendResponse has the same length as a real answer to an append.
+// fakeAppendResponse is the fixed response body of the no-op server. It is as long as a real append response,
+// to keep the comparison fair.
 const fakeAppendResponse = `{"topic":"oncelog-bench","partition":0,"baseOffset":1000000,"lastOffset":1000000,"nextSeq":10000,"duplicate":false,"appendedAt":"2026-01-02T03:04:05.678Z"}` + "\n"
 
-// ServeNothing runs a server that reads every request but stores nothing. It shows the maximum
-// speed of a server with net/http. It writes its URL to out, and stops when in is closed, which
-// also happens when the parent process ends.
+// ServeNothing runs a no-op HTTP server that reads every request but stores nothing. Benchmarking it gives an
+// upper bound for any server built on net/http. It writes its URL to out, and stops when in is closed, which
+// also happens when the parent process exits.
 func ServeNothing(ctx context.Context, in io.Reader, out io.Writer) error {
 	var config net.ListenConfig
 	l, err := config.Listen(ctx, "tcp", "127.0.0.1:0")
@@ -44,8 +45,8 @@ func ServeNothing(ctx context.Context, in io.Reader, out io.Writer) error {
 	return nil
 }
 
-// AppendToNothing measures appends to ServeNothing. It runs this program with the given command,
-// which must call ServeNothing.
+// AppendToNothing runs the append benchmark against the no-op server, as a baseline. It starts that server as a
+// child process by running the current executable with the given subcommand, which must call [ServeNothing].
 func AppendToNothing(ctx context.Context, command string, load *Load) (*Result, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -66,7 +67,7 @@ func AppendToNothing(ctx context.Context, command string, load *Load) (*Result, 
 	}
 	defer func() {
 		stdin.Close()
-		_ = cmd.Wait() // the exit code does not matter
+		_ = cmd.Wait() // the no-op server's exit code does not affect the measurement
 	}()
 	url, err := bufio.NewReader(stdout).ReadString('\n')
 	if err != nil {

@@ -14,19 +14,22 @@ import (
 	"time"
 )
 
-// requestTimeout limits the time of a request, and the time during which a refused batch is retried.
+// requestTimeout limits both the duration of one request and the total time for which a rejected batch is
+// retried.
 const requestTimeout = 30 * time.Second
 
-// rawHTTPConn is an HTTP/1.1 connection for one request at a time. For a 1 KiB append, the client of
-// net/http needs three times as much CPU time, which would slow down a server on the same machine.
+// rawHTTPConn is a minimal HTTP/1.1 client connection that sends one request at a time. The net/http client
+// needs three times as much CPU for a 1 KiB append, which would slow down a server that is benchmarked on the
+// same machine.
 type rawHTTPConn struct {
 	conn          net.Conn
 	in            *bufio.Reader
-	pathPrefix    string // prefix of all paths
-	commonHeaders string // header fields of all requests
+	pathPrefix    string // path of the server's base URL, prepended to every request path
+	commonHeaders string // preformatted header lines that every request includes
 }
 
-// dial opens a connection to a target.
+// dial opens a TCP or TLS connection to the target server. media is the Content-Type of all requests on the
+// connection.
 func dial(ctx context.Context, t *Target, media string) (*rawHTTPConn, error) {
 	u, err := url.Parse(t.URL)
 	if err != nil {
@@ -52,7 +55,7 @@ func dial(ctx context.Context, t *Target, media string) (*rawHTTPConn, error) {
 	return c, nil
 }
 
-// roundTrip writes a request and reads the answer.
+// roundTrip writes a preformatted HTTP request, and returns the status code and body of the response.
 func (c *rawHTTPConn) roundTrip(head, content []byte) (status int, body []byte, err error) {
 	if err := c.conn.SetDeadline(time.Now().Add(requestTimeout)); err != nil {
 		return 0, nil, err
@@ -70,7 +73,7 @@ func (c *rawHTTPConn) roundTrip(head, content []byte) (status int, body []byte, 
 	return resp.StatusCode, body, err
 }
 
-// parseLeadingInt parses the digits at the start of b; −1: there are none.
+// parseLeadingInt parses the decimal digits at the start of b. It returns -1 if there are none.
 func parseLeadingInt(b []byte) int64 {
 	end := 0
 	for end < len(b) && b[end] >= '0' && b[end] <= '9' {
@@ -83,8 +86,8 @@ func parseLeadingInt(b []byte) int64 {
 	return n
 }
 
-// jsonIntField returns the integer member of a flat JSON object without white space; −1: it has none.
-// name includes the quotes and the colon.
+// jsonIntField extracts a non-negative integer field from compact JSON by substring search, without parsing the
+// JSON. name must include the quotes and the colon. It returns -1 if the field is missing.
 func jsonIntField(object []byte, name string) int64 {
 	at := bytes.Index(object, []byte(name))
 	if at < 0 {

@@ -16,9 +16,9 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// AppendAndRead measures appends, and then reads of all appended records. own says that nobody else
-// appends to the topic, so it must contain exactly the acknowledged records. If ctx ends early, the
-// results so far are returned with the error.
+// AppendAndRead benchmarks appends, and then benchmarks reading all appended records back. Set exclusive if no
+// other client appends to the topic; its new records must then be exactly the acknowledged ones. If ctx is
+// canceled, the results so far are returned with the error.
 func AppendAndRead(ctx context.Context, target *Target, load *Load, exclusive bool) (appends, reads *Result, err error) {
 	before, err := target.describePartitions(ctx)
 	if err != nil {
@@ -43,7 +43,7 @@ func AppendAndRead(ctx context.Context, target *Target, load *Load, exclusive bo
 	return appends, reads, err
 }
 
-// describePartitions describes each partition.
+// describePartitions fetches the earliest and the next offset of each partition of the benchmark's topic.
 func (t *Target) describePartitions(ctx context.Context) ([]openapi.Partition, error) {
 	all := make([]openapi.Partition, t.Partitions)
 	for p := range all {
@@ -55,7 +55,8 @@ func (t *Target) describePartitions(ctx context.Context) ([]openapi.Partition, e
 	return all, nil
 }
 
-// measureReads reads all records that were appended between before and after, and have not been deleted.
+// measureReads benchmarks reading the newly appended records, except those that retention has deleted. before
+// and after hold the partitions' offsets from before and after the append benchmark.
 func (t *Target) measureReads(ctx context.Context, connections int, before, after []openapi.Partition) (*Result, error) {
 	stats, start := make([]requestStats, t.Partitions), time.Now()
 	group, ctx := errgroup.WithContext(ctx)

@@ -6,13 +6,14 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Result has the measurements for one kind of request.
+// Result holds the throughput and latency measured for one kind of request.
 type Result struct {
 	Seconds  float64 `json:"seconds"`
 	Requests int64   `json:"requests"`
 	Records  int64   `json:"records"`
 	Bytes    int64   `json:"bytes"`
-	// Refused counts requests that were refused and sent again. Latencies include all attempts.
+	// Refused counts the requests that the server rejected and that were then retried. A request's latency
+	// includes all of its attempts.
 	Refused int64 `json:"refused"`
 
 	RequestsPerSecond float64 `json:"requestsPerSecond"`
@@ -24,26 +25,28 @@ type Result struct {
 	LongestMs float64 `json:"longestMs"`
 }
 
-// requestStats counts requests on one connection.
+// requestStats accumulates the latencies and totals of the requests on one connection.
 type requestStats struct {
-	latencies      *hdrhistogram.Histogram // in microseconds
+	latencies      *hdrhistogram.Histogram // request latencies in microseconds
 	records, bytes int64
 	refused        int64
 }
 
-// newRequestStats returns an empty tally. Its times have two significant digits: with three, the
-// histograms of many connections would fill the CPU cache.
+// newRequestStats returns empty statistics. The latency histogram keeps only two significant digits, because
+// with three, the histograms of many connections would fill the CPU cache.
 func newRequestStats() requestStats {
 	return requestStats{latencies: hdrhistogram.New(1, (2 * requestTimeout).Microseconds(), 2)}
 }
 
 func (t *requestStats) recordRequest(took time.Duration, records, bytes int64) {
-	_ = t.latencies.RecordValue(min(max(took.Microseconds(), 1), t.latencies.HighestTrackableValue())) // cannot fail within the limits
+	// RecordValue cannot fail, because the latency is clamped to the histogram's range.
+	_ = t.latencies.RecordValue(min(max(took.Microseconds(), 1), t.latencies.HighestTrackableValue()))
 	t.records += records
 	t.bytes += bytes
 }
 
-// summarizeStats combines the tallies of all connections.
+// summarizeStats merges the statistics of all connections, and computes rates and latency percentiles. took is
+// the duration of the measurement.
 func summarizeStats(stats []requestStats, took time.Duration) *Result {
 	all, r := newRequestStats(), &Result{Seconds: took.Seconds()}
 	for _, t := range stats {

@@ -11,11 +11,12 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// errNoMoreWork means that a connection has run out of work.
+// errNoMoreWork is returned by a benchmark step to stop its connection's loop without failing the benchmark.
 var errNoMoreWork = errors.New("nothing is left to do")
 
-// measureRepeatedly runs step on each of some connections, again and again, until the time is over, ctx ends, or step returns
-// errDone. A step counts as one request with one record.
+// measureRepeatedly opens the given number of connections, and calls step in a loop on each of them,
+// concurrently. A loop stops when duration has elapsed, ctx is canceled, or step returns errNoMoreWork. Each
+// step is measured as one request with one record.
 func (t *Target) measureRepeatedly(ctx context.Context, connections int, duration time.Duration, step func(conn *rawHTTPConn, n int) error) (*Result, error) {
 	conns, stats := make([]*rawHTTPConn, connections), make([]requestStats, connections)
 	for n := range conns {
@@ -23,7 +24,7 @@ func (t *Target) measureRepeatedly(ctx context.Context, connections int, duratio
 		if err != nil {
 			return nil, err
 		}
-		defer conn.conn.Close() //nolint:errcheck,revive // all stay open until the end, when no request is in progress
+		defer conn.conn.Close() //nolint:errcheck,revive // all connections must stay open until the function returns, and are idle by then
 		conns[n], stats[n] = conn, newRequestStats()
 	}
 	begin := time.Now()
@@ -47,7 +48,8 @@ func (t *Target) measureRepeatedly(ctx context.Context, connections int, duratio
 	return summarizeStats(stats, time.Since(begin)), errors.Join(err, ctx.Err())
 }
 
-// sendJSON sends a request with a JSON body, and fails unless the answer has a status.
+// sendJSON sends a request with a JSON body and returns the response body. It returns an error if the status
+// code differs from want.
 func (conn *rawHTTPConn) sendJSON(method, path string, body []byte, want int) ([]byte, error) {
 	head := fmt.Appendf(nil, "%s %s%s HTTP/1.1\r\n%sContent-Length: %d\r\n\r\n", method, conn.pathPrefix, path, conn.commonHeaders, len(body))
 	status, response, err := conn.roundTrip(head, body)
@@ -57,8 +59,9 @@ func (conn *rawHTTPConn) sendJSON(method, path string, body []byte, want int) ([
 	return response, err
 }
 
-// ClaimAndCommit measures workers of a new consumer, one on each connection. In each cycle a worker claims one record
-// and commits it. They stop early if the topic has no more records. Each record must come once, and in order.
+// ClaimAndCommit benchmarks a new consumer, with one worker per connection. Each worker repeatedly claims one
+// record and commits its offset, and stops early if no records are left. The benchmark fails unless each record
+// is delivered exactly once and in order.
 func (t *Target) ClaimAndCommit(ctx context.Context, consumer string, load *Load) (*Result, error) {
 	path := "/topics/" + t.Topic + "/consumers/" + consumer
 	committed := make([]atomic.Int64, t.Partitions)
@@ -80,15 +83,17 @@ func (t *Target) ClaimAndCommit(ctx context.Context, consumer string, load *Load
 	})
 }
 
-// Topics is a series of topics, whose names are Prefix and a number.
+// Topics tracks the topics that [Target.CreateTopics] creates, so that they can be deleted afterwards. Each is
+// named Prefix followed by a number.
 type Topics struct {
 	Prefix  string
-	created atomic.Int64 // how many may exist
+	created atomic.Int64 // number of topics that may exist; failed creations are counted too
 }
 
 func (s *Topics) topicName(n int64) string { return fmt.Sprintf("%s%06d", s.Prefix, n) }
 
-// CreateTopics measures the creation of topics with one partition, until the time is over or there are most.
+// CreateTopics benchmarks the creation of single-partition topics. It stops after load.Duration, or after
+// creating maxTopics topics.
 func (t *Target) CreateTopics(ctx context.Context, s *Topics, maxTopics int64, load *Load) (*Result, error) {
 	defer func() { s.created.Store(min(s.created.Load(), maxTopics)) }()
 	return t.measureRepeatedly(ctx, load.Connections, load.Duration, func(conn *rawHTTPConn, _ int) error {
@@ -110,7 +115,8 @@ func (t *Target) DeleteTopics(ctx context.Context, s *Topics) error {
 			return errNoMoreWork
 		}
 		response, err := conn.sendJSON(http.MethodDelete, "/topics/"+s.topicName(n), nil, http.StatusNoContent)
-		if jsonIntField(response, `"status":`) == http.StatusNotFound { // its creation has failed
+		// A topic whose creation failed does not exist, so a 404 is not an error.
+		if jsonIntField(response, `"status":`) == http.StatusNotFound {
 			return nil
 		}
 		return err

@@ -10,23 +10,31 @@ import (
 	"github.com/oncelog/oncelog/server/search"
 )
 
-// Ruling says what erase does with a record that the server has found. Of the rulings on its matches, the highest
-// counts.
+// Ruling classifies a record that the server's search returned, and so determines whether the record is erased.
+// If the search term occurs several times in a record, the highest Ruling applies.
 type Ruling int
 
-// The rulings.
+// The possible classifications of a search result, from the weakest match to the strongest.
 const (
-	Unseen    Ruling = iota // this program finds no match, as with a spelling that only a later server knows
-	Accented                // an accent makes the match another text
-	Adjoining               // the match is part of a longer text, and --partial is not given
-	Matching                // the record is erased; with any other ruling, it stays
+	// Unseen means that the server returned the record, but the client finds no match in it. That can happen if
+	// a newer server recognizes more spellings of the search term. The record is kept.
+	Unseen Ruling = iota
+	// Accented means that a combining accent follows the match and makes it a different word, as when a search
+	// for Rene finds René. The record is kept.
+	Accented
+	// Adjoining means that the match is only part of a longer word, such as cus_17 in cus_170, and --partial
+	// was not given. The record is kept.
+	Adjoining
+	// Matching means that the record is a true match. Only such records are erased.
+	Matching
 )
 
-// matchClassifier decides which of the records that the server has found are about the person, and shows why. It is not safe
-// for concurrent use, so each partition gets its own.
+// matchClassifier rechecks the server's search results to filter out false positives, such as matches inside a
+// longer word, and extracts excerpts for the preview. It is not safe for concurrent use, so each partition gets
+// its own.
 type matchClassifier struct {
-	searchTerms []*search.Text // that of --contains, or else those of --where
-	whereOnly   bool           // there is only --where, on which the server has the last word
+	searchTerms []*search.Text // the value of --contains if given, and otherwise the values in the --where conditions
+	whereOnly   bool           // only --where was given, so every record that the server returns counts as a match
 	partial     bool
 }
 
@@ -42,20 +50,23 @@ func newMatchClassifier(s Search) *matchClassifier {
 	return c
 }
 
-// shouldErase reports whether a record that the server has found is to be erased.
+// shouldErase reports whether a record that the server's search returned is a true match.
 func (c *matchClassifier) shouldErase(stored *openapi.StoredRecord) (bool, error) {
 	v, err := c.classifyRecord(stored, nil)
 	return v == Matching, err
 }
 
-// classifyRecord returns the ruling on a record. If that is Matching, it passes a sample to show, which may be nil.
+// classifyRecord decides whether a record that the server's search returned is a true match. If it is, and show
+// is not nil, show is called with an excerpt around the match.
 func (c *matchClassifier) classifyRecord(stored *openapi.StoredRecord, show func(sample string)) (Ruling, error) {
 	if c.whereOnly && show == nil {
 		return Matching, nil
 	}
 	r, err := producer.ParseRecord("", 0, stored)
 	m, v := c.bestMatch(&r)
-	if c.whereOnly && v != Matching { // the beginning of the value must do
+	// The server's --where filter is authoritative even if the client cannot locate the match. Use the start of
+	// the value as the excerpt.
+	if c.whereOnly && v != Matching {
 		m.After, v = r.Value, Matching
 	}
 	if v == Matching && show != nil {
@@ -64,8 +75,8 @@ func (c *matchClassifier) classifyRecord(stored *openapi.StoredRecord, show func
 	return v, err
 }
 
-// bestMatch returns the ruling on a record. If that is Matching, it also returns the first match that counts, which
-// is valid until the next call.
+// bestMatch searches a record's value, key and headers, and returns the strongest classification of any match.
+// If that is Matching, it also returns the first true match, which is valid until the next call.
 func (c *matchClassifier) bestMatch(r *producer.Stored) (search.Match, Ruling) {
 	fields := [][]byte{r.Value, r.Key}
 	for _, h := range r.Headers {
@@ -84,8 +95,8 @@ func (c *matchClassifier) bestMatch(r *producer.Stored) (search.Match, Ruling) {
 	return search.Match{}, best
 }
 
-// classifyNextMatch returns the ruling on a record after one more match. A record can have a match at each byte, so it asks
-// only what can change the ruling.
+// classifyNextMatch updates a record's classification so far, earlier, with one more match. A record can have a
+// match at every byte, so the function skips the checks that cannot change the result.
 func (c *matchClassifier) classifyNextMatch(earlier Ruling, m *search.Match) Ruling {
 	switch {
 	case c.whereOnly, c.partial && !m.Accented(), !c.partial && !m.Partial():
@@ -96,9 +107,9 @@ func (c *matchClassifier) classifyNextMatch(earlier Ruling, m *search.Match) Rul
 	return Adjoining
 }
 
-// matchExcerpt returns the text around a match.
+// matchExcerpt returns the matched text with some context on each side.
 func matchExcerpt(m search.Match) string {
-	const around = 30 // bytes on each side
+	const around = 30 // bytes of context to show on each side of the match
 	before, after := string(m.Before), string(m.After)
 	if cut := len(before) - around; cut > 0 {
 		before = "…" + before[runeStart(before, cut):]
@@ -109,30 +120,31 @@ func matchExcerpt(m search.Match) string {
 	return strings.TrimSpace(before + string(m.Found) + after)
 }
 
-// runeStart returns where the character begins that has the byte at i.
+// runeStart returns the index at which the UTF-8 character containing byte i begins.
 func runeStart(text string, i int) int {
 	for start := i; start > max(i-utf8.UTFMax, -1); start-- {
 		if utf8.RuneStart(text[start]) {
 			return start
 		}
 	}
-	return i // it is not UTF-8
+	return i // the text is not valid UTF-8, so there is no character boundary to find
 }
 
-// Tally is what the search has found in one topic.
+// Tally summarizes the search results for one topic: record counts and a few example matches.
 type Tally struct {
 	Topic    string
 	Searched int64
-	Rulings  [Matching + 1]int64 // the number of records with each
+	Rulings  [Matching + 1]int64 // number of records in each match class, indexed by Ruling
 	Samples  []string
 }
 
-// AnyFound reports whether the server has found a record, whatever the ruling on it.
+// AnyFound reports whether the server's search returned any record, including false positives that will not be
+// erased.
 func (t *Tally) AnyFound() bool { return t.Rulings != [Matching + 1]int64{} }
 
 const maxSamples = 3
 
-// merge adds the tally of the topic's next partition.
+// merge adds the counts and example matches of another partition of the same topic to t.
 func (t *Tally) merge(next *Tally) {
 	t.Searched += next.Searched
 	for v, n := range next.Rulings {
@@ -141,7 +153,7 @@ func (t *Tally) merge(next *Tally) {
 	t.Samples = append(t.Samples, next.Samples[:min(len(next.Samples), maxSamples-len(t.Samples))]...)
 }
 
-// addPage counts the records of a page, and returns those that are to be erased.
+// addPage classifies and counts one page of search results, and returns the records that should be erased.
 func (t *Tally) addPage(classifier *matchClassifier, partition int, page *openapi.RecordList) (toErase []openapi.StoredRecord, err error) {
 	t.Searched += page.Searched
 	for i := range page.Records {

@@ -12,11 +12,12 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// copyConsumerPattern matches the consumer in which oncelog copy keeps its position: its name has the id of the other
-// server's topic. A user's own consumer, such as copy-editor, does not match.
+// copyConsumerPattern matches the name of the consumer in which oncelog copy stores its progress: "copy-"
+// followed by the ID of the target topic. A user's own consumer, such as copy-editor, does not match.
 var copyConsumerPattern = regexp.MustCompile(`^copy-[0-9a-f]{16}`)
 
-// Copied returns the topics with matches that oncelog copy has read. An erasure does not reach the other server.
+// Copied returns the topics that contain matching records and that oncelog copy has copied to another server.
+// The user must be warned about them, because erasing a record does not erase its copy.
 func (r *Run) Copied(ctx context.Context) (topics []string, err error) {
 	topics, err = fanout.Map(ctx, slices.Sorted(maps.Keys(r.affectedTopics)), func(topic string) (string, error) {
 		var consumers []openapi.ConsumerSummary

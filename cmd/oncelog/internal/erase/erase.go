@@ -1,5 +1,8 @@
-// Package erase finds records by their content or their record key, and erases them. It is the logic of oncelog erase
-// and oncelog topic erase.
+// Package erase finds records by their content or their record key and erases them, for example to delete one
+// person's data. It implements oncelog erase and oncelog topic erase.
+//
+// Start reading at [Run] in run.go. search.go pages through a partition, and classify.go decides which of the
+// server's search results are erased.
 package erase
 
 import (
@@ -12,30 +15,33 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// Eraser searches several partitions of a server at once, each page by page, and erases what it finds.
+// Eraser searches the partitions of a server concurrently, page by page, and erases the matching records.
 type Eraser struct {
 	Client *producer.Client
-	// Retry calls try until it succeeds or has failed for good.
+	// Retry calls try until it succeeds or fails permanently.
 	Retry func(ctx context.Context, try func() error) error
-	// Progress begins a progress bar, and returns the functions that move and remove it.
+	// Progress starts a progress bar, and returns one function that updates the bar and one that removes it.
 	Progress func(title string) (show func(done, total int64), end func())
 
-	// Erased is the number of records that have been erased so far. Read it only between calls.
+	// Erased is the number of records erased so far. It must not be read while a search or an erasure is
+	// running.
 	Erased int
 
-	mu              sync.Mutex // guards what the partitions of one call share, here and in a [Run]
+	// mu guards the fields of Eraser and [Run] that concurrent partition searches update.
+	mu              sync.Mutex
 	showProgress    func(done, total int64)
-	searched, total int64 // offsets, for the bar
+	searched, total int64 // numbers of offsets searched so far and to search in all, for the progress bar
 }
 
-// startProgress starts the bar of a search through total offsets.
+// startProgress starts the progress bar for a search through total offsets. The returned function removes the
+// bar.
 func (e *Eraser) startProgress(title string, total int64) (end func()) {
 	e.searched, e.total = 0, total
 	e.showProgress, end = e.Progress(title)
 	return end
 }
 
-// advanceProgress moves the bar by some offsets.
+// advanceProgress adds a number of searched offsets to the progress bar.
 func (e *Eraser) advanceProgress(offsets int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -43,13 +49,14 @@ func (e *Eraser) advanceProgress(offsets int64) {
 	e.showProgress(e.searched, e.total)
 }
 
-// Offsets erases the records at some offsets of a partition.
+// Offsets erases the records at the given offsets of a partition.
 func (e *Eraser) Offsets(ctx context.Context, topic string, partition int, offsets []int64) error {
 	_, err := e.sendEraseRequest(ctx, topic, partition, openapi.EraseRequest{Offsets: offsets})
 	return err
 }
 
-// Key erases the records with a record key, up to the described ends of the partitions.
+// Key erases all records with the given record key. It leaves records at or after each partition's NextOffset
+// alone, because they were appended after the caller looked up the partitions.
 func (e *Eraser) Key(ctx context.Context, partitions []openapi.Partition, key string) error {
 	var total int64
 	for i := range partitions {

@@ -13,15 +13,17 @@ import (
 	"github.com/oncelog/oncelog/server/search"
 )
 
-// Lead is a further search that erase makes, for records that may be about the same person. Nobody has named those
-// records, so erase only counts them, and prints the command for them.
+// Lead is a related search that may find more records about the same person, for example under another
+// spelling. The user did not ask to erase those records, so oncelog erase only counts them and prints the
+// command that would erase them.
 type Lead struct {
 	Search
-	Spelling bool  // the text is another spelling of --contains, and not the text of --where
-	Others   int64 // the records that it finds, without those that the command itself erases
+	Spelling bool  // true if the search term is another spelling of --contains, false if it is the value from --where
+	Others   int64 // number of records that this related search finds and the user's own search does not
 }
 
-// Leads returns the further searches that belong to a search.
+// Leads returns the related searches to suggest for s. For --contains, they cover language-specific spellings
+// of the term. For a single --where condition, one search looks for its value anywhere in a record.
 func (s Search) Leads() (all []*Lead) {
 	add := func(further Search, spelling bool) {
 		all = append(all, &Lead{Search: further, Spelling: spelling})
@@ -31,7 +33,8 @@ func (s Search) Leads() (all []*Lead) {
 			add(Search{Where: s.Where, Contains: spelling, Partial: s.Partial}, true)
 		}
 	} else if len(s.Where) == 1 {
-		// An id is often in another place in some records. Stripe has it at /data/object/id in customer.created.
+		// The same ID often appears in a different field in some records, so search for the --where value
+		// anywhere. For example, Stripe's customer.created event has the customer ID at /data/object/id.
 		_, text, _ := strings.Cut(s.Where[0], "=")
 		text, prefix := strings.CutSuffix(text, "*")
 		add(Search{Contains: text, Partial: s.Partial || prefix}, false)
@@ -39,11 +42,13 @@ func (s Search) Leads() (all []*Lead) {
 	return all
 }
 
-// localeCaseVariants returns the texts that equal text only under the case rules of some language, such as GROSS for
-// Groß and İPEK for ipek. It leaves out each that a search for text, or for an earlier result, finds anyway.
+// localeCaseVariants returns the strings that equal text only under language-specific case rules, such as GROSS
+// for Groß and İPEK for ipek. It omits a variant that a search for text, or for an earlier variant, would
+// already find.
 func localeCaseVariants(text string) (spellings []string) {
 	searches := []*search.Text{search.New(text)}
-	// The lower case is a second start because case does not matter to a search: Ipek must lead to İpek as ipek does.
+	// Derive variants from the lower-case form too. Searches are case-insensitive, so Ipek must yield the
+	// Turkish variant İpek, just as ipek does.
 	for _, from := range []string{text, strings.ToLower(text)} {
 		for _, tag := range []language.Tag{language.Und, language.Turkish, language.Greek, language.Lithuanian} {
 			for _, caser := range []cases.Caser{cases.Upper(tag), cases.Lower(tag), cases.Title(tag)} {
@@ -57,7 +62,7 @@ func localeCaseVariants(text string) (spellings []string) {
 	return spellings
 }
 
-// matchesWholeString reports whether a search matches all of a spelling.
+// matchesWholeString reports whether the search term t matches spelling from start to end.
 func matchesWholeString(t *search.Text, spelling string) bool {
 	for m := range t.Matches([]byte(spelling)) {
 		if len(m.Before)+len(m.After) == 0 {
@@ -67,7 +72,7 @@ func matchesWholeString(t *search.Text, spelling string) bool {
 	return false
 }
 
-// countMatches returns how many of the records before an offset the lead's command would erase.
+// countMatches returns how many of the records match the related search l and have an offset less than before.
 func (l *Lead) countMatches(records []openapi.StoredRecord, before int64) (n int64, err error) {
 	classifier := newMatchClassifier(l.Search)
 	for i := range records {
@@ -82,7 +87,8 @@ func (l *Lead) countMatches(records []openapi.StoredRecord, before int64) (n int
 	return n, nil
 }
 
-// countRelatedMatches counts the lead's records in a partition, up to its described end.
+// countRelatedMatches runs the related search l on a partition, and counts the matching records below
+// p.NextOffset.
 func (r *Run) countRelatedMatches(ctx context.Context, l *Lead, p *openapi.Partition) (found int64, err error) {
 	err = r.searchPartition(ctx, r.newPageFetcher(l.Search), p, &searchPosition{}, func(page *openapi.RecordList) error {
 		n, err := l.countMatches(page.Records, p.NextOffset)

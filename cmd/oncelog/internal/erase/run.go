@@ -15,42 +15,47 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// Search says which records are about a person. Its fields are the flags of oncelog erase.
+// Search holds the criteria that select the records to erase. Its fields correspond to the flags of oncelog
+// erase.
 type Search struct {
 	Where    []string
 	Contains string
 	Partial  bool
 }
 
-// Run is a run of oncelog erase. It goes through the topics in rounds: one counts the matches, one erases them, and
-// one erases what has arrived meanwhile. It keeps no offsets between rounds, so a large topic needs no more memory.
+// Run holds the state of one invocation of oncelog erase, which makes three passes over the topics. The first
+// counts the matches for a preview, the second erases them, and the third erases matches that were appended in
+// the meantime. The offsets of matches are not kept between passes, so memory use does not grow with the size
+// of a topic.
 type Run struct {
 	*Eraser
 	criteria   Search
-	find       pageFetcher // of the records to erase
-	topicNames []string    // nil: all topics
+	find       pageFetcher // fetches a page of the records that match the user's search
+	topicNames []string    // the topics to search, or nil for all topics
 	leads      []*Lead
 
-	affectedTopics    map[string]bool                // topics with matches
-	resumeAt          map[partitionID]searchPosition // where the next round begins
-	corruptPartitions map[string]bool                // partitions with damaged records
+	affectedTopics    map[string]bool                // names of the topics that contain matching records
+	resumeAt          map[partitionID]searchPosition // where the next search pass starts in each partition
+	corruptPartitions map[string]bool                // partitions with corrupt records, keyed by "topic/partition"
 }
 
-// partitionID tells a partition from that of a later topic with the same name.
+// partitionID identifies a partition by topic ID rather than by name, so that a topic that was deleted and
+// recreated is not confused with the old one.
 type partitionID struct {
 	topicID string
 	number  int
 }
 
-// partitionSearch is a partition that a round searches up to its described end.
+// partitionSearch is the state of one search pass over one partition. The pass ends at the partition's
+// NextOffset as of the start of the pass.
 type partitionSearch struct {
 	openapi.Partition
 	id    partitionID
-	at    searchPosition // where the round begins, and afterwards where the next one does
-	tally Tally          // of the first round
+	at    searchPosition // where this search pass starts; after the pass, where the next one starts
+	tally Tally          // match counts, filled in only by the preview pass
 }
 
-// NewRun prepares a run through the named topics, or through all if none is named.
+// NewRun prepares to search the given topics for records to erase. If topics is empty, all topics are searched.
 func (e *Eraser) NewRun(s Search, topics []string) *Run {
 	return &Run{
 		Eraser: e, find: e.newPageFetcher(s), criteria: s, topicNames: slices.Compact(slices.Sorted(slices.Values(topics))),
@@ -61,12 +66,15 @@ func (e *Eraser) NewRun(s Search, topics []string) *Run {
 func (e *Eraser) newPageFetcher(s Search) pageFetcher {
 	return func(ctx context.Context, p *openapi.Partition, read producer.Read) (openapi.RecordList, error) {
 		read.Where, read.Contains = producer.Where(s.Where...), s.Contains
-		read.Base64 = true // the exact bytes, in which the server has found the text
+		// Request base64 to get the exact stored bytes, so that the client rechecks the same data that the
+		// server searched.
+		read.Base64 = true
 		return e.Client.Records(ctx, p.Topic, p.Partition, read)
 	}
 }
 
-// Preview returns what matches in each topic, and counts the other records of each lead.
+// Preview counts the matching records in each topic without erasing anything. It also runs the related searches
+// in leads, and stores the number of additional records that each one finds in [Lead.Others].
 func (r *Run) Preview(ctx context.Context, leads []*Lead) (tallies []*Tally, err error) {
 	topics, err := r.topicsToSearch(ctx, true)
 	if err == nil {
@@ -90,13 +98,15 @@ func (r *Run) Preview(ctx context.Context, leads []*Lead) (tallies []*Tally, err
 	return tallies, err
 }
 
-// previewPartition follows the leads in a partition, and counts the matches there. It leaves the bookmark at the page with the
-// first match.
+// previewPartition counts the matches of the user's search and of the related searches in one partition. If
+// there is a match, it leaves *at at the start of the first page that contains one, so that the erase pass can
+// skip the earlier pages.
 func (r *Run) previewPartition(ctx context.Context, p *openapi.Partition, at *searchPosition, t *Tally) error {
 	others := make([]int64, len(r.leads))
 	for i, l := range r.leads {
 		var err error
-		if others[i], err = r.countRelatedMatches(ctx, l, p); err != nil && !errors.Is(err, producer.CodeRecordsDamaged) { // the next search reports damage
+		// Corrupt records are ignored here, because the main search of this partition reports them.
+		if others[i], err = r.countRelatedMatches(ctx, l, p); err != nil && !errors.Is(err, producer.CodeRecordsDamaged) {
 			return err
 		}
 	}
@@ -107,7 +117,8 @@ func (r *Run) previewPartition(ctx context.Context, p *openapi.Partition, at *se
 		if len(toErase) > 0 && firstMatch == nil {
 			firstMatch = new(*at)
 		}
-		// A read cannot exclude the matches of a condition, so the records that both searches find are subtracted.
+		// A related search should count only additional records. The read API cannot exclude the main search's
+		// matches, so subtract the records that both searches find.
 		for i, l := range r.leads {
 			if others[i] > 0 && err == nil {
 				var shared int64
@@ -128,8 +139,8 @@ func (r *Run) previewPartition(ctx context.Context, p *openapi.Partition, at *se
 	return err
 }
 
-// EraseAll erases the matching records. The second round finds those that have arrived during the first, such as the
-// dead letter of a record that was about to be erased, even in a topic that did not exist before.
+// EraseAll erases the matching records in two passes. The second pass catches records that were appended during
+// the first, even to a newly created topic, such as the dead letter of a record that was about to be erased.
 func (r *Run) EraseAll(ctx context.Context) error {
 	for _, title := range []string{"erasing", "erasing new records"} {
 		topics, err := r.topicsToSearch(ctx, false)
@@ -151,7 +162,8 @@ func (r *Run) EraseAll(ctx context.Context) error {
 	return nil
 }
 
-// topicsToSearch returns the topics to search. With mustExist, a named one that is missing is an error.
+// topicsToSearch fetches the topics that the user named, or all topics if none was named. A named topic that
+// does not exist is an error only if mustExist is true.
 func (r *Run) topicsToSearch(ctx context.Context, mustExist bool) (all []openapi.Topic, err error) {
 	if r.topicNames == nil {
 		err = r.Retry(ctx, func() (err error) {
@@ -166,14 +178,15 @@ func (r *Run) topicsToSearch(ctx context.Context, mustExist bool) (all []openapi
 			return err
 		})
 		if !mustExist && isUnknownTopic(err) {
-			return openapi.Topic{}, nil // which has no partitions to search
+			return openapi.Topic{}, nil // the zero Topic has no partitions, so the deleted topic is skipped
 		}
 		return found, err
 	})
 }
 
-// checkAdminPermission fails unless the token administers the topics. Its prefixes cover all that it can see, and its scopes are
-// the same for each, so one question is enough. It asks for a source, because only admins may and it changes nothing.
+// checkAdminPermission returns an error unless the token has the admin scope for the topics. A token has the
+// same scopes for every topic that it can see, so probing one topic is enough. The probe reads the topic's
+// webhook source, because that request requires the admin scope and has no side effects.
 func (r *Run) checkAdminPermission(ctx context.Context, topics []openapi.Topic) error {
 	if len(topics) == 0 {
 		return errors.New("there is no topic that your token administers; check --url and the token")
@@ -187,8 +200,9 @@ func (r *Run) checkAdminPermission(ctx context.Context, topics []openapi.Topic) 
 	})
 }
 
-// forEachPartition calls work for the partitions of the topics, several at once, and returns them in order. For the progress bar,
-// passes says how many times work searches a partition.
+// forEachPartition calls work concurrently for each partition of the topics, and returns the partitions in
+// order. Each partition resumes where the previous call left it. passes is the number of times that work scans
+// a partition, and only scales the progress bar.
 func (r *Run) forEachPartition(
 	ctx context.Context, title string, topics []openapi.Topic, passes int, work func(*partitionSearch) error,
 ) ([]*partitionSearch, error) {
@@ -210,7 +224,8 @@ func (r *Run) forEachPartition(
 	return partitions, err
 }
 
-// describePartitions returns the partitions of the topics that can be searched.
+// describePartitions fetches the current offsets of all partitions of the topics. It omits partitions that have
+// been deleted or are unavailable because of corruption.
 func (r *Run) describePartitions(ctx context.Context, topics []openapi.Topic) (all []*partitionSearch, err error) {
 	for i := range topics {
 		for number := range topics[i].Partitions {
@@ -225,14 +240,15 @@ func (r *Run) describePartitions(ctx context.Context, topics []openapi.Topic) (a
 		}); err != nil {
 			return nil, r.handlePartitionError(topic, t.id.number, err)
 		}
-		t.Segments = nil // a large partition has many
+		t.Segments = nil // drop the unused segment list, which takes much memory for a large partition
 		return t, nil
 	})
 	return slices.DeleteFunc(all, func(t *partitionSearch) bool { return t == nil }), err
 }
 
-// handlePartitionError returns the error of a partition if it must end the command. A topic that has been deleted or has expired
-// needs no erasure, and damage in one partition must not keep the person's records in all others.
+// handlePartitionError returns err, with the partition's name added, if the error should abort the command. It
+// ignores a deleted or expired topic, which has nothing left to erase. It saves corruption for [Run.Damage] to
+// report, so that one corrupt partition does not prevent erasure in all others.
 func (r *Run) handlePartitionError(topic string, partition int, err error) error {
 	switch name := fmt.Sprintf("%s/%d", topic, partition); {
 	case err == nil, isUnknownTopic(err):
@@ -248,7 +264,8 @@ func (r *Run) handlePartitionError(topic string, partition int, err error) error
 
 func isUnknownTopic(err error) bool { return errors.Is(err, producer.CodeUnknownTopic) }
 
-// Damage returns an error if some partitions could not be searched to their end.
+// Damage returns an error that lists the partitions in which corrupt records ended the search early, or nil if
+// there were none.
 func (r *Run) Damage() error {
 	if len(r.corruptPartitions) == 0 {
 		return nil

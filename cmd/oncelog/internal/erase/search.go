@@ -9,22 +9,24 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// pageFetcher reads one page of the records that are searched for.
+// pageFetcher fetches one page of search results from a partition.
 type pageFetcher func(ctx context.Context, p *openapi.Partition, read producer.Read) (openapi.RecordList, error)
 
-// searchPosition is where the search of a partition goes on. The zero value is its beginning.
+// searchPosition is the point at which the search of a partition continues. The zero value is the start of the
+// partition.
 type searchPosition struct {
 	offset int64
 	cursor string
 }
 
-// remainingOffsets returns how many offsets of a partition come after the bookmark.
+// remainingOffsets returns the number of offsets between pos and the end of the partition.
 func (pos searchPosition) remainingOffsets(p *openapi.Partition) int64 {
 	return max(p.NextOffset-max(pos.offset, p.EarliestOffset), 0)
 }
 
-// searchPartition calls visit for each page from a bookmark to the described end of a partition. It moves the bookmark past a
-// page after visit has returned. The last page may go beyond the described end.
+// searchPartition calls visit for each page of search results from the position *at up to p.NextOffset. It
+// advances *at past a page only after visit has returned. The last page may include records beyond
+// p.NextOffset.
 func (e *Eraser) searchPartition(ctx context.Context, find pageFetcher, p *openapi.Partition, at *searchPosition, visit func(*openapi.RecordList) error) error {
 	for at.remainingOffsets(p) > 0 {
 		var page openapi.RecordList
@@ -32,7 +34,8 @@ func (e *Eraser) searchPartition(ctx context.Context, find pageFetcher, p *opena
 			page, err = find(ctx, p, producer.Read{Cursor: at.cursor, Limit: store.MaxErasedAtOnce})
 			return err
 		})
-		if errors.Is(err, producer.CodeRecordsTrimmed) && at.cursor != "" { // retention has overtaken the search
+		// If retention has deleted the records at the cursor, continue from the earliest remaining offset.
+		if errors.Is(err, producer.CodeRecordsTrimmed) && at.cursor != "" {
 			at.cursor = ""
 			continue
 		}
@@ -52,8 +55,9 @@ func (e *Eraser) searchPartition(ctx context.Context, find pageFetcher, p *opena
 	return nil
 }
 
-// searchAndErase searches a partition, erases the found records that doomed accepts, and returns how many. It collects their
-// offsets over many pages, because each erasure costs the server a write to disk.
+// searchAndErase searches a partition, erases the results for which shouldErase returns true, and returns how
+// many it erased. It batches the offsets from many pages into one erase request, because each request costs the
+// server a disk write.
 func (e *Eraser) searchAndErase(
 	ctx context.Context, find pageFetcher, p *openapi.Partition, at *searchPosition, shouldErase func(*openapi.StoredRecord) (bool, error),
 ) (erased int, err error) {
@@ -68,8 +72,10 @@ func (e *Eraser) searchAndErase(
 		return err
 	}
 	err = e.searchPartition(ctx, find, p, at, func(page *openapi.RecordList) error {
-		// After a trim, a page is read without a cursor, and may be of another topic with the same name. Offsets from
-		// before that must keep their own cursor, or they could erase other people's records.
+		// Flush if the erase request would get too large, or if this page was read without a cursor, as happens
+		// after a trim. Such a page may come from a recreated topic with the same name. The offsets collected
+		// so far must be sent with their own cursor, which ties them to the old topic, or they could erase
+		// unrelated records in the new one.
 		if at.cursor == "" || len(found.Offsets)+len(page.Records) > store.MaxErasedAtOnce {
 			if err := flush(); err != nil {
 				return err
@@ -85,13 +91,15 @@ func (e *Eraser) searchAndErase(
 		}
 		return nil
 	})
-	if err == nil || errors.Is(err, producer.CodeRecordsDamaged) { // the records before the damage can be erased
+	// Even if the search stopped at corrupt records, erase the matches that it found before them.
+	if err == nil || errors.Is(err, producer.CodeRecordsDamaged) {
 		err = errors.Join(err, flush())
 	}
 	return erased, err
 }
 
-// sendEraseRequest makes one erasure, and returns the number of its records.
+// sendEraseRequest sends one erase request, with retries. It returns the number of erased records, and adds it
+// to e.Erased.
 func (e *Eraser) sendEraseRequest(ctx context.Context, topic string, partition int, r openapi.EraseRequest) (erased int, err error) {
 	err = e.Retry(ctx, func() error {
 		response, err := e.Client.Erase(ctx, topic, partition, r)

@@ -1,5 +1,6 @@
-// Package fanout replaces the loop of a command that makes requests for each of many topics or partitions. In a plain
-// loop, each request waits for the answer to the one before, which is slow if the server or its bucket is far away.
+// Package fanout makes requests for many topics or partitions concurrently. Commands use [Map] or [Each]
+// instead of a sequential loop, which would wait a full round trip per item and be slow if the server or its
+// object storage is far away.
 package fanout
 
 import (
@@ -12,17 +13,18 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// Width is the number of items that are worked on at once.
+// Width is the maximum number of items that [Map] processes concurrently.
 const Width = 32
 
-// Map calls work for each item, [Width] at a time, and returns the results in the order of the items.
+// Map calls work for each item, up to [Width] at a time, and returns the results in the order of the items.
 //
-// Items begin in their order. Once one has failed or ctx has ended, no more begin. Those under way are not
-// canceled by another's failure, because nobody could tell whether a canceled request was carried out. Map waits for them,
-// and returns the error of the first item in the list that has failed, as a loop would. So all items before that one
-// have succeeded, and some after it may have too. The results have whatever work has returned, also after an error.
+// Items start in order. Once one has failed or ctx is canceled, no more are started. A failure does not cancel
+// the calls in flight, because the outcome of a canceled request would be unknown. Map waits for them, and
+// returns the error of the failed item with the lowest index, as a loop would. All items before that one have
+// succeeded, and some after it may have too. The results hold whatever work returned, even after an error.
 //
-// If the token's quota refuses a request, work is called again for that item, so it must be safe to repeat.
+// If work fails because the token is rate-limited, it is called again for the same item, so it must be safe to
+// repeat.
 func Map[T, R any](ctx context.Context, items []T, work func(T) (R, error)) ([]R, error) {
 	results, errs := make([]R, len(items)), make([]error, len(items))
 	pool := workerPool{retrySemaphore: make(chan struct{}, 1)}
@@ -48,15 +50,16 @@ func Map[T, R any](ctx context.Context, items []T, work func(T) (R, error)) ([]R
 	return results, cmp.Or(errs...)
 }
 
-// workerPool is what the workers of one call of Map share.
+// workerPool is the state that the goroutines of one Map call share.
 type workerPool struct {
-	next           atomic.Int64 // the index of the next item
+	next           atomic.Int64 // index of the next item to process
 	failed         atomic.Bool
-	retrySemaphore chan struct{} // full while an item is tried again
+	retrySemaphore chan struct{} // has capacity 1, so that only one rate-limited item is retried at a time
 }
 
-// runWithRateLimitRetry does the work of one item. Items that the quota has refused are tried again one at a time. Otherwise a quota that
-// is enough for a plain loop would fail the command.
+// runWithRateLimitRetry calls work, and retries it if the server responds with a rate-limit error. Only one
+// item is retried at a time. Otherwise the concurrent requests could keep exceeding a quota that is enough for
+// a sequential loop.
 func (pool *workerPool) runWithRateLimitRetry(ctx context.Context, work func() error) error {
 	const maxRetries = 10
 	if err := ctx.Err(); err != nil {
@@ -81,27 +84,27 @@ func (pool *workerPool) runWithRateLimitRetry(ctx context.Context, work func() e
 	return err
 }
 
-// rateLimitDelay returns how long to wait if err is the refusal of a quota, and otherwise 0.
+// rateLimitDelay returns how long to wait before a retry if err is a rate-limit error, and 0 otherwise.
 func rateLimitDelay(err error) time.Duration {
-	refusal, ok := err.(*producer.Error) //nolint:errorlint // work that has retries of its own wraps what it has given up on
+	refusal, ok := err.(*producer.Error) //nolint:errorlint // a wrapped error means that the work function has already retried and given up
 	if !ok || refusal.Code != producer.CodeRateLimited {
 		return 0
 	}
 	return max(refusal.RetryAfter, time.Second)
 }
 
-// Each is [Map] for work without a result.
+// Each calls work concurrently for each item. Errors and rate limits are handled as in [Map].
 func Each[T any](ctx context.Context, items []T, work func(T) error) error {
 	_, err := Map(ctx, items, func(item T) (struct{}, error) { return struct{}{}, work(item) })
 	return err
 }
 
-// All is [Each] for requests of different kinds that need not wait for each other.
+// All runs independent requests concurrently. Errors and rate limits are handled as in [Map].
 func All(ctx context.Context, requests ...func() error) error {
 	return Each(ctx, requests, func(request func() error) error { return request() })
 }
 
-// Numbers returns the numbers from 0 to n − 1, such as those of a topic's partitions.
+// Numbers returns the integers from 0 to n-1, for example to pass a topic's partition numbers to [Map].
 func Numbers(n int) []int {
 	numbers := make([]int, n)
 	for i := range numbers {

@@ -18,7 +18,7 @@ func WarnOfUnreliableLocks(ctx context.Context, log *slog.Logger, dir string) {
 	}
 }
 
-// nearestExistingPath returns path if it exists, and otherwise its closest ancestor that does.
+// nearestExistingPath returns path if it exists, and otherwise its closest existing ancestor.
 func nearestExistingPath(path string) string {
 	for {
 		parent := filepath.Dir(path)

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// nonLocalFileSystemName returns the name of the network or user-space file system that holds path. It returns "" for a
-// local or unknown one.
+// nonLocalFileSystemName returns the name of the network or user-space file system that holds path. It returns
+// "" if the file system is local or cannot be determined.
 func nonLocalFileSystemName(path string) string {
 	var st unix.Statfs_t
 	if unix.Statfs(path, &st) != nil {

@@ -2,15 +2,18 @@ package host
 
 import "golang.org/x/sys/unix"
 
-// nonLocalFileSystemName returns the name of the network or user-space file system that holds path. It returns "" for a
-// local or unknown one.
+// nonLocalFileSystemName returns the name of the network or user-space file system that holds path. It returns
+// "" if the file system is local or cannot be determined.
 func nonLocalFileSystemName(path string) string {
 	var st unix.Statfs_t
 	if unix.Statfs(path, &st) != nil {
 		return ""
 	}
-	const fakeownerMagic = 0x6a656a63 // the layer that Docker Desktop puts over its bind mounts
-	switch uint32(st.Type) {          // The field is signed, and has only 32 bits on some architectures.
+	// fakeownerMagic is the statfs type of the file system that Docker Desktop layers over its bind mounts.
+	const fakeownerMagic = 0x6a656a63
+	// st.Type is signed and only 32 bits wide on some architectures, so convert it before comparing it with the
+	// magic numbers.
+	switch uint32(st.Type) {
 	case unix.FUSE_SUPER_MAGIC:
 		return "FUSE or virtiofs"
 	case fakeownerMagic:

@@ -2,5 +2,6 @@
 
 package host
 
-// nonLocalFileSystemName returns "", because the type of a file system is not detected on these systems.
+// nonLocalFileSystemName always returns "", because detection of network file systems is not implemented on
+// this platform.
 func nonLocalFileSystemName(string) string { return "" }

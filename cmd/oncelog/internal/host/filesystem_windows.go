@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// nonLocalFileSystemName returns the name of the network or user-space file system that holds path. It returns "" for a
-// local or unknown one.
+// nonLocalFileSystemName returns "network drive" if path is on one. It returns "" if the drive is local or its
+// type cannot be determined.
 func nonLocalFileSystemName(path string) string {
 	path, err := filepath.Abs(path)
 	if err != nil {

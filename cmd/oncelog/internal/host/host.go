@@ -1,5 +1,6 @@
-// Package host is what the commands need from the operating system: giving up root safely, the limits on
-// memory and open files, file locks, and telling systemd how the service is doing.
+// Package host contains the commands' operating system integration: dropping root privileges safely
+// (root_unix.go), finding the limits on memory and open files (memory.go, root_unix.go), file locks
+// (standby.go), and systemd notifications (host.go).
 package host
 
 import (
@@ -15,8 +16,8 @@ const (
 	Stopping = "STOPPING=1"
 )
 
-// Notify reports a state to systemd, if systemd asks for it (sd_notify(3)). Services that depend
-// on this one then start when it is ready.
+// Notify sends a service state to systemd if NOTIFY_SOCKET is set; see sd_notify(3). This lets systemd delay
+// dependent services until the server is ready. A failure is only logged.
 func Notify(ctx context.Context, log *slog.Logger, state string) {
 	socket := os.Getenv("NOTIFY_SOCKET")
 	if socket == "" {
@@ -25,7 +26,7 @@ func Notify(ctx context.Context, log *slog.Logger, state string) {
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "unixgram", socket)
 	if err == nil {
-		defer conn.Close() //nolint:errcheck // a datagram has gone by then
+		defer conn.Close() //nolint:errcheck // the datagram is already sent when the socket is closed
 		_, err = conn.Write([]byte(state))
 	}
 	if err != nil {

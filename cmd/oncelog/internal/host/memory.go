@@ -10,15 +10,17 @@ import (
 	"sync"
 )
 
-// MemoryLimit is how much memory the process may use: the lowest of GOMEMLIMIT, the limit of its
-// cgroup and the memory of the machine, as far as they are known.
+// MemoryLimit returns how many bytes of memory the process may use: the lowest of GOMEMLIMIT, the cgroup limit
+// and the machine's RAM, ignoring any that are unknown.
 //
-// It does not change, although the server lowers the limit of its heap.
+// The result is computed once, so it does not change when the server later lowers the Go runtime's memory
+// limit.
 var MemoryLimit = sync.OnceValue(func() int64 {
 	return min(debug.SetMemoryLimit(-1), cgroupMemoryLimit("/proc/self/cgroup", "/sys/fs/cgroup"), machineMemory())
 })
 
-// cgroupMemoryLimit is the lowest limit of the process's cgroup and its parents.
+// cgroupMemoryLimit returns the lowest memory limit, in bytes, of the process's cgroup and its ancestors, or
+// math.MaxInt64 if there is none. self is the path of /proc/self/cgroup, and root is the cgroup mount point.
 func cgroupMemoryLimit(self, root string) int64 {
 	limit := int64(math.MaxInt64)
 	text, err := os.ReadFile(self)
@@ -29,14 +31,15 @@ func cgroupMemoryLimit(self, root string) int64 {
 		_, line, _ = bytes.Cut(bytes.TrimSpace(line), []byte(":"))
 		controllers, group, _ := bytes.Cut(line, []byte(":"))
 		tree, file := root, "memory.max"
-		if string(controllers) == "memory" { // version 1
+		if string(controllers) == "memory" { // cgroup v1 keeps the limit in a different file
 			tree, file = path.Join(root, "memory"), "memory.limit_in_bytes"
 		} else if len(controllers) > 0 {
 			continue
 		}
 		for at := path.Clean("/" + string(group)); ; at = path.Dir(at) {
 			if text, err := os.ReadFile(path.Join(tree, at, file)); err == nil {
-				if n, err := strconv.ParseInt(string(bytes.TrimSpace(text)), 10, 64); err == nil { // otherwise it is "max"
+				// A cgroup without a memory limit has "max" in the file, which fails to parse and is ignored.
+				if n, err := strconv.ParseInt(string(bytes.TrimSpace(text)), 10, 64); err == nil {
 					limit = min(limit, n)
 				}
 			}

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// machineMemory is the memory of the machine. It asks the kernel, because systemd can hide /proc/meminfo
-// (ProcSubset=pid).
+// machineMemory returns the machine's total RAM in bytes, or math.MaxInt64 if it is unknown. It uses
+// sysinfo(2), because systemd can hide /proc/meminfo (ProcSubset=pid).
 func machineMemory() int64 {
 	var info unix.Sysinfo_t
 	if unix.Sysinfo(&info) != nil {

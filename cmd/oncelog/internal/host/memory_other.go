@@ -4,5 +4,5 @@ package host
 
 import "math"
 
-// machineMemory is not known here.
+// machineMemory returns math.MaxInt64, meaning no limit, because the amount of RAM is detected only on Linux.
 func machineMemory() int64 { return math.MaxInt64 }

@@ -16,17 +16,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// AsOwner switches from root to the owner of a directory, or of its parent if it does not exist yet, and
-// returns the path under which the directory is then reachable. Otherwise, links that the owner has put there
-// could make root change files that the owner cannot. It also makes new files belong to the right user.
+// AsOwner drops root privileges by switching to the user who owns dir, or who owns its parent if dir does not
+// exist yet. It returns the path to use for the directory from then on, and does nothing unless the process
+// runs as root. Without the switch, the owner could plant symlinks that trick root into changing other files,
+// and new files would belong to the wrong user.
 //
-// It first makes the directory the working directory: systemd keeps the directory of a dynamic
-// user in a place that only root can enter, and whoever owns a directory above it could replace it.
+// Before switching, AsOwner makes dir the working directory. The original path may become unusable: systemd
+// keeps a DynamicUser's directory under one that only root can enter, and the owner of any ancestor directory
+// could replace dir.
 func AsOwner(dir string) (string, error) {
 	if os.Geteuid() != 0 {
 		return dir, nil
 	}
-	dir = filepath.Clean(dir) // as it will be in the paths of its files
+	// filepath.Join cleans the paths of the files in dir, so clean dir too, to check the directory that those
+	// paths will refer to.
+	dir = filepath.Clean(dir)
 	d, err := OpenInside(dir)
 	if errors.Is(err, fs.ErrNotExist) && dir != "." {
 		return switchToParentDirOwner(dir)
@@ -34,7 +38,7 @@ func AsOwner(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer d.Close() //nolint:errcheck // it was only looked at
+	defer d.Close() //nolint:errcheck // the directory was opened read-only
 	info, err := d.Stat()
 	if err != nil {
 		return "", err
@@ -49,45 +53,54 @@ func AsOwner(dir string) (string, error) {
 	if err := d.Chdir(); err != nil || owner.Uid == 0 {
 		return ".", err
 	}
-	const nogroup = 65534 // instead of root's, which chown USER leaves in place
+	// "chown USER" leaves a directory's group as root. In that case, switch to the group nogroup, so that the
+	// process does not keep root's group.
+	const nogroup = 65534
 	if err := cmp.Or(syscall.Setgroups(nil), syscall.Setgid(int(cmp.Or(owner.Gid, nogroup))), syscall.Setuid(int(owner.Uid))); err != nil {
 		return "", fmt.Errorf("switch to the owner of %s, user %d: %w", dir, owner.Uid, err)
 	}
 	return ".", nil
 }
 
-// switchToParentDirOwner is AsOwner for a directory that was not found.
+// switchToParentDirOwner drops root privileges for a directory that does not exist yet, by switching to the
+// owner of its parent. It returns the path to use for the directory from then on.
 func switchToParentDirOwner(given string) (string, error) {
 	parent, err := AsOwner(filepath.Dir(given))
 	dir := filepath.Join(parent, filepath.Base(given))
 	if err != nil || os.Geteuid() != 0 {
 		return dir, err
 	}
-	if _, err := os.Lstat(dir); err == nil { // its owner may have hidden it for a moment
+	// The path could not be opened a moment ago, so it must not exist now. If it does, it is a dangling
+	// symlink, or its owner moved it away briefly to make the process keep root privileges.
+	if _, err := os.Lstat(dir); err == nil {
 		return "", fmt.Errorf("%s is a link to a missing directory, or has just been moved; create the directory and try again", given)
 	}
 	info, err := os.Stat(parent)
 	if err == nil && info.Mode()&stickyWorldWritable == stickyWorldWritable {
-		return dir, os.Mkdir(dir, 0o700) // before somebody else does
+		// In a world-writable directory such as /tmp, create dir at once, before another user can.
+		return dir, os.Mkdir(dir, 0o700)
 	}
 	return dir, nil
 }
 
-// stickyWorldWritable is the mode of directories such as /tmp. There, nobody can replace the files of others.
+// stickyWorldWritable holds the mode bits of directories such as /tmp, where any user can create files but
+// cannot replace those of other users.
 const stickyWorldWritable = fs.ModeSticky | 0o002
 
-// isControlledOnlyByRoot reports whether nobody but root controls a directory. Access control lists show in the bits of the group.
+// isControlledOnlyByRoot reports whether root owns a directory and no other user can replace root's files in
+// it. ACLs need no separate check, because write access through an ACL shows up in the group permission bits.
 func isControlledOnlyByRoot(info fs.FileInfo) bool {
 	return unixStat(info).Uid == 0 && (info.Mode()&0o022 == 0 || info.Mode()&stickyWorldWritable == stickyWorldWritable)
 }
 
 func unixStat(info fs.FileInfo) *syscall.Stat_t {
-	return info.Sys().(*syscall.Stat_t) //nolint:errcheck,forcetypeassert // these systems have no other
+	return info.Sys().(*syscall.Stat_t) //nolint:errcheck,forcetypeassert // Sys always returns a *Stat_t on these platforms
 }
 
-// OpenInside opens a file or directory for reading. If the way there leads through a directory of somebody else, root
-// follows no links from there on: the server's user could put one there, and would get a copy of root's file, or a
-// token for another user's server.
+// OpenInside opens a file or directory for reading, and protects root from symlink attacks. When running as
+// root, it follows no symlinks once the path has entered a directory that another user controls. Otherwise the
+// server's user could plant a symlink there to obtain a copy of one of root's files, or a token for another
+// user's server.
 func OpenInside(path string) (*os.File, error) {
 	if os.Geteuid() != 0 {
 		return os.Open(path)
@@ -103,7 +116,7 @@ func OpenInside(path string) (*os.File, error) {
 	for name := range strings.SplitSeq(filepath.Clean(rest), "/") {
 		next := filepath.Join(f.Name(), name)
 		fd, err := unix.Openat(int(f.Fd()), name, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
-		_ = f.Close() // it was only looked at
+		_ = f.Close() // the directory was opened read-only, so a close error is harmless
 		if errors.Is(err, unix.ELOOP) {
 			return nil, fmt.Errorf("root does not follow the link %s, which another user may have put there; give the real path", next)
 		}
@@ -115,7 +128,9 @@ func OpenInside(path string) (*os.File, error) {
 	return f, nil
 }
 
-// BehindOwnLinks returns where the links of root lead, if that is into the directory of somebody else; otherwise path.
+// BehindOwnLinks resolves the trusted symlinks in path, which are those before the first directory that a
+// non-root user controls. It returns path unchanged if there is no such directory, or if the process does not
+// run as root.
 func BehindOwnLinks(path string) string {
 	if dir, rest, _ := splitAtUntrustedDir(path); os.Geteuid() == 0 && dir != "" {
 		return filepath.Join(dir, rest)
@@ -123,10 +138,10 @@ func BehindOwnLinks(path string) string {
 	return path
 }
 
-// splitAtUntrustedDir splits a path after the first directory that others than root control. It follows the links before that.
-// dir is "" if there is none.
+// splitAtUntrustedDir splits path after the first directory that a non-root user controls, resolving the
+// symlinks that come before that directory. dir is "" if the path leads through no such directory.
 func splitAtUntrustedDir(path string) (dir, rest string, err error) {
-	const maxLinks = 255 // more than any system follows
+	const maxLinks = 255 // stops symlink loops; higher than any operating system's own limit
 	if rest, err = Absolute(path); err != nil {
 		return "", "", err
 	}
@@ -143,13 +158,19 @@ func splitAtUntrustedDir(path string) (dir, rest string, err error) {
 		name, rest, _ = strings.Cut(rest, "/")
 		next := filepath.Join(dir, name)
 		link, err := os.Lstat(next)
-		if err != nil && info.Mode()&stickyWorldWritable == stickyWorldWritable { // anybody could create it before it is opened
+		// A missing entry in a world-writable directory is an error, because any user could create it between
+		// this check and the open.
+		if err != nil && info.Mode()&stickyWorldWritable == stickyWorldWritable {
 			return "", "", err
 		}
-		if err != nil { // also for a pipe behind /dev/stdin
+		// Elsewhere, let the caller's open report a missing entry. The open may even succeed, as when
+		// /dev/stdin links to a pipe.
+		if err != nil {
 			break
 		}
-		if info.Mode()&stickyWorldWritable == stickyWorldWritable && unixStat(link).Uid != 0 { // its owner can replace it at any time
+		// In a directory such as /tmp, an entry that a non-root user owns is untrusted, because that user can
+		// replace it at any time.
+		if info.Mode()&stickyWorldWritable == stickyWorldWritable && unixStat(link).Uid != 0 {
 			return dir, name + "/" + rest, nil
 		}
 		if link.Mode()&fs.ModeSymlink == 0 {
@@ -165,10 +186,11 @@ func splitAtUntrustedDir(path string) (dir, rest string, err error) {
 		}
 		rest, links = strings.TrimSuffix(target+"/"+rest, "/"), links+1
 	}
-	return "", "", nil //nolint:nilerr // opening the path says why it cannot be reached
+	return "", "", nil //nolint:nilerr // the caller gets the error when it opens the path
 }
 
-// Absolute is like [filepath.Abs], but keeps the meaning of .. after a link, also one in $PWD.
+// Absolute returns path as an absolute path. Unlike [filepath.Abs], it does not clean the path or use $PWD,
+// because removing ".." lexically gives the wrong directory if a symlink precedes it.
 func Absolute(path string) (string, error) {
 	if filepath.IsAbs(path) {
 		return path, nil
@@ -180,11 +202,12 @@ func Absolute(path string) (string, error) {
 	return dir + "/" + path, err
 }
 
-// OpenFiles is how many files the process may have open.
+// OpenFiles returns the process's limit on open file descriptors (RLIMIT_NOFILE), or math.MaxInt64 if it is
+// unknown.
 func OpenFiles() int64 {
 	var limit syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) != nil {
 		return math.MaxInt64
 	}
-	return int64(min(uint64(limit.Cur), math.MaxInt64)) //nolint:unconvert // it is signed on some systems
+	return int64(min(uint64(limit.Cur), math.MaxInt64)) //nolint:unconvert // limit.Cur is signed on some platforms
 }

@@ -2,26 +2,27 @@ package host
 
 import "os"
 
-// StandbyMark tells other processes that a standby is using a data directory; see [HasStandby]. The mark is a lock on
-// the directory itself, so it leaves no file behind, and it ends with the process, however that ends. It is not safe
-// for concurrent use.
+// StandbyMark is a lock that tells other processes that a standby server is using a data directory; see
+// [HasStandby]. The directory itself is locked, so no lock file is left behind, and the lock is released even
+// if the process crashes. A StandbyMark is not safe for concurrent use.
 type StandbyMark struct {
-	Dir    string // "": Set does nothing
+	Dir    string // the data directory to lock; if empty, Set does nothing
 	locked *os.File
 }
 
-// Set marks the directory. It does nothing if the directory is marked already, does not exist yet, or cannot be locked:
-// the mark only prevents a mistake, which is no reason to stop a server.
+// Set locks the directory to show that a standby is using it. It does nothing if the lock is already held, or
+// if the directory does not exist yet or cannot be locked. The lock only guards against operator mistakes, so
+// failing to get it must not stop the server.
 func (m *StandbyMark) Set() {
 	if m.locked == nil && m.Dir != "" {
 		m.locked = lockDirectory(m.Dir)
 	}
 }
 
-// Clear removes the mark.
+// Clear releases the directory lock, if Set has acquired it.
 func (m *StandbyMark) Clear() {
 	if m.locked != nil {
-		m.locked.Close() //nolint:errcheck // nothing was written
+		m.locked.Close() //nolint:errcheck // the directory was opened only to lock it
 		m.locked = nil
 	}
 }

@@ -4,7 +4,8 @@ package host
 
 import "os"
 
-// HasStandby is always false here, because this system cannot lock a directory.
+// HasStandby always returns false. A standby server is detected by its lock on the data directory, and this
+// platform cannot lock directories.
 func HasStandby(string) bool { return false }
 
 func lockDirectory(string) *os.File { return nil }

@@ -9,17 +9,19 @@ import (
 	"time"
 )
 
-// HasStandby reports whether a running standby has set its [StandbyMark] on a directory.
+// HasStandby reports whether a running standby server holds the lock on a data directory; see [StandbyMark].
 func HasStandby(dir string) bool {
-	// The lock is shared, so that two commands that look at the same time do not take each other for a standby.
+	// Probe with a shared lock, so that two commands that check at the same time do not mistake each other for
+	// a standby.
 	f, err := tryLock(dir, syscall.LOCK_SH)
 	if err == nil {
-		f.Close() //nolint:errcheck // nothing was written
+		f.Close() //nolint:errcheck // the directory was opened only to lock it
 	}
 	return errors.Is(err, syscall.EWOULDBLOCK)
 }
 
-// lockDirectory returns the locked directory, or nil. It tries a few times, because HasStandby holds the lock for a moment.
+// lockDirectory takes an exclusive flock on dir, and returns the open directory, or nil on failure. It retries
+// a few times, because HasStandby in another process may hold the lock briefly.
 func lockDirectory(dir string) *os.File {
 	for range 10 {
 		if f, err := tryLock(dir, syscall.LOCK_EX); !errors.Is(err, syscall.EWOULDBLOCK) {
@@ -41,7 +43,8 @@ func tryLock(dir string, how int) (*os.File, error) {
 	return f, nil
 }
 
-// KeepServersOut keeps servers from opening a store's file until f is closed. It returns false if one has it open already.
+// KeepServersOut takes a shared lock on the bbolt file f, which prevents a server from opening it until f is
+// closed. It returns false if a server already has the file open.
 func KeepServersOut(f *os.File) bool {
 	return !errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 }

@@ -4,5 +4,6 @@ package host
 
 import "os"
 
-// KeepServersOut cannot lock the file here.
+// KeepServersOut does nothing and reports success, because locking the bbolt file is not supported on this
+// platform.
 func KeepServersOut(*os.File) bool { return true }

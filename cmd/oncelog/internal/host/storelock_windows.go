@@ -8,7 +8,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// KeepServersOut keeps servers from opening a store's file until f is closed. It returns false if one has it open already.
+// KeepServersOut takes a shared lock on the bbolt file f, which prevents a server from opening it until f is
+// closed. It returns false if a server already has the file open.
 func KeepServersOut(f *os.File) bool {
 	// Windows locks byte ranges, and bbolt locks only the byte at the highest possible offset. Libraries for file locks
 	// use other ranges, so their locks would not conflict with a server's.

@@ -7,16 +7,19 @@ import (
 	"sync"
 )
 
-// TuneForStore prepares the Go runtime for serving from a store on disk. Call it when the store is open.
+// TuneForStore tunes the Go runtime for a server that uses the on-disk storage engine. Call it after the store
+// has been opened.
 func TuneForStore() {
 	incrementMaxProcs()
-	// The start leaves as much garbage as state, and an idle server would keep it for minutes.
+	// Startup leaves about as much garbage as live data. Return that memory to the operating system now,
+	// because an idle server would otherwise keep it for minutes.
 	debug.FreeOSMemory()
 }
 
-// incrementMaxProcs raises GOMAXPROCS by one, unless the operator has set it. The goroutine that syncs the journal spends
-// most of its time in a system call, and keeps its processor until the runtime notices. Afterwards it has to wait for
-// one, and every append with it. On two cores, one more makes single appends a tenth to a fifth faster.
+// incrementMaxProcs raises GOMAXPROCS by one, unless the operator has set it. The goroutine that syncs the
+// write-ahead log spends most of its time in a system call, and holds its scheduler processor (P) until the
+// runtime notices. After the call it has to wait for a free P, which delays every append. On two cores, an
+// extra P makes single appends 10 to 20 % faster.
 var incrementMaxProcs = sync.OnceFunc(func() {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)

@@ -11,23 +11,23 @@ import (
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
-// jsonValueReader reads JSON values however they are spread over lines. Of an outer array it reads the elements. It holds
-// one value in memory at a time.
+// jsonValueReader reads a stream of JSON values, regardless of line breaks. It returns the elements of a
+// top-level array one by one, and holds only one value in memory at a time.
 //
-// It only finds where a value ends, and leaves the syntax to a JSON parser. A streaming parser alone could not limit
-// the size of a value, count lines, or skip the byte order marks of files that were joined.
+// It only finds where each value ends, and leaves validation to a JSON parser. A streaming parser alone could
+// not limit the size of a value, count lines, or skip the byte order marks in concatenated files.
 type jsonValueReader struct {
 	in       *bufio.Reader
-	maxBytes int  // bytes of a value, with its indentation
-	grows    bool // more of the last value may come later
+	maxBytes int  // maximum size of one JSON value, including its indentation
+	grows    bool // the input may still be growing, so a value that EOF cuts off is rejected as incomplete
 
-	at        Position // of the last value
-	lineFeeds int      // that have been read
-	arrayLine int      // in which the outer array begins; 0: none is open
+	at        Position // position of the most recently read value
+	lineFeeds int      // number of line feeds read so far
+	arrayLine int      // line on which the current top-level array began, or 0 outside an array
 }
 
-// next returns the next value, or io.EOF. A value of several lines loses the white space between its tokens, so that
-// its bytes do not depend on how the file is indented.
+// next returns the next JSON value, or io.EOF. A value that spans several lines is compacted, so that the
+// stored bytes do not depend on how the file is indented.
 func (v *jsonValueReader) next() ([]byte, error) {
 	if err := v.skipToNextValue(); err != nil {
 		return nil, err
@@ -49,12 +49,13 @@ func (v *jsonValueReader) next() ([]byte, error) {
 	return text, err
 }
 
-// skipToNextValue reads up to the first byte of the next value, past the brackets and commas of outer arrays.
+// skipToNextValue advances to the first byte of the next JSON value, skipping whitespace and the brackets and
+// commas of top-level arrays.
 func (v *jsonValueReader) skipToNextValue() error {
 	const (
-		mayFollow  = iota // a value, or the end of the array or the input
-		mustFollow        // a comma was read
-		needsComma        // an element was read
+		mayFollow  = iota // expecting a value, the end of the array, or the end of the input
+		mustFollow        // a comma was just read, so an array element must follow
+		needsComma        // an array element was just read, so a comma or ] must follow
 	)
 	state := mayFollow
 	if v.arrayLine > 0 {
@@ -92,9 +93,10 @@ func (v *jsonValueReader) skipToNextValue() error {
 // skipSpace reads the next byte that is neither white space nor part of a byte order mark.
 func (v *jsonValueReader) skipSpace() (byte, error) {
 	for {
-		if head, _ := v.in.Peek(1); string(head) == textfile.BOM[:1] { // readByte reports an error
+		// Skip a byte order mark. A Peek error can be ignored, because the next readByte call reports it.
+		if head, _ := v.in.Peek(1); string(head) == textfile.BOM[:1] {
 			if head, _ = v.in.Peek(len(textfile.BOM)); string(head) == textfile.BOM {
-				_, _ = v.in.Discard(len(head)) // they are in the buffer
+				_, _ = v.in.Discard(len(head)) // cannot fail, because Peek has already buffered these bytes
 				continue
 			}
 		}
@@ -106,8 +108,9 @@ func (v *jsonValueReader) skipSpace() (byte, error) {
 
 var errValueTooLong = errors.New("the value is too long")
 
-// readRawValue reads the bytes of a value. It does not wait for input after a closing bracket or quote. With errLongValue,
-// it returns the bytes that it has read.
+// readRawValue reads the bytes of one JSON value without validating them. It does not block for more input
+// after the closing bracket or quote. If the value exceeds v.maxBytes, it returns the bytes read so far with
+// errValueTooLong.
 func (v *jsonValueReader) readRawValue() (text []byte, err error) {
 	depth, quoted, escaped := 0, false, false
 	for len(text) <= v.maxBytes {
@@ -126,7 +129,9 @@ func (v *jsonValueReader) readRawValue() (text []byte, err error) {
 		}
 		text = append(text, c)
 		switch {
-		case quoted && c == '\n': // a quote is missing, so brackets mean nothing from here on
+		case quoted && c == '\n':
+			// A JSON string cannot contain a line feed, so a closing quote is missing. Brackets can no longer
+			// be matched, so stop here and let the parser report the error.
 			return text, nil
 		case escaped:
 			escaped = false

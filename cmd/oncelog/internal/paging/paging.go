@@ -1,9 +1,10 @@
-// Package paging reads the lists that the server hands out in pages.
+// Package paging reads the server's paginated lists to their end.
 package paging
 
 import "github.com/oncelog/oncelog/producer"
 
-// All fetches all pages of a list.
+// All fetches every page of a paginated list, and returns all items. fetch returns the items of one page and
+// the token of the next, which is nil or empty after the last page.
 func All[T any](fetch func(producer.Page) ([]T, *string, error)) ([]T, error) {
 	const pageSize = 1000
 	page := producer.Page{Limit: pageSize}

@@ -9,16 +9,18 @@ import (
 	"time"
 )
 
-// Distance is the round trip with which benchmarks stand in for a real network.
+// Distance is the round-trip time that benchmarks use to simulate a real network.
 const Distance = 40 * time.Millisecond
 
-// Relay returns a URL that leads to the same server as target, such as http://127.0.0.1:8080, but is a round trip away.
-// Bytes arrive half of it after they were sent, however many are under way, and a new connection costs a whole one.
-// There is no limit of throughput, and no slow start. The relay ends with the test.
+// Relay starts a TCP proxy that adds network latency in front of target, a URL such as http://127.0.0.1:8080,
+// and returns the proxy's URL. Data is delayed by half of roundTrip in each direction, and opening a connection
+// takes one full round trip. Bandwidth limits and TCP slow start are not simulated. The proxy stops when the
+// test ends.
 func Relay(tb testing.TB, target string, roundTrip time.Duration) string {
 	tb.Helper()
 	scheme, address, _ := strings.Cut(target, "://")
-	ctx, cancel := context.WithCancel(context.Background()) // not the test's, which ends before its servers are stopped
+	// The proxy does not use tb.Context, because that is canceled before the test's cleanup stops its servers.
+	ctx, cancel := context.WithCancel(context.Background())
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		tb.Fatal(err)
@@ -41,7 +43,8 @@ func Relay(tb testing.TB, target string, roundTrip time.Duration) string {
 	return scheme + "://" + listener.Addr().String()
 }
 
-// proxyConnection serves one connection until both sides have closed it, or until ctx ends.
+// proxyConnection forwards one client connection to address with added latency, until both sides have closed it
+// or ctx is canceled.
 func proxyConnection(ctx context.Context, client net.Conn, address string, roundTrip time.Duration) {
 	defer func() { _ = client.Close() }()
 	connected := time.Now().Add(roundTrip)
@@ -58,7 +61,8 @@ func proxyConnection(ctx context.Context, client net.Conn, address string, round
 	responses.Wait()
 }
 
-// copyWithDelay copies one direction of a connection with a delay. Nothing sets out before the time connected.
+// copyWithDelay copies one direction of a connection, and delays each chunk by delay. connected is when the
+// simulated handshake completes; for data read earlier, the delay starts then.
 func copyWithDelay(from, to net.Conn, connected time.Time, delay time.Duration) {
 	type delayedChunk struct {
 		due   time.Time

@@ -1,4 +1,4 @@
-// Package testkit has what the command's own tests share with those in cmd/oncelog/endtoend.
+// Package testkit contains the test helpers that cmd/oncelog and cmd/oncelog/endtoend share.
 package testkit
 
 import (
@@ -17,7 +17,7 @@ import (
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
-// Brief quotes a text for the message of a test, and shortens a long one.
+// Brief quotes s for a test failure message, and truncates it if it is long.
 func Brief(s string) string {
 	const maxBytes = 60
 	if len(s) <= maxBytes {
@@ -26,7 +26,8 @@ func Brief(s string) string {
 	return fmt.Sprintf("%q… (%d bytes)", s[:maxBytes], len(s))
 }
 
-// SavedForms returns a text as different programs save it.
+// SavedForms returns text in the file encodings that different programs produce, such as with a byte order
+// mark, with CRLF line endings, in UTF-16 or gzipped. The map keys name the encodings.
 func SavedForms(text string) map[string]string {
 	crlf := strings.ReplaceAll(text, "\n", "\r\n")
 	var wide []byte
@@ -43,8 +44,8 @@ func SavedForms(text string) map[string]string {
 	}
 }
 
-// Pages returns the text of each page in docs by its name, such as "http" or "internals/design", and that of the
-// project's README as "README".
+// Pages returns the contents of the Markdown files in docs, keyed by names such as "http" or
+// "internals/design". The project's top-level README has the key "README".
 func Pages(tb testing.TB) map[string]string {
 	tb.Helper()
 	read := func(file string) string {
@@ -55,12 +56,13 @@ func Pages(tb testing.TB) map[string]string {
 		return string(text)
 	}
 	docs := os.DirFS(filepath.Join(projectRoot(tb), "docs"))
-	guides, _ := fs.Glob(docs, "*.md") // only a bad pattern fails
+	guides, _ := fs.Glob(docs, "*.md") // Glob fails only if the pattern is malformed
 	internals, _ := fs.Glob(docs, "internals/*.md")
 	all := map[string]string{"README": read(filepath.Join(projectRoot(tb), "README.md"))}
 	for _, file := range append(guides, internals...) {
 		name := strings.TrimSuffix(file, ".md")
-		if name == "README" { // the list of the pages
+		// docs/README.md needs a different key from the project's top-level README.
+		if name == "README" {
 			name = "./README"
 		}
 		all[name] = read(filepath.Join(projectRoot(tb), "docs", file))
@@ -68,7 +70,8 @@ func Pages(tb testing.TB) map[string]string {
 	return all
 }
 
-// NamesFiles checks a command that cannot be run, because it needs the network: the files that it names are there.
+// NamesFiles fails the test if a shell command mentions a repository path that does not exist. It is for
+// documented commands that a test cannot run, because they need the network.
 func NamesFiles(tb testing.TB, command string) {
 	tb.Helper()
 	for word := range strings.FieldsSeq(command) {
@@ -80,7 +83,7 @@ func NamesFiles(tb testing.TB, command string) {
 	}
 }
 
-// projectRoot returns the path from the working directory to the top of the project.
+// projectRoot returns the relative path from the working directory to the directory that contains go.mod.
 func projectRoot(tb testing.TB) string {
 	tb.Helper()
 	for dir := ".."; len(dir) < len("../../../../.."); dir = filepath.Join(dir, "..") {

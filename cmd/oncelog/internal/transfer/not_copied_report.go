@@ -16,18 +16,22 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// Survey is what a copy has left behind. Each line begins with its topic, if it has one.
+// Survey is the report of what oncelog copy did not transfer, such as consumers, webhooks and topic settings. A
+// line about a topic begins with the topic's name.
 type Survey struct {
-	// Left has what the source has, and the target lacks.
+	// Left lists what exists on the source server but not on the target, one message per item.
 	Left []string
-	// Unseen says where the survey could not look.
+	// Unseen lists what could not be checked, for example because a request failed or the token lacks
+	// permission.
 	Unseen []string
-	// Consumers says that the topics have consumers, whether or not Left names them.
+	// Consumers is true if any source topic has a consumer other than the copy's own, even if Left does not
+	// list it.
 	Consumers bool
 }
 
-// Survey finds out what the topics of the last plan have in the source besides their records. Call it after Run. An
-// error does not end it, but becomes a line of the result, because the records have been copied all the same.
+// Survey reports what the copied topics have on the source besides their records, such as consumers and
+// webhooks, which are not copied. Call it after Run. Errors become lines in [Survey.Unseen] instead of failing
+// the call, because the records have been copied regardless.
 func (c *Copier) Survey(ctx context.Context) Survey {
 	var s Survey
 	limits, err := c.Source.Limits(ctx)
@@ -66,11 +70,14 @@ func (c *Copier) Survey(ctx context.Context) Survey {
 	return s
 }
 
-// hiddenTopicsWarning returns a line for [Survey.Unseen] unless the token sees all topics of the source.
+// hiddenTopicsWarning returns a warning line if the token may be unable to see some of the source's topics, and
+// nil if it sees them all.
 func (c *Copier) hiddenTopicsWarning(ctx context.Context) []string {
 	var all bool
 	ask := func() (err error) { all, err = inventory.SeesAllTopics(ctx, c.Source); return err }
-	switch err := fanout.All(ctx, ask); { // which waits if the survey has used up a quota
+	// The single request goes through fanout.All to get its retries, because the other checks may have
+	// exhausted the token's rate limit.
+	switch err := fanout.All(ctx, ask); {
 	case err != nil:
 		return []string{fmt.Sprintf("whether the token sees all topics: %v", err)}
 	case !all:
@@ -79,13 +86,14 @@ func (c *Copier) hiddenTopicsWarning(ctx context.Context) []string {
 	return nil
 }
 
-// topicComparer makes the survey of one topic.
+// topicComparer compares one source topic with its copy on the target, and collects messages about what was not
+// copied.
 type topicComparer struct {
 	Survey
 	source, target *producer.Client
-	capabilities   []string // of the source
-	forbidden      bool     // the token lacks the scope admin
-	rateLimitErr   error    // the refusal of a quota, after which the topic is surveyed again
+	capabilities   []string // optional API features that the source server supports
+	forbidden      bool     // the token lacks the admin scope on the source server
+	rateLimitErr   error    // a rate-limit error, if one occurred; it makes fanout.Map retry this topic
 }
 
 func (tc *topicComparer) reportNotCopied(topic, format string, args ...any) {
@@ -99,11 +107,13 @@ func (tc *topicComparer) reportCheckFailed(topic, what string, err error) {
 	}
 }
 
-// compareSettings names the settings that differ between a topic and its copy.
+// compareSettings reports the settings that differ between a source topic and its copy.
 func (tc *topicComparer) compareSettings(t *topicPair) {
 	from, to := t.from.TopicSettings, t.to.TopicSettings
 	if from.MaxProducers == store.DefaultConfig().MaxProducers && to.MaxProducers > from.MaxProducers {
-		to.MaxProducers = from.MaxProducers // Kafka has no limit, which is no loss if nobody has set one
+		// Kafka does not limit the number of producers. A higher limit on the target is not worth reporting if
+		// the source only had the default.
+		to.MaxProducers = from.MaxProducers
 	}
 	for f, v := range reflect.ValueOf(from).Fields() {
 		if there := reflect.ValueOf(to).FieldByIndex(f.Index); !v.Equal(there) {
@@ -119,7 +129,8 @@ func (tc *topicComparer) compareSettings(t *topicPair) {
 	}
 }
 
-// reportWebhookSource names the source of a topic. It reports whether the token has the scope admin, as far as that shows.
+// reportWebhookSource reports the topic's inbound webhook, if it has one, as not copied. It returns false if
+// the request was rejected because the token lacks the admin scope, and true otherwise.
 func (tc *topicComparer) reportWebhookSource(ctx context.Context, topic string) (isAdmin bool) {
 	if !slices.Contains(tc.capabilities, "hooks") {
 		return true
@@ -136,8 +147,9 @@ func (tc *topicComparer) reportWebhookSource(ctx context.Context, topic string) 
 	return true
 }
 
-// compareConsumers names the pushes of a topic, and its consumers that the target lacks or that have work left. One that has
-// finished must be named too: on the target, its workers would get all records again.
+// compareConsumers reports a topic's pushes (outbound webhooks), and the consumers that are missing on the
+// target, have lag, or have unresolved dead letters. A missing consumer is reported even if it has caught up,
+// because its workers would receive all records again from the target.
 func (tc *topicComparer) compareConsumers(ctx context.Context, t *topicPair, isAdmin bool) {
 	topic := t.from.Name
 	var onTarget []openapi.ConsumerSummary
@@ -173,7 +185,7 @@ func (tc *topicComparer) compareConsumers(ctx context.Context, t *topicPair, isA
 	}
 }
 
-// reportOpenDeadLetters names a consumer if it has open dead letters.
+// reportOpenDeadLetters adds a line to the report if the consumer has unresolved dead letters on the source.
 func (tc *topicComparer) reportOpenDeadLetters(ctx context.Context, topic, consumer string) {
 	list, err := tc.source.DeadLetters(ctx, topic, consumer, producer.Page{Limit: 1})
 	if err == nil && !list.Complete {

@@ -12,9 +12,13 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// resumeOffsetAfterTrim returns where to go on if a killed run has copied a batch, and the source has trimmed its first records since.
-// Counting says how many are left of it, but only if each trimmed offset had a record. Nobody can tell any more whether
-// some were erased, so the records themselves have to confirm the count.
+// resumeOffsetAfterTrim returns the source offset at which to resume if a crashed run appended a batch without
+// committing it, and the source has since trimmed that batch's first records. last is the batch's header on the
+// target.
+//
+// Offset arithmetic gives the number of the batch's records that remain in the source, but only if every
+// trimmed offset held a record. Some may have been erased, which can no longer be determined, so the result is
+// confirmed by comparing record digests on both servers.
 func (c *Copier) resumeOffsetAfterTrim(ctx context.Context, p *Partition, last *openapi.BatchHeader) (next int64, err error) {
 	from, err := c.Source.Version(ctx)
 	if err != nil {
@@ -41,7 +45,8 @@ func (c *Copier) resumeOffsetAfterTrim(ctx context.Context, p *Partition, last *
 	return 0, c.newUnknownResumeOffsetError(p, "records have been erased and trimmed around the last batch that was copied to "+c.To)
 }
 
-// readRecordDigests identifies up to n records of a partition from an offset on. A record and its copy have the same digest.
+// readRecordDigests reads up to n records of a partition, starting at offset, and returns their content hashes
+// and offsets. A record and its copy on the other server have the same hash.
 func readRecordDigests(ctx context.Context, server *producer.Client, p *Partition, offset int64, n int) (out []sequence.Digest, offsets []int64, err error) {
 	var single batch.Builder
 	for len(out) < n {
@@ -65,8 +70,9 @@ func readRecordDigests(ctx context.Context, server *producer.Client, p *Partitio
 	return out, offsets, nil
 }
 
-// forEachRecord visits the records from an offset on, until visit returns false. A record without a timestamp gets the time
-// at which it first arrived.
+// forEachRecord calls visit for each record in the batches whose offset is at least from, until visit returns
+// false. A record without a timestamp is given its batch's append time, so that the copy keeps the original
+// time.
 func forEachRecord(stored []producer.StoredBatch, from int64, visit func(offset int64, r *batch.Record) bool) error {
 	for _, b := range stored {
 		records, err := batch.NewReader(b.Bytes)

@@ -1,5 +1,6 @@
-// Command script is what every generated client does, here with the types and the client
-// that oapi-codegen writes into package oncelog.
+// Command script is a smoke test for the Go client that oapi-codegen generates from the OpenAPI document into
+// package oncelog. It creates a topic on a running server, appends and reads records, verifies a snapshot, and
+// deletes the topic.
 package main
 
 import (
@@ -54,7 +55,7 @@ type smokeTest struct {
 	client *oncelog.ClientWithResponses
 	topic  string
 	pid    int64
-	failed error // the first step that failed
+	failed error // the first mismatch that expectEqual found, or nil
 }
 
 func (s *smokeTest) run(ctx context.Context) error {
@@ -71,7 +72,7 @@ func (s *smokeTest) run(ctx context.Context) error {
 	return nil
 }
 
-// expectEqual keeps the first difference.
+// expectEqual sets s.failed if got differs from want, unless an earlier check has already failed.
 func (s *smokeTest) expectEqual(what string, got, want any) {
 	if s.failed == nil && !reflect.DeepEqual(got, want) {
 		s.failed = fmt.Errorf("%s is %v, not %v", what, got, want)

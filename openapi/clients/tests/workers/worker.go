@@ -1,6 +1,7 @@
 //go:build ignore
 
-// The Go worker of the scenarios. stage.py describes its arguments and its lines.
+// Command worker is the Go consumer in the test scenarios that the Go, Python and TypeScript clients share. The
+// test driver controls it through stdin and stdout; stage.py describes the arguments and the line protocol.
 package main
 
 import (
@@ -21,10 +22,12 @@ import (
 
 var (
 	calls   atomic.Int64
-	waiting sync.Map // the number of each call under way, and the channel for its outcome
+	waiting sync.Map // maps the number of each in-flight handler call to the channel that receives its outcome
 )
 
-// handleRecords ignores its context, like a handler that hangs, because the other two languages cannot cancel a call.
+// handleRecords prints each record, and blocks until the test driver replies with success or failure. It
+// ignores its context, like a hung handler, because the Python and TypeScript workers in the same scenarios
+// cannot cancel a handler call.
 func handleRecords(_ context.Context, records []producer.Stored) error {
 	for _, r := range records {
 		number, outcome := calls.Add(1), make(chan bool)
